@@ -38,6 +38,8 @@ return {
   { 'keep_conflicting_entries', 'conflicting entries are kept (§5.3)', 'seed 5' },
   { 'candidate_asks_once', 'a candidate asks no voter again whose link is new: a lost request costs an election',
     'spec/scenario/scenario_spec.lua' },
+  { 'new_links_split_the_votes', 'servers whose links return in the same moment all campaign at once, and nobody wins',
+    'spec/scenario/scenario_spec.lua' },
   { 'repeated_request_breaks_a_lease',
     'a candidate that asks a voter again says that the leader told it to campaign, so the voter forgets its promise to the leader',
     'spec/scenario/scenario_spec.lua' },

@@ -2,7 +2,7 @@
 #include "base/planted_bug.h"
 #include "raft/state.h"
 
-enum { PATIENCE_MAX = 2, PRIORITIES_WAITED = 3 };
+enum { PATIENCE_MAX = 2, PRIORITIES_WAITED = 3, SOON_PARTS = 4 /* of an election time-out */ };
 
 /* How many times the wait is doubled: once for each term that went by without a leader, as far as this server saw. The
  * paper asks for time-outs far above the time of a round of votes (§5.6). If disks are busy, each vote waits for two
@@ -139,6 +139,17 @@ static void ask_for_votes(struct raft *raft, bool pre_vote, bool transfer)
             ask(raft, now->old_voters[i], pre_vote, transfer);
 }
 
+/* Links often return to several servers at once. If all asked at once, all would campaign and split the votes. So the
+ * next pre-vote comes soon, at a random time (§5.2). A server that lets others come first goes on waiting. */
+static void pre_vote_soon(struct raft *raft)
+{
+    if (raft->priorities_waited > 0 || raft->delay_campaign)
+        return;
+    raft_time soon = raft->now + 1 + prng_below(&raft->prng, raft->options.election_timeout_ms / SOON_PARTS + 1);
+    if (soon < raft->election_deadline)
+        raft->election_deadline = soon;
+}
+
 /* A voter that was down, or not yet linked, has not got the request; or its answer was lost (§5.5). */
 static void ask_again(struct raft *raft, node_id voter)
 {
@@ -146,6 +157,10 @@ static void ask_again(struct raft *raft, node_id voter)
     if ((!pre_vote && raft->role != RAFT_CANDIDATE) || !membership_votes(&raft->configuration, voter) ||
         granted(raft, voter) == 1 || PLANTED_BUG(candidate_asks_once))
         return;
+    if (pre_vote && !PLANTED_BUG(new_links_split_the_votes)) {
+        pre_vote_soon(raft);
+        return;
+    }
     RAFT_TRACE(raft, "asks %llu again", (unsigned long long)voter);
     ask(raft, voter, pre_vote, !pre_vote && (raft->takes_over || PLANTED_BUG(repeated_request_breaks_a_lease)));
 }
