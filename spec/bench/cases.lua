@@ -21,6 +21,8 @@ M.cases = {
   { 'constructor of 16 constants', '', 'local t = { ' .. ('7, '):rep(16) .. '} if t == i then return end' },
   { 'concat small', '', 'local s = "k" .. i if s == i then return end' },
   { 'concat 100 KB', 'local s = ("x"):rep(100000)', 'local t = s .. i if t == i then return end' },
+  { 'concat 500 KB', 'local s = ("x"):rep(500000)', 'local t = s .. i if t == i then return end' },
+  { 'concat 1 MiB', LONG, 'local t = s .. i if t == i then return end' },
   { 'texts that differ in the middle alone', 'local a, b = ("a"):rep(24), ("b"):rep(10)',
     'local s = a .. 1000000 + i .. b if s == i then return end' },
   { 'append to a text', 'local s = ""', 's = s .. "a line of text" if #s > 1000000 then s = "" end' },

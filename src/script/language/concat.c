@@ -12,8 +12,8 @@
 
 enum { MARK_BYTES = 2, REGISTERS_BYTES = 4, BYTES_A_UNIT = 384, CHARGE_CALL = 6, NUMBER_BYTES = 16 };
 
-/* A text of so many bytes is in no cache, so copying it takes longer. */
-enum { LARGE_BYTES = 512 * 1024, LARGE_BYTES_A_UNIT = 48 };
+/* A text of so many bytes is in no cache, and its copy may need pages that are new to the process. */
+enum { LARGE_BYTES = 512 * 1024, LARGE_BYTES_A_UNIT = 24 };
 
 static int digits(const char *text)
 {
