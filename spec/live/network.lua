@@ -46,7 +46,8 @@ end
 -- One node dies, and its port is among the few that the kernel gives to those who dial.
 function tries.own_port()
   sh 'echo 0 > /proc/sys/net/ipv4/tcp_max_tw_buckets' -- else connections that have ended keep it for a minute
-  local c = require 'tidelock.cluster' { nodes = 3, machine = 'examples/kv.lua', mode = 'live', direct = true }
+  -- The cluster holds ports that it has drawn itself, and the kernel gives a held port to nobody who dials.
+  local c = require 'tidelock.cluster' { nodes = 3, machine = 'examples/kv.lua', mode = 'live', direct = true, ports = { 7310, 7320, 7330 } }
   c:wait_equal()
   local port = c:node(2).port
   c:kill(2)
