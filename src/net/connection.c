@@ -567,7 +567,7 @@ bool connection_send(struct connection *connection, const struct slice *parts, s
     if (connection->ended || connection->closing || connection_pending(connection) + size > connection->queue_max)
         return false;
     size_t put = 0;
-    if (connection_pending(connection) == 0)
+    if (connection_pending(connection) == 0 && size >= NET_AT_ONCE_BYTES)
         put = write_parts(connection, parts, parts_count);
     if (connection->ended)
         return false;

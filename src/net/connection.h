@@ -2,7 +2,7 @@
  *
  * All connections of a loop read into one scratch buffer. A connection keeps only the bytes that its owner could not
  * use yet. net_flush writes the output that was queued during a turn with one system call. Only connection_send writes
- * at once, if nothing is queued. The owner, the other side, an error or an exceeded bound closes a connection; it is
+ * at once, and only what is large. The owner, the other side, an error or an exceeded bound closes a connection; it is
  * never left half closed.
  */
 #ifndef NET_CONNECTION_H
@@ -16,6 +16,7 @@ struct connection;
 
 enum {
     NET_READ_BYTES = 256 * 1024,              /* most bytes read at once */
+    NET_AT_ONCE_BYTES = 16 * 1024,            /* a smaller message is copied, and shares a system call */
     NET_INPUT_BYTES_MAX = 256 * 1024 * 1024,  /* unfinished frames of all connections together */
     NET_INPUT_FREE_BYTES = 64 * 1024,         /* each connection may keep this much even if the total is reached */
     NET_ANSWER_BYTES_MAX = 512 * 1024 * 1024, /* unread answers of all clients together */
@@ -76,8 +77,9 @@ void net_close_all(struct net *net, const char *why);
  * loop, and drops all input. */
 void net_finish(struct net *net, const char *why);
 
-/* Sends parts in order: writes at once what the socket takes, and copies the rest. Returns false and sends nothing if
- * the rest would not fit the queue, or if the connection is ending. */
+/* Queues parts in order, for net_flush. If they have NET_AT_ONCE_BYTES and nothing is queued, writes at once what the
+ * socket takes, and copies only the rest. Returns false and sends nothing if they would not fit the queue, or if the
+ * connection is ending. */
 bool connection_send(struct connection *connection, const struct slice *parts, size_t parts_count);
 
 /* Returns the output buffer. Call connection_queued after appending to it. */
