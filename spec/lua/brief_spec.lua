@@ -3,7 +3,7 @@ local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local programs, seeds = require 'spec.support.programs', require 'spec.support.seeds'
 local ffi = core.ffi
-local C = core.load('machine/brief.h', 'machine/reader.h', 'wire/entry.h')
+local C = core.load('machine/brief.h', 'machine/reader.h', 'replica/jobs.h', 'base/memory.h', 'wire/entry.h')
 
 local COMMAND, BATCH, SESSION, DUE, MIB = 4, 5, 6, 7, 1024 * 1024
 
@@ -171,6 +171,46 @@ describe('a command that the loop begins', function()
       assert.is_true(after.lua_bytes_given - given < MIB, name)
       assert.equal(before.spent, after.spent)
       C.machine_apply(m.m, left[0], true, m.results)
+    end
+  end)
+end)
+
+describe('a job that the loop runs in steps', function()
+  -- Applies commands as one job: steps on the loop while it may go on, the rest on the thread. -> the entries of each step
+  local function run(payloads)
+    local loop, thread, records = machine.new { m = SERVICE }, machine.new { m = SERVICE }, {}
+    for at, payload in ipairs(payloads) do records[at] = record(loop.index + at, 1, COMMAND, loop.now, payload) end
+    records = table.concat(records)
+    local job = ffi.gc(ffi.cast('struct machine_job *', C.mem_zalloc(1, ffi.sizeof 'struct machine_job')), C.machine_job_free)
+    job.type, job.records, job.want_results = C.MACHINE_JOB_APPLY, core.slice(records), true
+    local steps, done = {}
+    repeat
+      local before = job.results.count
+      done = C.machine_job_run_briefly(job, loop.m, C.BRIEF_UNITS)
+      steps[#steps + 1] = tonumber(job.results.count - before)
+    until done or not job.steps_on or #steps > #payloads
+    if not done then C.machine_job_run(job, loop.m) end
+    assert.equal(apply(thread, records).digest, loop:digest())
+    assert.equal(#payloads, tonumber(job.results.count))
+    return steps
+  end
+
+  local function short(count, padding)
+    local payloads = {}
+    for at = 1, count do payloads[at] = command('spin', 1, ('x'):rep(padding or 0)) end
+    return payloads
+  end
+
+  it('is done there if all its commands are short, a bounded part at a time', function()
+    assert.same({ C.BRIEF_ENTRIES, C.BRIEF_ENTRIES, 5 }, run(short(2 * C.BRIEF_ENTRIES + 5)))
+    assert.same({ 2, 2, 1 }, run(short(5, math.floor(C.BRIEF_BYTES / 3))))
+  end)
+
+  it('goes to the thread from the first command on that is long, or large', function()
+    for _, payload in ipairs { command('spin', 1e5), short(1, C.BRIEF_BYTES)[1] } do
+      local payloads = short(2 * C.BRIEF_ENTRIES)
+      payloads[C.BRIEF_ENTRIES + 4] = payload
+      assert.same({ C.BRIEF_ENTRIES, 3, 0 }, run(payloads))
     end
   end)
 end)

@@ -16,8 +16,9 @@
 
 enum {
     BRIEF_UNITS = 4000,                /* of a command's or query's budget */
-    BRIEF_BYTES = 4096,                /* of one job's entries */
-    BRIEF_ENTRIES = 32,                /* or queries, of one job */
+    BRIEF_BYTES = 4096,                /* of the entries of one step */
+    BRIEF_ENTRIES = 32,                /* or queries, of one step */
+    BRIEF_TURN_US = 250,               /* after so long the loop begins no other step in this turn */
     BRIEF_COMMANDS = 16,               /* of a batch */
     BRIEF_LIVE = 1000,                 /* live queries, which one entry may hit */
     BRIEF_ANSWERS = 64,                /* of a session that a command lets go of */

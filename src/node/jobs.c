@@ -30,7 +30,11 @@ static void run_machine_job(void *context, void *job)
 
 static bool run_machine_job_briefly(void *context, void *job)
 {
-    return machine_job_run_briefly(job, ((struct node *)context)->machine, BRIEF_UNITS);
+    const struct node *node = context;
+    while (!machine_job_run_briefly(job, node->machine, BRIEF_UNITS))
+        if (!((const struct machine_job *)job)->steps_on || metrics_clock() >= node->brief_until_us)
+            return false;
+    return true;
 }
 
 static bool idle_machine(void *context)

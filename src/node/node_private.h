@@ -74,6 +74,7 @@ struct node {
     struct replica *replica;
     struct worker *log_thread;
     struct worker *machine_thread;
+    uint64_t brief_until_us; /* metrics_clock until which the loop does the machine's work in this turn */
     struct worker *snapshot_thread;
     struct worker *transfer_thread;
     struct node_reader {

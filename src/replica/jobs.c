@@ -231,18 +231,31 @@ void machine_job_run(struct machine_job *job, struct machine *machine)
     end(job, machine);
 }
 
+/* The whole records at the front that one step may take. */
+static struct slice brief_records(struct slice records)
+{
+    struct entry entry;
+    size_t size = 0;
+    if (records.size <= BRIEF_BYTES)
+        return records;
+    while (entry_peek(slice_make(records.data + size, BRIEF_BYTES - size), &entry) == STATUS_OK)
+        size += entry.size;
+    return slice_make(records.data, size);
+}
+
 static bool apply_briefly(struct machine_job *job, struct machine *machine, uint64_t units)
 {
-    struct slice left = job->records;
-    if (left.size > BRIEF_BYTES)
-        return false;
+    const struct slice step = brief_records(records_left(job));
+    struct slice left = step;
     machine_apply_briefly(machine, &left, units, job->want_results, &job->results);
-    job->records_done = job->records.size - left.size;
-    return left.size == 0;
+    job->records_done += step.size - left.size;
+    job->steps_on = left.size < step.size;
+    return job->records_done == job->records.size;
 }
 
 static bool query_briefly(struct machine_job *job, struct machine *machine, uint64_t units)
 {
+    const size_t reached = job->reached;
     uint64_t used = 0;
     for (size_t count = 0; count < BRIEF_ENTRIES && used < units && job->reached < job->queries_count; count++) {
         const struct machine_query_item *item = &job->queries[job->reached];
@@ -255,12 +268,13 @@ static bool query_briefly(struct machine_job *job, struct machine *machine, uint
             break;
         job->reached++;
     }
+    job->steps_on = job->reached > reached && job->results.bytes.size < ANSWERS_BYTES_MAX;
     return job->reached == job->queries_count;
 }
 
 bool machine_job_run_briefly(struct machine_job *job, struct machine *machine, uint64_t units)
 {
-    if (job->begun || (job->type != MACHINE_JOB_APPLY && job->type != MACHINE_JOB_QUERY))
+    if ((job->begun && !job->steps_on) || (job->type != MACHINE_JOB_APPLY && job->type != MACHINE_JOB_QUERY))
         return false;
     begin(job, machine);
     const bool done =

@@ -153,6 +153,7 @@ struct machine_job {
     /* all: set by machine_job_run */
     struct machine_results results;
     bool begun;                   /* machine_job_run_briefly has run */
+    bool steps_on;                /* it did a part of the job, and may do the next */
     struct machine_status status; /* at first, as far as machine_get_marks goes: as it was before the job */
     struct buffer live_hits;      /* numbers of live queries that have read what was changed since: uint32_t each */
     struct buffer catalog;        /* filled when status.catalog_version changed with this job */
@@ -231,8 +232,8 @@ void log_job_run(struct log_job *job, struct storage *storage, struct disk *disk
 /* Runs a job on the thread that owns the machine. */
 void machine_job_run(struct machine_job *job, struct machine *machine);
 
-/* Runs a job on the node's loop, while that thread sleeps, as far as it takes a moment (machine/brief.h). False: the rest
- * is for machine_job_run, also if this is asked again. */
+/* Runs one step of a job on the node's loop, while that thread sleeps: as much as takes a moment (machine/brief.h). True:
+ * the job is done. Else machine_job_run may do the rest; or, if job->steps_on, this may be called again first. */
 bool machine_job_run_briefly(struct machine_job *job, struct machine *machine, uint64_t units);
 
 /* Runs a job on its thread; `disk` is that thread's own. */
