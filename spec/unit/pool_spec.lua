@@ -6,23 +6,54 @@ local C = core.load('base/pool.h')
 describe('a pool', function()
   local function new() return ffi.gc(ffi.new('struct pool'), C.pool_close) end
 
-  it('gives blocks of any size that do not touch each other', function()
-    local pool, random, blocks = new(), core.random(7), {}
-    for round = 1, 20000 do
-      local at = random(200)
-      local old = blocks[at]
-      if old then
-        local bytes = ffi.cast('uint8_t *', old.block)
-        for i = 0, old.size - 1 do assert(bytes[i] == old.mark) end
-        C.pool_free(pool, old.block, old.size)
+  for _, tight in ipairs { false, true } do
+    it('gives blocks of any size that do not touch each other' .. (tight and ', also if it is tight and has lined sizes' or ''), function()
+      local pool, random, blocks = new(), core.random(7), {}
+      pool.tight = tight
+      if tight then pool.lined_sizes[0], pool.lined_sizes[1] = 320, 1088 end
+      for round = 1, 20000 do
+        local at = random(200)
+        local old = blocks[at]
+        if old then
+          assert(ffi.string(old.block, old.size) == string.char(old.mark):rep(old.size))
+          C.pool_free(pool, old.block, old.size)
+        end
+        local size = ({ 400 + random(2000), 320, 1088 })[random(12)] or random(120)
+        local block = C.pool_alloc(pool, size)
+        local lined = tight and (size == 320 or size == 1088) and core.preloaded == ''
+        assert(tonumber(ffi.cast('uintptr_t', block)) % (lined and 64 or tight and 4 or 8) == 0)
+        ffi.fill(block, size, round % 251)
+        blocks[at] = { block = block, size = size, mark = round % 251 }
       end
-      local size = random(12) == 1 and 400 + random(2000) or random(120)
-      local block = C.pool_alloc(pool, size)
-      assert(tonumber(ffi.cast('uintptr_t', block)) % 8 == 0)
-      ffi.fill(block, size, round % 251)
-      blocks[at] = { block = block, size = size, mark = round % 251 }
+      for _, one in pairs(blocks) do C.pool_free(pool, one.block, one.size) end
+    end)
+  end
+
+  it('grows into huge pages, and gives them back', function()
+    if core.preloaded ~= '' then return end
+    -- The bytes of all mappings that ask for huge pages; nil where Linux has none.
+    local function huge_bytes()
+      local there = io.open('/sys/kernel/mm/transparent_hugepage/enabled')
+      if not there then return nil end
+      there:close()
+      local sum, size = 0, 0
+      for line in io.lines('/proc/self/smaps') do
+        size = tonumber(line:match('^Size:%s+(%d+)')) or size
+        if line:find('^VmFlags:.* hg') then sum = sum + size * 1024 end
+      end
+      return sum
     end
-    for _, one in pairs(blocks) do C.pool_free(pool, one.block, one.size) end
+    collectgarbage()
+    local pool, blocks, before = new(), {}, huge_bytes()
+    for i = 1, 15000 do
+      blocks[i] = C.pool_alloc(pool, 500)
+      ffi.fill(blocks[i], 500, i % 251)
+      if i == 4000 then assert.equal(before, huge_bytes()) end
+    end
+    for i, block in ipairs(blocks) do assert(ffi.string(block, 500) == string.char(i % 251):rep(500)) end
+    assert.equal(before and before + 3 * 2 ^ 21, huge_bytes())
+    C.pool_close(pool)
+    assert.equal(before, huge_bytes())
   end)
 
   it('gives a freed block again', function()

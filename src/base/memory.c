@@ -84,6 +84,19 @@ void mem_pages_free(void *pages, size_t size)
     CHECK(pages == NULL || munmap(pages, size) == 0);
 }
 
+void *mem_huge_page(void)
+{
+    /* Of twice as much, the upper aligned part stays. Linux maps downwards, so it joins the previous one in one mapping. */
+    uint8_t *wide = mem_pages(2 * MEM_HUGE_BYTES);
+    const size_t behind = (uintptr_t)wide % MEM_HUGE_BYTES;
+    uint8_t *page = wide + (MEM_HUGE_BYTES - behind);
+    mem_pages_free(wide, MEM_HUGE_BYTES - behind);
+    if (behind > 0)
+        mem_pages_free(page + MEM_HUGE_BYTES, behind);
+    (void)madvise(page, MEM_HUGE_BYTES, MADV_HUGEPAGE); /* a system without huge pages gives small ones */
+    return page;
+}
+
 void mem_keep_freed(void)
 {
     (void)mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES);

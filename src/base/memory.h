@@ -42,6 +42,12 @@ void mem_free(void *pointer);
 void *mem_pages(size_t size);
 void mem_pages_free(void *pages, size_t size);
 
+enum { MEM_HUGE_BYTES = 2 * 1024 * 1024 };
+
+/* Allocates MEM_HUGE_BYTES, cleared, and asks the system to make one huge page of them. Random reads in a large memory
+ * then wait less for page tables. The first write may take all of that memory. mem_pages_free frees them. */
+void *mem_huge_page(void);
+
 /* Has the allocator keep freed memory for the next large block. By itself it gives more than 128 KiB back to the system,
  * and a service that builds a long text spends a third of its time on fresh pages. Of the whole process: calling it again
  * changes nothing. */

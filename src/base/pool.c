@@ -1,7 +1,6 @@
 /* base/pool.c - see base/pool.h. */
 #include "base/pool.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -18,7 +17,7 @@
 #define POOL_PASSES false
 #endif
 
-enum { SLAB_BYTES = 64 * 1024 };
+enum { SLAB_BYTES = 64 * 1024, SMALL_SLABS = 32 };
 
 /* The first bytes of a slab or free block hold the pointer to the next one. */
 static void *next_of(const void *block)
@@ -33,52 +32,84 @@ static void link_to(void *block, void *next)
     memcpy(block, &next, sizeof next);
 }
 
-static void *cut(struct pool *pool, size_t bytes)
+/* The rest of the old slab is lost: it is smaller than one block. */
+static void add_slab(struct pool *pool)
 {
-    if (pool->left < bytes) {
-        /* The rest of the old slab is lost: it is smaller than one small block. */
-        uint8_t *slab = mem_alloc_aligned(POOL_STEP, SLAB_BYTES);
-        link_to(slab, pool->slabs);
-        pool->slabs = slab;
-        pool->at = slab + POOL_STEP;
-        pool->left = SLAB_BYTES - POOL_STEP;
-    }
-    void *block = pool->at;
-    pool->at += bytes;
+    const bool small = pool->slabs_count++ < SMALL_SLABS;
+    uint8_t *slab = small ? mem_alloc_aligned(POOL_LINE, SLAB_BYTES) : mem_huge_page();
+    link_to(slab, pool->slabs);
+    pool->slabs = slab;
+    pool->at = slab + sizeof(void *);
+    pool->left = (small ? SLAB_BYTES : MEM_HUGE_BYTES) - sizeof(void *);
+}
+
+/* Small blocks come from the slab's beginning, lined ones from its end. So no bytes lie between them for alignment. */
+__attribute__((noinline)) static void *cut(struct pool *pool, size_t bytes, bool lined)
+{
+    if (pool->left < bytes)
+        add_slab(pool);
     pool->left -= bytes;
-    return block;
+    if (lined)
+        return pool->at + pool->left;
+    pool->at += bytes;
+    return pool->at - bytes;
+}
+
+/* Returns the list of freed blocks for this size if it is lined, else NULL. */
+static void **lined_list(struct pool *pool, size_t size)
+{
+    for (size_t i = 0; i < POOL_LINED_SIZES; i++)
+        if (size == pool->lined_sizes[i])
+            return &pool->lined_lists[i];
+    return NULL;
+}
+
+/* The bytes that a small block takes. A freed one must hold a pointer. */
+static size_t small_bytes(const struct pool *pool, size_t size)
+{
+    return ((size - 1) | (pool->tight && size > sizeof(void *) ? POOL_STEP - 1 : sizeof(void *) - 1)) + 1;
 }
 
 void *pool_alloc(struct pool *pool, size_t size)
 {
     CHECK(size > 0);
-    if (POOL_PASSES || size > POOL_SMALL_MAX)
+    void **list = lined_list(pool, size);
+    const bool lined = list != NULL;
+    if (POOL_PASSES || (!lined && size > POOL_SMALL_MAX))
         return mem_alloc(size);
-    size_t list = (size - 1) / POOL_STEP;
-    void *block = pool->lists[list];
+    if (!lined) {
+        size = small_bytes(pool, size);
+        list = &pool->lists[size / POOL_STEP - 1];
+    }
+    void *block = *list;
     if (block == NULL)
-        return cut(pool, (list + 1) * POOL_STEP);
-    pool->lists[list] = next_of(block);
+        return cut(pool, size, lined);
+    *list = next_of(block);
     return block;
 }
 
 void pool_free(struct pool *pool, void *block, size_t size)
 {
     CHECK(size > 0);
-    if (POOL_PASSES || size > POOL_SMALL_MAX) {
+    void **list = lined_list(pool, size);
+    if (POOL_PASSES || (list == NULL && size > POOL_SMALL_MAX)) {
         mem_free(block);
         return;
     }
-    size_t list = (size - 1) / POOL_STEP;
-    link_to(block, pool->lists[list]);
-    pool->lists[list] = block;
+    if (list == NULL)
+        list = &pool->lists[small_bytes(pool, size) / POOL_STEP - 1];
+    link_to(block, *list);
+    *list = block;
 }
 
 void pool_close(struct pool *pool)
 {
     while (pool->slabs != NULL) {
         void *next = next_of(pool->slabs);
-        mem_free(pool->slabs);
+        if (--pool->slabs_count < SMALL_SLABS)
+            mem_free(pool->slabs);
+        else
+            mem_pages_free(pool->slabs, MEM_HUGE_BYTES);
         pool->slabs = next;
     }
     *pool = (struct pool){0};

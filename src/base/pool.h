@@ -1,33 +1,47 @@
-/* base/pool.h - an allocator for small, short-lived blocks: rows of the state tree, objects of a Lua state.
+/* base/pool.h - an allocator for small blocks: rows and nodes of the state tree, objects of a Lua state.
  *
- * The general allocator is too slow for such blocks. A pool keeps freed blocks in lists by size, in steps of 8 bytes.
- * Larger blocks go to base/memory.h. The caller passes a block's size when it frees the block. A pool returns memory to
- * the system only when it is closed. Only one thread at a time may use a pool. Under AddressSanitizer each block is a
- * separate allocation, so that misuse is detected.
+ * The general allocator is too slow for such blocks. A pool cuts them from slabs, and keeps freed ones in lists by size.
+ * Larger blocks go to base/memory.h. The caller passes a block's size when it frees the block. The first slabs are
+ * small, so a small pool takes little memory; the later ones are huge pages. A pool returns memory to the system only
+ * when it is closed. Only one thread at a time may use a pool. Under AddressSanitizer each block is a separate
+ * allocation, so that misuse is detected.
  */
 #ifndef BASE_POOL_H
 #define BASE_POOL_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-enum { POOL_STEP = 8, POOL_SMALL_MAX = 512, POOL_LISTS = POOL_SMALL_MAX / POOL_STEP };
-
-/* A zeroed struct is an empty pool. */
-struct pool {
-    void *lists[POOL_LISTS]; /* freed blocks of (i + 1) * POOL_STEP bytes */
-    uint8_t *at;             /* the unused part of the newest slab */
-    size_t left;
-    void *slabs; /* all slabs, newest first */
+enum {
+    POOL_STEP = 4,
+    POOL_SMALL_MAX = 512,
+    POOL_LISTS = POOL_SMALL_MAX / POOL_STEP,
+    POOL_LINE = 64, /* bytes of a cache line */
+    POOL_LINED_SIZES = 2
 };
 
-/* Allocates `size` > 0 bytes, 8-byte aligned, not cleared. */
+/* A zeroed struct is an empty pool. Set `tight` and `lined_sizes` before the first block. */
+struct pool {
+    bool tight;  /* small blocks are aligned to 4 bytes, not to 8 */
+    uint8_t *at; /* the unused part of the newest slab */
+    size_t left;
+    void *slabs; /* all slabs, newest first */
+    size_t slabs_count;
+    /* Blocks of exactly these sizes come from the slabs too, and begin with a cache line. Each size is a multiple of
+     * POOL_LINE, of at most 32 KiB; 0: none. */
+    size_t lined_sizes[POOL_LINED_SIZES];
+    void *lined_lists[POOL_LINED_SIZES];
+    void *lists[POOL_LISTS]; /* freed blocks of (i + 1) * POOL_STEP bytes */
+};
+
+/* Allocates `size` > 0 bytes, not cleared. They are aligned to 8 bytes; in a tight pool to 4, unless the size is lined. */
 void *pool_alloc(struct pool *pool, size_t size);
 
 /* Frees a block that pool_alloc gave for this size. */
 void pool_free(struct pool *pool, void *block, size_t size);
 
-/* Frees all slabs, and with them every small block. The caller must have freed larger blocks one by one. */
+/* Frees all slabs, and with them every small or lined block. The caller must have freed other blocks one by one. */
 void pool_close(struct pool *pool);
 
 #endif
