@@ -119,8 +119,8 @@ describe('the source', function()
 
   it('keeps raft/ and state/ pure: no symbol but their own, base, and memcpy and its kin', function()
     for _, room in ipairs { 'raft', 'state' } do
-      local allowed, wrong = { memcpy = true, memmove = true, memset = true, memcmp = true, _GLOBAL_OFFSET_TABLE_ = true,
-        __stack_chk_fail = true }, {}
+      local allowed, wrong = { memcpy = true, memmove = true, memset = true, memcmp = true, memchr = true,
+        _GLOBAL_OFFSET_TABLE_ = true, __stack_chk_fail = true }, {}
       for _, line in ipairs(lines_of(('nm --defined-only %s/%s/*.o %s/base/*.o'):format(BUILD, room, BUILD))) do
         local name = line:match('^%x+ [TDBR] (.+)$')
         if name then allowed[name] = true end

@@ -54,9 +54,9 @@ local function view_range(view, lo, hi, reverse)
   return text
 end
 
-local function random_key(random)
+local function draw_key(random)
   local kind = random(4)
-  if kind == 1 then return ('a'):rep(random(60)) .. random(3) end
+  if kind == 1 then return ('a'):rep(random(4) == 1 and 124 + random(4) or random(60)) .. random(3) end
   return ('k%0' .. random(3) .. 'd'):format(random(200))
 end
 
@@ -85,20 +85,28 @@ local function history(seed)
   local marks, views, cursors = {}, {}, {}
   C.tree_set_first_user_map(tree, 0x6b303130) -- keys from k010 on
 
+  -- Often one of the last two again, for the tree remembers where it found a row.
+  local last = { 'k1', 'k2' }
+  local function random_key()
+    local at = random(2)
+    if random(4) > 1 then last[at] = draw_key(random) end
+    return last[at]
+  end
+
   local function put()
-    local key, value = random_key(random), ('v'):rep(random(3)) .. random(1000)
+    local key, value = random_key(), ('v'):rep(random(20) == 1 and 506 + random(4) or random(3)) .. random(1000)
     assert.equal(rows[key] ~= nil, C.tree_replace(tree, core.slice(key), core.slice(value), value_slice))
     if rows[key] then assert.equal(rows[key], core.text(value_slice[0])) end
     rows[key] = value
   end
   local function del()
-    local key = random_key(random)
+    local key = random_key()
     assert.equal(rows[key] ~= nil, C.tree_remove(tree, core.slice(key), value_slice))
     if rows[key] then assert.equal(rows[key], core.text(value_slice[0])) end
     rows[key] = nil
   end
   local function range()
-    local lo, hi = random_key(random), random_key(random)
+    local lo, hi = random_key(), random_key()
     if random(3) == 1 then lo = '' end
     if random(3) == 1 then hi = '' end
     local reverse = random(2) == 1
@@ -107,7 +115,7 @@ local function history(seed)
     assert.equal(count, tonumber(C.tree_count(tree, core.slice(lo), core.slice(hi))))
   end
   local function get()
-    local key = random_key(random)
+    local key = random_key()
     local found = C.tree_get(tree, core.slice(key), value_slice)
     assert.equal(rows[key], found and core.text(value_slice[0]) or nil)
   end
@@ -155,7 +163,7 @@ local function history(seed)
   local function release()
     if #views == 0 then return end
     local v = table.remove(views, random(#views))
-    local lo, reverse = random_key(random), random(2) == 1
+    local lo, reverse = random_key(), random(2) == 1
     assert.equal(model_range(v.rows, lo, '', reverse), view_range(v.view, lo, '', reverse))
     assert.equal(digest_of(v.rows), digest_text(C.view_digest(v.view)))
     assert.equal(digest_text(C.view_rehash(v.view)), digest_text(C.view_digest(v.view)))
@@ -257,6 +265,76 @@ describe('the state tree', function()
         C.tree_commit(tree)
         local broken = C.tree_invariants(tree)
         assert.equal('none', broken ~= nil and ffi.string(broken) or 'none', ('seed %d wave %d'):format(seed, wave))
+      end
+      C.tree_free(tree)
+    end
+  end)
+
+  -- Orders in which the numbers 1 to n come, and their keys. Numbers without zeros in front land between earlier ones.
+  local orders = {
+    upwards = function(i) return ('%07d'):format(i) end,
+    downwards = function(i) return ('%07d'):format(9999999 - i) end,
+    ['between earlier ones'] = function(i) return 'key-' .. i end,
+    ['at random'] = function(i, random) return ('%d/%d'):format(random(1000000), i) end,
+  }
+
+  for name, key_of in pairs(orders) do
+    it('fills its leaves with keys that come ' .. name, function()
+      local tree, random = C.tree_new(), core.random(1)
+      for i = 1, 9999 do C.tree_put(tree, core.slice(key_of(i, random)), core.slice('v')) end
+      local fill = C.tree_fill(tree)
+      assert.is_true(fill > (name == 'at random' and 0.8 or 0.9) and fill <= 1, tostring(fill))
+      C.tree_free(tree)
+    end)
+
+    it('keeps views, loops and undo right while full leaves give rows away, with keys that come ' .. name, function()
+      local tree, random, rows, views = C.tree_new(), core.random(2), {}, {}
+      for round = 0, 11 do
+        views[#views + 1] = { view = C.tree_view(tree), shown = model_range(rows, '', '', false) }
+        local cursor, added = C.tree_cursor_open(tree, core.slice(''), core.slice(''), false), {}
+        local first = C.tree_cursor_next(cursor, key_slice, value_slice) and core.text(key_slice[0]) .. '=v '
+        for i = round * 150 + 1, round * 150 + 150 do
+          added[#added + 1] = key_of(i, random)
+          C.tree_put(tree, core.slice(added[#added]), core.slice('v'))
+        end
+        assert.equal(views[#views].shown, (first or '') .. drain(C.tree_cursor_next, cursor))
+        C.tree_cursor_close(cursor)
+        local kept = round % 3 == 2 and 40 or #added
+        C.tree_rollback(tree, kept)
+        C.tree_commit(tree)
+        for i = 1, kept do rows[added[i]] = 'v' end
+        check_whole(tree, rows)
+      end
+      for _, v in ipairs(views) do
+        assert.equal(v.shown, view_range(v.view, '', '', false))
+        assert.equal(select(2, v.shown:gsub('=', '')), tonumber(C.view_count(v.view, core.slice(''), core.slice('~'))))
+        C.tree_view_release(tree, v.view)
+      end
+      C.tree_free(tree)
+    end)
+  end
+
+  it('stays in order while a window of rows moves downwards', function()
+    for width = 18, 120, 6 do
+      local tree = C.tree_new()
+      for i = 999, 600, -1 do
+        C.tree_put(tree, core.slice(tostring(i)), core.slice('v'))
+        C.tree_del(tree, core.slice(tostring(i + width)))
+        local broken = C.tree_invariants(tree)
+        if broken ~= nil then error(('width %d, row %d: %s'):format(width, i, ffi.string(broken))) end
+      end
+      C.tree_free(tree)
+    end
+  end)
+
+  it('places a key that differs from all others in one byte of their common beginning', function()
+    for size = 1, 52 do
+      local tree, common = C.tree_new(), ('m'):rep(size)
+      for i = 1, 10 do C.tree_put(tree, core.slice(common .. i), core.slice('v')) end
+      local function rank(key) return tonumber(C.tree_count(tree, core.slice(''), core.slice(key))) end
+      for at = 1, size do
+        local function with(byte) return common:sub(1, at - 1) .. byte .. common:sub(at + 1) .. 5 end
+        assert.same({ 0, 5, 10 }, { rank(with 'a'), rank(with 'm'), rank(with 'z') })
       end
       C.tree_free(tree)
     end

@@ -33,6 +33,11 @@ void key_append_text_prefix(struct buffer *key, struct slice text)
     uint8_t *at = buffer_reserve(key, 1 + 2 * text.size);
     size_t size = 0;
     at[size++] = KEY_TEXT;
+    if (text.size > 0 && memchr(text.data, 0, text.size) == NULL) {
+        memcpy(at + size, text.data, text.size);
+        key->size += size + text.size;
+        return;
+    }
     for (size_t i = 0; i < text.size; i++) {
         at[size++] = text.data[i];
         if (text.data[i] == 0)

@@ -19,29 +19,47 @@ struct row *row_new(struct pool *pool, struct slice key, struct slice value, uin
     CHECK(key.size > 0);
     CHECK(key.size <= ROW_KEY_MAX);
     CHECK(value.size < UINT32_MAX - ROW_KEY_MAX);
-    struct row *row = pool_alloc(pool, sizeof *row + key.size + value.size);
-    row->born = born & UINT64_C(0xFFFFFFFFFFFF);
-    row->key_size = (uint16_t)key.size;
-    row->value_size = (uint32_t)value.size;
-    memcpy(row->bytes, key.data, key.size);
+    const bool is_short = key.size <= ROW_SHORT_KEY_MAX && value.size <= ROW_SHORT_VALUE_MAX;
+    const size_t before = is_short ? 0 : sizeof(struct row_sizes);
+    struct row *row = pool_alloc(pool, sizeof *row + before + key.size + value.size);
+    *row = (struct row){.hash = tree_row_hash(key, value),
+                        .born = born & UINT64_C(0xFFFFFFFFFFFF),
+                        .short_key = (is_short ? key.size : 0) & ROW_SHORT_KEY_MAX,
+                        .short_value = value.size & ROW_SHORT_VALUE_MAX};
+    if (!is_short)
+        *(struct row_sizes *)row->bytes =
+            (struct row_sizes){.value = (uint32_t)value.size, .key = (uint16_t)key.size};
+    memcpy(row->bytes + before, key.data, key.size);
     if (value.size > 0)
-        memcpy(row->bytes + key.size, value.data, value.size);
-    row->hash = tree_row_hash(row_key(row), row_value(row));
+        memcpy(row->bytes + before + key.size, value.data, value.size);
     return row;
+}
+
+enum {
+    LEAF_BYTES = sizeof(struct node),
+    INNER_BYTES = LEAF_BYTES + NODE_MAX * (sizeof(struct node *) + sizeof(uint64_t))
+};
+
+_Static_assert(LEAF_BYTES % POOL_LINE == 0 && INNER_BYTES % POOL_LINE == 0, "nodes are whole cache lines");
+_Static_assert((NODE_MAX & (NODE_MAX - 1)) == 0, "a search halves a node evenly");
+
+void node_prepare_pool(struct pool *pool)
+{
+    *pool = (struct pool){.tight = true, .lined_sizes = {LEAF_BYTES, INNER_BYTES}};
 }
 
 size_t node_bytes(const struct node *node)
 {
-    return sizeof *node + (node->leaf ? 0 : NODE_MAX * (sizeof(struct node *) + sizeof(uint64_t)));
+    return node->leaf ? LEAF_BYTES : INNER_BYTES;
 }
 
 struct node *node_new(struct pool *pool, bool leaf, uint64_t born)
 {
-    struct node probe = {.leaf = leaf};
-    struct node *node = pool_alloc(pool, node_bytes(&probe));
+    struct node *node = pool_alloc(pool, leaf ? LEAF_BYTES : INNER_BYTES);
     node->born = born;
     node->count = 0;
     node->common = 0;
+    memset(node->common_bytes, 0, sizeof(uint64_t)); /* has_common reads a whole word */
     node->leaf = leaf;
     return node;
 }
@@ -78,19 +96,42 @@ uint64_t node_total(const struct node *node)
     return total;
 }
 
-/* Eight bytes of the key from `from` on, as a number that sorts like the bytes. Missing bytes are zero. */
-static uint64_t word_at(struct slice key, size_t from)
+/* Eight bytes as a number that sorts like them. */
+static inline uint64_t load_word(const uint8_t *bytes)
+{
+    uint64_t word = 0;
+    memcpy(&word, bytes, 8);
+    return __builtin_bswap64(word);
+}
+
+/* The word of a key's bytes from `from` on. Missing bytes are zero. */
+static inline uint64_t word_at(struct slice key, size_t from)
 {
     if (key.size <= from)
         return 0;
-    uint64_t word = 0;
     const size_t size = key.size - from;
-    if (size >= 8) { /* of known size, so that it is one instruction */
-        memcpy(&word, key.data + from, 8);
-        return __builtin_bswap64(word);
-    }
-    memcpy(&word, key.data + from, size);
-    return __builtin_bswap64(word);
+    if (size >= 8)
+        return load_word(key.data + from);
+    if (key.size >= 8)
+        return load_word(key.data + key.size - 8) << (64 - 8 * size);
+    uint64_t word = 0;
+    for (size_t i = 0; i < size; i++)
+        word |= (uint64_t)key.data[from + i] << (56 - 8 * i);
+    return word;
+}
+
+/* True if the key begins with the node's common part. */
+static inline bool has_common(const struct node *node, struct slice key)
+{
+    const size_t size = node->common;
+    if (key.size < size)
+        return false;
+    if (size < 8)
+        return size == 0 || (word_at(key, 0) ^ load_word(node->common_bytes)) >> (64 - 8 * size) == 0;
+    for (size_t at = 0; at + 8 < size; at += 8)
+        if (load_word(key.data + at) != load_word(node->common_bytes + at))
+            return false;
+    return load_word(key.data + size - 8) == load_word(node->common_bytes + size - 8);
 }
 
 static size_t shared(struct slice left, const uint8_t *right, size_t most)
@@ -125,20 +166,58 @@ void node_set(struct node *node, size_t at, struct row *row)
 {
     node->rows[at] = row;
     struct slice key = row_key(row);
-    if (node->count == 1 || (!node->leaf && (at == 0 || node->count == 2)) ||
-        shared(key, node->common_bytes, node->common) < node->common)
+    if (node->count == 1 || (!node->leaf && (at == 0 || node->count == 2)) || !has_common(node, key))
         node_reword(node);
     else
         node->words[at] = word_at(key, node->common);
 }
 
-/* Returns the first place whose word is >= `word`. */
-static size_t lower(const struct node *node, uint64_t word)
+/* Computes the words of rows that have come. The words of the others stay, unless the common part gets shorter. */
+static void take_rows(struct node *leaf, size_t from, size_t count)
 {
+    for (size_t i = from; i < from + count; i++)
+        __builtin_prefetch(leaf->rows[i]->bytes);
+    for (size_t i = from; i < from + count; i++)
+        node_set(leaf, i, leaf->rows[i]);
+}
+
+void node_give_left(struct node *leaf, struct node *left, size_t count)
+{
+    CHECK(count < leaf->count && left->count + count <= NODE_MAX);
+    memcpy(left->rows + left->count, leaf->rows, count * sizeof *leaf->rows);
+    left->count = (uint16_t)(left->count + count);
+    take_rows(left, left->count - count, count);
+    leaf->count = (uint16_t)(leaf->count - count);
+    memmove(leaf->rows, leaf->rows + count, leaf->count * sizeof *leaf->rows);
+    memmove(leaf->words, leaf->words + count, leaf->count * sizeof *leaf->words);
+}
+
+void node_give_right(struct node *leaf, struct node *right, size_t count)
+{
+    CHECK(count < leaf->count && right->count + count <= NODE_MAX);
+    memmove(right->rows + count, right->rows, right->count * sizeof *right->rows);
+    memmove(right->words + count, right->words, right->count * sizeof *right->words);
+    leaf->count = (uint16_t)(leaf->count - count);
+    memcpy(right->rows, leaf->rows + leaf->count, count * sizeof *leaf->rows);
+    right->count = (uint16_t)(right->count + count);
+    take_rows(right, 0, count);
+}
+
+/* Returns the first place whose word is >= `word`. It halves without branches: the CPU cannot predict where a key lies. */
+static inline size_t lower(const struct node *node, uint64_t word)
+{
+    const uint64_t *words = node->words;
     size_t lo = 0;
-    for (size_t left = node->count; left > 0;) { /* without branches: the CPU cannot predict where a key lies */
+    if (node->count >= NODE_MAX / 2) { /* as most are: then the steps are always the same */
+        lo = (size_t)(words[NODE_MAX / 2 - 1] < word) * (node->count - NODE_MAX / 2u);
+#pragma GCC unroll 8
+        for (size_t half = NODE_MAX / 4; half > 0; half /= 2)
+            lo += (words[lo + half - 1] < word) * half;
+        return lo + (words[lo] < word);
+    }
+    for (size_t left = node->count; left > 0;) {
         size_t half = (left + 1) / 2;
-        lo += node->words[lo + half - 1] < word ? half : 0;
+        lo += words[lo + half - 1] < word ? half : 0;
         left -= half;
     }
     return lo;
@@ -147,14 +226,16 @@ static size_t lower(const struct node *node, uint64_t word)
 void node_prefetch_row(const struct node *node, struct slice key)
 {
     size_t at = lower(node, word_at(key, node->common));
-    if (at < node->count)
-        __builtin_prefetch(node->rows[at]);
+    if (at >= node->count)
+        return;
+    __builtin_prefetch(node->rows[at]);
+    __builtin_prefetch((const void *)((uintptr_t)node->rows[at] + POOL_LINE));
 }
 
-size_t node_search(const struct node *node, struct slice key, bool *equal)
+__attribute__((always_inline)) static inline size_t search(const struct node *node, struct slice key, bool *equal)
 {
     *equal = false;
-    if (key.size < node->common || memcmp(key.data, node->common_bytes, node->common) != 0) {
+    if (!has_common(node, key)) {
         size_t same = shared(key, node->common_bytes, node->common);
         bool below = same == key.size || key.data[same] < node->common_bytes[same];
         return below ? 0 : node->count;
@@ -176,9 +257,14 @@ size_t node_search(const struct node *node, struct slice key, bool *equal)
     return hi;
 }
 
+size_t node_search(const struct node *node, struct slice key, bool *equal)
+{
+    return search(node, key, equal);
+}
+
 size_t node_child(const struct node *node, struct slice key)
 {
     bool equal = false;
-    size_t at = node_search(node, key, &equal);
+    size_t at = search(node, key, &equal);
     return equal || at == 0 ? at : at - 1;
 }

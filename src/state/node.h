@@ -20,17 +20,26 @@
 enum {
     NODE_MAX = TREE_NODE_BYTES / 32, /* rows of a leaf, children of an inner node */
     NODE_MIN = NODE_MAX / 4,         /* a node with fewer rows or children looks for a neighbour to merge with */
-    NODE_COMMON_MAX = 40             /* longest common beginning of keys, in bytes, that a node stores */
+    NODE_SHARE_MIN = NODE_MAX / 16,  /* a full leaf gives a neighbour so many rows or more, or splits */
+    NODE_COMMON_MAX = 48             /* longest common beginning of keys, in bytes, that a node stores */
 };
 
-/* A state may have many millions of rows: so the head has 28 bytes, and none to fill it up. */
+enum { ROW_SHORT_KEY_MAX = 127, ROW_SHORT_VALUE_MAX = 511 };
+
+/* A state may have many millions of rows: so the head has 24 bytes, and none to fill it up. A row whose key or value is
+ * too long for it has short_key 0, and its bytes begin with a struct row_sizes. */
 struct row {
     struct hash128 hash;
     uint64_t born : 48;
-    uint64_t key_size : 16;
-    uint32_t value_size;
+    uint64_t short_key : 7;
+    uint64_t short_value : 9;
     uint8_t bytes[];
 } __attribute__((packed, aligned(4)));
+
+struct row_sizes {
+    uint32_t value;
+    uint16_t key;
+} __attribute__((packed, may_alias));
 
 struct node {
     uint64_t born;
@@ -53,25 +62,34 @@ struct row *row_new(struct pool *pool, struct slice key, struct slice value, uin
 
 static inline struct slice row_key(const struct row *row)
 {
-    return slice_make(row->bytes, row->key_size);
+    const struct row_sizes *sizes = (const struct row_sizes *)row->bytes;
+    return row->short_key > 0 ? slice_make(row->bytes, row->short_key) : slice_make(sizes + 1, sizes->key);
 }
 
 static inline struct slice row_value(const struct row *row)
 {
-    return slice_make(row->bytes + row->key_size, row->value_size);
+    const struct slice key = row_key(row);
+    const struct row_sizes *sizes = (const struct row_sizes *)row->bytes;
+    return slice_make(key.data + key.size, row->short_key > 0 ? (size_t)row->short_value : sizes->value);
 }
 
 static inline size_t row_bytes(const struct row *row)
 {
-    return sizeof *row + row->key_size + row->value_size;
+    const struct slice value = row_value(row);
+    return (size_t)(value.data - (const uint8_t *)row) + value.size;
 }
 
-/* Prefetches all parts of the node that a search reads. Otherwise the search would wait for one after the other. */
+/* Prefetches all parts of a leaf, or those of an inner node that a search may read. Otherwise the search would wait for one
+ * after the other. */
 static inline void node_prefetch(const struct node *node)
 {
-    for (size_t at = 0; at < offsetof(struct node, rows); at += 64)
+#pragma GCC unroll 32
+    for (size_t at = 0; at < sizeof *node; at += POOL_LINE)
         __builtin_prefetch((const char *)node + at);
 }
+
+/* Prepares an empty pool for rows and nodes. */
+void node_prepare_pool(struct pool *pool);
 
 struct node *node_new(struct pool *pool, bool leaf, uint64_t born);
 struct node *node_copy(struct pool *pool, const struct node *node, uint64_t born);
@@ -88,6 +106,11 @@ void node_reword(struct node *node);
 /* Sets rows[at] and its word. Shortens the common part if the key does not share it. `count` already includes the
  * row. */
 void node_set(struct node *node, size_t at, struct row *row);
+
+/* Moves the first `count` rows of a leaf to the end of the leaf before it; its last ones to the beginning of the leaf
+ * behind it. */
+void node_give_left(struct node *leaf, struct node *left, size_t count);
+void node_give_right(struct node *leaf, struct node *right, size_t count);
 
 /* Prefetches the row of a leaf that may have this key. */
 void node_prefetch_row(const struct node *node, struct slice key);

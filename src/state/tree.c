@@ -1,4 +1,4 @@
-/* state/tree.c - changing the tree: put, delete, undo; retiring rows and nodes that views may see. See state/tree.h. */
+/* state/tree.c - finding rows, and changing the tree: put, delete, undo. See state/tree.h. */
 #include "state/tree.h"
 
 #include <string.h>
@@ -10,6 +10,9 @@
 struct tree *tree_new(void)
 {
     struct tree *tree = mem_zalloc(1, sizeof *tree);
+    node_prepare_pool(&tree->pool);
+    tree->recent = mem_zalloc(1, sizeof *tree->recent);
+    tree->version = 1;
     tree->epoch = 1;
     tree->root = node_new(&tree->pool, true, tree->epoch);
     return tree;
@@ -36,6 +39,7 @@ void tree_free(struct tree *tree)
     pool_close(&tree->pool);
     mem_free(tree->changes);
     mem_free(tree->retired);
+    mem_free(tree->recent);
     mem_free(tree);
 }
 
@@ -75,122 +79,6 @@ struct hash128 tree_digest(const struct tree *tree)
     return tree->digest;
 }
 
-/* --- what views may see --------------------------------------------------------------------------------------------- */
-
-static bool seen_by_a_view(const struct tree *tree, uint64_t born)
-{
-    return tree->views != NULL && born <= tree->views->epoch;
-}
-
-static void retire(struct tree *tree, void *pointer, size_t bytes, uint64_t born)
-{
-    if (!seen_by_a_view(tree, born)) {
-        pool_free(&tree->pool, pointer, bytes);
-        return;
-    }
-    MEM_RESERVE(tree->retired, tree->retired_capacity, tree->retired_count + 1);
-    tree->retired[tree->retired_count++] =
-        (struct retired){.pointer = pointer, .bytes = bytes, .born = born, .died = tree->epoch};
-    tree->retired_bytes += bytes;
-}
-
-void tree_drop_row(struct tree *tree, struct row *row)
-{
-    retire(tree, row, row_bytes(row), row->born);
-}
-
-static void drop_node(struct tree *tree, struct node *node)
-{
-    if (!node->leaf)
-        for (size_t i = 0; i < node->count; i++)
-            tree_drop_row(tree, node->firsts[i]);
-    retire(tree, node, node_bytes(node), node->born);
-}
-
-/* Returns a node that may be changed in place: `node` itself, or a copy if a view may see `node`. */
-static struct node *own(struct tree *tree, struct node *node)
-{
-    if (!seen_by_a_view(tree, node->born))
-        return node;
-    struct node *copy = node_copy(&tree->pool, node, tree->epoch);
-    drop_node(tree, node);
-    return copy;
-}
-
-struct view *tree_view(struct tree *tree)
-{
-    CHECK_EQ(tree->changes_count, 0);
-    struct view *view = mem_zalloc(1, sizeof *view);
-    *view = (struct view){.root = tree->root,
-                          .epoch = tree->epoch,
-                          .digest = tree->digest,
-                          .rows = tree->rows,
-                          .bytes = tree->bytes,
-                          .next = tree->views};
-    tree->views = view;
-    tree->epoch++;
-    return view;
-}
-
-static bool still_seen(const struct tree *tree, const struct retired *retired)
-{
-    for (const struct view *view = tree->views; view != NULL; view = view->next)
-        if (view->epoch >= retired->born && view->epoch < retired->died)
-            return true;
-    return false;
-}
-
-void tree_view_release(struct tree *tree, struct view *view)
-{
-    struct view **at = &tree->views;
-    while (*at != view) {
-        CHECK(*at != NULL);
-        at = &(*at)->next;
-    }
-    *at = view->next;
-    mem_free(view);
-    tree->sweep_again = tree->sweeping;
-    tree->sweeping = true;
-}
-
-/* Ends a sweep: the list keeps what views still see. */
-static void end_sweep(struct tree *tree)
-{
-    tree->retired_count = tree->sweep_kept;
-    tree->sweep_at = 0;
-    tree->sweep_kept = 0;
-    tree->sweeping = tree->sweep_again;
-    tree->sweep_again = false;
-    if (tree->retired_count > 0)
-        return;
-    mem_free(tree->retired);
-    tree->retired = NULL;
-    tree->retired_capacity = 0;
-}
-
-bool tree_sweep(struct tree *tree, size_t most)
-{
-    if (!tree->sweeping)
-        return false;
-    for (; most > 0 && tree->sweep_at < tree->retired_count; most--) {
-        const struct retired retired = tree->retired[tree->sweep_at++];
-        if (still_seen(tree, &retired)) {
-            tree->retired[tree->sweep_kept++] = retired;
-        } else {
-            tree->retired_bytes -= retired.bytes;
-            pool_free(&tree->pool, retired.pointer, retired.bytes);
-        }
-    }
-    if (tree->sweep_at == tree->retired_count)
-        end_sweep(tree);
-    return tree->sweeping;
-}
-
-uint64_t tree_view_bytes(const struct tree *tree)
-{
-    return tree->retired_bytes;
-}
-
 /* --- reading ---------------------------------------------------------------------------------------------------------- */
 
 static const struct node *find_leaf(const struct node *node, struct slice key)
@@ -209,9 +97,28 @@ static struct row **find_in(const struct node *node, struct slice key)
     return equal ? (struct row **)(uintptr_t)&node->rows[at] : NULL;
 }
 
+/* Returns the place of the row that was found last, if it has this key. Else NULL. A command mostly writes the row that it
+ * has just read. */
+static struct row **find_recent(const struct tree *tree, struct slice key)
+{
+    const struct recent *recent = tree->recent;
+    return recent->version == tree->version && slice_equal(row_key(*recent->place), key) ? recent->place : NULL;
+}
+
+/* Returns the place of the row with this key, or NULL. */
+static struct row **find(const struct tree *tree, struct slice key)
+{
+    struct row **place = find_recent(tree, key);
+    if (place == NULL)
+        place = find_in(find_leaf(tree->root, key), key);
+    if (place != NULL)
+        *tree->recent = (struct recent){.place = place, .version = tree->version};
+    return place;
+}
+
 bool tree_get(const struct tree *tree, struct slice key, struct slice *value)
 {
-    struct row **row = find_in(find_leaf(tree->root, key), key);
+    struct row **row = find(tree, key);
     if (row == NULL)
         return false;
     *value = row_value(*row);
@@ -220,10 +127,10 @@ bool tree_get(const struct tree *tree, struct slice key, struct slice *value)
 
 bool tree_rot(struct tree *tree, struct slice key, uint8_t bit)
 {
-    struct row **row = find_in(find_leaf(tree->root, key), key);
-    if (row == NULL || (*row)->value_size == 0)
+    struct row **row = find(tree, key);
+    if (row == NULL || row_value(*row).size == 0)
         return false;
-    (*row)->bytes[(*row)->key_size + (*row)->value_size - 1] ^= (uint8_t)(1u << bit);
+    ((uint8_t *)*row)[row_bytes(*row) - 1] ^= (uint8_t)(1u << bit);
     return true;
 }
 
@@ -235,6 +142,16 @@ uint64_t tree_count(const struct tree *tree, struct slice lo, struct slice hi)
 }
 
 /* --- changing: rows -------------------------------------------------------------------------------------------------- */
+
+/* Returns a node that may be changed in place: `node` itself, or a copy if a view may see `node`. */
+static struct node *own(struct tree *tree, struct node *node)
+{
+    if (!tree_seen_by_a_view(tree, node->born))
+        return node;
+    struct node *copy = node_copy(&tree->pool, node, tree->epoch);
+    tree_drop_node(tree, node);
+    return copy;
+}
 
 /* close_gap removes the row or child at `at`. open_gap makes room for one. */
 static void close_gap(struct node *node, size_t at)
@@ -290,7 +207,7 @@ static void merge(struct tree *tree, struct node *left, struct node *right)
     left->count = (uint16_t)(left->count + right->count);
     node_reword(left);
     right->count = 0; /* `left` has its keys: free the node alone */
-    drop_node(tree, right);
+    tree_drop_node(tree, right);
 }
 
 /* Chooses where to split a full node when something is inserted at `at`: at its end if rows come in order, else in the
@@ -317,6 +234,46 @@ static struct node *make_place(struct tree *tree, struct node *node, size_t *at,
     return to;
 }
 
+/* Sets the key of a child that is not empty to the child's least key. */
+static void set_first(struct tree *tree, struct node *node, size_t child)
+{
+    struct row *old = node->firsts[child];
+    node_set(node, child,
+             row_new(&tree->pool, row_key(node->children[child]->rows[0]), slice_make(NULL, 0), tree->epoch));
+    tree_drop_row(tree, old);
+}
+
+static size_t least(size_t a, size_t b)
+{
+    return a < b ? a : b;
+}
+
+/* Makes room for `key` in a full leaf, a child of `node`, if a neighbour can take rows. Splits alone leave a third to half
+ * of the leaves' places empty. The neighbour gets all that it can take from its side of the key: so keys that come in
+ * order, upwards or downwards, leave full leaves behind. The key still belongs into this leaf. */
+static void share_rows(struct tree *tree, struct node *node, size_t child, struct slice key)
+{
+    struct node **leaves = node->children;
+    bool equal = false;
+    const size_t at = node_search(leaves[child], key, &equal);
+    const size_t to_left = child > 0 && at > 0 ? least(NODE_MAX - leaves[child - 1]->count, at - 1) : 0;
+    const size_t to_right = child + 1 < node->count ? least(NODE_MAX - leaves[child + 1]->count, NODE_MAX - at) : 0;
+    if (to_left < NODE_SHARE_MIN && to_right < NODE_SHARE_MIN)
+        return;
+    const size_t left = to_left >= to_right ? child - 1 : child;
+    leaves[left] = own(tree, leaves[left]);
+    leaves[left + 1] = own(tree, leaves[left + 1]);
+    if (left < child)
+        node_give_left(leaves[child], leaves[left], to_left);
+    else
+        node_give_right(leaves[child], leaves[child + 1], to_right);
+    node_counts(node)[left] = leaves[left]->count;
+    node_counts(node)[left + 1] = leaves[left + 1]->count;
+    if (left == 0)
+        set_first(tree, node, 0); /* as for a split: see insert */
+    set_first(tree, node, left + 1);
+}
+
 /* Inserts `row`, whose key is new. Returns the node that replaces `node`. *right gets a new node that follows it, or
  * NULL. */
 static struct node *insert(struct tree *tree, struct node *node, struct row *row, struct node **right)
@@ -333,18 +290,17 @@ static struct node *insert(struct tree *tree, struct node *node, struct row *row
     }
     size_t child = node_child(node, row_key(row));
     struct node *sibling = NULL;
+    if (node->children[child]->leaf && node->children[child]->count == NODE_MAX)
+        share_rows(tree, node, child, row_key(row));
     node->children[child] = insert(tree, node->children[child], row, &sibling);
-    node_counts(node)[child] = node_total(node->children[child]);
+    node_counts(node)[child]++;
     if (sibling == NULL)
         return node;
-    if (child == 0) {
-        /* Child 0 also takes keys below firsts[0]. So lower firsts[0] to the child's least key, or the key of the new
-         * sibling could be below it. */
-        struct row *old = node->firsts[0];
-        node_set(node, 0,
-                 row_new(&tree->pool, row_key(node->children[0]->rows[0]), slice_make(NULL, 0), tree->epoch));
-        tree_drop_row(tree, old);
-    }
+    node_counts(node)[child] = node_total(node->children[child]);
+    /* Child 0 also takes keys below firsts[0]. So lower firsts[0] to the child's least key, or the key of the new sibling
+     * could be below it. */
+    if (child == 0)
+        set_first(tree, node, 0);
     size_t at = child + 1;
     struct node *to = make_place(tree, node, &at, right);
     to->children[at] = sibling;
@@ -377,7 +333,7 @@ static void insert_row(struct tree *tree, struct row *row)
 static void tidy_child(struct tree *tree, struct node *node, size_t at)
 {
     if (node->children[at]->count == 0) {
-        drop_node(tree, node->children[at]);
+        tree_drop_node(tree, node->children[at]);
         tree_drop_row(tree, node->firsts[at]);
         close_gap(node, at);
         return;
@@ -431,7 +387,7 @@ static struct row *take_out_row(struct tree *tree, struct slice key)
     while (!tree->root->leaf && tree->root->count <= 1) {
         struct node *old = tree->root;
         tree->root = old->count == 1 ? old->children[0] : node_new(&tree->pool, true, tree->epoch);
-        drop_node(tree, old);
+        tree_drop_node(tree, old);
     }
     return out;
 }
@@ -460,7 +416,7 @@ static struct row *replace_row(struct tree *tree, struct row *row)
 
 static void account(struct tree *tree, const struct row *row, bool in)
 {
-    uint64_t bytes = (uint64_t)row->key_size + row->value_size;
+    uint64_t bytes = row_key(row).size + row_value(row).size;
     unsigned __int128 sum = (unsigned __int128)tree->digest.hi << 64 | tree->digest.lo;
     unsigned __int128 hash = (unsigned __int128)row->hash.hi << 64 | row->hash.lo;
     sum = in ? sum + hash : sum - hash;
@@ -490,10 +446,13 @@ static bool give_old(const struct row *before, struct slice *old)
 
 bool tree_replace(struct tree *tree, struct slice key, struct slice value, struct slice *old)
 {
-    const struct node *leaf = find_leaf(tree->root, key);
-    node_prefetch_row(leaf, key); /* loads while the new row is made */
+    struct row **place = find_recent(tree, key);
+    const struct node *leaf = place == NULL ? find_leaf(tree->root, key) : NULL;
+    if (leaf != NULL)
+        node_prefetch_row(leaf, key); /* loads while the new row is made */
     struct row *row = row_new(&tree->pool, key, value, tree->epoch);
-    struct row **place = find_in(leaf, row_key(row));
+    if (leaf != NULL)
+        place = find_in(leaf, key);
     struct row *before = NULL;
     if (place == NULL) {
         insert_row(tree, row);
@@ -520,7 +479,7 @@ bool tree_put(struct tree *tree, struct slice key, struct slice value)
 
 bool tree_remove(struct tree *tree, struct slice key, struct slice *old)
 {
-    if (find_in(find_leaf(tree->root, key), key) == NULL)
+    if (find(tree, key) == NULL)
         return false;
     struct row *before = take_out_row(tree, key);
     tree->version++;

@@ -27,7 +27,8 @@ struct tree *tree_new(void);
 /* Frees the tree and its rows. All views must have been released. */
 void tree_free(struct tree *tree);
 
-/* Finds a row. Returns false if no row has this key. The value is borrowed until the next change of the tree. */
+/* Finds a row. Returns false if no row has this key. The value is borrowed until the next change of the tree. Only the
+ * owner's thread may call it. */
 bool tree_get(const struct tree *tree, struct slice key, struct slice *value);
 
 /* Puts a row, or replaces the one with the same key. Copies `key`, which has 1 to ROW_KEY_MAX bytes, and `value`; both
@@ -116,6 +117,9 @@ uint64_t tree_view_bytes(const struct tree *tree);
 /* Flips a bit of the last byte of a row's value in place, like corrupt memory: digest and row hash stay the same. Tests
  * use it to prove that nodes find such damage. Returns false if there is no such row, or its value is empty. */
 bool tree_rot(struct tree *tree, struct slice key, uint8_t bit);
+
+/* Returns the share of the leaves' places that hold a row, 0 to 1. Specs bound the tree's memory by it. O(leaves). */
+double tree_fill(const struct tree *tree);
 
 /* Checks the tree's shape, counts, bytes and digest. Returns NULL, or a static sentence that says what is wrong.
  * O(n). */

@@ -29,6 +29,12 @@ struct view {
     struct view *next; /* living views, youngest first */
 };
 
+/* Where the row is that was found last. */
+struct recent {
+    struct row **place;
+    uint64_t version; /* the tree's version for which `place` is valid; 0: none */
+};
+
 struct tree {
     struct node *root; /* a leaf at first; never NULL */
     struct hash128 digest;
@@ -37,10 +43,11 @@ struct tree {
     uint64_t user_rows; /* rows whose keys begin with first_user_map or more */
     uint64_t user_bytes;
     uint32_t first_user_map;
-    uint64_t epoch;   /* grows with each view and each cursor */
-    uint64_t version; /* grows when a node changes; a cursor's path is valid while the version is the same */
-    uint64_t serial;  /* of the latest change */
-    uint64_t steps;   /* the result of tree_steps */
+    uint64_t epoch;        /* grows with each view and each cursor */
+    uint64_t version;      /* grows when a node changes; a cursor's path is valid while the version is the same */
+    uint64_t serial;       /* of the latest change */
+    uint64_t steps;        /* the result of tree_steps */
+    struct recent *recent; /* apart, for reading a constant tree changes it */
     struct change *changes;
     size_t changes_count;
     size_t changes_capacity;
@@ -59,15 +66,22 @@ struct tree {
 /* True if the tree counts this row separately (tree_set_first_user_map). */
 static inline bool tree_is_user_row(const struct tree *tree, const struct row *row)
 {
-    const uint8_t *key = row->bytes;
-    if (row->key_size < 4)
+    const uint8_t *key = row_key(row).data;
+    if (row_key(row).size < 4)
         return false;
     return ((uint32_t)key[0] << 24 | (uint32_t)key[1] << 16 | (uint32_t)key[2] << 8 | key[3]) >=
            tree->first_user_map;
 }
 
-/* Frees the row, or retires it while a view may see it. */
+/* True if a view may see a row or node of this epoch. */
+static inline bool tree_seen_by_a_view(const struct tree *tree, uint64_t born)
+{
+    return tree->views != NULL && born <= tree->views->epoch;
+}
+
+/* Free a row or a node, or retire it while a view may see it. An inner node's keys go with it, a leaf's rows do not. */
 void tree_drop_row(struct tree *tree, struct row *row);
+void tree_drop_node(struct tree *tree, struct node *node);
 
 /* A place in a tree or view: path from the root to a row. */
 enum { PATH_MAX_DEPTH = 24 };

@@ -112,10 +112,10 @@ static void add_row(struct sums *sums, const struct row *row)
     struct hash128 hash = tree_row_hash(row_key(row), row_value(row));
     sums->digest += (unsigned __int128)hash.hi << 64 | hash.lo;
     sums->rows++;
-    sums->bytes += (uint64_t)row->key_size + row->value_size;
+    sums->bytes += row_key(row).size + row_value(row).size;
     if (sums->tree != NULL && tree_is_user_row(sums->tree, row)) {
         sums->user_rows++;
-        sums->user_bytes += (uint64_t)row->key_size + row->value_size;
+        sums->user_bytes += row_key(row).size + row_value(row).size;
     }
     if (hash.lo != row->hash.lo || hash.hi != row->hash.hi)
         sums->broken = "a row's hash is not its row's";
@@ -140,6 +140,8 @@ static void add_node(struct sums *sums, const struct node *node, int depth)
         const struct node *child = node->children[i];
         if (node_total(child) != node_counts_const(node)[i])
             sums->broken = "a count of rows is wrong";
+        if (i > 0 && slice_compare(row_key(node->firsts[i - 1]), key) >= 0)
+            sums->broken = "the keys of children are out of order";
         if (child->count == 0)
             sums->broken = "an empty node";
         if (child->count > 0 && i > 0 && slice_compare(key, row_key(child->rows[0])) > 0)
@@ -156,6 +158,19 @@ struct hash128 view_rehash(const struct view *view)
     struct sums sums = {0};
     add_node(&sums, view->root, 0);
     return (struct hash128){.lo = (uint64_t)sums.digest, .hi = (uint64_t)(sums.digest >> 64)};
+}
+
+static uint64_t count_leaves(const struct node *node)
+{
+    uint64_t leaves = node->leaf;
+    for (size_t i = 0; !node->leaf && i < node->count; i++)
+        leaves += count_leaves(node->children[i]);
+    return leaves;
+}
+
+double tree_fill(const struct tree *tree)
+{
+    return (double)tree->rows / (double)(count_leaves(tree->root) * NODE_MAX);
 }
 
 const char *tree_invariants(const struct tree *tree)
