@@ -319,6 +319,26 @@ bench-peers: all bench-peers-programs ## tidelock beside etcd, the C raft librar
 bench-failover: all bench-peers-programs ## tidelock beside etcd: how long no write is acknowledged, leaders killed and transferred
 	@BIN=$(CURDIR)/$(BUILD)/peers exec bash spec/bench/peers/failover.sh
 
+# Settings by environment: ENTRIES=1000000 REPS=3, and those that spec/bench/peers/restart.sh names.
+bench-restart: all bench-peers-programs ## tidelock beside its peers: a restart with a million entries; memory and CPU at rest
+	@BIN=$(CURDIR)/$(BUILD)/peers exec bash spec/bench/peers/restart.sh
+
+# Runs a script of spec/bench with its data on the disk of the clone, and with as many files as it may open.
+RUN_BENCH = ulimit -Sn $$(ulimit -Hn); TMPDIR=$${TMPDIR:-$(CURDIR)/$(BUILD)} exec $(BUILD)/tidelock run
+
+# Settings by environment: SECS=2 REPS=3, and those that spec/bench/growth.lua and reads.lua name.
+bench-growth: all $(BUILD)/peers/loadgen ## what kv.set costs as rows, values, nodes and clients grow
+	@$(RUN_BENCH) spec/bench/growth.lua $(BUILD)/peers/loadgen
+
+bench-reads: all $(BUILD)/peers/loadgen ## linearizable reads a second, at the leader and at each follower
+	@$(RUN_BENCH) spec/bench/reads.lua $(BUILD)/peers/loadgen
+
+build/.trace-deps:
+	$(call need,perf:linux-perf /usr/sbin/filefrag:e2fsprogs)
+
+bench-durable: all build/.trace-deps ## trace the disk (as root): each write is durable on a majority before it is answered
+	@$(RUN_BENCH) spec/bench/durable.lua
+
 bench-peers-programs: $(BUILD)/peers/loadgen build/.peers-deps
 	@$(CC) $(CFLAGS_ALL) -o $(BUILD)/peers/limits spec/bench/peers/limits.c
 	@$(CC) $(CFLAGS_ALL) -o $(BUILD)/peers/raftnode spec/bench/peers/raftnode.c -lraft -luv
@@ -329,7 +349,7 @@ $(BUILD)/peers/loadgen: $(wildcard spec/bench/peers/loadgen/*) $(CORE_OBJ)
 
 # Settings by environment: SECS=10 REPS=3, and those that spec/bench/transfers.lua names.
 bench-transfers: all bench-peers-programs ## SpacetimeDB's public benchmark, transfers between accounts: tidelock, Redis with Lua, etcd
-	@TMPDIR=$${TMPDIR:-$(CURDIR)/$(BUILD)/peers} $(BUILD)/tidelock run spec/bench/transfers.lua $(BUILD)/peers/loadgen
+	@$(RUN_BENCH) spec/bench/transfers.lua $(BUILD)/peers/loadgen
 
 build/.redis-deps:
 	$(call need,redis-server:redis-server)

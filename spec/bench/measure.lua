@@ -1,5 +1,5 @@
 -- measure.lua: figures of processes under a load: windows of time with the CPU that was used in them, latencies within them.
-local sys = require 'tidelock.sys'
+local sys, json = require 'tidelock.sys', require 'tidelock.json'
 
 local measure = {}
 
@@ -8,6 +8,36 @@ local function read(path)
   local text = file and file:read('*a')
   if file then file:close() end
   return text
+end
+
+-- -> the number in a variable of the environment, else the default
+function measure.setting(name, default) return tonumber(os.getenv(name)) or default end
+
+-- Runs a command of the shell. -> what it wrote
+function measure.output(command)
+  local pipe = assert(io.popen(command))
+  local said = pipe:read '*a'
+  pipe:close()
+  return said
+end
+
+-- Asks `condition` until it returns something. -> that. Raises an error after `seconds`.
+function measure.wait(what, seconds, condition)
+  local deadline = sys.now() + seconds
+  repeat
+    local got = condition()
+    if got then return got end
+    sys.sleep(0.02)
+  until sys.now() > deadline
+  error('it did not happen in time: ' .. what, 0)
+end
+
+-- Runs loadgen to its end. -> its result as a table. Raises an error if a request failed.
+function measure.run(program, words)
+  local said = measure.output(('%s %s'):format(program, words))
+  local is_json, found = pcall(json.decode, said)
+  if not is_json or found.errors > 0 or found.unanswered > 0 then error(('%s %s: %s'):format(program, words, said), 0) end
+  return found
 end
 
 -- Clock ticks, 100 a second: of the whole machine; of processes, with their children that have ended.
@@ -36,7 +66,9 @@ end
 
 -- --- windows: pids says whose CPU is the measured ones' ---
 
-function measure.begin(pids)
+-- with_clients: this script counts among the measured ones, with the programs that it has run to their end
+function measure.begin(pids, with_clients)
+  if with_clients then pids = { 'self', unpack(pids) } end
   return { from = sys.now(), busy = busy(), used = used(pids), pids = pids }
 end
 

@@ -9,7 +9,7 @@ package.path = arg[0]:gsub('[^/]*$', '') .. '?.lua;' .. package.path
 local sys, measure = require 'tidelock.sys', require 'measure'
 
 local program = assert(arg[1], 'which loadgen?')
-local function setting(name, default) return tonumber(os.getenv(name)) or default end
+local setting, wait = measure.setting, measure.wait
 local ROWS, VALUE, RATE, ROUNDS = setting('ROWS', 5000000), setting('VALUE', 184), setting('RATE', 2000), setting('ROUNDS', 3)
 local PARTS = ' ' .. (os.getenv('PARTS') or 'pause transfer redis') .. ' '
 local QUIET_S_MIN, QUIET_S_MAX = 10, 60
@@ -17,16 +17,6 @@ local QUIET_S_MIN, QUIET_S_MAX = 10, 60
 local function say(format, ...)
   io.write(format:format(...), '\n')
   io.flush()
-end
-
-local function wait(what, seconds, condition)
-  local deadline = sys.now() + seconds
-  repeat
-    local got = condition()
-    if got then return got end
-    sys.sleep(0.02)
-  until sys.now() > deadline
-  error('it did not happen in time: ' .. what, 0)
 end
 
 -- Words for loadgen: to one port, in that protocol.

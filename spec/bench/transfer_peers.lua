@@ -4,7 +4,7 @@
 --   bank:run{ alpha = 1.5, clients = 64, pipeline = 40, seconds = 10 }         -> { transfers_s, p50_us, p99_us }
 --   bank:total()                                                               the sum of all accounts
 --   peers.close()                                                              ends the one that was started last, also if it failed to
-local sys, json, bench = require 'tidelock.sys', require 'tidelock.json', require 'bench'
+local sys, bench, measure = require 'tidelock.sys', require 'bench', require 'measure'
 
 local peers, opened = {}, nil
 
@@ -13,22 +13,7 @@ function peers.close()
   opened = nil
 end
 
-local function output(command)
-  local pipe = assert(io.popen(command))
-  local said = pipe:read '*a'
-  pipe:close()
-  return said
-end
-
-local function wait(what, condition)
-  local deadline = sys.now() + 60
-  repeat
-    local got = condition()
-    if got then return got end
-    sys.sleep(0.05)
-  until sys.now() > deadline
-  error('it did not happen in time: ' .. what, 0)
-end
+local output, wait = measure.output, measure.wait
 
 -- --- tidelock: examples/bank.lua ---
 
@@ -59,18 +44,11 @@ function tidelock:close() self.c:close() end
 local process = {}
 process.__index = process
 
-local function loadgen(self, words)
-  local said = output(('%s %s'):format(self.how.program, words))
-  local read, found = pcall(json.decode, said)
-  if not read or found.errors > 0 or found.unanswered > 0 then error(('%s %s: %s'):format(self.how.program, words, said), 0) end
-  return found
-end
-
 function process:run(load)
   local drawn = ('-K %d %s'):format(self.how.accounts, load.alpha > 0 and '-z ' .. load.alpha or '')
   local shape = ('%s %s -c %d -d %d'):format(self.transfer, drawn, load.clients, load.pipeline)
-  loadgen(self, shape .. ' -t 1') -- to warm up
-  local found = loadgen(self, ('%s -t %d'):format(shape, load.seconds))
+  measure.run(self.how.program, shape .. ' -t 1') -- to warm up
+  local found = measure.run(self.how.program, ('%s -t %d'):format(shape, load.seconds))
   return { transfers_s = found.ops_s, p50_us = found.p50_us, p99_us = found.p99_us }
 end
 
@@ -89,8 +67,8 @@ end
 
 local function fill(self, to, action)
   self.transfer = to .. ' ' .. self.transfer
-  loadgen(self, ('%s -a "%s" -q -K %d -n %d -V %d -c 8 -d 64 -t 3600'):format(to, action, self.how.accounts, self.how.accounts,
-    self.how.balance))
+  measure.run(self.how.program, ('%s -a "%s" -q -K %d -n %d -V %d -c 8 -d 64 -t 3600'):format(to, action, self.how.accounts,
+    self.how.accounts, self.how.balance))
 end
 
 -- --- Redis: one node, every write synced ---
@@ -107,7 +85,7 @@ function peers.redis(how)
   self.pids[1] = assert(sys.spawn({ 'redis-server', '--port', tostring(port), '--bind', '127.0.0.1', '--save', '', '--dir', self.dir,
     '--appendonly', 'yes', '--appendfsync', 'always', '--auto-aof-rewrite-percentage', '0' }, self.dir .. '/log'))
   self.cli = ('redis-cli -h 127.0.0.1 -p %d '):format(port)
-  wait('Redis answers', function() return output(self.cli .. 'ping 2> /dev/null') == 'PONG\n' end)
+  wait('Redis answers', 60, function() return output(self.cli .. 'ping 2> /dev/null') == 'PONG\n' end)
   local sha = output(('%s script load "%s"'):format(self.cli, SCRIPT)):match '%x+'
   self.transfer = ('-a "EVALSHA %s 2 {k} {o} 1"'):format(sha)
   fill(self, '-p resp -P ' .. port, 'SET {k} {v}')
@@ -136,7 +114,7 @@ function peers.etcd(how)
       '--quota-backend-bytes', '8000000000', '--logger', 'zap', '--log-level', 'error' }, self.dir .. '/log'))
   end
   self.cli = 'ETCDCTL_API=3 etcdctl --endpoints ' .. table.concat(addresses, ',') .. ' '
-  local port = wait('etcd has a leader', function()
+  local port = wait('etcd has a leader', 60, function()
     return output(self.cli .. 'endpoint status 2> /dev/null'):match '127%.0%.0%.1:(%d+), [^,]+, [^,]+, [^,]+, true'
   end)
   self.transfer = '-a transfer'

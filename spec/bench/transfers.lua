@@ -5,9 +5,9 @@
 -- By environment: SECS=10 a run, REPS=3 rounds, ACCOUNTS=100000, CLIENTS=64, PIPELINE=40, PEERS="tidelock redis etcd". ALPHAS="0 1.5": how
 -- accounts are drawn; account k comes in proportion to 1 / k^alpha. In each round, each peer starts, gets its accounts, runs and ends, so none
 -- runs beside another; every second round goes backwards. In the end the sum of all accounts must be as it was.
-local measure, peers = require 'measure', require 'transfer_peers'
+local measure, peers, report = require 'measure', require 'transfer_peers', require 'report'
 
-local function setting(name, default) return tonumber(os.getenv(name)) or default end
+local setting = measure.setting
 local load = { seconds = setting('SECS', 10), clients = setting('CLIENTS', 64), pipeline = setting('PIPELINE', 40) }
 local how = { program = assert(arg[1], 'which loadgen?'), accounts = setting('ACCOUNTS', 100000), balance = 1000000000 }
 local rounds, names, alphas = setting('REPS', 3), {}, {}
@@ -38,31 +38,22 @@ local function turn(name)
   return found
 end
 
-local function median(list, field)
-  local values = {}
-  for i, one in ipairs(list) do values[i] = one[field] end
-  table.sort(values)
-  local middle = (#values + 1) / 2
-  return (values[math.floor(middle)] + values[math.ceil(middle)]) / 2, values[1], values[#values]
-end
-
 local function print_all(results, before)
-  print '\n| alpha | | transfers a second | lowest, highest | p50 ms | p99 ms |\n|---|---|---|---|---|---|'
+  report.head { 'alpha', '', 'transfers a second', 'p50 ms', 'p99 ms' }
   for _, alpha in ipairs(alphas) do
     for _, name in ipairs(names) do
       local list = results[name][alpha]
-      local rate, low, high = median(list, 'transfers_s')
-      local p50, p99 = median(list, 'p50_us'), median(list, 'p99_us')
-      print(('| %g | %s | %.0f | %.0f, %.0f | %.1f | %.1f |'):format(alpha, titles[name], rate, low, high, p50 / 1000, p99 / 1000))
+      local function ms(field) return ('%.1f'):format(report.spread(list, field) / 1000) end
+      report.row { alpha, titles[name], report.whole(list, 'transfers_s'), ms 'p50_us', ms 'p99_us' }
     end
     local published = PUBLISHED[alpha]
-    if published then print(('| %g | SpacetimeDB, one node, as published * | %d | | %d | %d |'):format(alpha, unpack(published))) end
+    if published then report.row { alpha, 'SpacetimeDB, one node, as published *', report.thousands(published[1]), unpack(published, 2) } end
   end
-  local cpu = io.open '/proc/cpuinfo':read '*a'
-  print(('\n%d rounds of %d s, %d clients with %d requests out on each, %d accounts; %d cores (%s), clients on the same; load average %.1f '
-    .. 'before'):format(rounds, load.seconds, load.clients, load.pipeline, how.accounts, select(2, cpu:gsub('\nprocessor', '')) + 1,
-      cpu:match 'model name%s*: ([^\n]+)' or 'unknown', before))
-  print('* on another machine: ' .. THEIR_MACHINE)
+  report.machine()
+  print(('- medians of %d rounds of %d s (lowest to highest); %d accounts; %d clients on the same cores, with %d requests out on each')
+    :format(rounds, load.seconds, how.accounts, load.clients, load.pipeline))
+  print(('- load average %.1f before'):format(before))
+  print('- \\* on another machine: ' .. THEIR_MACHINE)
 end
 
 local results, before = {}, measure.load_average()

@@ -1,6 +1,9 @@
 -- failover.lua: what failover.sh found, as a table. Ends with 1 if a run failed, or a write was lost or done twice.
 --
 --   tidelock run spec/bench/peers/failover.lua failover.jsonl failover.txt
+package.path = arg[0]:gsub('[^/]*$', '') .. '../?.lua;' .. package.path
+local report = require 'report'
+
 local rows = {
   { 'leader killed', 'kill', 'gap_ms' }, { 'leadership transferred', 'transfer', 'gap_ms' },
   { 'the command for it, program included', 'transfer', 'command_ms' }, { 'nothing happens', nil, 'before_ms' },
@@ -74,7 +77,7 @@ read(arg[1])
 print('The longest time between two acknowledged writes, of a client that writes to one node after the other each millisecond;'
   .. '\nand what the command took. Below 1 tidelock is quicker.\n')
 print_table()
-print('\nConditions:\n')
+report.machine()
 for line in io.lines(arg[2]) do print(line) end
 table.sort(loads)
 print(('- load average of the last minute, at each run: %.2f to %.2f, in the middle %.2f'):format(loads[1], loads[#loads],

@@ -20,10 +20,10 @@ turn() { local r # turn ROUND PEER OUTSTANDING
     sed 's/.*"peer":"\([a-z-]*\)","outstanding":\([0-9]*\).*"ops_s":\([0-9]*\).*"p50_us":\([0-9]*\).*/\1 \2: \3 a second, p50 \4 us/' >&2;;
     *) echo "$2 at $3: the run failed" >&2;; esac; }
 limit() { local r; r=$("$BIN/limits" "${@:2}") || exit 1; echo "{\"limit\":\"$1\",${r#\{}" >> "$RESULTS"; }
-limits() { sync; sleep 0.5; limit append_1 append "$DATA" 2000 1; limit append_3 append "$DATA" 2000 3; limit trip_1 trip 20000 1
-  limit trip_2 trip 20000 2; }
+limits() { sync; limit append_1 append "$DATA" 1000 1; limit append_3 append "$DATA" 1000 3; limit trip_1 trip 3000 1
+  limit trip_2 trip 3000 2; }
 
-before=$(load1); began=$(date +%s); others > "$DATA/before"; : > "$DATA/later"; conditions
+begin
 say "64-byte values, 16-byte keys, $REPS round(s) of $SECS s a run (medians), one client thread, at most 16 connections (http: one a request)," \
   "clients on the same cores"
 for p in $PEERS; do launch "$p" serve; done
@@ -36,6 +36,4 @@ for round in $(seq 1 "$REPS"); do
     for p in $order; do turn "$round" "$p" "$o"; others >> "$DATA/later"; done
     [ "$o" = 1 ] && limits; done; done
 finish
-what_else "$before"
-say "the whole took $(( $(date +%s) - began )) s"
-"$BIN/../tidelock" run "$HERE/table.lua" "$RESULTS" "$CONDITIONS"
+report table.lua

@@ -2,6 +2,10 @@
 -- cost, from such pairs, too.
 --
 --   tidelock run spec/bench/peers/table.lua results.jsonl conditions.txt
+package.path = arg[0]:gsub('[^/]*$', '') .. '../?.lua;' .. package.path
+local report = require 'report'
+local spread, thousands = report.spread, report.thousands
+
 local names = { etcd = 'etcd', libraft = 'C raft', redis = 'Redis, one node' }
 -- Peers that differ from another one in one thing
 local variants = {
@@ -15,23 +19,6 @@ local peers, rows, seen, runs, limits, others, bad = {}, {}, {}, {}, {}, {}, {}
 local function add(to, key, value)
   to[key] = to[key] or {}
   table.insert(to[key], value)
-end
-
--- middle, lowest, highest
-local function spread(list)
-  local sorted = {}
-  for i, value in ipairs(list or {}) do sorted[i] = value end
-  table.sort(sorted)
-  local n = #sorted
-  if n == 0 then return nil end
-  return (sorted[math.floor((n + 1) / 2)] + sorted[math.floor(n / 2) + 1]) / 2, sorted[1], sorted[n]
-end
-
-local function thousands(number)
-  local text = ('%.0f'):format(number)
-  local more
-  repeat text, more = text:gsub('^(%d+)(%d%d%d)', '%1,%2') until more == 0
-  return text
 end
 
 local function read(path)
@@ -54,11 +41,7 @@ local function read(path)
   end
 end
 
-local function middle(key, name)
-  local list = {}
-  for i, run in ipairs(runs[key] or {}) do list[i] = run[name] end
-  return (spread(list))
-end
+local function middle(key, name) return (spread(runs[key], name)) end
 
 -- A run beside which others used half a core or more says little.
 local function disturbed(key)
@@ -87,35 +70,35 @@ local function ratio(upper, lower, outstanding, name)
 end
 
 local function print_table()
-  local heads, rule = { 'outstanding', 'tidelock' }, { '---', '---' }
+  local heads = { 'outstanding', 'tidelock' }
   for _, peer in ipairs(peers) do
     for _, head in ipairs { names[peer] or peer, 'tidelock / ' .. (names[peer] or peer) } do
-      heads[#heads + 1], rule[#rule + 1] = head, '---'
+      heads[#heads + 1] = head
     end
   end
-  print('| ' .. table.concat(heads, ' | ') .. ' |\n|' .. table.concat(rule, '|') .. '|')
+  report.head(heads)
   for _, outstanding in ipairs(rows) do
     local cells = { thousands(outstanding), figures('tidelock ' .. outstanding) }
     for _, peer in ipairs(peers) do
       cells[#cells + 1] = figures(peer .. ' ' .. outstanding)
       cells[#cells + 1] = ratio('tidelock', peer, outstanding, 'rate')
     end
-    print('| ' .. table.concat(cells, ' | ') .. ' |')
+    report.row(cells)
   end
 end
 
 local function print_variants()
-  local heads, rule, shown = { 'outstanding' }, { '---' }, {}
+  local heads, shown = { 'outstanding' }, {}
   for _, variant in ipairs(variants) do
     if seen[variant.peer] and seen[variant.of] then
       shown[#shown + 1] = variant
-      for _, head in ipairs { variant.name, '/ ' .. variant.of, 'CPU / ' .. variant.of } do heads[#heads + 1], rule[#rule + 1] = head, '---' end
+      for _, head in ipairs { variant.name, '/ ' .. variant.of, 'CPU / ' .. variant.of } do heads[#heads + 1] = head end
     end
   end
   if #shown == 0 then return end
   print('\nWhat TLS and other protocols cost: the same figures, beside those of the same peer without TLS, tidelock by MessagePack-RPC;\n'
     .. 'first commands a second, then CPU time of all nodes for a command.\n')
-  print('| ' .. table.concat(heads, ' | ') .. ' |\n|' .. table.concat(rule, '|') .. '|')
+  report.head(heads)
   for _, outstanding in ipairs(rows) do
     local cells = { thousands(outstanding) }
     for _, variant in ipairs(shown) do
@@ -123,7 +106,7 @@ local function print_variants()
       cells[#cells + 1] = ratio(variant.peer, variant.of, outstanding, 'rate')
       cells[#cells + 1] = ratio(variant.peer, variant.of, outstanding, 'cpu')
     end
-    print('| ' .. table.concat(cells, ' | ') .. ' |')
+    report.row(cells)
   end
 end
 
@@ -151,7 +134,7 @@ print('Durable commands a second (p50, p99 in us), and tidelock / peer from runs
 print_table()
 print_variants()
 print_aim()
-print('\nConditions:\n')
+report.machine()
 for line in io.lines(arg[2]) do print(line) end
 local mid, _, high = spread(others[1])
 if mid then print(('- CPU beside peer and client (the kernel\'s own threads included): %.2f cores, at most %.2f'):format(mid, high)) end

@@ -1,16 +1,17 @@
 #!/usr/bin/env bash
-# spec/bench/peers/tidelock.sh: three nodes on 127.0.0.1, for run.sh (PARTS=serve, kv.lua) and failover.sh (PARTS=around, tally.lua).
+# spec/bench/peers/tidelock.sh: three nodes on 127.0.0.1, for run.sh (PARTS=serve), restart.sh (restarts) and failover.sh (around).
 # DOOR: how the client calls them: rpc, resp or http. KEY=1: a cluster with a key, so all connections are encrypted, also between
 # the nodes, and the client shows a token.
 . "$(dirname "$0")/lib.sh"
 TIDELOCK=$BIN/../tidelock; TB=${TB:-17400}; HB=100; EL=1000; declare -A NODE
 MACHINE=$HERE/../../../examples/kv.lua; [ "${PARTS:-serve}" = around ] && MACHINE=$HERE/tally.lua
+port() { echo $((TB + $1)); }
 at() { echo 127.0.0.1:$((TB + $1)); }
 TO=$(at 1),$(at 2),$(at 3); SECRET=()
 claim $((TB + 1)) $((TB + 2)) $((TB + 3))
 if [ -n "${KEY:-}" ]; then
   export TIDELOCK_KEY=$DATA/cluster.key
-  "$TIDELOCK" key new "$TIDELOCK_KEY" > /dev/null && "$TIDELOCK" key cert "$TIDELOCK_KEY" > "$DATA/cluster.crt" || exit 1
+  "$TIDELOCK" key new "$TIDELOCK_KEY" &> /dev/null && "$TIDELOCK" key cert "$TIDELOCK_KEY" > "$DATA/cluster.crt" || exit 1
   SECRET=(--key "$TIDELOCK_KEY"); fi
 start() { # start NODE
   "$TIDELOCK" start --id "$1" --data "$DATA/t$1" --listen "$(at "$1")" --cluster "1=$(at 1),2=$(at 2),3=$(at 3)" \
@@ -32,6 +33,8 @@ awake() { settled || return; LOAD=(-p "$DOOR" -P $((TB + $(leader))))
   [ "$DOOR" = resp ] && LOAD+=(-a 'KV.SET {k} {v}')
   [ -n "${KEY:-}" ] && LOAD+=(-T "$DATA/cluster.crt" -u "$DATA/token")
   return 0; }
+if [ "${PARTS:-serve}" = restarts ]; then
+  READ=(-p rpc -a kv.get -v 0 -e "$LAST_VALUE"); FOLLOWER_READ=("${READ[@]}"); restarts tidelock; fi
 awake || exit 1
 [ -z "${KEY:-}" ] || "$TIDELOCK" token add bench --role kv=write --to "$TO" > "$DATA/token" || exit 1
 serve

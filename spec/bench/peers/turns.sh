@@ -1,4 +1,4 @@
-# spec/bench/peers/turns.sh: shared by run.sh and failover.sh, which have the peers take turns. Source it.
+# spec/bench/peers/turns.sh: shared by run.sh, failover.sh and restart.sh, which have the peers take turns. Source it.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 declare -A ASK ANSWER
 
@@ -6,8 +6,7 @@ declare -A ASK ANSWER
 results() { RESULTS=$BIN/$1; CONDITIONS=$BIN/$2; : > "$RESULTS"; : > "$CONDITIONS"; }
 say() { echo "- $*" >> "$CONDITIONS"; }
 version() { case $1 in
-  tidelock) echo "tidelock $("$BIN/../tidelock" version | awk 'NR==1{print $2}'), commit $(git -C "$HERE" describe \
-    --always --dirty 2> /dev/null), three nodes, Lua";;
+  tidelock) echo "tidelock $("$BIN/../tidelock" version | awk 'NR==1{print $2}'), three nodes, Lua";;
   tidelock-tls) echo "with a key: all connections by TLS 1.3, and the client shows a token";;
   resp) echo "by a Redis client: KV.SET";;
   http) echo "by HTTP/1.1: POST /v1/kv/set, a connection for each request";;
@@ -15,11 +14,12 @@ version() { case $1 in
   etcd-tls) echo "with TLS for clients and between nodes";;
   libraft) echo "C raft $(dpkg-query -W -f '${Version}' libraft-dev), three nodes, batched, Nagle off, no Lua";;
   redis) echo "Redis $(redis-server --version | sed 's/.*v=\([0-9.]*\).*/\1/'), EVALSHA, one node, fsync always";; esac; }
-conditions() { local p all=; for p in $PEERS; do all="$all${all:+; }$(version "$p")"; done
-  say "$all"
-  say "$(uname -srm), $(. /etc/os-release; echo "$PRETTY_NAME"), $(nproc) cores ($(sed -n 's/^model name.*: //p;' \
-    /proc/cpuinfo | head -n 1)), $(awk '/^MemTotal/{printf "%.0f GiB", $2/1048576}' /proc/meminfo)"
-  say "disk: $(findmnt -n -o SOURCE,FSTYPE,OPTIONS -T "$DATA" | tr -s ' ')"; }
+# begin : notes what runs already, and says who is measured
+begin() { local p all=; for p in $PEERS; do all="$all${all:+; }$(version "$p")"; done
+  say "$all"; LOAD_BEFORE=$(load1); SECONDS=0; others > "$DATA/before"; : > "$DATA/later"; }
+# report SCRIPT : ends the conditions, and has the script print them and the figures
+report() { what_else "$LOAD_BEFORE"; say "the whole took $SECONDS s"
+  "$BIN/../tidelock" run "$HERE/$1" "$RESULTS" "$CONDITIONS"; }
 
 # launch PEER PARTS : starts its script; it waits for lines on ASK[PEER] and answers on ANSWER[PEER]
 launch() { mkfifo "$DATA/$1.ask" "$DATA/$1.answer"

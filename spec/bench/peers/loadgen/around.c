@@ -2,7 +2,7 @@
  *
  * Each millisecond one write goes out, to the nodes in turn, whatever is answered; who cannot be reached is passed over and
  * tried again. After a while without anything COMMAND runs. The longest time between two acknowledged writes is taken before
- * it and from its start on, until half a second after a write was acknowledged that began well after the command's end (a
+ * it and from its start on, until 0.3 s after a write was acknowledged that began well after the command's end (a
  * killed process may answer what it has just sent). No write is repeated, so each key is written once or never. */
 #include <stdio.h>
 #include <sys/epoll.h>
@@ -11,8 +11,8 @@
 
 #include "loadgen.h"
 
-static const uint64_t every_ns = 1000000, warm_ns = 100000000, lead_ns = 600000000, well_after_ns = 100000000,
-                      tail_ns = 500000000;
+static const uint64_t every_ns = 1000000, warm_ns = 100000000, lead_ns = 400000000, well_after_ns = 100000000,
+                      tail_ns = 300000000;
 
 static struct connection nodes[PORTS_MAX];
 static FILE *list; /* of acknowledged keys */

@@ -45,8 +45,7 @@ static uint64_t draw(void)
 static uint64_t next_key(uint64_t *other)
 {
     uint64_t number = draw();
-    if (options.in_sequence)
-        number = options.key_first + key_number++;
+    number = options.key_first + (options.in_sequence ? key_number++ : number);
     write_key(request_key, number);
     if (options.pairs) {
         *other = draw();
@@ -156,6 +155,9 @@ bool connection_receive(struct connection *connection)
             return errno == EAGAIN;
         if (got == 0)
             return false;
+        if (options.expected != NULL &&
+            memmem(connection->in.data, connection->in.size, options.expected, strlen(options.expected)) != NULL)
+            counts.seen = true;
         size_t used = options.protocol->answers(connection, buffer_slice(&connection->in));
         buffer_consume(&connection->in, used);
         if (got < INPUT)
@@ -172,7 +174,7 @@ void connection_answered(struct connection *connection, uint32_t id, bool ok)
         counts.refused++;
         return;
     }
-    if (options.victim > 0 && counts.first_port == 0) {
+    if (options.victim > 0 && counts.first_port == 0 && (options.expected == NULL || counts.seen)) {
         counts.first_port = options.ports[connection->index % options.ports_count];
         counts.first_ns = now;
     }

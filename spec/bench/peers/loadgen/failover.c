@@ -1,6 +1,7 @@
 /* spec/bench/peers/loadgen/failover.c - how long nobody answers.
  *
- * The leader is killed, then every survivor gets writes until one says yes. */
+ * The leader is killed, then every survivor gets requests until one says yes. Without a victim nobody needs to listen
+ * yet: a first line says that the time runs, and the caller starts the nodes then. */
 #include <signal.h>
 #include <stdio.h>
 #include <sys/epoll.h>
@@ -24,7 +25,7 @@ static void lost(struct connection *connection)
     connection->up = false;
 }
 
-/* One write to each survivor; those that went away are tried anew. */
+/* One request to each survivor; those that went away are tried anew. */
 static void write_to_all(int epoll)
 {
     for (int i = 0; i < options.ports_count; i++) {
@@ -38,7 +39,7 @@ static void write_to_all(int epoll)
     }
 }
 
-int failover(int epoll)
+static void kill_victim(int epoll)
 {
     for (int i = 0; i < options.ports_count; i++) {
         if (!connection_open(&survivors[i], i))
@@ -47,9 +48,17 @@ int failover(int epoll)
         watch(epoll, &survivors[i]);
     }
     usleep(50000);
-    if (options.victim > 1 && kill(options.victim, SIGKILL) != 0)
+    if (kill(options.victim, SIGKILL) != 0)
         die("cannot kill the victim");
+}
+
+int failover(int epoll)
+{
+    if (options.victim > 1)
+        kill_victim(epoll);
     uint64_t start = now_ns();
+    if (options.victim == 1 && (puts("the time runs") < 0 || fflush(stdout) != 0))
+        die("cannot write");
     uint64_t next = start;
     counts.end_ns = start + (uint64_t)(options.seconds * 1e9);
     while (counts.first_port == 0 && now_ns() < counts.end_ns) {

@@ -72,6 +72,7 @@ struct options {
     bool in_sequence;    /* keys count up, instead of random ones */
     uint64_t key_first;
     int victim;               /* > 0: failover, this pid is killed; 1: nobody is */
+    const char *expected;     /* failover: a text that the first good answer has, or NULL */
     const char *event;        /* around: this command runs while all is written to, or NULL */
     const char *acknowledged; /* around: the file of acknowledged keys */
 };
@@ -84,6 +85,7 @@ struct counts {
     uint64_t start_ns;
     uint64_t end_ns;
     uint64_t last_ns;  /* of the last counted answer */
+    bool seen;         /* failover: options.expected has come */
     int first_port;    /* failover: who answered first after the kill, 0 for nobody yet */
     uint64_t first_ns; /* and when */
 };
@@ -135,7 +137,7 @@ bool samples_save(void);
 double latency_us(double share);
 double latency_max_us(void);
 
-/* failover.c: kills the victim, and says when a survivor answers a write. -> exit code */
+/* failover.c: kills the victim, and says when a survivor answers well. -> exit code */
 int failover(int epoll);
 
 /* around.c: runs a command beside writes, and says how long none was acknowledged. -> exit code */

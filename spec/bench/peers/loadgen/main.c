@@ -13,9 +13,10 @@
  *   -T FILE       TLS 1.3; the peer's certificate must be signed by one of FILE, or be in it
  *   -u FILE       rpc: the token in it is shown once a connection
  *   -l FILE       a line for each answer: when its request was due, sent and answered, in us of the monotonic clock
- *   -a TEXT       rpc: command; http: path; etcd: put get sget transfer; raw: w r; resp: words with {k} {v}, {o}: another key
- *   -C PID,...    prints how many cores these processes used during the run, too
- *   -X PID        failover: kill PID (1: nobody), then write to each port every 5 ms; the time of the first success
+ *   -a TEXT       rpc: command; http: path; etcd: put get sget transfer; raw: w r l; resp: words with {k} {v}, {o}: another key
+ *   -C PID,...    prints how many cores these processes used during the run, too: all, and the first one
+ *   -X PID        failover: kill PID (1: nobody), then ask each port every 5 ms; the time of the first success
+ *   -e TEXT       for -X: an answer is a success only once TEXT has come
  *   -E COMMAND    run it while a write goes out each ms; the longest time without an acknowledged one. Give -q, too
  *   -A FILE       for -E: the keys that were acknowledged, a line each
  *
@@ -34,7 +35,7 @@
 #include "base/memory.h"
 #include "loadgen.h"
 
-enum { EVENTS = 256, CONNECTIONS_MAX = 4096, SECONDS_MAX = 3600 };
+enum { EVENTS = 256, CONNECTIONS_MAX = 10000, SECONDS_MAX = 3600 };
 
 static const uint64_t late_ns = 15000000000u; /* an answer that late is given up */
 
@@ -140,6 +141,9 @@ static void read_option(int letter)
     case 'A':
         options.acknowledged = optarg;
         break;
+    case 'e':
+        options.expected = optarg;
+        break;
     case 'X':
         options.victim = atoi(optarg);
         break;
@@ -151,7 +155,7 @@ static void read_option(int letter)
 static void read_options(int count, char **words)
 {
     int letter;
-    while ((letter = getopt(count, words, "p:P:c:d:t:n:k:v:V:K:z:b:r:l:a:T:u:C:qX:E:A:")) != -1)
+    while ((letter = getopt(count, words, "p:P:c:d:t:n:k:v:V:K:z:b:r:l:a:T:u:C:qX:e:E:A:")) != -1)
         read_option(letter);
     if (options.protocol == NULL || options.ports_count == 0)
         die("-p and -P are needed");
@@ -273,10 +277,13 @@ static void on_term(int number)
     ended = 1;
 }
 
-/* Seconds of CPU that the processes of -C have used. */
-static double watched_cpu_seconds(void)
+/* Seconds of CPU: of this process, of those of -C, and of the first of them. */
+struct cpu {
+    double own, watched, first;
+};
+
+static void add_watched(struct cpu *cpu)
 {
-    unsigned long ticks = 0;
     const char *next = options.watched;
     while (next != NULL && *next != 0) {
         char path[64];
@@ -293,29 +300,35 @@ static double watched_cpu_seconds(void)
         if (fields == NULL ||
             sscanf(fields, ") %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %lu %lu", &user, &kernel) != 2)
             die("-C: /proc has another form here");
-        ticks += user + kernel;
+        cpu->watched += (double)(user + kernel) / (double)sysconf(_SC_CLK_TCK);
+        if (next == options.watched)
+            cpu->first = cpu->watched;
         next = rest + (*rest == ',');
     }
-    return (double)ticks / (double)sysconf(_SC_CLK_TCK);
 }
 
-static double cpu_seconds(void)
+static struct cpu cpu_so_far(void)
 {
     struct rusage usage;
     getrusage(RUSAGE_SELF, &usage);
-    return (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
-           (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6;
+    struct cpu cpu = {.own = (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
+                             (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6};
+    add_watched(&cpu);
+    return cpu;
 }
 
-/* `cpu` and `watched_cpu`: seconds of CPU that went before the run, some of them into connecting */
-static void print_result(uint64_t start, double cpu, double watched_cpu, int unanswered)
+/* `before`: the CPU that went before the run, some of it into connecting */
+static void print_result(uint64_t start, struct cpu before, int unanswered)
 {
+    struct cpu after = cpu_so_far();
     double spent = (double)((counts.last_ns > start ? counts.last_ns : now_ns()) - start) / 1e9;
     printf("{\"ops\":%llu,\"secs\":%.3f,\"ops_s\":%.1f,\"p50_us\":%.1f,\"p99_us\":%.1f,\"p999_us\":%.1f,"
-           "\"max_us\":%.1f,\"errors\":%llu,\"unanswered\":%d,\"client_cpu\":%.2f,\"peer_cpu\":%.3f}\n",
+           "\"max_us\":%.1f,\"errors\":%llu,\"unanswered\":%d,\"client_cpu\":%.2f,\"peer_cpu\":%.3f,"
+           "\"first_cpu\":%.3f,\"sent\":%llu}\n",
            (unsigned long long)counts.answered, spent, (double)counts.answered / spent, latency_us(.5),
            latency_us(.99), latency_us(.999), latency_max_us(), (unsigned long long)counts.refused, unanswered,
-           (cpu_seconds() - cpu) / spent, (watched_cpu_seconds() - watched_cpu) / spent);
+           (after.own - before.own) / spent, (after.watched - before.watched) / spent,
+           (after.first - before.first) / spent, (unsigned long long)counts.sent);
 }
 
 int main(int count, char **words)
@@ -332,11 +345,10 @@ int main(int count, char **words)
         if (!connection_open(&connections[i], i))
             die("cannot connect");
     signal(SIGTERM, on_term);
-    double cpu = cpu_seconds();
-    double watched_cpu = watched_cpu_seconds();
+    struct cpu before = cpu_so_far();
     counts.start_ns = now_ns();
     counts.end_ns = counts.start_ns + (uint64_t)(options.seconds * 1e9);
     int unanswered = options.rate > 0 ? open_loop(epoll, connections) : closed_loop(epoll, connections);
-    print_result(counts.start_ns, cpu, watched_cpu, unanswered);
+    print_result(counts.start_ns, before, unanswered);
     return samples_save() ? 0 : 1;
 }

@@ -1,7 +1,7 @@
 /* spec/bench/peers/loadgen/raw.c - raftnode.c: the smallest framing there can be.
  *
- * Request: u32 size of what follows the id, u32 id, 'w' or 'r', u8 size of the key, key, value. Answer: u32 id, u32
- * status, 0 for ok. Numbers in the machine's order. */
+ * Request: u32 size of what follows the id, u32 id, 'w', 'r' or 'l', u8 size of the key, key, value. Answer: u32 id,
+ * u32 status, 0 for ok. Numbers in the machine's order. */
 #include <string.h>
 
 #include "loadgen.h"

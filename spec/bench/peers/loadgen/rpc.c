@@ -1,6 +1,7 @@
 /* spec/bench/peers/loadgen/rpc.c - tidelock: MessagePack-RPC.
  *
- * Request: [0, id, command, [key, value]]. Answer: [1, id, error, result]. Depends on libcore's wire floor. */
+ * Request: [0, id, command, [key, value]], without a value of 0 bytes. Answer: [1, id, error, result].
+ * Depends on libcore's wire floor. */
 #include <stdio.h>
 
 #include "loadgen.h"
@@ -16,7 +17,7 @@ static bool read_answer(struct slice answer, uint64_t *id)
     if (pack_read_array(&reader, &count) != STATUS_OK || count < 4 || pack_read_u64(&reader, &type) != STATUS_OK ||
         type != 1 || pack_read_u64(&reader, id) != STATUS_OK || pack_read(&reader, &error) != STATUS_OK)
         die("an answer that is none");
-    if (error.type != PACK_NIL && options.event == NULL && counts.refused < 3)
+    if (error.type != PACK_NIL && options.event == NULL && options.victim == 0 && counts.refused < 3)
         fprintf(stderr, "refused: an error of MessagePack type %d\n", (int)error.type);
     return error.type == PACK_NIL;
 }
@@ -50,9 +51,10 @@ static void request(struct connection *connection)
     pack_u64(&connection->out, 0);
     pack_u64(&connection->out, connection->next_id);
     pack_text(&connection->out, slice_text(options.action));
-    pack_array(&connection->out, 2);
+    pack_array(&connection->out, request_value.size > 0 ? 2 : 1);
     pack_text(&connection->out, request_key);
-    pack_text(&connection->out, request_value);
+    if (request_value.size > 0)
+        pack_text(&connection->out, request_value);
 }
 
 static size_t answers(struct connection *connection, struct slice in)
