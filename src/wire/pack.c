@@ -79,6 +79,8 @@ bool pack_is_utf8(struct slice text)
                 break;
             at += 8;
         }
+        while (at < end && *at < 0x80)
+            at++;
         if (at == end)
             break;
         size_t size = utf8_size(at, (size_t)(end - at));
@@ -216,8 +218,8 @@ static size_t head_size(uint8_t type)
 }
 
 /* Reads `size` bytes as the content of a text. */
-static enum status take_bytes(struct pack_reader *reader, const uint8_t *at, uint64_t size, enum pack_type type,
-                              struct pack_item *item)
+static inline enum status take_bytes(struct pack_reader *reader, const uint8_t *at, uint64_t size,
+                                     enum pack_type type, struct pack_item *item)
 {
     if ((uint64_t)(reader->end - at) < size)
         return STATUS_INCOMPLETE;
@@ -228,8 +230,8 @@ static enum status take_bytes(struct pack_reader *reader, const uint8_t *at, uin
 }
 
 /* Reads the head of a list or map. Each element needs at least one byte. */
-static enum status take_head(struct pack_reader *reader, const uint8_t *at, uint64_t count, enum pack_type type,
-                             struct pack_item *item)
+static inline enum status take_head(struct pack_reader *reader, const uint8_t *at, uint64_t count,
+                                    enum pack_type type, struct pack_item *item)
 {
     uint64_t least = type == PACK_MAP ? count * 2 : count;
     if ((uint64_t)(reader->end - at) < least)
@@ -282,7 +284,24 @@ static enum status read_long(struct pack_reader *reader, uint8_t type, size_t he
     return STATUS_OK;
 }
 
-enum status pack_read(struct pack_reader *reader, struct pack_item *item)
+/* Reads an item of the types 0xC0 to 0xDF. */
+static __attribute__((noinline)) enum status read_other(struct pack_reader *reader, struct pack_item *item)
+{
+    const uint8_t type = *reader->at;
+    const size_t head = head_size(type);
+    if (head > 0)
+        return read_long(reader, type, head, item);
+    if (type != 0xC0 && type != 0xC2 && type != 0xC3)
+        return STATUS_INVALID; /* C1, and the ext types */
+    item->type = type == 0xC0 ? PACK_NIL : PACK_BOOLEAN;
+    item->boolean = type == 0xC3;
+    reader->at++;
+    return STATUS_OK;
+}
+
+/* As pack_read. Each reader below has its own copy, so that a common item costs no call. */
+static inline __attribute__((always_inline)) enum status read_item(struct pack_reader *reader,
+                                                                   struct pack_item *item)
 {
     if (reader->at >= reader->end)
         return STATUS_INCOMPLETE;
@@ -299,15 +318,17 @@ enum status pack_read(struct pack_reader *reader, struct pack_item *item)
         return take_head(reader, reader->at + 1, type & 0x0F, PACK_ARRAY, item);
     if (type < 0xC0)
         return take_bytes(reader, reader->at + 1, type & 0x1F, PACK_STR, item);
-    size_t head = head_size(type);
-    if (head > 0)
-        return read_long(reader, type, head, item);
-    if (type != 0xC0 && type != 0xC2 && type != 0xC3)
-        return STATUS_INVALID; /* C1, and the ext types */
-    item->type = type == 0xC0 ? PACK_NIL : PACK_BOOLEAN;
-    item->boolean = type == 0xC3;
-    reader->at++;
-    return STATUS_OK;
+    if (type == 0xD9 && reader->end - reader->at >= 2)
+        return take_bytes(reader, reader->at + 2, reader->at[1], PACK_STR, item);
+    struct pack_reader after = *reader;
+    const enum status status = read_other(&after, item);
+    reader->at = after.at;
+    return status;
+}
+
+enum status pack_read(struct pack_reader *reader, struct pack_item *item)
+{
+    return read_item(reader, item);
 }
 
 /* Skips a value of an ext type, for instance a timestamp. tidelock uses none of them. */
@@ -347,8 +368,9 @@ enum status pack_walk_on(struct pack_walk *walk, struct slice bytes, uint32_t de
             depth--;
         if (left[depth] == 0)
             break;
-        struct pack_item item = {.type = PACK_NIL};
-        status = pack_read(&at, &item);
+        struct pack_item item;
+        item.type = PACK_NIL; /* stays so for an ext type */
+        status = read_item(&at, &item);
         if (status == STATUS_INVALID && walk->extensions)
             status = pass_extension(&at);
         if (status != STATUS_OK)
@@ -369,7 +391,7 @@ enum status pack_skip(struct pack_reader *reader, uint32_t depth_max, struct sli
 {
     struct pack_reader after = *reader;
     struct pack_item item;
-    enum status status = pack_read(&after, &item);
+    enum status status = read_item(&after, &item);
     if (status == STATUS_OK && (item.type == PACK_ARRAY || item.type == PACK_MAP)) { /* else there are no parts */
         struct pack_walk walk;
         pack_walk_begin(&walk, false);
@@ -380,7 +402,7 @@ enum status pack_skip(struct pack_reader *reader, uint32_t depth_max, struct sli
         return status;
     if (value != NULL)
         *value = slice_make(reader->at, (size_t)(after.at - reader->at));
-    *reader = after;
+    reader->at = after.at;
     return STATUS_OK;
 }
 
@@ -394,16 +416,16 @@ enum status pack_check(struct slice bytes)
 }
 
 /* Reads an item that must be of one of two types. */
-static enum status read_typed(struct pack_reader *reader, enum pack_type type, enum pack_type other,
-                              struct pack_item *item)
+static inline __attribute__((always_inline)) enum status read_typed(struct pack_reader *reader, enum pack_type type,
+                                                                    enum pack_type other, struct pack_item *item)
 {
     struct pack_reader at = *reader;
-    enum status status = pack_read(&at, item);
+    enum status status = read_item(&at, item);
     if (status != STATUS_OK)
         return status;
     if (item->type != type && item->type != other)
         return STATUS_INVALID;
-    *reader = at;
+    reader->at = at.at;
     return STATUS_OK;
 }
 
@@ -435,7 +457,7 @@ enum status pack_read_u64(struct pack_reader *reader, uint64_t *value)
     if (item.type == PACK_INT && item.integer < 0)
         return STATUS_INVALID;
     *value = item.type == PACK_INT ? (uint64_t)item.integer : item.natural;
-    *reader = at;
+    reader->at = at.at;
     return STATUS_OK;
 }
 
