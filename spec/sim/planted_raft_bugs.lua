@@ -40,6 +40,8 @@ return {
     'spec/scenario/scenario_spec.lua' },
   { 'new_links_split_the_votes', 'servers whose links return in the same moment all campaign at once, and nobody wins',
     'spec/scenario/scenario_spec.lua' },
+  { 'start_waits_for_no_leader', 'after a start of all servers, each waits a whole election time-out for a leader',
+    'spec/scenario/scenario_spec.lua' },
   { 'repeated_request_breaks_a_lease',
     'a candidate that asks a voter again says that the leader told it to campaign, so the voter forgets its promise to the leader',
     'spec/scenario/scenario_spec.lua' },

@@ -25,6 +25,7 @@ void election_reset_deadline(struct raft *raft)
     uint64_t timeout = raft->options.election_timeout_ms;
     uint64_t wait = timeout + prng_below(&raft->prng, timeout); /* §5.2: randomised, drawn anew each time */
     wait <<= patience(raft);
+    raft->just_started = false;
     raft->priorities_waited = priorities_to_wait_for(raft);
     wait += raft->priorities_waited * timeout;
     if (raft->delay_campaign)
@@ -140,10 +141,11 @@ static void ask_for_votes(struct raft *raft, bool pre_vote, bool transfer)
 }
 
 /* Links often return to several servers at once. If all asked at once, all would campaign and split the votes. So the
- * next pre-vote comes soon, at a random time (§5.2). A server that lets others come first goes on waiting. */
+ * next pre-vote comes soon, at a random time (§5.2). A server goes on waiting if it lets others come first, or may
+ * have promised a lease. */
 static void pre_vote_soon(struct raft *raft)
 {
-    if (raft->priorities_waited > 0 || raft->delay_campaign)
+    if (raft->priorities_waited > 0 || raft->delay_campaign || raft->now < raft->votes_from)
         return;
     raft_time soon = raft->now + 1 + prng_below(&raft->prng, raft->options.election_timeout_ms / SOON_PARTS + 1);
     if (soon < raft->election_deadline)
@@ -169,8 +171,12 @@ void election_link(struct raft *raft, node_id id, bool up)
 {
     standing_link(raft, id, up);
     wait_for_fewer(raft);
-    if (up)
-        ask_again(raft, id);
+    if (!up)
+        return;
+    /* After a start of all servers there is no leader to wait for. If there is one, its followers refuse. */
+    if (raft->just_started && membership_votes(&raft->configuration, id) && !PLANTED_BUG(start_waits_for_no_leader))
+        pre_vote_soon(raft);
+    ask_again(raft, id);
 }
 
 /* §5.2: increments the term, votes for itself, asks the others. */

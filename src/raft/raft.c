@@ -249,6 +249,7 @@ void raft_start(struct raft *raft, raft_time now, raft_index committed, struct r
     raft->votes_from = now + raft->options.start_wait_ms;
     raft->led_term = raft->current_term;
     election_reset_deadline(raft);
+    raft->just_started = true;
     const struct raft_configuration *members = &raft->configuration;
     bool alone = members->voters_count == 1 && members->old_voters_count == 0 && raft_is_voter(raft);
     if (alone && now >= raft->votes_from)
