@@ -4,6 +4,7 @@
 --
 -- Each bug runs alone, in a process of its own, with its name in PLANTED_BUG. Where what its row names finds nothing any more, or the row
 -- names nothing, the first seeds are tried, then the specs below, then all seeds; and what finds it is printed, to be written into its row.
+-- JOBS=3: so many processes share the rows; rows that name the same finder stay together.
 package.path = './?.lua;./lua/?.lua;' .. package.path
 
 local bugs = require 'spec.sim.planted_bugs'
@@ -52,7 +53,7 @@ end
 -- One spec file with a planted bug. -> its name, and the first test that fails; or nothing. One that hangs has failed.
 local function try_spec(name, file)
   local pipe = assert(io.popen(([[PLANTED_BUG=%s timeout 900 busted --lua=luajit --lpath='"./?.lua;./lua/?.lua"' \
-    --helper=spec/support/interpreted.lua -o TAP %s 2>&1; echo "#!$?"]]):format(name, file)))
+    --helper=spec/support/interpreted.lua --no-keep-going -o TAP %s 2>&1; echo "#!$?"]]):format(name, file)))
   local last, found
   for line in pipe:lines() do
     found = found or line:match('^not ok %d+ %- (.*)') or (line:match('^#![^0]') and last) -- the process died: a broken invariant
@@ -105,11 +106,11 @@ local function hold_clean(finder)
   clean[finder] = true
 end
 
-local caught, count = 0, 0
-for _, bug in ipairs(bugs) do
-  local name, finder = bug[1], bug[3]
-  if next(only) == nil or only[name] then
-    count = count + 1
+-- Tries these rows, one after the other. -> how many were found
+local function try_rows(rows)
+  local caught = 0
+  for _, bug in ipairs(rows) do
+    local name, finder = bug[1], bug[3]
     local found, how
     if finder then found, how = try_named(name, finder) end
     if not found then found, how = try_all(name) end
@@ -120,6 +121,36 @@ for _, bug in ipairs(bugs) do
     io.write(('%-44s %s\n'):format(name, found and ('%s: %s'):format(found, how:sub(1, 100)) or 'NOT FOUND'))
     io.flush()
   end
+  return caught
 end
-io.write(('%d of %d found within %d seeds\n'):format(caught, count, seeds))
-os.exit(caught == count and 0 or 1)
+
+-- Has `jobs` processes try these rows, those of one finder at a time. -> how many were found
+local function share_rows(rows, jobs)
+  local groups, by_finder = {}, {}
+  for _, bug in ipairs(rows) do
+    local finder = bug[3] or bug[1]
+    if not by_finder[finder] then
+      by_finder[finder] = {}
+      groups[#groups + 1] = by_finder[finder]
+    end
+    table.insert(by_finder[finder], bug[1])
+  end
+  for i, names in ipairs(groups) do groups[i] = ("'%s'"):format(table.concat(names, ' ')) end
+  local pipe = assert(io.popen(("printf '%%s\\n' %s | JOBS=1 xargs -P %d -L 1 luajit spec/sim/find_planted_bugs.lua %d")
+    :format(table.concat(groups, ' '), jobs, seeds)))
+  local caught = 0
+  for line in pipe:lines() do
+    local found = line:match('^(%d+) of %d+ found within')
+    if found then caught = caught + tonumber(found) else io.write(line, '\n') io.flush() end
+  end
+  pipe:close()
+  return caught
+end
+
+local rows, jobs = {}, tonumber(os.getenv('JOBS')) or 3
+for _, bug in ipairs(bugs) do
+  if next(only) == nil or only[bug[1]] then rows[#rows + 1] = bug end
+end
+local caught = jobs > 1 and share_rows(rows, jobs) or try_rows(rows)
+io.write(('%d of %d found within %d seeds\n'):format(caught, #rows, seeds))
+os.exit(caught == #rows and 0 or 1)
