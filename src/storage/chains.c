@@ -4,15 +4,28 @@
 #include "base/memory.h"
 #include "base/planted_bug.h"
 
+/* A ring beyond this size gets all its pages at once. They take memory as they are written. If it went on doubling, the
+ * allocator would keep as much again in freed rings. */
+enum { DOUBLED_MAX = 1 << 13 };
+
+static void free_ring(const struct chains *chains)
+{
+    if (chains->capacity > DOUBLED_MAX)
+        mem_pages_free(chains->ring, chains->capacity * sizeof *chains->ring);
+    else
+        mem_free(chains->ring);
+}
+
 static void grow(struct chains *chains)
 {
-    const size_t capacity = chains->capacity > 0 ? chains->capacity * 2 : 64;
-    uint64_t *ring = mem_alloc(capacity * sizeof *ring);
+    const bool small = chains->capacity < DOUBLED_MAX;
+    const size_t capacity = !small ? CHAINS_MAX : chains->capacity > 0 ? chains->capacity * 2 : 64;
+    uint64_t *ring = small ? mem_alloc(capacity * sizeof *ring) : mem_pages(capacity * sizeof *ring);
     for (size_t i = 0; i < chains->count; i++) {
         const raft_index index = chains->last - i;
         ring[index & (capacity - 1)] = chains->ring[index & (chains->capacity - 1)];
     }
-    mem_free(chains->ring);
+    free_ring(chains);
     chains->ring = ring;
     chains->capacity = capacity;
 }
@@ -49,6 +62,6 @@ bool chains_find(const struct chains *chains, raft_index index, uint64_t *chain)
 
 void chains_close(struct chains *chains)
 {
-    mem_free(chains->ring);
+    free_ring(chains);
     *chains = (struct chains){0};
 }
