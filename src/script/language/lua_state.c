@@ -3,13 +3,6 @@
 
 #include "base/planted_bug.h"
 
-struct vm *vm_of(lua_State *L)
-{
-    void *context = NULL;
-    (void)lua_getallocf(L, &context);
-    return context;
-}
-
 uint64_t runtime_version(lua_State *L)
 {
     return vm_of(L)->runtime;

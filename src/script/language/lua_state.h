@@ -131,7 +131,12 @@ struct vm {
 };
 
 /* The vm of a state: a few instructions. */
-struct vm *vm_of(lua_State *L);
+static inline struct vm *vm_of(lua_State *L)
+{
+    void *context;
+    (void)lua_getallocf(L, &context);
+    return context;
+}
 
 /* Cluster time of the entry in progress in ms, for ctx.now and os.time. Sets read_clock. Raises in an index's
  * function. */
