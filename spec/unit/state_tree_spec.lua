@@ -170,9 +170,18 @@ local function history(seed)
     C.tree_view_release(tree, v.view)
   end
   local function sweep() C.tree_sweep(tree, random(30)) end
+  local hint, hinted
+  local function prefetch()
+    if hint then
+      C.tree_prefetch_row(tree, hint, core.slice(hinted))
+      assert.equal(rows[hinted], C.tree_get(tree, core.slice(hinted), value_slice) and core.text(value_slice[0]) or nil)
+    end
+    hinted = random_key()
+    hint = C.tree_prefetch_leaf(tree, core.slice(hinted))
+  end
 
   local steps = { put, put, put, put, put, del, del, range, get, savepoint, open_cursor, step_cursor, step_cursor,
-    close_cursor, rollback, commit, view, release, sweep, sweep }
+    close_cursor, rollback, commit, view, release, sweep, sweep, prefetch, prefetch }
   for step = 1, 60 + random(100) do
     steps[random(#steps)]()
     if step % 20 == 0 then check_whole(tree, rows) end

@@ -37,11 +37,13 @@ void machine_apply_briefly(struct machine *machine, struct slice *records, uint6
     struct entry entry;
     for (uint32_t count = 0; count < BRIEF_ENTRIES && records->size > 0 && is_calm(machine); count++) {
         CHECK(entry_peek(*records, &entry) == STATUS_OK);
-        if (vm_spent(machine->vm) - spent >= units || !is_brief(machine, &entry) ||
-            !machine_apply_one_briefly(machine, &entry, units, want_results, results))
+        if (vm_spent(machine->vm) - spent >= units || !is_brief(machine, &entry))
             break;
-        records->data += entry.size;
-        records->size -= entry.size;
+        const struct slice behind = slice_make(records->data + entry.size, records->size - entry.size);
+        lookahead_step(&machine->lookahead, machine->tree, behind);
+        if (!machine_apply_one_briefly(machine, &entry, units, want_results, results))
+            break;
+        *records = behind;
     }
 }
 

@@ -246,6 +246,7 @@ static void keep_entry(struct machine *machine, const struct entry *entry, enum 
 {
     if (machine->live != NULL)
         live_changed(machine->live, machine->tree, entry->index, machine->frozen != NULL);
+    lookahead_learn(&machine->lookahead, machine->tree, entry);
     tree_commit(machine->tree);
     machine->applied = entry->index;
     machine->term = entry->term;
@@ -307,12 +308,12 @@ raft_index machine_apply(struct machine *machine, struct slice records, bool wan
             results->events_lost = machine->applied;
             buffer_clear(&results->events);
         }
+        records = slice_make(records.data + entry.size, records.size - entry.size);
+        lookahead_step(&machine->lookahead, machine->tree, records);
         if (!apply_entry(machine, &entry, want_results, results))
             break;
         if (results->reached != NULL)
             atomic_store(results->reached, machine->applied);
-        records.data += entry.size;
-        records.size -= entry.size;
     }
     return machine->applied;
 }

@@ -3,6 +3,7 @@
 #define MACHINE_MACHINE_PRIVATE_H
 
 #include "machine/apply/digest_history.h"
+#include "machine/apply/lookahead.h"
 #include "machine/machine.h"
 #include "rows/read_notes.h"
 #include "script/extension/format.h"
@@ -93,6 +94,7 @@ struct machine {
     raft_index broken_at; /* 0: the invariants have held */
     struct buffer broken; /* zero-terminated */
     struct digests *digests;
+    struct lookahead lookahead;
     struct live *live;       /* machine/apply/live.h; NULL: no live query has run here yet */
     struct read_notes notes; /* what the live query read that ran last */
 };

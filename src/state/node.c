@@ -223,13 +223,14 @@ static inline size_t lower(const struct node *node, uint64_t word)
     return lo;
 }
 
-void node_prefetch_row(const struct node *node, struct slice key)
+struct row **node_prefetch_row(const struct node *node, struct slice key)
 {
     size_t at = lower(node, word_at(key, node->common));
     if (at >= node->count)
-        return;
+        return NULL;
     __builtin_prefetch(node->rows[at]);
     __builtin_prefetch((const void *)((uintptr_t)node->rows[at] + POOL_LINE));
+    return (struct row **)(uintptr_t)&node->rows[at];
 }
 
 __attribute__((always_inline)) static inline size_t search(const struct node *node, struct slice key, bool *equal)

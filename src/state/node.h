@@ -79,13 +79,18 @@ static inline size_t row_bytes(const struct row *row)
     return (size_t)(value.data - (const uint8_t *)row) + value.size;
 }
 
-/* Prefetches all parts of a leaf, or those of an inner node that a search may read. Otherwise the search would wait for one
- * after the other. */
-static inline void node_prefetch(const struct node *node)
+/* Prefetches the head and the words of a node, and its rows' or children's addresses. Otherwise a search would wait for one
+ * after the other. The caller says whether it is a leaf: to read that would wait, too. gcc drops the call of a
+ * function that only prefetches, unless it is inlined first. */
+__attribute__((always_inline)) static inline void node_prefetch(const struct node *node, bool leaf)
 {
-#pragma GCC unroll 32
-    for (size_t at = 0; at < sizeof *node; at += POOL_LINE)
+    const char *addresses = leaf ? (const char *)node->rows : (const char *)node->children;
+#pragma GCC unroll 16
+    for (size_t at = 0; at < offsetof(struct node, rows); at += POOL_LINE)
         __builtin_prefetch((const char *)node + at);
+#pragma GCC unroll 16
+    for (size_t at = 0; at < sizeof node->rows; at += POOL_LINE)
+        __builtin_prefetch(addresses + at);
 }
 
 /* Prepares an empty pool for rows and nodes. */
@@ -112,8 +117,8 @@ void node_set(struct node *node, size_t at, struct row *row);
 void node_give_left(struct node *leaf, struct node *left, size_t count);
 void node_give_right(struct node *leaf, struct node *right, size_t count);
 
-/* Prefetches the row of a leaf that may have this key. */
-void node_prefetch_row(const struct node *node, struct slice key);
+/* Prefetches the row of a leaf that may have this key, and returns its place; NULL: none. */
+struct row **node_prefetch_row(const struct node *node, struct slice key);
 
 /* Returns the first place whose key is >= `key`. *equal: the keys are equal. */
 size_t node_search(const struct node *node, struct slice key, bool *equal);

@@ -81,11 +81,13 @@ struct hash128 tree_digest(const struct tree *tree)
 
 /* --- reading ---------------------------------------------------------------------------------------------------------- */
 
-static const struct node *find_leaf(const struct node *node, struct slice key)
+/* Returns the leaf where a key is or would be, without waiting for its bytes. */
+static const struct node *find_leaf(const struct tree *tree, struct slice key)
 {
-    while (!node->leaf) {
+    const struct node *node = tree->root;
+    for (unsigned height = tree->height; height > 0; height--) {
         node = node->children[node_child(node, key)];
-        node_prefetch(node);
+        node_prefetch(node, height == 1);
     }
     return node;
 }
@@ -97,22 +99,35 @@ static struct row **find_in(const struct node *node, struct slice key)
     return equal ? (struct row **)(uintptr_t)&node->rows[at] : NULL;
 }
 
-/* Returns the place of the row that was found last, if it has this key. Else NULL. A command mostly writes the row that it
- * has just read. */
+static void note_place(const struct tree *tree, struct row **place)
+{
+    struct recent *recent = tree->recent;
+    recent->before = recent->version == tree->version ? recent->last : NULL;
+    recent->last = place;
+    recent->version = tree->version;
+}
+
+/* Returns the place of one of the last two rows that were found or prefetched, if it has this key. Else NULL. A command
+ * mostly writes the row that it has just read. */
 static struct row **find_recent(const struct tree *tree, struct slice key)
 {
     const struct recent *recent = tree->recent;
-    return recent->version == tree->version && slice_equal(row_key(*recent->place), key) ? recent->place : NULL;
+    if (recent->version != tree->version)
+        return NULL;
+    if (slice_equal(row_key(*recent->last), key))
+        return recent->last;
+    return recent->before != NULL && slice_equal(row_key(*recent->before), key) ? recent->before : NULL;
 }
 
 /* Returns the place of the row with this key, or NULL. */
 static struct row **find(const struct tree *tree, struct slice key)
 {
     struct row **place = find_recent(tree, key);
-    if (place == NULL)
-        place = find_in(find_leaf(tree->root, key), key);
     if (place != NULL)
-        *tree->recent = (struct recent){.place = place, .version = tree->version};
+        return place;
+    place = find_in(find_leaf(tree, key), key);
+    if (place != NULL)
+        note_place(tree, place);
     return place;
 }
 
@@ -123,6 +138,18 @@ bool tree_get(const struct tree *tree, struct slice key, struct slice *value)
         return false;
     *value = row_value(*row);
     return true;
+}
+
+struct tree_hint tree_prefetch_leaf(const struct tree *tree, struct slice key)
+{
+    return (struct tree_hint){.leaf = find_leaf(tree, key), .version = tree->version};
+}
+
+void tree_prefetch_row(const struct tree *tree, struct tree_hint hint, struct slice key)
+{
+    struct row **place = hint.version == tree->version ? node_prefetch_row(hint.leaf, key) : NULL;
+    if (place != NULL)
+        note_place(tree, place);
 }
 
 bool tree_rot(struct tree *tree, struct slice key, uint8_t bit)
@@ -327,6 +354,7 @@ static void insert_row(struct tree *tree, struct row *row)
     }
     node_reword(root);
     tree->root = root;
+    tree->height++;
 }
 
 /* Merges child `at` with a neighbour if both fit into one node. Drops the child if it is empty. */
@@ -387,6 +415,7 @@ static struct row *take_out_row(struct tree *tree, struct slice key)
     while (!tree->root->leaf && tree->root->count <= 1) {
         struct node *old = tree->root;
         tree->root = old->count == 1 ? old->children[0] : node_new(&tree->pool, true, tree->epoch);
+        tree->height = tree->root->leaf ? 0 : tree->height - 1;
         tree_drop_node(tree, old);
     }
     return out;
@@ -447,9 +476,9 @@ static bool give_old(const struct row *before, struct slice *old)
 bool tree_replace(struct tree *tree, struct slice key, struct slice value, struct slice *old)
 {
     struct row **place = find_recent(tree, key);
-    const struct node *leaf = place == NULL ? find_leaf(tree->root, key) : NULL;
+    const struct node *leaf = place == NULL ? find_leaf(tree, key) : NULL;
     if (leaf != NULL)
-        node_prefetch_row(leaf, key); /* loads while the new row is made */
+        (void)node_prefetch_row(leaf, key); /* loads while the new row is made */
     struct row *row = row_new(&tree->pool, key, value, tree->epoch);
     if (leaf != NULL)
         place = find_in(leaf, key);

@@ -63,6 +63,21 @@ uint64_t tree_user_rows(const struct tree *tree);
  * it. */
 struct hash128 tree_row_hash(struct slice key, struct slice value);
 
+/* --- prefetching: changes nothing ------------------------------------------------------------------------------------ */
+
+/* The leaf where a key is or would be. */
+struct tree_hint {
+    const void *leaf;
+    uint64_t version; /* of the tree at that time */
+};
+
+/* Begins to load the leaf of a key into the CPU's cache, and does not wait for it. */
+struct tree_hint tree_prefetch_leaf(const struct tree *tree, struct slice key);
+
+/* Begins to load the row, once its leaf had time to come. `hint` is what tree_prefetch_leaf gave for this key. Does nothing
+ * if the tree's nodes have changed since. */
+void tree_prefetch_row(const struct tree *tree, struct tree_hint hint, struct slice key);
+
 /* --- undo ------------------------------------------------------------------------------------------------------- */
 
 /* Returns the current end of the undo list. tree_rollback undoes all changes made after it. */

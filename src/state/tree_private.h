@@ -29,14 +29,16 @@ struct view {
     struct view *next; /* living views, youngest first */
 };
 
-/* Where the row is that was found last. */
+/* Where the last two rows are that were found or prefetched. */
 struct recent {
-    struct row **place;
-    uint64_t version; /* the tree's version for which `place` is valid; 0: none */
+    struct row **last;
+    struct row **before; /* NULL: none */
+    uint64_t version;    /* the tree's version for which both are valid; 0: none */
 };
 
 struct tree {
     struct node *root; /* a leaf at first; never NULL */
+    unsigned height;   /* inner nodes above each leaf */
     struct hash128 digest;
     uint64_t rows;
     uint64_t bytes;

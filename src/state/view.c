@@ -128,6 +128,8 @@ static void add_node(struct sums *sums, const struct node *node, int depth)
 {
     if (depth >= PATH_MAX_DEPTH)
         sums->broken = "deeper than a path";
+    if (sums->tree != NULL && node->leaf != ((unsigned)depth == sums->tree->height))
+        sums->broken = "a leaf is not at the tree's height";
     for (size_t i = 0; i < node->count; i++) {
         struct slice key = row_key(node->rows[i]);
         bool equal = false;

@@ -46,6 +46,7 @@ void machine_free(struct machine *machine)
     mem_pages_free(machine->digests, sizeof *machine->digests);
     if (machine->live != NULL)
         live_free(machine->live);
+    lookahead_close(&machine->lookahead);
     read_notes_close(&machine->notes);
     buffer_close(&machine->broken);
     mem_free(machine->skips);

@@ -1,0 +1,78 @@
+-- The lookahead (machine/apply/lookahead.h) expects the rows that commands of a name have changed, and survives any command.
+local core = require 'spec.support.core'
+local pack = require('spec.support.machine').pack
+local ffi = core.ffi
+local C = core.load('machine/apply/lookahead.h', 'state/key.h')
+
+local function key_of(map, element)
+  local key = core.buffer()
+  if type(element) == 'number' then C.key_append_number(key, element) else C.key_append_text(key, core.slice(element)) end
+  return '\0\0\0' .. string.char(map) .. core.buffer_text(key)
+end
+
+describe('the lookahead', function()
+  local tree, ahead
+
+  local function entry_of(payload, kind)
+    return ffi.new('struct entry', { index = C.LOOKAHEAD_EVERY, term = 1, kind = kind or C.ENTRY_COMMAND, payload = core.slice(payload) })
+  end
+
+  -- A command has changed the rows with these keys.
+  local function applied(payload, ...)
+    for _, key in ipairs { ... } do C.tree_put(tree, core.slice(key), core.slice('v')) end
+    C.lookahead_learn(ahead, tree, entry_of(payload))
+    C.tree_commit(tree)
+  end
+
+  -- Returns the keys that are expected of a command that comes next.
+  local function expected(payload, kind)
+    local records, keys = core.buffer(), {}
+    C.entry_encode(records, entry_of(payload, kind), 0)
+    C.lookahead_step(ahead, tree, C.slice_make(records.data, records.size))
+    for i = 1, tonumber(ahead.count) do keys[i] = core.buffer_text(ahead.keys[i - 1]) end
+    return keys
+  end
+
+  local function command(name, ...) return pack(name) .. pack { ... } end
+
+  setup(function()
+    tree = C.tree_new()
+    for i = 1, C.LOOKAHEAD_ROWS do
+      local key = ('\0\0\0\20\4%d\0'):format(i)
+      C.tree_put(tree, core.slice(key), core.slice('v'))
+    end
+    C.tree_commit(tree)
+  end)
+  teardown(function() C.tree_free(tree) end)
+  before_each(function() ahead = ffi.gc(ffi.new('struct lookahead'), C.lookahead_close) end)
+
+  it('expects each argument in the map where it was a key', function()
+    assert.same({}, expected(command('m.move', 'c', 4, 30)))
+    applied(command('m.move', 'a', 2, 30), key_of(3, 'a'), key_of(21, 2), key_of(20, 'a'))
+    applied(command('m.note', 'text', 'b'), key_of(22, 'b'))
+    assert.same({ key_of(20, 'c'), key_of(21, 4) }, expected(command('m.move', 'c', 4, 30)))
+    assert.same({ key_of(22, 'd') }, expected(command('m.note', 'text', 'd')))
+    assert.same({}, expected(command('m.other', 'c')))
+    assert.same({}, expected(command('m.move', 'c'), C.ENTRY_BATCH))
+  end)
+
+  it('keeps what it noted when a command changes nothing, and forgets the oldest name', function()
+    for i = 1, C.LOOKAHEAD_COMMANDS + 1 do applied(command('m.c' .. i, 'a'), key_of(20, 'a')) end
+    applied(command('m.c2', 'a'))
+    assert.same({}, expected(command('m.c1', 'b')))
+    assert.same({ key_of(20, 'b') }, expected(command('m.c2', 'b')))
+  end)
+
+  it('follows no argument that is long or no key, and no command that is cut short', function()
+    local whole = command('m.set', 'a', 'b')
+    applied(whole, key_of(20, 'a'), key_of(20, 'b'))
+    for _, first in ipairs { ('x'):rep(C.LOOKAHEAD_TEXT_BYTES + 1), { 'a' }, 1.5, true } do
+      assert.same({}, expected(command('m.set', first, 'b')))
+    end
+    for size = 0, #whole - 1 do
+      local cut = whole:sub(1, size)
+      assert.is_true(#expected(cut) < 2)
+      applied(cut)
+    end
+  end)
+end)
