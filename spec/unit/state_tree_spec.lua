@@ -292,7 +292,7 @@ describe('the state tree', function()
       local tree, random = C.tree_new(), core.random(1)
       for i = 1, 9999 do C.tree_put(tree, core.slice(key_of(i, random)), core.slice('v')) end
       local fill = C.tree_fill(tree)
-      assert.is_true(fill > (name == 'at random' and 0.8 or 0.9) and fill <= 1, tostring(fill))
+      assert.is_true(fill > (name == 'at random' and 0.86 or 0.95) and fill <= 1, tostring(fill))
       C.tree_free(tree)
     end)
 
@@ -333,6 +333,22 @@ describe('the state tree', function()
         if broken ~= nil then error(('width %d, row %d: %s'):format(width, i, ffi.string(broken))) end
       end
       C.tree_free(tree)
+    end
+  end)
+
+  it('passes rows through an almost full leaf to an almost empty one, to the left and to the right', function()
+    for _, size in ipairs { 16, 64 } do -- rows of a leaf, in builds that look for bugs and in others
+      for _, step in ipairs { 1, -1 } do
+        local tree = C.tree_new()
+        local function key(i) return core.slice(tostring(5000 + step * i)) end
+        for i = 1, 6 * size do C.tree_put(tree, key(2 * i), core.slice('v')) end
+        for i = 2, size do C.tree_del(tree, key(2 * i)) end
+        C.tree_del(tree, key(2 * (size + 5)))
+        C.tree_put(tree, key(6 * size + step), core.slice('v'))
+        local broken = C.tree_invariants(tree)
+        assert.equal('none', broken ~= nil and ffi.string(broken) or 'none')
+        C.tree_free(tree)
+      end
     end
   end)
 

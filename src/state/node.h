@@ -20,8 +20,10 @@
 enum {
     NODE_MAX = TREE_NODE_BYTES / 32, /* rows of a leaf, children of an inner node */
     NODE_MIN = NODE_MAX / 4,         /* a node with fewer rows or children looks for a neighbour to merge with */
-    NODE_SHARE_MIN = NODE_MAX / 16,  /* a full leaf gives a neighbour so many rows or more, or splits */
-    NODE_COMMON_MAX = 48             /* longest common beginning of keys, in bytes, that a node stores */
+    /* A full leaf gives rows to one that is at most NODE_SHARE_FAR away, and has NODE_SHARE_MIN places for each step. */
+    NODE_SHARE_MIN = (NODE_MAX + 31) / 32,
+    NODE_SHARE_FAR = 4,
+    NODE_COMMON_MAX = 48 /* longest common beginning of keys, in bytes, that a node stores */
 };
 
 enum { ROW_SHORT_KEY_MAX = 127, ROW_SHORT_VALUE_MAX = 511 };

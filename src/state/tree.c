@@ -275,30 +275,47 @@ static size_t least(size_t a, size_t b)
     return a < b ? a : b;
 }
 
-/* Makes room for `key` in a full leaf, a child of `node`, if a neighbour can take rows. Splits alone leave a third to half
- * of the leaves' places empty. The neighbour gets all that it can take from its side of the key: so keys that come in
- * order, upwards or downwards, leave full leaves behind. The key still belongs into this leaf. */
-static void share_rows(struct tree *tree, struct node *node, size_t child, struct slice key)
+/* Moves `count` rows between the leaves `left` and `left` + 1, children of `node`. */
+static void move_rows(struct tree *tree, struct node *node, size_t left, size_t count, bool leftwards)
 {
-    struct node **leaves = node->children;
-    bool equal = false;
-    const size_t at = node_search(leaves[child], key, &equal);
-    const size_t to_left = child > 0 && at > 0 ? least(NODE_MAX - leaves[child - 1]->count, at - 1) : 0;
-    const size_t to_right = child + 1 < node->count ? least(NODE_MAX - leaves[child + 1]->count, NODE_MAX - at) : 0;
-    if (to_left < NODE_SHARE_MIN && to_right < NODE_SHARE_MIN)
-        return;
-    const size_t left = to_left >= to_right ? child - 1 : child;
-    leaves[left] = own(tree, leaves[left]);
-    leaves[left + 1] = own(tree, leaves[left + 1]);
-    if (left < child)
-        node_give_left(leaves[child], leaves[left], to_left);
+    struct node **leaves = node->children + left;
+    leaves[0] = own(tree, leaves[0]);
+    leaves[1] = own(tree, leaves[1]);
+    if (leftwards)
+        node_give_left(leaves[1], leaves[0], count);
     else
-        node_give_right(leaves[child], leaves[child + 1], to_right);
-    node_counts(node)[left] = leaves[left]->count;
-    node_counts(node)[left + 1] = leaves[left + 1]->count;
+        node_give_right(leaves[0], leaves[1], count);
+    node_counts(node)[left] = leaves[0]->count;
+    node_counts(node)[left + 1] = leaves[1]->count;
     if (left == 0)
         set_first(tree, node, 0); /* as for a split: see insert */
     set_first(tree, node, left + 1);
+}
+
+/* Makes room for `key` in a full leaf, a child of `node`, if a leaf nearby can take rows. The leaves between them pass the
+ * rows on. Splits alone leave a third to half of the leaves' places empty. The leaf gives as many rows as it can from that
+ * side of the key: so keys that come in order leave full leaves behind. The key still belongs into this leaf. */
+static void share_rows(struct tree *tree, struct node *node, size_t child, struct slice key)
+{
+    const uint64_t *counts = node_counts(node);
+    bool equal = false;
+    const size_t at = node_search(node->children[child], key, &equal);
+    size_t left_max = at > 0 ? at - 1 : 0;
+    size_t right_max = NODE_MAX - at;
+    for (size_t far = 1; far <= NODE_SHARE_FAR; far++) {
+        const size_t to_left = child >= far ? least(NODE_MAX - counts[child - far], left_max) : 0;
+        const size_t to_right = child + far < node->count ? least(NODE_MAX - counts[child + far], right_max) : 0;
+        if (to_left >= far * NODE_SHARE_MIN || to_right >= far * NODE_SHARE_MIN) {
+            const bool leftwards = to_left >= to_right;
+            for (; far > 0; far--)
+                move_rows(tree, node, leftwards ? child - far : child + far - 1, leftwards ? to_left : to_right,
+                          leftwards);
+            return;
+        }
+        /* A leaf that passes rows on keeps one of its own. */
+        left_max = child >= far ? least(left_max, counts[child - far] - 1) : 0;
+        right_max = child + far < node->count ? least(right_max, counts[child + far] - 1) : 0;
+    }
 }
 
 /* Inserts `row`, whose key is new. Returns the node that replaces `node`. *right gets a new node that follows it, or
