@@ -358,11 +358,11 @@ build/.redis-deps:
 bench-snapshot: all $(BUILD)/peers/loadgen build/.redis-deps ## latency beside a snapshot, and beside Redis' BGSAVE; a transfer
 	@$(BUILD)/tidelock run spec/bench/snapshot.lua $(BUILD)/peers/loadgen
 
-micro: $(BUILD)/libcore.so ## what applying kv.set costs, at 10 thousand, 100 thousand and 1 million rows
+micro: $(BUILD)/libcore.so ## what applying kv.set costs, at 10 thousand, 100 thousand and 1 million rows (ROWS="10000000")
 	@$(CC) $(CFLAGS_ALL) -o $(BUILD)/micro-machine spec/bench/micro/machine.c $(CORE_OBJ) $(LIBS)
-	@$(BUILD)/micro-machine examples/kv.lua 10000 100000 1000000
+	@$(BUILD)/micro-machine examples/kv.lua $(or $(ROWS),10000 100000 1000000)
 
-micro-costs: $(BUILD)/libcore.so ## what three services, the budget's hook, the digest and 10 million rows cost
+micro-costs: $(BUILD)/libcore.so ## what four services, the budget's hook, the digest and 10 million rows cost
 	@$(CC) $(CFLAGS_ALL) -o $(BUILD)/micro-costs spec/bench/micro/costs.c $(CORE_OBJ) $(LIBS)
 	@$(BUILD)/micro-costs examples $(ROWS)
 

@@ -1,4 +1,4 @@
-/* spec/bench/micro/costs.c - what applying costs for three services, and what its parts cost: the budget's hook, the digest, the tree.
+/* spec/bench/micro/costs.c - what applying costs for four services, and what its parts cost: the budget's hook, the digest, the tree.
  *
  *   make micro-costs        (or: build/release/micro-costs EXAMPLES_DIR [ROWS_MAX])
  *
@@ -26,7 +26,7 @@
 
 #include "micro.h"
 
-enum { COMMANDS = 300000, VALUE_BYTES = 64, LOOKS = 300000, LOOP = 1000000 };
+enum { COMMANDS = 300000, KEYS = 100000, VALUE_BYTES = 64, LOOKS = 300000, LOOP = 1000000 };
 
 /* --- services ------------------------------------------------------------------------------------------------------- */
 
@@ -51,7 +51,7 @@ static struct machine *new_machine(const char *directory, const char *mount, str
         fprintf(stderr, "%.*s\n", (int)why.size, (const char *)why.data);
         exit(2);
     }
-    const struct machine_options options = {0};
+    const struct machine_options options = {.runtime = RUNTIME_NEWEST};
     struct machine *machine = machine_new(&options);
     struct members members = {.count = 1};
     members.list[0] = (struct member){.id = 1, .incarnation = 1, .roles = MEMBER_VOTER, .address = "h:1"};
@@ -73,13 +73,31 @@ static void add_of(struct buffer *out, const char *mount, struct prng *prng, int
     char value[VALUE_BYTES + 1];
     memset(value, 'v', VALUE_BYTES);
     value[VALUE_BYTES] = 0;
-    snprintf(key, sizeof key, "key-%012llu", (unsigned long long)prng_below(prng, 100000));
+    snprintf(key, sizeof key, "key-%012llu", (unsigned long long)prng_below(prng, KEYS));
     if (strcmp(mount, "counter") == 0)
         add_command(out, "counter.add", key, NULL);
     else if (strcmp(mount, "kv") == 0)
         add_command(out, "kv.set", key, value);
     else
         add_command(out, at % 2 == 0 ? "queue.push" : "queue.pull", "mail", at % 2 == 0 ? value : NULL);
+}
+
+/* The first round opens the accounts. */
+static void add_of_bank(struct buffer *out, struct prng *prng, int round, int at)
+{
+    struct buffer payload = {0};
+    const bool opens = round == 0 && at < KEYS;
+    pack_text(&payload, slice_text(opens ? "bank.open" : "bank.transfer"));
+    pack_array(&payload, opens ? 2 : 3);
+    for (int i = opens; i < 2; i++) {
+        char key[32];
+        snprintf(key, sizeof key, "key-%012llu",
+                 (unsigned long long)(opens ? (uint64_t)at : prng_below(prng, KEYS)));
+        pack_text(&payload, slice_text(key));
+    }
+    pack_u64(&payload, opens ? 1000000 : 1);
+    add_entry(out, ENTRY_COMMAND, buffer_slice(&payload));
+    buffer_close(&payload);
 }
 
 static void service(const char *directory, const char *mount, const char *what)
@@ -93,7 +111,10 @@ static void service(const char *directory, const char *mount, const char *what)
     for (int round = 0; round < 3; round++) { /* the last counts: its rows are there */
         buffer_clear(&records);
         for (int i = 0; i < COMMANDS; i++)
-            add_of(&records, mount, &prng, i);
+            if (strcmp(mount, "bank") == 0)
+                add_of_bank(&records, &prng, round, i);
+            else
+                add_of(&records, mount, &prng, i);
         double start = now_us();
         apply(machine, buffer_slice(&records), &results);
         spent = now_us() - start;
@@ -125,7 +146,7 @@ static double in_sandbox(void)
     struct buffer bundle = {0}, why = {0}, records = {0}, set = {0}, args = {0};
     struct machine_results results = {0};
     CHECK(bundle_build(BUNDLE_MACHINE, "loop", "loop.lua", give_loop, NULL, &bundle, &why) == STATUS_OK);
-    const struct machine_options options = {0};
+    const struct machine_options options = {.runtime = RUNTIME_NEWEST};
     struct machine *machine = machine_new(&options);
     struct members members = {.count = 1};
     members.list[0] = (struct member){.id = 1, .incarnation = 1, .roles = MEMBER_VOTER, .address = "h:1"};
@@ -261,6 +282,7 @@ int main(int count, char **words)
         tree_of(rows);
     service(words[1], "counter", "counter.add, 100,000 names");
     service(words[1], "kv", "kv.set, 100,000 keys, 64 bytes");
+    service(words[1], "bank", "bank.transfer, 100,000 accounts");
     service(words[1], "queue", "queue.push and queue.pull, 64 bytes");
     double hooked = in_sandbox(), plain = bare();
     printf("the budget's hook: a loop of %d takes %.1f ms in the sandbox, %.1f bare: %.1f %%\n", LOOP, hooked / 1e3,

@@ -70,7 +70,7 @@ static double measure(struct machine *machine, uint64_t rows, struct prng *prng,
 
 static void run(struct slice bundle, uint64_t rows)
 {
-    struct machine_options options = {0};
+    struct machine_options options = {.runtime = RUNTIME_NEWEST};
     struct machine *machine = machine_new(&options);
     struct machine_results results = {0};
     struct buffer records = {0};

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "machine/machine.h"
+#include "script/language/runtime.h"
 #include "wire/entry.h"
 
 enum { APPLY_BATCH = 64 };

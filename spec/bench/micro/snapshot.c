@@ -79,7 +79,7 @@ static void add_set(struct buffer *out, uint64_t key)
 
 static struct machine *fill(const char *path, uint64_t rows)
 {
-    struct machine_options options = {0};
+    struct machine_options options = {.runtime = RUNTIME_NEWEST};
     struct machine *machine = machine_new(&options);
     struct machine_results results = {0};
     struct buffer records = {0};
@@ -125,7 +125,7 @@ static void take(const struct machine_frozen *frozen, struct disk *disk, struct 
 
 static void build(struct disk *disk)
 {
-    struct machine_options options = {0};
+    struct machine_options options = {.runtime = RUNTIME_NEWEST};
     struct snapshot_progress progress = {0};
     struct snapshot_head head;
     struct buffer configuration = {0};
