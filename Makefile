@@ -10,7 +10,7 @@ VERSION := 0.2.0
 PREFIX  ?= /usr/local
 DESTDIR ?=
 WERROR  ?= -Werror
-BUSTED   = busted --lua=luajit --lpath='"./?.lua;./lua/?.lua"' --helper=spec/support/interpreted.lua
+BUSTED   = luajit -joff $$(command -v busted) --lpath='./?.lua;./lua/?.lua' --helper=spec/support/helper.lua
 # The compilers that `make test` goes through; CC is the one of a plain `make`.
 GCC     ?= gcc
 CLANG   ?= clang
@@ -57,7 +57,8 @@ OPT_debug   := -O0 -g -DDEBUG_INVARIANTS -DTREE_NODE_BYTES=512
 OPT_asan    := -O1 -g1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize=null,object-size -fno-sanitize-recover=undefined \
                -DDEBUG_INVARIANTS -DTREE_NODE_BYTES=512
 OPT_checked := -O2 -g1 -DLOG_LEVEL_MAX=3 -DDEBUG_INVARIANTS -DTREE_NODE_BYTES=512
-OPT_tsan    := -O1 -g1 -fsanitize=thread
+# Few scripts run under TSan: optimizing would take longer than they do.
+OPT_tsan    := -O0 -g1 -fsanitize=thread
 OPT_cov     := -O0 -g --coverage
 # Objects that tell libFuzzer where they have been: for `make fuzz`, with clang. (An empty slice is NULL and 0: that is no fault.)
 OPT_fuzz    := -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize=pointer-overflow \
@@ -109,13 +110,11 @@ $(DECLARATIONS): src/cli/native.h src/cli/declarations.awk Makefile | deps
 	@{ echo 'return [==['; awk -f src/cli/declarations.awk $(BUILD)/native.i; echo ']==]'; } > $@
 
 # All floors but net, node and cli, for specs. Debian's static LuaJIT is not position independent, so here it is the
-# shared one, which the spec's own interpreter uses too: states of their own.
+# shared one, which the spec's own interpreter uses too: states of their own. spec/support/core.lua fills declared/ anew.
 $(BUILD)/libcore.so: $(CORE_OBJ)
 	@echo "LINK $@"
+	@rm -rf $(BUILD)/declared
 	$(Q)$(CC) $(SANITIZE) -pthread -shared -Wl,-Bsymbolic $(LDFLAGS) -o $@ $(CORE_OBJ) $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
-
-# Real nodes alone run under TSan.
-build/tsan/sim/%.o: OPT_tsan := -O0
 
 $(BUILD)/%.o: src/%.c Makefile | deps
 	@mkdir -p $(@D)
@@ -229,7 +228,7 @@ build/released/$(RELEASED)/tidelock:
 	@git cat-file -e $(RELEASED) 2>/dev/null || { echo "this clone lacks commit $(RELEASED), which specs of upgrades build: \
 	git fetch --unshallow"; exit 1; }
 	@rm -rf $(@D) && mkdir -p $(@D)/source && git archive $(RELEASED) | tar -x -C $(@D)/source
-	@env -u MAKEFLAGS -u MAKELEVEL -u MAKEOVERRIDES -u MODE $(MAKE) -j2 -C $(@D)/source CC=$(GCC) CFLAGS='-O1 -g0' WERROR= \
+	@env -u MAKEFLAGS -u MAKELEVEL -u MAKEOVERRIDES -u MODE $(MAKE) -j2 -C $(@D)/source CC=$(GCC) CFLAGS='-O0 -g0' WERROR= \
 	  build/release/tidelock > build/released.log 2>&1 \
 	  || { tail -n 20 build/released.log; exit 1; }
 	@mv $(@D)/source/build/release/tidelock $@ && rm -rf $(@D)/source
@@ -288,7 +287,7 @@ tidy-lua: test-deps
 	@$(LUACHECK) -q --no-color --std luajit+busted --max-line-length 144 spec examples/spec
 
 tidy-c: test-deps
-	@printf '%s\n' $(SRC) | xargs -P 2 -n 8 sh -c 'clang-tidy --quiet --checks=$(TIDY_CHECKS) \
+	@printf '%s\n' $(SRC) | xargs -P 2 -n 50 sh -c 'clang-tidy --quiet --checks=$(TIDY_CHECKS) \
 	  --warnings-as-errors=* "$$@" -- $(filter-out -Werror -DTIDELOCK_VERSION=%,$(CFLAGS_ALL)) \
 	  -DTIDELOCK_VERSION=\"\" 2>/dev/null' sh
 

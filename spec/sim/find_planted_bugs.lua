@@ -53,7 +53,7 @@ end
 -- One spec file with a planted bug. -> its name, and the first test that fails; or nothing. One that hangs has failed.
 local function try_spec(name, file)
   local pipe = assert(io.popen(([[PLANTED_BUG=%s timeout 900 busted --lua=luajit --lpath='"./?.lua;./lua/?.lua"' \
-    --helper=spec/support/interpreted.lua --no-keep-going -o TAP %s 2>&1; echo "#!$?"]]):format(name, file)))
+    --helper=spec/support/helper.lua --no-keep-going -o TAP %s 2>&1; echo "#!$?"]]):format(name, file)))
   local last, found
   for line in pipe:lines() do
     found = found or line:match('^not ok %d+ %- (.*)') or (line:match('^#![^0]') and last) -- the process died: a broken invariant

@@ -46,27 +46,33 @@ core.preloaded = require 'spec.support.preloaded'
 -- Begins a command that runs Lua with this build in a process of its own.
 core.luajit = ("LD_PRELOAD='%s' luajit "):format(core.preloaded)
 
--- Declares what the headers and all that they include declare, but for what is declared already. One compiler reads them all: it takes
--- longer to begin than to read.
+-- Opens the file with what the headers and all that they include declare, one declaration a line. One compiler reads them all: it takes
+-- longer to begin than to read. The file stays for other specs, until make links the library anew.
+local function declarations_of(headers)
+  local folder = core.build .. '/declared'
+  local path = folder .. '/' .. table.concat(headers, '+'):gsub('%.h', ''):gsub('/', '.')
+  local made = io.open(path)
+  if made then return made end
+  local status = os.execute(([[mkdir -p %s && printf '#include "%%s"\n' %s |
+    bash -o pipefail -c 'cc -E -std=c11 -D_GNU_SOURCE -Isrc - | awk -f src/cli/declarations.awk' > %s.$$ && mv %s.$$ %s]])
+    :format(folder, table.concat(headers, ' '), path, path, path))
+  assert(status == 0 or status == true, 'cc could not preprocess one of: ' .. table.concat(headers, ' '))
+  return assert(io.open(path))
+end
+
 local declared = {}
 
+-- Declares what the headers declare, but for what is declared already.
 local function declare(headers)
-  local includes = {}
-  for i, header in ipairs(headers) do includes[i] = ('#include "%s"\n'):format(header) end
-  local pipe = assert(io.popen(([[printf '%s' |
-    bash -o pipefail -c 'cc -E -std=c11 -D_GNU_SOURCE -Isrc - | awk -f src/cli/declarations.awk'
-    echo "#!$?"]]):format(table.concat(includes):gsub('\n', '\\n'))))
-  local names, last = table.concat(headers, ' ')
-  for one in pipe:lines() do
-    last = one
+  local file = declarations_of(headers)
+  for one in file:lines() do
     if one:sub(1, 1) ~= '#' and not declared[one] then
       local ok, why = pcall(ffi.cdef, one)
-      assert(ok, ('%s: %s\n%s'):format(names, why, one))
+      if not ok then error(('%s: %s\n%s'):format(table.concat(headers, ' '), why, one)) end
       declared[one] = true
     end
   end
-  pipe:close()
-  assert(last == '#!0', 'cc could not preprocess one of: ' .. names)
+  file:close()
 end
 
 local loaded = {}

@@ -7,19 +7,20 @@
 #             that write down what a simulated seed gave, which is compared
 #   tsan      the ring between two threads, and a worker; nodes under load, kills and garbage
 #
-# All is built first. Then each spec file is a job, a process of its own, and so is each script. One more job computes at a time than there
-# are cores, for those of the command line wait now and then; beside them run live ones, which mostly wait, and go first when they want a
-# core. The job that took longest the last time begins
-# first. Every 15 s a line says what runs. A job that dies early, or runs nothing, counts as a failure.
+# The release is built first. Then each other build is a job, a process of its own, and so is each spec file and each script as soon as its
+# build is there. One more job computes at a time than there are cores, for those of the command line wait now and then; as many live ones run
+# beside them, which mostly wait, and go first when they want a core. Builds begin first, then the job that took longest the last time. Every
+# 15 s a line says what runs. A job that dies early, or runs nothing, counts as a failure.
 set -u
-gcc=${GCC:-gcc}; clang=${CLANG:-clang}; make=${MAKE:-make}
+gcc=${GCC:-gcc}; clang=${CLANG:-clang}; make=${MAKE:-make}; busted=$(command -v busted)
 passed=0; failed=0; reports=build/suite.failed # what failed, with its output: shown again at the end
 cores=$(nproc)
 logs=build/suite.logs
 times=build/suite.times # what each job took, by its name: hundredths of a second of CPU, or seconds of a job that mostly waits
 
 # The longest jobs, in this order, where nothing was timed yet.
-SLOW='release:cli/determinism checked:sim/deploys checked:lua/index checked:sim/swarm_faults release:tidy release:cli/sim release:cli/test
+SLOW='release:cli/check_calls release:cli/check_dead release:cli/check
+release:cli/determinism checked:sim/deploys checked:lua/index checked:sim/swarm_faults release:tidy release:cli/sim release:cli/test
 checked:sim/async_raft asan:sim/cluster_script checked:sim/cluster_script release:sim/cluster_script asan:sim/deploys
 asan:sim/swarm_faults asan:sim/client checked:sim/swarm_members asan:sim/swarm checked:fault/log_base asan:sim/swarm_members
 checked:sim/history checked:sim/swarm release:sim/swarm asan:lua/index asan:sim/async_raft asan:unit/state_tree checked:lua/contents
@@ -36,12 +37,7 @@ pass() { passed=$((passed + 1)); }
 fail() { failed=$((failed + 1)); say "$@" | tee -a "$reports"; }
 show() { tee -a "$reports"; }
 
-build() { # build CC MODE
-  say "builds $1 $2"
-  $make -s -j"$cores" CC="$1" MODE="$2" all > build/suite.log 2>&1 && return 0
-  fail "$1 $2: does not build"; tail -n 30 build/suite.log | show; return 1; }
-
-# --- jobs: RUN:FILE for a spec, RUN:SCRIPT WORDS for a live script ------------------------------------------------------------------
+# --- jobs: build:RUN for a build, RUN:FILE for a spec, RUN:SCRIPT WORDS for a live script -------------------------------------------
 
 computes=(); waits=() # the two queues
 
@@ -49,7 +45,27 @@ add() { # add QUEUE JOB...
   local -n queue=$1
   shift; queue+=("$@"); }
 
-# Sorts a queue: the longest first. A job that is neither timed nor in SLOW is short.
+# Adds the jobs that a build makes possible.
+add_jobs_of() { # add_jobs_of RUN
+  local specs=(spec/{unit,paper,scenario,lua,fault,sim}/*_spec.lua) live=(spec/live/*_spec.lua)
+  case $1 in
+    release)
+      specs=(spec/tidy_spec.lua spec/cli/*_spec.lua $COMPILER_SPECS)
+      add computes "${specs[@]/#/release:}"
+      add waits "${live[@]/#/release:}" ;;
+    asan)
+      add computes "${specs[@]/#/asan:}"
+      # Only test builds can let memory rot; real nodes find it, name it, park, and come back.
+      add waits 'asan:spec/live/divergence.lua' ;;
+    checked) add computes "${specs[@]/#/checked:}" ;;
+    tsan)
+      add computes tsan:spec/tsan/ring.c tsan:spec/tsan/worker.c tsan:spec/tsan/snapshot.c
+      add waits 'tsan:examples/demos/failover.lua 1000' 'tsan:spec/live/kill_loop.lua 2' 'tsan:spec/live/storm.lua 6' \
+        'tsan:spec/live/snapshots.lua 60' 'tsan:spec/live/garbage.lua 1000' ;;
+  esac
+  sort_jobs computes; sort_jobs waits; }
+
+# Sorts a queue: builds first, then the longest. A job that is neither timed nor in SLOW is short.
 sort_jobs() { # sort_jobs QUEUE
   local -n queue=$1
   local job name at place=9999
@@ -59,13 +75,15 @@ sort_jobs() { # sort_jobs QUEUE
     name=${job/:spec\//:}; name=${name%% *}; name=${name%_spec.lua}
     at=${slow[$name]:-100}
     [ -s "$times/${job//[:\/ ]/.}" ] && read -r at < "$times/${job//[:\/ ]/.}"
+    [[ $job == build:* ]] && at=999999
     echo "$at $job"
   done | sort -s -k1,1nr | cut -d' ' -f2-); }
 
 # Takes the place of this shell. A job in the background is deaf to Ctrl-C, and so would be all that it starts: that is set right.
 run() { # run JOB NICENESS
   local kind=${1%%:*} what=${1#*:} dir=build/release preload= words
-  export ASAN_OPTIONS=detect_leaks=0:quarantine_size_mb=64:malloc_context_size=2 UBSAN_OPTIONS=print_stacktrace=1
+  export ASAN_OPTIONS=detect_leaks=0:quarantine_size_mb=64:malloc_context_size=2:allocator_release_to_os_interval_ms=-1
+  export UBSAN_OPTIONS=print_stacktrace=1
   case $kind in
     asan) export SEEDS_SHARE=0.05; dir=build/asan; preload=$($gcc -print-file-name=libasan.so) ;;
     release) export SEEDS_SHARE=0.1 ;;
@@ -73,9 +91,11 @@ run() { # run JOB NICENESS
     # A node that is told to end while it reads its log leaves that thread behind, as after a crash.
     tsan) dir=build/tsan; export TSAN_OPTIONS="report_thread_leaks=0 log_path=$PWD/$logs/${1//[:\/ ]/.}.race exitcode=66" ;;
   esac
-  if [[ $what == *_spec.lua ]]; then
-    words=(TIDELOCK_BUILD=$dir ${preload:+LD_PRELOAD="$preload"} timeout 1800 busted --lua=luajit '--lpath="./?.lua;./lua/?.lua"'
-      --helper=spec/support/interpreted.lua -o plainTerminal "$what")
+  if [ "$1" = build:checked ]; then words=($make -s CC="$clang" MODE=checked all)
+  elif [ "$kind" = build ]; then words=($make -s CC="$gcc" MODE="$what" all)
+  elif [[ $what == *_spec.lua ]]; then
+    words=(TIDELOCK_BUILD=$dir ${preload:+LD_PRELOAD="$preload"} timeout 1800 luajit -joff "$busted" '--lpath=./?.lua;./lua/?.lua'
+      --helper=spec/support/helper.lua -o plainTerminal "$what")
   elif [[ $what == *.c ]]; then words=(timeout 900 bash -c "$COMPILED" "$what" "$gcc")
   else read -r -a words <<< "timeout 900 $dir/tidelock run $what"; fi
   exec nice -n "$2" env --default-signal=INT,QUIT "${words[@]}"; }
@@ -88,7 +108,10 @@ $1 -std=c11 -D_GNU_SOURCE -O1 -g -fsanitize=thread -Isrc -o "$name" "$0" build/t
 # Adds what a job did; what a failed one wrote is shown.
 count() { # count JOB STATUS
   local log=$logs/${1//[:\/ ]/.} line ok=0 bad=0 pending=0
-  if [[ $1 != *_spec.lua ]]; then # nodes whose threads race say so in a report of their own
+  if [[ $1 == build:* ]]; then
+    if [ "$2" = 0 ]; then add_jobs_of "${1#*:}"; else fail "${1#*:}: does not build"; tail -n 30 "$log" | show; fi
+    return
+  elif [[ $1 != *_spec.lua ]]; then # nodes whose threads race say so in a report of their own
     if [ "$2" = 0 ] && ! ls "$log".race* > /dev/null 2>&1; then pass
     else fail "$1 failed (status $2)"; { tail -n 30 "$log"; head -qn 40 "$log".race* 2> /dev/null; } | show; fi
     return
@@ -118,18 +141,16 @@ computed() { local stat; read -r -a stat < "/proc/$$/stat"; echo $((stat[15] + s
 busy() { grep -c "^$1 " <<< "$(printf '%s\n' "${running[@]}")"; } # busy QUEUE
 
 run_all() {
-  local ended status job cpu total=$((${#computes[@]} + ${#waits[@]})) done=0
-  rm -rf "$logs"; mkdir -p "$logs" "$times"
-  sort_jobs computes; sort_jobs waits
+  local ended status job cpu done=0
   sleep 15 & tick=$!
   while true; do
     cpu=$(computed)
-    while [ ${#waits[@]} -gt 0 ] && [ "$(busy waits)" -lt "$cores" ]; do start waits 0; done
+    while [ ${#waits[@]} -gt 0 ] && [ "$(busy waits)" -le "$cores" ]; do start waits 0; done
     while [ ${#computes[@]} -gt 0 ] && [ "$(busy computes)" -le "$cores" ]; do start computes 3; done
     [ ${#running[@]} -gt 0 ] || break
     wait -n -p ended "$tick" "${!running[@]}"; status=$?
     if [ "$ended" = "$tick" ]; then
-      say "$done of $total done; runs $(printf '%s\n' "${running[@]#* }" | sed 's/:spec\//:/; s/_spec.lua$//' | paste -sd ' ')"
+      say "$done of $((done + ${#running[@]} + ${#computes[@]} + ${#waits[@]})) done; runs $(printf '%s\n' "${running[@]#* }" | sed 's/:spec\//:/; s/_spec.lua$//' | paste -sd ' ')"
       sleep 15 & tick=$!
       continue
     fi
@@ -146,27 +167,11 @@ run_all() {
 
 # --- what there is to do ---------------------------------------------------------------------------------------------------------------
 
-mkdir -p build; rm -f "$reports"
-specs=(spec/{unit,paper,scenario,lua,fault,sim}/*_spec.lua)
-if build "$gcc" asan; then
-  add computes "${specs[@]/#/asan:}"
-  # Only test builds can let memory rot; real nodes find it, name it, park, and come back.
-  add waits 'asan:spec/live/divergence.lua'
-fi
-if build "$gcc" release; then
-  say "builds the release that upgrades begin with"
-  $make -s released || fail 'the released version does not build'
-  cli=(spec/cli/*_spec.lua); live=(spec/live/*_spec.lua)
-  add computes release:spec/tidy_spec.lua "${cli[@]/#/release:}"
-  for file in $COMPILER_SPECS; do add computes "release:$file"; done
-  add waits "${live[@]/#/release:}"
-fi
-if build "$clang" checked; then add computes "${specs[@]/#/checked:}"; fi
-if build "$gcc" tsan; then
-  add computes tsan:spec/tsan/ring.c tsan:spec/tsan/worker.c tsan:spec/tsan/snapshot.c
-  add waits 'tsan:examples/demos/failover.lua 1000' 'tsan:spec/live/kill_loop.lua 2' 'tsan:spec/live/storm.lua 6' \
-    'tsan:spec/live/snapshots.lua 60' 'tsan:spec/live/garbage.lua 1000'
-fi
+rm -rf "$logs" "$reports"; mkdir -p "$logs" "$times"
+add computes build:asan build:checked build:tsan
+say 'builds the release, and the one that upgrades begin with'
+$make -s -k -j"$cores" CC="$gcc" MODE=release all released > "$logs/build.release" 2>&1
+count build:release $?
 run_all
 # The same seeds give the same events, whatever built them. The others run the first of those that the checked build runs.
 for what in swarm.hashes swarm.transcripts service.transcripts script.outputs; do

@@ -1,0 +1,36 @@
+-- spec/support/helper.lua: busted runs this before the specs (--helper).
+--
+-- luassert parses the name of an assertion and walks the stack at each call, and specs with models assert millions of times. So the three
+-- commonest assertions return at once where they plainly hold. In all other cases luassert judges, and writes the message.
+require 'spec.support.interpreted'
+local luassert = require 'luassert'
+
+local DEPTH_MAX = 16 -- luassert knows what to do about tables that contain themselves
+
+-- True if two values are equal, or are tables without metatables that have the same contents.
+local function plainly_same(one, other, depth)
+  if type(one) ~= 'table' or type(other) ~= 'table' then return rawequal(one, other) end
+  if depth == DEPTH_MAX or getmetatable(one) or getmetatable(other) then return false end
+  for key, value in next, one do
+    if not plainly_same(value, other[key], depth + 1) then return false end
+  end
+  for key in next, other do
+    if one[key] == nil then return false end
+  end
+  return true
+end
+
+for name, holds in next, {
+  equal = rawequal,
+  same = function(one, other) return plainly_same(one, other, 0) end,
+  is_true = function(value) return rawequal(value, true) end,
+} do
+  local least = name == 'is_true' and 1 or 2
+  luassert[name] = function(...)
+    if select('#', ...) >= least and holds(...) then return ... end
+    return luassert.state()[name](...) -- a tail call: the message names the line of the spec
+  end
+end
+
+-- The heaps of specs are small, so the collector may wait until one has grown fourfold.
+collectgarbage('setpause', 400)
