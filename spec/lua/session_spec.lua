@@ -1,6 +1,7 @@
 -- Sessions through the machine alone: exactly once by (session, seq), held against a plain model over random histories.
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
+local seeds = require 'spec.support.seeds'
 local snapshot = require 'spec.support.snapshot'
 
 local module = [[
@@ -291,7 +292,7 @@ end
 describe('sessions over random histories', function()
   it('are those of the model, the table full or not, through a snapshot at every twentieth step (bug 93)', function()
     snapshot.with_disk(function(disk)
-      for seed = 1, 20 do
+      for seed = 1, 20, seeds.step() do
         local random = core.random(seed)
         local m, names = machine.new { m = module }, {}
         m:limit('sessions', 4)

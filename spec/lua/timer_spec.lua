@@ -1,6 +1,7 @@
 -- Timers through the machine alone: ctx.at, ctx.after, ctx.cancel and entries DUE, held against a plain model.
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
+local seeds = require 'spec.support.seeds'
 local snapshot = require 'spec.support.snapshot'
 
 local module = [[
@@ -257,7 +258,7 @@ end
 describe('timers over random histories', function()
   it('are those of the model, through a snapshot at every fifteenth step', function()
     snapshot.with_disk(function(disk)
-      for seed = 1, 20 do
+      for seed = 1, 20, seeds.step() do
         local random = core.random(seed)
         local m = machine.new { m = module }
         local model = { now = m.now, id = 0, waiting = {}, fired = {} }

@@ -1,6 +1,7 @@
 -- Rows with a ttl, through the machine alone: held against a plain model in every method of a map, and in what on_expire is told.
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
+local seeds = require 'spec.support.seeds'
 local snapshot = require 'spec.support.snapshot'
 
 local file = io.open('examples/formats/jsonl.lua')
@@ -361,7 +362,7 @@ end
 describe('rows with a ttl over random histories', function()
   it('are those of the model, through a snapshot at every fifteenth step', function()
     snapshot.with_disk(function(disk)
-      for seed = 1, 20 do
+      for seed = 1, 20, seeds.step() do
         local random = core.random(seed)
         local m = machine.new { m = module }
         local model = setmetatable({ now = m.now, rows = {}, waiting = {}, gone = {}, id = 0 }, Model)
