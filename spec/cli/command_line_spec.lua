@@ -501,7 +501,7 @@ end)
 
 describe('a module that takes all memory', function()
   it('is refused by name', function()
-    local file = write('greedy.lua', "local s = 'x' while true do s = s .. s end")
+    local file = write('greedy.lua', "local s, t = ('x'):rep(400000), {} while true do t[#t + 1] = s .. #t end")
     says('check ' .. file, 1, 'greedy.lua: loading it takes more memory than there is')
   end)
 end)
