@@ -119,6 +119,20 @@ describe('a command that the loop begins', function()
     end
   end)
 
+  it('leaves to the thread the wait for a huge page, once for each', function()
+    if core.preloaded ~= '' then return end -- under a sanitizer a pool has no slabs
+    local m, left = machine.new { m = [[return { name = 'm', version = 1, state = { rows = 'map' },
+      commands = { put = function(ctx, n) for i = 1, 4 do ctx.db.rows:put(4 * n + i, ('x'):rep(450)) end end } }]] }, 0
+    for at = 1, 2500 do -- 5 MB: small slabs, and two huge pages
+      local bytes = record(m.index + at, 1, COMMAND, m.now, command('put', at))
+      local records = ffi.new('struct slice[1]', { core.slice(bytes) })
+      C.machine_apply_briefly(m.m, records, 4000, false, m.results)
+      left = left + (records[0].size > 0 and 1 or 0)
+      if records[0].size > 0 then C.machine_apply(m.m, core.slice(bytes), false, m.results) end
+    end
+    assert.equal(2, left)
+  end)
+
   it('logs on the thread alone, for a line cannot be taken back', function()
     local m = machine.new { m = SERVICE }
     local _, all = apply(m, record(m.index + 1, 1, COMMAND, m.now, command('log', 1)), 4000)

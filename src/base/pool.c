@@ -17,7 +17,7 @@
 #define POOL_PASSES false
 #endif
 
-enum { SLAB_BYTES = 64 * 1024, SMALL_SLABS = 32 };
+enum { SLAB_BYTES = 64 * 1024, SMALL_SLABS = 32, SOON_BYTES = 64 * 1024 };
 
 /* The first bytes of a slab or free block hold the pointer to the next one. */
 static void *next_of(const void *block)
@@ -36,7 +36,10 @@ static void link_to(void *block, void *next)
 static void add_slab(struct pool *pool)
 {
     const bool small = pool->slabs_count++ < SMALL_SLABS;
-    uint8_t *slab = small ? mem_alloc_aligned(POOL_LINE, SLAB_BYTES) : mem_huge_page();
+    uint8_t *slab = small                 ? mem_alloc_aligned(POOL_LINE, SLAB_BYTES)
+                    : pool->spare != NULL ? pool->spare
+                                          : mem_huge_page();
+    pool->spare = NULL;
     link_to(slab, pool->slabs);
     pool->slabs = slab;
     pool->at = slab + sizeof(void *);
@@ -102,8 +105,22 @@ void pool_free(struct pool *pool, void *block, size_t size)
     *list = block;
 }
 
+bool pool_needs_page(const struct pool *pool)
+{
+    return pool->left < SOON_BYTES && pool->slabs_count >= SMALL_SLABS && pool->spare == NULL;
+}
+
+void pool_prepare(struct pool *pool)
+{
+    if (!pool_needs_page(pool))
+        return;
+    pool->spare = mem_huge_page();
+    link_to(pool->spare, NULL); /* the first write takes the time */
+}
+
 void pool_close(struct pool *pool)
 {
+    mem_pages_free(pool->spare, MEM_HUGE_BYTES);
     while (pool->slabs != NULL) {
         void *next = next_of(pool->slabs);
         if (--pool->slabs_count < SMALL_SLABS)

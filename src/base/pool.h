@@ -28,6 +28,7 @@ struct pool {
     size_t left;
     void *slabs; /* all slabs, newest first */
     size_t slabs_count;
+    uint8_t *spare; /* the next slab, from pool_prepare; NULL: none */
     /* Blocks of exactly these sizes come from the slabs too, and begin with a cache line. Each size is a multiple of
      * POOL_LINE, of at most 32 KiB; 0: none. */
     size_t lined_sizes[POOL_LINED_SIZES];
@@ -40,6 +41,12 @@ void *pool_alloc(struct pool *pool, size_t size);
 
 /* Frees a block that pool_alloc gave for this size. */
 void pool_free(struct pool *pool, void *block, size_t size);
+
+/* True if the pool will soon need a huge page. The system may take milliseconds to give one. */
+bool pool_needs_page(const struct pool *pool);
+
+/* Gets that page at once, if one is needed. So a thread that may wait can spare another one the wait. */
+void pool_prepare(struct pool *pool);
 
 /* Frees all slabs, and with them every small or lined block. The caller must have freed other blocks one by one. */
 void pool_close(struct pool *pool);

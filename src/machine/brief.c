@@ -37,7 +37,7 @@ void machine_apply_briefly(struct machine *machine, struct slice *records, uint6
     struct entry entry;
     for (uint32_t count = 0; count < BRIEF_ENTRIES && records->size > 0 && is_calm(machine); count++) {
         CHECK(entry_peek(*records, &entry) == STATUS_OK);
-        if (vm_spent(machine->vm) - spent >= units || !is_brief(machine, &entry))
+        if (vm_spent(machine->vm) - spent >= units || !is_brief(machine, &entry) || tree_needs_page(machine->tree))
             break;
         const struct slice behind = slice_make(records->data + entry.size, records->size - entry.size);
         lookahead_step(&machine->lookahead, machine->tree, behind);

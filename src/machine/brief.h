@@ -6,8 +6,9 @@
  * taken back, and the thread runs it from its beginning. Neither its result nor the digest depends on who ran it.
  *
  * The loop leaves to the thread whatever may take long without a command's budget: entries of other kinds, and all
- * entries while a migration, an index that is built, or a frozen state makes them longer. It also leaves to it the
- * commands of modules whose functions hold a table of the module: what a command changes there stays when it is undone.
+ * entries while a migration, an index that is built, or a frozen state makes them longer. The thread also waits for the
+ * state's next huge page of memory (base/pool.h). And it runs the commands of modules whose functions hold a table of
+ * the module: what a command changes there stays when it is undone.
  */
 #ifndef MACHINE_BRIEF_H
 #define MACHINE_BRIEF_H

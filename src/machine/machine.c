@@ -301,6 +301,7 @@ bool machine_apply_one_briefly(struct machine *machine, const struct entry *entr
 raft_index machine_apply(struct machine *machine, struct slice records, bool want_results,
                          struct machine_results *results)
 {
+    tree_prepare_page(machine->tree); /* the loop has left this to the thread (machine/brief.h) */
     while (records.size > 0 && machine->parked_at == 0) {
         struct entry entry;
         CHECK(entry_peek(records, &entry) == STATUS_OK);

@@ -43,6 +43,16 @@ void tree_free(struct tree *tree)
     mem_free(tree);
 }
 
+bool tree_needs_page(const struct tree *tree)
+{
+    return pool_needs_page(&tree->pool);
+}
+
+void tree_prepare_page(struct tree *tree)
+{
+    pool_prepare(&tree->pool);
+}
+
 uint64_t tree_steps(const struct tree *tree)
 {
     return tree->steps;

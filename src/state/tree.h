@@ -59,6 +59,10 @@ void tree_set_first_user_map(struct tree *tree, uint32_t first);
 uint64_t tree_user_bytes(const struct tree *tree);
 uint64_t tree_user_rows(const struct tree *tree);
 
+/* Like pool_needs_page and pool_prepare (base/pool.h), for the memory of rows and nodes. */
+bool tree_needs_page(const struct tree *tree);
+void tree_prepare_page(struct tree *tree);
+
 /* Hashes one row. The result is the same on every machine and must never change: snapshots hold it, and nodes compare
  * it. */
 struct hash128 tree_row_hash(struct slice key, struct slice value);
