@@ -19,16 +19,14 @@ logs=build/suite.logs
 times=build/suite.times # what each job took, by its name: hundredths of a second of CPU, or seconds of a job that mostly waits
 
 # The longest jobs, in this order, where nothing was timed yet.
-SLOW='release:cli/check_calls release:cli/check_dead release:cli/check
-release:cli/determinism checked:sim/deploys checked:lua/index checked:sim/swarm_faults release:tidy release:cli/sim release:cli/test
-checked:sim/async_raft asan:sim/cluster_script checked:sim/cluster_script release:sim/cluster_script asan:sim/deploys
-asan:sim/swarm_faults asan:sim/client checked:sim/swarm_members asan:sim/swarm checked:fault/log_base asan:sim/swarm_members
-checked:sim/history checked:sim/swarm release:sim/swarm asan:lua/index asan:sim/async_raft asan:unit/state_tree checked:lua/contents
-asan:lua/contents checked:fault/crash_at_every_step asan:sim/history asan:unit/readers asan:lua/page checked:unit/state_tree
-asan:fault/log_base asan:unit/absurd_state checked:lua/large checked:lua/page release:live/network release:live/http_late
-release:live/manual release:live/live release:live/redis release:live/limits release:live/status release:live/random_services
-release:live/http release:live/members release:live/join release:live/cluster_script release:live/start release:live/released_data
-tsan:examples/demos/failover.lua release:live/restore'
+SLOW='release:cli/check_calls release:tidy release:cli/determinism release:cli/sim release:cli/check_dead checked:sim/swarm_faults
+release:cli/test asan:sim/cluster_script release:cli/check checked:sim/deploys asan:sim/swarm_faults asan:sim/replica_trouble
+asan:sim/replica_snapshot checked:sim/async_raft release:cli/deploy checked:sim/cluster_script release:cli/install asan:sim/swarm
+asan:fault/restore asan:sim/replica_slow asan:sim/deploys checked:fault/log_base checked:sim/swarm_members checked:lua/index
+asan:sim/replica_gate asan:sim/replica_room release:cli/random_calls asan:lua/load asan:unit/readers release:cli/command_line
+release:cli/saved_files asan:lua/large release:live/http_late release:live/live release:live/status release:live/network
+tsan:live/snapshots.lua release:live/redis release:live/limits release:live/manual release:live/members tsan:examples/demos/failover.lua
+release:live/restore release:live/tls release:live/machines'
 COMPILER_SPECS='spec/unit/*_spec.lua spec/scenario/*_spec.lua spec/lua/behaviour_spec.lua spec/lua/library_spec.lua spec/lua/pattern_spec.lua
 spec/sim/swarm_spec.lua spec/sim/service_spec.lua spec/sim/cluster_script_spec.lua'
 
