@@ -9,7 +9,7 @@ return {
   { 'admit_a_wiped_directory', 'a node with a wiped data directory counts as the member that it was', 'spec/sim/replica_formation_spec.lua' },
   { 'form_from_different_backups',
     'a cluster forms of directories that were restored from different files', 'spec/sim/replica_restore_spec.lua' },
-  { 'removed_node_goes_on', 'a node that was removed does not end', 'seed 3' },
+  { 'removed_node_goes_on', 'a node whose log says that it was removed does not end', 'spec/sim/replica_removed_spec.lua' },
   { 'refuse_a_leader_that_joined_meanwhile', 'a node refuses a leader that joined while the node was down', 'seed 6' },
   { 'offer_a_snapshot_without_members',
     'a node that joins a restored cluster is offered a snapshot that does not say who the members are', 'spec/sim/replica_restore_spec.lua' },

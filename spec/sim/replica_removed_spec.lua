@@ -76,6 +76,24 @@ describe('a member that is asked to remove itself', function()
   end)
 end)
 
+describe('a member whose log says that it was removed', function()
+  it('ends by itself, when nobody can tell it any more', function()
+    local w = W.formed()
+    local leader = w:leader()
+    local leaves = (leader + 1) % 3
+    w:equal()
+    local removal = w:status(leader).last + 4 -- an observation, the request, the joint configuration, the new one
+    w:ask(leader, {}, 'tidelock.members_change', { { op = 'remove', id = leaves + 1 } }, { map = true })
+    for _ = 1, 1000 do
+      if w:status(leaves).commit >= removal then break end
+      w:run(1)
+    end
+    assert.is_true(w:status(leaves).up)
+    w:isolate(leaves)
+    ends(w, leaves, 3000)
+  end)
+end)
+
 describe('a node whose log never had it as a member', function()
   -- It was let in and removed while it heard nobody, and the leader's snapshot is from after that. So it believes others only when it has
   -- heard no leader for ten election time-outs.

@@ -183,7 +183,7 @@ void replication_timeout(struct raft *raft)
         return;
     if (raft->now >= raft->heartbeat_deadline)
         heartbeat_all(raft);
-    else if (raft->now >= raft->commit_deadline && !PLANTED_BUG(idle_followers_hear_of_no_commit))
+    else if (raft->now >= raft->commit_deadline)
         replication_tell_commit(raft);
 }
 
@@ -222,7 +222,7 @@ void replication_advance_commit(struct raft *raft)
         (trail_term(&raft->trail, index) != raft->current_term && !PLANTED_BUG(commit_old_terms_by_counting)))
         return;
     raft_set_commit(raft, index);
-    if (raft->commit_deadline == UINT64_MAX) {
+    if (raft->commit_deadline == UINT64_MAX && !PLANTED_BUG(idle_followers_hear_of_no_commit)) {
         uint32_t soon = raft->options.heartbeat_ms / 10;
         raft->commit_deadline = raft->now + (soon > 0 ? soon : 1);
     }
