@@ -1,4 +1,4 @@
--- spec/support/interpreted.lua: Lua in the interpreter alone, for busted (--helper) and for what specs start.
+-- spec/support/interpreted.lua: Lua in the interpreter alone, for busted (through helper.lua) and for what specs start.
 --
 -- LuaJIT compiles some code wrongly: the loops over pairs() that src/cli/main.c names, and more in Debian's version. A judge that is written
 -- in Lua must not be wrong about C that is right.

@@ -10,6 +10,7 @@ describe('an assertion', function()
   it('holds where that of luassert holds, and fails with its message at the line of the spec', function()
     local these, those, failed = values(), values(), 0
     for _, name in ipairs { 'equal', 'same', 'is_true' } do
+      assert(rawget(assert, name), 'busted runs without spec/support/helper.lua: use make spec')
       for i = 1, these.n do
         for j = 1, those.n do
           local function by(judge)
