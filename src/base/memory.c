@@ -86,7 +86,8 @@ void mem_pages_free(void *pages, size_t size)
 
 void *mem_huge_page(void)
 {
-    /* Of twice as much, the upper aligned part stays. Linux maps downwards, so it joins the previous one in one mapping. */
+    /* A huge page must be aligned. So map twice as much, and keep the highest aligned part. Linux maps downwards, so
+     * that part borders on the previous page, and both share one mapping. */
     uint8_t *wide = mem_pages(2 * MEM_HUGE_BYTES);
     const size_t behind = (uintptr_t)wide % MEM_HUGE_BYTES;
     uint8_t *page = wide + (MEM_HUGE_BYTES - behind);

@@ -17,7 +17,11 @@
 #define POOL_PASSES false
 #endif
 
-enum { SLAB_BYTES = 64 * 1024, SMALL_SLABS = 32, SOON_BYTES = 64 * 1024 };
+enum {
+    SMALL_SLABS = 32, /* the first slabs of a pool; all later ones are huge pages */
+    SMALL_SLAB_BYTES = 64 * 1024,
+    LOW_BYTES = 64 * 1024 /* a slab with less room needs a successor soon */
+};
 
 /* The first bytes of a slab or free block hold the pointer to the next one. */
 static void *next_of(const void *block)
@@ -32,18 +36,18 @@ static void link_to(void *block, void *next)
     memcpy(block, &next, sizeof next);
 }
 
-/* The rest of the old slab is lost: it is smaller than one block. */
+/* Begins the next slab. The rest of the old one is lost: it is smaller than one block. */
 static void add_slab(struct pool *pool)
 {
     const bool small = pool->slabs_count++ < SMALL_SLABS;
-    uint8_t *slab = small                 ? mem_alloc_aligned(POOL_LINE, SLAB_BYTES)
-                    : pool->spare != NULL ? pool->spare
-                                          : mem_huge_page();
+    uint8_t *slab = pool->spare;
+    if (slab == NULL)
+        slab = small ? mem_alloc_aligned(POOL_LINE, SMALL_SLAB_BYTES) : mem_huge_page();
     pool->spare = NULL;
     link_to(slab, pool->slabs);
     pool->slabs = slab;
     pool->at = slab + sizeof(void *);
-    pool->left = (small ? SLAB_BYTES : MEM_HUGE_BYTES) - sizeof(void *);
+    pool->left = (small ? SMALL_SLAB_BYTES : MEM_HUGE_BYTES) - sizeof(void *);
 }
 
 /* Small blocks come from the slab's beginning, lined ones from its end. So no bytes lie between them for alignment. */
@@ -107,7 +111,7 @@ void pool_free(struct pool *pool, void *block, size_t size)
 
 bool pool_needs_page(const struct pool *pool)
 {
-    return pool->left < SOON_BYTES && pool->slabs_count >= SMALL_SLABS && pool->spare == NULL;
+    return pool->left < LOW_BYTES && pool->slabs_count >= SMALL_SLABS && pool->spare == NULL;
 }
 
 void pool_prepare(struct pool *pool)

@@ -2,7 +2,8 @@
 #include "base/planted_bug.h"
 #include "raft/state.h"
 
-enum { PATIENCE_MAX = 2, PRIORITIES_WAITED = 3, SOON_PARTS = 4 /* of an election time-out */ };
+enum { PATIENCE_MAX = 2, PRIORITIES_WAITED = 3 };
+enum { SOON_PARTS = 4 }; /* pre_vote_soon waits for at most one of so many parts of an election time-out */
 
 /* How many times the wait is doubled: once for each term that went by without a leader, as far as this server saw. The
  * paper asks for time-outs far above the time of a round of votes (§5.6). If disks are busy, each vote waits for two
@@ -152,7 +153,8 @@ static void pre_vote_soon(struct raft *raft)
         raft->election_deadline = soon;
 }
 
-/* A voter that was down, or not yet linked, has not got the request; or its answer was lost (§5.5). */
+/* A voter that was down, or not yet linked, has not got the request; or its answer was lost (§5.5). A candidate
+ * asks it again at once. A pre-candidate brings its next pre-vote forward. */
 static void ask_again(struct raft *raft, node_id voter)
 {
     bool pre_vote = raft->role == RAFT_PRE_CANDIDATE;

@@ -302,9 +302,10 @@ static void move_rows(struct tree *tree, struct node *node, size_t left, size_t 
     set_first(tree, node, left + 1);
 }
 
-/* Makes room for `key` in a full leaf, a child of `node`, if a leaf nearby can take rows. The leaves between them pass the
- * rows on. Splits alone leave a third to half of the leaves' places empty. The leaf gives as many rows as it can from that
- * side of the key: so keys that come in order leave full leaves behind. The key still belongs into this leaf. */
+/* Makes room for `key` in a full leaf, a child of `node`, if a leaf nearby can take rows. Splits alone would leave a third
+ * to half of the leaves' places empty. The leaves between the two pass the rows on. The full leaf gives as many rows as it
+ * can, so keys that come in order leave full leaves behind. It gives only rows from one side of `key`, so `key` still
+ * belongs in it. */
 static void share_rows(struct tree *tree, struct node *node, size_t child, struct slice key)
 {
     const uint64_t *counts = node_counts(node);

@@ -18,8 +18,9 @@ static void free_ring(const struct chains *chains)
 
 static void grow(struct chains *chains)
 {
-    const bool small = chains->capacity < DOUBLED_MAX;
-    const size_t capacity = !small ? CHAINS_MAX : chains->capacity > 0 ? chains->capacity * 2 : 64;
+    const size_t doubled = chains->capacity > 0 ? chains->capacity * 2 : 64;
+    const bool small = doubled <= DOUBLED_MAX;
+    const size_t capacity = small ? doubled : CHAINS_MAX;
     uint64_t *ring = small ? mem_alloc(capacity * sizeof *ring) : mem_pages(capacity * sizeof *ring);
     for (size_t i = 0; i < chains->count; i++) {
         const raft_index index = chains->last - i;

@@ -60,9 +60,11 @@ void lookahead_step(struct lookahead *ahead, const struct tree *tree, struct sli
         !read_command(&entry, &reader, &name, &count))
         return;
     const struct lookahead_command *command = find_command(ahead, name);
-    while (command != NULL && count > 0 && command->maps[count - 1] == 0)
+    if (command == NULL)
+        return;
+    while (count > 0 && command->maps[count - 1] == 0)
         count--;
-    for (uint32_t i = 0; command != NULL && i < count && read_argument(&reader, &argument); i++) {
+    for (uint32_t i = 0; i < count && read_argument(&reader, &argument); i++) {
         if (command->maps[i] == 0)
             continue;
         ahead->hints[ahead->count] =
