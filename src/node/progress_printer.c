@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 
-enum { TELL_SECONDS = 5, TELL_TERMINAL_SECONDS = 1 };
+enum { TELL_SECONDS = 5, TELL_SOON_SECONDS = 1 };
 
 struct progress_printer {
     bool terminal;
@@ -39,7 +39,7 @@ static void *thread_main(void *argument)
     clock_gettime(CLOCK_REALTIME, &until);
     pthread_mutex_lock(&progress_printer->mutex);
     while (!progress_printer->stopping) {
-        until.tv_sec += progress_printer->terminal ? TELL_TERMINAL_SECONDS : TELL_SECONDS;
+        until.tv_sec += progress_printer->terminal || !progress_printer->said ? TELL_SOON_SECONDS : TELL_SECONDS;
         while (!progress_printer->stopping &&
                pthread_cond_timedwait(&progress_printer->ended, &progress_printer->mutex, &until) == 0)
             continue;

@@ -1,5 +1,5 @@
 /* node/progress_printer.h - a thread that prints the progress of long work to standard error: on a terminal as one line
- * that changes, otherwise as a new line every five seconds.
+ * that changes, otherwise as a new line after one second, and then every five.
  */
 #ifndef NODE_PROGRESS_PRINTER_H
 #define NODE_PROGRESS_PRINTER_H

@@ -92,7 +92,7 @@ static void on_tell(struct ev_loop *loop, ev_timer *watcher, int events)
     (void)events;
     say_how_far(&node->reading, how_far, sizeof how_far);
     service_manager_status(&node->service_manager, how_far);
-    if (++starting->seconds % LOG_SECONDS == 0)
+    if (starting->seconds++ % LOG_SECONDS == 0)
         LOG(LOG_INFO, "node", "this node is starting: it %s", how_far);
 }
 

@@ -26,7 +26,7 @@ void catching_up_turn(struct replica *replica)
     const bool applies = replica->apply_jobs > 0 || replica->apply_reading; /* a parked node does not */
     const raft_index at = catching_up_at(replica);
     if (applies && now->goal != 0 && at < now->goal) {
-        if (replica->now.boot_ms < now->said + SAY_MS)
+        if (replica->now.boot_ms < now->said + (now->said == now->since ? MOMENT_MS : SAY_MS))
             return;
         LOG(LOG_INFO, "replica", "this node catches up: it has applied %llu of %llu entries",
             (unsigned long long)at, (unsigned long long)now->goal);
