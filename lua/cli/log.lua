@@ -1,4 +1,4 @@
--- cli/log.lua: reads a stopped node's log.
+-- cli/log.lua: reads a node's log.
 local node, wire = require 'tidelock.node', require 'tidelock.wire'
 
 local log = {}
@@ -26,12 +26,88 @@ end
 
 function log.cut(text) return #text > 160 and text:sub(1, 157) .. '...' or text end
 
+-- Reads all files once, and prints the entries if `what` is 'cat'. -> { wrong: a sentence, torn: the place of a last write that is not
+-- whole, lines: of the report }
+local function walk(dir, what, options)
+  local records, frames = 0, 0
+  local function record(file, offset, index, term, stamp, kind, payload)
+    records = records + 1
+    if what == 'cat' and options.json then
+      io.stdout:write(('{"index":%.0f,"term":%.0f,"stamp":%.0f,"kind":"%s","file":"%s","offset":%.0f,"payload":%s}\n')
+        :format(index, term, stamp, kind, file, offset, wire.pack_json(wire.pack(log.describe(kind, payload)))))
+    elseif what == 'cat' then
+      io.stdout:write(('%6.0f  term %-3.0f %-13.0f %-13s %s\n'):format(index, term, stamp, kind,
+        log.cut(log.describe(kind, payload))))
+    end
+    return true
+  end
+  local base
+  local function tell(...)
+    if what == 'cat' and not options.json then io.stdout:write('        ', string.format(...), '\n') end
+  end
+  local function frame(_, _, kind, first, last)
+    if kind == 'segment' then
+      if not base and last > 0 then tell('base: the log begins after entry %.0f', last) end
+      base = base or last
+      return true
+    end
+    frames = frames + 1
+    if kind == 'cut' then
+      tell('cut: entries from %.0f on were dropped, the log ended at %.0f', first, last)
+      base = math.min(base, last)
+    elseif kind == 'reset' then
+      tell('reset: all entries were dropped for a snapshot, the log goes on after %.0f', last)
+      base = last
+    end
+    return true
+  end
+  local ok, torn, term, voted = node.walk_log(dir, record, frame)
+  if not ok then return { wrong = torn } end
+  local snapshots, why = node.snapshots(dir)
+  if not snapshots then return { wrong = why } end
+  for _, snapshot in ipairs(snapshots) do
+    tell('snapshot: %s holds what entries up to %.0f made, %.0f bytes%s', snapshot.file, snapshot.index, snapshot.bytes,
+      snapshot.damaged and '; it is damaged: ' .. snapshot.damaged or '')
+  end
+  local newest, wrong = snapshots[1] and snapshots[1].index or 0, nil
+  for _, snapshot in ipairs(snapshots) do wrong = wrong or snapshot.damaged end
+  if not wrong and (base or 0) > newest then
+    wrong = ('the log begins after entry %.0f, but the newest snapshot here ends with entry %.0f: the entries between them are gone')
+      :format(base, newest)
+  end
+  local lines = { ('%d entries in %d frames, all whole; term %.0f, voted for %.0f'):format(records, frames, term, voted) }
+  if #snapshots > 0 then lines[2] = ('%d snapshots, all whole; the newest holds what entries up to %.0f made'):format(#snapshots, newest) end
+  return { wrong = wrong, torn = torn, lines = lines }
+end
+
+local WALKS_MAX = 20
+
+-- A running node writes and removes files while they are read, and that can look like damage. Damage stays where it is: so a finding
+-- counts when the next walk has the same one. -> { wrong } or { report }
+local function verify(dir)
+  local before = {}
+  for _ = 1, WALKS_MAX do
+    local found = walk(dir, 'verify', {})
+    if found.wrong and found.wrong == before.wrong then return found end
+    if not found.wrong and (not found.torn or before.torn) then
+      if found.torn and found.torn == before.torn then
+        found.lines[1] = ('%s; %s: the last write is not whole: a crash cut it short, and it was never acknowledged, or it was damaged since')
+          :format(found.lines[1], found.torn)
+      end
+      return { report = table.concat(found.lines, '\n') .. '\n' }
+    end
+    before = { wrong = found.wrong, torn = found.torn or before.torn }
+  end
+  return { wrong = 'the files change faster than they can be read, so nothing was verified: try again under less load, or stop the node' }
+end
+
 local command = {
   describe = log.describe, cut = log.cut,
-  summary = "look into a stopped node's log",
+  summary = "look into a node's log",
   usage = [[
 tidelock log cat DIR       its entries, one a line, and the snapshots beside it
-tidelock log verify DIR    every checksum and number, of the snapshots too; exit 1 with file and offset if something is damaged
+tidelock log verify DIR    every checksum and number, of the snapshots too; exit 1 with file and offset if something is damaged.
+                           The node may run meanwhile
 tidelock log replay DIR    applies the entries after the newest snapshot again, and prints their answers
 
   --with [MOUNT=]FILE      replay: applies the entries with this code in place of the mount's, too, and prints the commands whose
@@ -44,72 +120,9 @@ tidelock log replay DIR    applies the entries after the newest snapshot again, 
     if (what ~= 'cat' and what ~= 'verify') or not dir or words[3] or options.with then
       cli.stop(2, 'log cat DIR, log verify DIR, or log replay DIR [--with FILE]')
     end
-    local records, frames = 0, 0
-    local function record(file, offset, index, term, stamp, kind, payload)
-      records = records + 1
-      if what == 'cat' and options.json then
-        io.stdout:write(('{"index":%.0f,"term":%.0f,"stamp":%.0f,"kind":"%s","file":"%s","offset":%.0f,"payload":%s}\n')
-          :format(index, term, stamp, kind, file, offset, wire.pack_json(wire.pack(log.describe(kind, payload)))))
-      elseif what == 'cat' then
-        io.stdout:write(('%6.0f  term %-3.0f %-13.0f %-13s %s\n'):format(index, term, stamp, kind,
-          log.cut(log.describe(kind, payload))))
-      end
-      return true
-    end
-    local base
-    local function tell(...)
-      if what == 'cat' and not options.json then io.stdout:write('        ', string.format(...), '\n') end
-    end
-    local function frame(_, _, kind, first, last)
-      if kind == 'segment' then
-        if not base and last > 0 then tell('base: the log begins after entry %.0f', last) end
-        base = base or last
-        return true
-      end
-      frames = frames + 1
-      if kind == 'cut' then
-        tell('cut: entries from %.0f on were dropped, the log ended at %.0f', first, last)
-        base = math.min(base, last)
-      elseif kind == 'reset' then
-        tell('reset: all entries were dropped for a snapshot, the log goes on after %.0f', last)
-        base = last
-      end
-      return true
-    end
-    local ok, torn, term, voted = node.walk_log(dir, record, frame)
-    if not ok then
-      cli.say('tidelock: ', torn)
-      return 1
-    end
-    local snapshots, why = node.snapshots(dir)
-    if not snapshots then
-      cli.say('tidelock: ', why)
-      return 1
-    end
-    for _, snapshot in ipairs(snapshots) do
-      tell('snapshot: %s holds what entries up to %.0f made, %.0f bytes%s', snapshot.file, snapshot.index, snapshot.bytes,
-        snapshot.damaged and '; it is damaged: ' .. snapshot.damaged or '')
-    end
-    local newest, wrong = snapshots[1] and snapshots[1].index or 0, nil
-    for _, snapshot in ipairs(snapshots) do wrong = wrong or snapshot.damaged end
-    if not wrong and (base or 0) > newest then
-      wrong = ('the log begins after entry %.0f, but the newest snapshot here ends with entry %.0f: the entries between them are gone')
-        :format(base, newest)
-    end
-    if wrong then
-      cli.say('tidelock: ', wrong)
-      return 1
-    end
-    if what == 'verify' then
-      io.stdout:write(('%d entries in %d frames, all whole; term %.0f, voted for %.0f%s\n'):format(records, frames, term,
-        voted, torn and '; ' .. torn .. ': the last write is not whole: a crash cut it short, and it was never acknowledged, or it '
-          .. 'was damaged since' or ''))
-      if #snapshots > 0 then
-        io.stdout:write(('%d snapshots, all whole; the newest holds what entries up to %.0f made\n'):format(#snapshots,
-          newest))
-      end
-    end
-    return 0
+    local found = what == 'verify' and verify(dir) or walk(dir, what, options)
+    if found.wrong then cli.say('tidelock: ', found.wrong) elseif what == 'verify' then io.stdout:write(found.report) end
+    return found.wrong and 1 or 0
   end,
 }
 

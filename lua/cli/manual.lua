@@ -9,6 +9,7 @@ manual.about = {
   calling = 'how arguments, options and addresses are written; batches, dry runs',
   consistency = 'which values reads see; transfers, parked nodes, states that differ',
   deploy = 'how to change a running service: versions, migrations, the way back',
+  disks = 'what a node does when its disk is damaged, full, gone or set back',
   errors = 'error codes and exit codes, and what to do',
   histories = 'the format of histories, and what the checker finds',
   http = 'calls over HTTP; the page of a node, and pages of your own',
@@ -37,7 +38,8 @@ local explained = {
   deploy = 'deploy policies snapshots', undeploy = 'deploy', code = 'deploy services', snapshot = 'snapshots', backup = 'snapshots',
   restore = 'snapshots', rebuild = 'consistency', recover = 'snapshots', limits = 'limits', key = 'security', token = 'security',
   skip = 'consistency', new = 'services testing', check = 'testing', types = 'testing', test = 'testing', run = 'scripts',
-  sim = 'simulator scripts', bench = 'bench', history = 'histories', log = 'snapshots deploy', version = 'running', help = 'services running',
+  sim = 'simulator scripts', bench = 'bench', history = 'histories', log = 'disks snapshots deploy', version = 'running',
+  help = 'services running',
 }
 
 -- Returns the names of the pages that explain a command.

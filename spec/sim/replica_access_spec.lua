@@ -50,6 +50,21 @@ describe('a follower', function()
   end)
 end)
 
+describe('a node that has lost its state', function()
+  it('does not take a token for revoked', function()
+    local S = require 'spec.support.spoiled'
+    local w = S.world()
+    local node = (w:leader() + 1) % 3
+    assert.is_true(w:call(w:leader(), 'tidelock.tokens', 'anna', HASH, { counter = 'read' }, 0).ok)
+    w:crash(node)
+    S.spoil(w, node, 'body')
+    C.replica_world_slow_snapshots(w.world, node, 100000)
+    w:start(node)
+    w:until_true('it follows', function() return w:status(node).leader ~= 0 end)
+    assert.same({ tonumber(C.ERROR_NO_LEADER), true }, { refused(w, node, HASH, 'counter.value', W.pack { 'x' }) })
+  end)
+end)
+
 describe('a session', function()
   it('serves the token that opened it, and who needs none', function()
     local w = W.formed {}

@@ -55,6 +55,23 @@ describe('a restored cluster', function()
     w:equal()
   end)
 
+  it('mends the restored snapshot of a node by one that says who the members are', function()
+    local S = require 'spec.support.spoiled'
+    for _, how in ipairs { 'body', 'head' } do
+      local w = W.new()
+      restore(w, old())
+      w:start_all()
+      w:ready()
+      S.add(w, 2)
+      local node = (w:leader() + 1) % 3
+      w:crash(node)
+      S.spoil(w, node, how)
+      w:start(node)
+      S.heals(w, node)
+      assert.equal(28, w:wait(w:ask(node, { query = true, stale = true }, 'counter.value', 'old')).value)
+    end
+  end)
+
   it('of one node is formed alone', function()
     local w = W.new { nodes = 1 }
     restore(w, old(), { 0 })

@@ -363,7 +363,27 @@ static int node_end_join(lua_State *L)
 
 struct walk {
     lua_State *L;
+    struct disk *disk;
+    bool last_file; /* of those that were there when the walk began */
+    uint64_t segment;
 };
+
+static void walk_file(void *context, size_t done, size_t files)
+{
+    ((struct walk *)context)->last_file = done + 1 == files;
+}
+
+/* Whether a running node has begun another segment since the walk began. */
+static bool has_grown(const struct walk *walk)
+{
+    char name[DISK_NAME_MAX];
+    struct disk_file *file = NULL;
+    segment_name(name, walk->segment + 1);
+    if (!walk->last_file || walk->disk->open(walk->disk, name, 0, &file) != STATUS_OK)
+        return false;
+    walk->disk->close(walk->disk, file);
+    return true;
+}
 
 static bool call_lua(lua_State *L, int arguments)
 {
@@ -383,13 +403,14 @@ static bool walk_frame(void *context, const char *file, uint64_t offset, const s
     lua_pushstring(L, types[frame->type]);
     lua_pushnumber(L, (double)frame->first);
     lua_pushnumber(L, (double)frame->last);
-    return call_lua(L, 5);
+    return call_lua(L, 5) && !(frame->type == FRAME_NEXT && has_grown(context));
 }
 
 /* Shows a segment as a frame of kind "segment", with the entry that its first one follows. */
 static bool walk_segment(void *context, const char *file, const struct segment *segment)
 {
     lua_State *L = ((struct walk *)context)->L;
+    ((struct walk *)context)->segment = segment->number;
     lua_pushvalue(L, 3);
     lua_pushstring(L, file);
     lua_pushnumber(L, 0);
@@ -424,12 +445,13 @@ static int node_walk_log(lua_State *L)
     struct log_end end = {0};
     struct walk walk = {.L = L};
     const struct log_visitor visitor = {
-        .context = &walk, .segment = walk_segment, .frame = walk_frame, .record = walk_record};
+        .context = &walk, .file = walk_file, .segment = walk_segment, .frame = walk_frame, .record = walk_record};
     struct identity identity;
     struct storage_vote_report vote = {0};
     lua_settop(L, 3);
     enum status status = disk_posix_open(luaL_checkstring(L, 1), false, false, &disk, &why);
     if (status == STATUS_OK) {
+        walk.disk = disk;
         status = identity_load(disk, &identity, &why);
         if (status == STATUS_NOT_FOUND) {
             buffer_append_text(&why, "no node's data is here (no file identity)");
@@ -470,10 +492,11 @@ static int node_walk_log(lua_State *L)
 static void push_snapshot(lua_State *L, struct disk *disk, raft_index index)
 {
     char name[DISK_NAME_MAX];
-    struct snapshot_seal seal = {0};
+    struct snapshot_scrub scrub = {0};
     struct buffer why = {0};
     snapshot_name(name, index);
-    enum status status = snapshot_check(disk, name, &seal, &why);
+    enum status status = snapshot_scrub(disk, name, UINT64_MAX, &scrub, &why);
+    const struct snapshot_seal seal = scrub.seal;
     lua_newtable(L);
     lua_pushstring(L, name);
     lua_setfield(L, -2, "file");

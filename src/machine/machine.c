@@ -60,6 +60,15 @@ void machine_park(struct machine *machine, const char *why)
     park(machine, machine->applied > 0 ? machine->applied : 1, why);
 }
 
+struct machine *machine_new_lost(const struct machine_options *options, raft_index index, const char *why)
+{
+    struct machine *machine = machine_new(options);
+    machine->applied = index;
+    if (!PLANTED_BUG(node_serves_without_its_state))
+        machine_park(machine, why);
+    return machine;
+}
+
 /* --- commands --------------------------------------------------------------------------------------------------------- */
 
 /* The contents of a COMMAND or BATCH; the batch's list is in `args`. */

@@ -94,6 +94,10 @@ extern uint64_t machine_sweep_rows;
 struct machine *machine_new(const struct machine_options *options);
 void machine_free(struct machine *machine);
 
+/* Makes a machine that stands in for a lost state: it has no rows, counts entries up to `index` (not 0) as applied, and
+ * is parked there. No SKIP lets it go on; only machine_swap ends that. */
+struct machine *machine_new_lost(const struct machine_options *options, raft_index index, const char *why);
+
 /* Applies whole records, one after another, the first at applied + 1 (checked). With want_results each COMMAND, BATCH,
  * SESSION, DEPLOY, LIMIT, SKIP and MEMBERSHIP entry adds an answer; without, only the digest notices. Events are added
  * either way. Returns the index applied last: less than the last record's only when the machine parked at the next one.

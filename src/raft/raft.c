@@ -237,7 +237,7 @@ void raft_set_commit(struct raft *raft, raft_index index)
 
 void raft_start(struct raft *raft, raft_time now, raft_index committed, struct raft_effects *effects)
 {
-    CHECK(raft->configuration.voters_count > 0 || raft->trail.last == 0);
+    CHECK(raft->configuration.voters_count > 0 || raft->trail.last == 0 || raft->trail.base > 0);
     CHECK(committed <= raft->trail.last);
     CHECK(committed >= raft->trail.base);
     begin(raft, now, effects);

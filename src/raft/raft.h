@@ -174,6 +174,9 @@ struct raft_event {
             raft_term term;
             const struct raft_configuration *configuration; /* as of that index */
             bool differs; /* this log has another entry there, though index and term agree: see message.differs */
+            /* Takes the configuration and nothing else, for a server that began without it. `index` must be committed
+             * here, no configuration in the log may be, and this server must not lead. */
+            bool members_only;
         } snapshot_ready;
         struct {
             const struct raft_configuration
@@ -330,7 +333,8 @@ void raft_free(struct raft *raft);
  * before its first, before all entries (§7). These come in order, in runs, from 1 or from after that index on. All
  * voters' logs begin with entry 1, the set that the cluster was formed with. So commit_index starts at `committed`,
  * which is 1, or more if the caller knows more (a snapshot's index; never below the base). It is 0 for a node that
- * joins with an empty log. Configurations: the snapshot's and each that an entry carries, in order. */
+ * joins with an empty log. Configurations: the snapshot's and each that an entry carries, in order. If the
+ * snapshot's is lost, those of entries alone: a server without any never campaigns. */
 void raft_restore_vote(struct raft *raft, raft_term term, node_id voted_for);
 void raft_restore_base(struct raft *raft, raft_index index, raft_term term);
 void raft_restore_entries(struct raft *raft, raft_index first, raft_index last, raft_term term);

@@ -108,6 +108,11 @@ void snapshot_ready(struct raft *raft, const struct raft_event *event)
     const raft_index index = event->snapshot_ready.index;
     const raft_term term = event->snapshot_ready.term;
     const bool differs = event->snapshot_ready.differs && !PLANTED_BUG(snapshot_keeps_entries_of_a_term_led_twice);
+    if (event->snapshot_ready.members_only) {
+        CHECK(index <= raft->commit_index && raft->role != RAFT_LEADER);
+        membership_installed(raft, event->snapshot_ready.configuration, index, true);
+        return;
+    }
     bool old = index <= raft->commit_index && !PLANTED_BUG(install_an_outdated_snapshot);
     if (old || raft->role == RAFT_LEADER || term > raft->current_term) {
         RAFT_TRACE(raft, "the snapshot up to %llu of term %llu brings nothing -> ignore", (unsigned long long)index,

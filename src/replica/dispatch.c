@@ -20,6 +20,7 @@
 #include "replica/requests/requests.h"
 #include "replica/shared/digests.h"
 #include "replica/snapshot/backup.h"
+#include "replica/snapshot/check.h"
 #include "replica/snapshot/receive.h"
 #include "replica/snapshot/take.h"
 #include "replica/snapshot/send.h"
@@ -195,7 +196,7 @@ void replica_snapshot_done(struct replica *replica, struct snapshot_job *job, st
         snapshot_take_published(replica, job);
         break;
     case SNAPSHOT_JOB_CHECK:
-        snapshot_send_checked(replica, job);
+        snapshot_check_done(replica, job);
         break;
     case SNAPSHOT_JOB_READ:
         if (job->peer != 0)

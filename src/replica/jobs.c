@@ -94,6 +94,8 @@ void log_job_run(struct log_job *job, struct storage *storage, struct disk *disk
         return;
     case LOG_JOB_LOOK:
         job->status = compact_look(&job->room, storage, disk);
+        if (job->status == STATUS_NOT_FOUND)
+            snprintf(job->why, sizeof job->why, "%s", disk->error(disk));
         return;
     default:
         UNREACHABLE();
@@ -348,11 +350,19 @@ static void run_resume(struct snapshot_job *job, struct disk *disk, struct buffe
     buffer_close(&head);
 }
 
-static enum status run_check(const struct snapshot_job *job, struct disk *disk, struct buffer *why)
+static enum status run_check(struct snapshot_job *job, struct disk *disk, struct buffer *why)
 {
     char name[DISK_NAME_MAX];
     snapshot_name(name, job->file.index);
-    return snapshot_check(disk, name, NULL, why);
+    const enum status status = snapshot_scrub(disk, name, job->size, &job->scrub, why);
+    const struct hash128 hash = job->scrub.seal.hash;
+    if (status != STATUS_OK || job->scrub.reader != NULL ||
+        (hash.hi == job->file.hash.hi && hash.lo == job->file.hash.lo))
+        return status;
+    buffer_append_text(why, "file ");
+    buffer_append_text(why, name);
+    buffer_append_text(why, ": it is another file than this node wrote");
+    return STATUS_CORRUPT;
 }
 
 void snapshot_job_run(struct snapshot_job *job, struct disk *disk)

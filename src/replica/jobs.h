@@ -170,7 +170,7 @@ enum snapshot_job_type {
     /* on the transfer thread: files, piece by piece */
     SNAPSHOT_JOB_PUBLISH, /* SNAPSHOT_NEW becomes the one that counts for file.index */
     SNAPSHOT_JOB_REMOVE,  /* the file `name`; SNAPSHOT_NEW on the snapshot thread, which writes it */
-    SNAPSHOT_JOB_CHECK,   /* whether the file of file.index is as it was written */
+    SNAPSHOT_JOB_CHECK,   /* whether the next `size` bytes of the file of file.index are as they were written */
     SNAPSHOT_JOB_READ,    /* a piece of the file of file.index, for a follower */
     SNAPSHOT_JOB_WRITE,   /* a piece that came, at `offset` of SNAPSHOT_IN */
     SNAPSHOT_JOB_RESUME   /* how much of SNAPSHOT_IN is whole, if it is the file that is offered */
@@ -192,8 +192,10 @@ struct snapshot_job {
     uint64_t number;     /* the replica's, to know a late one by */
     node_id peer;        /* READ */
     uint64_t offset;     /* READ, WRITE; RESUME: set */
-    uint64_t size;       /* READ: at most so many bytes */
+    uint64_t size;       /* READ: at most so many bytes; CHECK */
     struct buffer bytes; /* WRITE; READ: set */
+    /* CHECK: how far it is */
+    struct snapshot_scrub scrub;
 };
 
 /* Something that is read from a frozen state, whatever is applied meanwhile. */

@@ -108,6 +108,8 @@ static void write_snapshots(const struct replica *replica, struct buffer *out)
                     (double)snapshots->sent);
     metrics_counter(out, "tidelock_snapshots_received_total", "Snapshots that this node has got from a leader.",
                     (double)snapshots->received);
+    metrics_counter(out, "tidelock_snapshots_damaged_total", "Snapshot files that this node has found damaged.",
+                    (double)snapshots->check.found);
     metrics_gauge(out, "tidelock_snapshot_index",
                   "The entry up to which the newest snapshot goes; 0: none is there.", (double)newest->index);
     metrics_gauge(out, "tidelock_snapshot_bytes", "Size of the newest snapshot's file.", (double)newest->bytes);

@@ -132,6 +132,8 @@ struct replica_snapshots {
     uint64_t keep_bytes;  /* and not more than about so many bytes; 0: no bound */
     uint32_t chunk_bytes; /* of chunks in the file, and of pieces sent; 0: default */
     uint64_t rate;        /* bytes a second that are sent, to all followers together; 0: no bound */
+    uint64_t scrub_rate;  /* bytes a second at which the newest file is read again; 0: only when it is suspected */
+    uint64_t scrub_ms;    /* between the beginnings of two such passes, at least */
     bool zstd;
 };
 

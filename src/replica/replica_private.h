@@ -51,6 +51,7 @@ struct peer {
     bool stranger;                 /* it says that it is a member in a newer configuration than this node knows */
     bool dialled;                  /* a link to it is wanted */
     bool parked;                   /* it said so last */
+    uint64_t lost_until;           /* boot_ms until which it counts as a node without a state, for it said so */
     uint64_t spared_until; /* boot_ms until which it may be parked, because this leader let it take another state */
     /* before it may park, a snapshot must come about that includes this entry; 0: it has not asked */
     raft_index spare_index;

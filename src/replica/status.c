@@ -130,15 +130,17 @@ static void pack_snapshot(const struct replica *replica, struct buffer *out)
     struct replica_snapshot_status status;
     const uint64_t stamp = replica->snapshots.stamp_ms;
     replica_get_snapshots(replica, &status);
-    pack_map(out, 7);
+    pack_map(out, 9);
     /* ms of cluster time */
     pack_field_u64(out, "age",
                    status.index != 0 && replica->now.wall_ms > stamp ? replica->now.wall_ms - stamp : 0);
     pack_field_u64(out, "bytes", status.bytes);
+    pack_field_u64(out, "damaged", replica->snapshots.check.found); /* files, in this life */
     pack_field_text(out, "doing", slice_text(status.doing));
     pack_field_text(out, "failed", slice_text(status.why)); /* why the last attempt did */
     pack_field_u64(out, "index", status.index);
     pack_field_u64(out, "percent", status.percent);
+    pack_field_u64(out, "scrubbed", replica->snapshots.check.passes); /* passes that found a file whole */
     pack_field_u64(out, "taken", status.taken);
 }
 

@@ -115,6 +115,23 @@ struct snapshot_seal snapshot_reader_seal(const struct snapshot_reader *reader);
 enum status snapshot_check(struct disk *disk, const char *name, struct snapshot_seal *seal,
                            struct buffer *why) MUST_USE;
 
+/* A check of a file in steps. No file is open between two steps. Zero it before the first one. */
+struct snapshot_scrub {
+    struct snapshot_reader *reader; /* NULL: the check has not begun, or has ended */
+    uint64_t read;                  /* bytes of the last step */
+    struct snapshot_seal seal;      /* the footer, when the check has ended with OK */
+};
+
+/* Checks the next chunks of a file: at least one, and until `bytes` are read. Reads from the disk, not from the page
+ * cache. Returns OK; then scrub->reader says whether more steps follow, which must use the same disk. Any other status
+ * ends the check, with a sentence in `why`. CORRUPT: a checksum does not agree, or the disk refuses a read.
+ * NOT_FOUND, UNSUPPORTED, IO: these say nothing about the file's bytes. */
+enum status snapshot_scrub(struct disk *disk, const char *name, uint64_t bytes, struct snapshot_scrub *scrub,
+                           struct buffer *why) MUST_USE;
+
+/* Ends a check early. Any thread may call it. */
+void snapshot_scrub_close(struct snapshot_scrub *scrub);
+
 /* Reads only the footer of a file, to offer the file to another node. Returns OK, NOT_FOUND, CORRUPT or IO. */
 enum status snapshot_read_seal(struct disk *disk, const char *name, struct snapshot_seal *seal) MUST_USE;
 

@@ -15,8 +15,9 @@
 
 struct snapshot_reader {
     struct disk *disk;
-    struct disk_file *file;
+    struct disk_file *file; /* NULL between two steps of a scrub */
     char name[DISK_NAME_MAX];
+    bool unreadable; /* the disk refused a read */
     uint64_t file_bytes;
     uint64_t offset; /* of the next chunk */
     uint32_t section;
@@ -56,8 +57,9 @@ static enum status read_exactly(struct snapshot_reader *reader, uint64_t offset,
 {
     size_t got = 0;
     enum status status = reader->disk->read_at(reader->disk, reader->file, offset, at, size, &got);
+    reader->unreadable = status != STATUS_OK;
     if (status != STATUS_OK)
-        return say_disk(reader, status);
+        return say(reader, status, offset, "%s", reader->disk->error(reader->disk));
     return got == size ? STATUS_OK : say(reader, STATUS_CORRUPT, offset + got, "the file became shorter");
 }
 
@@ -90,27 +92,41 @@ static enum status read_head(struct snapshot_reader *reader)
     return STATUS_OK;
 }
 
-enum status snapshot_reader_open(struct disk *disk, const char *name, struct snapshot_reader **opened,
-                                 struct buffer *why)
+static enum status open_file(struct disk *disk, const char *name, struct disk_file **file, struct buffer *why)
 {
-    struct disk_file *file = NULL;
-    enum status status = disk->open(disk, name, 0, &file);
-    if (status != STATUS_OK) {
-        const char *text = status == STATUS_NOT_FOUND ? "is not there" : disk->error(disk);
-        buffer_append_text(why, "file ");
-        buffer_append_text(why, name);
-        buffer_append_text(why, ": ");
-        buffer_append_text(why, text);
+    const enum status status = disk->open(disk, name, 0, file);
+    if (status == STATUS_OK)
         return status;
-    }
-    struct snapshot_reader *reader = mem_zalloc(1, sizeof *reader);
+    buffer_append_text(why, "file ");
+    buffer_append_text(why, name);
+    buffer_append_text(why, ": ");
+    buffer_append_text(why, status == STATUS_NOT_FOUND ? "is not there" : disk->error(disk));
+    return status;
+}
+
+/* Makes a reader, which owns the open file, and reads the head. The reader exists also after a failure. */
+static enum status begin_reading(struct disk *disk, const char *name, struct disk_file *file,
+                                 struct snapshot_reader **made)
+{
+    struct snapshot_reader *reader = *made = mem_zalloc(1, sizeof *reader);
     reader->disk = disk;
     reader->file = file;
     snprintf(reader->name, sizeof reader->name, "%s", name);
     reader->chunk = hasher_new(0);
     reader->whole = hasher_new(0);
-    status = disk->size(disk, file, &reader->file_bytes);
-    status = status == STATUS_OK ? read_head(reader) : say_disk(reader, status);
+    const enum status status = disk->size(disk, file, &reader->file_bytes);
+    return status == STATUS_OK ? read_head(reader) : say_disk(reader, status);
+}
+
+enum status snapshot_reader_open(struct disk *disk, const char *name, struct snapshot_reader **opened,
+                                 struct buffer *why)
+{
+    struct disk_file *file = NULL;
+    struct snapshot_reader *reader = NULL;
+    enum status status = open_file(disk, name, &file, why);
+    if (status != STATUS_OK)
+        return status;
+    status = begin_reading(disk, name, file, &reader);
     if (status != STATUS_OK) {
         buffer_append_text(why, reader->why);
         snapshot_reader_close(reader);
@@ -122,7 +138,8 @@ enum status snapshot_reader_open(struct disk *disk, const char *name, struct sna
 
 void snapshot_reader_close(struct snapshot_reader *reader)
 {
-    reader->disk->close(reader->disk, reader->file);
+    if (reader->file != NULL)
+        reader->disk->close(reader->disk, reader->file);
     ZSTD_freeDCtx(reader->zstd);
     hasher_free(reader->chunk);
     hasher_free(reader->whole);
@@ -231,6 +248,15 @@ static enum status unpack(struct snapshot_reader *reader, const struct chunk_hea
     return STATUS_OK;
 }
 
+static void pass_chunk(struct snapshot_reader *reader, const struct chunk_header *header)
+{
+    hasher_add(reader->whole, &header->hash, sizeof header->hash);
+    reader->section = header->section;
+    reader->chunks++;
+    reader->bytes += header->plain;
+    reader->offset += CHUNK_HEADER_BYTES + header->stored;
+}
+
 enum status snapshot_reader_next(struct snapshot_reader *reader, uint32_t *section, struct slice *bytes, bool *end)
 {
     struct chunk_header header;
@@ -242,14 +268,9 @@ enum status snapshot_reader_next(struct snapshot_reader *reader, uint32_t *secti
     *bytes = slice_make(NULL, 0);
     *end = header.section == SECTION_FOOTER;
     status = *end ? check_footer(reader) : unpack(reader, &header, bytes);
-    if (status != STATUS_OK || *end)
-        return status;
-    hasher_add(reader->whole, &header.hash, sizeof header.hash);
-    reader->section = header.section;
-    reader->chunks++;
-    reader->bytes += header.plain;
-    reader->offset += CHUNK_HEADER_BYTES + header.stored;
-    return STATUS_OK;
+    if (status == STATUS_OK && !*end)
+        pass_chunk(reader, &header);
+    return status;
 }
 
 enum status snapshot_check(struct disk *disk, const char *name, struct snapshot_seal *seal, struct buffer *why)
@@ -269,6 +290,63 @@ enum status snapshot_check(struct disk *disk, const char *name, struct snapshot_
         *seal = snapshot_reader_seal(reader);
     snapshot_reader_close(reader);
     return status;
+}
+
+/* Compares the hashes of the next chunks, until at least `bytes` are read. Unpacks nothing. */
+static enum status scrub_chunks(struct snapshot_reader *reader, uint64_t bytes, bool *end)
+{
+    const uint64_t from = reader->offset;
+    struct chunk_header header;
+    do {
+        const enum status status = read_stored(reader, &header);
+        if (status != STATUS_OK)
+            return status;
+        *end = header.section == SECTION_FOOTER;
+        if (*end)
+            return check_footer(reader);
+        pass_chunk(reader, &header);
+    } while (reader->offset - from < bytes);
+    return STATUS_OK;
+}
+
+enum status snapshot_scrub(struct disk *disk, const char *name, uint64_t bytes, struct snapshot_scrub *scrub,
+                           struct buffer *why)
+{
+    struct disk_file *file = NULL;
+    bool end = false;
+    enum status status = open_file(disk, name, &file, why);
+    if (status != STATUS_OK) {
+        snapshot_scrub_close(scrub);
+        return status;
+    }
+    if (scrub->reader == NULL) {
+        if (!PLANTED_BUG(scrub_reads_the_page_cache))
+            (void)disk->sync(disk, file); /* drops the page cache; a file system that is read-only may refuse */
+        status = begin_reading(disk, name, file, &scrub->reader);
+    }
+    struct snapshot_reader *reader = scrub->reader;
+    const uint64_t from = reader->offset;
+    reader->file = file;
+    if (status == STATUS_OK)
+        status = scrub_chunks(reader, bytes, &end);
+    if (status != STATUS_OK)
+        buffer_append_text(why, reader->why);
+    if (reader->unreadable && !PLANTED_BUG(unreadable_snapshot_counts_as_whole))
+        status = STATUS_CORRUPT;
+    scrub->seal = reader->seal;
+    scrub->read = reader->offset - from;
+    disk->close(disk, file);
+    reader->file = NULL;
+    if (status != STATUS_OK || end)
+        snapshot_scrub_close(scrub);
+    return status;
+}
+
+void snapshot_scrub_close(struct snapshot_scrub *scrub)
+{
+    if (scrub->reader != NULL)
+        snapshot_reader_close(scrub->reader);
+    scrub->reader = NULL;
 }
 
 enum status snapshot_read_seal(struct disk *disk, const char *name, struct snapshot_seal *seal)

@@ -180,10 +180,11 @@ static void encode_later(struct buffer *out, const struct message *message)
         buffer_append(out, message->compared.told.data, message->compared.told.size);
         break;
     case MESSAGE_REBUILD:
-        pack_array(out, 2 + SNAPSHOT_FIELDS);
+        pack_array(out, 3 + SNAPSHOT_FIELDS);
         pack_u64(out, message->rebuild.need);
         encode_snapshot(out, &message->rebuild.file);
         pack_u64(out, message->rebuild.word);
+        pack_boolean(out, message->rebuild.lost);
         break;
     case MESSAGE_READ:
     case MESSAGE_READ_AT:
@@ -489,6 +490,7 @@ static bool decode_later(struct fields *fields, struct message *message)
         decode_snapshot(fields, &message->rebuild.file);
         message->rebuild.word =
             fields->left > 0 ? (enum rebuild_word)field_u64(fields, REBUILD_NO) : REBUILD_SNAPSHOT;
+        message->rebuild.lost = fields->left > 0 && field_boolean(fields);
         return true;
     case MESSAGE_READ:
     case MESSAGE_READ_AT:

@@ -155,6 +155,7 @@ struct message_rebuild {
     raft_index need;
     struct message_snapshot file; /* the file that is offered; index 0: this is a question */
     enum rebuild_word word;
+    bool lost; /* in a question: the sender has no state at all */
 };
 
 struct message_read {

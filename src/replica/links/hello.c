@@ -391,7 +391,7 @@ void link_end_contradicted(struct replica *replica, node_id other, raft_index in
         "node %llu goes on without entry %llu, which was committed and is in this node's log: an older copy of a "
         "data directory was put back, and acknowledged writes are lost there. To keep them: end the other "
         "nodes, and tidelock recover --data DIR --force-new-cluster here. To do without them: set this "
-        "directory aside and let the node join anew (tidelock help snapshots)",
+        "directory aside and let the node join anew (tidelock help disks)",
         (unsigned long long)other, (unsigned long long)index);
     replica->env.fatal(replica->env.context, 78, why);
 }

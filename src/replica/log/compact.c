@@ -17,6 +17,8 @@
  */
 #include "replica/log/compact.h"
 
+#include <stdio.h>
+
 #include "base/memory.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
@@ -234,6 +236,13 @@ void compact_looked(struct replica *replica, const struct log_job *job)
     keeping->looking = false;
     if (job->status == STATUS_OK)
         keeping->seen = job->room;
+    if (job->status != STATUS_NOT_FOUND)
+        return;
+    char why[sizeof job->why + 160];
+    snprintf(why, sizeof why,
+             "%s while this node ran, so it can keep no promise: let the node join anew (tidelock members replace)",
+             job->why);
+    replica->env.fatal(replica->env.context, 78, why);
 }
 
 bool compact_looks_full(const struct replica *replica)

@@ -7,8 +7,19 @@
 #include "base/checksum.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
+#include "replica/replica.h"
 
-enum { FILES_MAX = 64 };
+/* The files and options of a start, and its findings so far. */
+struct start {
+    struct disk *disk;
+    struct storage *storage;
+    const struct machine_options *options;
+    struct snapshot_progress *progress;
+    raft_index indexes[RECOVERED_FILES_MAX]; /* of the snapshot files, newest first */
+    size_t count;
+    struct replica_recovered *recovered;
+    struct snapshot_head head; /* of the snapshot that the node begins with */
+};
 
 static enum status say_terms(struct buffer *why, const char *format, uint64_t first, uint64_t second)
 {
@@ -44,78 +55,270 @@ enum status replica_check_terms(const struct storage *storage, struct buffer *wh
         term, last);
 }
 
-/* Removes files that a crash may have left: unfinished ones, and snapshots that a newer one replaces. */
-static void clean(struct disk *disk, const raft_index *indexes, size_t count)
+/* Removes files that a crash may have left unfinished. Unless the state is lost, removes all snapshots but the one that
+ * the node begins with: that one and the log hold all that they held. */
+static void clean(const struct start *start)
 {
+    struct disk *disk = start->disk;
+    const bool keeps = start->recovered->lost && !PLANTED_BUG(start_removes_the_only_snapshot);
     char name[DISK_NAME_MAX];
     bool removed = disk->remove(disk, SNAPSHOT_NEW) == STATUS_OK;
     removed |= disk->remove(disk, SNAPSHOT_OLD) == STATUS_OK;
-    for (size_t i = 1; i < count; i++) {
-        snapshot_name(name, indexes[i]);
-        removed |= disk->remove(disk, name) == STATUS_OK;
+    for (size_t i = 0; i < start->count && !keeps; i++) {
+        snapshot_name(name, start->indexes[i]);
+        if (start->indexes[i] != start->recovered->file.index || start->recovered->lost)
+            removed |= disk->remove(disk, name) == STATUS_OK;
     }
     if (removed)
         (void)disk->sync_directory(disk);
 }
 
-static enum status load(struct disk *disk, const struct machine_options *options,
-                        struct snapshot_progress *progress, struct replica_recovered *recovered,
-                        struct snapshot_head *head, struct buffer *why)
+static void take_head(struct replica_recovered *recovered, const struct snapshot_head *head)
 {
-    char name[DISK_NAME_MAX];
-    struct snapshot_seal seal = {0};
-    snapshot_name(name, recovered->file.index);
-    LOG(LOG_INFO, "snapshot", "this node reads its snapshot, file %s", name);
-    enum status status = snapshot_find_seal(disk, name, &seal, why);
-    if (status == STATUS_OK)
-        status = snapshot_hash_head(disk, name, &recovered->file.head_hash, why);
-    if (status == STATUS_OK)
-        status = snapshot_build(disk, name, options, progress, &recovered->machine, head, &recovered->configuration,
-                                why);
-    if (status == STATUS_CORRUPT || status == STATUS_INVALID)
-        buffer_append_text(why, ": set the data directory aside and let the node join anew");
-    if (status != STATUS_OK)
-        return status;
+    recovered->file.index = head->index;
     recovered->file.term = head->term;
-    recovered->file.bytes = seal.file_bytes;
-    recovered->file.hash = seal.hash;
     recovered->cluster_id = head->cluster_id;
     recovered->configuration_index = head->configuration_index;
     recovered->stamp_ms = head->stamp_ms;
+}
+
+/* Builds the machine from the file of this index. After a failure, nothing is changed but `why`. */
+static enum status load(struct start *start, raft_index index, struct buffer *why)
+{
+    struct replica_recovered *recovered = start->recovered;
+    char name[DISK_NAME_MAX];
+    struct snapshot_seal seal = {0};
+    uint64_t head_hash = 0;
+    snapshot_name(name, index);
+    LOG(LOG_INFO, "snapshot", "this node reads its snapshot, file %s", name);
+    atomic_store(&start->progress->rows_done, 0);
+    enum status status = snapshot_find_seal(start->disk, name, &seal, why);
+    if (status == STATUS_OK)
+        status = snapshot_hash_head(start->disk, name, &head_hash, why);
+    if (status == STATUS_OK)
+        status = snapshot_build(start->disk, name, start->options, start->progress, &recovered->machine,
+                                &start->head, &recovered->configuration, why);
+    if (status != STATUS_OK)
+        return status;
+    recovered->file =
+        (struct message_snapshot){.bytes = seal.file_bytes, .hash = seal.hash, .head_hash = head_hash};
+    take_head(recovered, &start->head);
     LOG(LOG_INFO, "snapshot", "this node has read its snapshot at entry %llu: %llu rows",
-        (unsigned long long)head->index, (unsigned long long)head->rows);
+        (unsigned long long)start->head.index, (unsigned long long)start->head.rows);
     return STATUS_OK;
+}
+
+/* --- when the newest snapshot is damaged or missing ------------------------------------------------------------------------ */
+
+/* Whether the disk has spoiled the newest file; if so, notes where. A file whose checksums agree is not damaged, whatever
+ * kept it from being loaded: other nodes would send the same. */
+static bool is_damaged(struct start *start)
+{
+    char name[DISK_NAME_MAX];
+    struct snapshot_scrub scrub = {0};
+    struct buffer why = {0};
+    snapshot_name(name, start->indexes[0]);
+    const bool damaged = snapshot_scrub(start->disk, name, UINT64_MAX, &scrub, &why) == STATUS_CORRUPT;
+    if (damaged)
+        snprintf(start->recovered->damage, RECOVERED_DAMAGE_BYTES, "%.*s", (int)why.size, (const char *)why.data);
+    buffer_close(&why);
+    return damaged;
+}
+
+/* Gives the log's entry at `index`, or the one before its first. False: it has none there. */
+static bool find_entry(struct storage *storage, raft_index index, struct storage_base *at)
+{
+    struct buffer bytes = {0};
+    struct entry entry;
+    raft_index got = 0;
+    *at = storage_base(storage);
+    if (index <= at->index || index > storage_last_index(storage))
+        return index == at->index;
+    const bool found = storage_read(storage, index, index, 1, &bytes, &got) == STATUS_OK &&
+                       entry_peek(buffer_slice(&bytes), &entry) == STATUS_OK;
+    if (found)
+        *at = (struct storage_base){.index = index, .term = entry.term, .chain = entry.chain};
+    buffer_close(&bytes);
+    return found;
+}
+
+/* Reads the head of a file alone; its configuration is appended to `configuration`. False: it is damaged. */
+static bool read_head(struct disk *disk, raft_index index, struct snapshot_head *head, struct buffer *configuration)
+{
+    char name[DISK_NAME_MAX];
+    struct snapshot_reader *reader = NULL;
+    struct buffer ignored = {0};
+    snapshot_name(name, index);
+    bool whole = snapshot_reader_open(disk, name, &reader, &ignored) == STATUS_OK;
+    buffer_close(&ignored);
+    if (!whole)
+        return false;
+    whole = snapshot_head_unpack(snapshot_reader_head(reader), head) == STATUS_OK;
+    if (whole)
+        buffer_append(configuration, head->configuration.data, head->configuration.size);
+    head->configuration = (struct slice){0};
+    snapshot_reader_close(reader);
+    return whole;
+}
+
+static bool log_goes_on_from(struct storage *storage, raft_index index, const struct snapshot_head *head)
+{
+    struct storage_base at;
+    return head->index == index && find_entry(storage, index, &at) && at.term == head->term &&
+           at.chain == head->chain;
+}
+
+/* Loads the newest of the older snapshots that the log goes on from. False: there is none. */
+static bool load_older(struct start *start)
+{
+    struct buffer ignored = {0};
+    struct snapshot_head head;
+    bool loaded = false;
+    for (size_t i = 1; i < start->count && !loaded; i++) {
+        const raft_index index = start->indexes[i];
+        loaded = read_head(start->disk, index, &head, &ignored) &&
+                 (log_goes_on_from(start->storage, index, &head) || PLANTED_BUG(any_older_snapshot_will_do)) &&
+                 load(start, index, &ignored) == STATUS_OK;
+    }
+    buffer_close(&ignored);
+    return loaded;
+}
+
+/* Whether the entry before the log's first is known to be committed. Without a snapshot that says so, the log's first files
+ * may be what is missing, with entries that a later leader replaces. */
+static bool is_base_committed(const struct start *start)
+{
+    struct replica_options noted = {0};
+    struct storage_base at;
+    if (start->count > 0 && start->indexes[0] >= storage_base(start->storage).index)
+        return true;
+    committed_load(start->disk, &noted);
+    return (find_entry(start->storage, noted.committed_index, &at) && at.term == noted.committed_term) ||
+           PLANTED_BUG(missing_entries_count_as_committed);
+}
+
+static uint64_t size_of(struct disk *disk, raft_index index)
+{
+    char name[DISK_NAME_MAX];
+    struct disk_file *file = NULL;
+    uint64_t bytes = 0;
+    snapshot_name(name, index);
+    if (disk->open(disk, name, 0, &file) != STATUS_OK)
+        return 0;
+    const enum status status = disk->size(disk, file, &bytes);
+    disk->close(disk, file);
+    return status == STATUS_OK ? bytes : 0;
+}
+
+static enum status refuse(const struct start *start, const char *what, struct buffer *why)
+{
+    buffer_append_text(why, start->recovered->damage);
+    buffer_append_text(why, what);
+    buffer_append_text(why, REPLICA_SNAPSHOT_ADVICE);
+    return STATUS_CORRUPT;
+}
+
+/* Begins with no state: at the damaged snapshot's last entry if its head is whole, else at the log's base. */
+static enum status begin_lost(struct start *start, struct buffer *why)
+{
+    struct replica_recovered *recovered = start->recovered;
+    const struct storage_base base = storage_base(start->storage);
+    const raft_index newest = start->count > 0 ? start->indexes[0] : 0;
+    struct machine_options options = *start->options;
+    char text[RECOVERED_DAMAGE_BYTES];
+    if (!is_base_committed(start))
+        return refuse(start, "; nothing here shows that the entries before the log's first were committed", why);
+    recovered->headless =
+        newest < base.index || !read_head(start->disk, newest, &start->head, &recovered->configuration);
+    if (recovered->headless)
+        start->head = (struct snapshot_head){.index = base.index, .term = base.term, .chain = base.chain};
+    else if (!log_goes_on_from(start->storage, newest, &start->head) && !PLANTED_BUG(any_head_will_do))
+        return refuse(start, "; and it ends with another entry than the log has there", why);
+    else if (start->head.runtime > machine_runtime_newest(&options))
+        return refuse(start, "; and a newer version wrote it", why);
+    take_head(recovered, &start->head);
+    recovered->file.bytes = size_of(start->disk, newest);
+    recovered->lost = true;
+    for (size_t i = 0, count = 0; i < start->count; i++)
+        if (start->indexes[i] != recovered->file.index)
+            recovered->unused[count++] = start->indexes[i];
+    snprintf(text, sizeof text, "%.160s; it waits for the state of a leader (tidelock help disks)",
+             recovered->damage);
+    options.runtime = start->head.runtime;
+    recovered->machine = machine_new_lost(&options, recovered->file.index, text);
+    return STATUS_OK;
+}
+
+static enum status do_without_newest(struct start *start, struct buffer *why)
+{
+    struct replica_recovered *recovered = start->recovered;
+    /* The snapshot was being installed, or the log has lost its end: then the file alone holds those entries. */
+    if (start->indexes[0] > storage_last_index(start->storage) && !PLANTED_BUG(short_log_replaces_a_snapshot))
+        return refuse(start, "; and the log ends before this snapshot does", why);
+    const bool older = load_older(start);
+    if (!older && storage_base(start->storage).index > 0)
+        return begin_lost(start, why);
+    LOG(LOG_ERROR, "snapshot", "%s; this node removes the damaged file, and makes its state from %s",
+        recovered->damage, older ? "an older snapshot and the log" : "the log, which is whole");
+    return STATUS_OK;
+}
+
+/* The log begins after the newest snapshot's last entry, or there is no snapshot. */
+static enum status do_without_any(struct start *start, struct buffer *why)
+{
+    snprintf(start->recovered->damage, RECOVERED_DAMAGE_BYTES,
+             "a file snapshot-* or log-* is missing: the log begins after entry %llu, but the newest snapshot here "
+             "ends with entry %llu",
+             (unsigned long long)storage_base(start->storage).index,
+             (unsigned long long)(start->count > 0 ? start->indexes[0] : 0));
+    return begin_lost(start, why);
+}
+
+/* --- the start ------------------------------------------------------------------------------------------------------------- */
+
+static enum status find_state(struct start *start, struct buffer *why)
+{
+    const size_t said = why->size;
+    if ((start->count > 0 ? start->indexes[0] : 0) < storage_base(start->storage).index)
+        return do_without_any(start, why);
+    const enum status status = start->count > 0 ? load(start, start->indexes[0], why) : STATUS_OK;
+    if (status != STATUS_OK && is_damaged(start)) {
+        why->size = said;
+        return do_without_newest(start, why);
+    }
+    if (status == STATUS_CORRUPT || status == STATUS_INVALID)
+        buffer_append_text(why, REPLICA_SNAPSHOT_ADVICE);
+    return status;
 }
 
 enum status replica_recover(struct disk *disk, struct storage *storage, const struct machine_options *options,
                             struct snapshot_progress *progress, struct replica_recovered *recovered,
                             struct buffer *why)
 {
-    raft_index indexes[FILES_MAX];
-    size_t count = 0;
+    struct start start = {
+        .disk = disk, .storage = storage, .options = options, .progress = progress, .recovered = recovered};
     bool reset = false;
-    struct snapshot_head head = {0};
     *recovered = (struct replica_recovered){0};
-    enum status status = snapshot_list(disk, indexes, FILES_MAX, &count);
+    enum status status = snapshot_list(disk, start.indexes, RECOVERED_FILES_MAX, &start.count);
     if (status != STATUS_OK)
         buffer_append_text(why, disk->error(disk));
-    if (status == STATUS_OK && count > 0) {
-        recovered->file.index = indexes[0];
-        status = load(disk, options, progress, recovered, &head, why);
-    }
-    const struct storage_base base = {.index = head.index, .term = head.term, .chain = head.chain};
     if (status == STATUS_OK)
+        status = find_state(&start, why);
+    const struct storage_base base = {
+        .index = start.head.index, .term = start.head.term, .chain = start.head.chain};
+    if (status == STATUS_OK && !recovered->lost)
         status = storage_settle_snapshot(storage, &base, &reset, why);
     if (status != STATUS_OK) {
         if (recovered->machine != NULL)
             machine_free(recovered->machine);
+        recovered->machine = NULL;
         replica_recovered_close(recovered);
         return status;
     }
     if (reset)
         LOG(LOG_INFO, "snapshot", "the log begins after entry %llu, where the installed snapshot ends",
-            (unsigned long long)head.index);
-    clean(disk, indexes, count);
+            (unsigned long long)base.index);
+    clean(&start);
     if (recovered->machine == NULL)
         recovered->machine = machine_new(options);
     return STATUS_OK;

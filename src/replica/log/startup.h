@@ -3,11 +3,22 @@
  * A crash may have come between the installation of a snapshot and the log's new beginning: then startup sets the log
  * to begin after the snapshot. It removes unfinished files, but keeps a partly received snapshot, so that its transfer
  * resumes. Blocks for as long as reading the snapshot takes; `progress` says how far it is.
+ *
+ * If the newest snapshot is damaged, the node begins with an older one that the log goes on from, or with the log alone
+ * if that is whole. Otherwise its state is lost. Its log and vote still hold all that it has promised, so it takes part in
+ * Raft, parked, until it has a leader's state (replica/state/rebuild.c). Then startup changes and removes no file.
  */
 #ifndef REPLICA_LOG_STARTUP_H
 #define REPLICA_LOG_STARTUP_H
 
 #include "replica/jobs.h"
+
+/* The end of a sentence that refuses a directory for its snapshot. */
+#define REPLICA_SNAPSHOT_ADVICE                                                                                    \
+    ": keep this directory, for it may hold the only copy; put an intact copy of the file back, or let the node "  \
+    "join anew with another directory if other nodes serve, or restore a backup (tidelock help disks)"
+
+enum { RECOVERED_FILES_MAX = 64, RECOVERED_DAMAGE_BYTES = 400 };
 
 struct replica_recovered {
     struct machine *machine;      /* as the snapshot has it, or a new one; the caller's */
@@ -18,6 +29,12 @@ struct replica_recovered {
     /* The payload of the entry that made the configuration there; empty: it was restored, and is
      * the state before its cluster's formation */
     struct buffer configuration;
+    char damage[RECOVERED_DAMAGE_BYTES]; /* what is wrong with the newest snapshot; empty: nothing */
+    bool lost; /* the machine has no state, and is parked at file.index; no file of that index can be used */
+    /* With `lost`: the snapshot's head is gone, too. So the configuration and the cluster are not known, and file.index
+     * is the entry before the log's first. */
+    bool headless;
+    raft_index unused[RECOVERED_FILES_MAX]; /* with `lost`: the other snapshot files, newest first; 0: no more */
 };
 
 /* Whether the vote is as new as the log, and terms never fall there: else a node would promise what it promised others.

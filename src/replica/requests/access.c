@@ -176,6 +176,7 @@ uint64_t replica_access_version(const struct replica *replica)
 static bool is_behind(const struct replica *replica)
 {
     return (replica->raft == NULL || replica->effects.leader == 0 ||
+            (replica->rebuilding.lost && !PLANTED_BUG(node_without_state_denies_tokens)) ||
             raft_term_at(replica->raft, replica->applied) != replica->effects.term) &&
            !PLANTED_BUG(restarted_node_denies_new_tokens);
 }

@@ -63,6 +63,11 @@ static enum status rebuild(struct disk *disk, const struct machine_options *opti
     if (status != STATUS_OK)
         return status;
     status = replica_recover(disk, storage, options, progress, &recovered, why);
+    if (status == STATUS_OK && recovered.lost) {
+        restore_say(why, recovered.damage);
+        restore_say(why, "; this node has no state to recover: keep its directory, and choose another node");
+        status = STATUS_CORRUPT;
+    }
     if (status == STATUS_OK && storage_last_index(storage) == 0) {
         restore_say(why, "there is nothing to recover: this node's cluster never formed");
         status = STATUS_NOT_FOUND;

@@ -55,6 +55,7 @@ void snapshot_job_free(struct snapshot_job *job)
 {
     if (job->machine != NULL)
         machine_free(job->machine);
+    snapshot_scrub_close(&job->scrub);
     buffer_close(&job->configuration);
     buffer_close(&job->bytes);
     mem_free(job);

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "replica/replica_private.h"
 #include "replica/shared/request_table.h"
+#include "replica/snapshot/check.h"
 #include "replica/snapshot/files.h"
 #include "wire/pack.h"
 
@@ -66,6 +67,9 @@ void replica_request_piece(struct replica *replica, uint64_t client, raft_index 
 void backup_piece(struct replica *replica, struct snapshot_job *job)
 {
     replica->snapshots.backup.jobs--;
+    /* The client checks the file when it has all of it, and does not say what it found. Its next attempt shall work. */
+    if (job->status != STATUS_OK || job->bytes.size < job->size || job->offset + job->size == job->file.bytes)
+        snapshot_check_suspect(replica, job->file.index);
     struct pending *request = request_of(replica, job->number);
     if (request == NULL || request->state != REQUEST_PIECE)
         return; /* timed out */

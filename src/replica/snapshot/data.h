@@ -93,6 +93,18 @@ struct backup {
     size_t jobs;         /* READ jobs that are out */
 };
 
+/* The newest file is read again (check.c). */
+struct checking {
+    struct snapshot_scrub scrub; /* the pass, while no job has it */
+    uint64_t number;             /* of the pass: a job of an earlier one is ignored when it comes back */
+    bool busy;                   /* a CHECK job is out */
+    bool suspects;               /* a reader found the file bad: the pass makes no pauses */
+    uint64_t began_at;           /* boot_ms when the pass began */
+    uint64_t next_at;            /* boot_ms of the next step */
+    uint64_t passes;             /* that found a file whole, in this life */
+    uint64_t found;              /* damaged files, in this life, those at its start included */
+};
+
 /* How much of the disk the log may take (log/compact.c). */
 struct keeping {
     struct log_room room; /* as the log thread last measured it */
@@ -122,12 +134,14 @@ struct snapshots {
     struct receiving receive;
     struct backup backup;
     struct keeping keeping;
+    struct checking check;
+    /* Files that the start could not use; 0: none. They go when another snapshot counts. */
+    raft_index unused[SNAPSHOT_FILES_MAX];
     raft_index compacted; /* the core knows that the log begins after this entry */
     bool compacting;      /* a COMPACT job is out */
     bool leftovers;       /* an earlier start left files of the log without entries: they are to be given back */
     bool uncompacted;     /* the last COMPACT job failed; another one follows when the volume has been measured */
     raft_index damaged;   /* the index of a file that is damaged; another one is taken as soon as possible */
-    bool checking;        /* a CHECK job is out */
     size_t jobs;          /* jobs that are out, at both threads */
     uint64_t reads;       /* numbers READ jobs */
     size_t reads_out;     /* of them, for followers */

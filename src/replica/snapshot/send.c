@@ -18,6 +18,7 @@
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/sending.h"
+#include "replica/snapshot/check.h"
 #include "replica/snapshot/files.h"
 
 enum {
@@ -135,6 +136,21 @@ uint64_t snapshot_send_wake_at(const struct replica *replica)
     return UINT64_MAX;
 }
 
+static void end_file(struct replica *replica, struct peer *peer)
+{
+    struct send *send = &peer->send;
+    if (send->bulk != NULL) {
+        send->bulk->closing = true;
+        replica->env.close(replica->env.context, send->bulk);
+    }
+    send->bulk = NULL;
+    send->file = (struct message_snapshot){0};
+    send->pulled = false;
+    send->rebuild = false;
+    send->reading = NOT_READING;
+    snapshot_clean(replica);
+}
+
 /* A piece was read: out with it, if it is still wanted. */
 void snapshot_send_piece(struct replica *replica, struct snapshot_job *job)
 {
@@ -147,9 +163,14 @@ void snapshot_send_piece(struct replica *replica, struct snapshot_job *job)
     if (job->status != STATUS_OK || job->bytes.size == 0) {
         if (!send->failed)
             LOG(LOG_ERROR, "snapshot", "the snapshot that node %llu fetches cannot be read: %s",
-                (unsigned long long)job->peer, job->why);
+                (unsigned long long)job->peer, job->status != STATUS_OK ? job->why : "the file is cut short");
         send->failed = true;
         send->pulled = false; /* it asks again */
+        if (PLANTED_BUG(unreadable_snapshot_is_offered_for_ever))
+            return;
+        snapshot_check_suspect(replica, job->file.index);
+        if (job->file.index != replica->snapshots.files[0].index)
+            end_file(replica, peer); /* the next offer is the newest */
         return;
     }
     struct message message = {.type = MESSAGE_SNAPSHOT_PIECE, .records = buffer_slice(&job->bytes)};
@@ -172,21 +193,6 @@ static void go_on_from(struct send *send, uint64_t offset)
     send->reading = NOT_READING; /* the piece that is being read is not the next one wanted */
 }
 
-static void end_file(struct replica *replica, struct peer *peer)
-{
-    struct send *send = &peer->send;
-    if (send->bulk != NULL) {
-        send->bulk->closing = true;
-        replica->env.close(replica->env.context, send->bulk);
-    }
-    send->bulk = NULL;
-    send->file = (struct message_snapshot){0};
-    send->pulled = false;
-    send->rebuild = false;
-    send->reading = NOT_READING;
-    snapshot_clean(replica);
-}
-
 void snapshot_send_rebuilt(struct replica *replica, struct peer *peer)
 {
     if (!peer->send.rebuild)
@@ -196,27 +202,6 @@ void snapshot_send_rebuilt(struct replica *replica, struct peer *peer)
     peer->send.pin = 0;
 }
 
-/* A follower says that the file is damaged: is it so here? */
-static void check_file(struct replica *replica, const struct message_snapshot *file)
-{
-    if (replica->snapshots.checking || replica->snapshots.damaged == file->index)
-        return;
-    struct snapshot_job *job = mem_zalloc(1, sizeof *job);
-    job->type = SNAPSHOT_JOB_CHECK;
-    job->file = *file;
-    replica->snapshots.checking = true;
-    snapshot_submit(replica, job);
-}
-
-void snapshot_send_checked(struct replica *replica, const struct snapshot_job *job)
-{
-    replica->snapshots.checking = false;
-    if (job->status != STATUS_CORRUPT)
-        return; /* it was damaged on its way, or there */
-    LOG(LOG_ERROR, "snapshot", "%s; this node takes a new snapshot to replace the damaged one", job->why);
-    replica->snapshots.damaged = job->file.index;
-}
-
 void snapshot_send_pulled(struct replica *replica, struct peer *peer, const struct message_pull *pull)
 {
     struct send *send = &peer->send;
@@ -224,7 +209,7 @@ void snapshot_send_pulled(struct replica *replica, struct peer *peer, const stru
     if (!replica_leads(replica) || replica_is_parked(replica) || file == NULL || pull->offset > file->bytes)
         return; /* the next offer says what there is */
     if (pull->bad) {
-        check_file(replica, file);
+        snapshot_check_suspect(replica, file->index);
         if (send->file.index == file->index)
             end_file(replica, peer);
         return;

@@ -12,8 +12,6 @@ bool snapshot_send_offer(struct replica *replica, struct message *message);
 void snapshot_send_pulled(struct replica *replica, struct peer *peer, const struct message_pull *pull);
 /* A piece was read, or could not be: sends it. */
 void snapshot_send_piece(struct replica *replica, struct snapshot_job *job);
-/* A file was checked that a follower found damaged. */
-void snapshot_send_checked(struct replica *replica, const struct snapshot_job *job);
 /* A node that asked for this state (replica/state/rebuild.c) has it. */
 void snapshot_send_rebuilt(struct replica *replica, struct peer *peer);
 /* The link for pieces is there, or gone. */

@@ -17,6 +17,7 @@
 #include "replica/shared/digests.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
+#include "replica/snapshot/check.h"
 #include "replica/snapshot/files.h"
 #include "wire/pack.h"
 
@@ -67,7 +68,7 @@ static void end_requests(struct replica *replica, enum error_code code, const ch
             request_fail(replica, request, code, why);
             continue;
         }
-        if (request->read_id > newest(replica))
+        if (request->read_id > newest(replica) || (is_damaged(replica) && !PLANTED_BUG(backup_gets_a_damaged_file)))
             continue;
         buffer_clear(&value);
         pack_map(&value, 4);
@@ -118,8 +119,10 @@ static bool is_due(const struct replica *replica)
     const struct replica_snapshots *policy = &snapshots->policy;
     const raft_index entries = replica->applied - newest(replica);
     const uint64_t bytes = replica->cache.appended - snapshots->log_bytes + snapshots->log_before;
-    if (snapshots->take.asked_for > newest(replica) || is_damaged(replica))
+    if (snapshots->take.asked_for > newest(replica))
         return true;
+    if (is_damaged(replica) && replica->applied + MACHINE_DIGEST_STEP > replica->effects.commit_index)
+        return true; /* not while it catches up: the others may have forgotten their digests back there */
     if (!apply_code_ready(replica))
         return false; /* the first entries of all */
     if (compact_wants_snapshot(replica))
@@ -351,6 +354,20 @@ static void publish(struct replica *replica)
     snapshot_submit(replica, job);
 }
 
+/* The start could not use these files, and kept them in case no other copy was left. */
+static void remove_unused(struct replica *replica)
+{
+    char name[DISK_NAME_MAX];
+    for (size_t i = 0; i < SNAPSHOT_FILES_MAX; i++) {
+        const raft_index index = replica->snapshots.unused[i];
+        replica->snapshots.unused[i] = 0;
+        if (index == 0 || (index == newest(replica) && !PLANTED_BUG(new_snapshot_goes_with_the_damaged_one)))
+            continue;
+        snapshot_name(name, index);
+        snapshot_remove_file(replica, name);
+    }
+}
+
 void snapshot_take_counts(struct replica *replica, const struct message_snapshot *file, uint64_t stamp_ms)
 {
     struct snapshots *snapshots = &replica->snapshots;
@@ -370,6 +387,8 @@ void snapshot_take_counts(struct replica *replica, const struct message_snapshot
     snapshots->stamp_ms = stamp_ms;
     snapshots->counted_at = replica->now.boot_ms;
     snapshot_clean(replica);
+    remove_unused(replica);
+    snapshot_check_anew(replica);
     draw_stretch(replica);
     end_requests(replica, ERROR_BUSY, NULL);
 }

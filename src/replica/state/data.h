@@ -110,6 +110,7 @@ struct scrubbing {
 /* This node takes the leader's state (rebuild.c). */
 struct rebuilding {
     bool on;          /* it is parked until it has that state */
+    bool lost;        /* with `on`: it started without a state (lost_state.h) */
     bool asking;      /* it is well, and waits until the leader says whether it may park */
     bool borrows;     /* its state is right: the leader's snapshot shall make room on a full disk */
     bool handed_over; /* it led, and has tried to let another node lead first */

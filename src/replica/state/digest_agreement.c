@@ -9,6 +9,9 @@
  * A machine remembers only digests of recent indexes. It keeps the multiples of MACHINE_DIGEST_STEP for longer, so a
  * busy leader names those. A voter does not answer what it no longer has, and after a while the leader names another
  * index. If the answers that are missing could not make a majority for any digest, all nodes park.
+ *
+ * A voter that has lost its state needs a snapshot before it can answer, and a snapshot needs an agreed digest. So a digest
+ * is also agreed when all voters that have a state have it, however few they are.
  */
 #include "replica/state/digest_agreement.h"
 
@@ -203,6 +206,24 @@ static bool is_majority(const struct replica *replica, struct hash128 digest, bo
     return members_majority(replica, counts);
 }
 
+/* Whether every voter has `digest` at the named index, or has no state at all. This leader must be one that has it. */
+static bool is_unanimous(const struct replica *replica, struct hash128 digest)
+{
+    const struct digest_slot *named = &replica->digests.named;
+    bool some_lost = false;
+    for (size_t i = 0; i < replica->peers_count; i++) {
+        const struct peer *peer = &replica->peers[i];
+        const struct hash128 *answer = answer_of(replica, peer);
+        if (!members_votes(peer))
+            continue;
+        if (peer->parked && replica->now.boot_ms < peer->lost_until)
+            some_lost = true;
+        else if ((answer == NULL || !same(*answer, digest)) && !PLANTED_BUG(lost_voters_outvote_the_others))
+            return false;
+    }
+    return some_lost && named->known && same(named->digest, digest) && !PLANTED_BUG(lost_majority_waits_for_itself);
+}
+
 /* Announces the last agreed digest to all nodes that wait for it, also if they began to wait later. */
 static void tell_wanting(struct replica *replica)
 {
@@ -259,7 +280,8 @@ static void count(struct replica *replica)
         return;
     for (size_t i = 0; i < replica->peers_count; i++) {
         const struct hash128 *answer = answer_of(replica, &replica->peers[i]);
-        if (answer == NULL || (!is_majority(replica, *answer, false) && !PLANTED_BUG(one_voter_decides_the_digest)))
+        if (answer == NULL || (!is_majority(replica, *answer, false) && !is_unanimous(replica, *answer) &&
+                               !PLANTED_BUG(one_voter_decides_the_digest)))
             continue;
         agreed(replica, named.index, *answer, &named);
         return;

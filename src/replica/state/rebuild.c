@@ -6,6 +6,9 @@
  * (replica/snapshot/receive.c). Then it replaces the state alone, and the entries after it are applied from this node's
  * log. The file does not count here: a restart begins from the own snapshot, which a majority agreed on.
  *
+ * A node that started without a state (lost_state.h) says so in each question. It can say no digest, so the leader does
+ * not wait for one (digest_agreement.c).
+ *
  * A node that is well first asks the leader whether the others can make a snapshot without it. A leader of version
  * 0.1.0 does not know that question, and offers a snapshot. This counts as a yes.
  */
@@ -25,6 +28,7 @@
 #include "replica/snapshot/take.h"
 #include "replica/snapshot/send.h"
 #include "replica/state/divergence.h"
+#include "replica/state/step_aside.h"
 #include "wire/pack.h"
 
 enum {
@@ -34,7 +38,8 @@ enum {
 
 static void ask(struct replica *replica, raft_index need, enum rebuild_word word)
 {
-    struct message message = {.type = MESSAGE_REBUILD, .rebuild = {.need = need, .word = word}};
+    struct message message = {.type = MESSAGE_REBUILD,
+                              .rebuild = {.need = need, .word = word, .lost = replica->rebuilding.lost}};
     (void)link_send_message(replica, replica->effects.leader, &message, NULL, 0);
 }
 
@@ -301,6 +306,8 @@ static void end_wish(struct replica *replica)
 void rebuild_turn(struct replica *replica)
 {
     struct rebuilding *rebuild = &replica->rebuilding;
+    if (rebuild->lost && replica_is_parked(replica))
+        step_aside(replica);
     if (rebuild->asking)
         ask_whether(replica);
     if (rebuild->on && !replica_is_parked(replica) && !PLANTED_BUG(rebuild_outlives_its_cause))
@@ -320,6 +327,8 @@ static void offer(struct replica *replica, struct peer *peer, raft_index need)
     const struct snapshots *snapshots = &replica->snapshots;
     if (replica_is_parked(replica) || !replica_leads(replica))
         return;
+    if (need <= replica->restored_at && !PLANTED_BUG(rebuild_from_a_snapshot_without_members))
+        need = replica->restored_at + 1; /* one that says who the members are */
     if (!has_snapshot(replica, need)) {
         if (replica->applied >= need && snapshots->take.asked_for < need)
             replica->snapshots.take.asked_for = need;
@@ -336,6 +345,7 @@ void rebuild_heard(struct replica *replica, struct peer *peer, const struct mess
 {
     if (peer == NULL)
         return;
+    peer->lost_until = said->lost ? replica->now.boot_ms + 4 * ASK_MS : 0;
     if (said->word == REBUILD_MAY_I)
         answer(replica, peer, said->need);
     else if (said->word != REBUILD_SNAPSHOT || (replica->rebuilding.asking && said->file.index != 0))
@@ -360,7 +370,7 @@ void rebuild_swapped(struct replica *replica)
     end_borrowing(replica);
     if (!replica->rebuilding.on)
         return;
-    replica->rebuilding.on = false;
+    replica->rebuilding.on = replica->rebuilding.lost = false;
     ask(replica, 0, REBUILD_SNAPSHOT);
     pack_map(&value, 1);
     pack_field_u64(&value, "index", replica->applied);

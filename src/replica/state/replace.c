@@ -19,6 +19,7 @@
 #include "replica/state/divergence.h"
 #include "replica/state/events.h"
 #include "replica/state/long_query.h"
+#include "replica/state/lost_state.h"
 #include "replica/state/rebuild.h"
 
 /* The core is asked once nothing of the old state is out, and nothing can come (replica/shared/gate.h). */
@@ -51,7 +52,7 @@ static void offer_to_core(struct replica *replica)
     replica_step(replica, &event);
     if (replica->effects.snapshot_taken)
         return;
-    if (rebuild_fits(replica, &receive->head)) {
+    if (rebuild_fits(replica, &receive->head) && lost_state_take_members(replica, &configuration)) {
         receive->state_only = true;
         replace_written(replica);
         return;

@@ -256,7 +256,7 @@ void checker_started(struct invariant_checker *checker, uint32_t number, struct 
     struct seen *seen = &checker->seen[number];
     const struct raft_run *runs = NULL;
     const struct storage_base begins_after = storage_base(storage);
-    if (recovered->file.index > 0 && recovered->configuration.size == 0)
+    if (recovered->file.index > 0 && recovered->configuration.size == 0 && !recovered->headless)
         begin_restored(checker, seen, &begins_after, &recovered->file);
     if (!seen->damaged)
         hold_recovered(checker, number, storage);
@@ -277,7 +277,8 @@ void checker_started(struct invariant_checker *checker, uint32_t number, struct 
     seen->writing = false;
     seen->up = true;
     seen->looked = false;
-    seen->distrusted = seen->starved = false;
+    seen->distrusted = false;
+    seen->starved = recovered->lost;
     seen->applied = recovered->file.index;
 }
 

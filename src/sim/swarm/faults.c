@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "sim/swarm/operator_faults.h"
+#include "sim/swarm/snapshot_faults.h"
 #include "sim/disk/sim_disk.h"
 
 typedef struct fault_field field_t;
@@ -211,7 +212,7 @@ static bool may_destroy(field_t *field, uint32_t node)
 {
     uint32_t count = field->destroyed[node] ? 0 : 1;
     for (uint32_t i = 0; i < field->nodes; i++)
-        count += field->destroyed[i];
+        count += field->spoiled[i] != 0 ? field->nodes : field->destroyed[i];
     return count * 2 < field->nodes && replica_world_committed(field->world) > 0 && status_of(field, node).raft;
 }
 
@@ -377,6 +378,8 @@ static const struct fault table[] = {
      mend_down, FAULT_ENDS},
     {"half-open", "one end of a connection is gone, and the other end learns it late", 1500, 1000, 0,
      strike_half_open, strike_break, FAULT_ENDS},
+    {"snapshot-rot", "a snapshot file is damaged, on any node", 1000, 1000, SNAPSHOT_FAULT_AMOUNTS - 1,
+     snapshot_fault_strike, mend_down, FAULT_OWN},
 };
 
 size_t faults_count(void)

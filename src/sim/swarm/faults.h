@@ -15,8 +15,10 @@ struct fault_field {
     uint32_t write_ms_max, apply_ms_max, snapshot_ms_max;
     uint32_t cuts[REPLICA_WORLD_NODES_MAX][REPLICA_WORLD_NODES_MAX]; /* how many partitions cut this way now */
     bool destroyed[REPLICA_WORLD_NODES_MAX]; /* its disk lost what it promised; a minority of nodes, at most */
-    bool joining[REPLICA_WORLD_NODES_MAX];   /* it was not let in yet: a fault that ends does not start it */
-    bool starved[REPLICA_WORLD_NODES_MAX];   /* its machine's memory ran out, so it is parked, or about to be */
+    /* the index of its last snapshot file that was damaged (snapshot_faults.h); 0: none */
+    uint64_t spoiled[REPLICA_WORLD_NODES_MAX];
+    bool joining[REPLICA_WORLD_NODES_MAX]; /* it was not let in yet: a fault that ends does not start it */
+    bool starved[REPLICA_WORLD_NODES_MAX]; /* its machine's memory ran out, so it is parked, or about to be */
     /* 1 more than the request by which an operator last wanted it rebuilt; 0: none */
     uint32_t rebuilds[REPLICA_WORLD_NODES_MAX];
 };

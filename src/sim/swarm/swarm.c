@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "sim/swarm/faults.h"
 #include "sim/swarm/operator_faults.h"
+#include "sim/swarm/snapshot_faults.h"
 #include "sim/disk/sim_disk.h"
 #include "sim/swarm/swarm_private.h"
 
@@ -83,7 +84,7 @@ static void draw_script(struct swarm *swarm, struct prng *prng)
         bool on = draw == 0 && !quiet && may_strike(swarm, place) &&
                   (!fault_is_own(place) || swarm->options.workload.deploy != NULL) &&
                   (swarm->options.churn == 0 || !fault_destroys(place));
-        if (on)
+        if (fault_at(place)->strike == snapshot_fault_strike ? swarm_spoils(swarm) : on)
             add_strikes(swarm, prng, place);
     }
     sort_script(swarm);
@@ -150,6 +151,7 @@ static void make_world(struct swarm *swarm, struct prng *prng)
         .cache_bytes = prng_below(prng, 2) == 0 ? 0 : (size_t)1 << prng_between(prng, 8, 16)};
     draw_snapshots(&how, prng);
     draw_own(swarm, &how);
+    swarm_spoils_begin(swarm, &how);
     how.heartbeat_ms = how.election_ms / (uint32_t)prng_between(prng, 3, 10);
     char line[REPLICA_WORLD_LINE_BYTES];
     replica_world_line(swarm->founders, line);
@@ -427,7 +429,8 @@ static bool is_settled(struct swarm *swarm)
         if ((!status.up && swarm->field.destroyed[i]) || !swarm_is_member(swarm, i))
             continue;
         if (!status.raft || status.applied < status.commit || status.applied < status.last || status.migrating ||
-            faults_rebuilds(&swarm->field, i))
+            faults_rebuilds(&swarm->field, i) ||
+            (swarm->field.spoiled[i] != 0 && !snapshot_fault_healed(&swarm->field, i)))
             return false;
         if (first.raft && (status.applied != first.applied || status.digest_hi != first.digest_hi ||
                            status.digest_lo != first.digest_lo || status.leader != first.leader))

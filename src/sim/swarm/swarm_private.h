@@ -122,6 +122,10 @@ void swarm_start_all(struct swarm *swarm, uint32_t but);
 /* Asks the node for a command that changes nothing; -> its number. */
 uint32_t swarm_ask_rest(struct swarm *swarm, uint32_t node);
 
+/* snapshot_faults.c: whether snapshot files are damaged in this seed; if so, has nodes take some, and read them again. */
+bool swarm_spoils(const struct swarm *swarm);
+void swarm_spoils_begin(struct swarm *swarm, struct replica_world_options *how);
+
 /* older_disks.c: the phase of that name. Returns whether a majority continues. */
 bool swarm_put_back(struct swarm *swarm);
 

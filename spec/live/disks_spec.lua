@@ -1,0 +1,117 @@
+-- Real nodes on disks that spoil snapshots, become read-only, or vanish; and `log verify` beside a node that writes.
+local P = require 'spec.support.processes'
+
+local p
+
+local function start(id, words) p:start(id, 'n' .. id, ('--machine examples/kv.lua --cluster %s %s'):format(p.line, words or '')) end
+local function at(id) return ' --to 127.0.0.1:' .. p.ports[id] end
+local function logs(id, text) p:wait(text, function() return p:read(('n%d.log'):format(id)):find(text, 1, true) end) end
+local function newest(id) return select(2, P.sh(('cd %s && ls n%d/snapshot-* | tail -n 1'):format(p.dir, id))):match '%S+' end
+local function is_whole(id) return p:run('log verify ' .. p:path('n' .. id)) == 0 end
+
+local function spoil(name, offset)
+  local file = assert(io.open(p:path(name), 'r+b'))
+  file:seek('set', offset)
+  file:write 'spoiled'
+  file:close()
+end
+
+-- -> the last line of a node that ends by itself, which must be its only one with `text`
+local function last_line(id, text)
+  p:wait('it ends', function() return P.sh('test -e ' .. p.pids[id].ended) == 0 end)
+  local log = p:read(('n%d.log'):format(id))
+  local line = log:match '([^\n]*)\n$'
+  assert.truthy(line:find(text, 1, true), log)
+  return line
+end
+
+after_each(function() p:close() end)
+
+describe('a damaged snapshot', function()
+  it('is replaced from the leader at a start, on two nodes of three', function()
+    p = P.new(3)
+    for id = 1, 3 do start(id, '--snapshot-keep 0') end
+    p:ready()
+    p:says('bench kv.set one {value} --each --keys 200 --size 100000 --clients 1 --pipeline 4', 0) -- more than a file of the log
+    p:says('call kv.set colour teal', 0)
+    for id = 1, 3 do
+      p:says('snapshot' .. at(id), 0)
+      p:wait('the log is cut', function() return P.sh('test -e ' .. p:path(('n%d/log-00000001'):format(id))) ~= 0 end)
+    end
+    for id = 1, 3 do p:stop(id) end
+    spoil(newest(1), 20)
+    spoil(newest(2), 50000)
+    p:says(('recover --data %s --force-new-cluster --yes'):format(p:path 'n2'), 1, 'this node has no state to recover')
+    for id = 1, 3 do start(id) end
+    for id = 1, 2 do
+      logs(id, 'it waits for the state of a leader')
+      p:wait('its files are whole', function() return is_whole(id) end)
+      p:says('query kv.get colour --read stale' .. at(id), 0, 'teal')
+    end
+  end)
+
+  it('is found by a node that runs, and by a backup', function()
+    p = P.new(1)
+    p.times = '--heartbeat 5 --election 20'
+    start(1)
+    p:ready()
+    p:says('snapshot', 0)
+    spoil(newest(1), 400)
+    logs(1, 'this node takes a new snapshot to replace the damaged one')
+    p:wait('its files are whole', function() return is_whole(1) end)
+    p:stop(1)
+    start(1, '--scrub-rate off')
+    p:ready()
+    p:says('snapshot', 0)
+    spoil(newest(1), 400)
+    p:says('log verify ' .. p:path 'n1', 1, 'does not agree with its hash')
+    assert.not_equal(0, (p:run('backup ' .. p:path 'first')))
+    p:wait('its files are whole', function() return is_whole(1) end)
+    p:says('backup ' .. p:path 'second', 0)
+  end)
+end)
+
+describe('log verify', function()
+  it('finds nothing wrong beside a node that writes and removes files', function()
+    p = P.new(1)
+    start(1, '--snapshot-keep 0 --snapshot-bytes 4000000')
+    p:ready()
+    p:background('bench kv.set one {value} --each --keys 1500 --size 100000 --clients 1 --pipeline 1', 'load')
+    repeat
+      assert.is_nil(p:says('log verify ' .. p:path 'n1', 0, 'all whole'):find('not whole', 1, true))
+    until P.sh('test -s ' .. p:path 'load.status') == 0
+  end)
+end)
+
+describe('a node ends with one clear line', function()
+  for error, text in pairs { [30] = 'Read-only file system', [19] = 'No such device' } do
+    it('when its disk says: ' .. text, function()
+      p = P.new(1)
+      assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/failing_disk.c'):format(p:path 'failing_disk.so'))))
+      p.binary = ('LD_PRELOAD=%s FAILS=%s %s'):format(p:path 'failing_disk.so', p:path 'fails', P.BIN)
+      start(1)
+      p.binary = P.BIN
+      p:ready()
+      p:says('call kv.set colour teal', 0)
+      p:write('fails', tostring(error))
+      assert.not_equal(0, (p:run 'call kv.set colour red --timeout 500'))
+      assert.truthy(last_line(1, text):find('repair the disk, then start this node again', 1, true))
+      start(1)
+      p:ready()
+      p:says('query kv.get colour', 0, 'teal')
+    end)
+  end
+
+  it('when its directory is removed, and does not start on a file system that is read-only', function()
+    p = P.new(1)
+    start(1)
+    p:ready()
+    P.sh(('cp -r %s %s && rm -r %s'):format(p:path 'n1', p:path 'copy', p:path 'n1'))
+    last_line(1, ('data directory %s was removed while this node ran'):format(p:path 'n1'))
+    if P.sh('unshare -rm true 2> /dev/null') ~= 0 then return pending 'no volume may be made here' end
+    local status, said = P.sh((("unshare -rm sh -c 'mount --bind DIR DIR && mount -o remount,bind,ro DIR && %s log verify DIR > /dev/null && "
+      .. "exec %s start --id 1 --listen 127.0.0.1:%d --data DIR' 2>&1"):gsub('DIR', p:path 'copy')):format(P.BIN, P.BIN, p.ports[1]))
+    assert.equal(1, status, said)
+    assert.truthy(said:find('^tidelock: cannot lock data directory %S+ Read%-only file system: repair [^\n]*\n$'), said)
+  end)
+end)

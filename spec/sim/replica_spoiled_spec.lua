@@ -1,0 +1,259 @@
+-- Snapshot files that a disk has spoiled: found at a start, by the scrub, or by whoever reads them; and replaced without an operator.
+local core = require 'spec.support.core'
+local S = require 'spec.support.spoiled'
+local swarm = require 'spec.support.swarm'
+local some = require('spec.support.seeds').some
+local C = swarm.C
+
+local function follower(w, step) return (w:leader() + (step or 1)) % w.founders end
+local function says(text, part) assert(text:find(part, 1, true), text) end
+local function parked_why(w, node) return core.ffi.string(w:status(node).parked_why) end
+
+local function facts(w, node)
+  local out = core.buffer()
+  C.replica_world_pack_status(w.world, node, out)
+  return require('spec.support.machine').unpack(core.buffer_text(out)).snapshot
+end
+
+local function restart(w, node, how)
+  S.stop(w, node)
+  local index, bytes = S.spoil(w, node, how)
+  w:start(node)
+  return index, bytes
+end
+
+describe('a node whose newest snapshot is damaged at its start', function()
+  it('applies its log, if that is whole', function()
+    local w = S.world({ nodes = 1 }, { keep = 1000 })
+    restart(w, 0, 'head')
+    assert.same({}, S.files(w, 0))
+    S.heals(w, 0)
+  end)
+
+  it('begins with an older snapshot that its log goes on from, and with no other', function()
+    for _, keep in ipairs { 20, 0 } do
+      local w = S.world({ nodes = 1 }, { keep = keep })
+      local older, bytes = S.files(w, 0)[1], S.bytes(w, 0)
+      S.add(w, 15)
+      S.take(w, 0)
+      S.stop(w, 0)
+      local newest = S.spoil(w, 0, 'body')
+      S.put(w, 0, S.name(older), bytes)
+      w:start(0)
+      if keep > 0 then
+        assert.same({ older }, S.files(w, 0))
+        S.heals(w, 0)
+      else
+        says(w:fatal(0), 'knows no other voter')
+        assert.same({ newest, older }, S.files(w, 0))
+      end
+    end
+  end)
+
+  for _, how in ipairs { 'body', 'head', 'cut', 'empty', 'gone' } do
+    it('takes the state of the leader: ' .. how, function()
+      local w = S.world()
+      local node = follower(w)
+      restart(w, node, how)
+      says(parked_why(w, node), how == 'gone' and 'a file snapshot-* or log-* is missing' or 'file snapshot-')
+      w:until_true('it has a state', function() return not w:status(node).parked end)
+      assert.equal(1, facts(w, node).damaged)
+      S.heals(w, node)
+    end)
+  end
+
+  it('learns the members again, if they changed before the snapshot whose head is gone', function()
+    local w = S.world { nodes = 4, founders = 3 }
+    local leader, node, gone = w:leader(), follower(w), follower(w, 2)
+    assert.is_true(w:change(leader, { { op = 'add', id = 4, address = 'h:7303' } }).ok)
+    assert.is_true(w:join(3, leader).ok)
+    w:equal()
+    w:until_true('it is replaced', function() return w:change(leader, { { op = 'replace', id = gone + 1, with = 4 } }).ok end)
+    w:until_members(leader, { [leader + 1] = 'voter', [node + 1] = 'voter', [4] = 'voter' })
+    w:crash(gone)
+    S.add(w, 15)
+    S.take(w, node, 3)
+    for _, one in ipairs { node, 3 } do
+      restart(w, one, 'empty')
+      w:until_true('it has a state', function() return not w:status(one).parked end)
+      w:until_true('it leads', function() return w:call(w:leader(), 'tidelock.transfer', one + 1).ok end)
+      S.add(w, 1)
+    end
+    S.heals(w, node)
+  end)
+
+  it('answers nothing from what it lacks, and counts for writes and elections meanwhile', function()
+    local w = S.world()
+    local leader, node, third = w:leader(), follower(w), follower(w, 2)
+    S.take(w, node) -- the leader's is older, and without the third node it gets no newer one
+    w:crash(third)
+    S.stop(w, node)
+    w:run(1000) -- the next term begins with an entry at which no digest was agreed
+    restart(w, node, 'body')
+    w:run(1000)
+    S.add(w, 3)
+    local reply = w:wait(w:ask(node, { query = true, stale = true }, 'counter.value', 'sum'))
+    assert.is_true(not reply.ok or reply.value == w.sum)
+    assert.is_true(w:status(node).parked)
+    w:crash(leader) -- now it alone has the last writes
+    w:start(third)
+    w:until_true('the third leads', function() return w:leader() == third end)
+    w:ready()
+    assert.equal(w.sum, w:query(third, 'counter.value', 'sum').value)
+    w:start(leader)
+    S.heals(w, node)
+  end)
+
+  it('heals beside another one, from the only state that is left', function()
+    local w = S.world()
+    local one, other = follower(w), follower(w, 2)
+    S.take(w, one, other)
+    for _, node in ipairs { one, other } do S.stop(w, node) end
+    for _, node in ipairs { one, other } do
+      S.spoil(w, node, 'body')
+      w:start(node)
+    end
+    S.heals(w, one)
+    S.heals(w, other)
+  end)
+
+  it('waits for the digest of every node that has a state', function()
+    local w = S.world { nodes = 4 }
+    local leader, one, other, witness = w:leader(), follower(w), follower(w, 2), follower(w, 3)
+    S.take(w, one, other)
+    for _, node in ipairs { witness, one, other } do w:crash(node) end
+    w:run(1000)
+    for _, node in ipairs { one, other } do restart(w, node, 'body') end
+    w:until_true('the leader leads', function() return w:leader() == leader end)
+    w:run(3000)
+    assert.is_true(w:status(one).parked and w:status(other).parked)
+    w:start(witness)
+    S.heals(w, one)
+  end)
+
+  it('keeps the file while no node has a state, and all heal when one file is put back', function()
+    local w, index, bytes = S.world()
+    for node = 0, 2 do w:crash(node) end
+    for node = 0, 2 do index, bytes = S.spoil(w, node, 'body') end
+    w:start_all()
+    w:run(3000)
+    assert.is_false(w:query(0, 'counter.value', 'sum').ok)
+    for node = 0, 2 do assert.equal(1, #S.files(w, node)) end
+    w:crash(2)
+    S.put(w, 2, S.name(index), bytes)
+    w:start(2)
+    for node = 0, 2 do S.heals(w, node) end
+  end)
+
+  it('keeps its new snapshot, if that has the damaged one\'s name', function()
+    local w = S.world({}, { keep = 5 })
+    local node = follower(w)
+    S.take(w, 0, 1, 2)
+    local index = restart(w, node, 'head')
+    assert.is_true(w:status(node).parked and w:status(node).snapshot < index)
+    w:run(3000)
+    assert.same({ index }, S.files(w, node))
+  end)
+
+  it('is refused if it is alone, with the place of the damage, and nothing is removed', function()
+    local w = S.world { nodes = 1 }
+    local index, bytes = restart(w, 0, 'body')
+    assert.equal(78, w:status(0).fatal_code)
+    assert.truthy(w:fatal(0):find('^file snapshot%-%x+, offset %d+: chunk %d+ does not agree.*keep this directory'), w:fatal(0))
+    assert.same({ index }, S.files(w, 0))
+    S.put(w, 0, S.name(index), bytes)
+    w:start(0)
+    S.heals(w, 0)
+  end)
+
+  it('is refused if its log ends before the snapshot, or has another entry there', function()
+    local w, other = S.world({}, { keep = 1000 }), S.world { seed = 2 }
+    local node = follower(w)
+    S.stop(w, node)
+    S.put(w, node, S.name(1000), 'rubbish')
+    assert.is_false(w:start(node))
+    says(w:fatal(node), 'the log ends before this snapshot does')
+    w = S.world()
+    S.add(w, 5)
+    S.take(other, 0)
+    S.stop(w, node)
+    S.spoil(w, node, 'gone')
+    S.put(w, node, S.name(S.files(other, 0)[1]), S.bytes(other, 0):sub(1, -300))
+    assert.is_false(w:start(node))
+    says(w:fatal(node), 'it ends with another entry than the log has there')
+  end)
+
+  it('is refused if the file is gone, and nothing shows that what the log lacks was committed', function()
+    local w = S.world()
+    local node = follower(w)
+    S.stop(w, node)
+    S.spoil(w, node, 'gone')
+    S.put(w, node, 'committed', '')
+    assert.is_false(w:start(node))
+    says(w:fatal(node), 'nothing here shows that the entries before the log\'s first were committed')
+  end)
+end)
+
+describe('a running node', function()
+  it('finds a damaged snapshot by itself, and writes a new one', function()
+    for _, how in ipairs { 'body', 'head', 'cut', 'gone' } do
+      local w = S.world({ nodes = 1 }, { scrub_rate = 100000, scrub_ms = 600 })
+      S.spoil(w, 0, how)
+      S.heals(w, 0)
+    end
+  end)
+
+  it('takes a file that its disk cannot read for damaged', function()
+    local w = S.world({ nodes = 1 }, { scrub_rate = 100000, scrub_ms = 600 })
+    C.sim_disk_fail_read(S.disk(w, 0), 3)
+    w:until_true('a new snapshot', function() return w:status(0).taken == 2 end, 2000)
+  end)
+
+  it('reads its snapshot again at the rate, and begins anew with a newer one', function()
+    local w = S.world({ nodes = 1 }, { scrub_rate = 200, scrub_ms = 600 })
+    local ms = #S.bytes(w, 0) / 200 * 1000
+    w:run(ms / 2)
+    S.take(w, 0)
+    w:run(ms * 0.6)
+    assert.equal(0, facts(w, 0).scrubbed)
+    w:run(ms * 0.6)
+    assert.same({ 1, 0 }, { facts(w, 0).scrubbed, facts(w, 0).damaged })
+  end)
+
+  it('replaces a file that turns out cut short or gone while a follower fetches it', function()
+    for _, how in ipairs { 'cut', 'gone' } do
+      local w = S.world()
+      local leader, node = w:leader(), follower(w)
+      w:crash(node)
+      S.add(w, 30)
+      S.take(w, leader)
+      S.spoil(w, leader, how)
+      w:start(node)
+      w:equal()
+      S.heals(w, leader)
+    end
+  end)
+
+  it('answers a request for a snapshot with a whole file, once it knows of the damage', function()
+    local w = S.world({ nodes = 1 }, { scrub_rate = 100000, scrub_ms = 600 })
+    S.take(w, 0)
+    C.replica_world_slow_snapshots(w.world, 0, 500)
+    S.spoil(w, 0, 'body')
+    w:until_true('it knows', function() return facts(w, 0).damaged == 1 end)
+    assert.is_true(w:snapshot(0).ok)
+    assert.is_true(S.is_well(w, 0))
+  end)
+end)
+
+describe('a swarm', function()
+  it('heals snapshot files that are damaged on all nodes, alone and beside any other faults', function()
+    local asked = 0
+    for seed = 1, some(6) do
+      local faults = bit.lshift(1ULL, tonumber(C.fault_named 'snapshot-rot'))
+      local r, told = swarm.run(seed, { faults = seed % 2 == 0 and faults or bit.rshift(-1ULL, 1) }, seed % 2 == 0)
+      assert.is_nil(r.broken, ('seed %d: %s'):format(seed, r.broken or ''))
+      for _ in (told or ''):gmatch '"message":"Rebuild"' do asked = asked + 1 end
+    end
+    assert.is_true(some(6) < 6 or asked > 3, 'no node lost its state')
+  end)
+end)

@@ -1,0 +1,37 @@
+/* spec/support/failing_disk.c - a disk that fails for good: preloaded into a node, it fails every write and sync of a file
+ * once the file FAILS exists, with the number in it as errno. See spec/live/disks_spec.lua. */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+static int fails(void)
+{
+    const char *name = getenv("FAILS");
+    FILE *file = name != NULL ? fopen(name, "re") : NULL;
+    int error = 0;
+    if (file == NULL)
+        return 0;
+    if (fscanf(file, "%d", &error) != 1)
+        error = 0;
+    fclose(file);
+    errno = error;
+    return error;
+}
+
+ssize_t pwrite(int fd, const void *data, size_t size, off_t offset)
+{
+    return fails() ? -1 : syscall(SYS_pwrite64, fd, data, size, offset);
+}
+
+ssize_t pwrite64(int fd, const void *data, size_t size, off64_t offset)
+{
+    return pwrite(fd, data, size, offset);
+}
+
+int fsync(int fd)
+{
+    return fails() ? -1 : (int)syscall(SYS_fsync, fd);
+}

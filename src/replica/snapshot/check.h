@@ -1,0 +1,22 @@
+/* replica/snapshot/check.h - reads the newest snapshot file again, so that damage is found before the file is needed.
+ *
+ * The file thread checks a slice at a time, at the policy's rate. A damaged file is neither offered nor backed up, and
+ * take.c writes a new one from the state in memory. Private to replica/.
+ */
+#ifndef REPLICA_SNAPSHOT_CHECK_H
+#define REPLICA_SNAPSHOT_CHECK_H
+
+#include "replica/replica.h"
+
+/* Another file is the newest, or the node starts: drops the pass in progress, and plans the first one. */
+void snapshot_check_anew(struct replica *replica);
+/* Somebody could not read the file of this index, or may not. If it is the newest, checks all of it at once. */
+void snapshot_check_suspect(struct replica *replica, raft_index index);
+/* Once a turn: begins the next step, if it is due. */
+void snapshot_check_turn(struct replica *replica);
+/* When snapshot_check_turn is to be called again at the latest (boot_ms). */
+uint64_t snapshot_check_wake_at(const struct replica *replica);
+/* A CHECK job has come back. Takes its pass. */
+void snapshot_check_done(struct replica *replica, struct snapshot_job *job);
+
+#endif

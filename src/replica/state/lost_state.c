@@ -1,0 +1,70 @@
+/* replica/state/lost_state.c - see replica/state/lost_state.h. */
+#include "replica/state/lost_state.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/planted_bug.h"
+#include "replica/log/core_step.h"
+#include "replica/log/startup.h"
+#include "replica/replica_private.h"
+#include "replica/shared/configurations.h"
+#include "replica/shared/peers.h"
+#include "replica/shared/questions.h"
+
+void lost_state_begin(struct replica *replica, const struct replica_recovered *recovered)
+{
+    struct snapshots *snapshots = &replica->snapshots;
+    snapshots->check.found = recovered->damage[0] != 0;
+    if (!recovered->lost)
+        return;
+    if (!PLANTED_BUG(damaged_snapshot_stays_after_a_rebuild))
+        snapshots->damaged = recovered->file.index;
+    memcpy(snapshots->unused, recovered->unused, sizeof snapshots->unused);
+    snprintf(snapshots->why, sizeof snapshots->why, "%s", recovered->damage);
+    replica->rebuilding.lost = true;
+    replica->rebuilding.on = true;
+}
+
+/* Only a voter can lead, and only a leader sends its state. */
+static bool has_other_voter(const struct replica *replica)
+{
+    const struct members *now = members_now(replica);
+    if (now == NULL)
+        return replica->identity.joined || replica->identity.members_count > 1;
+    for (size_t i = 0; i < now->count; i++)
+        if (now->list[i].id != replica->identity.id &&
+            (now->list[i].roles & (MEMBER_VOTER | MEMBER_OLD_VOTER)) != 0)
+            return true;
+    return false;
+}
+
+bool lost_state_may_start(struct replica *replica)
+{
+    char why[SNAPSHOT_WHY_BYTES + 300];
+    if (!replica->rebuilding.lost ||
+        (replica->raft != NULL && replica->identity.formation == FORMATION_FORMED && has_other_voter(replica)))
+        return true;
+    snprintf(why, sizeof why, "%s; this node knows no other voter that could send it the state%s",
+             replica->snapshots.why, REPLICA_SNAPSHOT_ADVICE);
+    replica->env.fatal(replica->env.context, 78, why);
+    return false;
+}
+
+bool lost_state_take_members(struct replica *replica, const struct raft_configuration *configuration)
+{
+    const struct receiving *receive = &replica->snapshots.receive;
+    const struct members *first = members_committed(replica);
+    if ((first != NULL && first->id <= replica->effects.commit_index) ||
+        PLANTED_BUG(rebuilt_node_stays_without_members))
+        return true;
+    if (replica_leads(replica))
+        return false;
+    members_installed(replica, receive->head.index, receive->head.configuration_index,
+                      buffer_slice(&receive->configuration), false);
+    struct raft_event event = {
+        .type = RAFT_EVENT_SNAPSHOT_READY,
+        .snapshot_ready = {.index = receive->head.index, .configuration = configuration, .members_only = true}};
+    replica_step(replica, &event);
+    return true;
+}
