@@ -9,6 +9,14 @@ local function logs(id, text) p:wait(text, function() return p:read(('n%d.log'):
 local function newest(id) return select(2, P.sh(('cd %s && ls n%d/snapshot-* | tail -n 1'):format(p.dir, id))):match '%S+' end
 local function is_whole(id) return p:run('log verify ' .. p:path('n' .. id)) == 0 end
 
+-- Starts node 1 with these variables for support/failing_disk.c.
+local function start_on_failing_disk(variables)
+  assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/failing_disk.c'):format(p:path 'failing_disk.so'))))
+  p.binary = ('LD_PRELOAD=%s %s %s'):format(p:path 'failing_disk.so', variables, P.BIN)
+  start(1)
+  p.binary = P.BIN
+end
+
 local function spoil(name, offset)
   local file = assert(io.open(p:path(name), 'r+b'))
   file:seek('set', offset)
@@ -83,14 +91,20 @@ describe('log verify', function()
   end)
 end)
 
+describe('a file system that counts no links', function()
+  it('does not make a node take its directory for removed', function()
+    p = P.new(1)
+    start_on_failing_disk 'NO_LINKS=1'
+    p:ready()
+    p:says('snapshot', 0)
+  end)
+end)
+
 describe('a node ends with one clear line', function()
   for error, text in pairs { [30] = 'Read-only file system', [19] = 'No such device' } do
     it('when its disk says: ' .. text, function()
       p = P.new(1)
-      assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/failing_disk.c'):format(p:path 'failing_disk.so'))))
-      p.binary = ('LD_PRELOAD=%s FAILS=%s %s'):format(p:path 'failing_disk.so', p:path 'fails', P.BIN)
-      start(1)
-      p.binary = P.BIN
+      start_on_failing_disk('FAILS=' .. p:path 'fails')
       p:ready()
       p:says('call kv.set colour teal', 0)
       p:write('fails', tostring(error))

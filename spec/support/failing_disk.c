@@ -1,9 +1,12 @@
 /* spec/support/failing_disk.c - a disk that fails for good: preloaded into a node, it fails every write and sync of a file
- * once the file FAILS exists, with the number in it as errno. See spec/live/disks_spec.lua. */
+ * once the file FAILS exists, with the number in it as errno. With NO_LINKS, it counts no links of any file, as some
+ * file systems of FUSE or of a network do. See spec/live/disks_spec.lua. */
 #define _GNU_SOURCE
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -34,4 +37,17 @@ ssize_t pwrite64(int fd, const void *data, size_t size, off64_t offset)
 int fsync(int fd)
 {
     return fails() ? -1 : (int)syscall(SYS_fsync, fd);
+}
+
+int fstat(int fd, struct stat *info)
+{
+    const int result = fstatat(fd, "", info, AT_EMPTY_PATH);
+    if (getenv("NO_LINKS") != NULL)
+        info->st_nlink = 0;
+    return result;
+}
+
+int fstat64(int fd, struct stat64 *info)
+{
+    return fstat(fd, (struct stat *)info);
 }

@@ -51,7 +51,8 @@ struct disk {
     /* Returns OK if `bytes` are free: the next part of a snapshot, and what snapshots leave for the log
      * (storage/snapshot_file.h). Otherwise returns NO_SPACE or IO. */
     enum status (*room)(struct disk *disk, uint64_t bytes);
-    /* Gives the bytes that files may still take on the volume, and the size of the volume. Returns OK or IO; NOT_FOUND: the directory was removed. */
+    /* Gives the bytes that files may still take on the volume, and the size of the volume. Returns OK or IO;
+     * NOT_FOUND: the directory was removed. */
     enum status (*space)(struct disk *disk, uint64_t *free, uint64_t *total);
     /* Returns the text of the last error, with file name and system error: "log-00000001: No space left on device". */
     const char *(*error)(struct disk *disk);
