@@ -5,15 +5,16 @@ local C = core.load('replica/replica.h', 'replica/requests/access.h', 'machine/c
 
 local HASH = ('ab'):rep(32)
 
--- Asks a node whether a client with this token may make a request. -> nil; or the code of the refusal, and whether the token may be valid
+-- Asks a node whether a client with this token may make a request; without one, in a cluster without a key. -> nil; or the code of the
+-- refusal, and whether the token may be valid
 local function refused(w, node, hash, name, args)
-  local token = core.ffi.new('uint8_t[32]', (hash:gsub('%x%x', function(two) return string.char(tonumber(two, 16)) end)))
+  local token = hash and core.ffi.new('uint8_t[32]', (hash:gsub('%x%x', function(two) return string.char(tonumber(two, 16)) end)))
   local replica = w.world.nodes[node].replica
-  local caller = core.ffi.new('struct replica_caller', { closed = true, token = token })
+  local caller = core.ffi.new('struct replica_caller', { closed = hash ~= nil, token = token })
   local request, refusal = core.ffi.new('struct request[1]'), core.ffi.new('struct replica_refusal[1]')
   request[0].name, request[0].args = core.slice(name), core.slice(args)
   if C.replica_admits(replica, caller, request, refusal) then return nil end
-  return tonumber(refusal[0].code), C.replica_knows_token(replica, token)
+  return tonumber(refusal[0].code), token and C.replica_knows_token(replica, token)
 end
 
 describe('the leader', function()
@@ -51,17 +52,22 @@ describe('a follower', function()
 end)
 
 describe('a node that has lost its state', function()
-  it('does not take a token for revoked', function()
+  it('does not take a token for revoked, nor its cluster for open to all', function()
     local S = require 'spec.support.spoiled'
     local w = S.world()
     local node = (w:leader() + 1) % 3
     assert.is_true(w:call(w:leader(), 'tidelock.tokens', 'anna', HASH, { counter = 'read' }, 0).ok)
+    assert.is_true(w:call(w:leader(), 'tidelock.tokens', 'anonymous', '', { counter = 'read' }, 0).ok)
+    w:equal()
+    assert.equal(tonumber(C.ERROR_DENIED), (refused(w, node, nil, 'counter.add', W.pack { 'x' })))
     w:crash(node)
     S.spoil(w, node, 'body')
     C.replica_world_slow_snapshots(w.world, node, 100000)
     w:start(node)
     w:until_true('it follows', function() return w:status(node).leader ~= 0 end)
     assert.same({ tonumber(C.ERROR_NO_LEADER), true }, { refused(w, node, HASH, 'counter.value', W.pack { 'x' }) })
+    assert.equal(tonumber(C.ERROR_NO_LEADER), (refused(w, node, nil, 'counter.add', W.pack { 'x' })))
+    assert.is_nil(refused(w, node, nil, 'tidelock.status', W.pack {}))
   end)
 end)
 

@@ -117,6 +117,33 @@ describe('a node whose newest snapshot is damaged at its start', function()
     S.heals(w, other)
   end)
 
+  it('keeps its log for a node that lags, and has the only state', function()
+    local w = S.world()
+    local leader, other, lagging = w:leader(), follower(w), follower(w, 2)
+    S.add(w, 1) -- begins a file of the log, which stays
+    w:equal()
+    w:crash(lagging)
+    S.add(w, 1)
+    S.take(w, leader, other)
+    for _, node in ipairs { leader, other } do w:crash(node) end
+    for _, node in ipairs { leader, other } do S.spoil(w, node, 'body') end
+    w:start_all()
+    S.heals(w, leader)
+  end)
+
+  it('is not left as the only voter', function()
+    local w = S.world()
+    local leader, node, third = w:leader(), follower(w), follower(w, 2)
+    local changes = { { op = 'remove', id = leader + 1 }, { op = 'remove', id = third + 1 } }
+    C.replica_world_slow_snapshots(w.world, node, 100000)
+    restart(w, node, 'body')
+    w:run(300)
+    assert.is_true(w:change(leader, changes).ok)
+    w:until_members(leader, { 'voter', 'voter', 'voter' }, 5000)
+    assert.is_true(w:status(node).parked)
+    S.add(w, 1)
+  end)
+
   it('waits for the digest of every node that has a state', function()
     local w = S.world { nodes = 4 }
     local leader, one, other, witness = w:leader(), follower(w), follower(w, 2), follower(w, 3)
@@ -164,6 +191,16 @@ describe('a node whose newest snapshot is damaged at its start', function()
     S.put(w, 0, S.name(index), bytes)
     w:start(0)
     S.heals(w, 0)
+  end)
+
+  it('keeps a snapshot that was written and did not count yet', function()
+    local w = S.world { nodes = 1 }
+    S.stop(w, 0)
+    local _, bytes = S.spoil(w, 0, 'body')
+    S.put(w, 0, 'snapshot.new', bytes)
+    w:start(0)
+    says(w:fatal(0), 'keep this directory')
+    assert.equal(bytes, require('spec.support.snapshots').bytes(S.disk(w, 0), 'snapshot.new'))
   end)
 
   it('is refused if its log ends before the snapshot, or has another entry there', function()

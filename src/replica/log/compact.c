@@ -284,6 +284,9 @@ static raft_index wanted_no_more(const struct replica *replica)
     const struct log_room *room = &snapshots->keeping.room;
     const raft_index snapshot = newest(replica)->index;
     raft_index index = snapshot > snapshots->policy.keep ? snapshot - snapshots->policy.keep : 0;
+    /* It has no snapshot to send in their place, and the only node with a state may lack them. */
+    if (replica->rebuilding.lost && !room->tight && !PLANTED_BUG(node_without_state_cuts_its_log))
+        return 0;
     if (!PLANTED_BUG(kept_entries_fill_the_disk))
         index = most(index, room->keep_from);
     index = keep_for_followers(replica, index);

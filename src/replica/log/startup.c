@@ -56,14 +56,16 @@ enum status replica_check_terms(const struct storage *storage, struct buffer *wh
 }
 
 /* Removes files that a crash may have left unfinished. Unless the state is lost, removes all snapshots but the one that
- * the node begins with: that one and the log hold all that they held. */
+ * the node begins with: that one and the log hold all that they held. If it is lost, a finished SNAPSHOT_NEW stays, too. */
 static void clean(const struct start *start)
 {
     struct disk *disk = start->disk;
     const bool keeps = start->recovered->lost && !PLANTED_BUG(start_removes_the_only_snapshot);
     char name[DISK_NAME_MAX];
-    bool removed = disk->remove(disk, SNAPSHOT_NEW) == STATUS_OK;
-    removed |= disk->remove(disk, SNAPSHOT_OLD) == STATUS_OK;
+    struct snapshot_seal seal;
+    bool removed = disk->remove(disk, SNAPSHOT_OLD) == STATUS_OK;
+    if (!keeps || snapshot_read_seal(disk, SNAPSHOT_NEW, &seal) != STATUS_OK)
+        removed |= disk->remove(disk, SNAPSHOT_NEW) == STATUS_OK;
     for (size_t i = 0; i < start->count && !keeps; i++) {
         snapshot_name(name, start->indexes[i]);
         if (start->indexes[i] != start->recovered->file.index || start->recovered->lost)

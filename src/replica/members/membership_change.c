@@ -169,6 +169,22 @@ static void again_later(struct replica *replica, const char *why)
         give_back(replica, why);
 }
 
+/* Whether a voter of `goal` has a state to serve from, and to send to the others. A node that is parked because it waits
+ * for a leader of its own version has one. */
+static bool keeps_a_state(const struct replica *replica, const struct members *goal)
+{
+    for (size_t i = 0; i < replica->peers_count; i++) {
+        const struct peer *peer = &replica->peers[i];
+        const struct member *member = members_find(goal, peer->member.id);
+        if (member == NULL || (member->roles & MEMBER_VOTER) == 0)
+            continue;
+        if (member->id == replica->identity.id ||
+            (peer->unsaid_since == 0 && (!peer->parked || peer->fingerprint != replica->fingerprint)))
+            return true;
+    }
+    return PLANTED_BUG(last_voter_with_a_state_is_removed);
+}
+
 static void change(struct replica *replica)
 {
     struct changing *all = &replica->changing;
@@ -176,6 +192,10 @@ static void change(struct replica *replica)
     struct raft_configuration goal;
     if (now == NULL || now->id != all->expected)
         return; /* it is under way, or the next one that is applied ends this */
+    if (!keeps_a_state(replica, all->goal)) {
+        again_later(replica, "all voters that would remain are parked, or do not answer");
+        return;
+    }
     members_to_raft(all->goal, &goal);
     struct raft_event event = {
         .type = RAFT_EVENT_CHANGE,

@@ -191,6 +191,16 @@ static bool refuse_for_now(struct replica_refusal *refusal)
     return false;
 }
 
+/* Without its state, a node cannot know whether a row limits clients without a token, and the leader trusts what it
+ * forwards. So it takes only requests about the cluster that any role may make. */
+static bool admits_without_row(const struct replica *replica, const struct request *request)
+{
+    if (!replica->rebuilding.lost || PLANTED_BUG(node_without_state_admits_all))
+        return true;
+    const struct need need = of_host(request);
+    return need.role <= ACCESS_READ && need.mount.size == 0;
+}
+
 bool replica_knows_token(const struct replica *replica, const uint8_t *hash)
 {
     return access_by_hash(replica->access, hash, present(replica)) != NULL || is_behind(replica);
@@ -229,7 +239,7 @@ bool replica_admits(const struct replica *replica, const struct replica_caller *
     } else {
         user = access_by_name(replica->access, slice_text(ACCESS_ANONYMOUS), now_ms);
         if (user == NULL && !caller->closed)
-            return true;
+            return admits_without_row(replica, request) || refuse_for_now(refusal);
     }
     return may(replica, user, request, slice_equal(request->name, slice_text("tidelock.batch")), refusal->why,
                sizeof refusal->why) ||

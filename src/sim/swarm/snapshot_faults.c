@@ -14,8 +14,8 @@ enum {
     SNAPSHOT_MS = 2000
 };
 
-/* In every thirteenth seed, and whenever the fault is asked for by name. Not where members come and go: a node without a
- * state could be left as the only voter. */
+/* In every thirteenth seed, and whenever the fault is asked for by name. Not where members come and go: count_copies takes
+ * every node for a voter. */
 bool swarm_spoils(const struct swarm *swarm)
 {
     const struct swarm_options *options = &swarm->options;
