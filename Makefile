@@ -84,7 +84,7 @@ EXAMPLES := $(wildcard examples/*.lua examples/spec/*.lua)
 EMBED    := $(sort $(shell find lua src/web -type f ! -name '.*' 2>/dev/null) $(EXAMPLES))
 Q        := $(if $(V),,@)
 
-.PHONY: all core demo demo-grow test spec tidy tidy-c tidy-lua fmt golden sim bugs soak storm install uninstall clean help FORCE
+.PHONY: all core demo demo-grow test spec tidy tidy-c tidy-lua fmt golden sim bugs soak storm damage install uninstall clean help FORCE
 .PHONY: micro-costs released unicode test-page manual deb rock
 .PHONY: deps test-deps install-deps
 .DELETE_ON_ERROR:
@@ -247,6 +247,9 @@ bugs: test-deps ## plant bugs in the source, one at a time: the simulator or a s
 
 soak: test-deps all ## kill -9 of all nodes under load, LOOPS=50 times
 	@$(BUILD)/tidelock run spec/live/kill_loop.lua $(or $(LOOPS),50)
+
+damage: test-deps all ## DAMAGES=500 flips, zeroed blocks, cut and missing files in the logs of three nodes under load
+	@$(BUILD)/tidelock run spec/live/damage_loop.lua $(or $(DAMAGES),500)
 
 storm: test-deps all ## load by all protocols under kills, pauses and cuts, RUNS=10 times SECONDS_EACH=60 (600: memory, too)
 	@for seed in $$(seq $(or $(RUNS),10)); do \

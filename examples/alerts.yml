@@ -87,6 +87,14 @@ groups:
           summary: '{{ $labels.instance }} could not read its keys again, and uses the older ones'
           description: 'Its log names the file. Mend it, and send the node SIGHUP. `tidelock doctor` compares the keys of all nodes.'
 
+      - alert: TidelockLogDamaged
+        expr: tidelock_log_damaged == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'the log of {{ $labels.instance }} is damaged, and has not healed'
+          description: 'Start all members: it mends its log from them. `tidelock status` says what it waits for.'
+
       - alert: TidelockDiskNearlyFull
         expr: tidelock_disk_full == 1 or tidelock_log_room_bytes < 2 * tidelock_log_reserve_bytes
         for: 1m

@@ -11,13 +11,13 @@ end
 -- True if the node takes no more entries, or will take none after the next write, for its disk is nearly full. (Older nodes tell only `full`.)
 function overview.lacks_room(node) return node.full or node.nearly_full or false end
 
--- Counts the voters, those that answer, and of these the ones whose disks accept entries. A write needs a majority of the last group.
+-- Counts the voters, those that answer, and of these the ones that accept entries. A write needs a majority of the last group.
 local function count_voters(list)
   local voters, up, taking = 0, 0, 0
   for _, node in ipairs(list) do
     if node.voter then
       voters = voters + 1
-      if not node.down then up, taking = up + 1, taking + (overview.lacks_room(node) and 0 or 1) end
+      if not node.down then up, taking = up + 1, taking + ((overview.lacks_room(node) or node.role == 'mending') and 0 or 1) end
     end
   end
   return voters, up, taking
@@ -64,6 +64,7 @@ end
 local function trouble_of(node, list)
   if node.down then return overview.why_down(node) end
   if node.ending then return 'is ending' end
+  if node.role == 'mending' then return 'mends its damaged log, and does not vote', 'its row says what it waits for' end
   if node.waits then return 'waits: ' .. node.parked_why end
   if (node.parked_at or 0) > 0 then
     for _, other in ipairs(list) do

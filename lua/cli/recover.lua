@@ -5,20 +5,24 @@ local restore = require 'cli.restore'
 local recover = {
   summary = 'make a stopped node a cluster of one, after a majority is lost for good',
   usage = [[
-tidelock recover --data DIR --force-new-cluster [--listen H:P]
+tidelock recover --data DIR --force-new-cluster [--drop-damaged] [--listen H:P]
 
 Use this if a majority of the nodes is lost for good, with their disks. The node becomes a new cluster of one, with its snapshot and its
 whole log, also entries that the old cluster may never have committed. Entries that only other nodes had are lost. Choose the node whose
 log goes furthest (tidelock log verify). Never start another node of the old cluster again.
 
+A damaged log needs no recover while another node has the entry: the node mends itself. If no node has it, choose the node whose log is
+whole furthest, and add --drop-damaged. Without that option, recover says how far the log is whole, and changes nothing.
+
 The old files stay, under names that begin with before-recover. After a crash, run the same command again.
 
   --data DIR             the directory of the stopped node
   --force-new-cluster    required: confirms that the old cluster is given up
+  --drop-damaged         go on without the first damaged entry and all after it
   --listen H:P           where the node will listen, if not where it did
   --yes                  do not ask for confirmation (without a terminal, recover never asks)
   --json                 what was recovered, as JSON]],
-  options = { data = 'value', ['force-new-cluster'] = 'flag', listen = 'value', yes = 'flag', json = 'flag' },
+  options = { data = 'value', ['force-new-cluster'] = 'flag', ['drop-damaged'] = 'flag', listen = 'value', yes = 'flag', json = 'flag' },
 }
 
 local function confirm(cli)
@@ -46,7 +50,7 @@ function recover.run(options, rest, cli)
       options.listen or who.address or '?', options.data))
     if not options.yes then confirm(cli) end
   end
-  local report, why, code = files.recover(options.data, options.listen)
+  local report, why, code = files.recover(options.data, options.listen, options['drop-damaged'])
   if not report then cli.stop(restore.exit_codes[code] or 1, why) end
   if options.json then
     io.stdout:write(wire.pack_json(wire.pack {

@@ -33,7 +33,7 @@ needs --join instead: it becomes a learner when an operator (tidelock members ad
                                      a node that lags by fewer needs no snapshot
   --snapshot-chunk BYTES (262144)   size of the pieces of a snapshot, on disk and on the network
   --snapshot-rate BYTES/S (no limit)   speed at which snapshots are sent   --snapshot-zstd   compress snapshots
-  --scrub-rate BYTES/S|off (1048576)   speed at which the state in memory is checked for corruption; snapshot files at half of it
+  --scrub-rate BYTES/S|off (1048576)   speed at which memory and the log are checked for corruption; snapshot files at half of it
   --log-level error|warn|info|debug|trace   --log-format text|json
   --resp MOUNT|off (kv)  the service that GET, SET and other commands of Redis clients mean; off refuses such clients (tidelock help redis)
   --http-host NAME       another name by which browsers may call this node: of a proxy, or in a name server; more than once

@@ -205,6 +205,7 @@ end
 
 -- Explains why a node that is up has not settled yet; nil: it has. A node that waits for the leader's version need not have applied everything.
 local function why_unsettled(node, leader, goal)
+  if (node.damage or '') ~= '' then return 'has a damaged log: ' .. node.damage end
   if node.leader == 0 then return 'knows no leader' end
   if node.leader ~= leader.id then return ('follows node %.0f, and node %.0f leads'):format(node.leader, leader.id) end
   if node.waits and node.last >= goal then return nil end -- it waits for an upgrade in progress

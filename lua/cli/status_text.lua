@@ -12,6 +12,7 @@ end
 
 local function note_of(node, others)
   if node.parked_at > 0 then return parked(node, others) end
+  if (node.damage or '') ~= '' then return '  DAMAGED LOG: ' .. node.damage end
   if node.why then return '  refused: ' .. node.why end
   if node.doubtful then return '  no majority confirms that it leads' end
   return lacks_room(node) and '  DISK NEARLY FULL: takes no more entries; free some space there' or node.ending and '  ending' or ''

@@ -111,7 +111,7 @@ describe('a script on real processes', function()
     assert.same({ 0, 'NOT_FOUND\t4\nnil\ttrue\n3\ta better disk\ttrue\n' }, { status, said })
   end)
 
-  it('spoils bytes of a stopped node, which says so and does not run', function()
+  it('spoils bytes of a stopped node, which mends them', function()
     local status, said = play([[
       c:wait_leader()
       c:call('kv.set', 'a', 1)
@@ -120,11 +120,10 @@ describe('a script on real processes', function()
       print(c:stop(1))
       print(c:corrupt(1, { file = 'log', at = 4100, bytes = 4 }))
       c:start(1)
-      for _ = 1, 200 do if not c:node(1):alive() then break end c:sleep(20) end
-      print(pcall(c.wait_equal, c))]])
+      c:wait('it is mended', 60000, function() return (c:node(1):status() or {}).mended == 1 end)
+      c:wait_equal()]])
     assert.equal(0, status, said)
-    assert.truthy(said:find('^false\tcorrupt: node 1 runs: stop or kill it first\n0\nlog%-00000001 at 4100\nfalse\t'), said)
-    assert.truthy(said:find('node 1 ended with %d+: [^\n]*log%-00000001'), said)
+    assert.truthy(said:find('^false\tcorrupt: node 1 runs: stop or kill it first\n0\nlog%-00000001 at 4100\n'), said)
   end)
 
   it('cuts links: a minority commits nothing, and follows when it is healed', function()

@@ -317,7 +317,7 @@ describe('faults', function()
       print(select(2, change:wait()), learner().role)]], 'CONFLICT\ttrue\ttrue\nnil\tvoter\n')
   end)
 
-  it('corrupt: names where, and a node that finds it says so', function()
+  it('corrupt: names where, and a node that finds it mends it', function()
     gives([[
       c:wait_leader()
       for i = 1, 5 do c:call('kv.set', 'a', i) end
@@ -327,14 +327,14 @@ describe('faults', function()
       print(c:corrupt(1, { file = 'log', at = 4100, bytes = 4 }))
       print(c:corrupt(1, { file = 'vote' }))
       c:start(1)
-      print(c:node(1):alive(), c:node(1):failed():match('^node 1 ended: file log%-00000001, offset 4096'))
-      print(pcall(c.wait_equal, c) )]], [[
+      c:wait('it is mended', 5000, function() return (c:node(1):status() or {}).mended == 1 end)
+      c:wait_equal()
+      print((c:with { node = 1, read = 'stale' }:query('kv.get', 'a')))]], [[
 false	corrupt: node 1 runs: stop or kill it first
 log-00000001 at 4100
 vote at 4135
-false	node 1 ended: file log-00000001, offset 4096
-false	node 1 ended: file log-00000001, offset 4096: a frame's header does not agree with its checksum; the log is damaged, ]]
-      .. 'so this node must not vote with it: restore the file, or set the directory aside and let the node join anew\n')
+5
+]])
   end)
 
   it('are refused where they make no sense', function()

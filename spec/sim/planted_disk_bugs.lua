@@ -43,8 +43,6 @@ return {
   { 'full_disk_cannot_be_locked',
     'a data directory on a full disk cannot be locked, so its node does not start', 'spec/fault/system_calls_spec.lua' },
   { 'torn_write_counts_as_next_one', 'what is left of a torn write is taken for the next one', 'spec/fault/crash_at_every_step_spec.lua' },
-  { 'remove_segment_before_the_torn_end',
-    'at a start, the file of the next segment is removed before the torn end that may name it', 'spec/fault/log_base_spec.lua', places = 2 },
   { 'failed_directory_sync_loses_a_file',
     'the log never uses a file again whose directory could not be synced', 'spec/fault/log_base_spec.lua' },
 }

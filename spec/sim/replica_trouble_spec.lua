@@ -193,27 +193,25 @@ describe('a disk that fails', function()
 end)
 
 describe('a damaged entry', function()
-  it('that a lagging follower needs ends the node that holds it, by name, and the others go on (bug 40)', function()
-    local named, random = {}, core.random(3)
-    for seed = 1, 100 do
-      if seed > seeds.some(100) and named['entry '] and named['the frame'] then break end
-      local w = W.formed { seed = seed, cache_bytes = 256 }
+  it('that a lagging follower needs is not sent: the leader mends its log, and all go on (bug 40)', function()
+    local files = require 'spec.support.log_files'
+    for _, place in ipairs { 'record', 'header' } do
+      local w = W.formed { cache_bytes = 256 }
       local leader = w:leader()
-      local behind = others(w, leader)[1]
+      local behind, disk = others(w, leader)[1], w.C.replica_world_disk(w.world, leader)
       w:isolate(behind)
+      assert.is_true(w:call(leader, 'counter.note', 'to rot').ok)
       for i = 1, 40 do w:ask(leader, {}, 'counter.add', 'a', i) if i % 4 == 0 then w:run(20) end end
       w:run(100)
       assert.equal(820, w:query(leader, 'counter.value', 'a').value)
-      w.C.sim_disk_flip(w.C.replica_world_disk(w.world, leader), random(2 ^ 50))
+      local name, at = files.find(disk, 'to rot')
+      files.flip(disk, name, place == 'record' and at or at - at % 4096)
       w:isolate(behind, false)
-      w:equal()
-      local text = w:fatal(leader)
-      local what = not w:status(leader).up and text:match('file log%-%x+, offset %d+: (.-) is damaged')
-      if what then named[what:match('%a+ ?%a*')] = true end
+      w:until_true('it is mended', function() return w:status(leader).mended == 1 end)
       w:ready()
+      w:equal()
       assert.equal(820, w:query(behind, 'counter.value', 'a').value)
     end
-    assert.same({ ['entry '] = true, ['the frame'] = true }, named)
   end)
 end)
 

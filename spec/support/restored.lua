@@ -31,11 +31,11 @@ function R.restore(source, name, target, format)
 end
 
 -- `tidelock recover --force-new-cluster`: -> report; or nil, why, status
-function R.alone(disk, address, seed)
+function R.alone(disk, address, seed, drop)
   local options, progress = ffi.new('struct machine_options[1]'), ffi.new('struct snapshot_progress[1]')
   local report, why = ffi.new('struct restore_report[1]'), core.buffer()
   options[0].lua_bytes_max = 64 * 1024 * 1024
-  return finish(C.restore_alone(disk, address, options, seed or 9, progress, report, why), why, report)
+  return finish(C.restore_alone(disk, address, options, seed or 9, drop or false, progress, report, why), why, report)
 end
 
 -- The identity of a directory; nil, why, status.

@@ -131,8 +131,9 @@ describe('the log', function()
     local path, _, random = prepared()
     local whole = bytes_of(path .. '/log-00000001')
     for _ = 1, 40 do
-      local frame = random(0, 4)
-      local at = 4096 + frame * 4096 + random(0, 250)
+      local frame = 4096 + random(0, 4) * 4096
+      local low, high = whole:byte(frame + 33, frame + 34) -- its bytes, without the padding
+      local at = frame + random(0, low + 256 * high - 1)
       put(path .. '/log-00000001', whole:sub(1, at) .. string.char(bit.bxor(whole:byte(at + 1), 1 + random(254))) .. whole:sub(at + 2))
       local node, why, status = open(path)
       assert.is_nil(node)

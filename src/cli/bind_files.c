@@ -371,7 +371,7 @@ static int files_restore(lua_State *L)
     return push_report(L, &report);
 }
 
-/* recover(directory, HOST:PORT or nil) -> report */
+/* recover(directory, HOST:PORT or nil, drop damaged entries) -> report */
 static int files_recover(lua_State *L)
 {
     struct disk *disk = NULL;
@@ -385,7 +385,8 @@ static int files_recover(lua_State *L)
     enum status status = disk_posix_open(luaL_checkstring(L, 1), false, true, &disk, &why);
     if (status == STATUS_OK) {
         struct progress_printer *progress_printer = progress_printer_start("recovering", &progress);
-        status = restore_alone(disk, luaL_optstring(L, 2, NULL), &how, seed, &progress, &report, &why);
+        status = restore_alone(disk, luaL_optstring(L, 2, NULL), &how, seed, lua_toboolean(L, 3), &progress,
+                               &report, &why);
         progress_printer_stop(progress_printer);
         disk->free(disk);
     }

@@ -13,7 +13,8 @@ static void run_log_job(void *context, void *job)
 
 static bool idle_log(void *context)
 {
-    return storage_prepare(((struct node *)context)->storage);
+    const struct node *node = context;
+    return node->storage != NULL && storage_prepare(node->storage);
 }
 
 static void log_job_done(void *owner, void *job)

@@ -98,6 +98,7 @@ struct node {
     int signals;   /* signals to end, so far */
     bool terminal; /* started at a terminal: if that closes, the node ends */
     bool draining;
+    bool again; /* it ends only to start again, in this process */
     bool ending;
     int exit_code;
     char last_line[256]; /* for a removed node: why it ends; otherwise empty */

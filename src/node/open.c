@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/planted_bug.h"
 #include "node/node_private.h"
+#include "replica/mend/open.h"
 #include "replica/shared/formation.h"
 #include "replica/restore/restore.h"
 #include "script/module/bundle.h"
@@ -134,6 +135,11 @@ int node_check_place(struct node *node, const struct node_options *options, cons
     const bool moved = replica_moved(node->replica, node->disk, here, options->cluster);
     if (options->joins || node_leads_here(here, address) || moved)
         return NODE_EXIT_OK;
+    /* The entry with this address may be among those that the log lacks. Peers still tell a copy by its starts. */
+    if (replica_mends(node->replica) != NULL || identity->owed.term != 0) {
+        follow_address(node, here);
+        return NODE_EXIT_OK;
+    }
     snprintf(
         why, sizeof why,
         "node %llu is registered at %s, but would listen at %s: start it with --listen %s if it has not moved; if "
@@ -333,21 +339,10 @@ static int open_identity(struct node *node, const struct node_options *options, 
     return NODE_EXIT_OK;
 }
 
-static int open_storage(struct node *node)
-{
-    const struct storage_options how = {.seed = node_random(), .progress = &node->reading.log};
-    enum status status = storage_open(node->disk, &how, &node->storage, node->why);
-    if (status != STATUS_OK)
-        return status == STATUS_CORRUPT || status == STATUS_UNSUPPORTED ? NODE_EXIT_CONFIG : NODE_EXIT_FAILED;
-    if (storage_was_torn(node->storage))
-        LOG(LOG_INFO, "log",
-            "a crash cut off the last write to the log; it was never acknowledged, and was removed");
-    return NODE_EXIT_OK;
-}
-
 struct opening {
     struct node *node;
     const struct node_options *options;
+    const struct identity *identity;
     struct replica_recovered *recovered;
 };
 
@@ -357,17 +352,21 @@ static int open_state(void *context)
     const struct opening *opening = context;
     struct node *node = opening->node;
     const struct machine_options how = {.lua_bytes_max = opening->options->lua_bytes_max};
-    int exit_code = open_storage(node);
-    if (exit_code != NODE_EXIT_OK)
-        return exit_code;
-    enum status status = replica_check_terms(node->storage, node->why);
-    if (status == STATUS_OK)
-        status = disk_posix_open(opening->options->data, false, false, &node->snapshot_disk, node->why);
+    const struct storage_options log = {.seed = node_random(), .progress = &node->reading.log};
+    const struct mend_start start = {.disk = node->disk,
+                                     .identity = opening->identity,
+                                     .log = &log,
+                                     .machine = &how,
+                                     .progress = &node->reading.snapshot,
+                                     .will_vote = true};
+    enum status status = disk_posix_open(opening->options->data, false, false, &node->snapshot_disk, node->why);
     if (status == STATUS_OK)
         status = disk_posix_open(opening->options->data, false, false, &node->transfer_disk, node->why);
     if (status == STATUS_OK)
-        status = replica_recover(node->disk, node->storage, &how, &node->reading.snapshot, opening->recovered,
-                                 node->why);
+        status = mend_open_state(&start, &node->storage, opening->recovered, node->why);
+    if (node->storage != NULL && storage_was_torn(node->storage))
+        LOG(LOG_INFO, "log",
+            "a crash cut off the last write to the log; it was never acknowledged, and was removed");
     if (status == STATUS_OK)
         return NODE_EXIT_OK;
     return status == STATUS_IO || status == STATUS_NO_SPACE ? NODE_EXIT_FAILED : NODE_EXIT_CONFIG;
@@ -405,7 +404,7 @@ static int listen_here(struct node *node, const struct node_options *options)
 int node_open(struct node *node, const struct node_options *options, struct identity *identity,
               struct buffer *bundles, struct replica_recovered *recovered)
 {
-    struct opening opening = {.node = node, .options = options, .recovered = recovered};
+    struct opening opening = {.node = node, .options = options, .identity = identity, .recovered = recovered};
     struct buffer ignored = {0};
     bool first = identity_load(node->disk, identity, &ignored) == STATUS_NOT_FOUND;
     buffer_close(&ignored);

@@ -249,7 +249,8 @@ void election_recv_timeout_now(struct raft *raft, const struct raft_message *mes
     bool old = message->term < raft->current_term && !PLANTED_BUG(obey_timeout_now_of_old_term);
     enum raft_standing own = standing_of(raft, raft->options.id);
     bool waits = own == RAFT_UNABLE || (raft->delay_campaign && own != RAFT_LAST_CHOICE);
-    if (old || raft->role == RAFT_LEADER || !raft_is_voter(raft) || waits || !standing_reaches_majority(raft)) {
+    if (old || raft->role == RAFT_LEADER || !raft_is_voter(raft) || waits || !membership_may_campaign(raft) ||
+        !standing_reaches_majority(raft)) {
         RAFT_TRACE(raft, "recv TimeoutNow from %llu term %llu -> ignore", (unsigned long long)message->from,
                    (unsigned long long)message->term);
         return;
@@ -293,6 +294,10 @@ static const char *why_no_vote(const struct raft *raft, const struct raft_messag
         return "voted already";
     if (!up_to_date(raft, request) && !PLANTED_BUG(vote_for_a_stale_log))
         return "log is behind";
+    if ((request->last_log_term < raft->owed_term ||
+         (request->last_log_term == raft->owed_term && request->last_log_index < raft->owed_index)) &&
+        raft->owed_term != 0 && !PLANTED_BUG(vote_by_a_shortened_log))
+        return "log is behind the one that was lost here";
     return NULL;
 }
 

@@ -50,6 +50,28 @@ void raft_restore_entries(struct raft *raft, raft_index first, raft_index last, 
     raft->durable_index = last;
 }
 
+void raft_restore_owed(struct raft *raft, raft_term term, raft_index index)
+{
+    raft->owed_term = term;
+    raft->owed_index = index;
+}
+
+bool raft_owes(const struct raft *raft)
+{
+    return raft->owed_term != 0;
+}
+
+/* A log that is as up to date as the lost one has all entries of that one that are ever committed. */
+static void settle_owed(struct raft *raft)
+{
+    if (raft->owed_term == 0)
+        return;
+    const raft_term term = trail_term(&raft->trail, raft->durable_index);
+    if (term > raft->owed_term || (term == raft->owed_term && (raft->durable_index >= raft->owed_index ||
+                                                               PLANTED_BUG(owed_term_alone_is_enough))))
+        raft->owed_term = 0;
+}
+
 /* --- effects -------------------------------------------------------------------------------------------------------- */
 
 static void begin(struct raft *raft, raft_time now, struct raft_effects *effects)
@@ -78,6 +100,7 @@ static void begin(struct raft *raft, raft_time now, struct raft_effects *effects
 static void end(struct raft *raft)
 {
     struct raft_effects *effects = raft->effects;
+    settle_owed(raft);
     effects->leadership_changed =
         effects->role != raft->role || effects->term != raft->current_term || effects->leader != raft->leader;
     effects->role = raft->role;

@@ -340,6 +340,11 @@ void raft_restore_base(struct raft *raft, raft_index index, raft_term term);
 void raft_restore_entries(struct raft *raft, raft_index first, raft_index last, raft_term term);
 void raft_restore_configuration(struct raft *raft, const struct raft_configuration *configuration);
 
+/* Before raft_start: the log has lost entries, and may have gone as far as this term and index. Until the durable log is
+ * as up to date again (§5.4.1), the server does not campaign, and votes for no log that is behind that place. */
+void raft_restore_owed(struct raft *raft, raft_term term, raft_index index);
+bool raft_owes(const struct raft *raft);
+
 /* Begins: a follower that waits for its election timeout (§5.2), if it is a voter. A cluster of one campaigns at
  * once. */
 void raft_start(struct raft *raft, raft_time now, raft_index committed, struct raft_effects *effects);

@@ -62,6 +62,8 @@ struct raft {
     raft_term current_term;
     node_id voted_for;
     struct raft_trail trail;
+    raft_term owed_term; /* raft_restore_owed; 0: nothing is owed */
+    raft_index owed_index;
 
     /* Figure 2, volatile */
     enum raft_role role;

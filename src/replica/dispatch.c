@@ -14,6 +14,9 @@
 #include "replica/log/send_entries.h"
 #include "replica/log/skip.h"
 #include "replica/members/membership_change.h"
+#include "replica/mend/fetch.h"
+#include "replica/mend/lend.h"
+#include "replica/mend/watch.h"
 #include "replica/replica_private.h"
 #include "replica/requests/live.h"
 #include "replica/requests/reads.h"
@@ -72,7 +75,11 @@ void replica_log_done(struct replica *replica, struct log_job *job, struct repli
         log_job_free(job);
         return;
     }
-    if (job->status != STATUS_OK && !(PLANTED_BUG(failed_write_counts_as_done) && job->type == LOG_JOB_WRITE)) {
+    const bool damage =
+        mend_found_damage(replica, job) ||
+        (job->type == LOG_JOB_REWRITE && (job->status == STATUS_CORRUPT || job->status == STATUS_REFUSED));
+    if (job->status != STATUS_OK && !damage &&
+        !(PLANTED_BUG(failed_write_counts_as_done) && job->type == LOG_JOB_WRITE)) {
         char sentence[900];
         snprintf(sentence, sizeof sentence,
                  "the log failed: %s (%s); no acknowledged write is lost: %s, then start this "
@@ -88,10 +95,22 @@ void replica_log_done(struct replica *replica, struct log_job *job, struct repli
         written(replica, job);
         break;
     case LOG_JOB_READ:
+        if (damage)
+            break; /* the read stays open, so nobody asks for it again */
         if (job->for_peer != 0)
             log_send_read(replica, job);
         else
             apply_read_back(replica, job);
+        break;
+    case LOG_JOB_LEND:
+        if (job->for_peer != 0)
+            lend_read(replica, job);
+        else
+            mend_scrubbed(replica, job);
+        break;
+    case LOG_JOB_OFFER:
+    case LOG_JOB_REWRITE:
+        mend_job_done(replica, job);
         break;
     case LOG_JOB_MARK:
         replica->marking = false;

@@ -12,6 +12,7 @@
 #include "replica/log/committed.h"
 #include "replica/log/compact.h"
 #include "replica/log/startup.h"
+#include "replica/mend/mend_jobs.h"
 #include "replica/replica.h"
 #include "replica/shared/log_cache.h"
 
@@ -96,6 +97,11 @@ void log_job_run(struct log_job *job, struct storage *storage, struct disk *disk
         job->status = compact_look(&job->room, storage, disk);
         if (job->status == STATUS_NOT_FOUND)
             snprintf(job->why, sizeof job->why, "%s", disk->error(disk));
+        return;
+    case LOG_JOB_LEND:
+    case LOG_JOB_OFFER:
+    case LOG_JOB_REWRITE:
+        mend_job_run(job, storage, disk);
         return;
     default:
         UNREACHABLE();

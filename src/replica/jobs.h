@@ -13,6 +13,7 @@
 #include "machine/snapshot/snapshot.h"
 #include "replica/log/committed.h"
 #include "rows/read_notes.h"
+#include "storage/mend.h"
 #include "storage/snapshot_file.h"
 #include "storage/storage.h"
 #include "wire/message.h"
@@ -24,7 +25,10 @@ enum log_job_type {
     LOG_JOB_MARK,     /* nothing was written for a while */
     LOG_JOB_COMPACT,  /* entries up to `last` are wanted no more */
     LOG_JOB_MEASURE,  /* how much of the volume the log takes, and may take */
-    LOG_JOB_LOOK      /* only the room that is left: for people, who ask also while nothing is written */
+    LOG_JOB_LOOK,     /* only the room that is left: for people, who ask also while nothing is written */
+    LOG_JOB_LEND,     /* reads from `last` backward: for a peer that mends its log, or for the scrub */
+    LOG_JOB_OFFER,    /* gives a peer's records to the damaged log */
+    LOG_JOB_REWRITE   /* replaces the damaged log by one that has at least the entry `first` */
 };
 
 /* Waiting writes gather in one job, up to so many bytes, which is a frame of the log. So a disk that takes long for
@@ -88,6 +92,11 @@ struct log_job {
     bool more; /* set: not all of it was given back yet */
     /* MEASURE, LOOK */
     struct log_room room;
+    /* LEND, OFFER, REWRITE; they use fields of READ and IDENTITY, too */
+    struct mend *mend;          /* the damaged log, borrowed from the replica; NULL: the log is open */
+    struct mend_state mended;   /* set, with `mend` */
+    struct storage_range range; /* set, without it */
+    struct message_fetch fetch; /* what for_peer has said */
 };
 
 /* Limits of one job's queries: their number, the bytes of their answers, their instructions in total. Queries beyond a

@@ -85,6 +85,13 @@ static void write_log(const struct replica *replica, struct buffer *out)
     const struct keeping *keeping = &replica->snapshots.keeping;
     metrics_gauge(out, "tidelock_disk_full", "1 if this node takes no more entries, for its disk is nearly full.",
                   replica->raft != NULL && compact_looks_full(replica));
+    metrics_gauge(out, "tidelock_log_damaged",
+                  "1 if this node's log is damaged, or has yet to get back what it lost.",
+                  replica->mending.log != NULL || replica->identity.owed.term != 0);
+    metrics_counter(out, "tidelock_log_mended_total", "Times that the log of this data directory was mended.",
+                    (double)replica->identity.mended);
+    metrics_counter(out, "tidelock_log_scrubs_total", "Passes of the scrub over the whole log.",
+                    (double)replica->lending.scrubbed);
     if (!keeping->measured)
         return;
     metrics_gauge(out, "tidelock_log_bytes", "Bytes of the log's files, when last measured.",

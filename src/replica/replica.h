@@ -99,6 +99,9 @@ struct replica_env {
     /* The cluster removed this node: it takes no more requests. Once it has answered those in progress
      * (replica_stopped) the process must end with this one last line. */
     void (*leave)(void *context, int exit_code, const char *sentence);
+    /* The node takes no more requests. Once it has answered those in progress (replica_stopped), it must close its
+     * files and start again: its log is damaged, or was mended. */
+    void (*again)(void *context);
 };
 
 /* An answer of a live query, for one of those who follow it (replica/requests/live.h). */
@@ -164,6 +167,7 @@ struct replica_options {
     struct replica_snapshots snapshots;
     struct machine_options machine; /* for what is built from a leader's snapshot */
     uint64_t scrub_rate;            /* bytes of the state a second that are looked at for rot; 0: none */
+    uint64_t log_scrub_rate;        /* bytes of the log a second that are read again; 0: none */
     const struct replica_recovered *recovered;
     /* The last entry that this node knew to be committed in an earlier life, and its term; 0: none */
     raft_index committed_index;
@@ -172,7 +176,7 @@ struct replica_options {
 };
 
 /* Makes a replica from what recovery found. `storage` is only read from, and only during this call. Everything in
- * options is copied. */
+ * options is copied. If the log is damaged, `storage` is NULL, and the replica owns options->recovered->mend. */
 struct replica *replica_new(const struct replica_options *options, const struct replica_env *env,
                             struct storage *storage);
 void replica_free(struct replica *replica);
@@ -369,8 +373,11 @@ const char *replica_parked(const struct replica *replica, raft_index *index);
 uint64_t replica_scrubbed(const struct replica *replica); /* passes over the whole state */
 void replica_get_snapshots(const struct replica *replica, struct replica_snapshot_status *status);
 raft_index replica_applied(const struct replica *replica);
-raft_index replica_parked_at(const struct replica *replica);    /* 0: not parked */
-const struct raft *replica_raft(const struct replica *replica); /* NULL while the cluster forms */
+raft_index replica_parked_at(const struct replica *replica); /* 0: not parked */
+const struct raft *
+replica_raft(const struct replica *replica); /* NULL while the cluster forms, or the log is damaged */
+/* Returns how far a damaged log is mended; NULL: the log is not damaged. */
+const struct mend_state *replica_mends(const struct replica *replica);
 const struct identity *replica_identity(const struct replica *replica);
 
 #endif

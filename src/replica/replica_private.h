@@ -10,6 +10,7 @@
 #include "machine/apply/access.h"
 #include "machine/catalog.h"
 #include "replica/members/data.h"
+#include "replica/mend/data.h"
 #include "replica/replica.h"
 #include "replica/requests/data.h"
 #include "replica/shared/gate.h"
@@ -70,6 +71,8 @@ struct peer {
     bool ending;                      /* it was told to end, and will not lead */
     int64_t wall_offset;              /* its wall clock less this node's boot clock, in ms, when it last spoke */
     bool wall_known;
+    bool mends; /* it knows FETCH */
+    enum lender lender;
     bool reading;        /* entries for it are being read from the disk */
     bool append_blocked; /* the core waits for SENT of `blocked_append`, which could not be sent yet */
     struct raft_message blocked_append;
@@ -180,6 +183,8 @@ struct replica {
     struct buffer frame;
     struct raft_run *runs; /* the terms of the message being taken */
     size_t runs_capacity;
+    struct mending mending;
+    struct lending lending;
 
     /* the machine */
     struct gate gate;

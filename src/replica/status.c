@@ -3,6 +3,7 @@
 
 #include "base/planted_bug.h"
 #include "replica/log/compact.h"
+#include "replica/mend/fetch.h"
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
@@ -175,15 +176,22 @@ static bool waits_for_runtime(const struct replica *replica)
            runtime_differs(replica) != NULL;
 }
 
-void replica_pack_status(const struct replica *replica, struct buffer *out)
+static const char *role_of(const struct replica *replica, const struct raft_status *raft)
 {
     static const char *const roles[] = {"follower", "candidate", "candidate", "leader"};
     static const char *const formations[] = {"forming", "forming", "formed"};
+    if (replica->mending.log != NULL)
+        return "mending";
+    return replica->raft == NULL ? formations[replica->identity.formation] : roles[raft->role];
+}
+
+void replica_pack_status(const struct replica *replica, struct buffer *out)
+{
     struct raft_status raft = {0};
-    char text[64];
+    char text[MEND_TEXT_BYTES];
     if (replica->raft != NULL)
         raft_get_status(replica->raft, &raft);
-    pack_map(out, 33);
+    pack_map(out, 35);
     pack_name(out, "agreed");
     pack_agreement(replica, out);
     pack_field_u64(out, "applied", replica->applied);
@@ -196,6 +204,8 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     snprintf(text, sizeof text, "%016llx", (unsigned long long)replica->identity.cluster_id);
     pack_field_text(out, "cluster", slice_text(text));
     pack_field_u64(out, "commit", raft.commit_index);
+    mend_tell(replica, text);
+    pack_field_text(out, "damage", slice_text(text));
     hash128_text(replica->machine.digest, text);
     pack_field_text(out, "digest", slice_text(text));
     /* it takes no more requests */
@@ -210,6 +220,7 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     pack_field_u64(out, "lease_ms", lease_left(replica, &raft));
     pack_name(out, "members");
     pack_members(replica, out, &raft);
+    pack_field_u64(out, "mended", replica->identity.mended); /* how often its log was */
     /* `full`, or others have filled the disk since this node last wrote: it will take no more */
     pack_field_boolean(out, "nearly_full", tells_full && compact_looks_full(replica));
     pack_field_u64(out, "now", replica->machine.now_ms);
@@ -218,8 +229,7 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     pack_field_u64(out, "parked_at", parked != NULL ? parked_at : 0);
     pack_field_text(out, "parked_why", slice_text(parked != NULL ? parked : ""));
     pack_field_u64(out, "quota_bytes", replica->machine.quota_bytes); /* of what the limit quota bounds */
-    pack_field_text(out, "role",
-                    slice_text(replica->raft == NULL ? formations[replica->identity.formation] : roles[raft.role]));
+    pack_field_text(out, "role", slice_text(role_of(replica, &raft)));
     pack_field_u64(out, "rows", replica->machine.rows);
     pack_field_u64(out, "scrubbed", replica_scrubbed(replica)); /* passes over the whole state, in this life */
     pack_name(out, "service");

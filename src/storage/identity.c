@@ -1,9 +1,10 @@
 /* storage/identity.c - see storage/identity.h. The file's content is a MessagePack list:
  *
  *   [version 1, id, incarnation, cluster id, formation, line hash, code hash, [[id, incarnation, address], ...], restored, lease,
- *    joined, begun, lives (wire/lives.h)]
+ *    joined, begun, lives (wire/lives.h), owed term, owed index, mended]
  *
- * Files of older versions lack the last fields.
+ * Files of older versions lack the last fields. While something is owed, the version is 2: an older version of tidelock
+ * would vote without regard to it, and so must not start.
  */
 #include "storage/identity.h"
 
@@ -16,7 +17,7 @@
 #include "wire/members.h"
 #include "wire/pack.h"
 
-enum { IDENTITY_VERSION = 1, IDENTITY_FIELDS_MIN = 8, IDENTITY_FIELDS = 13 };
+enum { IDENTITY_VERSION = 1, IDENTITY_VERSION_OWING = 2, IDENTITY_FIELDS_MIN = 8, IDENTITY_FIELDS = 16 };
 
 static const char file_name[] = "identity";
 
@@ -26,7 +27,7 @@ static enum status save_as(struct disk *disk, const char *name, const struct ide
     CHECK(identity->members_count <= RAFT_MEMBERS_MAX);
     struct buffer out = {0};
     pack_array(&out, IDENTITY_FIELDS);
-    pack_u64(&out, IDENTITY_VERSION);
+    pack_u64(&out, identity->owed.term != 0 ? IDENTITY_VERSION_OWING : IDENTITY_VERSION);
     pack_u64(&out, identity->id);
     pack_u64(&out, identity->incarnation);
     pack_u64(&out, identity->cluster_id);
@@ -45,6 +46,9 @@ static enum status save_as(struct disk *disk, const char *name, const struct ide
     pack_boolean(&out, identity->joined);
     pack_boolean(&out, identity->begun);
     lives_pack(&identity->lives, &out);
+    pack_u64(&out, identity->owed.term);
+    pack_u64(&out, identity->owed.index);
+    pack_u64(&out, identity->mended);
     enum status status = storage_put_file(disk, name, buffer_slice(&out));
     buffer_close(&out);
     return status;
@@ -101,7 +105,10 @@ static bool read_fields(struct pack_reader *reader, uint32_t fields, struct iden
             (pack_read_u64(reader, &identity->lease_ms) == STATUS_OK && identity->lease_ms <= UINT32_MAX)) &&
            (fields <= IDENTITY_FIELDS_MIN + 2 || pack_read_boolean(reader, &identity->joined) == STATUS_OK) &&
            (fields <= IDENTITY_FIELDS_MIN + 3 || pack_read_boolean(reader, &identity->begun) == STATUS_OK) &&
-           (fields <= IDENTITY_FIELDS_MIN + 4 || lives_unpack(reader, &identity->lives) == STATUS_OK);
+           (fields <= IDENTITY_FIELDS_MIN + 4 || lives_unpack(reader, &identity->lives) == STATUS_OK) &&
+           (fields <= IDENTITY_FIELDS_MIN + 5 || (pack_read_u64(reader, &identity->owed.term) == STATUS_OK &&
+                                                  pack_read_u64(reader, &identity->owed.index) == STATUS_OK &&
+                                                  pack_read_u64(reader, &identity->mended) == STATUS_OK));
 }
 
 static void say(struct buffer *why, const char *text)
@@ -198,7 +205,8 @@ static enum status read_content(struct slice content, struct identity *identity,
     uint64_t version = 0;
     if (pack_read_array(&reader, &fields) != STATUS_OK || pack_read_u64(&reader, &version) != STATUS_OK)
         return STATUS_CORRUPT;
-    if (version != IDENTITY_VERSION || fields < IDENTITY_FIELDS_MIN) {
+    if ((version != IDENTITY_VERSION && (version != IDENTITY_VERSION_OWING || fields < IDENTITY_FIELDS)) ||
+        fields < IDENTITY_FIELDS_MIN) {
         say(why, "file identity: written by a newer version: start this directory with that version");
         return STATUS_UNSUPPORTED;
     }

@@ -16,6 +16,12 @@ struct identity_member {
     char address[256];    /* host:port, zero-terminated */
 };
 
+/* A place that the log may have reached before it lost entries. Places are ordered by term, then by index. */
+struct identity_owed {
+    raft_term term; /* 0: nothing is owed */
+    raft_index index;
+};
+
 struct identity {
     node_id id;
     uint64_t incarnation;
@@ -32,7 +38,9 @@ struct identity {
     /* The node joined an existing cluster: `members` holds only this node. cluster_id 0: the cluster has not accepted
      * it yet. */
     bool joined;
-    size_t members_count; /* members of the --cluster line; with all incarnations once the set is pinned */
+    struct identity_owed owed; /* until the log is that far again (replica/mend/fetch.h) */
+    uint64_t mended;           /* how often the log was mended */
+    size_t members_count;      /* members of the --cluster line; with all incarnations once the set is pinned */
     struct identity_member members[RAFT_MEMBERS_MAX];
 };
 

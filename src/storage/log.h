@@ -8,7 +8,7 @@
  *    0 u32 crc32c of bytes 4..72   4 u32 0x32474553 ("SEG2")   8 u64 segment number   16 u64 salt   24 u64 bytes in all
  *   32 u64 write number of the last frame before this segment   40 u64 index   48 u64 term   56 u64 chain of the last entry
  *   before its first frame, as of then (its base)   64 u32 flags: 1 old frames may follow its end   68 u32 0
- * Frame, from block 1 on, each on a block boundary and padded with zeros to the next:
+ * Frame, from block 1 on, each on a block boundary and padded to the next with zeros, which nobody reads:
  *    0 u32 crc32c of bytes 4..72   4 u32 type: 1 entries, 2 cut, 3 mark, 4 next, 5 reset   8 u64 salt of the segment
  *   16 u64 write number   24 u64 write number of the last synced frame   32 u32 bytes (header and records)   36 u32 records
  *   40 u64 first index   48 u64 last index   56 u64 last term   64 u64 chain of the last entry   72 records (wire/entry.h)
@@ -33,8 +33,8 @@
  * Recovery reads all segments. The log ends where the next frame should be but is not valid. This must be in the last
  * segment, and no valid frame may follow. The place was never written, or a frame is torn. A torn frame is overwritten
  * with zeros before anything else is written; in a reused file, only its first block. Everything else is damage: the
- * node does not start, and names file and offset. A missing first segment is detected only by comparing the log with
- * the snapshot (storage_settle_snapshot).
+ * log does not open, and the error names file and offset (storage/mend.h mends it). A missing first segment is detected
+ * only by comparing the log with the snapshot (storage_settle_snapshot).
  */
 #ifndef STORAGE_LOG_H
 #define STORAGE_LOG_H
@@ -97,10 +97,24 @@ struct log_end {
 enum status log_scan(struct disk *disk, const struct log_visitor *visitor, struct log_end *end,
                      struct buffer *why) MUST_USE;
 
+struct segment_numbers {
+    uint64_t *list; /* rising; the caller frees it */
+    size_t count;
+};
+
+/* Finds the files whose names are `prefix` and a number: "log-" for the segments. Returns OK or IO. */
+enum status segment_list(struct disk *disk, const char *prefix, struct segment_numbers *numbers) MUST_USE;
+
+/* Reads the whole blocks of a segment, after a sync if `sync`. The caller frees *bytes, also after an error. */
+enum status segment_read(struct disk *disk, uint64_t number, bool sync, uint8_t **bytes, uint64_t *size) MUST_USE;
+
 void segment_name(char name[DISK_NAME_MAX], uint64_t number);
 void segment_encode(uint8_t block[DISK_BLOCK_BYTES], const struct segment *segment);
+bool segment_decode(const uint8_t *at, struct segment *segment);
 void frame_encode(uint8_t header[FRAME_HEADER_BYTES], const struct frame *frame);
 bool frame_decode(const uint8_t *at, struct frame *frame);
+/* True if the indexes and the term in a decoded header are possible. */
+bool frame_makes_sense(const struct frame *frame);
 /* Returns the bytes that a frame takes on disk. */
 uint64_t frame_space(uint64_t bytes);
 

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/planted_bug.h"
+#include "storage/rewrite.h"
 #include "storage/snapshot_file.h"
 #include "storage/storage_private.h"
 
@@ -20,11 +21,10 @@ static bool see_frame(void *context, const char *file, uint64_t offset, const st
     storage->failed = (frame->type == FRAME_ENTRIES && frame->first != index->last.index + 1) ||
                       (frame->type == FRAME_CUT && frame->last > index->last.index);
     if (storage->failed) {
-        snprintf(
-            storage->why, sizeof storage->why,
-            "file %s, offset %llu: the frame does not follow entry %llu; the log is damaged: set the directory "
-            "aside and let the node join anew",
-            file, (unsigned long long)offset, (unsigned long long)index->last.index);
+        snprintf(storage->why, sizeof storage->why,
+                 "file %s, offset %llu: the frame does not follow entry %llu; the log is damaged: start this node "
+                 "beside the other members, and it mends the log from them",
+                 file, (unsigned long long)offset, (unsigned long long)index->last.index);
         return false;
     }
     if (frame->type == FRAME_ENTRIES)
@@ -58,8 +58,8 @@ static bool see_segment(void *context, const char *file, const struct segment *s
     if (storage->index.segments_count > 0 && !same_base(&segment->base, &storage->index.last)) {
         storage->failed = true;
         snprintf(storage->why, sizeof storage->why,
-                 "file %s, offset 0: the segment does not follow entry %llu; the log is damaged: set the directory "
-                 "aside and let the node join anew",
+                 "file %s, offset 0: the segment does not follow entry %llu; the log is damaged: start this node "
+                 "beside the other members, and it mends the log from them",
                  file, (unsigned long long)storage->index.last.index);
         return false;
     }
@@ -79,8 +79,8 @@ static bool see_record(void *context, const char *file, uint64_t offset, const s
     storage->failed = entry->index != last->index + 1 || entry_chain(bytes, last->chain) != entry->chain;
     if (storage->failed) {
         snprintf(storage->why, sizeof storage->why,
-                 "file %s, offset %llu: entry %llu does not follow the one before it; the log is damaged: set the "
-                 "directory aside and let the node join anew",
+                 "file %s, offset %llu: entry %llu does not follow the one before it; the log is damaged: start "
+                 "this node beside the other members, and it mends the log from them",
                  file, (unsigned long long)offset, (unsigned long long)entry->index);
         return false;
     }
@@ -135,11 +135,9 @@ static enum status settle(struct storage *storage, const struct log_end *end)
     storage->marked = end->marked;
     storage->written = storage->index.last;
     storage->tail.segment = (struct segment){0};
-    if (status == STATUS_OK && never_begun && PLANTED_BUG(remove_segment_before_the_torn_end))
-        status = remove_headless(storage->disk, end->segment + 1);
     if (status == STATUS_OK && end->segment > 0 && !resume)
         status = open_last(storage, end);
-    if (status == STATUS_OK && never_begun && !PLANTED_BUG(remove_segment_before_the_torn_end))
+    if (status == STATUS_OK && never_begun)
         status = remove_headless(storage->disk, end->segment + 1);
     return status == STATUS_OK && storage->tail.file == NULL ? begin(storage, end) : status;
 }
@@ -206,6 +204,8 @@ enum status storage_open(struct disk *disk, const struct storage_options *option
     /* If only the process ended, not the machine, its last changes of the directory may not be durable yet. From here
      * on the node relies on them. */
     enum status status = PLANTED_BUG(trust_files_that_are_not_synced) ? STATUS_OK : disk->sync_directory(disk);
+    if (status == STATUS_OK)
+        status = rewrite_finish(disk, why);
     if (status == STATUS_OK)
         status = log_scan(disk, &visitor, &end, why);
     if (status == STATUS_OK && storage->failed) {

@@ -37,7 +37,7 @@ void segment_encode(uint8_t block[DISK_BLOCK_BYTES], const struct segment *segme
     put(block, &crc, 4);
 }
 
-static bool segment_decode(const uint8_t *at, struct segment *segment)
+bool segment_decode(const uint8_t *at, struct segment *segment)
 {
     uint32_t crc = 0;
     uint32_t magic = 0;
@@ -111,33 +111,40 @@ struct scan {
     bool absurd; /* the last frame or record is whole, but has impossible values: this is damage, not a torn end */
 };
 
-/* The numbers of all segments in the directory. */
-struct numbers {
-    uint64_t *list;
-    size_t count;
+struct listing {
+    const char *prefix;
+    struct segment_numbers *numbers;
 };
 
 static void note_name(void *context, const char *name)
 {
-    struct numbers *numbers = context;
+    const struct listing *listing = context;
+    struct segment_numbers *numbers = listing->numbers;
+    const size_t prefix = strlen(listing->prefix);
     char *rest = NULL;
-    if (strncmp(name, "log-", 4) != 0 || strlen(name) != 12)
+    if (strncmp(name, listing->prefix, prefix) != 0 || strlen(name) != prefix + 8)
         return;
-    uint64_t number = strtoull(name + 4, &rest, 16);
+    uint64_t number = strtoull(name + prefix, &rest, 16);
     if (*rest != 0 || number == 0)
         return;
     numbers->list = mem_realloc(numbers->list, (numbers->count + 1) * sizeof *numbers->list);
     numbers->list[numbers->count++] = number;
 }
 
+enum status segment_list(struct disk *disk, const char *prefix, struct segment_numbers *numbers)
+{
+    struct listing listing = {.prefix = prefix, .numbers = numbers};
+    return disk->list(disk, note_name, &listing);
+}
+
 static enum status damaged(struct scan *scan, uint64_t offset, const char *what)
 {
     char line[512];
-    int size =
-        snprintf(line, sizeof line,
-                 "file %s, offset %llu: %s; the log is damaged, so this node must not vote with it: restore the "
-                 "file, or set the directory aside and let the node join anew",
-                 scan->file, (unsigned long long)offset, what);
+    int size = snprintf(
+        line, sizeof line,
+        "file %s, offset %llu: %s; the log is damaged, so this node must not vote with it: start it beside "
+        "the other members, and it mends the log from them",
+        scan->file, (unsigned long long)offset, what);
     buffer_append(scan->why, line, (size_t)size);
     return STATUS_CORRUPT;
 }
@@ -177,7 +184,8 @@ static const char *scan_records(struct scan *scan, uint64_t offset, const struct
     *bad = at;
     if (at != end)
         return "a frame is longer than its records";
-    if (!all_zero(scan->bytes + at, offset + frame_space(frame->bytes) - at))
+    if (PLANTED_BUG(rot_in_padding_is_damage) &&
+        !all_zero(scan->bytes + at, offset + frame_space(frame->bytes) - at))
         return "the padding of a frame is not zero";
     return NULL;
 }
@@ -188,7 +196,7 @@ static bool is_end(raft_index index, raft_term term)
     return index <= RAFT_NUMBER_MAX && term <= RAFT_NUMBER_MAX;
 }
 
-static bool makes_sense(const struct frame *frame)
+bool frame_makes_sense(const struct frame *frame)
 {
     return is_end(frame->last, frame->last_term) &&
            (frame->type != FRAME_ENTRIES ||
@@ -246,7 +254,7 @@ static enum status scan_frames(struct scan *scan)
         if (!frame_decode(scan->bytes + offset, &frame) || !fits(scan, offset, &frame) ||
             frame.number != end->number + 1)
             return at_the_end(scan, offset, bad, what);
-        if (!makes_sense(&frame))
+        if (!frame_makes_sense(&frame))
             return damaged(scan, offset, "a frame is whole, but its header is impossible");
         what = scan_records(scan, offset, &frame, false, &bad);
         if (what != NULL)
@@ -268,41 +276,44 @@ static enum status scan_frames(struct scan *scan)
     return STATUS_OK;
 }
 
-static enum status read_segment(struct scan *scan)
+enum status segment_read(struct disk *disk, uint64_t number, bool sync, uint8_t **bytes, uint64_t *size)
 {
     struct disk_file *file = NULL;
-    enum status status = scan->disk->open(scan->disk, scan->file, DISK_DIRECT, &file);
+    char name[DISK_NAME_MAX];
+    *bytes = NULL;
+    *size = 0;
+    segment_name(name, number);
+    enum status status = disk->open(disk, name, DISK_DIRECT, &file);
     if (status != STATUS_OK)
         return status;
-    if (scan->visitor->relied_on && !PLANTED_BUG(trust_files_that_are_not_synced))
-        status = scan->disk->sync(scan->disk, file);
+    if (sync && !PLANTED_BUG(trust_files_that_are_not_synced))
+        status = disk->sync(disk, file);
     if (status == STATUS_OK)
-        status = scan->disk->size(scan->disk, file, &scan->size);
-    scan->size -= scan->size % DISK_BLOCK_BYTES;
+        status = disk->size(disk, file, size);
+    *size -= *size % DISK_BLOCK_BYTES;
     size_t got = 0;
-    if (status == STATUS_OK && scan->size > 0) {
-        scan->bytes = mem_alloc_aligned(DISK_BLOCK_BYTES, (size_t)scan->size);
-        status = scan->disk->read_at(scan->disk, file, 0, scan->bytes, (size_t)scan->size, &got);
-        scan->size = got - got % DISK_BLOCK_BYTES;
+    if (status == STATUS_OK && *size > 0) {
+        *bytes = mem_alloc_aligned(DISK_BLOCK_BYTES, (size_t)*size);
+        status = disk->read_at(disk, file, 0, *bytes, (size_t)*size, &got);
+        *size = got - got % DISK_BLOCK_BYTES;
     }
-    scan->disk->close(scan->disk, file);
+    disk->close(disk, file);
     return status;
 }
 
 /* True if the last segment's header was never written, so the segment holds no acknowledged entries. If the header was
- * written and lost, valid frames exist after it. They have the salt from the next frame before this segment; in the
- * very first segment, any salt counts. If both that next frame and the header were lost, these are two faults, and the
- * loss is not detected. */
+ * written and lost, valid frames exist after it. They have the salt from the next frame before this segment; without
+ * that frame, any salt counts. */
 static bool is_headless(const struct scan *scan, uint64_t number)
 {
     const struct log_end *end = scan->end;
     if (end->segment == 0 && number != 1)
         return false;
-    if (scan->size < DISK_BLOCK_BYTES)
-        return true;
+    if (scan->size < DISK_BLOCK_BYTES) /* a file has its size before it gets its name */
+        return end->segment == 0 || PLANTED_BUG(emptied_segment_was_never_begun);
     if (!all_zero(scan->bytes, DISK_BLOCK_BYTES))
         return false;
-    if (PLANTED_BUG(damaged_header_ends_the_log) || (end->segment != 0 && !end->next))
+    if (PLANTED_BUG(damaged_header_ends_the_log))
         return true;
     return !frames_follow(scan, 0, end->number, end->next ? &end->next_salt : NULL);
 }
@@ -310,7 +321,7 @@ static bool is_headless(const struct scan *scan, uint64_t number)
 static enum status scan_segment(struct scan *scan, uint64_t number, bool last_segment)
 {
     struct log_end *end = scan->end;
-    enum status status = read_segment(scan);
+    enum status status = segment_read(scan->disk, number, scan->visitor->relied_on, &scan->bytes, &scan->size);
     if (status != STATUS_OK)
         return status;
     bool whole = scan->size >= DISK_BLOCK_BYTES && segment_decode(scan->bytes, &scan->segment);
@@ -339,9 +350,9 @@ static enum status scan_segment(struct scan *scan, uint64_t number, bool last_se
 
 enum status log_scan(struct disk *disk, const struct log_visitor *visitor, struct log_end *end, struct buffer *why)
 {
-    struct numbers numbers = {0};
+    struct segment_numbers numbers = {0};
     memset(end, 0, sizeof *end);
-    enum status status = disk->list(disk, note_name, &numbers);
+    enum status status = segment_list(disk, "log-", &numbers);
     struct scan scan = {.disk = disk, .visitor = visitor, .end = end, .why = why};
     for (size_t i = 0; i < numbers.count && status == STATUS_OK && !scan.stopped; i++) {
         segment_name(scan.file, numbers.list[i]);

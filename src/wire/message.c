@@ -24,7 +24,7 @@ static uint32_t load32(const uint8_t *at)
 
 static void encode_hello(struct buffer *out, const struct message_hello *hello)
 {
-    pack_array(out, 27);
+    pack_array(out, 28);
     pack_u64(out, hello->protocol_min);
     pack_u64(out, hello->protocol_max);
     pack_u64(out, hello->cluster_id);
@@ -52,6 +52,7 @@ static void encode_hello(struct buffer *out, const struct message_hello *hello)
     pack_u64(out, hello->runtime_newest);
     pack_boolean(out, hello->ending);
     pack_boolean(out, hello->ended);
+    pack_boolean(out, hello->mends);
 }
 
 static void encode_hash(struct buffer *out, struct hash128 hash)
@@ -248,6 +249,9 @@ static void encode_body(struct buffer *out, const struct message *message)
         pack_u64(out, message->piece.offset);
         pack_u64(out, message->piece.crc);
         break;
+    case MESSAGE_FETCH:
+        fetch_pack(&message->fetch, out);
+        break;
     default:
         encode_later(out, message);
         break;
@@ -375,6 +379,7 @@ static void decode_hello(struct fields *fields, struct message_hello *hello)
     hello->runtime_newest = fields->left > 0 ? field_number(fields) : 1;
     hello->ending = fields->left > 0 && field_boolean(fields);
     hello->ended = fields->left > 0 && field_boolean(fields);
+    hello->mends = fields->left > 0 && field_boolean(fields);
     if (hello->from == 0 || hello->to == 0 || hello->protocol_min > hello->protocol_max)
         fields->bad = true;
 }
@@ -550,6 +555,8 @@ static bool decode_body(struct slice body, struct message *message)
         message->piece.offset = field_number(&fields);
         message->piece.crc = (uint32_t)field_u64(&fields, UINT32_MAX);
         break;
+    case MESSAGE_FETCH:
+        return fetch_unpack(body, &message->fetch) == STATUS_OK;
     default:
         if (!decode_later(&fields, message))
             return false;
@@ -587,6 +594,6 @@ enum status message_decode(struct slice bytes, struct message *message, size_t *
     if (!decode_body(slice_make(at + MESSAGE_HEADER_BYTES, body), message))
         return STATUS_INVALID;
     bool may_have_records = (message->type == MESSAGE_RAFT && message->raft.type == RAFT_APPEND_ENTRIES) ||
-                            message->type == MESSAGE_SNAPSHOT_PIECE;
+                            message->type == MESSAGE_SNAPSHOT_PIECE || message->type == MESSAGE_FETCH;
     return message->records.size > 0 && !may_have_records ? STATUS_INVALID : STATUS_OK;
 }

@@ -21,6 +21,7 @@
 #include "base/slice.h"
 #include "base/status.h"
 #include "raft/types.h"
+#include "wire/fetch.h"
 #include "wire/lives.h"
 
 enum {
@@ -44,8 +45,9 @@ enum message_type {
     MESSAGE_COMPARED = 9, /* the answer to COMPARE */
     /* a parked node asks the leader for a snapshot of its state; with a file: the leader's offer */
     MESSAGE_REBUILD = 10,
-    MESSAGE_READ = 11,   /* a follower asks the leader for the index at which a query may be answered */
-    MESSAGE_READ_AT = 12 /* the answer to READ */
+    MESSAGE_READ = 11,    /* a follower asks the leader for the index at which a query may be answered */
+    MESSAGE_READ_AT = 12, /* the answer to READ */
+    MESSAGE_FETCH = 13    /* a node with a damaged log asks for entries; or the answer, with records */
 };
 
 /* How far the formation of a cluster has come at the sender (replica/shared/formation.h). */
@@ -87,6 +89,7 @@ struct message_hello {
     /* The sender has answered all requests that the receiver forwarded to it, on this link or an older one. It accepts
      * no more. */
     bool ended;
+    bool mends; /* the sender knows FETCH */
 };
 
 /* State digests to compare, sent with AppendEntries and its answer (replica/state/digest_agreement.c). If all fields
@@ -210,13 +213,14 @@ struct message {
         struct message_compared compared;
         struct message_rebuild rebuild;
         struct message_read read;
+        struct message_fetch fetch;
     };
     uint64_t wall_ms; /* in a RAFT message: the sender's wall clock, for cluster time (replica/shared/clock.c) */
     struct message_digests digests; /* in AppendEntries and its answer */
     /* In AppendEntries: the chain of the entry at prev_log_index; 0: not known, or an older version. */
     uint64_t prev_chain;
     struct message_snapshot snapshot; /* in INSTALL_SNAPSHOT: the file that is offered */
-    /* In AppendEntries: whole records, which the receiver checks one by one. In a piece: its bytes. */
+    /* In AppendEntries and FETCH: whole records, which the receiver checks. In a piece: its bytes. */
     struct slice records;
 };
 

@@ -73,7 +73,9 @@ void formation_progress(struct replica *replica)
 /* Raft starts: the formation entry is durable, here and now or since long. */
 void replica_begin_raft(struct replica *replica)
 {
-    const raft_index formed_at = replica->identity.joined ? 0 : replica->formed_at;
+    /* A log that was mended may lack that entry, like that of a node that joins. */
+    const raft_index formed_at =
+        replica->identity.joined || replica->last_index < replica->formed_at ? 0 : replica->formed_at;
     raft_index committed = replica->committed_at;
     if (replica->raft == NULL) {
         replica->raft = raft_new(&replica->raft_options);

@@ -230,8 +230,8 @@ static void link_agreed(struct replica *replica, struct link *link, struct peer 
         snapshot_send_bulk_opened(replica, link);
         return;
     }
-    if (link->bulk || !link->outgoing || peer->out == link || replica->raft == NULL ||
-        peer->formation < FORMATION_PINNED)
+    if (link->bulk || !link->outgoing || peer->out == link ||
+        (replica->raft == NULL && replica->mending.log == NULL) || peer->formation < FORMATION_PINNED)
         return;
     peer->out = link;
     peer->unsaid_since = replica->now.boot_ms;
@@ -364,6 +364,7 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
     peer->runtime = hello->runtime;
     peer->runtime_newest = hello->runtime_newest;
     peer->ending = hello->ending;
+    peer->mends = hello->mends;
     if (link->outgoing)
         peer->complaint[0] = 0; /* both agree: the next complaint is new */
     if (hello->formation >= peer->formation) {

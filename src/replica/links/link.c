@@ -17,6 +17,8 @@
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
 #include "replica/members/members.h"
+#include "replica/mend/fetch.h"
+#include "replica/mend/lend.h"
 #include "replica/replica_private.h"
 #include "replica/requests/access.h"
 #include "replica/requests/follower_read.h"
@@ -152,6 +154,8 @@ static bool take_raft(struct replica *replica, struct link *link, const struct m
 {
     struct message bare;
     struct raft_event event = {.type = RAFT_EVENT_MESSAGE};
+    if (replica->mending.log != NULL && message->raft.from == link->peer)
+        mend_overheard(replica, &message->raft);
     if (replica->raft == NULL)
         return true; /* it formed before us, and asks again */
     if (message->raft.from != link->peer || !is_term_near(replica, message->raft.term))
@@ -313,6 +317,10 @@ static bool take_message(struct replica *replica, struct link *link, const struc
     }
     if (replica->raft != NULL && take_later(replica, link, message))
         return true;
+    if (message->type == MESSAGE_FETCH && message->fetch.answer)
+        mend_answered(replica, link->peer, message);
+    if (message->type == MESSAGE_FETCH && !message->fetch.answer)
+        lend_asked(replica, link->peer, &message->fetch);
     if (message->type == MESSAGE_FORWARD)
         return take_forward(replica, link, &message->forward);
     if (message->type == MESSAGE_FORWARDED)

@@ -24,6 +24,8 @@ struct replica_recovered {
     struct machine *machine;      /* as the snapshot has it, or a new one; the caller's */
     struct message_snapshot file; /* index 0: there is no snapshot */
     uint64_t stamp_ms;            /* cluster time at the snapshot */
+    struct mend *mend;            /* not NULL: the log is damaged (replica/mend/open.h) */
+    char log_damage[300];         /* then: file, offset, and what is wrong there */
     uint64_t cluster_id;
     raft_index configuration_index;
     /* The payload of the entry that made the configuration there; empty: it was restored, and is

@@ -213,7 +213,9 @@ void request_route(struct replica *replica, uint64_t token)
         request->host = admin_request_find(request_name(request));
     if (request->ready && ready_refuse(replica, request))
         return;
-    if (request->ready && PLANTED_BUG(ready_without_asking_the_leader))
+    if (replica->mending.log != NULL)
+        request_fail(replica, request, ERROR_NO_LEADER, "this node mends its damaged log; ask another");
+    else if (request->ready && PLANTED_BUG(ready_without_asking_the_leader))
         ready_answer(replica, request);
     else if (request->ready)
         route_own(replica, request, leader);

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/planted_bug.h"
-#include "replica/log/startup.h"
+#include "replica/mend/open.h"
 #include "replica/restore/restore.h"
 #include "replica/restore/restore_private.h"
 #include "replica/shared/formation.h"
@@ -51,30 +51,86 @@ static enum status replay(struct storage *storage, struct machine *machine, raft
     return status;
 }
 
+struct replaying {
+    struct machine *machine;
+    struct buffer *why;
+};
+
+static enum status replay_records(void *context, struct slice records)
+{
+    const struct replaying *replaying = context;
+    struct machine_results results = {0};
+    struct machine_status status;
+    (void)machine_apply(replaying->machine, records, false, &results);
+    machine_get_status(replaying->machine, &status);
+    return status.parked_at != 0 ? say_parked(replaying->machine, replaying->why) : STATUS_OK;
+}
+
+static enum status offer_choices(const struct replica_recovered *recovered, raft_index kept, struct buffer *why)
+{
+    char text[900];
+    snprintf(
+        text, sizeof text,
+        "%s; the log is whole up to entry %llu. Start this node beside the others, and it takes the rest from any "
+        "that has it; or put the file back; or recover a node whose log goes further; or add --drop-damaged: "
+        "then all later entries are lost, also acknowledged ones",
+        recovered->log_damage, (unsigned long long)kept);
+    restore_say(why, text);
+    return STATUS_CORRUPT;
+}
+
+/* Applies the intact entries of a damaged log, as far as they follow the snapshot. The files stay as they are. */
+static enum status replay_damaged(struct disk *disk, const struct replica_recovered *recovered, bool drop,
+                                  struct restore_report *report, struct buffer *why)
+{
+    struct replaying replaying = {.machine = recovered->machine, .why = why};
+    const struct mend_state found = mend_state(recovered->mend);
+    enum status status = mend_shorten(recovered->mend);
+    const raft_index kept = mend_state(recovered->mend).last;
+    if (status == STATUS_OK && (found.wanted != 0 || !found.end_known) && !drop)
+        return offer_choices(recovered, kept, why);
+    if (status == STATUS_OK && kept == 0) {
+        restore_say(why, "there is nothing to recover: this node has no snapshot, and its first entry is lost");
+        return STATUS_NOT_FOUND;
+    }
+    if (status == STATUS_OK)
+        status = mend_read(recovered->mend, replay_records, &replaying);
+    if (status != STATUS_OK && why->size == 0)
+        restore_say(why, status == STATUS_CORRUPT ? "the log changes while it is read: repair the disk"
+                                                  : disk->error(disk));
+    report->replayed = kept - found.snapshot;
+    return status;
+}
+
 /* The state at the end of the log. */
-static enum status rebuild(struct disk *disk, const struct machine_options *options, uint64_t seed,
+static enum status rebuild(struct disk *disk, const struct identity *identity,
+                           const struct machine_options *options, uint64_t seed, bool drop,
                            struct snapshot_progress *progress, struct machine **machine,
                            struct restore_report *report, struct buffer *why)
 {
     const struct storage_options how = {.seed = seed};
+    const struct mend_start start = {
+        .disk = disk, .identity = identity, .log = &how, .machine = options, .progress = progress};
     struct storage *storage = NULL;
-    struct replica_recovered recovered = {0};
-    enum status status = storage_open(disk, &how, &storage, why);
+    struct replica_recovered recovered;
+    enum status status = mend_open_state(&start, &storage, &recovered, why);
     if (status != STATUS_OK)
         return status;
-    status = replica_recover(disk, storage, options, progress, &recovered, why);
-    if (status == STATUS_OK && recovered.lost) {
+    if (storage == NULL) {
+        status = replay_damaged(disk, &recovered, drop, report, why);
+        mend_free(recovered.mend);
+    } else if (recovered.lost) {
         restore_say(why, recovered.damage);
         restore_say(why, "; this node has no state to recover: keep its directory, and choose another node");
         status = STATUS_CORRUPT;
-    }
-    if (status == STATUS_OK && storage_last_index(storage) == 0) {
+    } else if (storage_last_index(storage) == 0) {
         restore_say(why, "there is nothing to recover: this node's cluster never formed");
         status = STATUS_NOT_FOUND;
-    }
-    if (status == STATUS_OK)
+    } else {
         status = replay(storage, recovered.machine, recovered.file.index, report, why);
-    storage_close(storage);
+    }
+    if (storage != NULL)
+        storage_close(storage);
     replica_recovered_close(&recovered);
     *machine = recovered.machine;
     return status;
@@ -256,8 +312,8 @@ static enum status check_aside(struct disk *disk, struct buffer *why)
 }
 
 static enum status prepare(struct disk *disk, const char *address, const struct machine_options *options,
-                           uint64_t seed, struct snapshot_progress *progress, struct restore_report *report,
-                           struct buffer *why)
+                           uint64_t seed, bool drop, struct snapshot_progress *progress,
+                           struct restore_report *report, struct buffer *why)
 {
     struct identity old;
     struct identity identity;
@@ -273,7 +329,7 @@ static enum status prepare(struct disk *disk, const char *address, const struct 
     status = make_identity(&old, address, seed, (struct hash128){0}, &identity,
                            why); /* a bad address, before all work */
     if (status == STATUS_OK)
-        status = rebuild(disk, options, seed, progress, &machine, report, why);
+        status = rebuild(disk, &old, options, seed, drop, progress, &machine, report, why);
     if (status == STATUS_OK)
         status = restore_write(machine, disk, SNAPSHOT_ANEW_STEP, progress, report, why);
     if (machine != NULL)
@@ -286,12 +342,12 @@ static enum status prepare(struct disk *disk, const char *address, const struct 
 }
 
 enum status restore_alone(struct disk *disk, const char *address, const struct machine_options *options,
-                          uint64_t seed, struct snapshot_progress *progress, struct restore_report *report,
-                          struct buffer *why)
+                          uint64_t seed, bool drop, struct snapshot_progress *progress,
+                          struct restore_report *report, struct buffer *why)
 {
     *report = (struct restore_report){0};
     enum status status = STATUS_OK;
     if (!restore_is_half(disk))
-        status = prepare(disk, address, options, seed, progress, report, why);
+        status = prepare(disk, address, options, seed, drop, progress, report, why);
     return status == STATUS_OK ? go_on(disk, report, why) : status;
 }

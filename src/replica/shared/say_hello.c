@@ -1,11 +1,27 @@
 /* replica/shared/say_hello.c - see replica/shared/say_hello.h. replica/links/hello.c checks a received HELLO. */
 #include "replica/shared/say_hello.h"
 
+#include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/shared/answers.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/sending.h"
+#include "script/language/runtime.h"
+
+/* Peers take a node for an older copy if its log ends before what it has acknowledged. A node that knows of its loss
+ * answers for all that it may have had. */
+static raft_index answers_for(const struct replica *replica)
+{
+    const struct mend_state *damaged = &replica->mending.state;
+    if (replica->identity.owed.term != 0 && !PLANTED_BUG(shortened_log_counts_as_older_copy))
+        return RAFT_NUMBER_MAX;
+    if (replica->mending.log == NULL)
+        return replica->raft != NULL ? replica->persisted_index : 0;
+    if (!damaged->end_known)
+        return RAFT_NUMBER_MAX;
+    return damaged->end.index > damaged->snapshot ? damaged->end.index : damaged->snapshot;
+}
 
 void link_say_hello(struct replica *replica, struct link *link)
 {
@@ -13,6 +29,7 @@ void link_say_hello(struct replica *replica, struct link *link)
     struct message message = {.type = MESSAGE_HELLO};
     const raft_index commit = replica->effects.commit_index;
     const raft_index committed = link->committed != 0 && link->committed < commit ? link->committed : commit;
+    const bool mends = replica->running.newest > RUNTIME_FIRST; /* else the simulator plays version 0.1.0 */
     uint64_t chain = 0;
     const bool known = chains_find(&replica->chains, committed, &chain);
     message.hello =
@@ -28,7 +45,7 @@ void link_say_hello(struct replica *replica, struct link *link)
                                .set_hash = identity->cluster_id,
                                .fingerprint = runtime_told(replica),
                                .address = slice_text(replica->address),
-                               .last_index = replica->raft != NULL ? replica->persisted_index : 0,
+                               .last_index = answers_for(replica),
                                .bulk = link->bulk,
                                .restored = identity->restored,
                                .term = replica->raft != NULL ? replica->effects.term : 0,
@@ -42,7 +59,8 @@ void link_say_hello(struct replica *replica, struct link *link)
                                .runtime = replica->machine.runtime,
                                .runtime_newest = replica->running.newest,
                                .ending = replica->stopping,
-                               .ended = answers_all_sent(replica, link)};
+                               .ended = answers_all_sent(replica, link),
+                               .mends = mends};
     (void)link_send_frame(replica, link, &message, NULL, 0, link->outgoing && !link->marked);
     link->marked = true;
 }

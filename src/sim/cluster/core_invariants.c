@@ -35,7 +35,8 @@ static void hold_leader(struct invariant_checker *checker, uint32_t number, cons
 }
 
 /* Whether a disk of this node's holds the entry: it may have been copied. Disks that were destroyed, or are gone, are
- * not counted; nor are those that have moved to a later term than `in`. */
+ * not counted; nor are those that have moved to a later term than `in`. An acknowledgement stays good if the node
+ * has lost the entry since, and answers for it in elections (lost_entries.c). */
 static bool is_held(const struct invariant_checker *checker, node_id id, raft_index index, raft_term term,
                     raft_term in)
 {
@@ -44,7 +45,8 @@ static bool is_held(const struct invariant_checker *checker, node_id id, raft_in
         const struct seen *seen = &checker->seen[i];
         if (seen->id != id)
             continue;
-        if (seen->damaged || seen->vote_term > in || checker_durable_term(seen, index) == term)
+        if (seen->damaged || seen->vote_term > in || checker_durable_term(seen, index) == term ||
+            checker_has_lost(seen, index, term))
             return true;
         known = true;
     }

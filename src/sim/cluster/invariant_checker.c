@@ -22,8 +22,10 @@ struct invariant_checker *checker_new(uint32_t nodes)
 
 void checker_free(struct invariant_checker *checker)
 {
-    for (uint32_t i = 0; i < checker->nodes; i++)
+    for (uint32_t i = 0; i < checker->nodes; i++) {
         mem_free(checker->seen[i].terms);
+        mem_free(checker->seen[i].lost);
+    }
     mem_free(checker->facts);
     mem_free(checker->leaders);
     mem_free(checker->committed);
@@ -169,6 +171,7 @@ void checker_written(struct invariant_checker *checker, uint32_t number, const s
         return;
     if (done) {
         keep_write(checker, seen, job);
+        checker_regains(seen);
         return;
     }
     if (seen->writing)
@@ -193,9 +196,10 @@ static raft_term recovered_term(const struct raft_run *runs, size_t count, raft_
 }
 
 /* Checks a recovered log: it must have all durable entries, and may have any part of a write that was in progress. */
-static void hold_recovered(struct invariant_checker *checker, uint32_t number, const struct storage *storage)
+static void hold_recovered(struct invariant_checker *checker, uint32_t number, const struct storage *storage,
+                           struct identity_owed owed)
 {
-    const struct seen *seen = &checker->seen[number];
+    struct seen *seen = &checker->seen[number];
     const struct raft_run *runs = NULL;
     size_t count = storage_runs(storage, &runs);
     raft_index last = storage_last_index(storage);
@@ -208,6 +212,8 @@ static void hold_recovered(struct invariant_checker *checker, uint32_t number, c
     raft_index base = storage_base(storage).index;
     if (seen->writing && seen->wrote_snapshot != 0 && last == seen->wrote_snapshot)
         return; /* the snapshot was there before the log began after it */
+    if (checker_loses(seen, base, least, owed))
+        least = 0;
     if (last < least)
         checker_break(checker, "a restart lost durable entries: it found up to, of", last, least);
     if (last > most)
@@ -247,11 +253,12 @@ void checker_named(struct invariant_checker *checker, uint32_t number, uint64_t 
     if (seen->id == id)
         return;
     mem_free(seen->terms);
+    mem_free(seen->lost);
     *seen = (struct seen){.id = id};
 }
 
 void checker_started(struct invariant_checker *checker, uint32_t number, struct storage *storage,
-                     const struct replica_recovered *recovered)
+                     const struct replica_recovered *recovered, struct identity_owed owed)
 {
     struct seen *seen = &checker->seen[number];
     const struct raft_run *runs = NULL;
@@ -259,7 +266,7 @@ void checker_started(struct invariant_checker *checker, uint32_t number, struct 
     if (recovered->file.index > 0 && recovered->configuration.size == 0 && !recovered->headless)
         begin_restored(checker, seen, &begins_after, &recovered->file);
     if (!seen->damaged)
-        hold_recovered(checker, number, storage);
+        hold_recovered(checker, number, storage, owed);
     size_t count = storage_runs(storage, &runs);
     raft_index last = storage_last_index(storage);
     seen->durable = 0;
@@ -274,6 +281,7 @@ void checker_started(struct invariant_checker *checker, uint32_t number, struct 
     if (last > base.index)
         learn(checker, last, storage_last_term(storage), storage_last_chain(storage));
     storage_vote(storage, &seen->vote_term, &seen->voted_for);
+    checker_hold_owed(checker, number, owed);
     seen->writing = false;
     seen->up = true;
     seen->looked = false;
@@ -322,6 +330,7 @@ void checker_sent(struct invariant_checker *checker, uint32_t number, const stru
     const struct seen *seen = &checker->seen[number];
     const raft_term term = message->term;
     bool voted = seen->vote_term > term;
+    checker_hold_election(checker, number, message);
     switch (message->type) {
     case RAFT_REQUEST_VOTE:
         voted |= seen->vote_term == term && seen->voted_for == message->from;

@@ -29,9 +29,9 @@ void checker_break_text(struct invariant_checker *checker, const char *what);
 /* Node `node` has this id from now on, and a directory that never promised anything, if it is another one. */
 void checker_named(struct invariant_checker *checker, uint32_t node, uint64_t id);
 
-/* A node starts on what its disk holds, log and snapshot; its life ends, whatever way. */
+/* A node starts on what its disk holds, log and snapshot, and what its identity owes; its life ends, whatever way. */
 void checker_started(struct invariant_checker *checker, uint32_t node, struct storage *storage,
-                     const struct replica_recovered *recovered);
+                     const struct replica_recovered *recovered, struct identity_owed owed);
 void checker_ended(struct invariant_checker *checker, uint32_t node);
 
 /* A job is handed to the log; then it was run, or the disk broke under it. */
@@ -65,6 +65,9 @@ void checker_starved(struct invariant_checker *checker, uint32_t node);
 
 /* Bytes that this node's disk held durably were destroyed (or its directory emptied): promised entries may be gone. */
 void checker_damaged(struct invariant_checker *checker, uint32_t node);
+
+/* The term of an entry that the node had made durable when it last had a core; 0: it had none there. */
+raft_term checker_term_at(const struct invariant_checker *checker, uint32_t node, raft_index index);
 
 /* Whether this node's disk has all that was ever committed. */
 bool checker_is_whole(const struct invariant_checker *checker, uint32_t node);

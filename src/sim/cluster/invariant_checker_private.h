@@ -31,6 +31,11 @@ struct seen {
     node_id voted_for;
     uint64_t lease_ms; /* its identity says that it may promise to help no other leader for so long */
     bool damaged;
+    struct identity_owed had;   /* where its log ended before it lost entries; term 0: it is that far again */
+    struct identity_owed *lost; /* entries that it may have acknowledged before such losses */
+    size_t lost_count, lost_capacity;
+    raft_term asked_in; /* its last request for votes, and where its log ended then */
+    struct identity_owed asked_with;
     bool writing; /* the disk broke under this write: it may be there, in part, or not */
     bool wrote_vote;
     raft_term wrote_term;
@@ -70,5 +75,14 @@ struct invariant_checker {
 void *checker_grown(void *list, size_t *capacity, uint64_t index, size_t size);
 /* Of the entry in the durable log; 0: it is not there. */
 raft_term checker_durable_term(const struct seen *seen, raft_index index);
+
+/* lost_entries.c. A start may find less than the entries up to `least` if `owed` covers them: then checker_loses notes
+ * the loss, and returns true. */
+bool checker_loses(struct seen *seen, raft_index base, raft_index least, struct identity_owed owed);
+bool checker_has_lost(const struct seen *seen, raft_index index, raft_term term);
+/* After a write; after a start; before a message leaves. */
+void checker_regains(struct seen *seen);
+void checker_hold_owed(struct invariant_checker *checker, uint32_t number, struct identity_owed owed);
+void checker_hold_election(struct invariant_checker *checker, uint32_t number, const struct raft_message *message);
 
 #endif

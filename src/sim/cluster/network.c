@@ -152,13 +152,14 @@ static void show_witness(const struct world_node *node, const struct slice *part
     struct invariant_checker *checker = node->world->checker;
     struct buffer frame = {0};
     struct message message;
-    struct raft_status status;
+    struct raft_status status = {0};
     size_t used = 0;
     for (size_t i = 0; i < count && count > 1; i++)
         buffer_append(&frame, parts[i].data, parts[i].size);
     if (message_decode(count > 1 ? buffer_slice(&frame) : parts[0], &message, &used) == STATUS_OK) {
         checker_sent(checker, node->number, &message.raft);
-        raft_get_status(replica_raft(node->replica), &status);
+        if (replica_raft(node->replica) != NULL) /* a node that mends its log has no core */
+            raft_get_status(replica_raft(node->replica), &status);
         if (message.records.size > 0 && (status.role != RAFT_LEADER || status.current_term != message.raft.term))
             checker_break(checker, "entries leave in a term that the node leads no more: node, term",
                           message.raft.from, message.raft.term);

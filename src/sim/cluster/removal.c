@@ -1,5 +1,5 @@
-/* sim/cluster/removal.c - a node of a world ends because it was told to, or because the cluster removed it. Private to
- * sim/cluster. */
+/* sim/cluster/removal.c - a node of a world ends because it was told to, because the cluster removed it, or to start
+ * again. Private to sim/cluster. */
 #include <stdio.h>
 #include <string.h>
 
@@ -12,6 +12,13 @@ void world_env_leave(void *context, int exit_code, const char *sentence)
     CHECK_EQ(exit_code, 78);
     snprintf(node->leaving, sizeof node->leaving, "%s", sentence);
     node->stopping = true;
+    node->again = false;
+}
+
+void world_env_again(void *context)
+{
+    struct world_node *node = context;
+    node->stopping = node->again = true;
 }
 
 static bool owes_answers(const struct world_node *node)

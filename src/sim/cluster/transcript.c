@@ -217,5 +217,11 @@ void transcript_message(struct transcript *t, const struct message *message)
         add_id(t, message->read.id);
         transcript_number(t, "index", message->read.index);
         break;
+    case MESSAGE_FETCH:
+        transcript_text(t, "message", message->fetch.answer ? "Fetched" : "Fetch");
+        transcript_boolean(t, "check", message->fetch.check);
+        transcript_number(t, "last", message->fetch.last);
+        transcript_number(t, "bytes", message->records.size);
+        break;
     }
 }

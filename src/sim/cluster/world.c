@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "machine/brief.h"
 #include "replica/log/committed.h"
+#include "replica/mend/open.h"
 #include "replica/restore/restore.h"
 #include "sim/disk/sim_disk.h"
 #include "sim/cluster/world_private.h"
@@ -190,7 +191,8 @@ static void make_replica(struct world_node *node, const struct identity *identit
                               .dial_bulk = world_env_dial_bulk,
                               .reply = env_reply,
                               .fatal = env_fatal,
-                              .leave = world_env_leave};
+                              .leave = world_env_leave,
+                              .again = world_env_again};
     if (options->offers_writes) {
         env.log_next = world_env_log_next;
         env.log_back = world_env_log_back;
@@ -212,6 +214,7 @@ static void make_replica(struct world_node *node, const struct identity *identit
                                   .snapshots = options->snapshots,
                                   .machine = machine_options(node),
                                   .scrub_rate = options->scrub_rate,
+                                  .log_scrub_rate = node->world->log_scrub_rate,
                                   .recovered = recovered};
     committed_load(node->disk, &how);
     node->machine = recovered->machine;
@@ -220,26 +223,26 @@ static void make_replica(struct world_node *node, const struct identity *identit
     node->boot_since = node->world->now;
     node->log_busy = node->log_until = node->machine_until = 0;
     node->wake_at = UINT64_MAX;
-    node->dying = node->stopping = node->ends_well = false;
+    node->dying = node->stopping = node->ends_well = node->again = false;
 }
 
 /* The log, and the newest snapshot before it. */
-static bool open_state(struct world_node *node, struct replica_recovered *recovered, struct buffer *why)
+static bool open_state(struct world_node *node, const struct identity *identity,
+                       struct replica_recovered *recovered, struct buffer *why)
 {
     const struct replica_world_options *options = &node->world->options;
     const struct machine_options machine = machine_options(node);
     const struct storage_options how = {.segment_bytes =
                                             options->segment_bytes > 0 ? options->segment_bytes : SEGMENT_BYTES,
                                         .seed = prng_next(&node->world->prng)};
-    if (storage_open(node->disk, &how, &node->storage, why) != STATUS_OK)
-        return refuse(node, 78, why);
     struct snapshot_progress progress = {0};
-    if (replica_check_terms(node->storage, why) == STATUS_OK &&
-        replica_recover(node->disk, node->storage, &machine, &progress, recovered, why) == STATUS_OK)
-        return true;
-    storage_close(node->storage);
-    node->storage = NULL;
-    return refuse(node, 78, why);
+    const struct mend_start start = {.disk = node->disk,
+                                     .identity = identity,
+                                     .log = &how,
+                                     .machine = &machine,
+                                     .progress = &progress,
+                                     .will_vote = true};
+    return mend_open_state(&start, &node->storage, recovered, why) == STATUS_OK || refuse(node, 78, why);
 }
 
 bool replica_world_start(struct replica_world *world, uint32_t number)
@@ -255,10 +258,11 @@ bool replica_world_start(struct replica_world *world, uint32_t number)
     node->fatal[0] = node->leaving[0] = 0;
     node->fatal_code = 0;
     bool started = open_identity(node, &identity, &bundles, &why);
-    started = started && open_state(node, &recovered, &why);
+    started = started && open_state(node, &identity, &recovered, &why);
     world_trace_start(node, started);
     if (started) {
-        checker_started(world->checker, number, node->storage, &recovered);
+        if (node->storage != NULL)
+            checker_started(world->checker, number, node->storage, &recovered, identity.owed);
         make_replica(node, &identity, &bundles, &recovered);
         world_place(node);
         replica_start(node->replica, world_time(node));
@@ -303,7 +307,8 @@ void replica_world_crash(struct replica_world *world, uint32_t number)
     machine_free(node->machine);
     node->machine = NULL;
     sim_disk_crash(node->disk);
-    storage_close(node->storage);
+    if (node->storage != NULL)
+        storage_close(node->storage);
     node->storage = NULL;
     sim_disk_restart(node->disk, prng_next(&world->prng));
     node->life++;
@@ -315,6 +320,7 @@ void replica_world_stop(struct replica_world *world, uint32_t number)
     struct world_node *node = &world->nodes[number];
     CHECK(node->replica != NULL);
     node->stopping = true;
+    node->again = false;
     if (world_tells(node, "stop"))
         transcript_end(&world->transcript);
     replica_stop(node->replica, world_time(node));
@@ -344,6 +350,16 @@ static bool gathers(struct world_node *node)
     return true;
 }
 
+static void end_node(struct world_node *node)
+{
+    bool again = node->again && !node->dying;
+    if (again && node->storage != NULL) /* as closing does */
+        again = storage_mark(node->storage) == STATUS_OK;
+    replica_world_crash(node->world, node->number);
+    if (again)
+        world_node_event(node, WORLD_AGAIN, node->world->now + 1, 0);
+}
+
 /* After anything that touched a node: its turn, its next wake-up, its end. */
 void world_after(struct world_node *node)
 {
@@ -363,7 +379,7 @@ void world_after(struct world_node *node)
     if (node->dying || (node->stopping && replica_stopped(node->replica))) {
         world_hold_answers(node);
         committed_save(node->disk, committed_now(node->replica));
-        replica_world_crash(node->world, node->number);
+        end_node(node);
         return;
     }
     uint64_t at = replica_wake_at(node->replica);
@@ -448,6 +464,8 @@ static void run_event(struct replica_world *world, const struct world_event *eve
         return;
     }
     struct world_node *node = &world->nodes[event->node];
+    if (node->life == event->life && event->kind == WORLD_AGAIN)
+        (void)replica_world_start(world, node->number);
     if (node->life != event->life || node->replica == NULL)
         return;
     if (node->paused_until > world->now) {

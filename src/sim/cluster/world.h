@@ -83,6 +83,8 @@ struct replica_world_status {
     uint64_t agreed;                        /* digests were agreed on there last */
     uint64_t taken, failed, sent, received; /* snapshots, in this life */
     uint64_t fetched;                       /* bytes of them */
+    bool mending, owes;                     /* its log is damaged; has yet to get back what it lost */
+    uint64_t mended;
     bool differs;
     bool installing; /* a leader's snapshot is about to count */
     int fatal_code;  /* of the last life that ended itself; 0: none did */
@@ -258,6 +260,12 @@ void replica_world_drift(struct replica_world *world, uint32_t node, int32_t ppm
 struct disk *replica_world_disk(struct replica_world *world, uint32_t node);
 /* Notes that a spec or a fault has destroyed some data that the node's disk had reported as durable. */
 void replica_world_damaged(struct replica_world *world, uint32_t node);
+/* Nodes that start from now on scrub their logs, at so many bytes a second. */
+void replica_world_scrub_logs(struct replica_world *world, uint64_t rate);
+/* True if logs are damaged so that nothing can go on: no node that mends has an intact copy of what it wants within
+ * reach, nor a witness, and no node can be elected. */
+bool replica_world_is_beyond_repair(struct replica_world *world);
+#define REPLICA_WORLD_NO_COPY "no other member has a copy" /* in the last line of a node that is alone with it */
 /* Whether its disk has all that was ever committed. */
 bool replica_world_is_whole(const struct replica_world *world, uint32_t node);
 /* Returns the highest term that is on a disk, also of a node that is down. Each term that was led is on one. */

@@ -22,6 +22,7 @@ enum world_event_kind {
     WORLD_TRANSFER_DONE,
     WORLD_VIEW_DONE, /* `side`: of which reader */
     WORLD_BULK,      /* a bulk link is dialled; `side`: to which node */
+    WORLD_AGAIN,     /* a node starts again by itself */
     WORLD_ACCEPT,    /* from here on: of a connection */
     WORLD_BYTES,
     WORLD_END
@@ -117,6 +118,7 @@ struct world_node {
     bool dying;
     bool ended; /* by itself, and no fault of its disk: not told yet */
     bool stopping;
+    bool again;        /* it stops to start again */
     bool ends_well;    /* it has answered everything, and said so: its messages arrive */
     char leaving[256]; /* it was removed, and ends with this line once it has answered; else empty */
     struct world_told told;
@@ -177,6 +179,7 @@ struct replica_world {
     raft_index log_last;
     uint64_t events; /* that were run */
     uint64_t taken, installed;
+    uint64_t log_scrub_rate; /* of nodes that start */
     uint64_t hash;
     char broken[600];
 };
@@ -248,6 +251,8 @@ void world_env_dial_bulk(void *context, node_id peer);
 
 /* removal.c: it was removed, and ends with this line once it has answered. */
 void world_env_leave(void *context, int exit_code, const char *sentence);
+/* Has a node start again once it has answered. */
+void world_env_again(void *context);
 /* Has a node that was told to end, and can, say its last word. Once it has ended: it has left no request without a
  * reply. */
 void world_say_end(struct world_node *node, struct replica_time now);

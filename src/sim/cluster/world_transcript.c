@@ -105,7 +105,7 @@ void world_trace_log_job(struct world_node *node, const struct log_job *job, boo
     static const char *const names[] = {"write", "read", "identity", "mark", "compact"};
     static const char *const done[] = {"synced", "read", "synced", "marked", "compacted"};
     struct transcript *t = &node->world->transcript;
-    if (t->sink.line == NULL || job->type == LOG_JOB_MEASURE || (!ran && job->type != LOG_JOB_WRITE))
+    if (t->sink.line == NULL || job->type >= LOG_JOB_MEASURE || (!ran && job->type != LOG_JOB_WRITE))
         return;
     bool failed = ran && job->status != STATUS_OK;
     if (!world_tells(node, failed ? "failed" : ran ? done[job->type] : "write"))

@@ -1,7 +1,7 @@
 /* sim/disk/directory.h - the files of a simulated disk and their names, as they are now and as a crash would leave
  * them.
  *
- * Private to sim_disk.c and directory.c.
+ * Private to sim/disk/.
  */
 #ifndef SIM_DISK_DIRECTORY_H
 #define SIM_DISK_DIRECTORY_H
@@ -15,6 +15,11 @@ struct inode {
     struct buffer given_up; /* a byte a sector, not 0: its sync failed, and no later one brings it to the disk */
     uint64_t extent;        /* where the last byte that was ever written ends, but for zeros */
     uint32_t references;    /* names, open files */
+};
+
+struct disk_file {
+    struct inode *inode;
+    bool direct;
 };
 
 struct name {

@@ -20,11 +20,6 @@ struct wreck {
     struct buffer good; /* what should stand there */
 };
 
-struct disk_file {
-    struct inode *inode;
-    bool direct;
-};
-
 struct sim_disk {
     struct disk disk;
     struct sim_names names;

@@ -1,6 +1,6 @@
-/* sim/swarm/faults.c - see sim/swarm/faults.h. Faults that destroy bytes which a disk had promised strike a minority of
- * nodes at most, and never the last frame of a log before it is marked: until peers repair logs, a node cannot tell
- * that from a torn end. */
+/* sim/swarm/faults.c - see sim/swarm/faults.h. The faults here that destroy bytes which a disk had promised strike any
+ * file, and so a minority of nodes at most. They spare the last frame of a log before it is marked: a node cannot tell
+ * that from a torn end. worn_logs.c damages the logs of all nodes. */
 #include "sim/swarm/faults.h"
 
 #include <string.h>

@@ -90,33 +90,6 @@ static void draw_script(struct swarm *swarm, struct prng *prng)
     sort_script(swarm);
 }
 
-/* Thresholds so small that a seed sees many snapshots, and logs that begin after them; in one seed of four none is
- * taken unless by hand. */
-static void draw_snapshots(struct replica_world_options *how, struct prng *prng)
-{
-    struct replica_snapshots *snapshots = &how->snapshots;
-    how->snapshot_ms_max = (uint32_t)prng_below(prng, prng_below(prng, 4) == 0 ? 600 : 100);
-    how->segment_bytes = DISK_BLOCK_BYTES * prng_between(prng, 12, 64);
-    snapshots->keep = prng_below(prng, prng_below(prng, 2) == 0 ? 4 : 200);
-    snapshots->keep_bytes = prng_below(prng, 4) == 0 ? prng_between(prng, 1000, 20000) : 0;
-    snapshots->chunk_bytes = (uint32_t)prng_between(prng, 512, prng_below(prng, 2) == 0 ? 1024 : 65536);
-    snapshots->rate = prng_below(prng, 4) == 0 ? prng_between(prng, 5000, 100000) : 0;
-    snapshots->zstd = prng_below(prng, 4) == 0;
-    switch (prng_below(prng, 4)) {
-    case 0:
-        snapshots->entries = prng_between(prng, 5, 300);
-        break;
-    case 1:
-        snapshots->bytes = prng_between(prng, 1000, 50000);
-        break;
-    case 2:
-        snapshots->every_ms = prng_between(prng, 200, 5000);
-        break;
-    default:
-        break;
-    }
-}
-
 /* Draws the options that only the simulator's own service is tried with. They have random numbers of their own: a
  * script of a user's seed (tidelock.sim) must stay what it was. */
 static void draw_own(struct swarm *swarm, struct replica_world_options *how)
@@ -149,7 +122,7 @@ static void make_world(struct swarm *swarm, struct prng *prng)
         .invariants = swarm->options.invariants,
         .keep_log = swarm->options.workload.begun != NULL || swarm_follows(swarm),
         .cache_bytes = prng_below(prng, 2) == 0 ? 0 : (size_t)1 << prng_between(prng, 8, 16)};
-    draw_snapshots(&how, prng);
+    swarm_draw_snapshots(&how, prng);
     draw_own(swarm, &how);
     swarm_spoils_begin(swarm, &how);
     how.heartbeat_ms = how.election_ms / (uint32_t)prng_between(prng, 3, 10);
@@ -168,6 +141,7 @@ static void make_world(struct swarm *swarm, struct prng *prng)
     swarm->world = replica_world_new(&how, line, swarm->options.bundles);
     swarm->field.world = swarm->world;
     swarm_upgrade_begin(swarm);
+    swarm_wear_begin(swarm);
     for (uint32_t i = 0; swarm->priorities && i < swarm->field.nodes; i++)
         replica_world_priority(swarm->world, i, (uint8_t)prng_below(&swarm->own_prng, 3));
     for (uint32_t i = 0; swarm->small_disks && i < swarm->field.nodes; i++)
@@ -259,15 +233,16 @@ static void say_unsettled(struct swarm *swarm, const char *what)
 /* --- the first phase ------------------------------------------------------------------------------------------------------------ */
 
 /* A node ends itself, or refuses to start, for a cause alone: its disk failed it or was damaged, or the cluster removed
- * it (churn.c looks whether that is so). */
+ * it (churn.c looks whether that is so), or left it alone with a worn log. */
 static void hold_ends(struct swarm *swarm)
 {
     static const char *const removals[] = {"was removed", "not a member of this cluster", "not the one this id",
-                                           "not let in"};
+                                           "not let in", REPLICA_WORLD_NO_COPY};
     char what[1200];
     for (uint32_t i = 0; i < swarm->field.nodes; i++) {
         const char *why = replica_world_ended(swarm->world, i);
-        bool cause = why == NULL || swarm->field.destroyed[i] || swarm_upgrade_ends(swarm, why);
+        bool cause = why == NULL || swarm->field.destroyed[i] || swarm_upgrade_ends(swarm, why) ||
+                     swarm_wear_ends(swarm, i, why);
         for (size_t k = 0; !cause && swarm->options.churn != 0 && k < sizeof removals / sizeof *removals; k++)
             cause = strstr(why, removals[k]) != NULL;
         if (cause)
@@ -395,8 +370,10 @@ static void fault_phase(struct swarm *swarm)
         swarm_step_clients(swarm, true);
         if (swarm->options.churn != 0 && swarm->churn.next_at <= now)
             swarm_members_step(swarm);
-        if (swarm->watch_at <= now)
+        if (swarm->watch_at <= now) {
+            swarm_wear(swarm);
             watch(swarm, 8);
+        }
     }
 }
 
@@ -429,7 +406,7 @@ static bool is_settled(struct swarm *swarm)
         if ((!status.up && swarm->field.destroyed[i]) || !swarm_is_member(swarm, i))
             continue;
         if (!status.raft || status.applied < status.commit || status.applied < status.last || status.migrating ||
-            faults_rebuilds(&swarm->field, i) ||
+            status.owes || faults_rebuilds(&swarm->field, i) ||
             (swarm->field.spoiled[i] != 0 && !snapshot_fault_healed(&swarm->field, i)))
             return false;
         if (first.raft && (status.applied != first.applied || status.digest_hi != first.digest_hi ||
@@ -458,6 +435,10 @@ static void liveness_phase(struct swarm *swarm)
         bool fresh = swarm->answers > before || swarm->options.requests != NULL;
         if (fresh && !swarm_clients_busy(swarm) && is_settled(swarm))
             return;
+        if (swarm_now(swarm) >= until && swarm->wear_rarity != 0 && replica_world_is_beyond_repair(swarm->world)) {
+            swarm->report->beyond_repair = true;
+            return;
+        }
         if (swarm_now(swarm) >= until) {
             say_unsettled(swarm, fresh ? "the cluster does not come to rest after the faults ended"
                                        : "the cluster does not answer after the faults ended");
@@ -523,11 +504,9 @@ static void enter_phase(struct swarm *swarm, const char *phase)
     }
 }
 
-void swarm_run(struct swarm *swarm, struct swarm_report *report)
+static void run_phases(struct swarm *swarm, struct swarm_report *report)
 {
-    *report = (struct swarm_report){0};
-    swarm->report = report;
-    swarm->gentle = true;
+    swarm->gentle = swarm->wear_rarity == 0;
     for (size_t i = 0; i < swarm->script_count; i++)
         swarm->gentle = swarm->gentle && fault_at(swarm->script[i].fault)->strike == operator_restart;
     enter_phase(swarm, "forming");
@@ -552,6 +531,13 @@ void swarm_run(struct swarm *swarm, struct swarm_report *report)
         mend_all(swarm);
     enter_phase(swarm, "liveness");
     liveness_phase(swarm);
+    if (swarm->wear_rarity != 0 && report->broken == NULL && !report->beyond_repair) {
+        enter_phase(swarm, "healing");
+        swarm_find_wear(swarm);
+        liveness_phase(swarm);
+    }
+    if (report->beyond_repair)
+        return;
     if (swarm->limps && report->broken == NULL) {
         enter_phase(swarm, "limping");
         swarm_limp(swarm);
@@ -577,6 +563,13 @@ void swarm_run(struct swarm *swarm, struct swarm_report *report)
             verdicts(swarm);
         }
     }
+}
+
+void swarm_run(struct swarm *swarm, struct swarm_report *report)
+{
+    *report = (struct swarm_report){0};
+    swarm->report = report;
+    run_phases(swarm, report);
     report->nodes = swarm->field.nodes;
     report->form_ms = (uint32_t)(swarm->script_began - swarm->began);
     report->ms = swarm_now(swarm) - swarm->began;

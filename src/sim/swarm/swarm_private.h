@@ -80,6 +80,10 @@ struct swarm {
     bool limps;           /* in the end one node is ill for a while */
     bool puts_back;       /* and older copies of disks are put back */
     bool gentle;          /* operators restart nodes, and nothing else happens: no request may be lost */
+    struct prng wear_prng;
+    uint32_t wear_rarity; /* a log is damaged at one in so many looks of the watchman; 0: never */
+    bool wear_blindly;    /* also while the cluster has no leader, or a node mends */
+    bool wear_ends;       /* files are cut and removed, too */
     struct strike *script;
     size_t script_count;
     size_t next_strike;
@@ -110,6 +114,9 @@ void swarm_run_to(struct swarm *swarm, uint64_t at);
 /* Clients that are due. */
 void swarm_step_clients(struct swarm *swarm, bool may_begin);
 
+/* snapshot_options.c */
+void swarm_draw_snapshots(struct replica_world_options *how, struct prng *prng);
+
 /* unsettled.c: writes `what`, then of each node how far it is, and what is on a small disk. */
 void swarm_say_nodes(const struct swarm *swarm, const char *what, char text[SWARM_BROKEN_BYTES]);
 
@@ -125,6 +132,14 @@ uint32_t swarm_ask_rest(struct swarm *swarm, uint32_t node);
 /* snapshot_faults.c: whether snapshot files are damaged in this seed; if so, has nodes take some, and read them again. */
 bool swarm_spoils(const struct swarm *swarm);
 void swarm_spoils_begin(struct swarm *swarm, struct replica_world_options *how);
+
+/* worn_logs.c: before the first start; at each look of the watchman; restarts all nodes, so that they find what is left. */
+void swarm_wear_begin(struct swarm *swarm);
+void swarm_wear(struct swarm *swarm);
+void swarm_find_wear(struct swarm *swarm);
+/* True if a node ended because a cut of its log met a damaged entry: the next start mends that. Or its small disk has no
+ * room for the mended log: an operator makes the disk larger then. */
+bool swarm_wear_ends(struct swarm *swarm, uint32_t node, const char *why);
 
 /* older_disks.c: the phase of that name. Returns whether a majority continues. */
 bool swarm_put_back(struct swarm *swarm);

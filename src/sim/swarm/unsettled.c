@@ -32,11 +32,15 @@ static void say_node(const struct swarm *swarm, uint32_t node, char text[NODE_BY
     struct disk *disk = replica_world_disk(swarm->world, node);
     uint64_t free = 0, volume = 0;
     replica_world_status(swarm->world, node, &s);
-    size_t size =
-        (size_t)snprintf(text, NODE_BYTES, "%u %s %s term %llu commit %llu last %llu applied %llu", node + 1,
-                         s.up ? "up" : replica_world_fatal(swarm->world, node),
-                         s.raft ? raft_role_name((enum raft_role)s.role) : "forming", (unsigned long long)s.term,
-                         (unsigned long long)s.commit, (unsigned long long)s.last, (unsigned long long)s.applied);
+    size_t size = (size_t)snprintf(text, NODE_BYTES, "%u %s %s term %llu commit %llu last %llu applied %llu",
+                                   node + 1, s.up ? "up" : replica_world_fatal(swarm->world, node),
+                                   s.raft      ? raft_role_name((enum raft_role)s.role)
+                                   : s.mending ? "mending"
+                                               : "forming",
+                                   (unsigned long long)s.term, (unsigned long long)s.commit,
+                                   (unsigned long long)s.last, (unsigned long long)s.applied);
+    if (s.owes && size < NODE_BYTES)
+        size += (size_t)snprintf(text + size, NODE_BYTES - size, " owes entries");
     if (s.parked && size < NODE_BYTES)
         size += (size_t)snprintf(text + size, NODE_BYTES - size, " parked: %.100s", s.parked_why);
     if (!swarm->small_disks || size >= NODE_BYTES || disk->space(disk, &free, &volume) != STATUS_OK)

@@ -1,0 +1,237 @@
+-- A damaged log is put together again (storage/mend.h), and replaces the old one whatever crash comes between (storage/rewrite.h).
+local core = require 'spec.support.core'
+local disk_log, files, seeds = require 'spec.support.disk_log', require 'spec.support.log_files', require 'spec.support.seeds'
+local ffi = core.ffi
+local C = core.load('base/trace.h', 'storage/mend.h')
+
+C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
+
+local BLOCK, LAST, CORRUPT = 4096, 22, tonumber(C.STATUS_CORRUPT)
+local options = ffi.new('struct storage_options', { segment_bytes = 16384, seed = 3 })
+
+local function new_disk(from)
+  local disk = ffi.gc(C.sim_disk_new(1), function(one) one.free(one) end)
+  if from then C.sim_disk_copy(disk, from) end
+  return disk
+end
+
+-- Three segments, with a cut in the second one. Entries of another `bytes` make another log of the same indexes and terms.
+local function written(bytes)
+  local disk, model = new_disk(), disk_log.model()
+  local storage = assert(disk_log.open(disk))
+  assert(C.storage_write(storage, ffi.new('struct storage_write', { vote = true, term = 2 })) == C.STATUS_OK)
+  for _, what in ipairs { { count = 3 }, { count = 4, bytes = 2500 }, { count = 1 }, { count = 5, bytes = 1500 }, { count = 3 },
+    { cut = 12, count = 4, term = 2 }, { count = 5, bytes = 3000 }, { count = 2 } } do
+    what.term, what.bytes = what.term or math.max(model.term, 1), what.bytes or bytes
+    assert(disk_log.write(storage, model, what))
+  end
+  C.storage_close(storage)
+  return disk, model
+end
+
+local whole, model = written(20)
+local names = files.segments(whole)
+
+local function open(disk, snapshot)
+  local mend = ffi.new('struct mend *[1]')
+  local status = C.mend_open(disk, options, ffi.new('struct storage_base', snapshot or {}), 0, mend, core.buffer())
+  return status == C.STATUS_OK and mend[0] or nil, tonumber(status)
+end
+
+local function wanted(mend) return tonumber(C.mend_state(mend).wanted) end
+
+-- Lets a mend take from the log of another disk, which may be damaged, too. -> whether that helped
+local function borrow(mend, disk)
+  local other, before, records = assert(open(disk)), wanted(mend), core.buffer()
+  while wanted(mend) > 0 do
+    local index = wanted(mend)
+    records.size = 0
+    assert(C.mend_lend(other, 1, index, records) == C.STATUS_OK and C.mend_offer(mend, C.buffer_slice(records)) == C.STATUS_OK)
+    if wanted(mend) == index then break end
+  end
+  C.mend_free(other)
+  return wanted(mend) ~= before
+end
+
+local function holds(disk, base, last, where)
+  local storage, _, why = disk_log.open(disk)
+  assert(storage, ('%s: %s'):format(where, why))
+  local history = {}
+  for index, at in pairs(model.history) do history[index] = at end
+  local wished = { history = history, base = base, last = last, term = 2 }
+  disk_log.check(storage, wished, where)
+  assert(disk_log.write(storage, wished, { count = 2, term = 2 }), where)
+  C.storage_close(storage)
+  storage = assert(disk_log.open(disk))
+  disk_log.check(storage, wished, where)
+  C.storage_close(storage)
+end
+
+local function is_damaged(disk)
+  local storage, status = disk_log.open(disk)
+  if storage then C.storage_close(storage) end
+  return status == CORRUPT
+end
+
+local function heal(disk, where)
+  local mend = assert(open(disk))
+  assert.is_true(C.mend_state(mend).end_known, where)
+  borrow(mend, whole)
+  assert.equal(0, wanted(mend), where)
+  assert.equal(0, tonumber(C.mend_write(mend)), where)
+  C.mend_free(mend)
+end
+
+-- Returns the place of an entry's record as it was written last. -> file, offset
+local function place_of(index)
+  local key = ffi.string(ffi.new('uint64_t[3]', index, model.history[index].term, model.history[index].chain), 24)
+  local name, at = files.find(whole, key .. ('\0'):rep(8) .. '\4') -- its stamp and kind: headers have the key, too
+  return name, at - 8
+end
+
+local function with_damaged(...)
+  local disk = new_disk(whole)
+  for _, index in ipairs { ... } do
+    local name, at = place_of(index)
+    files.flip(disk, name, at + 50)
+  end
+  return disk
+end
+
+describe('a damaged log', function()
+  it('is whole again after damage in any block before its mark, or without any file but the last', function()
+    local mended, mark_file, mark = 0, place_of(LAST)
+    for _, name in ipairs(names) do
+      local ends = name == mark_file and mark or #files.read(whole, name) - 1
+      for at = 0, ends, BLOCK do
+        for how, damage in pairs { head = function(disk) files.flip(disk, name, at + 9) end,
+          record = function(disk) files.flip(disk, name, at + 100) end,
+          zeros = function(disk) files.put(disk, name, at, ('\0'):rep(BLOCK)) end } do
+          local disk, where = new_disk(whole), ('%s of %s at %d'):format(how, name, at)
+          damage(disk)
+          if is_damaged(disk) then
+            heal(disk, where)
+            mended = mended + 1
+          end
+          holds(disk, 0, LAST, where)
+        end
+      end
+      if name ~= mark_file then
+        local disk = new_disk(whole)
+        files.remove(disk, name)
+        heal(disk, name)
+        holds(disk, 0, LAST, name)
+      end
+    end
+    assert.is_true(mended > 40, mended)
+  end)
+
+  it('is not one whose padding has rotted, not even in its last frame', function()
+    local disk, name, at = new_disk(whole), place_of(LAST)
+    files.flip(disk, names[1], 2 * BLOCK - 1)
+    files.put(disk, name, at - at % BLOCK + BLOCK - 1, 'x' .. ('\0'):rep(BLOCK)) -- and the mark is gone
+    holds(disk, 0, LAST, 'padding')
+  end)
+
+  it('takes each entry from whoever has it, also from within a damaged frame, and names the place of one that nobody has', function()
+    local disk = with_damaged(5, 7, 18)
+    local mend, name, at = assert(open(disk)), place_of(18)
+    assert.is_false(borrow(mend, with_damaged(18)))
+    assert.equal(('file %s, offset %d'):format(name, at), ffi.string(C.mend_state(mend).place))
+    borrow(mend, with_damaged(5, 6, 17, 19))
+    assert.equal(5, wanted(mend))
+    borrow(mend, with_damaged(4, 6, 7))
+    assert.equal(0, tonumber(C.mend_write(mend)))
+    C.mend_free(mend)
+    holds(disk, 0, LAST, 'three logs')
+  end)
+
+  it('takes no entry of another log that has its index and term', function()
+    local other = written(21)
+    for _, index in ipairs { 9, LAST } do
+      local disk = with_damaged(index)
+      local mend = assert(open(disk))
+      assert.is_false(borrow(mend, other))
+      C.mend_free(mend)
+    end
+  end)
+
+  it('needs no entry that its snapshot includes', function()
+    local disk = with_damaged(2, 9)
+    local mend = assert(open(disk, disk_log.base_at(model, 9)))
+    assert.equal(0, tonumber(C.mend_write(mend)))
+    C.mend_free(mend)
+    holds(disk, 9, LAST, 'snapshot')
+  end)
+
+  it('is shortened to the entry before its first damaged one, and gets back none that were cut', function()
+    for last, damaged in pairs { [4] = { 5, 18 }, [11] = { 12, 13, 14, 15 }, [0] = { 1 } } do
+      local disk = with_damaged(unpack(damaged))
+      local mend = assert(open(disk))
+      assert(C.mend_shorten(mend) == C.STATUS_OK and C.mend_write(mend) == C.STATUS_OK)
+      C.mend_free(mend)
+      holds(disk, 0, last, 'shortened')
+    end
+  end)
+
+  it('does not believe that it knows its end if its last file is short, empty or gone', function()
+    local name = names[#names]
+    for _, size in ipairs { false, 0, 100, BLOCK, 2 * BLOCK + 9, #files.read(whole, name) - BLOCK } do
+      local disk = new_disk(whole)
+      if size then files.cut(disk, name, size) else files.remove(disk, name) end
+      assert.is_true(is_damaged(disk), tostring(size))
+      local mend = assert(open(disk))
+      assert.is_false(C.mend_state(mend).end_known, tostring(size))
+      C.mend_free(mend)
+    end
+  end)
+
+  it('is not mended without its vote', function()
+    local disk = with_damaged(5)
+    files.remove(disk, 'vote')
+    assert.same({ nil, CORRUPT }, { open(disk) })
+  end)
+
+  it('is not taken for a torn one after a read has found its last frame and its mark destroyed', function()
+    local disk, name, at = new_disk(whole), place_of(LAST)
+    local storage = assert(disk_log.open(disk))
+    files.put(disk, name, at - at % BLOCK, ('\0'):rep(2 * BLOCK))
+    assert.equal(CORRUPT, tonumber(C.storage_read(storage, LAST, LAST, 1, core.buffer(), ffi.new('raft_index[1]'))))
+    C.storage_close(storage)
+    assert.is_true(is_damaged(disk))
+  end)
+
+  it('is the old one or the new one after a crash or a failure at any step of its rewrite, and of the start after that', function()
+    local damaged, old, new = with_damaged(5, 18), 0, 0
+    for step = 1, 100 do
+      local done = false
+      for seed = 1, seeds.some(24) + 6 do
+        local disk, where = new_disk(damaged), ('step %d, seed %d'):format(step, seed)
+        local mend = assert(open(disk))
+        borrow(mend, whole)
+        local at = C.sim_disk_operations(disk) + step
+        if seed % 6 == 0 then C.sim_disk_fail_at(disk, at, C.STATUS_IO) else C.sim_disk_crash_at(disk, at) end
+        done = C.mend_write(mend) == C.STATUS_OK
+        C.mend_free(mend)
+        C.sim_disk_restart(disk, seed * 101 + step)
+        if seed % 2 == 0 then
+          C.sim_disk_crash_at(disk, C.sim_disk_operations(disk) + (seed + step) % 12 + 1)
+          is_damaged(disk)
+          C.sim_disk_restart(disk, seed)
+        end
+        if is_damaged(disk) then
+          assert.is_false(done, where)
+          assert.same(names, files.segments(disk), where)
+          for _, name in ipairs(names) do assert(files.read(damaged, name) == files.read(disk, name), where) end
+          heal(disk, where)
+          old = old + 1
+        else
+          new = new + 1
+        end
+        holds(disk, 0, LAST, where)
+      end
+      if done then break end
+    end
+    assert.is_true(old > 50 and new > 50, old .. ' ' .. new)
+  end)
+end)

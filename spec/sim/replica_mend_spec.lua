@@ -1,0 +1,260 @@
+-- Nodes with damaged logs mend them from each other (replica/mend/fetch.h). The world's checks hold each restart, vote and campaign against
+-- what the node had made durable.
+local core = require 'spec.support.core'
+local W, files, machine = require 'spec.support.replicas', require 'spec.support.log_files', require 'spec.support.machine'
+local R = require 'spec.support.restored'
+local C = W.C
+
+local function disk(w, node) return C.replica_world_disk(w.world, node) end
+local function text(i) return ('note-%03d'):format(i) end
+
+local function note(w, first, last)
+  for i = first, last do assert.is_true(w:call(w:leader(), 'counter.note', text(i)).ok) end
+  w:run(60) -- and the logs are marked
+end
+
+-- -> the world, its leader, the two others
+local function noted(options)
+  local w = W.formed(options)
+  note(w, 1, 20)
+  local leader = w:leader()
+  return w, leader, (leader + 1) % 3, (leader + 2) % 3
+end
+
+local function said(w, node)
+  local out = core.buffer()
+  C.replica_world_pack_status(w.world, node, out)
+  return (machine.unpack(core.buffer_text(out)))
+end
+
+local function crash_all(w) for node = 0, w.nodes - 1 do w:crash(node) end end
+
+local function heals(w, notes)
+  w:until_true('all have healed', function()
+    for node = 0, w.nodes - 1 do
+      local status = w:status(node)
+      if not status.raft or status.owes or status.stopping then return false end
+    end
+    return true
+  end, 5000)
+  w:ready()
+  w:equal()
+  for node = 0, w.nodes - 1 do assert.equal(notes, w:query(node, 'counter.value', 'notes').value) end
+end
+
+local function cut_at(w, node, i)
+  w:crash(node)
+  files.cut(disk(w, node), files.find(disk(w, node), text(i)))
+end
+
+-- Starts a node whose log must become shorter, and cuts it off before a leader can send the rest.
+local function shorten(w, node)
+  w:start(node)
+  for _ = 1, 3000 do
+    if w:status(node).owes then return w:isolate(node) end
+    w:run(1)
+  end
+  error 'it does not shorten its log'
+end
+
+describe('nodes with damaged logs', function()
+  it('heal each other without a leader, if each lacks another entry', function()
+    local w = noted()
+    crash_all(w)
+    for node = 0, 2 do
+      files.spoil(disk(w, node), text(5 + node))
+      files.spoil(disk(w, node), text(15 - node))
+    end
+    w:start(0)
+    assert.equal('mending', said(w, 0).role)
+    assert.equal('NO_LEADER', w:call(0, 'counter.add', 'a').code)
+    w:start_all()
+    heals(w, 20)
+    for node = 0, 2 do assert.same({ '', 1 }, { said(w, node).damage, said(w, node).mended }) end
+  end)
+
+  it('stop at an entry that none has, say where it is, and go on when a copy is back', function()
+    local w = noted()
+    crash_all(w)
+    local name, at = files.find(disk(w, 2), text(7))
+    for node = 0, 2 do files.spoil(disk(w, node), text(7)) end
+    w:start_all()
+    w:run(2000)
+    assert.is_true(C.replica_world_is_beyond_repair(w.world))
+    for node = 0, 2 do assert.matches('^entry %d+ is damaged %(file log%-00000001, offset %d+%)', said(w, node).damage) end
+    w:crash(2)
+    files.flip(disk(w, 2), name, at)
+    w:start(2)
+    heals(w, 20)
+  end)
+
+  it('leave the choice to recover then', function()
+    local w = noted { nodes = 1 }
+    w:crash(0)
+    files.spoil(disk(w, 0), text(7))
+    w:start(0)
+    w:until_true('it ends', function() return not w:status(0).up end, 2000)
+    assert.matches('^file log%-00000001, offset %d+: .* no other member has a copy', w:fatal(0))
+    local whole = tonumber(select(2, R.alone(disk(w, 0))):match('^file log%-00000001, offset .*whole up to entry (%d+).*%-%-drop%-damaged'))
+    assert.equal(whole, tonumber(assert(R.alone(disk(w, 0), nil, nil, true)).from))
+  end)
+
+  it('need no peer for a header, or for what their snapshot includes', function()
+    local w = noted { nodes = 1, snapshots = { keep = 100 } }
+    assert.is_true(w:snapshot(0).ok)
+    note(w, 21, 22)
+    w:crash(0)
+    files.flip(disk(w, 0), files.spoil(disk(w, 0), text(7)), 9)
+    w:start(0)
+    heals(w, 22)
+  end)
+
+  it('get from the leader what was in files that are cut or gone, with or without a snapshot', function()
+    for case = 1, 4 do
+      local w, leader, node = noted()
+      if case == 3 then assert.is_true(w:snapshot(node).ok) end
+      note(w, 21, 25)
+      cut_at(w, node, 23)
+      if case > 1 then for _, name in ipairs(files.segments(disk(w, node))) do files.remove(disk(w, node), name) end end
+      if case == 3 then disk(w, node).remove(disk(w, node), 'committed') end
+      if case == 4 then assert.is_true(w:snapshot(leader).ok) end
+      w:start(node)
+      heals(w, 25)
+      assert.equal(leader, w:leader())
+    end
+  end)
+
+  it('notice by their note of commits that the last frames are zeros', function()
+    local w, _, node = noted()
+    C.replica_world_stop(w.world, node)
+    w:run(100)
+    local name, at = files.find(disk(w, node), text(18))
+    files.put(disk(w, node), name, at - at % 4096, ('\0'):rep(10 * 4096))
+    w:start(node)
+    assert.matches('file committed says', said(w, node).damage)
+    heals(w, 20)
+  end)
+
+  it("take the leader's snapshot for an entry that the others have compacted", function()
+    local w, leader, node, other = noted { segment_bytes = 32768 }
+    note(w, 21, 30)
+    assert.is_true(w:snapshot(leader).ok and w:snapshot(other).ok)
+    w:run(200)
+    w:crash(node)
+    files.spoil(disk(w, node), text(3))
+    w:start(node)
+    heals(w, 30)
+    assert.equal(1, tonumber(w:status(node).received))
+  end)
+
+  it('neither vote nor campaign by a log that they had to shorten, also after a restart and more damage', function()
+    local w, leader, node, behind = noted()
+    w:crash(behind)
+    note(w, 21, 25) -- these are on two disks
+    cut_at(w, node, 15)
+    shorten(w, node)
+    w:crash(leader)
+    w:isolate(node, false)
+    w:start(behind)
+    for round = 1, 2 do
+      w:run(2000)
+      assert.equal(W.NOBODY, w:leader())
+      assert.matches('lost entries', said(w, node).damage)
+      w:crash(node)
+      if round == 1 then files.spoil(disk(w, node), text(3)) end
+      w:start(node)
+    end
+    w:start(leader)
+    heals(w, 25)
+  end)
+
+  it('wait for a node that can have all that they had', function()
+    local w, leader, node, behind = noted()
+    w:crash(behind)
+    note(w, 21, 25)
+    crash_all(w)
+    files.spoil(disk(w, node), text(22))
+    w:start(behind)
+    w:start(node)
+    w:run(2000)
+    assert.truthy(w:status(node).mending and files.find(disk(w, node), text(25)))
+    w:start(leader)
+    heals(w, 25)
+  end)
+
+  it("drop no entry whose other copy has rotted, though that node does not know it", function()
+    local w, leader, node, behind = noted { segment_bytes = 32768, cache_bytes = 256 }
+    note(w, 21, 30)
+    assert.is_true(w:snapshot(leader).ok)
+    w:run(200)
+    w:crash(behind)
+    note(w, 31, 35)
+    w:crash(node)
+    files.spoil(disk(w, node), text(3))
+    files.spoil(disk(w, leader), text(33))
+    w:start(node)
+    w:run(1000)
+    crash_all(w)
+    w:start_all()
+    heals(w, 35)
+  end)
+
+  it('make a leader of an earlier term give way, for it is no witness', function()
+    local w, _, node = noted()
+    local term = w:status(node).term
+    w:crash(node)
+    local storage = assert(require 'spec.support.disk_log'.open(disk(w, node)))
+    assert(C.storage_write(storage, core.ffi.new('struct storage_write', { vote = true, term = term + 2 })) == C.STATUS_OK)
+    C.storage_close(storage)
+    C.replica_world_damaged(w.world, node)
+    cut_at(w, node, 18)
+    w:start(node)
+    heals(w, 20)
+  end)
+
+  it('heal beside nodes of version 0.1.0, and ask them nothing', function()
+    local w = W.new()
+    for node = 0, 2 do C.replica_world_rules(w.world, node, 1) end
+    w:start_all()
+    w:ready()
+    note(w, 1, 20)
+    local node, transcript = (w:leader() + 1) % 3, core.buffer()
+    w:crash(node)
+    files.spoil(disk(w, node), text(7))
+    C.replica_world_rules(w.world, node, 0)
+    C.replica_world_trace(w.world, core.ffi.new('struct trace_sink', { C.transcript_gather, transcript }))
+    w:start(node)
+    heals(w, 20)
+    C.replica_world_trace(w.world, core.ffi.new('struct trace_sink'))
+    assert.truthy(core.buffer_text(transcript):find('"Hello"'))
+    assert.falsy(core.buffer_text(transcript):find('"Fetch'))
+  end)
+
+  it('find old damage by their scrub while they lead, and mend it', function()
+    local w = W.new()
+    C.replica_world_scrub_logs(w.world, 600 * 1024 * 1024)
+    w:start_all()
+    w:ready()
+    note(w, 1, 30)
+    local leader = w:leader()
+    files.spoil(disk(w, leader), text(2))
+    w:until_true('it is mended', function() return w:status(leader).mended == 1 end, 3000)
+    heals(w, 30)
+  end)
+
+  it('forget nothing that they owe, at whichever step of mending the power fails', function()
+    for step = 1, 100 do
+      local w, _, node = noted { seed = step }
+      cut_at(w, node, 15)
+      w:start(node)
+      C.replica_world_fail_disk(w.world, node, step - 1)
+      w:until_true('it ends', function() return not w:status(node).mending end, 2000)
+      local crashed = w:fatal(node) ~= ''
+      w:run(5)
+      w:start_all()
+      heals(w, 20)
+      if not crashed then return assert.is_true(step > 15) end
+    end
+    error 'mending has no end'
+  end)
+end)

@@ -1,0 +1,67 @@
+-- spec/support/log_files.lua: reads and damages the segments of a log on a simulated disk, behind the back of its node.
+local core = require 'spec.support.core'
+local ffi = core.ffi
+local C = core.load('storage/log.h', 'sim/disk/sim_disk.h')
+
+local files = {}
+
+-- Returns the names of the segments, oldest first.
+function files.segments(disk)
+  local numbers, names = ffi.new('struct segment_numbers'), {}
+  assert(C.segment_list(disk, 'log-', numbers) == C.STATUS_OK)
+  for i = 1, tonumber(numbers.count) do names[i] = ('log-%08x'):format(tonumber(numbers.list[i - 1])) end
+  C.mem_free(numbers.list)
+  return names
+end
+
+local function with_file(disk, name, f)
+  local file = ffi.new('struct disk_file *[1]')
+  assert(disk.open(disk, name, 0, file) == C.STATUS_OK, name)
+  local result = f(file[0])
+  assert(disk.sync(disk, file[0]) == C.STATUS_OK)
+  disk.close(disk, file[0])
+  return result
+end
+
+function files.read(disk, name)
+  return with_file(disk, name, function(file)
+    local size, got = ffi.new('uint64_t[1]'), ffi.new('size_t[1]')
+    assert(disk.size(disk, file, size) == C.STATUS_OK)
+    local bytes = ffi.new('char[?]', size[0])
+    assert(disk.read_at(disk, file, 0, bytes, size[0], got) == C.STATUS_OK)
+    return ffi.string(bytes, got[0])
+  end)
+end
+
+function files.put(disk, name, offset, bytes)
+  with_file(disk, name, function(file) assert(disk.write_at(disk, file, offset, bytes, #bytes) == C.STATUS_OK) end)
+end
+
+function files.flip(disk, name, offset)
+  files.put(disk, name, offset, string.char(255 - files.read(disk, name):byte(offset + 1)))
+end
+
+function files.cut(disk, name, size)
+  with_file(disk, name, function(file) assert(disk.resize(disk, file, size) == C.STATUS_OK) end)
+end
+
+function files.remove(disk, name)
+  assert(disk.remove(disk, name) == C.STATUS_OK and disk.sync_directory(disk) == C.STATUS_OK)
+end
+
+-- Finds the first place of a text. -> file, offset
+function files.find(disk, text)
+  for _, name in ipairs(files.segments(disk)) do
+    local at = files.read(disk, name):find(text, 1, true)
+    if at then return name, at - 1 end
+  end
+end
+
+-- Damages the record that holds a text. -> its file
+function files.spoil(disk, text)
+  local name, at = files.find(disk, text)
+  files.flip(disk, assert(name, text), at)
+  return name
+end
+
+return files

@@ -1,0 +1,41 @@
+/* replica/mend/data.h - what the files of replica/mend/ keep in struct replica. */
+#ifndef REPLICA_MEND_DATA_H
+#define REPLICA_MEND_DATA_H
+
+#include "storage/mend.h"
+
+enum { MEND_WHY_BYTES = 300, MEND_TEXT_BYTES = 640 };
+
+/* A node that has started with a damaged log (fetch.c). */
+struct mending {
+    struct mend *log;         /* NULL: the log is not damaged. Only the log thread calls it. */
+    struct mend_state state;  /* as the last job left it */
+    char why[MEND_WHY_BYTES]; /* the first damage: file, offset, what is wrong */
+    raft_index least;         /* the node cannot start with a log that ends before this entry */
+    uint64_t ask_at;          /* boot_ms at which it asks all peers again */
+    uint64_t tell_at;         /* boot_ms from which it reports that it is stuck; 0: it has */
+    size_t offers;            /* jobs with records of peers that are out */
+    node_id witness;          /* the peer whose log is checked, so that this one may be shortened; 0: none */
+    raft_index checking;      /* the entry down from which the witness has yet to read */
+    raft_index check_above;   /* and above which */
+    raft_index led_to;        /* where the log of the leader of state.term ended; 0: not known */
+    bool writing;             /* the new log is being written */
+};
+
+/* A peer's answer about the entry that is wanted. */
+enum lender { LENDER_UNASKED, LENDER_ASKED, LENDER_LACKS };
+
+/* Reads of the log that are not for replication: for peers (lend.c), and the scrub (watch.c). */
+struct lending {
+    size_t jobs;   /* for peers, that are out */
+    raft_term led; /* the last term that this node has led, in this life */
+    uint64_t scrub_rate;
+    bool scrubs;          /* a job is out */
+    raft_index scrub_at;  /* the entry that is read next, going down; 0: a pass begins */
+    uint64_t scrub_next;  /* boot_ms of the next step; 0: not set yet */
+    uint64_t scrub_began; /* boot_ms of this pass */
+    uint64_t scrubbed;    /* passes */
+    bool found;           /* damage was found, so the node starts again */
+};
+
+#endif

@@ -1,0 +1,42 @@
+/* replica/mend/fetch.h - a node with a damaged log mends it from its peers.
+ *
+ * Such a node has no core, so it neither votes nor leads nor acknowledges. It has its links. It asks all peers for the
+ * highest entry that it lacks, and takes what the chain proves (storage/mend.h). It answers such questions, too
+ * (lend.h), so nodes with different damage heal each other. When nothing is missing, it writes a new log, and starts
+ * again.
+ *
+ * An entry may be nowhere to be had: peers have compacted or replaced it. Or the node cannot know where its log ended.
+ * Then it waits for a witness: a peer whose log is at least as up to date (§5.4.1) as this one can have been. Such a log
+ * has every entry of this one that is committed, or ever will be. The witness reads its copies of the entries that this
+ * node would drop. If they are intact, the node notes in its identity how far its log may have gone, and goes on with
+ * a shorter log. The core treats that note as its log in elections, until a leader has brought the log that far
+ * (raft_restore_owed).
+ *
+ * Without an intact copy and without a witness the node waits, and says so. It changes nothing on its disk.
+ */
+#ifndef REPLICA_MEND_FETCH_H
+#define REPLICA_MEND_FETCH_H
+
+#include "replica/log/startup.h"
+#include "replica/replica.h"
+
+/* For replica_new and replica_start, if recovered->mend is set. */
+void mend_restore(struct replica *replica, const struct replica_recovered *recovered);
+void mend_start(struct replica *replica);
+
+void mend_turn(struct replica *replica);
+uint64_t mend_wake_at(const struct replica *replica);
+
+/* Takes a peer's answer to FETCH. */
+void mend_answered(struct replica *replica, node_id from, const struct message *message);
+
+/* Takes a message for the core, which is not there. */
+void mend_overheard(struct replica *replica, const struct raft_message *message);
+
+/* Takes back a job OFFER or REWRITE. */
+void mend_job_done(struct replica *replica, const struct log_job *job);
+
+/* Says in a sentence what this node's log lacks, for operators; "": nothing. `text` has MEND_TEXT_BYTES. */
+void mend_tell(const struct replica *replica, char *text);
+
+#endif

@@ -1,0 +1,61 @@
+/* replica/mend/lend.c - see replica/mend/lend.h. */
+#include "replica/mend/lend.h"
+
+#include "base/memory.h"
+#include "replica/log/log_writes.h"
+#include "replica/replica_private.h"
+#include "replica/shared/peers.h"
+#include "replica/shared/sending.h"
+
+enum { LEND_JOBS_MAX = 4, LEND_BYTES = 256 * 1024 /* of the disk for one answer: writes wait behind the read */ };
+
+void lend_asked(struct replica *replica, node_id from, const struct message_fetch *question)
+{
+    const struct mending *mending = &replica->mending;
+    if (replica->lending.jobs == LEND_JOBS_MAX || replica->stopping || mending->writing ||
+        (replica->raft == NULL && mending->log == NULL))
+        return;
+    struct log_job *job = mem_zalloc(1, sizeof *job);
+    job->type = LOG_JOB_LEND;
+    job->mend = mending->log;
+    job->for_peer = from;
+    job->fetch = *question;
+    job->first = question->first;
+    job->last = question->last;
+    job->bytes_max = LEND_BYTES;
+    replica->lending.jobs++;
+    log_submit(replica, job);
+}
+
+/* Describes this log as it is now, and not as it was at the question. The link that takes the answer leads to the
+ * peer's present life, so all that the peer got in earlier ones was sent before. */
+static void describe(const struct replica *replica, struct message_fetch *answer)
+{
+    struct raft_status raft;
+    if (replica->raft == NULL)
+        return;
+    raft_get_status(replica->raft, &raft);
+    answer->base = raft.base_index;
+    answer->durable = raft.durable_index;
+    answer->durable_term = raft_term_at(replica->raft, raft.durable_index);
+    /* A later leader may have cut entries of that term here, but none that an acknowledgement in it has committed. */
+    if (answer->durable_term == replica->lending.led && raft.last_log_term == replica->lending.led)
+        answer->led_to = raft.last_log_index;
+}
+
+void lend_read(struct replica *replica, const struct log_job *job)
+{
+    struct message message = {
+        .type = MESSAGE_FETCH,
+        .fetch = {.answer = true, .check = job->fetch.check, .first = job->range.first, .last = job->last}};
+    const struct slice records = buffer_slice(&job->records);
+    const struct peer *peer = replica_peer(replica, job->for_peer);
+    replica->lending.jobs--;
+    if (peer == NULL || !peer->mends)
+        return; /* it has started again, as an older version */
+    if (job->status != STATUS_OK || replica->lending.found)
+        return; /* this log is damaged, too: the node answers when it has started again */
+    describe(replica, &message.fetch);
+    (void)link_send_message(replica, job->for_peer, &message, &records,
+                            job->fetch.check || records.size == 0 ? 0 : 1);
+}

@@ -1,0 +1,43 @@
+/* replica/mend/mend_jobs.c - see replica/mend/mend_jobs.h. */
+#include "replica/mend/mend_jobs.h"
+
+#include <stdio.h>
+
+#include "base/planted_bug.h"
+
+/* The identity says what is owed before any entry goes. */
+static enum status rewrite(struct log_job *job, struct disk *disk)
+{
+    const bool late = PLANTED_BUG(entries_go_before_the_note_of_them);
+    enum status status = mend_shorten(job->mend);
+    if (status == STATUS_OK && mend_state(job->mend).last < job->first)
+        return STATUS_REFUSED;
+    if (status == STATUS_OK && job->identity.owed.term != 0 && !late)
+        status = identity_save(disk, &job->identity);
+    if (status == STATUS_OK)
+        status = mend_write(job->mend);
+    job->identity.mended++;
+    return status == STATUS_OK ? identity_save(disk, &job->identity) : status;
+}
+
+void mend_job_run(struct log_job *job, struct storage *storage, struct disk *disk)
+{
+    if (job->mend == NULL) {
+        job->status = storage_read_back(storage, job->first, job->last, job->bytes_max, &job->records, &job->range);
+        if (job->status != STATUS_OK)
+            snprintf(job->why, sizeof job->why, "%s", storage_why(storage));
+        return;
+    }
+    if (job->type == LOG_JOB_LEND)
+        job->status = mend_lend(job->mend, job->first, job->last, &job->records);
+    else if (job->type == LOG_JOB_OFFER)
+        job->status = mend_offer(job->mend, buffer_slice(&job->records));
+    else
+        job->status = rewrite(job, disk);
+    job->mended = mend_state(job->mend);
+    if (job->status != STATUS_OK)
+        snprintf(job->why, sizeof job->why, "%s%s", disk->error(disk),
+                 job->status == STATUS_NO_SPACE
+                     ? "; mending needs room for a copy of the entries after the snapshot"
+                     : "");
+}

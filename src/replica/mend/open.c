@@ -1,0 +1,138 @@
+/* replica/mend/open.c - see replica/mend/open.h. */
+#include "replica/mend/open.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/planted_bug.h"
+#include "replica/replica.h"
+
+/* Returns an entry that the log has had, by the note of log/committed.h; 0: none is known. A log that owes entries is
+ * known to be shorter. */
+static raft_index noted_committed(const struct mend_start *start)
+{
+    struct replica_options noted = {0};
+    if (start->identity->owed.term == 0 && !PLANTED_BUG(log_may_end_before_its_commit_note))
+        committed_load(start->disk, &noted);
+    return noted.committed_index;
+}
+
+static raft_index newest_snapshot(struct disk *disk)
+{
+    raft_index index = 0;
+    size_t count = 0;
+    return snapshot_list(disk, &index, 1, &count) == STATUS_OK && count > 0 ? index : 0;
+}
+
+/* True, with a sentence, if a log that has opened is shorter than other files show. If it is gone, storage_open has made
+ * an empty one. Without a vote, the node is refused later. */
+static bool is_short(const struct mend_start *start, const struct storage *storage, raft_index committed,
+                     struct buffer *why)
+{
+    const struct identity *identity = start->identity;
+    char text[200];
+    raft_term term = 0;
+    node_id voted_for = 0;
+    storage_vote(storage, &term, &voted_for);
+    if (term == 0 || identity->formation != FORMATION_FORMED)
+        return false;
+    if (storage_is_blank(storage) && (!identity->joined || identity->begun) &&
+        !PLANTED_BUG(snapshot_stands_for_a_missing_log))
+        snprintf(text, sizeof text,
+                 "this data directory was part of a cluster, and its log is gone (the files log-*)");
+    else if (storage_last_index(storage) < committed)
+        snprintf(text, sizeof text,
+                 "the last file log-* ends with entry %llu, and file committed says that it had entry %llu",
+                 (unsigned long long)storage_last_index(storage), (unsigned long long)committed);
+    else
+        return false;
+    buffer_append_text(why, text);
+    return true;
+}
+
+/* Reads the newest snapshot whole, because the entries that it includes will go. */
+static enum status read_snapshot(const struct mend_start *start, struct replica_recovered *recovered,
+                                 struct storage_base *last, struct buffer *why)
+{
+    char name[DISK_NAME_MAX];
+    struct snapshot_head head = {0};
+    raft_index index = 0;
+    size_t count = 0;
+    if (snapshot_list(start->disk, &index, 1, &count) != STATUS_OK)
+        return STATUS_IO;
+    if (count == 0) {
+        recovered->machine = machine_new(start->machine);
+        return STATUS_OK;
+    }
+    snapshot_name(name, index);
+    const enum status status = snapshot_build(start->disk, name, start->machine, start->progress,
+                                              &recovered->machine, &head, &recovered->configuration, why);
+    recovered->file.index = head.index;
+    recovered->cluster_id = head.cluster_id;
+    recovered->configuration_index = head.configuration_index;
+    *last = (struct storage_base){head.index, head.term, head.chain};
+    return status;
+}
+
+/* `why` says what is wrong with the log. If that cannot be mended, the reason takes the place of its advice. */
+static enum status open_damaged(const struct mend_start *start, raft_index committed,
+                                struct replica_recovered *recovered, struct buffer *why)
+{
+    struct buffer reason = {0};
+    struct storage_base snapshot = {0};
+    const uint8_t *advice = memchr(why->data, ';', why->size);
+    why->size = advice != NULL ? (size_t)(advice - why->data) : why->size;
+    enum status status = STATUS_CORRUPT;
+    if (start->identity->formation == FORMATION_FORMED)
+        status = read_snapshot(start, recovered, &snapshot, &reason);
+    else
+        buffer_append_text(&reason, "its cluster has not formed: start with an empty directory");
+    if (status == STATUS_OK)
+        status = mend_open(start->disk, start->log, &snapshot, committed, &recovered->mend, &reason);
+    if (status == STATUS_OK) {
+        snprintf(recovered->log_damage, sizeof recovered->log_damage, "%.*s", (int)why->size,
+                 (const char *)why->data);
+        buffer_clear(why);
+    } else {
+        if (reason.size == 0)
+            buffer_append_text(&reason, start->disk->error(start->disk));
+        if (slice_equal(buffer_slice(why), buffer_slice(&reason))) /* it is not the log that is damaged */
+            buffer_clear(why);
+        else
+            buffer_append_text(why, "; the log is damaged, and this node cannot mend it: ");
+        buffer_append(why, reason.data, reason.size);
+        if (recovered->machine != NULL)
+            machine_free(recovered->machine);
+        replica_recovered_close(recovered);
+        *recovered = (struct replica_recovered){0};
+    }
+    buffer_close(&reason);
+    return status;
+}
+
+enum status mend_open_state(const struct mend_start *start, struct storage **storage,
+                            struct replica_recovered *recovered, struct buffer *why)
+{
+    *storage = NULL;
+    enum status status = storage_open(start->disk, start->log, storage, why);
+    const raft_index committed = noted_committed(start);
+    bool damaged = status == STATUS_CORRUPT;
+    if (status == STATUS_OK && is_short(start, *storage, committed, why)) {
+        status = STATUS_CORRUPT;
+        damaged = true;
+    }
+    if (status == STATUS_OK && start->will_vote)
+        status = replica_check_terms(*storage, why);
+    if (status == STATUS_OK) {
+        status = replica_recover(start->disk, *storage, start->machine, start->progress, recovered, why);
+        /* The first segments are missing, or the newest snapshot is. */
+        damaged = status == STATUS_CORRUPT && storage_base(*storage).index > newest_snapshot(start->disk);
+    }
+    if (status == STATUS_OK)
+        return status;
+    if (*storage != NULL)
+        storage_close(*storage);
+    *storage = NULL;
+    *recovered = (struct replica_recovered){0};
+    return damaged ? open_damaged(start, committed, recovered, why) : status;
+}

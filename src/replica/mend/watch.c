@@ -1,0 +1,96 @@
+/* replica/mend/watch.c - see replica/mend/watch.h. */
+#include "replica/mend/watch.h"
+
+#include "base/memory.h"
+#include "base/planted_bug.h"
+#include "base/trace.h"
+#include "replica/log/log_writes.h"
+#include "replica/replica_private.h"
+#include "replica/shared/questions.h"
+#include "replica/shared/request_table.h"
+#include "replica/shared/say_hello.h"
+
+enum { STEP_BYTES = 64 * 1024 /* writes wait behind a step */, STEP_MS_LEAST = 10 };
+
+void mend_start_again(struct replica *replica)
+{
+    if (replica->stopping)
+        return;
+    replica_take_no_more(replica);
+    link_hello_all(replica); /* so that no leader hands over to it */
+    replica->env.again(replica->env.context);
+}
+
+bool mend_found_damage(struct replica *replica, const struct log_job *job)
+{
+    if ((job->type != LOG_JOB_READ && job->type != LOG_JOB_LEND) ||
+        (job->status != STATUS_CORRUPT && job->status != STATUS_NOT_FOUND))
+        return false;
+    if (!replica->lending.found)
+        LOG(LOG_WARN, "log", "%s; this node starts again, to mend its log", job->why);
+    replica->lending.found = true;
+    mend_start_again(replica);
+    return true;
+}
+
+/* --- the scrub ---------------------------------------------------------------------------------------------------- */
+
+static uint64_t time_for(const struct lending *lending, uint64_t bytes)
+{
+    const uint64_t ms = bytes * 1000 / lending->scrub_rate;
+    return ms > STEP_MS_LEAST ? ms : STEP_MS_LEAST;
+}
+
+static bool may_scrub(const struct replica *replica)
+{
+    return replica->lending.scrub_rate != 0 && !replica->lending.scrubs && !replica->stopping;
+}
+
+uint64_t mend_watch_wake_at(const struct replica *replica)
+{
+    return may_scrub(replica) ? replica->lending.scrub_next : UINT64_MAX;
+}
+
+static void scrub(struct replica *replica)
+{
+    struct lending *lending = &replica->lending;
+    if (may_scrub(replica) && lending->scrub_next == 0)
+        lending->scrub_next = replica->now.boot_ms + time_for(lending, SCRUB_PASS_BYTES);
+    if (!may_scrub(replica) || replica->now.boot_ms < lending->scrub_next)
+        return;
+    if (lending->scrub_at == 0)
+        lending->scrub_began = replica->now.boot_ms;
+    if (lending->scrub_at == 0 || lending->scrub_at > replica->persisted_index)
+        lending->scrub_at = replica->persisted_index;
+    struct log_job *job = mem_zalloc(1, sizeof *job);
+    job->type = LOG_JOB_LEND;
+    job->last = lending->scrub_at;
+    job->bytes_max = STEP_BYTES;
+    lending->scrubs = true;
+    log_submit(replica, job);
+}
+
+void mend_scrubbed(struct replica *replica, const struct log_job *job)
+{
+    struct lending *lending = &replica->lending;
+    lending->scrubs = false;
+    lending->scrub_next = replica->now.boot_ms + time_for(lending, job->range.bytes);
+    lending->scrub_at = job->range.first > 0 && !PLANTED_BUG(scrub_reads_the_end_alone) ? job->range.first - 1 : 0;
+    if (lending->scrub_at != 0 || job->status != STATUS_OK)
+        return;
+    lending->scrubbed++;
+    const uint64_t next_pass = lending->scrub_began + time_for(lending, SCRUB_PASS_BYTES);
+    lending->scrub_next = next_pass > lending->scrub_next ? next_pass : lending->scrub_next;
+}
+
+void mend_watch_turn(struct replica *replica)
+{
+    if (replica->identity.owed.term != 0 && !raft_owes(replica->raft)) {
+        LOG(LOG_INFO, "log", "the log has again all that it may have lost: this node may lead");
+        replica->identity.owed = (struct identity_owed){0};
+        log_submit_identity(replica, false);
+    }
+    if (replica_leads(replica))
+        replica->lending.led = replica->effects.term;
+    scrub(replica);
+}

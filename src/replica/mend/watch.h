@@ -1,0 +1,28 @@
+/* replica/mend/watch.h - a running node watches its log: it scrubs it, and reacts to damage that any read finds.
+ *
+ * The scrub reads all entries again, from the last one down, at replica_options.log_scrub_rate. A pass counts as at
+ * least SCRUB_PASS_BYTES, and the first one waits that long, because the start has read everything.
+ *
+ * A node that finds damage ends as if it was told to, and starts again within its process (env.again). The start mends
+ * the log (replica/mend/fetch.h).
+ */
+#ifndef REPLICA_MEND_WATCH_H
+#define REPLICA_MEND_WATCH_H
+
+#include "replica/replica.h"
+
+enum { SCRUB_PASS_BYTES = 600 * 1024 * 1024 };
+
+/* Scrubs, and takes the note of what is owed out of the identity when the log has come that far. */
+void mend_watch_turn(struct replica *replica);
+uint64_t mend_watch_wake_at(const struct replica *replica);
+
+/* Takes back the scrub's job LEND. */
+void mend_scrubbed(struct replica *replica, const struct log_job *job);
+
+/* True if a job of the log has failed because it has read damage. Then the node starts again. */
+bool mend_found_damage(struct replica *replica, const struct log_job *job);
+
+void mend_start_again(struct replica *replica);
+
+#endif

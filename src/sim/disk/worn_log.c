@@ -1,0 +1,149 @@
+/* sim/disk/worn_log.c - see sim/disk/worn_log.h. */
+#include "sim/disk/worn_log.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+#include "sim/disk/directory.h"
+#include "storage/log.h"
+
+enum { ZEROED_BLOCKS_MAX = 6 };
+
+/* Returns NULL if there is no such segment. The name keeps the inode alive. */
+static struct inode *inode_of(struct disk *disk, uint64_t number)
+{
+    struct disk_file *file = NULL;
+    char name[DISK_NAME_MAX];
+    segment_name(name, number);
+    if (disk->open(disk, name, 0, &file) != STATUS_OK)
+        return NULL;
+    struct inode *inode = file->inode;
+    disk->close(disk, file);
+    return inode;
+}
+
+/* The newest frame, or header, of all segments. */
+struct newest {
+    uint64_t number; /* of the write */
+    uint64_t segment, offset;
+    uint64_t spared; /* from this offset on; if the newest frame may be torn, that of the one before it */
+    bool next;
+};
+
+static void find_newest(const struct inode *inode, uint64_t number, struct newest *newest)
+{
+    const struct buffer *bytes = &inode->durable;
+    struct segment segment;
+    struct frame frame;
+    if (bytes->size >= DISK_BLOCK_BYTES && segment_decode(bytes->data, &segment))
+        *newest = (struct newest){.number = segment.before, .segment = number};
+    for (uint64_t at = 0; at + DISK_BLOCK_BYTES <= bytes->size; at += DISK_BLOCK_BYTES)
+        if (frame_decode(bytes->data + at, &frame) && frame.number > newest->number)
+            *newest = (struct newest){.number = frame.number,
+                                      .segment = number,
+                                      .offset = at,
+                                      .spared = frame.type != FRAME_ENTRIES ? at
+                                                : newest->segment == number ? newest->offset
+                                                                            : 0,
+                                      .next = frame.type == FRAME_NEXT};
+}
+
+static void set_bytes(struct inode *inode, uint64_t at, const uint8_t *data, size_t size)
+{
+    inode_set_bytes(&inode->durable, at, data, size);
+    inode_set_bytes(&inode->now, at, data, size);
+}
+
+static bool flip(struct inode *inode, uint64_t bytes, struct prng *prng)
+{
+    uint64_t at = prng_below(prng, bytes / DISK_BLOCK_BYTES) * DISK_BLOCK_BYTES;
+    uint64_t used = DISK_BLOCK_BYTES;
+    while (used > 1 && inode->durable.data[at + used - 1] == 0)
+        used--;
+    at += prng_below(prng, used);
+    const uint8_t byte = inode->durable.data[at] ^ (uint8_t)(1u << prng_below(prng, 8));
+    set_bytes(inode, at, &byte, 1);
+    return true;
+}
+
+static bool zero(struct inode *inode, uint64_t bytes, struct prng *prng)
+{
+    static const uint8_t zeros[DISK_BLOCK_BYTES];
+    uint64_t at = prng_below(prng, bytes / DISK_BLOCK_BYTES) * DISK_BLOCK_BYTES;
+    for (uint64_t left = prng_between(prng, 1, ZEROED_BLOCKS_MAX); left > 0 && at < bytes; left--) {
+        set_bytes(inode, at, zeros, sizeof zeros);
+        at += sizeof zeros;
+    }
+    return true;
+}
+
+static bool remove_segments(struct disk *disk, const uint64_t *numbers, size_t count)
+{
+    char name[DISK_NAME_MAX];
+    for (size_t i = 0; i < count; i++) {
+        segment_name(name, numbers[i]);
+        (void)disk->remove(disk, name);
+    }
+    (void)disk->sync_directory(disk);
+    return true;
+}
+
+static bool strike(struct disk *disk, const struct segment_numbers *all, enum wear wear, struct prng *prng)
+{
+    struct newest newest = {0};
+    struct newest before_last = {0};
+    struct segment header;
+    for (size_t i = 0; i < all->count; i++) {
+        before_last = newest;
+        find_newest(inode_of(disk, all->list[i]), all->list[i], &newest);
+    }
+    const size_t place = prng_below(prng, 2) == 0 ? all->count - 1 : (size_t)prng_below(prng, all->count);
+    const uint64_t number = all->list[place];
+    struct inode *inode = inode_of(disk, number);
+    uint64_t bytes = inode->durable.size < inode->now.size ? inode->durable.size : inode->now.size;
+    if (wear == WEAR_REMOVE_ALL)
+        return remove_segments(disk, all->list, all->count);
+    /* Something must show that the log went on: the file's header, or the next frame of the file before it. */
+    if (wear == WEAR_REMOVE)
+        return (place + 1 < all->count ? newest.segment > number : place == 0 || before_last.next) &&
+               remove_segments(disk, &number, 1);
+    const bool headed = bytes >= DISK_BLOCK_BYTES && segment_decode(inode->durable.data, &header);
+    if (headed && bytes < header.bytes)
+        return false;
+    if (wear == WEAR_CUT && headed) {
+        inode->durable.size = inode->now.size = (size_t)prng_below(prng, bytes);
+        return true;
+    }
+    bytes = number > newest.segment ? 0 : number == newest.segment && newest.spared < bytes ? newest.spared : bytes;
+    bytes -= bytes % DISK_BLOCK_BYTES;
+    if (bytes == 0 || wear == WEAR_CUT)
+        return false;
+    return wear == WEAR_FLIP ? flip(inode, bytes, prng) : zero(inode, bytes, prng);
+}
+
+bool worn_log_strike(struct disk *disk, enum wear wear, struct prng *prng)
+{
+    struct segment_numbers all = {0};
+    const bool struck =
+        segment_list(disk, "log-", &all) == STATUS_OK && all.count > 0 && strike(disk, &all, wear, prng);
+    mem_free(all.list);
+    return struck;
+}
+
+bool worn_log_holds(struct disk *disk, raft_index index, raft_term term)
+{
+    struct segment_numbers all = {0};
+    struct entry entry;
+    bool held = false;
+    if (segment_list(disk, "log-", &all) != STATUS_OK)
+        all.count = 0;
+    for (size_t i = 0; i < all.count; i++) {
+        const struct buffer *bytes = &inode_of(disk, all.list[i])->now;
+        const size_t size = bytes->size - bytes->size % DISK_BLOCK_BYTES;
+        for (size_t at = 0; at < size && !held; at += sizeof(uint64_t))
+            held = entry_decode(slice_make(bytes->data + at, size - at), &entry) == STATUS_OK &&
+                   entry.index == index && entry.term == term;
+    }
+    mem_free(all.list);
+    return held;
+}

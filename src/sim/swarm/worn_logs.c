@@ -1,0 +1,104 @@
+/* sim/swarm/worn_logs.c - in seeds with `wear`, the logs of all nodes are damaged again and again, beside the other
+ * faults: flipped bits, zeroed blocks, lost and misdirected writes, files that are cut or gone. A node may end for
+ * that only as swarm_wear_ends says. All must heal, unless replica_world_is_beyond_repair. See sim/swarm/swarm.h. */
+#include <string.h>
+
+#include "sim/disk/sim_disk.h"
+#include "sim/disk/worn_log.h"
+#include "sim/swarm/swarm_private.h"
+
+enum { SCRUB_RATE = 400 * 1024 * 1024 /* a pass in 1.5 s */, KINDS = 16 };
+
+void swarm_wear_begin(struct swarm *swarm)
+{
+    static const uint32_t rarities[] = {2, 4, 12};
+    struct prng *prng = &swarm->wear_prng;
+    prng_seed(prng, swarm->options.seed ^ UINT64_C(0x77656172)); /* "wear" */
+    if (swarm->options.wear == 0 || swarm->founders < 2)
+        return;
+    swarm->wear_rarity = rarities[prng_below(prng, sizeof rarities / sizeof *rarities)];
+    swarm->wear_ends = prng_below(prng, 2) == 0;
+    swarm->wear_blindly = prng_below(prng, 8) == 0;
+    if (prng_below(prng, 2) == 0)
+        replica_world_scrub_logs(swarm->world, SCRUB_RATE);
+}
+
+/* A directory that has yet to get its first entry is not mended: its node could not know that it had any. */
+static bool has_begun(struct disk *disk)
+{
+    struct identity identity;
+    struct buffer why = {0};
+    const bool loaded = !sim_disk_crashed(disk) && identity_load(disk, &identity, &why) == STATUS_OK;
+    buffer_close(&why);
+    return loaded && identity.formation == FORMATION_FORMED && (!identity.joined || identity.begun);
+}
+
+/* True if a leader is there, and no node knows of damage. Else more of it soon destroys all copies. */
+static bool is_sound(const struct swarm *swarm)
+{
+    for (uint32_t i = 0; i < swarm->field.nodes; i++) {
+        struct replica_world_status status;
+        replica_world_status(swarm->world, i, &status);
+        if (status.mending)
+            return false;
+    }
+    return replica_world_leader(swarm->world) != REPLICA_WORLD_NOBODY;
+}
+
+/* `ends`: the strike may destroy the end of the log. Returns whether it may have. */
+static bool strike(struct swarm *swarm, uint32_t node, bool ends, bool restart)
+{
+    static const enum wear of_ends[] = {WEAR_CUT, WEAR_CUT, WEAR_REMOVE, WEAR_REMOVE_ALL};
+    struct disk *disk = replica_world_disk(swarm->world, node);
+    const uint64_t kind = prng_below(&swarm->wear_prng, KINDS);
+    enum wear wear = kind % 2 == 0 ? WEAR_FLIP : WEAR_ZEROS;
+    if (kind < 4 && ends)
+        wear = of_ends[kind];
+    if (wear >= WEAR_CUT || restart)
+        replica_world_crash(swarm->world, node);
+    if (kind == 4 || kind == 5)
+        sim_disk_lose_write(disk, 0);
+    else if (kind == 6 || kind == 7)
+        sim_disk_misdirect_write(disk, 0);
+    else if (!has_begun(disk) || !worn_log_strike(disk, wear, &swarm->wear_prng))
+        return false;
+    swarm->report->worn++;
+    if (!replica_world_look(swarm->world, node).up && !swarm->field.joining[node] &&
+        prng_below(&swarm->wear_prng, 4) != 0)
+        (void)replica_world_start(swarm->world, node);
+    return wear >= WEAR_CUT;
+}
+
+void swarm_wear(struct swarm *swarm)
+{
+    struct prng *prng = &swarm->wear_prng;
+    if (swarm->wear_rarity == 0 || !(swarm->wear_blindly || is_sound(swarm)))
+        return;
+    const bool all = prng_below(prng, 4 * swarm->wear_rarity) == 0; /* and all start again at once */
+    bool ends = swarm->wear_ends && (!all || swarm->wear_blindly);
+    for (uint32_t i = 0; i < swarm->field.nodes; i++)
+        if ((all || prng_below(prng, swarm->wear_rarity) == 0) && has_begun(replica_world_disk(swarm->world, i)) &&
+            strike(swarm, i, ends, all || prng_below(prng, 2) == 0))
+            ends = swarm->wear_blindly;
+}
+
+bool swarm_wear_ends(struct swarm *swarm, uint32_t node, const char *why)
+{
+    if (swarm->wear_rarity != 0 && strstr(why, "the log failed: file log-") != NULL &&
+        strstr(why, "is damaged") != NULL)
+        return true;
+    if (!swarm->small_disks || strstr(why, "mending needs room") == NULL)
+        return false;
+    sim_disk_set_size(replica_world_disk(swarm->world, node), 0);
+    return true;
+}
+
+void swarm_find_wear(struct swarm *swarm)
+{
+    for (uint32_t i = 0; i < swarm->field.nodes; i++) {
+        if (!replica_world_look(swarm->world, i).up)
+            continue;
+        replica_world_crash(swarm->world, i);
+        (void)replica_world_start(swarm->world, i);
+    }
+}

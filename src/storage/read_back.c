@@ -1,0 +1,26 @@
+/* storage/read_back.c - reads a log from an entry backward, for a node that mends its own, and for the scrub. See
+ * storage/storage.h. */
+#include "storage/storage_private.h"
+
+enum status storage_read_back(struct storage *storage, raft_index first, raft_index last, uint64_t bytes_max,
+                              struct buffer *records, struct storage_range *got)
+{
+    const struct log_index *index = &storage->index;
+    const raft_index base = index_base(index).index;
+    *got = (struct storage_range){0};
+    first = first > base ? first : base + 1;
+    if (storage->failed || first > last || last > index->last.index)
+        return STATUS_OK;
+    size_t at = index_find(index, last);
+    got->bytes = frame_space(index->places[at].bytes);
+    while (index->places[at].first > first && got->bytes + frame_space(index->places[at - 1].bytes) <= bytes_max)
+        got->bytes += frame_space(index->places[--at].bytes);
+    got->first = index->places[at].first > first ? index->places[at].first : first;
+    raft_index read = 0;
+    return storage_read(storage, got->first, last, SIZE_MAX, records, &read);
+}
+
+bool storage_is_blank(const struct storage *storage)
+{
+    return storage->index.oldest == 1 && storage->index.last.index == 0;
+}

@@ -1,0 +1,252 @@
+/* storage/salvage.c - see storage/salvage.h. */
+#include "storage/salvage.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+#include "base/planted_bug.h"
+
+enum { RECORD_ALIGNMENT = 8, SEGMENT_BLOCKS_LEAST = 4 };
+
+static enum status load(struct salvage *salvage, uint64_t number)
+{
+    if (salvage->loaded == number)
+        return STATUS_OK;
+    mem_free(salvage->bytes);
+    const enum status status = segment_read(salvage->disk, number, true, &salvage->bytes, &salvage->size);
+    salvage->loaded = status == STATUS_OK ? number : 0;
+    return status;
+}
+
+/* --- records ------------------------------------------------------------------------------------------------------ */
+
+/* Moves *at to the next intact record before `to`. Returns false if there is none. */
+static bool find_record(const struct salvage *salvage, uint64_t *at, uint64_t to, struct entry *entry)
+{
+    to = to < salvage->size ? to : salvage->size;
+    for (; *at + ENTRY_HEADER_BYTES <= to; *at += RECORD_ALIGNMENT) {
+        uint64_t head = 0;
+        memcpy(&head, salvage->bytes + *at, sizeof head);
+        if (head != 0 && entry_decode(slice_make(salvage->bytes + *at, (size_t)(to - *at)), entry) == STATUS_OK)
+            return true;
+    }
+    return false;
+}
+
+static void find_runs(struct salvage *salvage)
+{
+    struct entry entry;
+    struct salvage_run *run = NULL;
+    uint64_t chain = 0;
+    size_t bytes = 0;
+    for (uint64_t at = 0; find_record(salvage, &at, salvage->size, &entry); at += entry.size) {
+        if (run == NULL || bytes >= SALVAGE_RUN_BYTES || entry.index != run->last + 1 ||
+            entry_chain(slice_make(salvage->bytes + at, entry.size), chain) != entry.chain) {
+            MEM_RESERVE(salvage->runs, salvage->runs_capacity, salvage->runs_count + 1);
+            run = &salvage->runs[salvage->runs_count++];
+            *run = (struct salvage_run){.segment = salvage->loaded, .from = at, .first = entry.index};
+            bytes = 0;
+        }
+        run->to = at + entry.size;
+        run->last = run->stood = entry.index;
+        run->last_term = entry.term;
+        chain = entry.chain;
+        bytes += entry.size;
+    }
+}
+
+enum status salvage_read(struct salvage *salvage, const struct salvage_run *run, raft_index first, raft_index last,
+                         struct buffer *records)
+{
+    struct entry entry;
+    const enum status status = load(salvage, run->segment);
+    for (uint64_t at = run->from; status == STATUS_OK && find_record(salvage, &at, run->to, &entry);
+         at += entry.size)
+        if (entry.index >= first && entry.index <= last)
+            buffer_append(records, salvage->bytes + at, entry.size);
+    return status;
+}
+
+/* --- frames ------------------------------------------------------------------------------------------------------- */
+
+/* The findings in the files so far, which the next one must fit. */
+struct survey {
+    struct salvage *salvage;
+    uint64_t end_number; /* write number after which the log ended with salvage->end */
+    bool next;           /* the last file ends with a next frame, for this salt: */
+    uint64_t next_salt;
+    bool foreign; /* a file contradicts those before it */
+};
+
+static void add_flaw(struct salvage *salvage, raft_index index, uint64_t offset)
+{
+    MEM_RESERVE(salvage->flaws, salvage->flaws_capacity, salvage->flaws_count + 1);
+    salvage->flaws[salvage->flaws_count++] =
+        (struct salvage_flaw){.index = index, .segment = salvage->loaded, .offset = offset};
+}
+
+/* Notes the configurations among a frame's records, and the first damaged record. */
+static void see_entries(struct salvage *salvage, uint64_t offset, const struct frame *frame)
+{
+    struct entry entry;
+    uint64_t at = offset + FRAME_HEADER_BYTES;
+    for (raft_index index = frame->first; index <= frame->last; index++, at += entry.size) {
+        if (at > salvage->size ||
+            entry_decode(slice_make(salvage->bytes + at, (size_t)(salvage->size - at)), &entry) != STATUS_OK ||
+            entry.index != index) {
+            add_flaw(salvage, index, at);
+            return;
+        }
+        if (entry.kind != ENTRY_CONFIGURATION)
+            continue;
+        salvage->configuration_index = index;
+        buffer_clear(&salvage->configuration);
+        buffer_append(&salvage->configuration, entry.payload.data, entry.payload.size);
+    }
+}
+
+static void see_cut(struct salvage *salvage, uint64_t offset, raft_index last)
+{
+    for (size_t i = 0; i < salvage->runs_count; i++) {
+        struct salvage_run *run = &salvage->runs[i];
+        if ((run->segment < salvage->loaded || run->from < offset) && run->stood > last)
+            run->stood = last;
+    }
+}
+
+/* True if a frame at `offset` is newer than the write with this number. */
+static bool frame_after(const struct salvage *salvage, uint64_t offset, uint64_t number, struct frame *frame)
+{
+    return offset + DISK_BLOCK_BYTES <= salvage->size && frame_decode(salvage->bytes + offset, frame) &&
+           frame->number > number;
+}
+
+/* Goes through the frames that have this salt. Returns the offset behind the newest; 0: there is none. */
+static uint64_t see_frames(struct survey *survey, uint64_t salt)
+{
+    struct salvage *salvage = survey->salvage;
+    const uint64_t before = salvage->write_number;
+    uint64_t behind = 0;
+    struct frame frame;
+    for (uint64_t offset = 0; offset < salvage->size; offset += DISK_BLOCK_BYTES) {
+        if (!frame_after(salvage, offset, before, &frame) || frame.salt != salt)
+            continue;
+        if (!frame_makes_sense(&frame)) {
+            survey->foreign = true;
+            continue;
+        }
+        if (frame.type == FRAME_ENTRIES)
+            see_entries(salvage, offset, &frame);
+        if (frame.type == FRAME_CUT || frame.type == FRAME_RESET)
+            see_cut(salvage, offset, frame.last);
+        if (frame.type != FRAME_NEXT && frame.number > survey->end_number) {
+            survey->end_number = frame.number;
+            salvage->end = (struct storage_base){frame.last, frame.last_term, frame.last_chain};
+        }
+        if (frame.number <= salvage->write_number)
+            continue;
+        salvage->write_number = frame.number;
+        survey->next = frame.type == FRAME_NEXT;
+        survey->next_salt = frame.first;
+        behind = offset + frame_space(frame.bytes);
+    }
+    return behind;
+}
+
+/* True if the file has a frame that is newer than `number`, with another salt than `salt`. NULL: with any. */
+static bool has_other_frames(const struct salvage *salvage, uint64_t number, const uint64_t *salt)
+{
+    struct frame frame;
+    for (uint64_t offset = 0; offset < salvage->size; offset += DISK_BLOCK_BYTES)
+        if (frame_after(salvage, offset, number, &frame) && (salt == NULL || frame.salt != *salt))
+            return true;
+    return false;
+}
+
+/* Finds the salt of a file without a header in its first frame. No user's bytes can be in that place. */
+static bool guess_salt(const struct salvage *salvage, uint64_t *salt)
+{
+    struct frame first;
+    if (!frame_after(salvage, DISK_BLOCK_BYTES, salvage->write_number, &first))
+        return false;
+    *salt = first.salt;
+    return !has_other_frames(salvage, first.number, salt);
+}
+
+/* True if the file looks like one whose header a crash has kept from being written. */
+static bool is_blank(const struct salvage *salvage)
+{
+    return salvage->size >= SEGMENT_BLOCKS_LEAST * DISK_BLOCK_BYTES && salvage->bytes[0] == 0 &&
+           memcmp(salvage->bytes, salvage->bytes + 1, DISK_BLOCK_BYTES - 1) == 0;
+}
+
+/* Finds out where the log ended, if the loaded file is its last one. */
+static void see_file(struct survey *survey, bool adjacent)
+{
+    struct salvage *salvage = survey->salvage;
+    const bool announced = adjacent && survey->next;
+    const bool ended_before =
+        announced ? survey->end_number + 1 == salvage->write_number : adjacent && salvage->end_known;
+    struct segment segment;
+    uint64_t salt = survey->next_salt;
+    const bool header = salvage->size >= DISK_BLOCK_BYTES && segment_decode(salvage->bytes, &segment);
+    survey->next = salvage->end_known = false;
+    if (header && (segment.number != salvage->loaded || segment.before < salvage->write_number ||
+                   (announced && segment.salt != salt) || segment.base.index > RAFT_NUMBER_MAX)) {
+        survey->foreign = true;
+        return;
+    }
+    if (header) {
+        salt = segment.salt;
+        salvage->end = segment.base;
+        salvage->write_number = survey->end_number = segment.before;
+    } else if (!announced && !guess_salt(salvage, &salt)) {
+        salvage->end_known =
+            ended_before && is_blank(salvage) && !has_other_frames(salvage, salvage->write_number, NULL);
+        return;
+    }
+    const uint64_t behind = see_frames(survey, salt);
+    if (behind == 0 && !header) {
+        salvage->end_known = ended_before && is_blank(salvage);
+        return;
+    }
+    /* Zeros before the end of a short file prove nothing: frames may have been lost with the rest. Without a header, the
+     * place of the next frame must be there. */
+    const uint64_t next_frame = behind > 0 ? behind : DISK_BLOCK_BYTES;
+    const bool whole = next_frame < salvage->size && (!header || salvage->size >= segment.bytes);
+    salvage->end_known = (!survey->next || PLANTED_BUG(missing_last_segment_ends_the_log)) &&
+                         (whole || PLANTED_BUG(short_segment_ends_the_log));
+    for (size_t i = salvage->runs_count; i-- > 0 && salvage->runs[i].segment == salvage->loaded;)
+        if (salvage->runs[i].from >= next_frame)
+            salvage->runs[i].stood = 0;
+}
+
+enum status salvage_open(struct disk *disk, struct salvage *salvage)
+{
+    struct segment_numbers numbers = {0};
+    struct survey survey = {.salvage = salvage};
+    *salvage = (struct salvage){.disk = disk};
+    enum status status = segment_list(disk, "log-", &numbers);
+    for (size_t i = 0; i < numbers.count && status == STATUS_OK; i++) {
+        status = load(salvage, numbers.list[i]);
+        if (status != STATUS_OK)
+            break;
+        find_runs(salvage);
+        see_file(&survey, i > 0 && numbers.list[i] == salvage->newest + 1);
+        salvage->newest = numbers.list[i];
+    }
+    mem_free(numbers.list);
+    /* A first segment without entries was made in place of a log that is gone. */
+    if (survey.foreign || (salvage->newest == 1 && salvage->end.index == 0))
+        salvage->end_known = false;
+    return status;
+}
+
+void salvage_close(struct salvage *salvage)
+{
+    mem_free(salvage->runs);
+    mem_free(salvage->flaws);
+    mem_free(salvage->bytes);
+    buffer_close(&salvage->configuration);
+    *salvage = (struct salvage){0};
+}

@@ -1,0 +1,30 @@
+/* wire/fetch.h - the body of the message FETCH, by which a node with a damaged log asks for entries, and is answered
+ * (replica/mend/fetch.h). Only a node whose HELLO says `mends` gets one.
+ *
+ * It is a MessagePack list of the fields below. The records of an answer follow the body.
+ */
+#ifndef WIRE_FETCH_H
+#define WIRE_FETCH_H
+
+#include "raft/types.h"
+#include "wire/pack.h"
+
+struct message_fetch {
+    bool answer;
+    bool check; /* the entries are only read, to see that they are intact; none is sent */
+    /* A question is for the entry `last`, and as many before it as the other node likes, down to `first`. An answer
+     * repeats `last`, and says from where it has read; 0: it has read nothing, or its log is damaged, too. */
+    raft_index first, last;
+    /* In an answer, the sender's log. All 0: it is damaged. */
+    raft_index base;    /* it begins after this entry */
+    raft_index durable; /* its last durable entry, */
+    raft_term durable_term;
+    raft_index led_to; /* not 0: the sender has led durable_term, and its log ends with this entry of it */
+};
+
+void fetch_pack(const struct message_fetch *fetch, struct buffer *out);
+
+/* Returns INVALID for any other form, and for a number above RAFT_NUMBER_MAX. Skips fields of newer versions. */
+enum status fetch_unpack(struct slice body, struct message_fetch *fetch) MUST_USE;
+
+#endif
