@@ -1,5 +1,5 @@
 -- sim/planted_mend_bugs.lua: the planted bugs that show when a log is damaged and mended, and what finds each. See sim/planted_bugs.lua.
-local FILES, NODES = 'spec/fault/mend_spec.lua', 'spec/sim/replica_mend_spec.lua'
+local FILES, NODES, BOTH = 'spec/fault/mend_spec.lua', 'spec/sim/replica_mend_spec.lua', 'spec/sim/replica_disks_spec.lua'
 
 return {
   { 'rot_in_padding_is_damage', 'a frame whose padding has rotted counts as damaged, or as torn', FILES },
@@ -25,4 +25,6 @@ return {
   { 'shortened_log_counts_as_older_copy', 'the leader ends a node that has mended its log, as an older copy', NODES },
   { 'damaged_node_hides_its_term', 'a node waits for a witness for ever, because the leader is of an earlier term', NODES },
   { 'scrub_reads_the_end_alone', 'the scrub never comes to the older entries of the log', NODES },
+  { 'scrub_of_a_long_log_never_rests', 'one pass over a long log follows the other at once', NODES },
+  { 'damaged_snapshot_stands_for_entries', 'a node drops intact entries that its witness has in a damaged snapshot alone', BOTH },
 }

@@ -66,8 +66,6 @@ return {
   { 'start_removes_the_only_snapshot', 'a node without a state removes its snapshot files at the start', 'spec/sim/replica_spoiled_spec.lua' },
   { 'any_older_snapshot_will_do',
     'a node begins with an older snapshot that its log does not go on from', 'spec/sim/replica_spoiled_spec.lua' },
-  { 'missing_entries_count_as_committed',
-    'entries that are gone with a file count as committed, though nothing shows it', 'spec/sim/replica_spoiled_spec.lua' },
   { 'any_head_will_do', 'a node begins at the head of a damaged snapshot that does not fit its log', 'spec/sim/replica_spoiled_spec.lua' },
   { 'short_log_replaces_a_snapshot', 'a log that ends before a damaged snapshot takes its place', 'spec/sim/replica_spoiled_spec.lua' },
   { 'damaged_snapshot_stays_after_a_rebuild',

@@ -71,6 +71,20 @@ describe('a node that has lost its state', function()
   end)
 end)
 
+describe('a node that mends its log', function()
+  it('does not take its cluster for open to all', function()
+    local w = W.formed {}
+    assert.is_true(w:call(w:leader(), 'tidelock.tokens', 'anna', HASH, { counter = 'read' }, 0).ok)
+    w:run(100)
+    w:crash(0)
+    require('spec.support.log_files').flip(W.C.replica_world_disk(w.world, 0), 'log-00000001', 9)
+    w:start(0)
+    assert.is_true(w:status(0).mending)
+    assert.equal(tonumber(C.ERROR_NO_LEADER), (refused(w, 0, nil, 'tidelock.notable', W.pack {})))
+    assert.is_nil(refused(w, 0, nil, 'tidelock.status', W.pack {}))
+  end)
+end)
+
 describe('a session', function()
   it('serves the token that opened it, and who needs none', function()
     local w = W.formed {}

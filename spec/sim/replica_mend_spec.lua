@@ -242,6 +242,20 @@ describe('nodes with damaged logs', function()
     heals(w, 30)
   end)
 
+  it('rest between the passes of their scrub, however long one takes', function()
+    core.load('replica/replica_private.h', 'sim/cluster/world_private.h')
+    local w, busy = W.new { nodes = 1 }, 0
+    C.replica_world_scrub_logs(w.world, 2 ^ 40)
+    w:start_all()
+    w:ready()
+    note(w, 1, 60)
+    for _ = 1, 2000 do
+      w:run(1)
+      if w.world.nodes[0].replica.lending.scrub_at ~= 0 then busy = busy + 1 end
+    end
+    assert.is_true(busy > 0 and busy < 300, busy)
+  end)
+
   it('forget nothing that they owe, at whichever step of mending the power fails', function()
     for step = 1, 100 do
       local w, _, node = noted { seed = step }

@@ -57,7 +57,7 @@ describe('a restored cluster', function()
 
   it('mends the restored snapshot of a node by one that says who the members are', function()
     local S = require 'spec.support.spoiled'
-    for _, how in ipairs { 'body', 'head' } do
+    for _, how in ipairs { 'body', 'head', 'gone' } do
       local w = W.new()
       restore(w, old())
       w:start_all()

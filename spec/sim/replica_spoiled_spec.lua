@@ -50,12 +50,12 @@ describe('a node whose newest snapshot is damaged at its start', function()
     end
   end)
 
-  for _, how in ipairs { 'body', 'head', 'cut', 'empty', 'gone' } do
+  for _, how in ipairs { 'body', 'head', 'cut', 'empty' } do
     it('takes the state of the leader: ' .. how, function()
       local w = S.world()
       local node = follower(w)
       restart(w, node, how)
-      says(parked_why(w, node), how == 'gone' and 'a file snapshot-* or log-* is missing' or 'file snapshot-')
+      says(parked_why(w, node), 'file snapshot-')
       w:until_true('it has a state', function() return not w:status(node).parked end)
       assert.equal(1, facts(w, node).damaged)
       S.heals(w, node)
@@ -218,16 +218,6 @@ describe('a node whose newest snapshot is damaged at its start', function()
     S.put(w, node, S.name(S.files(other, 0)[1]), S.bytes(other, 0):sub(1, -300))
     assert.is_false(w:start(node))
     says(w:fatal(node), 'it ends with another entry than the log has there')
-  end)
-
-  it('is refused if the file is gone, and nothing shows that what the log lacks was committed', function()
-    local w = S.world()
-    local node = follower(w)
-    S.stop(w, node)
-    S.spoil(w, node, 'gone')
-    S.put(w, node, 'committed', '')
-    assert.is_false(w:start(node))
-    says(w:fatal(node), 'nothing here shows that the entries before the log\'s first were committed')
   end)
 end)
 

@@ -71,7 +71,8 @@ end
 -- Whether a node serves, and the snapshot that counts there is whole.
 function S.is_well(w, node)
   local status = w:status(node)
-  return status.up and not status.parked and (status.snapshot == 0 or snapshots.read(S.disk(w, node), S.name(status.snapshot)) ~= nil)
+  return status.raft and not status.parked and not status.owes and not status.stopping and
+    (status.snapshot == 0 or snapshots.read(S.disk(w, node), S.name(status.snapshot)) ~= nil)
 end
 
 -- Waits until the node is well, and expects every acknowledged write there, also after one more crash, with nothing fetched for it.

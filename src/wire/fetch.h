@@ -16,7 +16,7 @@ struct message_fetch {
      * repeats `last`, and says from where it has read; 0: it has read nothing, or its log is damaged, too. */
     raft_index first, last;
     /* In an answer, the sender's log. All 0: it is damaged. */
-    raft_index base;    /* it begins after this entry */
+    raft_index base;    /* it begins after this entry; 0 also if its snapshot is damaged */
     raft_index durable; /* its last durable entry, */
     raft_term durable_term;
     raft_index led_to; /* not 0: the sender has led durable_term, and its log ends with this entry of it */

@@ -21,7 +21,7 @@ struct start {
     struct snapshot_head head; /* of the snapshot that the node begins with */
 };
 
-static enum status say_terms(struct buffer *why, const char *format, uint64_t first, uint64_t second)
+static enum status say_numbers(struct buffer *why, const char *format, uint64_t first, uint64_t second)
 {
     char text[400];
     snprintf(text, sizeof text, format, (unsigned long long)first, (unsigned long long)second);
@@ -39,7 +39,7 @@ enum status replica_check_terms(const struct storage *storage, struct buffer *wh
     storage_vote(storage, &term, &voted_for);
     for (size_t i = 0; i < count; last = runs[i++].term)
         if (runs[i].term < last)
-            return say_terms(
+            return say_numbers(
                 why,
                 "entry %llu of the log is of term %llu, and the one before it of a later one; the log is "
                 "damaged: set the directory aside and let the node join anew",
@@ -47,7 +47,7 @@ enum status replica_check_terms(const struct storage *storage, struct buffer *wh
     /* Both are written together, the vote first. */
     if (count == 0 || last <= term || PLANTED_BUG(start_with_vote_older_than_log))
         return STATUS_OK;
-    return say_terms(
+    return say_numbers(
         why,
         "file vote is of term %llu, and the log has entries of term %llu: an older copy of the file was put "
         "back, so this node cannot know what it promised since; put the newer one back, or set the "
@@ -110,7 +110,7 @@ static enum status load(struct start *start, raft_index index, struct buffer *wh
     return STATUS_OK;
 }
 
-/* --- when the newest snapshot is damaged or missing ------------------------------------------------------------------------ */
+/* --- when the newest snapshot is damaged ----------------------------------------------------------------------------------- */
 
 /* Whether the disk has spoiled the newest file; if so, notes where. A file whose checksums agree is not damaged, whatever
  * kept it from being loaded: other nodes would send the same. */
@@ -186,19 +186,6 @@ static bool load_older(struct start *start)
     return loaded;
 }
 
-/* Whether the entry before the log's first is known to be committed. Without a snapshot that says so, the log's first files
- * may be what is missing, with entries that a later leader replaces. */
-static bool is_base_committed(const struct start *start)
-{
-    struct replica_options noted = {0};
-    struct storage_base at;
-    if (start->count > 0 && start->indexes[0] >= storage_base(start->storage).index)
-        return true;
-    committed_load(start->disk, &noted);
-    return (find_entry(start->storage, noted.committed_index, &at) && at.term == noted.committed_term) ||
-           PLANTED_BUG(missing_entries_count_as_committed);
-}
-
 static uint64_t size_of(struct disk *disk, raft_index index)
 {
     char name[DISK_NAME_MAX];
@@ -225,13 +212,10 @@ static enum status begin_lost(struct start *start, struct buffer *why)
 {
     struct replica_recovered *recovered = start->recovered;
     const struct storage_base base = storage_base(start->storage);
-    const raft_index newest = start->count > 0 ? start->indexes[0] : 0;
+    const raft_index newest = start->indexes[0];
     struct machine_options options = *start->options;
     char text[RECOVERED_DAMAGE_BYTES];
-    if (!is_base_committed(start))
-        return refuse(start, "; nothing here shows that the entries before the log's first were committed", why);
-    recovered->headless =
-        newest < base.index || !read_head(start->disk, newest, &start->head, &recovered->configuration);
+    recovered->headless = !read_head(start->disk, newest, &start->head, &recovered->configuration);
     if (recovered->headless)
         start->head = (struct snapshot_head){.index = base.index, .term = base.term, .chain = base.chain};
     else if (!log_goes_on_from(start->storage, newest, &start->head) && !PLANTED_BUG(any_head_will_do))
@@ -265,25 +249,19 @@ static enum status do_without_newest(struct start *start, struct buffer *why)
     return STATUS_OK;
 }
 
-/* The log begins after the newest snapshot's last entry, or there is no snapshot. */
-static enum status do_without_any(struct start *start, struct buffer *why)
-{
-    snprintf(start->recovered->damage, RECOVERED_DAMAGE_BYTES,
-             "a file snapshot-* or log-* is missing: the log begins after entry %llu, but the newest snapshot here "
-             "ends with entry %llu",
-             (unsigned long long)storage_base(start->storage).index,
-             (unsigned long long)(start->count > 0 ? start->indexes[0] : 0));
-    return begin_lost(start, why);
-}
-
 /* --- the start ------------------------------------------------------------------------------------------------------------- */
 
 static enum status find_state(struct start *start, struct buffer *why)
 {
     const size_t said = why->size;
-    if ((start->count > 0 ? start->indexes[0] : 0) < storage_base(start->storage).index)
-        return do_without_any(start, why);
-    const enum status status = start->count > 0 ? load(start, start->indexes[0], why) : STATUS_OK;
+    const raft_index base = storage_base(start->storage).index;
+    const raft_index newest = start->count > 0 ? start->indexes[0] : 0;
+    if (newest < base)
+        return say_numbers(why,
+                           "a file snapshot-* or log-* is missing: the log begins after entry %llu, but the newest "
+                           "snapshot here ends with entry %llu; put the file back",
+                           base, newest);
+    const enum status status = start->count > 0 ? load(start, newest, why) : STATUS_OK;
     if (status != STATUS_OK && is_damaged(start)) {
         why->size = said;
         return do_without_newest(start, why);

@@ -4,6 +4,8 @@
 
 #include "storage/mend.h"
 
+#define MEND_ASK_ANOTHER "this node mends its damaged log; ask another"
+
 enum { MEND_WHY_BYTES = 300, MEND_TEXT_BYTES = 640 };
 
 /* A node that has started with a damaged log (fetch.c). */

@@ -2,6 +2,7 @@
 #include "replica/mend/lend.h"
 
 #include "base/memory.h"
+#include "base/planted_bug.h"
 #include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
@@ -27,6 +28,14 @@ void lend_asked(struct replica *replica, node_id from, const struct message_fetc
     log_submit(replica, job);
 }
 
+/* A witness answers for the entries before its log by its snapshot, so that must not be known as damaged. */
+static bool has_snapshot(const struct replica *replica)
+{
+    const struct snapshots *snapshots = &replica->snapshots;
+    return snapshots->files_count > 0 &&
+           (snapshots->files[0].index != snapshots->damaged || PLANTED_BUG(damaged_snapshot_stands_for_entries));
+}
+
 /* Describes this log as it is now, and not as it was at the question. The link that takes the answer leads to the
  * peer's present life, so all that the peer got in earlier ones was sent before. */
 static void describe(const struct replica *replica, struct message_fetch *answer)
@@ -35,7 +44,7 @@ static void describe(const struct replica *replica, struct message_fetch *answer
     if (replica->raft == NULL)
         return;
     raft_get_status(replica->raft, &raft);
-    answer->base = raft.base_index;
+    answer->base = has_snapshot(replica) ? raft.base_index : 0;
     answer->durable = raft.durable_index;
     answer->durable_term = raft_term_at(replica->raft, raft.durable_index);
     /* A later leader may have cut entries of that term here, but none that an acknowledgement in it has committed. */

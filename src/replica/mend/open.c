@@ -50,7 +50,8 @@ static bool is_short(const struct mend_start *start, const struct storage *stora
     return true;
 }
 
-/* Reads the newest snapshot whole, because the entries that it includes will go. */
+/* Reads the newest snapshot whole, because the entries that it includes will go. No other takes the place of a damaged
+ * one: only a sound log can show that it fits. */
 static enum status read_snapshot(const struct mend_start *start, struct replica_recovered *recovered,
                                  struct storage_base *last, struct buffer *why)
 {
@@ -71,6 +72,8 @@ static enum status read_snapshot(const struct mend_start *start, struct replica_
     recovered->cluster_id = head.cluster_id;
     recovered->configuration_index = head.configuration_index;
     *last = (struct storage_base){head.index, head.term, head.chain};
+    if (status == STATUS_CORRUPT)
+        buffer_append_text(why, REPLICA_SNAPSHOT_ADVICE);
     return status;
 }
 

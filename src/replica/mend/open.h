@@ -15,8 +15,9 @@ struct mend_start {
 };
 
 /* Opens the log and the newest snapshot, as storage_open, replica_check_terms and replica_recover do. If the log is
- * damaged or gone, and the other files are sound, *storage is NULL, and recovered->mend is for replica_new, which takes
- * it over. Returns OK, or their errors with a sentence in `why`; then there is nothing to free. */
+ * damaged or gone, or begins after the snapshot, and the other files are sound, *storage is NULL, and
+ * recovered->mend is for replica_new, which takes it over. Returns OK, or their errors with a sentence in `why`; then
+ * there is nothing to free. */
 enum status mend_open_state(const struct mend_start *start, struct storage **storage,
                             struct replica_recovered *recovered, struct buffer *why) MUST_USE;
 

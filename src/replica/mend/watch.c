@@ -11,6 +11,7 @@
 #include "replica/shared/say_hello.h"
 
 enum { STEP_BYTES = 64 * 1024 /* writes wait behind a step */, STEP_MS_LEAST = 10 };
+enum { PASS_PARTS = 10 /* passes take one part of the time at most, however long the log is */ };
 
 void mend_start_again(struct replica *replica)
 {
@@ -79,7 +80,10 @@ void mend_scrubbed(struct replica *replica, const struct log_job *job)
     if (lending->scrub_at != 0 || job->status != STATUS_OK)
         return;
     lending->scrubbed++;
-    const uint64_t next_pass = lending->scrub_began + time_for(lending, SCRUB_PASS_BYTES);
+    const uint64_t least = time_for(lending, SCRUB_PASS_BYTES);
+    const uint64_t rested = PASS_PARTS * (replica->now.boot_ms - lending->scrub_began);
+    const uint64_t next_pass =
+        lending->scrub_began + (rested > least && !PLANTED_BUG(scrub_of_a_long_log_never_rests) ? rested : least);
     lending->scrub_next = next_pass > lending->scrub_next ? next_pass : lending->scrub_next;
 }
 

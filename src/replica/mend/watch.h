@@ -1,7 +1,8 @@
 /* replica/mend/watch.h - a running node watches its log: it scrubs it, and reacts to damage that any read finds.
  *
  * The scrub reads all entries again, from the last one down, at replica_options.log_scrub_rate. A pass counts as at
- * least SCRUB_PASS_BYTES, and the first one waits that long, because the start has read everything.
+ * least SCRUB_PASS_BYTES, and the first one waits that long, because the start has read everything. After a pass the scrub
+ * rests at least nine times as long as that took, so that a long log does not keep an idle node awake.
  *
  * A node that finds damage ends as if it was told to, and starts again within its process (env.again). The start mends
  * the log (replica/mend/fetch.h).

@@ -181,21 +181,23 @@ static bool is_behind(const struct replica *replica)
            !PLANTED_BUG(restarted_node_denies_new_tokens);
 }
 
-static bool refuse_for_now(struct replica_refusal *refusal)
+static bool refuse_for_now(const struct replica *replica, struct replica_refusal *refusal)
 {
     refusal->code = ERROR_NO_LEADER;
     (void)snprintf(
-        refusal->why, sizeof refusal->why,
-        "this node does not know yet who may do this, as it has not caught up with a leader: try again, or "
-        "ask another");
+        refusal->why, sizeof refusal->why, "%s",
+        replica->mending.log != NULL
+            ? MEND_ASK_ANOTHER
+            : "this node does not know yet who may do this, as it has not caught up with a leader: try again, or "
+              "ask another");
     return false;
 }
 
-/* Without its state, a node cannot know whether a row limits clients without a token, and the leader trusts what it
- * forwards. So it takes only requests about the cluster that any role may make. */
+/* Without its state or its log, a node cannot know whether a row limits clients without a token, and the leader trusts
+ * what it forwards. So it takes only requests about the cluster that any role may make. */
 static bool admits_without_row(const struct replica *replica, const struct request *request)
 {
-    if (!replica->rebuilding.lost || PLANTED_BUG(node_without_state_admits_all))
+    if ((!replica->rebuilding.lost && replica->mending.log == NULL) || PLANTED_BUG(node_without_state_admits_all))
         return true;
     const struct need need = of_host(request);
     return need.role <= ACCESS_READ && need.mount.size == 0;
@@ -239,11 +241,11 @@ bool replica_admits(const struct replica *replica, const struct replica_caller *
     } else {
         user = access_by_name(replica->access, slice_text(ACCESS_ANONYMOUS), now_ms);
         if (user == NULL && !caller->closed)
-            return admits_without_row(replica, request) || refuse_for_now(refusal);
+            return admits_without_row(replica, request) || refuse_for_now(replica, refusal);
     }
     return may(replica, user, request, slice_equal(request->name, slice_text("tidelock.batch")), refusal->why,
                sizeof refusal->why) ||
-           (user == NULL && is_behind(replica) && refuse_for_now(refusal));
+           (user == NULL && is_behind(replica) && refuse_for_now(replica, refusal));
 }
 
 bool access_admits_forwarded(const struct replica *replica, const struct request *request, bool batch, char *why,

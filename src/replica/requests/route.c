@@ -214,7 +214,7 @@ void request_route(struct replica *replica, uint64_t token)
     if (request->ready && ready_refuse(replica, request))
         return;
     if (replica->mending.log != NULL)
-        request_fail(replica, request, ERROR_NO_LEADER, "this node mends its damaged log; ask another");
+        request_fail(replica, request, ERROR_NO_LEADER, MEND_ASK_ANOTHER);
     else if (request->ready && PLANTED_BUG(ready_without_asking_the_leader))
         ready_answer(replica, request);
     else if (request->ready)

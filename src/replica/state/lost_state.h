@@ -1,4 +1,4 @@
-/* replica/state/lost_state.h - a node that starts without a state, because its snapshot is damaged or missing.
+/* replica/state/lost_state.h - a node that starts without a state, because its snapshot is damaged.
  *
  * Raft's promises are about the log and the vote. The entries before the log's first are committed, so a node that cannot
  * show them is like any node that is parked: it stores, acknowledges and votes, and leads only to hand over. It asks the

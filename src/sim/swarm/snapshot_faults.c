@@ -15,11 +15,11 @@ enum {
 };
 
 /* In every thirteenth seed, and whenever the fault is asked for by name. Not where members come and go: count_copies takes
- * every node for a voter. */
+ * every node for a voter. Not where logs wear: a node with both kinds of damage refuses to start. */
 bool swarm_spoils(const struct swarm *swarm)
 {
     const struct swarm_options *options = &swarm->options;
-    if (options->workload.deploy == NULL || options->churn != 0)
+    if (options->workload.deploy == NULL || options->churn != 0 || options->wear != 0)
         return false;
     return options->faults == UINT64_MAX ? options->seed % 13 == 11 && options->seed % 16 != 3
                                          : (options->faults >> fault_named("snapshot-rot") & 1) != 0;

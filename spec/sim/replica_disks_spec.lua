@@ -1,0 +1,144 @@
+-- Damaged logs (sim/replica_mend_spec.lua) and damaged snapshots (sim/replica_spoiled_spec.lua) in one cluster, and on one node.
+local S, files, R = require 'spec.support.spoiled', require 'spec.support.log_files', require 'spec.support.restored'
+local C = require('spec.support.replicas').C
+
+local function note(w, text)
+  assert.is_true(w:call(w:leader(), 'counter.note', text).ok)
+  S.add(w, 1)
+  w:run(60) -- and the logs are marked
+end
+
+-- Every node has a snapshot, and the entry 'after' behind it. -> the world, its leader, the two others
+local function noted()
+  local w = S.world()
+  note(w, 'after')
+  local leader = w:leader()
+  return w, leader, (leader + 1) % 3, (leader + 2) % 3
+end
+
+local function crash_all(w) for node = 0, 2 do w:crash(node) end end
+local function all_heal(w) for node = 0, 2 do S.heals(w, node) end end
+
+-- -> the bytes of each file of a node but its identity, by its name
+local function contents(w, node)
+  local all = {}
+  for _, name in ipairs(R.files(S.disk(w, node))) do all[name] = files.read(S.disk(w, node), name) end
+  all.identity = nil -- it counts the starts
+  return all
+end
+
+describe('a node whose log begins after its snapshot', function()
+  it('mends its log, whether the snapshot is gone or the first file of the log', function()
+    for _, gone in ipairs { 'snapshot', 'log' } do
+      local w, _, node = noted()
+      S.add(w, 15)
+      w:crash(node)
+      local disk = S.disk(w, node)
+      files.remove(disk, gone == 'log' and files.segments(disk)[1] or S.name(S.files(w, node)[1]))
+      w:start(node)
+      assert.is_true(w:status(node).mending, gone)
+      S.heals(w, node)
+    end
+  end)
+
+  it('keeps its log while no node has a snapshot, and all heal when one is put back', function()
+    local w = noted()
+    local index, bytes
+    crash_all(w)
+    for node = 0, 2 do index, bytes = S.spoil(w, node, 'gone') end
+    w:start_all()
+    w:run(2000)
+    for node = 0, 2 do assert.truthy(w:status(node).mending and files.find(S.disk(w, node), 'after')) end
+    w:crash(2)
+    S.put(w, 2, S.name(index), bytes)
+    w:start(2)
+    all_heal(w)
+  end)
+end)
+
+describe('a node with a damaged log and a damaged snapshot', function()
+  it('is refused, also by recover, changes no file, and heals when the snapshot is put back', function()
+    local w, _, node = noted()
+    S.stop(w, node)
+    local index, bytes = S.spoil(w, node, 'body')
+    files.spoil(S.disk(w, node), 'after')
+    S.put(w, node, 'snapshot.new', bytes)
+    local before = contents(w, node)
+    local both = '^file log%-%x+, offset %d+: .*cannot mend it: file snapshot%-%x+, offset %d+: .*keep this directory'
+    assert.is_false(w:start(node))
+    assert.equal(78, w:status(node).fatal_code)
+    assert.matches(both, w:fatal(node))
+    assert.matches(both, (select(2, R.alone(S.disk(w, node), nil, nil, true))))
+    assert.is_true(require('luassert.util').deepcompare(before, contents(w, node)))
+    S.put(w, node, S.name(index), bytes)
+    w:start(node)
+    S.heals(w, node)
+  end)
+end)
+
+describe('a node without a state', function()
+  for _, how in ipairs { 'body', 'head' } do
+    it('lends its entries to one that mends: ' .. how, function()
+      local w, leader, node, other = noted()
+      crash_all(w)
+      S.spoil(w, leader, how)
+      files.spoil(S.disk(w, node), 'after')
+      w:start(leader)
+      w:start(node)
+      w:until_true('it is mended', function() return w:status(node).mended == 1 end, 2000)
+      assert.is_true(w:status(leader).parked)
+      w:start(other)
+      all_heal(w)
+    end)
+  end
+
+  it('is no witness for entries that only its damaged snapshot has', function()
+    local w, leader, node, other = noted()
+    note(w, 'intact')
+    S.add(w, 15)
+    S.take(w, leader)
+    crash_all(w)
+    assert.is_nil(files.find(S.disk(w, leader), 'intact'))
+    S.spoil(w, leader, 'body')
+    files.spoil(S.disk(w, node), 'after')
+    files.spoil(S.disk(w, other), 'intact') -- so that node needs the copy which the first one would drop
+    w:start(leader)
+    w:start(node)
+    w:run(2000)
+    assert.truthy(w:status(node).mending and files.find(S.disk(w, node), 'intact'))
+    w:start(other)
+    all_heal(w)
+  end)
+end)
+
+describe('a node that mends', function()
+  it('must say its digest before a node without a state gets a new snapshot', function()
+    local w, leader, node, lost = noted()
+    S.take(w, lost) -- the leader's is older
+    crash_all(w)
+    S.spoil(w, lost, 'body')
+    files.spoil(S.disk(w, node), 'after')
+    w:start(node)
+    C.replica_world_hang(w.world, node, 4000)
+    w:start_all()
+    w:run(3000)
+    assert.equal(leader, w:leader())
+    assert.is_true(w:status(node).mending and w:status(lost).parked)
+    S.add(w, 1)
+    all_heal(w)
+  end)
+
+  it('is not left as the only voter', function()
+    local w, leader, node, other = noted()
+    w:crash(node)
+    files.spoil(S.disk(w, node), 'after')
+    w:start(node)
+    C.replica_world_hang(w.world, node, 1000)
+    w:run(300)
+    local reply = w:change(leader, { { op = 'remove', id = leader + 1 }, { op = 'remove', id = other + 1 } })
+    assert.matches('0 are heard', reply.message)
+    assert.is_true(w:status(node).mending)
+    S.add(w, 1)
+    S.heals(w, node)
+  end)
+end)
