@@ -24,6 +24,7 @@ return {
   { 'owed_term_alone_is_enough', 'a node owes nothing once its log ends in the term of the lost one', NODES },
   { 'shortened_log_counts_as_older_copy', 'the leader ends a node that has mended its log, as an older copy', NODES },
   { 'damaged_node_hides_its_term', 'a node waits for a witness for ever, because the leader is of an earlier term', NODES },
+  { 'only_voter_gives_up_its_state', 'the only voter starts again when its scrub finds damage, and so loses its state', NODES },
   { 'scrub_reads_the_end_alone', 'the scrub never comes to the older entries of the log', NODES },
   { 'scrub_of_a_long_log_never_rests', 'one pass over a long log follows the other at once', NODES },
   { 'damaged_snapshot_stands_for_entries', 'a node drops intact entries that its witness has in a damaged snapshot alone', BOTH },

@@ -256,6 +256,21 @@ describe('nodes with damaged logs', function()
     assert.is_true(busy > 0 and busy < 300, busy)
   end)
 
+  it('keep their state by a snapshot if the scrub finds damage, and no other node votes', function()
+    local w = W.new { nodes = 1 }
+    C.replica_world_scrub_logs(w.world, 600 * 1024 * 1024)
+    w:start_all()
+    w:ready()
+    note(w, 1, 20)
+    files.spoil(disk(w, 0), text(7))
+    w:run(3000)
+    assert.equal('', w:fatal(0))
+    note(w, 21, 22)
+    w:crash(0)
+    w:start(0)
+    heals(w, 22)
+  end)
+
   it('forget nothing that they owe, at whichever step of mending the power fails', function()
     for step = 1, 100 do
       local w, _, node = noted { seed = step }

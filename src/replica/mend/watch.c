@@ -9,6 +9,7 @@
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "replica/shared/say_hello.h"
+#include "replica/snapshot/take.h"
 
 enum { STEP_BYTES = 64 * 1024 /* writes wait behind a step */, STEP_MS_LEAST = 10 };
 enum { PASS_PARTS = 10 /* passes take one part of the time at most, however long the log is */ };
@@ -22,11 +23,25 @@ void mend_start_again(struct replica *replica)
     replica->env.again(replica->env.context);
 }
 
+static bool is_only_voter(const struct replica *replica)
+{
+    struct raft_configuration members;
+    raft_get_configuration(replica->raft, &members);
+    return members.voters_count == 1 && members.old_voters_count == 0 && members.voters[0] == replica->identity.id;
+}
+
 bool mend_found_damage(struct replica *replica, const struct log_job *job)
 {
     if ((job->type != LOG_JOB_READ && job->type != LOG_JOB_LEND) ||
         (job->status != STATUS_CORRUPT && job->status != STATUS_NOT_FOUND))
         return false;
+    const bool scrubs = job->type == LOG_JOB_LEND && job->for_peer == 0;
+    if (scrubs && is_only_voter(replica) && !PLANTED_BUG(only_voter_gives_up_its_state)) {
+        LOG(LOG_WARN, "log", "%s; this node is the only voter, so it keeps its state by a snapshot: check the disk",
+            job->why);
+        snapshot_take_want(replica, replica->persisted_index);
+        return true;
+    }
     if (!replica->lending.found)
         LOG(LOG_WARN, "log", "%s; this node starts again, to mend its log", job->why);
     replica->lending.found = true;
@@ -76,8 +91,9 @@ void mend_scrubbed(struct replica *replica, const struct log_job *job)
     struct lending *lending = &replica->lending;
     lending->scrubs = false;
     lending->scrub_next = replica->now.boot_ms + time_for(lending, job->range.bytes);
-    lending->scrub_at = job->range.first > 0 && !PLANTED_BUG(scrub_reads_the_end_alone) ? job->range.first - 1 : 0;
-    if (lending->scrub_at != 0 || job->status != STATUS_OK)
+    const bool goes_on = job->status == STATUS_OK && job->range.first > 0; /* damage ends a pass */
+    lending->scrub_at = goes_on && !PLANTED_BUG(scrub_reads_the_end_alone) ? job->range.first - 1 : 0;
+    if (lending->scrub_at != 0)
         return;
     lending->scrubbed++;
     const uint64_t least = time_for(lending, SCRUB_PASS_BYTES);

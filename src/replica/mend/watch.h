@@ -6,6 +6,9 @@
  *
  * A node that finds damage ends as if it was told to, and starts again within its process (env.again). The start mends
  * the log (replica/mend/fetch.h).
+ *
+ * The state of a cluster's only voter may be the last copy of a damaged entry's effect. So such a node goes on when its
+ * scrub finds damage, and takes a snapshot. Then no start needs that entry.
  */
 #ifndef REPLICA_MEND_WATCH_H
 #define REPLICA_MEND_WATCH_H
@@ -21,7 +24,7 @@ uint64_t mend_watch_wake_at(const struct replica *replica);
 /* Takes back the scrub's job LEND. */
 void mend_scrubbed(struct replica *replica, const struct log_job *job);
 
-/* True if a job of the log has failed because it has read damage. Then the node starts again. */
+/* True if a job of the log has failed because it has read damage. Then the node has reacted to it. */
 bool mend_found_damage(struct replica *replica, const struct log_job *job);
 
 void mend_start_again(struct replica *replica);

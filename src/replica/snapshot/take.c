@@ -81,14 +81,20 @@ static void end_requests(struct replica *replica, enum error_code code, const ch
     buffer_close(&value);
 }
 
+void snapshot_take_want(struct replica *replica, raft_index index)
+{
+    struct taking *take = &replica->snapshots.take;
+    if (index > take->asked_for)
+        take->asked_for = index;
+}
+
 void snapshot_take_asked(struct replica *replica, struct pending *request)
 {
     struct taking *take = &replica->snapshots.take;
     request->state = REQUEST_SNAPSHOT;
     request->is_query = false;
     request->read_id = replica->applied;
-    if (replica->applied > take->asked_for)
-        take->asked_for = replica->applied;
+    snapshot_take_want(replica, replica->applied);
     take->not_before = 0; /* a request does not wait for the pause after a failure */
     end_requests(replica, ERROR_BUSY, NULL);
 }

@@ -15,6 +15,8 @@ uint64_t snapshot_take_wake_at(const struct replica *replica);
 bool snapshot_take_before_apply(struct replica *replica, raft_index commit, raft_index *last);
 /* A request waits for a snapshot of what is applied now. */
 void snapshot_take_asked(struct replica *replica, struct pending *request);
+/* Makes a snapshot due until one includes the entry `index`, or an attempt fails. */
+void snapshot_take_want(struct replica *replica, raft_index index);
 /* Gives up the snapshot that is being taken. */
 void snapshot_take_drop(struct replica *replica);
 /* Whether a full disk waits in vain for a majority to say the digest of its snapshot, which would make room. */
