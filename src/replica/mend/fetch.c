@@ -17,8 +17,8 @@
 enum { OFFERS_MAX = 8, STUCK_ELECTIONS = 5 /* time-outs without progress, before the node reports it */ };
 
 static const char choices[] =
-    "start the members that are down, or put the file back; if no intact copy is left, tidelock recover "
-    "--drop-damaged goes on without it (tidelock help recover)";
+    "start the members that are down, upgrade those of version 0.1.0, or put the file back; if no intact copy is "
+    "left, tidelock recover --drop-damaged goes on without it (tidelock help recover)";
 
 static bool is_before(struct identity_owed left, struct identity_owed right)
 {
@@ -251,31 +251,17 @@ static void checked(struct replica *replica, node_id from, const struct message_
     check_next(replica, answer->base);
 }
 
-/* Makes a leader step down (§5.1). The refusal promises nothing, so its term need not be durable. */
-static void depose(struct replica *replica, node_id leader, raft_term term)
-{
-    const struct message answer = {
-        .type = MESSAGE_RAFT,
-        .raft = {.type = RAFT_APPEND_RESPONSE, .from = replica->identity.id, .to = leader, .term = term}};
-    (void)link_send_message(replica, leader, &answer, NULL, 0);
-}
-
+/* A leader of an earlier term is no witness, and its successor will be. So it is told to step down (§5.1). */
 void mend_overheard(struct replica *replica, const struct raft_message *message)
 {
-    const struct mending *mending = &replica->mending;
-    const struct peer *leader = replica_peer(replica, message->from);
-    if (!is_active(replica) || message->type != RAFT_APPEND_ENTRIES || leader == NULL)
+    const raft_term term = replica->mending.state.term;
+    if (!is_active(replica) || message->type != RAFT_APPEND_ENTRIES || message->term >= term ||
+        PLANTED_BUG(damaged_node_hides_its_term))
         return;
-    /* A leader of an earlier term is no witness, and its successor will be. */
-    if (message->term < mending->state.term && !PLANTED_BUG(damaged_node_hides_its_term))
-        depose(replica, message->from, mending->state.term);
-    /* A leader of version 0.1.0 cannot be asked. It has all that is committed, so it is the witness if nobody helps.
-     * Within its term it never sends an entry again that was acknowledged. */
-    if (message->term < mending->state.term || leader->mends || leader->out == NULL ||
-        replica->now.boot_ms < mending->tell_at)
-        return;
-    depose(replica, message->from, message->term + 1);
-    rewrite(replica, most_owed(mending));
+    const struct message refusal = {
+        .type = MESSAGE_RAFT,
+        .raft = {.type = RAFT_APPEND_RESPONSE, .from = replica->identity.id, .to = message->from, .term = term}};
+    (void)link_send_message(replica, message->from, &refusal, NULL, 0);
 }
 
 /* --- answers ------------------------------------------------------------------------------------------------------ */
