@@ -133,6 +133,17 @@ describe('a damaged log', function()
     holds(disk, 0, LAST, 'padding')
   end)
 
+  it("is not one whose next file was just named, and has a user's bytes in it that look like a frame", function()
+    local disk, name, header = new_disk(whole), ('log-%08x'):format(#names + 1), ffi.new('uint8_t[72]')
+    local file = ffi.new('struct disk_file *[1]')
+    assert(disk.open(disk, name, C.DISK_CREATE, file) == C.STATUS_OK)
+    disk.close(disk, file[0])
+    files.put(disk, name, 0, ('\0'):rep(BLOCK) .. files.read(whole, names[1]):sub(BLOCK + 1)) -- as it is reused
+    C.frame_encode(header, ffi.new('struct frame', { type = C.FRAME_MARK, number = 1000, bytes = 72 }))
+    files.put(disk, name, 3 * BLOCK, ffi.string(header, 72))
+    holds(disk, 0, LAST, 'reused')
+  end)
+
   it('takes each entry from whoever has it, also from within a damaged frame, and names the place of one that nobody has', function()
     local disk = with_damaged(5, 7, 18)
     local mend, name, at = assert(open(disk)), place_of(18)

@@ -4,6 +4,7 @@ local FILES, NODES, BOTH = 'spec/fault/mend_spec.lua', 'spec/sim/replica_mend_sp
 return {
   { 'rot_in_padding_is_damage', 'a frame whose padding has rotted counts as damaged, or as torn', FILES },
   { 'emptied_segment_was_never_begun', 'a last segment that has lost all its bytes is taken for one that was just being made', FILES },
+  { 'old_records_count_as_frames', "a user's bytes in a reused file make a crash look like damage", FILES },
   { 'missing_last_segment_ends_the_log', 'a node believes that it knows the end of a log whose last file is gone', FILES },
   { 'short_segment_ends_the_log', 'a node believes that it knows the end of a log whose last file is cut', FILES },
   { 'damage_at_the_end_stays_unmarked', 'damage that a read has found at the end of the log is cut as torn at the next start', FILES },

@@ -123,9 +123,7 @@ static enum status remove_headless(struct disk *disk, uint64_t number)
     return status == STATUS_OK ? disk->sync_directory(disk) : status;
 }
 
-/* Runs after the scan: opens the last segment for writing, and cleans up after a crash. The torn end must go before the
- * file of a segment that was never begun. The torn end can be a next frame with a part missing, and a crash while it is
- * overwritten can make this frame whole. Then the next segment's file must still exist. */
+/* Runs after the scan: opens the last segment for writing, and cleans up after a crash. */
 static enum status settle(struct storage *storage, const struct log_end *end)
 {
     const bool resume = end->headless && end->next;

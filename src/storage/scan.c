@@ -303,7 +303,8 @@ enum status segment_read(struct disk *disk, uint64_t number, bool sync, uint8_t 
 
 /* True if the last segment's header was never written, so the segment holds no acknowledged entries. If the header was
  * written and lost, valid frames exist after it. They have the salt from the next frame before this segment; without
- * that frame, any salt counts. */
+ * that frame, any salt counts. But a reused file that still begins with an old frame was never written, and its old
+ * records may hold users' bytes that look like frames. */
 static bool is_headless(const struct scan *scan, uint64_t number)
 {
     const struct log_end *end = scan->end;
@@ -314,6 +315,10 @@ static bool is_headless(const struct scan *scan, uint64_t number)
     if (!all_zero(scan->bytes, DISK_BLOCK_BYTES))
         return false;
     if (PLANTED_BUG(damaged_header_ends_the_log))
+        return true;
+    struct frame first;
+    if (!end->next && scan->size >= 2 * DISK_BLOCK_BYTES && frame_decode(scan->bytes + DISK_BLOCK_BYTES, &first) &&
+        first.number <= end->number && !PLANTED_BUG(old_records_count_as_frames))
         return true;
     return !frames_follow(scan, 0, end->number, end->next ? &end->next_salt : NULL);
 }
