@@ -124,6 +124,18 @@ describe('nodes with damaged logs', function()
     end
   end)
 
+  it('do not start with a snapshot alone, if their vote is gone, too', function()
+    local w, _, node = noted()
+    assert.is_true(w:snapshot(node).ok)
+    w:crash(node)
+    for _, name in ipairs { 'vote', unpack(files.segments(disk(w, node))) } do files.remove(disk(w, node), name) end
+    C.replica_world_damaged(w.world, node)
+    for _ = 1, 2 do
+      w:start(node)
+      assert.matches('its log is gone .* cannot know what it promised', w:fatal(node))
+    end
+  end)
+
   it('notice by their note of commits that the last frames are zeros', function()
     local w, _, node = noted()
     C.replica_world_stop(w.world, node)

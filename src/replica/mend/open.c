@@ -25,7 +25,7 @@ static raft_index newest_snapshot(struct disk *disk)
 }
 
 /* True, with a sentence, if a log that has opened is shorter than other files show. If it is gone, storage_open has made
- * an empty one. Without a vote, the node is refused later. */
+ * an empty one. If the vote is gone, too, recover may still use the snapshot. */
 static bool is_short(const struct mend_start *start, const struct storage *storage, raft_index committed,
                      struct buffer *why)
 {
@@ -34,7 +34,7 @@ static bool is_short(const struct mend_start *start, const struct storage *stora
     raft_term term = 0;
     node_id voted_for = 0;
     storage_vote(storage, &term, &voted_for);
-    if (term == 0 || identity->formation != FORMATION_FORMED)
+    if ((term == 0 && !start->will_vote) || identity->formation != FORMATION_FORMED)
         return false;
     if (storage_is_blank(storage) && (!identity->joined || identity->begun) &&
         !PLANTED_BUG(snapshot_stands_for_a_missing_log))
