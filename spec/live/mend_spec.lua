@@ -62,6 +62,16 @@ describe('real nodes with damaged logs', function()
     assert.falsy(select(2, p:run 'query kv.get key4'):find('value'))
   end)
 
+  it('are taken for copies at another address, like any other', function()
+    form(P.BIN)
+    stop_all()
+    spoil(1, 'value-2')
+    p.ports[1] = p.ports[2]
+    p:start(1, 'node1')
+    p:wait('it has decided', function() return p:read('node1.log'):find('is registered at') or p:read('node1.log'):find('mends its log') end)
+    assert.matches('node 1 is registered at', p:read('node1.log'))
+  end)
+
   it('wait beside nodes that run 0.1.0, and heal when one of those is upgraded', function()
     form(RELEASED)
     p:stop(1)

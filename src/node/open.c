@@ -135,8 +135,8 @@ int node_check_place(struct node *node, const struct node_options *options, cons
     const bool moved = replica_moved(node->replica, node->disk, here, options->cluster);
     if (options->joins || node_leads_here(here, address) || moved)
         return NODE_EXIT_OK;
-    /* The entry with this address may be among those that the log lacks. Peers still tell a copy by its starts. */
-    if (replica_mends(node->replica) != NULL || identity->owed.term != 0) {
+    /* The entry with this address may be among those that the log has dropped. */
+    if (identity->owed.term != 0) {
         follow_address(node, here);
         return NODE_EXIT_OK;
     }

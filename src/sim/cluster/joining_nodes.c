@@ -20,7 +20,7 @@ void world_place(struct world_node *node)
 bool replica_world_members(const struct replica_world *world, uint32_t node, struct members *members, bool *pending)
 {
     const struct replica *replica = world->nodes[node].replica;
-    return replica != NULL && replica_members(replica, members, pending);
+    return replica != NULL && replica_raft(replica) != NULL && replica_members(replica, members, pending);
 }
 
 uint64_t replica_world_joiner(struct replica_world *world, uint32_t number, uint64_t cluster_id)
