@@ -167,6 +167,30 @@ describe('a damaged log', function()
     end
   end)
 
+  it('becomes the log that it was, whatever pieces of records, and whatever garbage, a peer offers first', function()
+    local random, texts = core.random(5), {}
+    for i, disk in ipairs { new_disk(whole), (written(21)) } do
+      local storage, records = assert(disk_log.open(disk)), core.buffer()
+      assert(C.storage_read(storage, 1, LAST, 1e6, records, ffi.new('raft_index[1]')) == C.STATUS_OK)
+      C.storage_close(storage)
+      texts[i] = core.buffer_text(records)
+    end
+    for round = 1, 30 do
+      local disk = with_damaged(random(7), 7 + random(7), 14 + random(8))
+      local mend = assert(open(disk))
+      for _ = 1, 20 do
+        local own, other = texts[random(2)], texts[random(2)]
+        local at = random(#own)
+        local offer = own:sub(1, at) .. string.char(random(255)):rep(random(3) - 1) .. other:sub(at + random(2), random(2 * #other))
+        assert(C.mend_offer(mend, core.slice(offer)) == C.STATUS_OK)
+      end
+      borrow(mend, whole)
+      assert.equal(0, tonumber(C.mend_write(mend)))
+      C.mend_free(mend)
+      holds(disk, 0, LAST, 'round ' .. round)
+    end
+  end)
+
   it('needs no entry that its snapshot includes', function()
     local disk = with_damaged(2, 9)
     local mend = assert(open(disk, disk_log.base_at(model, 9)))

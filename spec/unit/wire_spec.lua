@@ -175,6 +175,22 @@ describe('a peer frame', function()
     assert.same({ 4096, 77, 'bytes' }, { tonumber(piece.piece.offset), piece.piece.crc, core.text(piece.records) })
   end)
 
+  it('asks for entries, and brings them; and has no number beyond the bound', function()
+    local random = core.random(7)
+    local numbers = { 'first', 'last', 'base', 'durable', 'durable_term', 'led_to' }
+    for round = 1, 60 do
+      local wished = { answer = round % 2 == 0, check = round % 3 == 0 }
+      for _, name in ipairs(numbers) do wished[name] = 2 ^ random(40) + random(100) end
+      local got = there_and_back(function(m) m.type, m.fetch = C.MESSAGE_FETCH, wished end, 'records')
+      for name, value in pairs(wished) do assert.equal(value, tonumber(got.fetch[name]) or got.fetch[name]) end
+      assert.equal('records', core.text(got.records))
+      local out = core.buffer()
+      got.fetch[numbers[round % #numbers + 1]] = 2 ^ 63
+      C.message_encode(out, got, 0)
+      assert.not_equal(OK, tonumber(C.message_decode(C.buffer_slice(out), message, used)))
+    end
+  end)
+
   it('carries a transfer, and for how long a voter stands by its leader', function()
     local function raft(kind, fill)
       return there_and_back(function(m)

@@ -53,8 +53,9 @@ enum status restore_file_near(struct disk *source, const char *name, const struc
 enum status restore_read_mark(struct disk *disk, struct hash128 *hash, struct buffer *why) MUST_USE;
 
 /* Makes the directory of a stopped node, whose lock the caller holds, that of a cluster of one at `address` (NULL:
- * where it was). `seed` is true randomness. `drop`: a damaged log counts up to its first damaged entry; else that is CORRUPT. EXISTS: files of an earlier recover are still aside. Others as above. After
- * an error the directory is as it was, or the next call finishes the work. */
+ * where it was). `seed` is true randomness. With `drop`, a damaged log counts up to its first damaged entry; without, it
+ * is CORRUPT. EXISTS: files of an earlier recover are still aside. Others as above. After an error the directory is as
+ * it was, or the next call finishes the work. */
 enum status restore_alone(struct disk *disk, const char *address, const struct machine_options *options,
                           uint64_t seed, bool drop, struct snapshot_progress *progress,
                           struct restore_report *report, struct buffer *why) MUST_USE;

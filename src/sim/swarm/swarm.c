@@ -233,11 +233,11 @@ static void say_unsettled(struct swarm *swarm, const char *what)
 /* --- the first phase ------------------------------------------------------------------------------------------------------------ */
 
 /* A node ends itself, or refuses to start, for a cause alone: its disk failed it or was damaged, or the cluster removed
- * it (churn.c looks whether that is so), or left it alone with a worn log. */
+ * it (churn.c looks whether that is so). */
 static void hold_ends(struct swarm *swarm)
 {
     static const char *const removals[] = {"was removed", "not a member of this cluster", "not the one this id",
-                                           "not let in", REPLICA_WORLD_NO_COPY};
+                                           "not let in"};
     char what[1200];
     for (uint32_t i = 0; i < swarm->field.nodes; i++) {
         const char *why = replica_world_ended(swarm->world, i);

@@ -69,9 +69,22 @@ static bool strike(struct swarm *swarm, uint32_t node, bool ends, bool restart)
     return wear >= WEAR_CUT;
 }
 
+/* A crash is no damage. A node that took it for some would heal, and nothing else would show the mistake. */
+static void hold_unworn(struct swarm *swarm)
+{
+    for (uint32_t i = 0; i < swarm->field.nodes; i++) {
+        struct replica_world_status status;
+        replica_world_status(swarm->world, i, &status);
+        if ((status.mending || status.mended > 0) && !swarm->field.destroyed[i])
+            swarm_broke(swarm, "a node mends its log, and nothing has damaged it");
+    }
+}
+
 void swarm_wear(struct swarm *swarm)
 {
     struct prng *prng = &swarm->wear_prng;
+    if (swarm->wear_rarity == 0)
+        hold_unworn(swarm);
     if (swarm->wear_rarity == 0 || !(swarm->wear_blindly || is_sound(swarm)))
         return;
     const bool all = prng_below(prng, 4 * swarm->wear_rarity) == 0; /* and all start again at once */
@@ -84,8 +97,11 @@ void swarm_wear(struct swarm *swarm)
 
 bool swarm_wear_ends(struct swarm *swarm, uint32_t node, const char *why)
 {
-    if (swarm->wear_rarity != 0 && strstr(why, "the log failed: file log-") != NULL &&
-        strstr(why, "is damaged") != NULL)
+    if (swarm->wear_rarity == 0)
+        return false;
+    if (strstr(why, "the log failed: file log-") != NULL && strstr(why, "is damaged") != NULL)
+        return true;
+    if (swarm->options.churn != 0 && strstr(why, REPLICA_WORLD_NO_COPY) != NULL)
         return true;
     if (!swarm->small_disks || strstr(why, "mending needs room") == NULL)
         return false;
