@@ -34,7 +34,8 @@ static bool is_short(const struct mend_start *start, const struct storage *stora
     raft_term term = 0;
     node_id voted_for = 0;
     storage_vote(storage, &term, &voted_for);
-    if ((term == 0 && !start->will_vote) || identity->formation != FORMATION_FORMED)
+    if ((term == 0 && (!start->will_vote || PLANTED_BUG(node_with_lost_log_begins_anew))) ||
+        identity->formation != FORMATION_FORMED)
         return false;
     if (storage_is_blank(storage) && (!identity->joined || identity->begun) &&
         !PLANTED_BUG(snapshot_stands_for_a_missing_log))

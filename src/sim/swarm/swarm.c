@@ -371,6 +371,8 @@ static void fault_phase(struct swarm *swarm)
         if (swarm->options.churn != 0 && swarm->churn.next_at <= now)
             swarm_members_step(swarm);
         if (swarm->watch_at <= now) {
+            if (swarm_mends_in_vain(swarm))
+                swarm_broke(swarm, "a node mends its log, and nothing has damaged it");
             swarm_wear(swarm);
             watch(swarm, 8);
         }

@@ -137,6 +137,8 @@ void swarm_spoils_begin(struct swarm *swarm, struct replica_world_options *how);
 void swarm_wear_begin(struct swarm *swarm);
 void swarm_wear(struct swarm *swarm);
 void swarm_find_wear(struct swarm *swarm);
+/* True if a node mends its log, or has mended it, though no fault has damaged it. */
+bool swarm_mends_in_vain(const struct swarm *swarm);
 /* True if a node ended because a cut of its log met a damaged entry: the next start mends that. Or its small disk has no
  * room for the mended log: an operator makes the disk larger then. Or it is the only member that is left. */
 bool swarm_wear_ends(struct swarm *swarm, uint32_t node, const char *why);

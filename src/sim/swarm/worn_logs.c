@@ -70,21 +70,20 @@ static bool strike(struct swarm *swarm, uint32_t node, bool ends, bool restart)
 }
 
 /* A crash is no damage. A node that took it for some would heal, and nothing else would show the mistake. */
-static void hold_unworn(struct swarm *swarm)
+bool swarm_mends_in_vain(const struct swarm *swarm)
 {
-    for (uint32_t i = 0; i < swarm->field.nodes; i++) {
+    for (uint32_t i = 0; i < swarm->field.nodes && swarm->wear_rarity == 0; i++) {
         struct replica_world_status status;
         replica_world_status(swarm->world, i, &status);
         if ((status.mending || status.mended > 0) && !swarm->field.destroyed[i])
-            swarm_broke(swarm, "a node mends its log, and nothing has damaged it");
+            return true;
     }
+    return false;
 }
 
 void swarm_wear(struct swarm *swarm)
 {
     struct prng *prng = &swarm->wear_prng;
-    if (swarm->wear_rarity == 0)
-        hold_unworn(swarm);
     if (swarm->wear_rarity == 0 || !(swarm->wear_blindly || is_sound(swarm)))
         return;
     const bool all = prng_below(prng, 4 * swarm->wear_rarity) == 0; /* and all start again at once */
