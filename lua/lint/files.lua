@@ -19,7 +19,7 @@ end
 ---@return boolean
 function files.survives(word)
   local pid = sys.spawn({ sys.exe(), 'check', '--here', word }, '/dev/null')
-  local code = pid and sys.wait(pid, true)
+  local code = pid and (sys.wait(pid, true) or sys.wait(pid, true)) -- Ctrl-C ends the first wait, and says nothing of the file
   return code == 0 or code == 1
 end
 
