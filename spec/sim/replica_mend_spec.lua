@@ -224,6 +224,30 @@ describe('nodes with damaged logs', function()
     heals(w, 20)
   end)
 
+  it('are refused if they are an older copy, though its end is lost', function()
+    local w, leader, node, other = noted()
+    local old = C.sim_disk_new(1)
+    C.sim_disk_copy(old, disk(w, node)) -- while the node runs, so its list of starts is not older
+    w:crash(leader)
+    w:ready()
+    w:start(leader)
+    w:ready()
+    if w:leader() == node then
+      assert.is_true(w:change(node, { { op = 'transfer', id = other + 1 } }).ok)
+      w:until_true('the other one leads', function() return w:leader() == other end)
+    end
+    note(w, 21, 25)
+    w:crash(node)
+    C.replica_world_history_lost(w.world)
+    C.sim_disk_copy(disk(w, node), old)
+    old.free(old)
+    cut_at(w, node, 18)
+    w:start(node)
+    w:run(1000)
+    assert.matches('older copy', w:fatal(node))
+    note(w, 26, 26)
+  end)
+
   it('ask nodes of version 0.1.0 nothing, drop no entry on their word, and heal when those are upgraded', function()
     local w = W.new()
     for node = 0, 2 do C.replica_world_rules(w.world, node, 1) end

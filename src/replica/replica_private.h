@@ -62,10 +62,11 @@ struct peer {
     struct life life;      /* the newest known start of its directory; number 0: none is known */
     bool life_answers; /* the node of that start answered at the member's address; else it only came in its name */
     raft_index held;   /* the last committed entry that it acknowledged to this node as leader */
-    struct link *out;  /* this node's link to it, on which messages can go; NULL: none */
-    uint8_t formation; /* how far it is with forming the cluster, as it said last */
-    uint64_t set_hash; /* the cluster id of the set that it has pinned */
-    bool heard;        /* its HELLO has come */
+    raft_term held_term;              /* of that entry; 0: unknown */
+    struct link *out;                 /* this node's link to it, on which messages can go; NULL: none */
+    uint8_t formation;                /* how far it is with forming the cluster, as it said last */
+    uint64_t set_hash;                /* the cluster id of the set that it has pinned */
+    bool heard;                       /* its HELLO has come */
     uint64_t fingerprint;             /* of its runtime; 0: not heard yet */
     uint64_t runtime, runtime_newest; /* as its HELLO said */
     bool ending;                      /* it was told to end, and will not lead */

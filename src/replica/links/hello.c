@@ -154,6 +154,14 @@ static raft_index find_promised(const struct replica *replica, const struct mess
 static bool has_forgotten(const struct replica *replica, const struct message_hello *hello, const struct peer *peer,
                           char text[REASON_BYTES])
 {
+    /* A node that has lost the end of its log bounds the loss by its term (mend/fetch.c), so that must not be old. */
+    if (hello->last_index == RAFT_NUMBER_MAX && hello->term != 0 && hello->term < peer->held_term) {
+        snprintf(text, REASON_BYTES,
+                 "its term is %llu, and it has acknowledged entries of term %llu: its data directory is an older "
+                 "copy; put the newer one back, or set it aside and let the node join anew",
+                 (unsigned long long)hello->term, (unsigned long long)peer->held_term);
+        return true;
+    }
     const raft_index promised =
         find_promised(replica, hello, peer) + (PLANTED_BUG(exact_log_counts_as_older_copy) ? 1 : 0);
     if (hello->last_index >= promised || (hello->last_index == 0 && hello->formation != FORMATION_FORMED) ||

@@ -118,7 +118,10 @@ static void note_held(const struct replica *replica, struct peer *peer, const st
     const raft_index match = message->append_response.match_index;
     const raft_index commit = replica->effects.commit_index;
     const raft_index held = match < commit ? match : commit;
-    peer->held = held > peer->held ? held : peer->held;
+    if (held <= peer->held)
+        return;
+    peer->held = held;
+    peer->held_term = raft_term_at(replica->raft, held);
 }
 
 /* One absurd message must not use up the terms: beyond half of them they rise by as much as elections can make them

@@ -51,6 +51,7 @@ static void name_peer(struct peer *peer, const struct identity_member *member)
     if (peer->member.incarnation != member->incarnation && peer->member.incarnation != 0) {
         peer->life = (struct life){0};
         peer->held = 0;
+        peer->held_term = 0;
     }
     if (peer->member.incarnation != member->incarnation || strcmp(peer->member.address, member->address) != 0)
         peer->life_answers = false;

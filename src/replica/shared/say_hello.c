@@ -23,6 +23,15 @@ static raft_index answers_for(const struct replica *replica)
     return damaged->end.index > damaged->snapshot ? damaged->end.index : damaged->snapshot;
 }
 
+/* 0: none. A node that mends says its term only in place of a lost end. */
+static raft_term term_of(const struct replica *replica)
+{
+    if (replica->raft != NULL)
+        return replica->effects.term;
+    return replica->mending.log != NULL && answers_for(replica) == RAFT_NUMBER_MAX ? replica->mending.state.term
+                                                                                   : 0;
+}
+
 void link_say_hello(struct replica *replica, struct link *link)
 {
     const struct identity *identity = &replica->identity;
@@ -48,7 +57,7 @@ void link_say_hello(struct replica *replica, struct link *link)
                                .last_index = answers_for(replica),
                                .bulk = link->bulk,
                                .restored = identity->restored,
-                               .term = replica->raft != NULL ? replica->effects.term : 0,
+                               .term = term_of(replica),
                                .lives = identity->lives,
                                .configuration = members_now(replica) != NULL ? members_now(replica)->id : 0,
                                .wall_ms = replica->now.wall_ms,
