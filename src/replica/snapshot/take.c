@@ -339,14 +339,28 @@ bool snapshot_take_is_late(const struct replica *replica)
            replica->now.boot_ms >= take->wanted_at + patience_ms && !PLANTED_BUG(full_disk_waits_for_an_agreement);
 }
 
+/* A parked node waits for this snapshot, and no digest is agreed. A voter that has started from a later snapshot cannot
+ * say its digest back there, so a later snapshot must do. A voter that is only slow gets twice the time with each try. */
+static bool waits_in_vain(const struct replica *replica)
+{
+    const struct taking *take = &replica->snapshots.take;
+    const uint64_t patience_ms = (LATE_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms)
+                                 << (take->failures < RETRIES_DOUBLED ? take->failures : RETRIES_DOUBLED);
+    bool some_parked = false;
+    for (size_t i = 0; i < replica->peers_count; i++)
+        some_parked |= replica->peers[i].parked;
+    return some_parked && take->asked_for > newest(replica) && replica->applied > take->file.index &&
+           replica->now.boot_ms >= take->wanted_at + patience_ms && !PLANTED_BUG(snapshot_waits_for_a_lost_digest);
+}
+
 /* Publishes the snapshot once it was written and read back, a majority has its digest, and the own log is durable up
  * to it. */
 static void publish(struct replica *replica)
 {
     struct taking *take = &replica->snapshots.take;
     const bool waits = replica->digests.wanted.index != 0;
-    if (waits &&
-        (is_forgotten(replica) || (snapshot_take_is_late(replica) && replica->applied > take->file.index))) {
+    if (waits && (is_forgotten(replica) || waits_in_vain(replica) ||
+                  (snapshot_take_is_late(replica) && replica->applied > take->file.index))) {
         snapshot_take_drop(replica);
         fail(replica, ERROR_BUSY, "no majority could say in time whether it has the same state");
         return;
