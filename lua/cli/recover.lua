@@ -12,7 +12,8 @@ whole log, also entries that the old cluster may never have committed. Entries t
 log goes furthest (tidelock log verify). Never start another node of the old cluster again.
 
 A damaged log needs no recover while another node has the entry: the node mends itself. If no node has it, choose the node whose log is
-whole furthest, and add --drop-damaged. Without that option, recover says how far the log is whole, and changes nothing.
+whole furthest (tidelock status), and add --drop-damaged. That cuts at this node's FIRST damaged entry, even if other nodes hold that one
+intact (tidelock help disks). Without that option, recover says how far a damaged log is whole, and changes nothing.
 
 The old files stay, under names that begin with before-recover. After a crash, run the same command again.
 
@@ -32,6 +33,13 @@ local function confirm(cli)
   if not answer:lower():match('^%s*y') then cli.stop(7, 'nothing was changed') end
 end
 
+-- Says which entries of a damaged log are dropped. foreseen: the report of files.recover.
+local function tell_dropped(foreseen, cli)
+  local to = foreseen.drops_to > 0 and ('%.0f'):format(foreseen.drops_to) or 'the end of the log, which is lost'
+  cli.say(('THIS DROPS ENTRIES %.0f to %s, also acknowledged ones. Other nodes may hold intact copies of them: recover the node whose '
+    .. 'log is whole furthest (tidelock help disks). This one is whole up to entry %.0f'):format(foreseen.from + 1, to, foreseen.from))
+end
+
 function recover.run(options, rest, cli)
   if rest[1] then cli.stop(2, 'recover takes no words, only options') end
   if not options.data then cli.stop(2, 'recover needs --data DIR') end
@@ -44,10 +52,13 @@ function recover.run(options, rest, cli)
       (': no node\'s data is in ' .. options.data) or '')
   end
   if who.half then cli.say('a recover of ', options.data, ' was interrupted: this one completes it')
-  elseif who.cluster:find('[^0]') then -- otherwise it never formed, and is refused below
+  else
+    local foreseen, why, code = files.recover(options.data, options.listen, options['drop-damaged'], true)
+    if not foreseen then cli.stop(restore.exit_codes[code] or 1, why) end
     cli.say(('node %.0f of cluster %s becomes a cluster of its own at %s. Entries that only other '
       .. 'nodes had are lost, and none of those nodes may start again. The old files stay, as %s/before-recover.*'):format(who.id, who.cluster,
       options.listen or who.address or '?', options.data))
+    if foreseen.drops_to then tell_dropped(foreseen, cli) end
     if not options.yes then confirm(cli) end
   end
   local report, why, code = files.recover(options.data, options.listen, options['drop-damaged'])

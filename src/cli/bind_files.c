@@ -335,6 +335,8 @@ static int push_report(lua_State *L, const struct restore_report *report)
     bind_set_number(L, "bytes", report->bytes);
     bind_set_number(L, "replayed", report->replayed);
     bind_set_number(L, "aside", report->aside);
+    if (report->drops)
+        bind_set_number(L, "drops_to", report->drops_to);
     set_hex(L, "digest", report->digest);
     set_hex(L, "hash", report->hash);
     set_id(L, "old_cluster", report->old_cluster);
@@ -371,7 +373,7 @@ static int files_restore(lua_State *L)
     return push_report(L, &report);
 }
 
-/* recover(directory, HOST:PORT or nil, drop damaged entries) -> report */
+/* recover(directory, HOST:PORT or nil, drop damaged entries, only foresee) -> report */
 static int files_recover(lua_State *L)
 {
     struct disk *disk = NULL;
@@ -384,9 +386,11 @@ static int files_recover(lua_State *L)
     CHECK(getrandom(&seed, sizeof seed, 0) == (ssize_t)sizeof seed);
     enum status status = disk_posix_open(luaL_checkstring(L, 1), false, true, &disk, &why);
     if (status == STATUS_OK) {
-        struct progress_printer *progress_printer = progress_printer_start("recovering", &progress);
-        status = restore_alone(disk, luaL_optstring(L, 2, NULL), &how, seed, lua_toboolean(L, 3), &progress,
-                               &report, &why);
+        const bool foresee = lua_toboolean(L, 4);
+        struct progress_printer *progress_printer =
+            progress_printer_start(foresee ? "checking" : "recovering", &progress);
+        status = (foresee ? restore_foresee : restore_alone)(disk, luaL_optstring(L, 2, NULL), &how, seed,
+                                                             lua_toboolean(L, 3), &progress, &report, &why);
         progress_printer_stop(progress_printer);
         disk->free(disk);
     }

@@ -22,6 +22,7 @@ struct mend {
     struct storage_options options;
     struct storage_base snapshot;
     raft_term term;
+    raft_index whole;
     struct piece *pieces; /* the last one first */
     size_t pieces_count, pieces_capacity;
     size_t fetched_bytes;
@@ -162,6 +163,22 @@ static enum status read_term(struct disk *disk, raft_term *term, struct buffer *
     return STATUS_OK;
 }
 
+/* Goes back from the end. If that stops at damage, it also tries out where a shortened log would end. */
+static enum status survey(struct mend *mend)
+{
+    mend->wanted = mend->salvage.end.index;
+    enum status status = go_back(mend);
+    if (status == STATUS_OK)
+        status = mend_shorten(mend);
+    mend->whole = mend_state(mend).last;
+    if (status != STATUS_OK || !mend->shortened)
+        return status;
+    drop_pieces(mend);
+    mend->shortened = false;
+    mend->wanted = mend->salvage.end.index;
+    return go_back(mend);
+}
+
 enum status mend_open(struct disk *disk, const struct storage_options *options, const struct storage_base *snapshot,
                       raft_index had, struct mend **opened, struct buffer *why)
 {
@@ -181,9 +198,8 @@ enum status mend_open(struct disk *disk, const struct storage_options *options, 
     }
     if (mend->salvage.end.index < had)
         mend->salvage.end_known = false;
-    mend->wanted = mend->salvage.end.index;
     if (status == STATUS_OK)
-        status = go_back(mend);
+        status = survey(mend);
     if (status == STATUS_OK)
         *opened = mend;
     else
@@ -207,6 +223,7 @@ struct mend_state mend_state(const struct mend *mend)
                                .end = salvage->end,
                                .end_known = salvage->end_known,
                                .snapshot = mend->snapshot.index,
+                               .whole = mend->whole,
                                .wanted = mend->wanted > mend->snapshot.index ? mend->wanted : 0,
                                .last = mend->pieces_count > 0 ? mend->pieces[0].last : mend->snapshot.index};
     for (size_t i = 0; i < salvage->runs_count; i++)

@@ -26,6 +26,7 @@ struct mend_state {
     raft_index highest;           /* of all intact records */
     raft_index wanted;            /* the highest entry that is missing; 0: all are there, up to `last` */
     raft_index last;              /* of the log that mend_write would write */
+    raft_index whole;             /* how far the log goes without other nodes: `last` after mend_shorten alone */
     char place[MEND_PLACE_BYTES]; /* "file F, offset N" of the wanted entry; "": its frame is lost, too */
 };
 

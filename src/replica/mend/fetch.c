@@ -18,7 +18,8 @@ enum { OFFERS_MAX = 8, STUCK_ELECTIONS = 5 /* time-outs without progress, before
 
 static const char choices[] =
     "start the members that are down, upgrade those of version 0.1.0, or put the file back; if no intact copy is "
-    "left, tidelock recover --drop-damaged goes on without it (tidelock help recover)";
+    "left, stop all nodes, and recover the one whose log is whole furthest, which may be another (tidelock help "
+    "disks)";
 
 static bool is_before(struct identity_owed left, struct identity_owed right)
 {
@@ -49,12 +50,16 @@ void mend_tell(const struct replica *replica, char *text)
         snprintf(text, MEND_TEXT_BYTES,
                  "its log has lost entries: it does not campaign until a leader has sent them");
     else if (mending->log != NULL && state->wanted != 0)
-        snprintf(text, MEND_TEXT_BYTES, "entry %llu is damaged (%s); %zu of the other nodes said that they lack it",
-                 (unsigned long long)state->wanted, state->place[0] != 0 ? state->place : mending->why, asked);
+        snprintf(text, MEND_TEXT_BYTES,
+                 "entry %llu is damaged (%s); %zu of the other nodes said that they lack it; its own log is whole "
+                 "up to entry %llu",
+                 (unsigned long long)state->wanted, state->place[0] != 0 ? state->place : mending->why, asked,
+                 (unsigned long long)state->whole);
     else if (mending->log != NULL && !state->end_known)
         snprintf(text, MEND_TEXT_BYTES,
-                 "its log is lost after entry %llu (%s); it waits until the others have a leader",
-                 (unsigned long long)state->last, mending->why);
+                 "its log is lost after entry %llu (%s); it waits until the others have a leader; its own log is "
+                 "whole up to entry %llu",
+                 (unsigned long long)state->last, mending->why, (unsigned long long)state->whole);
     else if (mending->log != NULL)
         snprintf(text, MEND_TEXT_BYTES, "it writes its log anew (%s)", mending->why);
 }
@@ -148,7 +153,7 @@ static void tell_stuck(struct replica *replica)
     replica->mending.tell_at = 0;
     if (is_alone(replica)) {
         refuse(replica, "no other member has a copy: restore the file, or go on without the damaged entries "
-                        "(tidelock recover --drop-damaged)");
+                        "(tidelock recover --data DIR --force-new-cluster --drop-damaged)");
         return;
     }
     mend_tell(replica, text);

@@ -46,6 +46,7 @@ static enum status replay(struct storage *storage, struct machine *machine, raft
             status = say_parked(machine, why);
         next = got + 1;
     }
+    report->from = last > after ? last : after;
     report->replayed = last > after ? last - after : 0;
     buffer_close(&records);
     return status;
@@ -72,9 +73,10 @@ static enum status offer_choices(const struct replica_recovered *recovered, raft
     snprintf(
         text, sizeof text,
         "%s; the log is whole up to entry %llu. Start this node beside the others, and it takes the rest from any "
-        "that has it; or put the file back; or recover a node whose log goes further; or add --drop-damaged: "
-        "then all later entries are lost, also acknowledged ones",
-        recovered->log_damage, (unsigned long long)kept);
+        "that has it; or put the file back; or recover a node whose log is whole further; or add --drop-damaged: "
+        "then all entries from %llu on are lost, also acknowledged ones, and those that other nodes hold intact "
+        "(tidelock help disks)",
+        recovered->log_damage, (unsigned long long)kept, (unsigned long long)kept + 1);
     restore_say(why, text);
     return STATUS_CORRUPT;
 }
@@ -87,7 +89,10 @@ static enum status replay_damaged(struct disk *disk, const struct replica_recove
     const struct mend_state found = mend_state(recovered->mend);
     enum status status = mend_shorten(recovered->mend);
     const raft_index kept = mend_state(recovered->mend).last;
-    if (status == STATUS_OK && (found.wanted != 0 || !found.end_known) && !drop)
+    report->drops = found.wanted != 0 || !found.end_known;
+    report->drops_to = report->drops && found.end_known ? found.end.index : 0;
+    report->from = kept;
+    if (status == STATUS_OK && report->drops && !drop)
         return offer_choices(recovered, kept, why);
     if (status == STATUS_OK && kept == 0) {
         restore_say(why, "there is nothing to recover: this node has no snapshot, and its first entry is lost");
@@ -311,6 +316,38 @@ static enum status check_aside(struct disk *disk, struct buffer *why)
     return STATUS_EXISTS;
 }
 
+/* Reads the old node. The caller frees *machine, also after an error. */
+static enum status read_old(struct disk *disk, const char *address, const struct machine_options *options,
+                            uint64_t seed, bool drop, struct snapshot_progress *progress, struct identity *old,
+                            struct machine **machine, struct restore_report *report, struct buffer *why)
+{
+    struct identity identity;
+    enum status status = check_aside(disk, why);
+    if (status == STATUS_OK)
+        status = identity_load(disk, old, why);
+    if (status == STATUS_NOT_FOUND)
+        restore_say(why, "no node's data is here (no file identity)");
+    if (status != STATUS_OK)
+        return status;
+    report->old_cluster = old->cluster_id;
+    status =
+        make_identity(old, address, seed, (struct hash128){0}, &identity, why); /* a bad address, before all work */
+    return status == STATUS_OK ? rebuild(disk, old, options, seed, drop, progress, machine, report, why) : status;
+}
+
+enum status restore_foresee(struct disk *disk, const char *address, const struct machine_options *options,
+                            uint64_t seed, bool drop, struct snapshot_progress *progress,
+                            struct restore_report *report, struct buffer *why)
+{
+    struct identity old;
+    struct machine *machine = NULL;
+    *report = (struct restore_report){0};
+    const enum status status = read_old(disk, address, options, seed, drop, progress, &old, &machine, report, why);
+    if (machine != NULL)
+        machine_free(machine);
+    return status;
+}
+
 static enum status prepare(struct disk *disk, const char *address, const struct machine_options *options,
                            uint64_t seed, bool drop, struct snapshot_progress *progress,
                            struct restore_report *report, struct buffer *why)
@@ -318,18 +355,7 @@ static enum status prepare(struct disk *disk, const char *address, const struct 
     struct identity old;
     struct identity identity;
     struct machine *machine = NULL;
-    enum status status = check_aside(disk, why);
-    if (status == STATUS_OK)
-        status = identity_load(disk, &old, why);
-    if (status == STATUS_NOT_FOUND)
-        restore_say(why, "no node's data is here (no file identity)");
-    if (status != STATUS_OK)
-        return status;
-    report->old_cluster = old.cluster_id;
-    status = make_identity(&old, address, seed, (struct hash128){0}, &identity,
-                           why); /* a bad address, before all work */
-    if (status == STATUS_OK)
-        status = rebuild(disk, &old, options, seed, drop, progress, &machine, report, why);
+    enum status status = read_old(disk, address, options, seed, drop, progress, &old, &machine, report, why);
     if (status == STATUS_OK)
         status = restore_write(machine, disk, SNAPSHOT_ANEW_STEP, progress, report, why);
     if (machine != NULL)

@@ -33,6 +33,8 @@ struct restore_report {
     uint64_t replayed;     /* entries of the log behind the old snapshot */
     uint64_t aside;        /* files that were put aside */
     uint64_t cluster;      /* restore_alone: the new cluster's id */
+    bool drops;            /* restore_alone: the log is damaged, and its entries after `from` are dropped */
+    raft_index drops_to;   /* the last of those; 0: the end of the log is lost */
 };
 
 /* Reads `name` of `source` wholly and writes it into `target`, which must be empty but for what a restore that did not
@@ -59,6 +61,12 @@ enum status restore_read_mark(struct disk *disk, struct hash128 *hash, struct bu
 enum status restore_alone(struct disk *disk, const char *address, const struct machine_options *options,
                           uint64_t seed, bool drop, struct snapshot_progress *progress,
                           struct restore_report *report, struct buffer *why) MUST_USE;
+
+/* Refuses what restore_alone would refuse, and does not begin it. Fills in `from`, `drops` and `drops_to` of the report.
+ * It opens the log as a start does. */
+enum status restore_foresee(struct disk *disk, const char *address, const struct machine_options *options,
+                            uint64_t seed, bool drop, struct snapshot_progress *progress,
+                            struct restore_report *report, struct buffer *why) MUST_USE;
 
 /* Whether restore_alone was cut short after the point of no return: the next call ends it. */
 bool restore_is_half(struct disk *disk);
