@@ -64,7 +64,7 @@ end
 local function trouble_of(node, list)
   if node.down then return overview.why_down(node) end
   if node.ending then return 'is ending' end
-  if node.role == 'mending' then return 'mends its damaged log, and does not vote', 'its row says what it waits for' end
+  if node.role == 'mending' then return 'mends its damaged log, and does not vote', 'its row says what it waits for (tidelock help disks)' end
   if node.waits then return 'waits: ' .. node.parked_why end
   if (node.parked_at or 0) > 0 then
     for _, other in ipairs(list) do
@@ -72,12 +72,33 @@ local function trouble_of(node, list)
         return ('is parked at entry %.0f'):format(node.parked_at), ('tidelock rebuild %.0f gives it the state of the others'):format(node.id)
       end
     end
-    return ('is parked at entry %.0f'):format(node.parked_at), 'its row says why (tidelock help consistency)'
+    local page = (node.parked_why or ''):find('file snapshot-', 1, true) and 'disks' or 'consistency'
+    return ('is parked at entry %.0f'):format(node.parked_at), ('its row says why (tidelock help %s)'):format(page)
   end
   if (node.catching_up_to or 0) > 0 then
     return ('catches up: it has applied %.0f of %.0f entries'):format(node.caught_up_to, node.catching_up_to)
   end
   if overview.lacks_room(node) then return 'has a disk that is nearly full', 'free some space there' end
+end
+
+-- Returns the entry up to which a node's own log is whole; 0: it does not say, or has no state to recover.
+local function whole_to(node)
+  if node.role == 'mending' then return tonumber((node.damage or ''):match('whole up to entry (%d+)$')) or 0 end
+  return (node.parked_at or 0) == 0 and node.last or 0
+end
+
+-- Names the way out for nodes that mend their logs while nobody leads, though all answer; nil: that is not the case.
+local function way_out(list)
+  local mends, best = false, list[1]
+  for _, node in ipairs(list) do
+    if node.down then return nil end
+    mends = mends or node.role == 'mending'
+    if whole_to(node) > whole_to(best) then best = node end
+  end
+  if not mends or whole_to(best) == 0 then return nil end
+  return ('if this lasts, the nodes cannot heal each other: put an intact file back and restart its node; or stop all nodes, and run '
+    .. 'tidelock recover --data DIR --force-new-cluster on node %.0f, whose log is whole furthest, up to entry %.0f (tidelock help disks)')
+    :format(best.id, whole_to(best))
 end
 
 local function entries_taken(voters, taking)
@@ -148,6 +169,7 @@ function overview.of(list, confirmed)
       says[#says + 1] = ('%s %s%s'):format(name(node), why, advice and ': ' .. advice or '')
     end
   end
+  if leader == 0 then says[#says + 1] = way_out(list) end
   if leader == 0 then
     table.insert(says, 1, no_leader(list, absent))
     return { leader = 0, writes = false, missing = missing, says = says }

@@ -19,6 +19,19 @@ local function lost(id) return node(id, { role = 'candidate', leader = 0 }) end
 
 local function says(list, confirmed) return overview.of(list, confirmed).says end
 
+describe('the advice of status about disks', function()
+  it('names the node to recover, which need not be a damaged one', function()
+    local function mends(id) return node(id, { role = 'mending', leader = 0, damage = 'its own log is whole up to entry 56' }) end
+    local lines = says { mends(1), mends(2), node(3, { role = 'candidate', leader = 0, last = 86 }) }
+    assert.matches('on node 3, whose log is whole furthest, up to entry 86', lines[#lines], 1, true)
+    assert.falsy(table.concat(says { mends(1), mends(2), down(3) }):find('recover'))
+  end)
+
+  it('names the page on disks for a damaged snapshot', function()
+    assert.matches('help disks', says { node(1, { parked_at = 5, parked_why = 'file snapshot-05, offset 9: damaged' }) }[2], 1, true)
+  end)
+end)
+
 describe('the first line of status', function()
   it('says who leads, and how many are up', function()
     assert.same({ 'node 1 leads; it is alone' }, says { node(1) })
