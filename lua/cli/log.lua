@@ -26,12 +26,12 @@ end
 
 function log.cut(text) return #text > 160 and text:sub(1, 157) .. '...' or text end
 
--- Reads all files once, and prints the entries if `what` is 'cat'. -> { wrong: a sentence, torn: the place of a last write that is not
--- whole, lines: of the report }
+-- Reads all files once, and prints the entries if `what` is 'cat'. -> { wrong: a sentence, before: the last entry before damage in the
+-- log, torn: the place of a last write that is not whole, lines: of the report }
 local function walk(dir, what, options)
-  local records, frames = 0, 0
+  local records, frames, ends = 0, 0, nil
   local function record(file, offset, index, term, stamp, kind, payload)
-    records = records + 1
+    records, ends = records + 1, index
     if what == 'cat' and options.json then
       io.stdout:write(('{"index":%.0f,"term":%.0f,"stamp":%.0f,"kind":"%s","file":"%s","offset":%.0f,"payload":%s}\n')
         :format(index, term, stamp, kind, file, offset, wire.pack_json(wire.pack(log.describe(kind, payload)))))
@@ -48,21 +48,21 @@ local function walk(dir, what, options)
   local function frame(_, _, kind, first, last)
     if kind == 'segment' then
       if not base and last > 0 then tell('base: the log begins after entry %.0f', last) end
-      base = base or last
+      base, ends = base or last, last
       return true
     end
     frames = frames + 1
     if kind == 'cut' then
       tell('cut: entries from %.0f on were dropped, the log ended at %.0f', first, last)
-      base = math.min(base, last)
+      base, ends = math.min(base, last), first - 1
     elseif kind == 'reset' then
       tell('reset: all entries were dropped for a snapshot, the log goes on after %.0f', last)
-      base = last
+      base, ends = last, last
     end
     return true
   end
   local ok, torn, term, voted = node.walk_log(dir, record, frame)
-  if not ok then return { wrong = torn } end
+  if not ok then return { wrong = torn, before = torn:find('^file log%-') and ends } end
   local snapshots, why = node.snapshots(dir)
   if not snapshots then return { wrong = why } end
   for _, snapshot in ipairs(snapshots) do
@@ -75,7 +75,8 @@ local function walk(dir, what, options)
     wrong = ('the log begins after entry %.0f, but the newest snapshot here ends with entry %.0f: the entries between them are gone')
       :format(base, newest)
   end
-  local lines = { ('%d entries in %d frames, all whole; term %.0f, voted for %.0f'):format(records, frames, term, voted) }
+  local lines = { ('%d entries in %d frames, all whole, up to entry %.0f; term %.0f, voted for %.0f')
+    :format(records, frames, ends or 0, term, voted) }
   if #snapshots > 0 then lines[2] = ('%d snapshots, all whole; the newest holds what entries up to %.0f made'):format(#snapshots, newest) end
   return { wrong = wrong, torn = torn, lines = lines }
 end
@@ -101,6 +102,15 @@ local function verify(dir)
   return { wrong = 'the files change faster than they can be read, so nothing was verified: try again under less load, or stop the node' }
 end
 
+-- Says what is wrong. If that is damage, it adds how far the log was read, and where the manual says what to do.
+local function tell_wrong(found, cli)
+  cli.say('tidelock: ', found.wrong)
+  if found.before then cli.say(('the last entry before the damaged write is %.0f'):format(found.before)) end
+  if found.wrong:find('^file ') or found.wrong:find('^the log begins') then
+    cli.say('keep this directory; a node heals most damage when it starts beside the other members (tidelock help disks)')
+  end
+end
+
 local command = {
   describe = log.describe, cut = log.cut,
   summary = "look into a node's log",
@@ -121,7 +131,7 @@ tidelock log replay DIR    applies the entries after the newest snapshot again, 
       cli.stop(2, 'log cat DIR, log verify DIR, or log replay DIR [--with FILE]')
     end
     local found = what == 'verify' and verify(dir) or walk(dir, what, options)
-    if found.wrong then cli.say('tidelock: ', found.wrong) elseif what == 'verify' then io.stdout:write(found.report) end
+    if found.wrong then tell_wrong(found, cli) elseif what == 'verify' then io.stdout:write(found.report) end
     return found.wrong and 1 or 0
   end,
 }

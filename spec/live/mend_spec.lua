@@ -50,12 +50,21 @@ describe('real nodes with damaged logs', function()
     for i = 1, 5 do p:says('query kv.get key' .. i, 0, 'value-' .. i) end
     stop_all()
     for id = 1, 3 do spoil(id, 'value-4') end
+    spoil(3, 'value-2')
     start_all()
     p:wait('it is stuck', function() return p:read('node3.log'):find('node 3 cannot go on: entry %d+ is damaged %(file log%-') end)
     assert.matches('mending .* DAMAGED LOG: entry %d+ is damaged %(file log%-%x+, offset %d+%)', (select(2, p:run 'status')))
+    local status, whole = select(2, p:run 'status'), {}
+    for index in status:gmatch('its own log is whole up to entry (%d+)') do whole[#whole + 1] = tonumber(index) end
+    assert.is_true(whole[3] < whole[1], status)
+    assert.matches('recover --data DIR --force-new-cluster on node 1, whose log is whole furthest', status, 1, true)
     stop_all()
+    p:says('log verify ' .. p:path 'node3', 1, 'the last entry before the damaged write is ', 'tidelock help disks')
+    p:says('recover --force-new-cluster --drop-damaged --data ' .. p:path 'node3', 0, ('DROPS ENTRIES %d to '):format(whole[3] + 1),
+      ('as of entry %d of'):format(whole[3]))
     local recover = 'recover --force-new-cluster --yes --data ' .. p:path 'node1'
-    p:says(recover, 1, 'the log is whole up to entry', '--drop-damaged')
+    p:says(recover, 1, ('the log is whole up to entry %d.'):format(whole[1]), '--drop-damaged')
+    assert.falsy(select(2, p:run(recover)):find('becomes a cluster'))
     p:says(recover .. ' --drop-damaged', 0)
     p:start(1, 'node1')
     p:says('query kv.get key3', 0, 'value-3')

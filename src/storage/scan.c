@@ -140,11 +140,10 @@ enum status segment_list(struct disk *disk, const char *prefix, struct segment_n
 static enum status damaged(struct scan *scan, uint64_t offset, const char *what)
 {
     char line[512];
-    int size = snprintf(
-        line, sizeof line,
-        "file %s, offset %llu: %s; the log is damaged, so this node must not vote with it: start it beside "
-        "the other members, and it mends the log from them",
-        scan->file, (unsigned long long)offset, what);
+    int size = snprintf(line, sizeof line,
+                        "file %s, offset %llu: %s; the log is damaged, so this node must not vote with it: start "
+                        "or restart it beside the other members, and it mends the log from them",
+                        scan->file, (unsigned long long)offset, what);
     buffer_append(scan->why, line, (size_t)size);
     return STATUS_CORRUPT;
 }
