@@ -97,7 +97,7 @@ function checks.state(node, _, say)
   if node.parked_at > 0 then say('it is parked: ' .. node.parked_why, 'see tidelock status') end
   if (node.damage or '') ~= '' then
     say('its log is damaged: ' .. node.damage,
-      'start the members that are down; if all are up and this lasts, it cannot mend itself from them: see tidelock help disks')
+      'start the members that are down; if all are up and this lasts, it cannot mend itself from them (tidelock help disks)')
   end
   if node.agreed.differs then say('its state differs from that of the others', 'tidelock rebuild --to ' .. node.address) end
   if node.commit - node.applied > LAG_ENTRIES then
