@@ -75,8 +75,8 @@ local function walk(dir, what, options)
     wrong = ('the log begins after entry %.0f, but the newest snapshot here ends with entry %.0f: the entries between them are gone')
       :format(base, newest)
   end
-  local lines = { ('%d entries in %d frames, all whole, up to entry %.0f; term %.0f, voted for %.0f')
-    :format(records, frames, ends or 0, term, voted) }
+  local lines = { ('%d entries in %d frames, all whole; term %.0f, voted for %.0f; up to entry %.0f')
+    :format(records, frames, term, voted, ends or 0) }
   if #snapshots > 0 then lines[2] = ('%d snapshots, all whole; the newest holds what entries up to %.0f made'):format(#snapshots, newest) end
   return { wrong = wrong, torn = torn, lines = lines }
 end
