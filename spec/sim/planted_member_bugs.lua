@@ -1,7 +1,8 @@
 -- sim/planted_member_bugs.lua: the planted bugs of changes of members, in the core and by policies, and what finds each. See
 -- sim/planted_bugs.lua.
 return {
-  { 'joint_needs_the_new_majority_alone', 'in a joint configuration, the majority of the new voters decides alone (§6)', 'seed 7' },
+  { 'joint_needs_the_new_majority_alone', 'in a joint configuration, the majority of the new voters decides alone (§6)',
+    'spec/scenario/scenario_spec.lua' },
   { 'joint_needs_the_old_majority_alone', 'in a joint configuration, the majority of the old voters decides alone (§6)', 'seed 1' },
   { 'cut_configuration_stays_in_force',
     'the core keeps a configuration in force that was cut from the log', 'spec/scenario/scenario_spec.lua' },
@@ -27,10 +28,11 @@ return {
     'the core begins a change though another configuration is in force than the change expects', 'spec/scenario/scenario_spec.lua' },
   { 'removed_server_is_not_told', 'a server that was removed is not told so when it asks for votes', 'spec/scenario/scenario_spec.lua' },
   { 'nonmember_leader_counts_itself', 'a leader or candidate counts itself though it is no voter', 'seed 1' },
-  { 'joint_candidate_skips_the_old_voters', 'in a joint configuration, a candidate does not ask the old voters', 'seed 77' },
+  { 'joint_candidate_skips_the_old_voters', 'in a joint configuration, a candidate does not ask the old voters',
+    'spec/scenario/scenario_spec.lua' },
   { 'policy_is_never_reviewed', 'a policy is not asked when its time has come', 'spec/sim/replica_members_spec.lua' },
-  { 'cut_member_list_stays_in_force', 'a replica keeps a member list in force that was cut from the log', 'seed 263' },
-  { 'snapshot_leaves_older_member_lists', "member lists that a snapshot stands for stay beside the snapshot's", 'seed 8' },
+  { 'cut_member_list_stays_in_force', 'a replica keeps a member list in force that was cut from the log', 'seed 133' },
+  { 'snapshot_leaves_older_member_lists', "member lists that a snapshot stands for stay beside the snapshot's", 'seed 3' },
   { 'new_members_lose_what_was_decided',
     'a new configuration lacks the roles and addresses that were decided for its new members', 'spec/sim/replica_runtime_spec.lua' },
   { 'silent_member_is_never_reported', 'policies never hear that a member is silent', 'spec/sim/replica_members_spec.lua' },

@@ -2,7 +2,7 @@
 -- sim/planted_bugs.lua.
 return {
   { 'unknown_outcome_is_called_definite', 'a refusal is called definite where the outcome is unknown', 'seed 1' },
-  { 'resend_command_that_may_have_run', 'a forwarded command is sent again after its link broke, though it may have run', 'seed 1' },
+  { 'resend_command_that_may_have_run', 'a forwarded command is sent again after its link broke, though it may have run', 'seed 5' },
   { 'answer_with_another_entrys_result',
     'a command is answered with the result of another entry, which took its index', 'spec/sim/replica_trouble_spec.lua' },
   { 'read_before_its_index_is_applied', 'a read does not wait until its index is applied', 'seed 1' },
