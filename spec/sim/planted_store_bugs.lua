@@ -1,7 +1,7 @@
 -- sim/planted_store_bugs.lua: the planted bugs of what a node writes: its log, its vote, and its identity, and what finds each. See
 -- sim/planted_bugs.lua.
 return {
-  { 'cut_entries_stay_readable', 'a replica goes on to read entries that were cut from the log', 'seed 116' },
+  { 'cut_entries_stay_readable', 'a replica goes on to read entries that were cut from the log', 'spec/sim/replica_slow_spec.lua' },
   { 'spin_while_the_disk_writes', "a node's loop does not sleep while its disk writes", 'seed 4' },
   { 'hanging_disk_goes_unnoticed', 'a disk that hangs is not noticed', 'spec/sim/replica_trouble_spec.lua' },
   { 'two_log_writes_at_once', 'a second log write begins before the first has ended', 'seed 15' },
@@ -22,7 +22,7 @@ return {
   { 'log_reset_is_not_written', 'the log begins anew after a snapshot in memory, but not on the disk', 'seed 5' },
   { 'identity_save_counts_too_early', 'a save of the identity counts as done when an earlier one is', 'spec/sim/replica_lease_spec.lua' },
   { 'write_to_a_failed_log', 'a log goes on to be written after a write has failed', 'spec/fault/crash_at_every_step_spec.lua' },
-  { 'deposed_leader_sends_replaced_entries', 'a deposed leader sends entries that took the place of its own, as if it led', 'seed 100' },
+  { 'deposed_leader_sends_replaced_entries', 'a deposed leader sends entries that took the place of its own, as if it led', 'seed 18' },
   { 'start_with_vote_older_than_log',
     'a node starts though its vote is of an earlier term than its log', 'spec/sim/replica_restored_spec.lua' },
   { 'restart_forgets_the_commit_index', 'a node that restarts does not read how far its log was committed', 'spec/live/signals_spec.lua' },

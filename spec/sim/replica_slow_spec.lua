@@ -152,3 +152,28 @@ describe('a leader whose machine is slower than the writes', function()
     end
   end)
 end)
+
+describe('a deposed leader whose disk and machine hang', function()
+  it('applies no entry from its disk that is about to be cut', function()
+    local w = W.formed { cache_bytes = 256 }
+    local old = w:leader()
+    w:equal()
+    w.C.replica_world_hang_machine(w.world, old, 3000) -- so it has to read its entries back from the disk
+    for _ = 1, 12 do w:ask(old, { timeout = 100 }, 'counter.add', ('a'):rep(300)) w:run(8) end
+    local function stall(on) for i = 1, 2 do w.C.replica_world_stall(w.world, old, (old + i) % 3, on) end end
+    stall(true)
+    for _ = 1, 3 do w:ask(old, { timeout = 100 }, 'counter.add', 'lost') end
+    w:run(10)
+    w.C.replica_world_hang(w.world, old, 5000) -- the cut will wait behind this write, and the read will not
+    w:ask(old, { timeout = 100 }, 'counter.add', 'lost')
+    w:run(5)
+    w:isolate(old)
+    w:until_true('another leads', function() return w:leader() ~= old and w:leader() ~= W.NOBODY end)
+    for _ = 1, 5 do assert(w:call(w:leader(), 'counter.add', 'a').ok) end
+    stall(false)
+    w:isolate(old, false)
+    w:run(6000)
+    w:equal()
+    assert.equal(0, w:query(old, 'counter.value', 'lost').value)
+  end)
+end)
