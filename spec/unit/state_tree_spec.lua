@@ -352,6 +352,22 @@ describe('the state tree', function()
     end
   end)
 
+  it('finds each row when leaves with common beginnings of every length give rows to each other', function()
+    for seed = 1, 20 do
+      local tree, random, keys = C.tree_new(), core.random(seed), {}
+      for i = 1, 1500 do
+        local run = random(8) * 7 + seed % 7 -- keys share up to 62 bytes, and their neighbours some 7 more or fewer
+        keys[i] = ('m'):rep(run) .. ('\0'):rep(random(3) - 1) .. (random(2) == 1 and 'a' or 'z') .. random(1000 * seed) .. '/' .. i
+        C.tree_put(tree, core.slice(keys[i]), core.slice('v'))
+        assert.is_true(C.tree_get(tree, core.slice(keys[random(i)]), value_slice))
+      end
+      local broken = C.tree_invariants(tree)
+      assert.equal('none', broken ~= nil and ffi.string(broken) or 'none')
+      for _, key in ipairs(keys) do assert.is_true(C.tree_get(tree, core.slice(key), value_slice)) end
+      C.tree_free(tree)
+    end
+  end)
+
   it('places a key that differs from all others in one byte of their common beginning', function()
     for size = 1, 52 do
       local tree, common = C.tree_new(), ('m'):rep(size)

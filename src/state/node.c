@@ -162,45 +162,94 @@ void node_reword(struct node *node)
         node->words[i] = word_at(row_key(node->rows[i]), node->common);
 }
 
+/* Copies `count` words of the keys of `node`, as they are if only `common` bytes count as common. The other common bytes
+ * come before each word, so no row is read: in a large tree each would be a cache miss. `to` may be `words`. */
+static void copy_words(uint64_t *to, const uint64_t *words, size_t count, const struct node *node, size_t common)
+{
+    const size_t bytes = node->common - common;
+    const uint64_t head = word_at(slice_make(node->common_bytes, node->common), common);
+    for (size_t i = 0; i < count; i++)
+        to[i] = bytes < 8 ? head | words[i] >> 8 * bytes : head;
+}
+
+/* Shortens the common part to what `key` shares. */
+static void share_with(struct node *node, struct slice key)
+{
+    if (has_common(node, key))
+        return;
+    const size_t common = shared(key, node->common_bytes, node->common);
+    const size_t from = node->leaf ? 0 : 1;
+    node->words[0] = node->leaf ? node->words[0] : 0;
+    copy_words(node->words + from, node->words + from, node->count - from, node, common);
+    node->common = (uint16_t)common;
+}
+
 void node_set(struct node *node, size_t at, struct row *row)
 {
     node->rows[at] = row;
-    struct slice key = row_key(row);
-    if (node->count == 1 || (!node->leaf && (at == 0 || node->count == 2)) || !has_common(node, key))
+    if (node->count == 1 || (!node->leaf && (at == 0 || node->count == 2))) {
         node_reword(node);
-    else
-        node->words[at] = word_at(key, node->common);
+        return;
+    }
+    share_with(node, row_key(row));
+    node->words[at] = word_at(row_key(row), node->common);
 }
 
-/* Computes the words of rows that have come. The words of the others stay, unless the common part gets shorter. */
-static void take_rows(struct node *leaf, size_t from, size_t count)
+void node_replace(struct node *node, size_t at, struct row *first)
 {
-    for (size_t i = from; i < from + count; i++)
-        __builtin_prefetch(leaf->rows[i]->bytes);
-    for (size_t i = from; i < from + count; i++)
-        node_set(leaf, i, leaf->rows[i]);
+    if (at > 0 || node->count == 1) {
+        node_set(node, at, first);
+        return;
+    }
+    node->firsts[0] = first;
+    node->words[0] = 0;
+}
+
+/* Copies `count` rows of the leaf `from` and their words into the leaf `to`, which has made room for them, and shares its
+ * common part with them. */
+static void copy_rows(struct node *to, size_t to_at, const struct node *from, size_t from_at, size_t count)
+{
+    memcpy(to->rows + to_at, from->rows + from_at, count * sizeof *to->rows);
+    if (to->common <= from->common) {
+        copy_words(to->words + to_at, from->words + from_at, count, from, to->common);
+        return;
+    }
+    for (size_t i = to_at; i < to_at + count; i++)
+        __builtin_prefetch(to->rows[i]->bytes);
+    for (size_t i = to_at; i < to_at + count; i++)
+        to->words[i] = word_at(row_key(to->rows[i]), to->common);
+}
+
+/* Removes `count` rows from a leaf, from `at` on. If the words of the others have come to begin alike, they tell few keys
+ * apart: then the common part grows. */
+static void remove_rows(struct node *leaf, size_t at, size_t count)
+{
+    leaf->count = (uint16_t)(leaf->count - count);
+    memmove(leaf->rows + at, leaf->rows + at + count, (leaf->count - at) * sizeof *leaf->rows);
+    memmove(leaf->words + at, leaf->words + at + count, (leaf->count - at) * sizeof *leaf->words);
+    if (leaf->words[0] == leaf->words[leaf->count - 1] && leaf->common < NODE_COMMON_MAX)
+        node_reword(leaf);
 }
 
 void node_give_left(struct node *leaf, struct node *left, size_t count)
 {
     CHECK(count < leaf->count && left->count + count <= NODE_MAX);
-    memcpy(left->rows + left->count, leaf->rows, count * sizeof *leaf->rows);
+    share_with(left, row_key(leaf->rows[count - 1]));
+    copy_rows(left, left->count, leaf, 0, count);
     left->count = (uint16_t)(left->count + count);
-    take_rows(left, left->count - count, count);
-    leaf->count = (uint16_t)(leaf->count - count);
-    memmove(leaf->rows, leaf->rows + count, leaf->count * sizeof *leaf->rows);
-    memmove(leaf->words, leaf->words + count, leaf->count * sizeof *leaf->words);
+    remove_rows(leaf, 0, count);
 }
 
 void node_give_right(struct node *leaf, struct node *right, size_t count)
 {
     CHECK(count < leaf->count && right->count + count <= NODE_MAX);
+    const size_t at = leaf->count - count;
+    share_with(right, row_key(leaf->rows[at]));
     memmove(right->rows + count, right->rows, right->count * sizeof *right->rows);
     memmove(right->words + count, right->words, right->count * sizeof *right->words);
-    leaf->count = (uint16_t)(leaf->count - count);
-    memcpy(right->rows, leaf->rows + leaf->count, count * sizeof *leaf->rows);
+    copy_rows(right, 0, leaf, at, count);
     right->count = (uint16_t)(right->count + count);
-    take_rows(right, 0, count);
+    remove_rows(leaf, at, count);
 }
 
 /* Returns the first place whose word is >= `word`. It halves without branches: the CPU cannot predict where a key lies. */

@@ -275,8 +275,8 @@ static struct node *make_place(struct tree *tree, struct node *node, size_t *at,
 static void set_first(struct tree *tree, struct node *node, size_t child)
 {
     struct row *old = node->firsts[child];
-    node_set(node, child,
-             row_new(&tree->pool, row_key(node->children[child]->rows[0]), slice_make(NULL, 0), tree->epoch));
+    const struct slice key = row_key(node->children[child]->rows[0]);
+    node_replace(node, child, row_new(&tree->pool, key, slice_make(NULL, 0), tree->epoch));
     tree_drop_row(tree, old);
 }
 
