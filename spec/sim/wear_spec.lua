@@ -1,17 +1,21 @@
--- Seeds of the simulator in which the logs of all nodes are damaged again and again, beside the other faults (sim/swarm/worn_logs.c). In every
--- fourth one members come and go. SEEDS=A..B runs others (make sim).
+-- Seeds of the simulator in which logs and snapshots of all nodes are damaged again and again, beside the other faults
+-- (sim/swarm/worn_logs.c). In every fourth one members come and go. SEEDS=A..B runs others, and lists all that fail.
 local swarm = require 'spec.support.swarm'
 local FIRST, LAST = require 'spec.support.seeds'.range(16)
 
-describe('a swarm with worn logs', function()
+describe('a swarm with worn disks', function()
   it(('loses nothing, and heals while an intact copy is within reach, seeds %s to %s'):format(FIRST, LAST), function()
-    local worn, beyond = 0, 0
+    local sums, failures = { worn = 0, rotted = 0, refusals = 0, rescues = 0 }, {}
     for seed = FIRST, LAST do
       local r = swarm.run(seed, { wear = 1, churn = seed % 4 == 0 and 1 or 0 })
-      if r.broken then error(('seed %d, %s, at %d ms: %s'):format(seed, r.phase, r.at, r.broken), 0) end
-      worn, beyond = worn + r.worn, beyond + (r.beyond_repair and 1 or 0)
+      if r.broken then failures[#failures + 1] = ('seed %d, %s, at %d ms: %s'):format(seed, r.phase, r.at, r.broken) end
+      for name, sum in pairs(sums) do sums[name] = sum + r[name] end
     end
-    if LAST - FIRST >= 15 then assert.is_true(worn > LAST - FIRST and beyond * 2 < LAST - FIRST, worn .. ' ' .. beyond) end
-    if os.getenv('SEEDS') then print(('%d strikes on logs; %d seeds ended beyond repair'):format(worn, beyond)) end
+    local summary = ('%d strikes on logs, %d on snapshots; files were put back on %d nodes that refused to start, and on all nodes in %d seeds')
+      :format(sums.worn, sums.rotted, sums.refusals, sums.rescues)
+    if os.getenv('SEEDS') then print(summary) end
+    if #failures > 0 then error(table.concat(failures, '\n'), 0) end
+    local seeds = LAST - FIRST + 1
+    if seeds >= 16 then assert.is_true(sums.worn > seeds and sums.rotted > 0 and sums.rescues * 2 < seeds, summary) end
   end)
 end)

@@ -261,6 +261,7 @@ bool replica_world_start(struct replica_world *world, uint32_t number)
     started = started && open_state(node, &identity, &recovered, &why);
     world_trace_start(node, started);
     if (started) {
+        node->sound_starts += node->storage != NULL;
         if (node->storage != NULL)
             checker_started(world->checker, number, node->storage, &recovered, identity.owed);
         make_replica(node, &identity, &bundles, &recovered);

@@ -262,8 +262,10 @@ struct disk *replica_world_disk(struct replica_world *world, uint32_t node);
 void replica_world_damaged(struct replica_world *world, uint32_t node);
 /* Nodes that start from now on scrub their logs, at so many bytes a second. */
 void replica_world_scrub_logs(struct replica_world *world, uint64_t rate);
-/* True if logs are damaged so that nothing can go on: no node that mends has an intact copy of what it wants within
- * reach, nor a witness, and no node can be elected. */
+/* Counts the starts at which the node found its log sound. */
+uint32_t replica_world_sound_starts(const struct replica_world *world, uint32_t node);
+/* True if files are damaged so that nothing can go on. No node that mends has an intact copy of what it wants within
+ * reach, nor a witness. And no node can be elected, or none could give a state to those that lack one. */
 bool replica_world_is_beyond_repair(struct replica_world *world);
 #define REPLICA_WORLD_NO_COPY "no other member has a copy" /* in the last line of a node that is alone with it */
 /* Whether its disk has all that was ever committed. */

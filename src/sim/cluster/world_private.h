@@ -82,6 +82,7 @@ struct world_node {
     struct replica_world *world;
     uint32_t number;
     uint32_t life; /* grows with each start and crash */
+    uint32_t sound_starts;
     node_id id;
     uint64_t runtime; /* 0 unless replica_world_runtime says another */
     uint64_t rules;   /* replica_world_rules */

@@ -13,7 +13,38 @@ void inode_release(struct inode *inode)
     buffer_close(&inode->durable);
     buffer_close(&inode->now);
     buffer_close(&inode->given_up);
+    buffer_close(&inode->harmed);
+    buffer_close(&inode->good);
     mem_free(inode);
+}
+
+void inode_note_harm(struct inode *inode, uint64_t offset, const uint8_t *good, size_t size)
+{
+    inode_set_bytes(&inode->harmed, offset + size, NULL, 0);
+    inode_set_bytes(&inode->good, offset + size, NULL, 0);
+    for (size_t i = 0; i < size; i++) {
+        if (inode->harmed.data[offset + i] == 0)
+            inode->good.data[offset + i] = good[i];
+        inode->harmed.data[offset + i] = 1;
+    }
+}
+
+void inode_forget_harm(struct inode *inode, uint64_t offset, uint64_t size)
+{
+    const size_t noted = inode->harmed.size;
+    if (offset < noted)
+        memset(inode->harmed.data + offset, 0, (size_t)(size < noted - offset ? size : noted - offset));
+}
+
+void inode_undo_harm(struct inode *inode)
+{
+    for (size_t at = 0; at < inode->harmed.size; at++) {
+        if (inode->harmed.data[at] == 0)
+            continue;
+        inode_set_bytes(&inode->durable, at, inode->good.data + at, 1);
+        inode_set_bytes(&inode->now, at, inode->good.data + at, 1);
+    }
+    buffer_clear(&inode->harmed);
 }
 
 struct name *directory_find(struct directory *directory, const char *text)

@@ -13,6 +13,8 @@ struct inode {
     struct buffer durable;
     struct buffer now;
     struct buffer given_up; /* a byte a sector, not 0: its sync failed, and no later one brings it to the disk */
+    struct buffer harmed;   /* a byte for each byte of the file, not 0: it was destroyed, and not written since */
+    struct buffer good;     /* what a sound disk would hold in those places */
     uint64_t extent;        /* where the last byte that was ever written ends, but for zeros */
     uint32_t references;    /* names, open files */
 };
@@ -51,11 +53,21 @@ struct sim_names {
     size_t changes_capacity;
 };
 
+/* The names of a disk that sim_disk_new has made. */
+struct sim_names *sim_disk_names(struct disk *disk);
+
 /* Gives a reference up. */
 void inode_release(struct inode *inode);
 
 /* Writes; bytes between the end and `offset` become zeros. */
 void inode_set_bytes(struct buffer *to, uint64_t offset, const uint8_t *data, size_t size);
+
+/* Notes the bytes that belong at `offset`, before they are destroyed. An earlier note of a byte stays. */
+void inode_note_harm(struct inode *inode, uint64_t offset, const uint8_t *good, size_t size);
+/* Drops the notes of bytes that are written anew, or cut off. */
+void inode_forget_harm(struct inode *inode, uint64_t offset, uint64_t size);
+/* Puts all noted bytes back, durably. */
+void inode_undo_harm(struct inode *inode);
 
 struct name *directory_find(struct directory *directory, const char *text);
 void directory_set(struct directory *directory, const char *text, struct inode *inode);

@@ -114,6 +114,7 @@ static void wreck_add(struct sim_disk *disk, struct inode *inode, uint64_t offse
     *wreck = (struct wreck){.inode = inode, .offset = offset};
     inode->references++;
     buffer_append(&wreck->good, good, size);
+    inode_note_harm(inode, offset, good, size);
 }
 
 /* Whether the destroyed bytes are in the last frame of a log. A node cannot tell that from a frame that was never
@@ -172,9 +173,8 @@ static void settle_wrecks(struct sim_disk *disk)
 
 bool sim_disk_flip(struct disk *disk, uint64_t which)
 {
-    struct sim_disk *sim_disk = sim(disk);
-    struct directory *names = &sim_disk->names.durable;
-    if (names->count == 0 || sim_disk->wrecks_count > 0)
+    struct directory *names = &sim(disk)->names.durable;
+    if (names->count == 0 || sim(disk)->wrecks_count > 0)
         return false;
     struct inode *inode = names->names[which % names->count].inode;
     if (inode->extent == 0 || inode->extent > inode->durable.size || inode->extent > inode->now.size)
@@ -185,7 +185,7 @@ bool sim_disk_flip(struct disk *disk, uint64_t which)
         while (at + 1 < inode->extent && inode->durable.data[at] == 0)
             at++;
     at += which / FLIPS % 4 == 0 && at + which % HEADS < inode->extent ? which % HEADS : 0;
-    wreck_add(sim_disk, inode, at, inode->durable.data + at, 1);
+    wreck_add(sim(disk), inode, at, inode->durable.data + at, 1);
     inode->durable.data[at] ^= (uint8_t)(1u << bit % 8);
     inode->now.data[at] ^= (uint8_t)(1u << bit % 8);
     return true;
@@ -309,14 +309,14 @@ static enum status sim_write_at(struct disk *disk, struct disk_file *file, uint6
     torn |= part_done;
     CHECK(!file->direct || (offset % DISK_BLOCK_BYTES == 0 && size % DISK_BLOCK_BYTES == 0));
     bool zeros = is_zero(data, size);
+    inode_forget_harm(file->inode, offset, size);
     bool wrong = !torn && !zeros && goes_wrong(sim(disk), file, &offset, data, size);
     if (offset == UINT64_MAX)
         return STATUS_OK;
     if (!zeros && offset + size > file->inode->extent)
         file->inode->extent = offset + size;
-    if (!torn && !wrong && !zeros && is_segment(name_of(sim(disk), file->inode))) {
+    if (!torn && !wrong && !zeros && is_segment(name_of(sim(disk), file->inode)))
         log_went_on(sim(disk), file->inode, offset);
-    }
     if (!wrong && !torn)
         wrecks_learn(sim(disk), file->inode, offset, data, size);
     for (size_t at = 0; at < size; at += SECTOR) {
@@ -369,6 +369,7 @@ static enum status sim_resize(struct disk *disk, struct disk_file *file, uint64_
         return status != STATUS_OK ? status : STATUS_IO;
     inode_set_bytes(&file->inode->now, bytes, NULL, 0);
     file->inode->now.size = (size_t)bytes;
+    inode_forget_harm(file->inode, bytes, UINT64_MAX);
     return STATUS_OK;
 }
 
@@ -446,9 +447,7 @@ static const char *sim_error(struct disk *disk)
 static void sim_free(struct disk *disk)
 {
     settle_wrecks(sim(disk));
-    directory_close(&sim(disk)->names.now);
-    directory_close(&sim(disk)->names.durable);
-    names_forget(&sim(disk)->names);
+    sim_disk_wipe(disk);
     mem_free(sim(disk)->names.changes);
     mem_free(disk);
 }
@@ -473,6 +472,11 @@ struct disk *sim_disk_new(uint64_t seed)
                                .free = sim_free};
     prng_seed(&made->prng, seed);
     return &made->disk;
+}
+
+struct sim_names *sim_disk_names(struct disk *disk)
+{
+    return &sim(disk)->names;
 }
 
 uint64_t sim_disk_operations(const struct disk *disk)
@@ -563,9 +567,8 @@ void sim_disk_restart(struct disk *disk, uint64_t seed)
 
 void sim_disk_wipe(struct disk *disk)
 {
-    const struct directory none = {0};
-    directory_copy(&sim(disk)->names.now, &none);
-    directory_copy(&sim(disk)->names.durable, &none);
+    directory_close(&sim(disk)->names.now);
+    directory_close(&sim(disk)->names.durable);
     names_forget(&sim(disk)->names);
 }
 

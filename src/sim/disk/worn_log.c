@@ -6,8 +6,9 @@
 #include "base/memory.h"
 #include "sim/disk/directory.h"
 #include "storage/log.h"
+#include "storage/snapshot_file.h"
 
-enum { ZEROED_BLOCKS_MAX = 6 };
+enum { ZEROED_BLOCKS_MAX = 6, STRETCH_BYTES = 512, HEAD_BYTES = 64 };
 
 /* Returns NULL if there is no such segment. The name keeps the inode alive. */
 static struct inode *inode_of(struct disk *disk, uint64_t number)
@@ -50,8 +51,16 @@ static void find_newest(const struct inode *inode, uint64_t number, struct newes
 
 static void set_bytes(struct inode *inode, uint64_t at, const uint8_t *data, size_t size)
 {
+    inode_note_harm(inode, at, inode->durable.data + at, size);
     inode_set_bytes(&inode->durable, at, data, size);
     inode_set_bytes(&inode->now, at, data, size);
+}
+
+static bool cut(struct inode *inode, uint64_t at)
+{
+    inode_note_harm(inode, at, inode->durable.data + at, inode->durable.size - (size_t)at);
+    inode->durable.size = inode->now.size = (size_t)at;
+    return true;
 }
 
 static bool flip(struct inode *inode, uint64_t bytes, struct prng *prng)
@@ -110,10 +119,8 @@ static bool strike(struct disk *disk, const struct segment_numbers *all, enum we
     const bool headed = bytes >= DISK_BLOCK_BYTES && segment_decode(inode->durable.data, &header);
     if (headed && bytes < header.bytes)
         return false;
-    if (wear == WEAR_CUT && headed) {
-        inode->durable.size = inode->now.size = (size_t)prng_below(prng, bytes);
-        return true;
-    }
+    if (wear == WEAR_CUT && headed)
+        return cut(inode, prng_below(prng, bytes));
     bytes = number > newest.segment ? 0 : number == newest.segment && newest.spared < bytes ? newest.spared : bytes;
     bytes -= bytes % DISK_BLOCK_BYTES;
     if (bytes == 0 || wear == WEAR_CUT)
@@ -128,6 +135,36 @@ bool worn_log_strike(struct disk *disk, enum wear wear, struct prng *prng)
         segment_list(disk, "log-", &all) == STATUS_OK && all.count > 0 && strike(disk, &all, wear, prng);
     mem_free(all.list);
     return struck;
+}
+
+bool worn_snapshot_strike(struct disk *disk, enum wear wear, struct prng *prng)
+{
+    static const uint8_t zeros[STRETCH_BYTES];
+    struct disk_file *file = NULL;
+    char name[DISK_NAME_MAX];
+    raft_index index = 0;
+    size_t count = 0;
+    if (snapshot_list(disk, &index, 1, &count) != STATUS_OK || count == 0)
+        return false;
+    snapshot_name(name, index);
+    if (disk->open(disk, name, 0, &file) != STATUS_OK)
+        return false;
+    struct inode *inode = file->inode;
+    disk->close(disk, file);
+    const uint64_t size = inode->durable.size;
+    if (size == 0 || size != inode->now.size)
+        return false;
+    const uint64_t at = prng_below(prng, prng_below(prng, 8) == 0 && size > HEAD_BYTES ? HEAD_BYTES : size);
+    const uint8_t flipped = inode->durable.data[at] ^ (uint8_t)(1u << prng_below(prng, 8));
+    if (wear == WEAR_FLIP)
+        set_bytes(inode, at, &flipped, 1);
+    else if (wear == WEAR_ZEROS)
+        set_bytes(inode, at, zeros, size - at < sizeof zeros ? (size_t)(size - at) : sizeof zeros);
+    else if (wear == WEAR_CUT)
+        return cut(inode, at);
+    else
+        return disk->remove(disk, name) == STATUS_OK && disk->sync_directory(disk) == STATUS_OK;
+    return true;
 }
 
 bool worn_log_holds(struct disk *disk, raft_index index, raft_term term)

@@ -1,4 +1,4 @@
-/* sim/disk/worn_log.h - destroys parts of the log on a simulated disk, behind the back of its node.
+/* sim/disk/worn_log.h - destroys parts of the log, or of the snapshot, on a simulated disk, behind the back of its node.
  *
  * It spares only what no node could tell from a crash: the newest frame, unless the file ends before it or is gone.
  * And it spares what shows such a loss: the header of a short file, the next frame for a missing one.
@@ -20,6 +20,9 @@ enum wear {
 
 /* Returns false if nothing was destroyed. */
 bool worn_log_strike(struct disk *disk, enum wear wear, struct prng *prng);
+
+/* The same for the newest snapshot, of which it spares nothing. */
+bool worn_snapshot_strike(struct disk *disk, enum wear wear, struct prng *prng);
 
 /* True if an intact record of this entry is anywhere in the segments. */
 bool worn_log_holds(struct disk *disk, raft_index index, raft_term term);

@@ -15,7 +15,7 @@ enum {
 };
 
 /* In every thirteenth seed, and whenever the fault is asked for by name. Not where members come and go: count_copies takes
- * every node for a voter. Not where logs wear: a node with both kinds of damage refuses to start. */
+ * every node for a voter. Not where logs wear: worn_logs.c damages the snapshots there, also with churn. */
 bool swarm_spoils(const struct swarm *swarm)
 {
     const struct swarm_options *options = &swarm->options;
@@ -28,7 +28,7 @@ bool swarm_spoils(const struct swarm *swarm)
 void swarm_spoils_begin(struct swarm *swarm, struct replica_world_options *how)
 {
     struct replica_snapshots *snapshots = &how->snapshots;
-    if (!swarm_spoils(swarm))
+    if (!swarm_spoils(swarm) && !swarm_wears_snapshots(swarm))
         return;
     snapshots->scrub_rate = SCRUB_RATE;
     snapshots->scrub_ms = SCRUB_MS;

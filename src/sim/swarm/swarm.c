@@ -185,6 +185,7 @@ struct swarm *swarm_new(const struct swarm_options *options)
 void swarm_free(struct swarm *swarm)
 {
     replica_world_free(swarm->world);
+    swarm_wear_free(swarm);
     mem_free(swarm->script);
     mem_free(swarm->active);
     swarm_clients_free(swarm);
@@ -430,17 +431,16 @@ static void wake_clients(struct swarm *swarm)
 /* Clients keep asking until one has a fresh answer, then stop; everything must come to rest. */
 static void liveness_phase(struct swarm *swarm)
 {
-    uint64_t until =
-        swarm_now(swarm) + LIVENESS_MS + (uint64_t)LIVENESS_ELECTIONS * swarm->election_ms + swarm->snapshot_ms;
+    const uint64_t patience_ms =
+        LIVENESS_MS + (uint64_t)LIVENESS_ELECTIONS * swarm->election_ms + swarm->snapshot_ms;
+    uint64_t until = swarm_now(swarm) + patience_ms;
     uint64_t before = swarm->answers;
     while (swarm->report->broken == NULL) {
         bool fresh = swarm->answers > before || swarm->options.requests != NULL;
         if (fresh && !swarm_clients_busy(swarm) && is_settled(swarm))
             return;
-        if (swarm_now(swarm) >= until && swarm->wear_rarity != 0 && replica_world_is_beyond_repair(swarm->world)) {
-            swarm->report->beyond_repair = true;
-            return;
-        }
+        if (swarm_now(swarm) >= until && swarm_rescue(swarm))
+            until = swarm_now(swarm) + patience_ms;
         if (swarm_now(swarm) >= until) {
             say_unsettled(swarm, fresh ? "the cluster does not come to rest after the faults ended"
                                        : "the cluster does not answer after the faults ended");
@@ -533,13 +533,11 @@ static void run_phases(struct swarm *swarm, struct swarm_report *report)
         mend_all(swarm);
     enter_phase(swarm, "liveness");
     liveness_phase(swarm);
-    if (swarm->wear_rarity != 0 && report->broken == NULL && !report->beyond_repair) {
+    if (swarm->wear_rarity != 0 && report->broken == NULL) {
         enter_phase(swarm, "healing");
         swarm_find_wear(swarm);
         liveness_phase(swarm);
     }
-    if (report->beyond_repair)
-        return;
     if (swarm->limps && report->broken == NULL) {
         enter_phase(swarm, "limping");
         swarm_limp(swarm);

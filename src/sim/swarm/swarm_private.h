@@ -84,6 +84,10 @@ struct swarm {
     uint32_t wear_rarity; /* a log is damaged at one in so many looks of the watchman; 0: never */
     bool wear_blindly;    /* also while the cluster has no leader, or a node mends */
     bool wear_ends;       /* files are cut and removed, too */
+    struct kept_files {   /* of each node, from before some were removed */
+        struct directory *files;
+        uint32_t sound_starts; /* of the node until then; after another one the files are out of date */
+    } kept[REPLICA_WORLD_NODES_MAX];
     struct strike *script;
     size_t script_count;
     size_t next_strike;
@@ -137,10 +141,14 @@ void swarm_spoils_begin(struct swarm *swarm, struct replica_world_options *how);
 void swarm_wear_begin(struct swarm *swarm);
 void swarm_wear(struct swarm *swarm);
 void swarm_find_wear(struct swarm *swarm);
+void swarm_wear_free(struct swarm *swarm);
+/* Whether snapshots wear in this seed, too. */
+bool swarm_wears_snapshots(const struct swarm *swarm);
+/* If the nodes are beyond repair and stay so, stops all, puts their files back, and returns true. */
+bool swarm_rescue(struct swarm *swarm);
 /* True if a node mends its log, or has mended it, though no fault has damaged it. */
 bool swarm_mends_in_vain(const struct swarm *swarm);
-/* True if a node ended because a cut of its log met a damaged entry: the next start mends that. Or its small disk has no
- * room for the mended log: an operator makes the disk larger then. Or it is the only member that is left. */
+/* True if wear excuses that a node has ended with this line. Does what the manual asks of an operator then. */
 bool swarm_wear_ends(struct swarm *swarm, uint32_t node, const char *why);
 
 /* older_disks.c: the phase of that name. Returns whether a majority continues. */

@@ -1,13 +1,21 @@
 /* sim/swarm/worn_logs.c - in seeds with `wear`, the logs of all nodes are damaged again and again, beside the other
- * faults: flipped bits, zeroed blocks, lost and misdirected writes, files that are cut or gone. A node may end for
- * that only as swarm_wear_ends says. All must heal, unless replica_world_is_beyond_repair. See sim/swarm/swarm.h. */
+ * faults: flipped bits, zeroed blocks, lost and misdirected writes, files that are cut or gone. In two seeds of three
+ * the snapshots are damaged, too. A node may end for that only as swarm_wear_ends says. All must heal: by themselves, or,
+ * if replica_world_is_beyond_repair, once their files are put back. See sim/swarm/swarm.h. */
 #include <string.h>
 
+#include "sim/disk/put_back.h"
 #include "sim/disk/sim_disk.h"
 #include "sim/disk/worn_log.h"
+#include "sim/swarm/snapshot_faults.h"
 #include "sim/swarm/swarm_private.h"
 
-enum { SCRUB_RATE = 400 * 1024 * 1024 /* a pass in 1.5 s */, KINDS = 16 };
+enum { SCRUB_RATE = 400 * 1024 * 1024 /* a pass in 1.5 s */, KINDS = 16, STUCK_LOOKS = 20 };
+
+bool swarm_wears_snapshots(const struct swarm *swarm)
+{
+    return swarm->options.wear != 0 && swarm->founders >= 2 && swarm->options.seed % 3 != 0;
+}
 
 void swarm_wear_begin(struct swarm *swarm)
 {
@@ -39,10 +47,36 @@ static bool is_sound(const struct swarm *swarm)
     for (uint32_t i = 0; i < swarm->field.nodes; i++) {
         struct replica_world_status status;
         replica_world_status(swarm->world, i, &status);
-        if (status.mending)
+        if (status.mending || (status.parked && swarm->field.spoiled[i] != 0))
             return false;
     }
     return replica_world_leader(swarm->world) != REPLICA_WORLD_NOBODY;
+}
+
+/* Returns NULL if the node has gone on without the files that were removed. */
+static const struct directory *kept_files(const struct swarm *swarm, uint32_t node)
+{
+    const struct kept_files *kept = &swarm->kept[node];
+    return kept->sound_starts == replica_world_sound_starts(swarm->world, node) ? kept->files : NULL;
+}
+
+/* Stops the node if the strike needs that, or if `restart` says so. Keeps files that may be removed. */
+static void prepare(struct swarm *swarm, uint32_t node, enum wear wear, bool restart)
+{
+    if (wear >= WEAR_CUT || restart)
+        replica_world_crash(swarm->world, node);
+    if (wear < WEAR_REMOVE || kept_files(swarm, node) != NULL)
+        return;
+    put_back_free(swarm->kept[node].files);
+    swarm->kept[node] = (struct kept_files){.files = put_back_keep(replica_world_disk(swarm->world, node)),
+                                            .sound_starts = replica_world_sound_starts(swarm->world, node)};
+}
+
+static void start_mostly(struct swarm *swarm, uint32_t node)
+{
+    if (!replica_world_look(swarm->world, node).up && !swarm->field.joining[node] &&
+        prng_below(&swarm->wear_prng, 4) != 0)
+        (void)replica_world_start(swarm->world, node);
 }
 
 /* `ends`: the strike may destroy the end of the log. Returns whether it may have. */
@@ -54,8 +88,7 @@ static bool strike(struct swarm *swarm, uint32_t node, bool ends, bool restart)
     enum wear wear = kind % 2 == 0 ? WEAR_FLIP : WEAR_ZEROS;
     if (kind < 4 && ends)
         wear = of_ends[kind];
-    if (wear >= WEAR_CUT || restart)
-        replica_world_crash(swarm->world, node);
+    prepare(swarm, node, wear, restart);
     if (kind == 4 || kind == 5)
         sim_disk_lose_write(disk, 0);
     else if (kind == 6 || kind == 7)
@@ -63,10 +96,35 @@ static bool strike(struct swarm *swarm, uint32_t node, bool ends, bool restart)
     else if (!has_begun(disk) || !worn_log_strike(disk, wear, &swarm->wear_prng))
         return false;
     swarm->report->worn++;
-    if (!replica_world_look(swarm->world, node).up && !swarm->field.joining[node] &&
-        prng_below(&swarm->wear_prng, 4) != 0)
-        (void)replica_world_start(swarm->world, node);
+    start_mostly(swarm, node);
     return wear >= WEAR_CUT;
+}
+
+/* True if another node has a state and a whole snapshot, or the seed is blind. False where the faults of faults.c have
+ * destroyed a disk: that node may stay down, and a new snapshot may need its state. */
+static bool may_rot(struct swarm *swarm, uint32_t node)
+{
+    bool copy = swarm->wear_blindly;
+    for (uint32_t i = 0; i < swarm->field.nodes; i++) {
+        if (swarm->field.destroyed[i])
+            return false;
+        copy = copy || (i != node && snapshot_fault_healed(&swarm->field, i));
+    }
+    return copy && has_begun(replica_world_disk(swarm->world, node));
+}
+
+static void strike_snapshot(struct swarm *swarm, uint32_t node)
+{
+    static const enum wear kinds[] = {WEAR_FLIP, WEAR_FLIP, WEAR_ZEROS, WEAR_ZEROS, WEAR_CUT, WEAR_REMOVE};
+    struct prng *prng = &swarm->wear_prng;
+    struct disk *disk = replica_world_disk(swarm->world, node);
+    const enum wear wear = kinds[prng_below(prng, sizeof kinds / sizeof *kinds)];
+    prepare(swarm, node, wear, prng_below(prng, 2) == 0);
+    if (!has_begun(disk) || !worn_snapshot_strike(disk, wear, prng))
+        return;
+    swarm->field.spoiled[node] = 1;
+    swarm->report->rotted++;
+    start_mostly(swarm, node);
 }
 
 /* A crash is no damage. A node that took it for some would heal, and nothing else would show the mistake. */
@@ -92,14 +150,48 @@ void swarm_wear(struct swarm *swarm)
         if ((all || prng_below(prng, swarm->wear_rarity) == 0) && has_begun(replica_world_disk(swarm->world, i)) &&
             strike(swarm, i, ends, all || prng_below(prng, 2) == 0))
             ends = swarm->wear_blindly;
+    for (uint32_t i = 0; i < swarm->field.nodes && swarm_wears_snapshots(swarm); i++)
+        if (prng_below(prng, swarm->wear_rarity) == 0 && may_rot(swarm, i))
+            strike_snapshot(swarm, i);
+}
+
+static void put_back(struct swarm *swarm, uint32_t node)
+{
+    struct disk *disk = replica_world_disk(swarm->world, node);
+    replica_world_crash(swarm->world, node);
+    put_back_files(disk, has_begun(disk) ? kept_files(swarm, node) : NULL);
+}
+
+/* The next start mends that. */
+static bool cut_met_damage(const char *why)
+{
+    return strstr(why, "the log failed: file log-") != NULL && strstr(why, "is damaged") != NULL;
+}
+
+static bool log_and_snapshot_are_damaged(const char *why)
+{
+    return strstr(why, "this node cannot mend it: file snapshot-") != NULL;
+}
+
+/* The damaged file alone holds some entries. */
+static bool log_does_not_reach_snapshot(const char *why)
+{
+    return strstr(why, "the log ends before this snapshot does") != NULL ||
+           strstr(why, "it ends with another entry than the log has there") != NULL;
 }
 
 bool swarm_wear_ends(struct swarm *swarm, uint32_t node, const char *why)
 {
     if (swarm->wear_rarity == 0)
         return false;
-    if (strstr(why, "the log failed: file log-") != NULL && strstr(why, "is damaged") != NULL)
+    if (cut_met_damage(why))
         return true;
+    if (swarm->field.spoiled[node] != 0 &&
+        (log_and_snapshot_are_damaged(why) || log_does_not_reach_snapshot(why))) {
+        put_back(swarm, node);
+        swarm->report->refusals++;
+        return true;
+    }
     if (swarm->options.churn != 0 && strstr(why, REPLICA_WORLD_NO_COPY) != NULL)
         return true;
     if (!swarm->small_disks || strstr(why, "mending needs room") == NULL)
@@ -116,4 +208,27 @@ void swarm_find_wear(struct swarm *swarm)
         replica_world_crash(swarm->world, i);
         (void)replica_world_start(swarm->world, i);
     }
+}
+
+/* It looks for two election time-outs, because one look may miss a node that starts again. After a rescue no damage is
+ * left, so a seed has one at most. */
+bool swarm_rescue(struct swarm *swarm)
+{
+    if (swarm->wear_rarity == 0 || swarm->report->rescues > 0)
+        return false;
+    for (uint32_t look = 0; look < STUCK_LOOKS; look++) {
+        if (!replica_world_is_beyond_repair(swarm->world))
+            return false;
+        swarm_run_to(swarm, swarm_now(swarm) + 2 * swarm->election_ms / STUCK_LOOKS);
+    }
+    for (uint32_t i = 0; i < swarm->field.nodes; i++)
+        put_back(swarm, i);
+    swarm->report->rescues++;
+    return true;
+}
+
+void swarm_wear_free(struct swarm *swarm)
+{
+    for (uint32_t i = 0; i < swarm->field.nodes; i++)
+        put_back_free(swarm->kept[i].files);
 }
