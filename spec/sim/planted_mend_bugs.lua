@@ -29,4 +29,7 @@ return {
   { 'scrub_reads_the_end_alone', 'the scrub never comes to the older entries of the log', NODES },
   { 'scrub_of_a_long_log_never_rests', 'one pass over a long log follows the other at once', NODES },
   { 'damaged_snapshot_stands_for_entries', 'a node drops intact entries that its witness has in a damaged snapshot alone', BOTH },
+  { 'learner_is_a_witness', 'all voters drop entries on the word of a learner, which nobody can elect', BOTH },
+  { 'new_snapshot_waits_for_who_needs_it', 'a leader replaces its damaged snapshot only once a voter that needs it has caught up', BOTH },
+  { 'damaged_snapshot_waits_for_a_lost_digest', 'a damaged snapshot stays, as its successor is older than what the others started from', BOTH },
 }

@@ -111,7 +111,61 @@ describe('a node without a state', function()
   end)
 end)
 
+describe('a damaged snapshot of a running node', function()
+  it('is replaced, though the only other voter that runs with a state needs it to catch up', function()
+    local w, leader, node, lost = noted()
+    w:crash(node)
+    S.add(w, 25, true)
+    S.take(w, leader, lost)
+    S.add(w, 1)
+    w:crash(lost)
+    w:crash(leader) -- it forgets the digests that were agreed
+    w:start(leader)
+    for _, one in ipairs { leader, lost } do S.spoil(w, one, 'body') end
+    w:start_all()
+    all_heal(w)
+  end)
+
+  it('is replaced, though the others have started from snapshots after the one that it began', function()
+    local w = S.world(nil, { scrub_rate = 100000, scrub_ms = 600, keep = 1000 })
+    local leader = w:leader()
+    local node, other = (leader + 1) % 3, (leader + 2) % 3
+    for _, peer in ipairs { leader, other } do C.replica_world_cut(w.world, node, peer, true) end
+    for _, peer in ipairs { leader, other } do C.replica_world_cut(w.world, peer, node, true) end
+    S.spoil(w, node, 'body')
+    w:run(2000)
+    S.add(w, 3)
+    S.take(w, leader, other)
+    for _, peer in ipairs { leader, other } do w:crash(peer) end
+    for _, peer in ipairs { leader, other } do C.replica_world_cut(w.world, node, peer, false) end
+    for _, peer in ipairs { leader, other } do C.replica_world_cut(w.world, peer, node, false) end
+    w:start_all()
+    S.heals(w, node)
+  end)
+end)
+
 describe('a node that mends', function()
+  it('drops no entry on the word of a learner', function()
+    local w, leader, node, learner = noted()
+    assert.is_true(w:change(leader, { { op = 'demote', id = learner + 1 } }).ok)
+    w:until_members(leader, { [leader + 1] = 'voter', [node + 1] = 'voter', [learner + 1] = 'learner' })
+    S.add(w, 25, true)
+    w:equal()
+    S.take(w, learner)
+    crash_all(w)
+    local snapshots = {}
+    for _, voter in ipairs { leader, node } do snapshots[voter] = { S.spoil(w, voter, 'gone') } end
+    w:start_all()
+    w:run(2000)
+    for voter, snapshot in pairs(snapshots) do
+      assert.is_true(w:status(voter).mending)
+      w:crash(voter)
+      S.put(w, voter, S.name(snapshot[1]), snapshot[2])
+    end
+    w:start_all()
+    all_heal(w)
+  end)
+
   it('must say its digest before a node without a state gets a new snapshot', function()
     local w, leader, node, lost = noted()
     S.take(w, lost) -- the leader's is older

@@ -37,11 +37,13 @@ static bool has_snapshot(const struct replica *replica)
 }
 
 /* Describes this log as it is now, and not as it was at the question. The link that takes the answer leads to the
- * peer's present life, so all that the peer got in earlier ones was sent before. */
-static void describe(const struct replica *replica, struct message_fetch *answer)
+ * peer's present life, so all that the peer got in earlier ones was sent before. A learner is no witness: it cannot be
+ * elected, so it could never send what voters drop on its word. */
+static void describe(struct replica *replica, struct message_fetch *answer)
 {
     struct raft_status raft;
-    if (replica->raft == NULL)
+    const struct peer *self = replica_peer(replica, replica->identity.id);
+    if (replica->raft == NULL || ((self == NULL || !members_votes(self)) && !PLANTED_BUG(learner_is_a_witness)))
         return;
     raft_get_status(replica->raft, &raft);
     answer->base = has_snapshot(replica) ? raft.base_index : 0;

@@ -60,6 +60,21 @@ static raft_index whole_snapshot(const struct world_node *node)
     return whole ? index : 0;
 }
 
+/* True if the node has a core, and is a voter by its own log. */
+static bool is_voter(const struct world_node *node)
+{
+    struct raft_configuration members;
+    bool votes = false;
+    if (node->replica == NULL || replica_raft(node->replica) == NULL)
+        return false;
+    raft_get_configuration(replica_raft(node->replica), &members);
+    for (size_t k = 0; k < members.voters_count; k++)
+        votes |= members.voters[k] == node->id;
+    for (size_t k = 0; k < members.old_voters_count; k++)
+        votes |= members.old_voters[k] == node->id;
+    return votes;
+}
+
 /* Looks at the bytes of the disks, and not at what the nodes believe. */
 static bool is_within_reach(struct replica_world *world, uint32_t number, const struct mend_state *state)
 {
@@ -75,7 +90,7 @@ static bool is_within_reach(struct replica_world *world, uint32_t number, const 
         const struct raft *raft = replica_raft(other->replica);
         const raft_index base = core_of(other).base_index;
         const raft_index kept = state->wanted == 0 ? state->last : state->snapshot;
-        if (raft != NULL && !is_before(end_of(other), most) && (base <= kept || whole_snapshot(other) != 0))
+        if (is_voter(other) && !is_before(end_of(other), most) && (base <= kept || whole_snapshot(other) != 0))
             return true;
         if (term != 0 && state->wanted > base && worn_log_holds(other->disk, state->wanted, term) &&
             (raft == NULL || raft_term_at(raft, state->wanted) == term))
