@@ -2,16 +2,21 @@
 #include "base/memory.h"
 
 #include <malloc.h>
+#include <stdatomic.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include "base/check.h"
 
 /* Where malloc's own adjustment of both ends. */
 enum { MAPPED_BYTES = 32 * 1024 * 1024, KEPT_BYTES = 64 * 1024 * 1024 };
+
+/* A step stays below MAPPED_BYTES, so it comes from the heap. Two fill one of malloc's heaps of 64 MiB. */
+enum { RUN_BEGINS_BYTES = 4 * 1024 * 1024, RUN_STEP_BYTES = MAPPED_BYTES - 64 * 1024 };
 
 extern inline void *mem_reserve(void *list, size_t *capacity, size_t count, size_t size);
 
@@ -84,6 +89,14 @@ void mem_pages_free(void *pages, size_t size)
     CHECK(pages == NULL || munmap(pages, size) == 0);
 }
 
+void mem_pages_give_back(void *part, size_t size)
+{
+    const size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    const size_t before = (size_t)(-(uintptr_t)part % page);
+    if (size >= before + page)
+        (void)madvise((uint8_t *)part + before, (size - before) / page * page, MADV_DONTNEED);
+}
+
 void *mem_huge_page(void)
 {
     /* A huge page must be aligned. So map twice as much, and keep the highest aligned part. Linux maps downwards, so
@@ -98,8 +111,49 @@ void *mem_huge_page(void)
     return page;
 }
 
+void mem_prefer_huge(void *block, size_t size)
+{
+    const size_t before = (size_t)(-(uintptr_t)block % MEM_HUGE_BYTES);
+    if (size >= before + MEM_HUGE_BYTES)
+        (void)madvise((uint8_t *)block + before, (size - before) / MEM_HUGE_BYTES * MEM_HUGE_BYTES, MADV_HUGEPAGE);
+}
+
+void mem_run_next(struct mem_run *run, size_t size)
+{
+    run->bytes += size + sizeof(size_t); /* the allocator's own head */
+    if (run->bytes < (run->anchor == NULL ? RUN_BEGINS_BYTES : RUN_STEP_BYTES))
+        return;
+    mem_run_close(run);
+    void *step = mem_alloc(RUN_STEP_BYTES);
+    mem_prefer_huge(step, RUN_STEP_BYTES);
+    run->anchor = mem_realloc(step, 1);
+}
+
+void mem_run_close(struct mem_run *run)
+{
+    mem_free(run->anchor);
+    *run = (struct mem_run){0};
+}
+
 void mem_keep_freed(void)
 {
     (void)mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES);
     (void)mallopt(M_TRIM_THRESHOLD, KEPT_BYTES);
+}
+
+void mem_give_back_own(void)
+{
+    /* malloc shortens a thread's heap only while it frees a block of 64 KiB or more there. */
+    static atomic_int threads;
+    void *volatile block = mem_alloc(64 * 1024);
+    atomic_fetch_add(&threads, 1);
+    (void)mallopt(M_TRIM_THRESHOLD, 0);
+    mem_free(block);
+    if (atomic_fetch_sub(&threads, 1) == 1)
+        mem_keep_freed();
+}
+
+void mem_give_back_all(void)
+{
+    (void)malloc_trim(0);
 }

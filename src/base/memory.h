@@ -42,15 +42,40 @@ void mem_free(void *pointer);
 void *mem_pages(size_t size);
 void mem_pages_free(void *pages, size_t size);
 
+/* Gives the whole pages within a part of such a table back to the system. They read as zeros afterwards. */
+void mem_pages_give_back(void *part, size_t size);
+
 enum { MEM_HUGE_BYTES = 2 * 1024 * 1024 };
 
 /* Allocates MEM_HUGE_BYTES, cleared, and asks the system to make one huge page of them. Random reads in a large memory
  * then wait less for page tables. The first write may take all of that memory. mem_pages_free frees them. */
 void *mem_huge_page(void);
 
+/* Asks the system to use huge pages for the untouched parts of a block of several MiB. */
+void mem_prefer_huge(void *block, size_t size);
+
+/* A long run of calls of mem_alloc by one thread, for blocks that stay. By itself the allocator grows a thread's heap by a
+ * system call and a page fault for every 4 KiB. For a run it grows in large steps, by huge pages. So an allocation may
+ * wait for milliseconds. A zeroed struct is a run that begins. */
+struct mem_run {
+    size_t bytes; /* since the last step */
+    void *anchor; /* the first bytes of the last step: they keep the allocator from giving the rest back */
+};
+
+/* Call it before each allocation of the run. */
+void mem_run_next(struct mem_run *run, size_t size);
+void mem_run_close(struct mem_run *run);
+
 /* Has the allocator keep freed memory for the next large block. By itself it gives more than 128 KiB back to the system,
  * and a service that builds a long text spends a third of its time on fresh pages. Of the whole process: calling it again
  * changes nothing. */
 void mem_keep_freed(void);
+
+/* Gives freed memory back to the system: the end of the calling thread's heap, which no other thread can do. */
+void mem_give_back_own(void);
+
+/* Gives the freed pages within all heaps back. That takes a system call for each stretch, and other threads wait
+ * meanwhile if they allocate. */
+void mem_give_back_all(void);
 
 #endif
