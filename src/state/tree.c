@@ -469,22 +469,7 @@ static struct row *replace_row(struct tree *tree, struct row *row)
     }
 }
 
-/* --- changing: accounts and undo --------------------------------------------------------------------------------------- */
-
-static void account(struct tree *tree, const struct row *row, bool in)
-{
-    uint64_t bytes = row_key(row).size + row_value(row).size;
-    unsigned __int128 sum = (unsigned __int128)tree->digest.hi << 64 | tree->digest.lo;
-    unsigned __int128 hash = (unsigned __int128)row->hash.hi << 64 | row->hash.lo;
-    sum = in ? sum + hash : sum - hash;
-    tree->digest = (struct hash128){.lo = (uint64_t)sum, .hi = (uint64_t)(sum >> 64)};
-    tree->rows += in ? 1 : (uint64_t)-1;
-    tree->bytes += in ? bytes : (uint64_t)0 - bytes;
-    if (tree_is_user_row(tree, row)) {
-        tree->user_rows += in ? 1 : (uint64_t)-1;
-        tree->user_bytes += in ? bytes : (uint64_t)0 - bytes;
-    }
-}
+/* --- changing: put, delete, undo --------------------------------------------------------------------------------------- */
 
 static void remember(struct tree *tree, struct row *before, struct row *after)
 {
@@ -517,13 +502,13 @@ bool tree_replace(struct tree *tree, struct slice key, struct slice value, struc
     } else if (tree->views == NULL) {
         before = *place; /* no view can see the node: change it in place */
         *place = row;
-        account(tree, before, false);
+        tree_account(tree, before, false);
     } else {
         before = replace_row(tree, row);
         tree->version++;
-        account(tree, before, false);
+        tree_account(tree, before, false);
     }
-    account(tree, row, true);
+    tree_account(tree, row, true);
     remember(tree, before, row);
     return give_old(before, old);
 }
@@ -540,7 +525,7 @@ bool tree_remove(struct tree *tree, struct slice key, struct slice *old)
         return false;
     struct row *before = take_out_row(tree, key);
     tree->version++;
-    account(tree, before, false);
+    tree_account(tree, before, false);
     remember(tree, before, NULL);
     return give_old(before, old);
 }
@@ -581,9 +566,9 @@ void tree_rollback(struct tree *tree, tree_mark mark)
             CHECK(replace_row(tree, change->before) == change->after);
         }
         if (change->after != NULL)
-            account(tree, change->after, false);
+            tree_account(tree, change->after, false);
         if (change->before != NULL)
-            account(tree, change->before, true);
+            tree_account(tree, change->before, true);
         if (change->after != NULL)
             pool_free(&tree->pool, change->after,
                       row_bytes(change->after)); /* no view can see the row: views are taken between entries */

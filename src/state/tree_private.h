@@ -75,6 +75,22 @@ static inline bool tree_is_user_row(const struct tree *tree, const struct row *r
            tree->first_user_map;
 }
 
+/* Adds a row to the digest and the counts, or takes it out of them. */
+static inline void tree_account(struct tree *tree, const struct row *row, bool in)
+{
+    uint64_t bytes = row_key(row).size + row_value(row).size;
+    unsigned __int128 sum = (unsigned __int128)tree->digest.hi << 64 | tree->digest.lo;
+    unsigned __int128 hash = (unsigned __int128)row->hash.hi << 64 | row->hash.lo;
+    sum = in ? sum + hash : sum - hash;
+    tree->digest = (struct hash128){.lo = (uint64_t)sum, .hi = (uint64_t)(sum >> 64)};
+    tree->rows += in ? 1 : (uint64_t)-1;
+    tree->bytes += in ? bytes : (uint64_t)0 - bytes;
+    if (tree_is_user_row(tree, row)) {
+        tree->user_rows += in ? 1 : (uint64_t)-1;
+        tree->user_bytes += in ? bytes : (uint64_t)0 - bytes;
+    }
+}
+
 /* True if a view may see a row or node of this epoch. */
 static inline bool tree_seen_by_a_view(const struct tree *tree, uint64_t born)
 {

@@ -13,11 +13,13 @@
 #include "script/module/bundle.h"
 #include "rows/deadlines.h"
 #include "script/language/runtime.h"
+#include "state/load.h"
 #include "state/view.h"
 #include "wire/pack.h"
 
 struct building {
     struct machine *machine;
+    struct tree_load *load; /* of the machine's tree */
     struct row_source source;
     uint64_t expiring; /* rows of services with a deadline */
     bool unnumbered;   /* a module has a map without a number */
@@ -29,12 +31,11 @@ static enum status put_row(void *context, struct slice key, struct slice value, 
     struct tree *tree = building->machine->tree;
     struct slice rest = value;
     building->expiring += row_number(key) >= USER_MAPS_FIRST && deadline_split(&rest) != DEADLINE_NEVER;
-    if (tree_put(tree, key, value)) {
+    if (tree_load_put(building->load, key, value)) {
         snapshot_say(why, "a row is put twice: ");
         snapshot_say_row(why, &building->source.maps, key);
         return STATUS_INVALID;
     }
-    tree_commit(tree); /* nothing of this is ever undone */
     if (tree_rows(tree) <= building->source.head.rows)
         return STATUS_OK;
     snapshot_say(why, "more rows than the state has: ");
@@ -222,7 +223,9 @@ enum status snapshot_build(struct disk *disk, const char *name, const struct mac
 {
     struct building building = {.machine = machine_new_empty(options)};
     building.source = (struct row_source){.why = why, .progress = progress, .row = put_row, .context = &building};
+    building.load = tree_load_new(building.machine->tree);
     enum status status = build(&building, options, disk, name);
+    tree_load_free(building.load);
     *machine = NULL;
     if (status == STATUS_OK) {
         const struct snapshot_head *found = &building.source.head;

@@ -163,13 +163,18 @@ enum status format_rows_read(const struct format_reading *from, struct buffer *w
         status = from->next(from->context, &piece, &end);
         if (status != STATUS_OK || end)
             break;
-        buffer_append(&held, piece.data, piece.size);
-        struct pack_reader reader = pack_reader_make(buffer_slice(&held));
+        const bool in_place = held.size == 0; /* as a rule: a piece ends with a whole row */
+        if (!in_place)
+            buffer_append(&held, piece.data, piece.size);
+        struct pack_reader reader = pack_reader_make(in_place ? piece : buffer_slice(&held));
         while (status == STATUS_OK && pack_rest(&reader).size > 0)
             status = reading.left > 0 ? take_row(&reading, &reader) : take_map(&reading, &reader);
         if (status == STATUS_INCOMPLETE)
             status = STATUS_OK; /* the rest is in the next piece */
-        buffer_consume(&held, (size_t)(reader.at - held.data));
+        if (in_place)
+            buffer_append(&held, reader.at, pack_rest(&reader).size);
+        else
+            buffer_consume(&held, (size_t)(reader.at - held.data));
     }
     if (status == STATUS_OK && (held.size > 0 || reading.left > 0))
         status = wrong(&reading, "the bytes end in the midst of the rows");

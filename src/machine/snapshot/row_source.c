@@ -60,7 +60,9 @@ bool snapshot_note_map(struct format_maps *maps, struct slice key, struct slice 
 
 enum status snapshot_step(struct snapshot_progress *progress)
 {
-    atomic_fetch_add_explicit(&progress->rows_done, 1, memory_order_relaxed);
+    /* One thread counts, so it needs no locked addition, which would wait for all stores of the last row. */
+    const uint64_t done = atomic_load_explicit(&progress->rows_done, memory_order_relaxed);
+    atomic_store_explicit(&progress->rows_done, done + 1, memory_order_relaxed);
     return atomic_load_explicit(&progress->cancel, memory_order_relaxed) ? STATUS_CANCELLED : STATUS_OK;
 }
 
