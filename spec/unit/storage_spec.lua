@@ -33,6 +33,12 @@ local function close(node)
   node.disk.free(node.disk)
 end
 
+local notable = {} -- by chain: whether storage_next_notable names the entry
+
+local function kind_of(index, term)
+  return ({ C.ENTRY_CONFIGURATION, C.ENTRY_SKIP })[(index + term) % 7] or C.ENTRY_COMMAND
+end
+
 -- Writes entries after the last one. `chains` is the model: chain by index.
 local function write(node, chains, count, term, random, cut)
   local last = cut and cut - 1 or #chains
@@ -43,9 +49,10 @@ local function write(node, chains, count, term, random, cut)
   w[0].first = last + 1
   for i = last + 1, last + count do
     local payload = ('p'):rep(random(10) == 1 and random(20000) or random(50))
-    entry[0].index, entry[0].term, entry[0].kind, entry[0].payload = i, term, 4, core.slice(payload)
+    entry[0].index, entry[0].term, entry[0].kind, entry[0].payload = i, term, kind_of(i, term), core.slice(payload)
     C.entry_encode(records, entry, i > 1 and chains[i - 1] or 0)
     chains[i] = entry[0].chain
+    notable[tostring(chains[i])] = entry[0].kind ~= C.ENTRY_COMMAND
   end
   w[0].last = last + count
   local part = ffi.new('struct slice[1]', { C.buffer_slice(records) })
@@ -57,6 +64,11 @@ end
 local function check(node, chains, term)
   assert.equal(#chains, tonumber(C.storage_last_index(node.storage)))
   if #chains > 0 then assert.equal(chains[#chains], C.storage_last_chain(node.storage)) end
+  local next_notable = 0
+  for i = #chains + 1, tonumber(C.storage_base(node.storage).index) + 1, -1 do
+    next_notable = notable[tostring(chains[i])] and i or next_notable
+    assert.equal(next_notable, tonumber(C.storage_next_notable(node.storage, i)))
+  end
   local t, v = ffi.new('raft_term[1]'), ffi.new('node_id[1]')
   C.storage_vote(node.storage, t, v)
   assert.equal(term, tonumber(t[0]))

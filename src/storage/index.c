@@ -11,6 +11,7 @@ void index_close(struct log_index *index)
 {
     mem_free(index->places);
     mem_free(index->runs);
+    mem_free(index->notable);
     mem_free(index->segments);
     memset(index, 0, sizeof *index);
 }
@@ -36,10 +37,29 @@ void index_add_entry(struct log_index *index, const struct entry *entry)
 {
     CHECK_EQ(entry->index, index->last.index + 1);
     index->last = (struct storage_base){.index = entry->index, .term = entry->term, .chain = entry->chain};
+    if (entry->kind == ENTRY_CONFIGURATION || entry->kind == ENTRY_SKIP) {
+        MEM_RESERVE(index->notable, index->notable_capacity, index->notable_count + 1);
+        index->notable[index->notable_count++] = entry->index;
+    }
     if (index->runs_count > 0 && index->runs[index->runs_count - 1].term == entry->term)
         return;
     MEM_RESERVE(index->runs, index->runs_capacity, index->runs_count + 1);
     index->runs[index->runs_count++] = (struct raft_run){.first = entry->index, .term = entry->term};
+}
+
+/* Counts the notable entries below `entry`. */
+static size_t notable_below(const struct log_index *index, raft_index entry)
+{
+    size_t count = 0;
+    while (count < index->notable_count && index->notable[count] < entry)
+        count++;
+    return count;
+}
+
+raft_index index_next_notable(const struct log_index *index, raft_index from)
+{
+    const size_t at = notable_below(index, from);
+    return at < index->notable_count ? index->notable[at] : 0;
 }
 
 static uint64_t bytes_in_all(const struct log_index *index)
@@ -70,6 +90,7 @@ void index_cut(struct log_index *index, const struct storage_base *end)
         index->places[index->places_count - 1].last = end->index;
     while (index->runs_count > 0 && index->runs[index->runs_count - 1].first > end->index)
         index->runs_count--;
+    index->notable_count = notable_below(index, end->index + 1);
     for (size_t i = index->segments_count; i-- > 0 && index->segments[i].base.index > end->index;)
         if (!PLANTED_BUG(log_cut_leaves_later_segment_bases))
             index->segments[i].base = *end;
@@ -80,6 +101,7 @@ void index_reset(struct log_index *index, const struct storage_base *base)
 {
     index->places_count = 0;
     index->runs_count = 0;
+    index->notable_count = 0;
     for (size_t i = 0; i < index->segments_count; i++)
         index->segments[i].base = *base;
     index->last = *base;
@@ -113,6 +135,8 @@ void index_drop(struct log_index *index)
         places++;
     index->places_count = drop_front(index->places, index->places_count, places, sizeof *index->places);
     index->oldest++;
+    index->notable_count = drop_front(index->notable, index->notable_count, notable_below(index, base.index + 1),
+                                      sizeof *index->notable);
     size_t runs = 0;
     while (runs + 1 < index->runs_count && index->runs[runs + 1].first <= base.index + 1)
         runs++;

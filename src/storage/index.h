@@ -35,6 +35,8 @@ struct log_index {
     size_t runs_count, runs_capacity;
     struct held_segment *segments;
     size_t segments_count, segments_capacity;
+    raft_index *notable; /* the entries CONFIGURATION and SKIP, rising */
+    size_t notable_count, notable_capacity;
     uint64_t oldest;          /* number of the oldest segment */
     struct storage_base last; /* the last entry; the base if the log is empty */
 };
@@ -66,6 +68,9 @@ void index_drop(struct log_index *index);
 
 /* Returns the position in `places` of the frame that holds `entry`. The entry must be in the log. */
 size_t index_find(const struct log_index *index, raft_index entry);
+
+/* Returns the first entry CONFIGURATION or SKIP from `from` on; 0: there is none. */
+raft_index index_next_notable(const struct log_index *index, raft_index from);
 
 /* Returns the bytes of all frames with entries above `after`. */
 uint64_t index_bytes_after(const struct log_index *index, raft_index after);

@@ -105,6 +105,7 @@ struct scan {
     struct buffer *why;
     char file[DISK_NAME_MAX];
     uint8_t *bytes; /* the whole segment */
+    size_t capacity;
     uint64_t size;
     struct segment segment;
     bool stopped;
@@ -154,8 +155,8 @@ static bool all_zero(const uint8_t *at, size_t size)
     return size == 0 || (at[0] == 0 && memcmp(at, at + 1, size - 1) == 0);
 }
 
-/* Checks the records of a frame, and passes them to the visitor if `show`. Returns NULL, or what is wrong; *bad gets
- * its offset in the file. */
+/* Checks the records of a frame. With `show`, passes those of a checked frame to the visitor. Returns NULL, or what is
+ * wrong; *bad gets its offset in the file. */
 static const char *scan_records(struct scan *scan, uint64_t offset, const struct frame *frame, bool show,
                                 uint64_t *bad)
 {
@@ -164,8 +165,8 @@ static const char *scan_records(struct scan *scan, uint64_t offset, const struct
     for (uint32_t i = 0; i < frame->count; i++) {
         struct entry entry;
         struct slice rest = slice_make(scan->bytes + at, (size_t)(end - at));
-        enum status status = PLANTED_BUG(record_checksums_ignored_at_recovery) ? entry_peek(rest, &entry)
-                                                                               : entry_decode(rest, &entry);
+        enum status status = show || PLANTED_BUG(record_checksums_ignored_at_recovery) ? entry_peek(rest, &entry)
+                                                                                       : entry_decode(rest, &entry);
         *bad = at;
         scan->absurd = status == STATUS_INVALID;
         if (scan->absurd)
@@ -275,11 +276,12 @@ static enum status scan_frames(struct scan *scan)
     return STATUS_OK;
 }
 
-enum status segment_read(struct disk *disk, uint64_t number, bool sync, uint8_t **bytes, uint64_t *size)
+/* Like segment_read, but uses *bytes again if its *capacity is enough. Fresh pages cost more than the read. */
+static enum status read_into(struct disk *disk, uint64_t number, bool sync, uint8_t **bytes, size_t *capacity,
+                             uint64_t *size)
 {
     struct disk_file *file = NULL;
     char name[DISK_NAME_MAX];
-    *bytes = NULL;
     *size = 0;
     segment_name(name, number);
     enum status status = disk->open(disk, name, DISK_DIRECT, &file);
@@ -291,13 +293,25 @@ enum status segment_read(struct disk *disk, uint64_t number, bool sync, uint8_t 
         status = disk->size(disk, file, size);
     *size -= *size % DISK_BLOCK_BYTES;
     size_t got = 0;
+    if (status == STATUS_OK && *size > *capacity) {
+        mem_free(*bytes);
+        *capacity = (size_t)*size;
+        *bytes = mem_alloc_aligned(DISK_BLOCK_BYTES, *capacity);
+        mem_prefer_huge(*bytes, *capacity);
+    }
     if (status == STATUS_OK && *size > 0) {
-        *bytes = mem_alloc_aligned(DISK_BLOCK_BYTES, (size_t)*size);
         status = disk->read_at(disk, file, 0, *bytes, (size_t)*size, &got);
         *size = got - got % DISK_BLOCK_BYTES;
     }
     disk->close(disk, file);
     return status;
+}
+
+enum status segment_read(struct disk *disk, uint64_t number, bool sync, uint8_t **bytes, uint64_t *size)
+{
+    size_t capacity = 0;
+    *bytes = NULL;
+    return read_into(disk, number, sync, bytes, &capacity, size);
 }
 
 /* True if the last segment's header was never written, so the segment holds no acknowledged entries. If the header was
@@ -325,7 +339,8 @@ static bool is_headless(const struct scan *scan, uint64_t number)
 static enum status scan_segment(struct scan *scan, uint64_t number, bool last_segment)
 {
     struct log_end *end = scan->end;
-    enum status status = segment_read(scan->disk, number, scan->visitor->relied_on, &scan->bytes, &scan->size);
+    enum status status =
+        read_into(scan->disk, number, scan->visitor->relied_on, &scan->bytes, &scan->capacity, &scan->size);
     if (status != STATUS_OK)
         return status;
     bool whole = scan->size >= DISK_BLOCK_BYTES && segment_decode(scan->bytes, &scan->segment);
@@ -366,9 +381,8 @@ enum status log_scan(struct disk *disk, const struct log_visitor *visitor, struc
             status = damaged(&scan, 0, "a segment before this one is missing");
         else
             status = scan_segment(&scan, numbers.list[i], i + 1 == numbers.count);
-        mem_free(scan.bytes);
-        scan.bytes = NULL;
     }
+    mem_free(scan.bytes);
     if (status == STATUS_OK && !scan.stopped && end->next && !end->headless) {
         segment_name(scan.file, end->segment + 1);
         status = damaged(&scan, 0, "the log goes on in this file, and it is missing");

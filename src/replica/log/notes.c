@@ -47,8 +47,8 @@ void log_restore_notes(struct replica *replica, struct storage *storage)
 {
     struct buffer bytes = {0};
     raft_index base = storage_base(storage).index;
-    raft_index next = replica->applied > base ? replica->applied + 1 : base + 1;
-    while (next <= replica->last_index) {
+    raft_index next = storage_next_notable(storage, replica->applied > base ? replica->applied + 1 : base + 1);
+    while (next != 0) {
         raft_index got = 0;
         struct entry entry;
         buffer_clear(&bytes);
@@ -63,7 +63,7 @@ void log_restore_notes(struct replica *replica, struct storage *storage)
                 note_skip(replica, &entry);
             members_note(replica, &entry);
         }
-        next = got + 1;
+        next = storage_next_notable(storage, got + 1);
     }
     buffer_close(&bytes);
 }
