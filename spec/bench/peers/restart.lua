@@ -23,15 +23,19 @@ for _, row in ipairs {
   { 'all nodes killed: ms until the first right read', 'all', 'failover_ms', report.whole },
   { 'a follower killed: ms until its first right read', 'follower', 'failover_ms', report.whole },
   { 'resident MB of the largest node, empty', 'empty', 'rss_kib', megabytes },
-  { 'with the rows', 'filled', 'rss_kib', megabytes },
-  { 'after a restart with the rows', 'restarted', 'rss_kib', megabytes },
+  { 'resident MB with the rows', 'filled', 'rss_kib', megabytes },
+  { 'resident MB after a restart with the rows', 'restarted', 'rss_kib', megabytes },
   { 'idle CPU of all nodes, % of a core, empty', 'empty', 'cpu', percent },
   { 'with the rows', 'filled', 'cpu', percent },
   { 'MB on the disk of a node', 'disk', 'kib', megabytes },
 } do
-  local cells = { row[1] }
-  for i, peer in ipairs(peers) do cells[i + 1] = found[peer][row[2]] and row[4](found[peer][row[2]], row[3]) or '-' end
-  report.row(cells)
+  local cells, any = { row[1] }, false
+  for i, peer in ipairs(peers) do
+    local list = found[peer][row[2]]
+    cells[i + 1] = list and list[1][row[3]] and row[4](list, row[3]) or '-'
+    any = any or cells[i + 1] ~= '-'
+  end
+  if any then report.row(cells) end
 end
 report.machine()
 for line in io.lines(arg[2]) do print(line) end

@@ -1,17 +1,25 @@
 #!/usr/bin/env bash
 # spec/bench/peers/restart.sh: tidelock beside its peers at rest: memory and CPU, empty and with a million rows; and how long a restart takes.
 #
-#   make bench-restart      ENTRIES=1000000, REPS=3 restarts of each kind, IDLE=10 seconds, PEERS="tidelock etcd", TMPDIR: the disk
+#   make bench-restart      PEERS="tidelock etcd libraft redis", REPS=3 restarts of each kind, TMPDIR: the disk
+#     ENTRIES=1000000 VALUE=64    rows, and bytes of each value; values of another size are random text
+#     STATE=1GB                   means ENTRIES=250000 VALUE=4096 PEERS="tidelock etcd redis"
+#     REST=7                      seconds for which a peer has done next to nothing before the first kill; 0: no rest, and no figures of memory
+#     IDLE=10                     seconds in which the CPU at rest is measured; 0: it is not, nor is the empty cluster
 #
 # One peer runs after the other, alone. `restarts` in lib.sh says what each goes through. The figures go to restart.jsonl beside the
 # programs, then restart.lua prints them.
-export TMPDIR=${TMPDIR:-$BIN} ENTRIES=${ENTRIES:-1000000} IDLE=${IDLE:-10} REPS=${REPS:-3}
+case ${STATE:-} in
+  1GB) ENTRIES=${ENTRIES:-250000} VALUE=${VALUE:-4096} PEERS=${PEERS:-tidelock etcd redis};;
+  ?*) echo "STATE=$STATE is not known: give STATE=1GB, or ENTRIES and VALUE" >&2; exit 2;; esac
+export TMPDIR=${TMPDIR:-$BIN} ENTRIES=${ENTRIES:-1000000} VALUE=${VALUE:-64} REST=${REST:-7} IDLE=${IDLE:-10} REPS=${REPS:-3}
 . "$(dirname "$0")/turns.sh"
 PEERS=${PEERS:-tidelock etcd libraft redis}
 results restart.jsonl restart.txt
 
 begin
-say "$ENTRIES writes, each of a new 16-byte key with 64 bytes; $REPS restart(s) of each kind; idle for $IDLE s; election time-out 1000 ms"
+say "$ENTRIES writes, each of a new 16-byte key with $VALUE bytes: $((ENTRIES * (16 + VALUE) / 1000000)) MB; $REPS restart(s) of each kind;" \
+  "a rest of $REST s before the first; CPU measured for $IDLE s; election time-out 1000 ms"
 for p in $PEERS; do echo "$p" >&2; sync
   PARTS=restarts bash "$HERE/$p.sh" >> "$RESULTS" & PIDS=($!)
   wait $! || { echo "$p: the run failed" >&2; exit 1; }

@@ -61,6 +61,7 @@ struct options {
     size_t key_bytes;
     size_t value_bytes;
     const char *value; /* of all requests; NULL: letters that change */
+    bool random_value;
     uint64_t keys;
     double zipf;         /* > 0: keys are drawn by Zipf's law */
     bool pairs;          /* a protocol sets it: requests have two keys, which differ */

@@ -8,6 +8,7 @@
  *   -t S -n N     seconds, and most requests
  *   -k N -v N     bytes of a key and of a value;  -K N: how many keys;  -q: in sequence, not random;  -b N: from N on
  *   -V TEXT       every value is TEXT
+ *   -R            values are random letters and digits, which LZF cannot shorten
  *   -z S          key k comes in proportion to 1 / k^S, instead of all alike
  *   -r N          N requests a second, whatever is answered, instead of -d; a latency begins when its request was due
  *   -T FILE       TLS 1.3; the peer's certificate must be signed by one of FILE, or be in it
@@ -33,6 +34,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/prng.h"
 #include "loadgen.h"
 
 enum { EVENTS = 256, CONNECTIONS_MAX = 10000, SECONDS_MAX = 3600 };
@@ -108,6 +110,9 @@ static void read_option(int letter)
     case 'V':
         options.value = optarg;
         break;
+    case 'R':
+        options.random_value = true;
+        break;
     case 'z':
         options.zipf = atof(optarg);
         break;
@@ -155,7 +160,7 @@ static void read_option(int letter)
 static void read_options(int count, char **words)
 {
     int letter;
-    while ((letter = getopt(count, words, "p:P:c:d:t:n:k:v:V:K:z:b:r:l:a:T:u:C:qX:e:E:A:")) != -1)
+    while ((letter = getopt(count, words, "p:P:c:d:t:n:k:v:V:K:z:b:r:l:a:T:u:C:qRX:e:E:A:")) != -1)
         read_option(letter);
     if (options.protocol == NULL || options.ports_count == 0)
         die("-p and -P are needed");
@@ -172,8 +177,12 @@ static void read_options(int count, char **words)
     if (options.protocol->prepare != NULL)
         options.protocol->prepare();
     uint8_t *value = mem_alloc(options.value_bytes + 1);
+    static const char signs[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
+    struct prng prng;
+    prng_seed(&prng, 1);
     for (size_t i = 0; i < options.value_bytes; i++)
-        value[i] = (uint8_t)('A' + (i * 7 + i / 61) % 26);
+        value[i] =
+            (uint8_t)signs[options.random_value ? prng_below(&prng, sizeof signs - 1) : (i * 7 + i / 61) % 26];
     request_value = options.value != NULL ? slice_text(options.value) : slice_make(value, options.value_bytes);
     request_key = slice_make(mem_zalloc(1, options.key_bytes), options.key_bytes);
     request_other = slice_make(mem_zalloc(1, options.key_bytes), options.key_bytes);
