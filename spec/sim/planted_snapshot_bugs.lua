@@ -48,6 +48,7 @@ return {
   { 'snapshot_head_numbers_have_no_bound', 'numbers in the head of a snapshot have no bound', 'spec/unit/absurd_files_spec.lua' },
   { 'compacted_entries_stay_in_memory',
     'entries that the log has given back stay in memory', 'spec/sim/replica_snapshot_spec.lua' },
+  { 'node_at_rest_takes_no_snapshot', 'a node at rest keeps a long log for its next start', 'spec/sim/replica_snapshot_spec.lua' },
   { 'dear_entries_want_no_snapshot', 'a log that takes long to repeat is kept while it is small', 'spec/sim/replica_snapshot_spec.lua' },
   { 'removed_node_is_sent_its_snapshot', 'a node that was removed while it fetched a snapshot keeps the leader awake for ever',
     'spec/sim/replica_removed_spec.lua' },

@@ -464,6 +464,34 @@ describe('taking snapshots', function()
     assert.is_true(w:status(0).taken <= 6, tostring(w:status(0).taken))
   end)
 
+  it('at rest, by a quarter of those bytes', function()
+    local w = world { segment_bytes = 1024 * 1024, snapshots = { bytes = 400000, rest_ms = 2000 } }
+    local function put(first, last)
+      for i = first, last do
+        assert(w:call(w:leader(), 'store.put', i, ('v'):rep(10000)).ok)
+        w:run(1000) -- too short for a rest
+      end
+    end
+    local function taken(count)
+      for i = 0, 2 do assert.equal(count, tonumber(w:status(i).taken)) end
+    end
+    put(1, 5)
+    w:run(10000)
+    taken(0)
+    put(6, 20)
+    taken(0)
+    w:run(2500)
+    taken(1)
+    for i = 0, 2 do assert.equal(w:status(i).applied, w:status(i).snapshot) end
+    put(21, 100)
+    w:run(10000)
+    assert.is_true(take(w, 0).bytes > 1000000)
+    local before = tonumber(w:status(0).taken)
+    put(101, 115) -- more than a quarter of the setting, and less than one of the snapshot
+    w:run(10000)
+    assert.equal(before, tonumber(w:status(0).taken))
+  end)
+
   it('waits when it fails, keeps the log, and serves on (bug 80)', function()
     local w = world { nodes = 1, segment_bytes = 1024 * 1024, snapshots = { entries = 10, keep = 0 } }
     w:run(100) -- until its identity says that the cluster has formed

@@ -11,6 +11,7 @@
 #include "node/door.h"
 #include "node/first_token.h"
 #include "node/node.h"
+#include "node/rest.h"
 #include "node/secure.h"
 #include "node/service_manager.h"
 #include "node/watch.h"
@@ -46,7 +47,7 @@ struct node_link {
     struct connection *connection;
     struct link *link;
     struct node_peer *peer; /* NULL: incoming */
-    bool answered;          /* the peer accepts the link */
+    bool answered;          /* the peer accepts the link; incoming: this node does */
 };
 
 /* Progress of a starting node that reads its files (starting.c). */
@@ -90,7 +91,8 @@ struct node {
     uint64_t peers_version;
     ev_prepare turn;
     ev_timer wake;
-    ev_timer look; /* at the room on the disk */
+    ev_timer look; /* at the room on the disk, and whether the node rests */
+    struct rest rest;
     ev_signal terminate;
     ev_signal interrupt;
     ev_signal hangup;

@@ -14,10 +14,12 @@
 
 static const double RETRY_SECONDS_MIN = 0.02;
 static const double RETRY_SECONDS_MAX = 1.0;
+static const double RETURN_SECONDS = 0.002; /* after a member has dialled this node */
 
 enum { HUNG_UP_MAX = 8 }; /* takes some 2 seconds: most nodes that just start answer by then */
 
 static void dial_peer(struct node_peer *peer);
+static struct node_peer *find(struct node *node, node_id id);
 
 static struct node_link *new_link(struct node *node, struct node_peer *peer)
 {
@@ -59,6 +61,18 @@ static void say_refused(struct node_peer *peer, const char *problem)
     peer->silent = true;
 }
 
+/* A member that dials this node has started. So the pause before the next attempt to reach it ends. */
+static void dial_back(struct node_link *link)
+{
+    const node_id id = link_member(link->link);
+    struct node_peer *peer = id != 0 ? find(link->node, id) : NULL;
+    link->answered = id != 0;
+    if (peer == NULL || !ev_is_active(&peer->retry))
+        return;
+    peer->retry.repeat = RETURN_SECONDS;
+    ev_timer_again(link->node->loop, &peer->retry);
+}
+
 static size_t on_received(void *owner, struct connection *connection, struct slice bytes, size_t *need, bool *alive)
 {
     struct node_link *link = owner;
@@ -66,6 +80,8 @@ static size_t on_received(void *owner, struct connection *connection, struct sli
     struct node_peer *peer = link->peer;
     if (peer != NULL)
         peer->hung_up = 0; /* it says something, be it a refusal */
+    else if (*alive && !link->answered)
+        dial_back(link);
     if (peer == NULL || used == 0 || !*alive)
         return used;
     /* This peer accepts the link, so after a break it is dialled again soon. */

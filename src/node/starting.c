@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/memory.h"
 #include "node/node_private.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -100,6 +101,7 @@ static void *thread_main(void *argument)
 {
     struct starting *starting = argument;
     starting->exit_code = starting->read(starting->context);
+    mem_give_back_own();
     ev_async_send(starting->node->loop, &starting->over);
     return NULL;
 }

@@ -131,7 +131,8 @@ struct replica_snapshots {
     uint64_t every_ms; /* after the last one, if there are new entries; 0: off */
     uint64_t work; /* instructions of entries after the last one, and not before they are as many as the state has
                            * bytes: a node that starts again repeats them; 0: off */
-    uint64_t keep; /* entries kept in the log behind a snapshot: about that many */
+    uint64_t rest_ms;     /* without a new entry; then a quarter of what `bytes` asks for is enough; 0: off */
+    uint64_t keep;        /* entries kept in the log behind a snapshot: about that many */
     uint64_t keep_bytes;  /* and not more than about so many bytes; 0: no bound */
     uint32_t chunk_bytes; /* of chunks in the file, and of pieces sent; 0: default */
     uint64_t rate;        /* bytes a second that are sent, to all followers together; 0: no bound */
@@ -296,6 +297,10 @@ void replica_request_rot(struct replica *replica, uint64_t client, uint64_t rank
  * node writes nothing. Call it every few seconds. */
 void replica_look_at_room(struct replica *replica);
 
+/* Call it now and then while the node has next to nothing to do. Drops most recent records from memory, and the chains of
+ * entries that the log no longer has, which a restart forgets, too. Returns the bytes that it has freed by mem_free. */
+size_t replica_rest(struct replica *replica);
+
 /* Appends tidelock.status's answer for this node: a MessagePack map. */
 void replica_pack_status(const struct replica *replica, struct buffer *out);
 
@@ -324,6 +329,8 @@ struct link *link_opened(struct replica *replica, node_id peer, bool bulk, void 
 /* The bulk link that env.dial_bulk asked for cannot be made now. */
 void link_not_opened(struct replica *replica, node_id peer, struct replica_time now);
 void *link_context(const struct link *link);
+/* The node at the other end, once both have said HELLO and agree; else 0. */
+node_id link_member(const struct link *link);
 
 /* Bytes that came in, from the first on (the mark C1 included). Returns how many were used: the rest must be given
  * again with more behind it. *need, if not 0, says how many bytes the next frame has in all. False return in *alive:

@@ -8,6 +8,8 @@
  * allocator would keep as much again in freed rings. */
 enum { DOUBLED_MAX = 1 << 13 };
 
+_Static_assert((int)CHAINS_KEPT >= (int)DOUBLED_MAX, "only a ring of pages forgets");
+
 static void free_ring(const struct chains *chains)
 {
     if (chains->capacity > DOUBLED_MAX)
@@ -51,6 +53,21 @@ void chains_reset(struct chains *chains, raft_index index, uint64_t chain)
     if (!PLANTED_BUG(snapshot_leaves_old_log_hashes))
         chains->count = 0;
     chains_put(chains, index, chain);
+}
+
+void chains_forget(struct chains *chains, raft_index index)
+{
+    const uint64_t wanted = index <= chains->last ? chains->last - index + 1 : 0;
+    const size_t kept = wanted > CHAINS_KEPT ? (size_t)wanted : CHAINS_KEPT;
+    if (kept >= chains->count)
+        return;
+    chains->count = kept;
+    /* The unused part of the ring begins behind the last chain, and may wrap. */
+    const size_t from = (size_t)(chains->last + 1) & (chains->capacity - 1);
+    const size_t unused = chains->capacity - kept;
+    const size_t to_end = unused < chains->capacity - from ? unused : chains->capacity - from;
+    mem_pages_give_back(chains->ring + from, to_end * sizeof *chains->ring);
+    mem_pages_give_back(chains->ring, (unused - to_end) * sizeof *chains->ring);
 }
 
 bool chains_find(const struct chains *chains, raft_index index, uint64_t *chain)

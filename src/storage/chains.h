@@ -10,7 +10,7 @@
 
 #include "raft/types.h"
 
-enum { CHAINS_MAX = 1 << 20 };
+enum { CHAINS_MAX = 1 << 20, CHAINS_KEPT = 1 << 18 };
 
 /* A zeroed struct is empty. */
 struct chains {
@@ -25,6 +25,9 @@ void chains_put(struct chains *chains, raft_index index, uint64_t chain);
 
 /* Call this when the log was reset to continue after this entry. Drops all earlier chains. */
 void chains_reset(struct chains *chains, raft_index index, uint64_t chain);
+
+/* Drops the chains before `index`, and gives their memory back. The newest CHAINS_KEPT stay in any case. */
+void chains_forget(struct chains *chains, raft_index index);
 
 /* Returns false if the chain is not known. */
 bool chains_find(const struct chains *chains, raft_index index, uint64_t *chain);

@@ -44,6 +44,11 @@ void *link_context(const struct link *link)
     return link->context;
 }
 
+node_id link_member(const struct link *link)
+{
+    return link->agreed ? link->peer : 0;
+}
+
 /* --- frames ------------------------------------------------------------------------------------------------------------------------------ */
 
 static void add_run(struct replica *replica, size_t *count, const struct entry *entry)

@@ -12,7 +12,8 @@
 
 enum {
     NOTE_MS = 5000, /* between two notes of what is committed */
-    READ_PART = 16  /* of the cache is for entries that everybody has */
+    READ_PART = 16, /* of the cache is for entries that everybody has */
+    REST_PART = 256 /* the same, at rest */
 };
 
 /* Marks the end of an idle log, and now and then notes how far it is committed. */
@@ -39,9 +40,8 @@ static void mark(struct replica *replica)
 
 /* Drops most of what this node has written and applied, and all members have: it is seldom read again. So the next
  * entries come into memory that was just in use. */
-static void forget_read(struct replica *replica)
+static void forget_read(struct replica *replica, size_t kept)
 {
-    const size_t kept = replica->cache.bytes_max / READ_PART;
     struct raft_status status;
     if (replica->cache.bytes <= kept || replica->raft == NULL)
         return;
@@ -55,9 +55,17 @@ static void forget_read(struct replica *replica)
     cache_shrink(&replica->cache, index, kept);
 }
 
+size_t replica_rest(struct replica *replica)
+{
+    const size_t before = replica->cache.bytes;
+    forget_read(replica, replica->cache.bytes_max / REST_PART);
+    chains_forget(&replica->chains, replica->snapshots.compacted);
+    return before - replica->cache.bytes;
+}
+
 void log_maintain(struct replica *replica)
 {
-    forget_read(replica);
+    forget_read(replica, replica->cache.bytes_max / READ_PART);
     log_submit_write(replica);
     log_send_wanted(replica);
     mark(replica);

@@ -54,6 +54,8 @@ struct taking {
     uint64_t not_before;  /* boot_ms of the next attempt */
     uint32_t stretch;     /* thousandths by which thresholds are exceeded; drawn anew for each snapshot */
     raft_index asked_for; /* a request waits for a snapshot that includes this entry */
+    raft_index rests_at;  /* the last applied entry */
+    uint64_t rests_since; /* boot_ms from which it has been that */
 };
 
 enum receive_state {

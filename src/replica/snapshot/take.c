@@ -26,6 +26,7 @@ enum {
     RETRIES_DOUBLED = 8,  /* then it stays at 256 seconds */
     LATE_ELECTIONS = 10,  /* time-outs for which a full disk waits for a majority's digest */
     STRETCH_PARTS = 500,  /* of a threshold, in thousandths, at most */
+    REST_PARTS = 4,       /* at rest, this part of the threshold in bytes is enough */
     DIGESTS_RECENT = 4096 /* as machine/machine.h says of machine_digest_at */
 };
 
@@ -118,13 +119,33 @@ static uint64_t every_at(const struct replica *replica)
     return snapshots->counted_at + stretched(replica, snapshots->policy.every_ms);
 }
 
+static uint64_t log_bytes_since(const struct replica *replica)
+{
+    return replica->cache.appended - replica->snapshots.log_bytes + replica->snapshots.log_before;
+}
+
+/* When a snapshot is due if no further entry comes; UINT64_MAX: never. A start reads rows several times as fast as it
+ * applies entries, and a node at rest has the time. */
+static uint64_t rest_at(const struct replica *replica)
+{
+    const struct snapshots *snapshots = &replica->snapshots;
+    const struct replica_snapshots *policy = &snapshots->policy;
+    if (policy->rest_ms == 0 || policy->bytes == 0 || replica->applied != replica->last_index ||
+        replica->applied != snapshots->take.rests_at || PLANTED_BUG(node_at_rest_takes_no_snapshot))
+        return UINT64_MAX;
+    const uint64_t bytes = log_bytes_since(replica) * REST_PARTS;
+    if (bytes < policy->bytes || (snapshots->files_count > 0 && bytes < snapshots->files[0].bytes))
+        return UINT64_MAX;
+    return snapshots->take.rests_since + stretched(replica, policy->rest_ms);
+}
+
 /* Whether the policy, or a request, wants a snapshot now. */
 static bool is_due(const struct replica *replica)
 {
     const struct snapshots *snapshots = &replica->snapshots;
     const struct replica_snapshots *policy = &snapshots->policy;
     const raft_index entries = replica->applied - newest(replica);
-    const uint64_t bytes = replica->cache.appended - snapshots->log_bytes + snapshots->log_before;
+    const uint64_t bytes = log_bytes_since(replica);
     if (snapshots->take.asked_for > newest(replica))
         return true;
     if (is_damaged(replica) && replica->applied + MACHINE_DIGEST_STEP > replica->effects.commit_index)
@@ -141,6 +162,8 @@ static bool is_due(const struct replica *replica)
         !PLANTED_BUG(dear_entries_want_no_snapshot))
         return true;
     if (policy->entries != 0 && entries >= stretched(replica, policy->entries))
+        return true;
+    if (replica->now.boot_ms >= rest_at(replica))
         return true;
     return policy->every_ms != 0 && replica->now.boot_ms >= every_at(replica);
 }
@@ -170,8 +193,8 @@ uint64_t snapshot_take_wake_at(const struct replica *replica)
         return quiet_at > replica->now.boot_ms ? quiet_at : UINT64_MAX;
     if (take->state != TAKE_IDLE || !may_take(replica))
         return UINT64_MAX;
-    uint64_t at = UINT64_MAX;
-    if (snapshots->policy.every_ms != 0 && apply_code_ready(replica))
+    uint64_t at = apply_code_ready(replica) ? rest_at(replica) : UINT64_MAX;
+    if (snapshots->policy.every_ms != 0 && apply_code_ready(replica) && every_at(replica) < at)
         at = every_at(replica);
     if (is_due(replica))
         at = 0;
@@ -455,6 +478,10 @@ void snapshot_take_installed(struct replica *replica)
 void snapshot_take_turn(struct replica *replica)
 {
     struct taking *take = &replica->snapshots.take;
+    if (take->rests_at != replica->applied) {
+        take->rests_at = replica->applied;
+        take->rests_since = replica->now.boot_ms;
+    }
     if (replica->stopping && take->state != TAKE_IDLE)
         snapshot_take_drop(replica);
     if (take->state == TAKE_IDLE && may_take(replica) && replica->now.boot_ms >= take->not_before &&

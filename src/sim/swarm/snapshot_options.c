@@ -19,6 +19,7 @@ void swarm_draw_snapshots(struct replica_world_options *how, struct prng *prng)
         break;
     case 1:
         snapshots->bytes = prng_between(prng, 1000, 50000);
+        snapshots->rest_ms = snapshots->bytes % 3 == 0 ? snapshots->bytes % 1000 : 0;
         break;
     case 2:
         snapshots->every_ms = prng_between(prng, 200, 5000);

@@ -1,0 +1,42 @@
+/* node/rest.c - see node/rest.h. */
+#include "node/rest.h"
+
+#include <sys/resource.h>
+
+#include "base/check.h"
+#include "base/memory.h"
+#include "base/planted_bug.h"
+
+enum {
+    BUSY_US_A_SECOND = 50000, /* of CPU */
+    FAULTS_LEAST = 512,       /* fewer new pages are not worth the work */
+    FREED_BYTES_LEAST = 1024 * 1024,
+    /* A process that was ever larger may have so many holes in its heaps that the loop would miss heartbeats. It gives
+     * only their ends back. */
+    HOLES_KIB_MAX = 512 * 1024
+};
+
+static uint64_t microseconds(struct timeval time)
+{
+    return (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_usec;
+}
+
+void rest_look(struct rest *rest, struct replica *replica, unsigned seconds, struct worker *const *threads,
+               size_t count)
+{
+    struct rusage usage;
+    CHECK_EQ(getrusage(RUSAGE_SELF, &usage), 0);
+    const uint64_t cpu_us = microseconds(usage.ru_utime) + microseconds(usage.ru_stime);
+    const bool busy = cpu_us - rest->cpu_us > (uint64_t)seconds * BUSY_US_A_SECOND;
+    rest->cpu_us = cpu_us;
+    if (busy || PLANTED_BUG(node_at_rest_keeps_freed_memory))
+        return;
+    if (replica_rest(replica) < FREED_BYTES_LEAST && (uint64_t)usage.ru_minflt - rest->faults < FAULTS_LEAST)
+        return;
+    rest->faults = (uint64_t)usage.ru_minflt;
+    mem_give_back_own();
+    if (usage.ru_maxrss <= HOLES_KIB_MAX)
+        mem_give_back_all();
+    for (size_t i = 0; i < count; i++)
+        worker_give_back(threads[i]);
+}
