@@ -21,7 +21,7 @@ enum wear {
 /* Returns false if nothing was destroyed. */
 bool worn_log_strike(struct disk *disk, enum wear wear, struct prng *prng);
 
-/* The same for the newest snapshot, of which it spares nothing. */
+/* Strikes any part of the newest snapshot. Returns false if there is none. */
 bool worn_snapshot_strike(struct disk *disk, enum wear wear, struct prng *prng);
 
 /* True if an intact record of this entry is anywhere in the segments. */

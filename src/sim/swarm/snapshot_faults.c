@@ -25,6 +25,11 @@ bool swarm_spoils(const struct swarm *swarm)
                                          : (options->faults >> fault_named("snapshot-rot") & 1) != 0;
 }
 
+bool swarm_wears_snapshots(const struct swarm *swarm)
+{
+    return swarm->options.wear != 0 && swarm->founders >= 2 && swarm->options.seed % 3 != 0;
+}
+
 void swarm_spoils_begin(struct swarm *swarm, struct replica_world_options *how)
 {
     struct replica_snapshots *snapshots = &how->snapshots;

@@ -428,6 +428,16 @@ static void wake_clients(struct swarm *swarm)
             swarm->clients[i].next_at = swarm_now(swarm);
 }
 
+/* One look may miss a node that starts again, so this looks for two election time-outs. A rescue leaves no damage. */
+static bool needs_rescue(struct swarm *swarm)
+{
+    const uint64_t until = swarm_now(swarm) + 2 * (uint64_t)swarm->election_ms;
+    while (swarm->wear_rarity != 0 && swarm->report->rescues == 0 && swarm->report->broken == NULL &&
+           swarm_now(swarm) < until && replica_world_is_beyond_repair(swarm->world))
+        swarm_run_to(swarm, swarm_now(swarm) + swarm->election_ms / 10);
+    return swarm_now(swarm) >= until;
+}
+
 /* Clients keep asking until one has a fresh answer, then stop; everything must come to rest. */
 static void liveness_phase(struct swarm *swarm)
 {
@@ -439,8 +449,10 @@ static void liveness_phase(struct swarm *swarm)
         bool fresh = swarm->answers > before || swarm->options.requests != NULL;
         if (fresh && !swarm_clients_busy(swarm) && is_settled(swarm))
             return;
-        if (swarm_now(swarm) >= until && swarm_rescue(swarm))
+        if (swarm_now(swarm) >= until && needs_rescue(swarm)) {
+            swarm_rescue(swarm);
             until = swarm_now(swarm) + patience_ms;
+        }
         if (swarm_now(swarm) >= until) {
             say_unsettled(swarm, fresh ? "the cluster does not come to rest after the faults ended"
                                        : "the cluster does not answer after the faults ended");

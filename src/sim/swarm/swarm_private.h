@@ -136,16 +136,16 @@ uint32_t swarm_ask_rest(struct swarm *swarm, uint32_t node);
 /* snapshot_faults.c: whether snapshot files are damaged in this seed; if so, has nodes take some, and read them again. */
 bool swarm_spoils(const struct swarm *swarm);
 void swarm_spoils_begin(struct swarm *swarm, struct replica_world_options *how);
+/* Whether worn_logs.c damages snapshots in this seed. */
+bool swarm_wears_snapshots(const struct swarm *swarm);
 
 /* worn_logs.c: before the first start; at each look of the watchman; restarts all nodes, so that they find what is left. */
 void swarm_wear_begin(struct swarm *swarm);
 void swarm_wear(struct swarm *swarm);
 void swarm_find_wear(struct swarm *swarm);
 void swarm_wear_free(struct swarm *swarm);
-/* Whether snapshots wear in this seed, too. */
-bool swarm_wears_snapshots(const struct swarm *swarm);
-/* If the nodes are beyond repair and stay so, stops all, puts their files back, and returns true. */
-bool swarm_rescue(struct swarm *swarm);
+/* Stops all nodes, and puts their files back. */
+void swarm_rescue(struct swarm *swarm);
 /* True if a node mends its log, or has mended it, though no fault has damaged it. */
 bool swarm_mends_in_vain(const struct swarm *swarm);
 /* True if wear excuses that a node has ended with this line. Does what the manual asks of an operator then. */

@@ -10,12 +10,7 @@
 #include "sim/swarm/snapshot_faults.h"
 #include "sim/swarm/swarm_private.h"
 
-enum { SCRUB_RATE = 400 * 1024 * 1024 /* a pass in 1.5 s */, KINDS = 16, STUCK_LOOKS = 20 };
-
-bool swarm_wears_snapshots(const struct swarm *swarm)
-{
-    return swarm->options.wear != 0 && swarm->founders >= 2 && swarm->options.seed % 3 != 0;
-}
+enum { SCRUB_RATE = 400 * 1024 * 1024 /* a pass in 1.5 s */, KINDS = 16 };
 
 void swarm_wear_begin(struct swarm *swarm)
 {
@@ -210,21 +205,11 @@ void swarm_find_wear(struct swarm *swarm)
     }
 }
 
-/* It looks for two election time-outs, because one look may miss a node that starts again. After a rescue no damage is
- * left, so a seed has one at most. */
-bool swarm_rescue(struct swarm *swarm)
+void swarm_rescue(struct swarm *swarm)
 {
-    if (swarm->wear_rarity == 0 || swarm->report->rescues > 0)
-        return false;
-    for (uint32_t look = 0; look < STUCK_LOOKS; look++) {
-        if (!replica_world_is_beyond_repair(swarm->world))
-            return false;
-        swarm_run_to(swarm, swarm_now(swarm) + 2 * swarm->election_ms / STUCK_LOOKS);
-    }
     for (uint32_t i = 0; i < swarm->field.nodes; i++)
         put_back(swarm, i);
     swarm->report->rescues++;
-    return true;
 }
 
 void swarm_wear_free(struct swarm *swarm)
