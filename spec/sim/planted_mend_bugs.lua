@@ -1,7 +1,16 @@
 -- sim/planted_mend_bugs.lua: the planted bugs that show when a log is damaged and mended, and what finds each. See sim/planted_bugs.lua.
 local FILES, NODES, BOTH = 'spec/fault/mend_spec.lua', 'spec/sim/replica_mend_spec.lua', 'spec/sim/replica_disks_spec.lua'
+local LAST = 'spec/fault/last_frame_spec.lua'
 
 return {
+  { 'last_frame_is_not_repaired', 'one wrong byte costs a last frame that no mark follows', LAST },
+  { 'repaired_frame_is_not_written', 'a last frame is repaired in memory alone', LAST },
+  { 'repair_by_crc_alone', 'a record is repaired to bytes that have its checksum, and not its chain', LAST },
+  { 'damaged_last_frame_is_cut', 'a last frame whose sectors were all written is cut as torn', LAST },
+  { 'damaged_last_header_is_cut', 'a last frame whose header was written, and has rotted, is cut as torn', LAST },
+  { 'mended_log_ends_before_a_damaged_header', 'a node that mends believes that its log ended before a damaged header', LAST },
+  { 'zeros_count_as_written', 'a torn frame in a new file counts as damage', LAST },
+  { 'old_bytes_count_as_written', 'a torn frame in a reused file counts as damage', LAST },
   { 'rot_in_padding_is_damage', 'a frame whose padding has rotted counts as damaged, or as torn', FILES },
   { 'emptied_segment_was_never_begun', 'a last segment that has lost all its bytes is taken for one that was just being made', FILES },
   { 'old_records_count_as_frames', "a user's bytes in a reused file make a crash look like damage", FILES },

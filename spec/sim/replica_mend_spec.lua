@@ -73,6 +73,22 @@ describe('nodes with damaged logs', function()
     for node = 0, 2 do assert.same({ '', 1 }, { said(w, node).damage, said(w, node).mended }) end
   end)
 
+  it('keep an acknowledged entry whose frame is damaged and unmarked, while the other copy is down', function()
+    local w, leader, node, behind = noted()
+    w:crash(behind)
+    note(w, 21, 21)
+    crash_all(w)
+    local name, at = files.find(disk(w, node), text(21))
+    files.put(disk(w, node), name, at, 'garbage')
+    files.put(disk(w, node), name, at - at % 4096 + 4096, ('\0'):rep(4096)) -- as if the crash had come before the mark
+    w:start(behind)
+    w:start(node)
+    w:run(2000)
+    assert.same({ W.NOBODY, true }, { w:leader(), w:status(node).mending })
+    w:start(leader)
+    heals(w, 21)
+  end)
+
   it('stop at an entry that none has, say where it is, and go on when a copy is back', function()
     local w = noted()
     crash_all(w)

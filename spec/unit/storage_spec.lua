@@ -187,8 +187,9 @@ describe('the log', function()
     for kept = 0, size - 1 do
       put(file, whole:sub(1, at + kept) .. ('\0'):rep(#whole - at - kept))
       local node = assert(open(path))
-      check(node, before, 1)
-      assert.equal(kept > 0, C.storage_was_torn(node.storage))
+      local repaired = #whole:sub(at + kept + 1, at + size):gsub('%z', '') == 1 -- only one byte is wrong
+      check(node, repaired and chains or before, 1)
+      assert.equal(kept > 0 and not repaired, C.storage_was_torn(node.storage))
       close(node)
     end
     remove(path)

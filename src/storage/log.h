@@ -17,8 +17,8 @@
  * last, last term. A next frame is the last one of a segment. It is written once the next segment's file exists, and
  * `first` is the salt of that segment.
  *
- * A block with acknowledged bytes is never written again. Write numbers grow by one with each frame, over all segments,
- * so missing frames are detected. A frame with another salt, or with a lower number, is left over in a reused file: the
+ * A block with acknowledged bytes is written again only to repair it. Write numbers grow by one with each frame, over all
+ * segments, so missing frames are detected. A frame with another salt, or with a lower number, is left over in a reused file: the
  * log ends before it. To make a segment, the node takes a file of zeros, or a free file whose block 0 it overwrites
  * with zeros. It renames the file, syncs the directory, writes a next frame to the previous segment, and writes the new
  * header; each step is durable before the next. So a crash leaves at most one segment without a header, the last one.
@@ -31,10 +31,11 @@
  * header until it becomes the spare. By then its old name is durably gone.
  *
  * Recovery reads all segments. The log ends where the next frame should be but is not valid. This must be in the last
- * segment, and no valid frame may follow. The place was never written, or a frame is torn. A torn frame is overwritten
- * with zeros before anything else is written; in a reused file, only its first block. Everything else is damage: the
- * log does not open, and the error names file and offset (storage/mend.h mends it). A missing first segment is detected
- * only by comparing the log with the snapshot (storage_settle_snapshot).
+ * segment, and no valid frame may follow. The place was never written, or a frame is torn: storage/last_frame.h tells
+ * that from damage, and repairs single bytes. A torn frame is overwritten with zeros before anything else is written; in
+ * a reused file, only its first block. Everything else is damage: the log does not open, and the error names file and
+ * offset (storage/mend.h mends it). A missing first segment is detected only by comparing the log with the snapshot
+ * (storage_settle_snapshot).
  */
 #ifndef STORAGE_LOG_H
 #define STORAGE_LOG_H
@@ -71,7 +72,8 @@ struct segment {
 /* The functions that a scan calls, in the order of the log. Each may be NULL. Return false to stop. */
 struct log_visitor {
     void *context;
-    bool relied_on; /* the node will continue this log, so each file is synced before it is read */
+    /* The node will continue this log. So each file is synced before it is read, and a last frame may be repaired. */
+    bool relied_on;
     void (*file)(void *context, size_t done, size_t files); /* called before each file */
     bool (*segment)(void *context, const char *file, const struct segment *segment);
     bool (*frame)(void *context, const char *file, uint64_t offset, const struct frame *frame);

@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "base/planted_bug.h"
+#include "storage/last_frame.h"
 
 enum { RECORD_ALIGNMENT = 8, SEGMENT_BLOCKS_LEAST = 4 };
 
@@ -216,6 +217,9 @@ static void see_file(struct survey *survey, bool adjacent)
     const bool whole = next_frame < salvage->size && (!header || salvage->size >= segment.bytes);
     salvage->end_known = (!survey->next || PLANTED_BUG(missing_last_segment_ends_the_log)) &&
                          (whole || PLANTED_BUG(short_segment_ends_the_log));
+    if (next_frame < salvage->size && last_frame_lost_its_header(salvage->bytes + next_frame, salt) &&
+        !PLANTED_BUG(mended_log_ends_before_a_damaged_header))
+        salvage->end_known = false;
     for (size_t i = salvage->runs_count; i-- > 0 && salvage->runs[i].segment == salvage->loaded;)
         if (salvage->runs[i].from >= next_frame)
             salvage->runs[i].stood = 0;

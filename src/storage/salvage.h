@@ -4,7 +4,8 @@
  * candidate: it may have been cut, or be left over in a reused file. The chain decides (storage/mend.h).
  *
  * The frame with the highest write number says where the log ended, also if its records are damaged. The end is unknown
- * if later frames may have gone without a trace: the last file is too short, is missing, or belongs to another log.
+ * if later frames may have gone without a trace: the last file is too short, is missing, or belongs to another log. It
+ * is unknown, too, if a frame with a damaged header follows (storage/last_frame.h).
  */
 #ifndef STORAGE_SALVAGE_H
 #define STORAGE_SALVAGE_H

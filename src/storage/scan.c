@@ -6,6 +6,8 @@
 #include "base/checksum.h"
 #include "base/memory.h"
 #include "base/planted_bug.h"
+#include "base/trace.h"
+#include "storage/last_frame.h"
 #include "storage/log.h"
 
 enum { SEGMENT_MAGIC = 0x32474553, SEGMENT_CRC_BYTES = 72 };
@@ -108,6 +110,7 @@ struct scan {
     size_t capacity;
     uint64_t size;
     struct segment segment;
+    uint64_t chain; /* of the last entry so far */
     bool stopped;
     bool absurd; /* the last frame or record is whole, but has impossible values: this is damage, not a torn end */
 };
@@ -220,14 +223,55 @@ static bool frames_follow(const struct scan *scan, uint64_t offset, uint64_t num
     return false;
 }
 
-/* Called when the next frame is missing or invalid at `offset`. Decides between the end of the log, a torn frame, and
- * damage. */
-static enum status at_the_end(struct scan *scan, uint64_t offset, uint64_t bad, const char *what)
+/* Writes a repaired frame over the one at `offset`. All sectors get the bytes that they were to have, so a crash here
+ * does no harm. */
+static enum status write_repaired(struct scan *scan, uint64_t offset, const uint8_t *frame, size_t space)
+{
+    struct disk_file *file = NULL;
+    enum status status = scan->disk->open(scan->disk, scan->file, DISK_DIRECT, &file);
+    if (status != STATUS_OK)
+        return status;
+    if (!PLANTED_BUG(repaired_frame_is_not_written))
+        status = scan->disk->write_at(scan->disk, file, offset, frame, space);
+    scan->disk->close(scan->disk, file);
+    memcpy(scan->bytes + offset, frame, space);
+    if (status == STATUS_OK)
+        LOG(LOG_WARN, "log",
+            "file %s, offset %llu: the last write had a wrong byte, and is repaired; unless the power failed, "
+            "check the disk",
+            scan->file, (unsigned long long)offset);
+    return status;
+}
+
+/* Called when the next frame is missing or invalid at `offset`. Returns OK if the log ends there, or if that frame is
+ * valid after all (*repaired); CORRUPT for damage; or the disk's error. */
+static enum status judge(struct scan *scan, uint64_t offset, uint64_t bad, const char *what, bool *repaired)
+{
+    const struct last_frame last = {.segment = &scan->segment,
+                                    .number = scan->end->number + 1,
+                                    .chain = scan->chain,
+                                    .bytes = slice_make(scan->bytes + offset, (size_t)(scan->size - offset))};
+    uint8_t *frame = NULL;
+    size_t space = 0;
+    if (scan->absurd)
+        return damaged(scan, bad, what);
+    if (PLANTED_BUG(damage_counts_as_end_of_log))
+        return STATUS_OK;
+    if (frames_follow(scan, offset, last.number, &scan->segment.salt))
+        return damaged(scan, bad, what);
+    const enum last_frame_verdict verdict = last_frame_judge(&last, &frame, &space);
+    if (verdict == LAST_FRAME_TORN)
+        return STATUS_OK;
+    *repaired = verdict == LAST_FRAME_REPAIRED && scan->visitor->relied_on;
+    const enum status status = *repaired ? write_repaired(scan, offset, frame, space) : damaged(scan, bad, what);
+    mem_free(frame);
+    return status;
+}
+
+/* Notes that the log ends at `offset`, where nothing was written, or a frame is torn. */
+static void end_at(struct scan *scan, uint64_t offset)
 {
     struct log_end *end = scan->end;
-    if (scan->absurd || (!PLANTED_BUG(damage_counts_as_end_of_log) &&
-                         frames_follow(scan, offset, end->number + 1, &scan->segment.salt)))
-        return damaged(scan, bad, what);
     /* If another segment follows, its `before` reveals missing frames here. */
     end->offset = offset;
     struct frame frame;
@@ -240,7 +284,6 @@ static enum status at_the_end(struct scan *scan, uint64_t offset, uint64_t bad, 
     while (end->dirty > 0 && all_zero(scan->bytes + offset + end->dirty - DISK_BLOCK_BYTES, DISK_BLOCK_BYTES))
         end->dirty -= DISK_BLOCK_BYTES;
     end->torn = end->dirty > 0 && (header || !scan->segment.reused);
-    return STATUS_OK;
 }
 
 static enum status scan_frames(struct scan *scan)
@@ -251,19 +294,27 @@ static enum status scan_frames(struct scan *scan)
         struct frame frame;
         uint64_t bad = offset;
         const char *what = "a frame's header does not agree with its checksum";
-        if (!frame_decode(scan->bytes + offset, &frame) || !fits(scan, offset, &frame) ||
-            frame.number != end->number + 1)
-            return at_the_end(scan, offset, bad, what);
-        if (!frame_makes_sense(&frame))
-            return damaged(scan, offset, "a frame is whole, but its header is impossible");
-        what = scan_records(scan, offset, &frame, false, &bad);
-        if (what != NULL)
-            return at_the_end(scan, offset, bad, what);
+        if (frame_decode(scan->bytes + offset, &frame) && fits(scan, offset, &frame) &&
+            frame.number == end->number + 1) {
+            if (!frame_makes_sense(&frame))
+                return damaged(scan, offset, "a frame is whole, but its header is impossible");
+            what = scan_records(scan, offset, &frame, false, &bad);
+        }
+        if (what != NULL) {
+            bool repaired = false;
+            const enum status status = judge(scan, offset, bad, what, &repaired);
+            if (status == STATUS_OK && repaired)
+                continue;
+            if (status == STATUS_OK)
+                end_at(scan, offset);
+            return status;
+        }
         if (scan->visitor->frame != NULL &&
             !scan->visitor->frame(scan->visitor->context, scan->file, offset, &frame))
             scan->stopped = true;
         if (!scan->stopped)
             (void)scan_records(scan, offset, &frame, true, &bad);
+        scan->chain = frame.last_chain;
         end->number = frame.number;
         end->marked = frame.type == FRAME_MARK;
         end->next = frame.type == FRAME_NEXT;
@@ -364,6 +415,7 @@ static enum status scan_segment(struct scan *scan, uint64_t number, bool last_se
         scan->stopped = true;
     end->segment = number;
     end->last = scan->segment;
+    scan->chain = scan->segment.base.chain;
     return scan_frames(scan);
 }
 
