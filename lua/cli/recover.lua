@@ -12,8 +12,9 @@ whole log, also entries that the old cluster may never have committed. Entries t
 log goes furthest (tidelock log verify). Never start another node of the old cluster again.
 
 A damaged log needs no recover while another node has the entry: the node mends itself. If no node has it, choose the node whose log is
-whole furthest (tidelock status), and add --drop-damaged. That cuts at this node's FIRST damaged entry, even if other nodes hold that one
-intact (tidelock help disks). Without that option, recover says how far a damaged log is whole, and changes nothing.
+whole furthest (tidelock status), and add --drop-damaged. That cuts at the first entry that this node neither holds intact nor has
+fetched, so let all nodes run together first (tidelock help disks). Without that option, recover says how far a damaged log is whole, and
+changes nothing.
 
 The old files stay, under names that begin with before-recover. After a crash, run the same command again.
 

@@ -56,7 +56,7 @@ describe('real nodes with damaged logs', function()
     assert.matches('mending .* DAMAGED LOG: entry %d+ is damaged %(file log%-%x+, offset %d+%)', (select(2, p:run 'status')))
     local status, whole = select(2, p:run 'status'), {}
     for index in status:gmatch('its own log is whole up to entry (%d+)') do whole[#whole + 1] = tonumber(index) end
-    assert.is_true(whole[3] < whole[1], status)
+    assert.same({ whole[1], whole[1] }, { whole[2], whole[3] }) -- node 3 has fetched value-2
     assert.matches('recover --data DIR --force-new-cluster on node 1, whose log is whole furthest', status, 1, true)
     stop_all()
     p:says('log verify ' .. p:path 'node3', 1, 'the last entry before the damaged write is ', 'tidelock help disks')

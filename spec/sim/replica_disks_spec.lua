@@ -57,22 +57,84 @@ describe('a node whose log begins after its snapshot', function()
 end)
 
 describe('a node with a damaged log and a damaged snapshot', function()
-  it('is refused, also by recover, changes no file, and heals when the snapshot is put back', function()
-    local w, _, node = noted()
-    S.stop(w, node)
-    local index, bytes = S.spoil(w, node, 'body')
+  local function spoil_both(w, node, how)
     files.spoil(S.disk(w, node), 'after')
-    S.put(w, node, 'snapshot.new', bytes)
+    return S.spoil(w, node, how)
+  end
+
+  for _, how in ipairs { 'body', 'head', 'empty' } do
+    it("takes the leader's snapshot: " .. how, function()
+      local w, _, node = noted()
+      S.stop(w, node)
+      spoil_both(w, node, how)
+      assert.is_true(w:start(node) and w:status(node).mending)
+      S.heals(w, node)
+    end)
+  end
+
+  it('heals without a leader if the others have all entries, also if all three have both damaged', function()
+    local w = S.world({}, { keep = 1000 })
+    for node = 0, 2 do note(w, 'note' .. node) end
+    crash_all(w)
+    for node = 0, 2 do
+      files.spoil(S.disk(w, node), 'note' .. node)
+      S.spoil(w, node, 'body')
+    end
+    w:start_all()
+    all_heal(w)
+  end)
+
+  it('changes no file while no peer has all that its snapshot had, is refused by recover, and heals when one has', function()
+    local w, leader, node, other = noted()
+    S.take(w, node)
+    for each = 0, 2 do S.stop(w, each) end
+    S.put(w, node, 'snapshot.new', select(2, spoil_both(w, node, 'body')))
+    for _, name in ipairs(files.segments(S.disk(w, node))) do -- no record is left, and the end is known
+      local bytes = files.read(S.disk(w, node), name)
+      for at = 4096, #bytes - 1, 4096 do files.put(S.disk(w, node), name, at + 72, ('\0'):rep(4096 - 72)) end
+    end
+    S.spoil(w, leader, 'body')
     local before = contents(w, node)
-    local both = '^file log%-%x+, offset %d+: .*cannot mend it: file snapshot%-%x+, offset %d+: .*keep this directory'
-    assert.is_false(w:start(node))
-    assert.equal(78, w:status(node).fatal_code)
-    assert.matches(both, w:fatal(node))
-    assert.matches(both, (select(2, R.alone(S.disk(w, node), nil, nil, true))))
-    assert.is_true(require('luassert.util').deepcompare(before, contents(w, node)))
-    S.put(w, node, S.name(index), bytes)
+    assert.matches('^file log%-%x+, offset %d+: .*; file snapshot%-%x+, offset %d+: .*keep this directory',
+      (select(2, R.alone(S.disk(w, node), nil, nil, true))))
+    w:start(leader)
     w:start(node)
-    S.heals(w, node)
+    w:run(2000)
+    assert.is_true(require('luassert.util').deepcompare(before, contents(w, node)))
+    w:start(other)
+    all_heal(w)
+  end)
+
+  it('ends, names both places and keeps its snapshot, if it is the only member', function()
+    local w = S.world { nodes = 1 }
+    note(w, 'after')
+    w:crash(0)
+    local index = spoil_both(w, 0, 'body')
+    w:start(0)
+    w:until_true('it ends', function() return not w:status(0).up end, 2000)
+    assert.matches('^file log%-%x+, offset %d+: .*; file snapshot%-%x+, offset %d+: .*keep this directory', w:fatal(0))
+    assert.same({ index }, S.files(w, 0))
+  end)
+
+  it('heals, at whichever step of mending the power fails', function()
+    for step = 1, 100 do
+      local w, _, node = noted()
+      S.take(w, node)
+      S.stop(w, node)
+      local name, at = files.find(S.disk(w, node), 'after') -- only the note of commits shows this loss
+      at = at - at % 4096
+      files.put(S.disk(w, node), name, at, ('\0'):rep(#files.read(S.disk(w, node), name) - at))
+      S.spoil(w, node, 'body')
+      assert.is_true(w:start(node), w:fatal(node))
+      C.replica_world_fail_disk(w.world, node, step - 1)
+      w:until_true('it ends', function() return not w:status(node).mending end, 2000)
+      local crashed = w:fatal(node) ~= ''
+      w:run(5)
+      w:start_all()
+      S.heals(w, node)
+      if not crashed then return assert.is_true(step > 15) end
+    end
+    error 'mending has no end'
   end)
 end)
 

@@ -94,14 +94,18 @@ describe('nodes with damaged logs', function()
     crash_all(w)
     local name, at = files.find(disk(w, 2), text(7))
     for node = 0, 2 do files.spoil(disk(w, node), text(7)) end
+    files.spoil(disk(w, 0), text(3))
     w:start_all()
     w:run(2000)
+    local function keeps() return table.concat(R.files(disk(w, 0)), ' '):find('fetched') ~= nil end
+    assert.is_true(keeps())
     assert.is_true(C.replica_world_is_beyond_repair(w.world))
     for node = 0, 2 do assert.matches('^entry %d+ is damaged %(file log%-00000001, offset %d+%)', said(w, node).damage) end
     w:crash(2)
     files.flip(disk(w, 2), name, at)
     w:start(2)
     heals(w, 20)
+    assert.is_false(keeps())
   end)
 
   it('leave the choice to recover then', function()
@@ -113,6 +117,40 @@ describe('nodes with damaged logs', function()
     assert.matches('^file log%-00000001, offset %d+: .* no other member has a copy', w:fatal(0))
     local whole = tonumber(select(2, R.alone(disk(w, 0))):match('^file log%-00000001, offset .*whole up to entry (%d+).*%-%-drop%-damaged'))
     assert.equal(whole, tonumber(assert(R.alone(disk(w, 0), nil, nil, true)).from))
+  end)
+
+  local function whole_up_to(w, node) return tonumber(said(w, node).damage:match('whole up to entry (%d+)$')) end
+
+  it('keep what they can fetch below an entry that none has, so that recover loses nothing before it', function()
+    local w = noted()
+    crash_all(w)
+    for node = 0, 2 do files.spoil(disk(w, node), text(17)) end
+    for _, i in ipairs { 3, 4, 9, 12, 19 } do files.spoil(disk(w, 0), text(i)) end
+    for _, i in ipairs { 4, 10 } do files.spoil(disk(w, 1), text(i)) end
+    for _, i in ipairs { 3, 12 } do files.spoil(disk(w, 2), text(i)) end
+    w:start_all()
+    local alone = whole_up_to(w, 0) -- the entry before note 3
+    w:run(1000)
+    for node = 0, 2 do assert.equal(alone + 14, whole_up_to(w, node)) end
+    crash_all(w)
+    assert.equal(alone + 14, tonumber(assert(R.alone(disk(w, 0), nil, nil, true)).from))
+    files.flip(disk(w, 1), 'fetched', 40)
+    assert.equal(alone + 1, tonumber(assert(R.alone(disk(w, 1), nil, nil, true)).from))
+  end)
+
+  it('keep what they have fetched while they wait with a lost end', function()
+    local w, _, node, other = noted()
+    crash_all(w)
+    cut_at(w, node, 18)
+    cut_at(w, other, 16)
+    files.spoil(disk(w, node), text(5))
+    w:start(node)
+    w:start(other)
+    local alone = whole_up_to(w, node)
+    w:run(1000)
+    w:crash(node)
+    w:start(node)
+    assert.equal(alone + 13, whole_up_to(w, node))
   end)
 
   it('need no peer for a header, or for what their snapshot includes', function()

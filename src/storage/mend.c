@@ -17,18 +17,25 @@ struct piece {
     struct buffer fetched;
 };
 
-struct mend {
-    struct salvage salvage;
-    struct storage_options options;
-    struct storage_base snapshot;
-    raft_term term;
-    raft_index whole;
+/* A log, as far as it was found from its end. */
+struct walk {
     struct piece *pieces; /* the last one first */
     size_t pieces_count, pieces_capacity;
     size_t fetched_bytes;
     raft_index wanted;       /* at most snapshot.index: none */
     struct buffer successor; /* the record after the wanted one; empty: that is the last one */
     bool shortened;          /* the log may end with any entry that it had */
+};
+
+struct mend {
+    struct salvage salvage;
+    struct storage_options options;
+    struct storage_base snapshot;
+    raft_term term;
+    raft_index whole;
+    struct walk walk;
+    struct walk gap;    /* where the last shortening stopped before it came through; it has no pieces */
+    struct buffer kept; /* other nodes' records, for the file MEND_KEPT_FILE */
 };
 
 /* --- going back --------------------------------------------------------------------------------------------------- */
@@ -40,17 +47,18 @@ static bool follows(struct slice record, uint64_t chain)
            entry_chain(slice_make(record.data, entry.size), chain) == entry.chain;
 }
 
-static bool is_wanted(const struct mend *mend, const struct entry *entry)
+static bool is_wanted(const struct mend *mend, const struct walk *walk, const struct entry *entry)
 {
-    if (entry->index != mend->wanted)
+    if (entry->index != walk->wanted)
         return false;
-    if (mend->successor.size > 0)
-        return follows(buffer_slice(&mend->successor), entry->chain) || PLANTED_BUG(mend_by_index_alone);
-    return mend->shortened || entry->chain == mend->salvage.end.chain || PLANTED_BUG(mend_any_last_entry);
+    if (walk->successor.size > 0)
+        return follows(buffer_slice(&walk->successor), entry->chain) || PLANTED_BUG(mend_by_index_alone);
+    return walk->shortened || entry->chain == mend->salvage.end.chain || PLANTED_BUG(mend_any_last_entry);
 }
 
 /* Finds records that follow one another, and end with the wanted entry. Returns an empty slice if there are none. */
-static struct slice find_wanted(const struct mend *mend, struct slice records, raft_index *first)
+static struct slice find_wanted(const struct mend *mend, const struct walk *walk, struct slice records,
+                                raft_index *first)
 {
     struct entry entry;
     struct storage_base before = {0};
@@ -65,30 +73,36 @@ static struct slice find_wanted(const struct mend *mend, struct slice records, r
             from = at;
             *first = entry.index;
         }
-        if (usable && is_wanted(mend, &entry))
+        if (usable && is_wanted(mend, walk, &entry))
             return slice_make(records.data + from, at + entry.size - from);
         before = (struct storage_base){.index = usable ? entry.index : 0, .chain = entry.chain};
     }
     return slice_make(NULL, 0);
 }
 
+/* Wants the entry before the records that were found. */
+static void step_back(struct walk *walk, struct slice found)
+{
+    struct entry entry;
+    CHECK(entry_peek(found, &entry) == STATUS_OK);
+    buffer_clear(&walk->successor);
+    buffer_append(&walk->successor, found.data, entry.size);
+    walk->wanted = entry.index - 1;
+}
+
 /* Returns false if the wanted entry is not among the records. */
 static bool take(struct mend *mend, struct slice records, const struct salvage_run *run)
 {
-    struct piece piece = {.last = mend->wanted, .run = run};
-    struct entry entry;
-    const struct slice found = find_wanted(mend, records, &piece.first);
-    if (found.size == 0 || (run == NULL && mend->fetched_bytes + found.size > MEND_FETCHED_BYTES_MAX))
+    struct piece piece = {.last = mend->walk.wanted, .run = run};
+    const struct slice found = find_wanted(mend, &mend->walk, records, &piece.first);
+    if (found.size == 0 || (run == NULL && mend->walk.fetched_bytes + found.size > MEND_FETCHED_BYTES_MAX))
         return false;
     if (run == NULL)
         buffer_append(&piece.fetched, found.data, found.size);
-    mend->fetched_bytes += piece.fetched.size;
-    MEM_RESERVE(mend->pieces, mend->pieces_capacity, mend->pieces_count + 1);
-    mend->pieces[mend->pieces_count++] = piece;
-    CHECK(entry_peek(found, &entry) == STATUS_OK);
-    buffer_clear(&mend->successor);
-    buffer_append(&mend->successor, found.data, entry.size);
-    mend->wanted = piece.first - 1;
+    mend->walk.fetched_bytes += piece.fetched.size;
+    MEM_RESERVE(mend->walk.pieces, mend->walk.pieces_capacity, mend->walk.pieces_count + 1);
+    mend->walk.pieces[mend->walk.pieces_count++] = piece;
+    step_back(&mend->walk, found);
     return true;
 }
 
@@ -99,18 +113,19 @@ static raft_index may_end_at(const struct mend *mend, const struct salvage_run *
 }
 
 /* Goes back with this log's own records. Of several with one index, the one that was written last is tried first. */
-static enum status go_back(struct mend *mend)
+static enum status go_back_alone(struct mend *mend)
 {
     struct salvage *salvage = &mend->salvage;
     struct buffer records = {0};
     enum status status = STATUS_OK;
-    for (size_t i = salvage->runs_count; status == STATUS_OK && mend->wanted > mend->snapshot.index && i-- > 0;) {
+    for (size_t i = salvage->runs_count;
+         status == STATUS_OK && mend->walk.wanted > mend->snapshot.index && i-- > 0;) {
         const struct salvage_run *run = &salvage->runs[i];
-        const bool ends = mend->shortened && mend->pieces_count == 0;
-        if (mend->wanted < run->first || mend->wanted > (ends ? may_end_at(mend, run) : run->last))
+        const bool ends = mend->walk.shortened && mend->walk.pieces_count == 0;
+        if (mend->walk.wanted < run->first || mend->walk.wanted > (ends ? may_end_at(mend, run) : run->last))
             continue;
         buffer_clear(&records);
-        status = salvage_read(salvage, run, mend->snapshot.index + 1, mend->wanted, &records);
+        status = salvage_read(salvage, run, mend->snapshot.index + 1, mend->walk.wanted, &records);
         if (status == STATUS_OK && take(mend, buffer_slice(&records), run))
             i = salvage->runs_count;
     }
@@ -118,36 +133,129 @@ static enum status go_back(struct mend *mend)
     return status;
 }
 
-enum status mend_offer(struct mend *mend, struct slice records)
+/* Goes back with the kept records, too. A log never ends with one of those: only a successor proves it. */
+static enum status go_back(struct mend *mend)
 {
-    return take(mend, records, NULL) ? go_back(mend) : STATUS_OK;
+    enum status status = go_back_alone(mend);
+    while (status == STATUS_OK && (mend->walk.pieces_count > 0 || !mend->walk.shortened) &&
+           take(mend, buffer_slice(&mend->kept), NULL))
+        status = go_back_alone(mend);
+    return status;
 }
 
 static void drop_pieces(struct mend *mend)
 {
-    while (mend->pieces_count > 0)
-        buffer_close(&mend->pieces[--mend->pieces_count].fetched);
-    mend->fetched_bytes = 0;
-    buffer_clear(&mend->successor);
+    while (mend->walk.pieces_count > 0)
+        buffer_close(&mend->walk.pieces[--mend->walk.pieces_count].fetched);
+    mend->walk.fetched_bytes = 0;
+    buffer_clear(&mend->walk.successor);
 }
 
 enum status mend_shorten(struct mend *mend)
 {
     enum status status = STATUS_OK;
-    while (status == STATUS_OK && mend->wanted > mend->snapshot.index) {
-        const raft_index below = mend->wanted - 1;
+    while (status == STATUS_OK && mend->walk.wanted > mend->snapshot.index) {
+        const raft_index below = mend->walk.wanted - 1;
+        if (mend->walk.successor.size > 0)
+            step_back(&mend->gap, buffer_slice(&mend->walk.successor));
         drop_pieces(mend);
-        mend->shortened = true;
-        mend->wanted = 0;
+        mend->walk.shortened = true;
+        mend->walk.wanted = 0;
         for (size_t i = 0; i < mend->salvage.runs_count; i++) {
             const struct salvage_run *run = &mend->salvage.runs[i];
             const raft_index last = may_end_at(mend, run) < below ? may_end_at(mend, run) : below;
-            if (last >= run->first && last > mend->wanted)
-                mend->wanted = last;
+            if (last >= run->first && last > mend->walk.wanted)
+                mend->walk.wanted = last;
         }
         status = go_back(mend);
     }
     return status;
+}
+
+static void close_walk(struct mend *mend)
+{
+    drop_pieces(mend);
+    mem_free(mend->walk.pieces);
+    buffer_close(&mend->walk.successor);
+}
+
+/* Tries out where a shortened log would end, and which gap keeps it from being longer. */
+static enum status survey(struct mend *mend)
+{
+    const struct walk walk = mend->walk;
+    mend->gap.wanted = 0;
+    mend->whole = mend_state(mend).last;
+    if (walk.wanted <= mend->snapshot.index)
+        return STATUS_OK;
+    mend->walk = (struct walk){.wanted = walk.wanted};
+    const enum status status = mend_shorten(mend);
+    mend->whole = mend_state(mend).last;
+    close_walk(mend);
+    mend->walk = walk;
+    return status;
+}
+
+/* --- other nodes' records ----------------------------------------------------------------------------------------- */
+
+/* Makes the kept records durable; only then do they count for `whole`. Without room, the node does without them. */
+static enum status save_kept(struct mend *mend)
+{
+    struct disk *disk = mend->salvage.disk;
+    const enum status status = PLANTED_BUG(fetched_entries_are_not_saved)
+                                   ? STATUS_OK
+                                   : storage_put_file(disk, MEND_KEPT_FILE, buffer_slice(&mend->kept));
+    if (status != STATUS_NO_SPACE)
+        return status == STATUS_OK ? survey(mend) : status;
+    (void)disk->remove(disk, MEND_KEPT_FILE ".new");
+    mend->gap.wanted = 0;
+    return STATUS_OK;
+}
+
+static bool has_record(const struct salvage *salvage, raft_index index)
+{
+    for (size_t i = 0; i < salvage->runs_count; i++)
+        if (salvage->runs[i].first <= index && index <= salvage->runs[i].last)
+            return true;
+    return false;
+}
+
+/* Keeps the records that end with the last entry of the gap, and saves them once the gap is closed. */
+static enum status fill_gap(struct mend *mend, struct slice records)
+{
+    raft_index first = 0;
+    const struct slice found = find_wanted(mend, &mend->gap, records, &first);
+    if (found.size == 0 || mend->kept.size + found.size > MEND_KEPT_BYTES_MAX)
+        return STATUS_OK;
+    buffer_append(&mend->kept, found.data, found.size);
+    step_back(&mend->gap, found);
+    const bool closed = mend->gap.wanted <= mend->snapshot.index || has_record(&mend->salvage, mend->gap.wanted);
+    return closed ? save_kept(mend) : STATUS_OK;
+}
+
+/* Keeps all that was fetched for a log which lacks only its end. */
+static enum status keep_pieces(struct mend *mend)
+{
+    if (mend->walk.fetched_bytes > MEND_KEPT_BYTES_MAX || PLANTED_BUG(log_without_end_keeps_nothing))
+        return STATUS_OK;
+    buffer_clear(&mend->kept);
+    for (size_t i = 0; i < mend->walk.pieces_count; i++)
+        if (mend->walk.pieces[i].run == NULL)
+            buffer_append(&mend->kept, mend->walk.pieces[i].fetched.data, mend->walk.pieces[i].fetched.size);
+    return save_kept(mend);
+}
+
+enum status mend_offer(struct mend *mend, struct slice records)
+{
+    if (!take(mend, records, NULL))
+        return mend_state(mend).gap != 0 ? fill_gap(mend, records) : STATUS_OK;
+    const enum status status = go_back(mend);
+    const bool waits = mend->walk.wanted <= mend->snapshot.index && !mend->salvage.end_known;
+    return status == STATUS_OK && waits ? keep_pieces(mend) : status;
+}
+
+void mend_forget(struct disk *disk)
+{
+    (void)disk->remove(disk, MEND_KEPT_FILE); /* if it stays, it does no harm */
 }
 
 /* --- life --------------------------------------------------------------------------------------------------------- */
@@ -161,22 +269,6 @@ static enum status read_term(struct disk *disk, raft_term *term, struct buffer *
     *term = vote.term;
     vote_file_close(disk, &vote);
     return STATUS_OK;
-}
-
-/* Goes back from the end. If that stops at damage, it also tries out where a shortened log would end. */
-static enum status survey(struct mend *mend)
-{
-    mend->wanted = mend->salvage.end.index;
-    enum status status = go_back(mend);
-    if (status == STATUS_OK)
-        status = mend_shorten(mend);
-    mend->whole = mend_state(mend).last;
-    if (status != STATUS_OK || !mend->shortened)
-        return status;
-    drop_pieces(mend);
-    mend->shortened = false;
-    mend->wanted = mend->salvage.end.index;
-    return go_back(mend);
 }
 
 enum status mend_open(struct disk *disk, const struct storage_options *options, const struct storage_base *snapshot,
@@ -198,6 +290,11 @@ enum status mend_open(struct disk *disk, const struct storage_options *options, 
     }
     if (mend->salvage.end.index < had)
         mend->salvage.end_known = false;
+    if (status == STATUS_OK && storage_get_file(disk, MEND_KEPT_FILE, &mend->kept) != STATUS_OK)
+        buffer_clear(&mend->kept);
+    mend->walk.wanted = mend->salvage.end.index;
+    if (status == STATUS_OK)
+        status = go_back(mend);
     if (status == STATUS_OK)
         status = survey(mend);
     if (status == STATUS_OK)
@@ -209,9 +306,9 @@ enum status mend_open(struct disk *disk, const struct storage_options *options, 
 
 void mend_free(struct mend *mend)
 {
-    drop_pieces(mend);
-    mem_free(mend->pieces);
-    buffer_close(&mend->successor);
+    close_walk(mend);
+    buffer_close(&mend->gap.successor);
+    buffer_close(&mend->kept);
     salvage_close(&mend->salvage);
     mem_free(mend);
 }
@@ -224,8 +321,11 @@ struct mend_state mend_state(const struct mend *mend)
                                .end_known = salvage->end_known,
                                .snapshot = mend->snapshot.index,
                                .whole = mend->whole,
-                               .wanted = mend->wanted > mend->snapshot.index ? mend->wanted : 0,
-                               .last = mend->pieces_count > 0 ? mend->pieces[0].last : mend->snapshot.index};
+                               .wanted = mend->walk.wanted > mend->snapshot.index ? mend->walk.wanted : 0,
+                               .last =
+                                   mend->walk.pieces_count > 0 ? mend->walk.pieces[0].last : mend->snapshot.index};
+    if (mend->gap.wanted > mend->whole && mend->gap.wanted < state.wanted)
+        state.gap = mend->gap.wanted;
     for (size_t i = 0; i < salvage->runs_count; i++)
         if (salvage->runs[i].last > state.highest)
             state.highest = salvage->runs[i].last;
@@ -269,9 +369,9 @@ enum status mend_read(struct mend *mend, enum status (*each)(void *context, stru
 {
     struct buffer own = {0};
     enum status status = STATUS_OK;
-    CHECK(mend->wanted <= mend->snapshot.index);
-    for (size_t i = mend->pieces_count; status == STATUS_OK && i-- > 0;) {
-        const struct piece *piece = &mend->pieces[i];
+    CHECK(mend->walk.wanted <= mend->snapshot.index);
+    for (size_t i = mend->walk.pieces_count; status == STATUS_OK && i-- > 0;) {
+        const struct piece *piece = &mend->walk.pieces[i];
         buffer_clear(&own);
         if (piece->run != NULL)
             status = salvage_read(&mend->salvage, piece->run, piece->first, piece->last, &own);

@@ -4,14 +4,23 @@
  * from its end down to the snapshot: a record is taken if the one after it follows it. It does not matter where a
  * record comes from, so no consensus is needed. Entries that the snapshot includes are not needed.
  *
- * Nothing on the disk changes before mend_write. One thread at a time may call these functions, and they block.
+ * An entry that nobody has stops that way. An operator may then give up that entry and all after it (mend_shorten), and
+ * must not lose more. So the lowest gap below it is filled, too, from the log's own record after it downward. Those
+ * records are kept in the file MEND_KEPT_FILE, and so are all that were fetched for a log whose end is lost. They are
+ * candidates like any other: each needs its successor, so an old or foreign file does no harm. A shortened log ends
+ * with a record of its own, so it is never ahead of the old one.
+ *
+ * Nothing else on the disk changes before mend_write. One thread at a time may call these functions, and they block.
  */
 #ifndef STORAGE_MEND_H
 #define STORAGE_MEND_H
 
 #include "storage/storage.h"
 
+#define MEND_KEPT_FILE "fetched"
+
 enum {
+    MEND_KEPT_BYTES_MAX = 64 * 1024 * 1024,     /* in that file; more are not kept */
     MEND_FETCHED_BYTES_MAX = 256 * 1024 * 1024, /* of other nodes' records, in memory; more are not taken */
     MEND_PLACE_BYTES = 64
 };
@@ -25,6 +34,7 @@ struct mend_state {
     raft_index snapshot;          /* the new log begins after it */
     raft_index highest;           /* of all intact records */
     raft_index wanted;            /* the highest entry that is missing; 0: all are there, up to `last` */
+    raft_index gap;               /* the last entry of the lowest gap below that one; 0: there is none */
     raft_index last;              /* of the log that mend_write would write */
     raft_index whole;             /* how far the log goes without other nodes: `last` after mend_shorten alone */
     char place[MEND_PLACE_BYTES]; /* "file F, offset N" of the wanted entry; "": its frame is lost, too */
@@ -46,6 +56,9 @@ struct slice mend_configuration(const struct mend *mend, raft_index *index);
 /* Takes what fits of another node's records, which may be anything, and goes on with this log's own. Returns OK, or
  * the disk's error. */
 enum status mend_offer(struct mend *mend, struct slice records) MUST_USE;
+
+/* Removes the kept records. Call it when the log has opened. */
+void mend_forget(struct disk *disk);
 
 /* Appends intact records for another node: sequences that end with an entry `last`, and begin no earlier than `first`.
  * There may be several entries with that index. Returns OK, or the disk's error. */

@@ -112,17 +112,15 @@ static enum status load(struct start *start, raft_index index, struct buffer *wh
 
 /* --- when the newest snapshot is damaged ----------------------------------------------------------------------------------- */
 
-/* Whether the disk has spoiled the newest file; if so, notes where. A file whose checksums agree is not damaged, whatever
- * kept it from being loaded: other nodes would send the same. */
-static bool is_damaged(struct start *start)
+bool replica_snapshot_is_damaged(struct disk *disk, raft_index index, char damage[RECOVERED_DAMAGE_BYTES])
 {
     char name[DISK_NAME_MAX];
     struct snapshot_scrub scrub = {0};
     struct buffer why = {0};
-    snapshot_name(name, start->indexes[0]);
-    const bool damaged = snapshot_scrub(start->disk, name, UINT64_MAX, &scrub, &why) == STATUS_CORRUPT;
+    snapshot_name(name, index);
+    const bool damaged = snapshot_scrub(disk, name, UINT64_MAX, &scrub, &why) == STATUS_CORRUPT;
     if (damaged)
-        snprintf(start->recovered->damage, RECOVERED_DAMAGE_BYTES, "%.*s", (int)why.size, (const char *)why.data);
+        snprintf(damage, RECOVERED_DAMAGE_BYTES, "%.*s", (int)why.size, (const char *)why.data);
     buffer_close(&why);
     return damaged;
 }
@@ -262,7 +260,7 @@ static enum status find_state(struct start *start, struct buffer *why)
                            "snapshot here ends with entry %llu; put the file back",
                            base, newest);
     const enum status status = start->count > 0 ? load(start, newest, why) : STATUS_OK;
-    if (status != STATUS_OK && is_damaged(start)) {
+    if (status != STATUS_OK && replica_snapshot_is_damaged(start->disk, newest, start->recovered->damage)) {
         why->size = said;
         return do_without_newest(start, why);
     }

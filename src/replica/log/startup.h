@@ -29,6 +29,7 @@ struct replica_recovered {
     uint64_t stamp_ms;            /* cluster time at the snapshot */
     struct mend *mend;            /* not NULL: the log is damaged (replica/mend/open.h) */
     char log_damage[300];         /* then: file, offset, and what is wrong there */
+    raft_index spoiled;           /* then: the index of the newest snapshot if that is damaged, too; else 0 */
     uint64_t cluster_id;
     raft_index configuration_index;
     /* The payload of the entry that made the configuration there; empty: it was restored, and is
@@ -51,6 +52,10 @@ enum status replica_check_terms(const struct storage *storage, struct buffer *wh
 enum status replica_recover(struct disk *disk, struct storage *storage, const struct machine_options *options,
                             struct snapshot_progress *progress, struct replica_recovered *recovered,
                             struct buffer *why) MUST_USE;
+
+/* True if the disk has spoiled the snapshot of this index; then `damage` says where. A file whose checksums agree is not
+ * damaged, whatever kept it from being loaded: other nodes would send the same. */
+bool replica_snapshot_is_damaged(struct disk *disk, raft_index index, char damage[RECOVERED_DAMAGE_BYTES]);
 
 /* Frees all but the machine. */
 void replica_recovered_close(struct replica_recovered *recovered);

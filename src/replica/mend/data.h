@@ -14,6 +14,7 @@ struct mending {
     struct mend_state state;  /* as the last job left it */
     char why[MEND_WHY_BYTES]; /* the first damage: file, offset, what is wrong */
     raft_index least;         /* the node cannot start with a log that ends before this entry */
+    raft_index spoiled;       /* the last entry of its snapshot, if that is damaged, too; else 0 */
     uint64_t ask_at;          /* boot_ms at which it asks all peers again */
     uint64_t tell_at;         /* boot_ms from which it reports that it is stuck; 0: it has */
     size_t offers;            /* jobs with records of peers that are out */

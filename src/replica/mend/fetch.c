@@ -90,6 +90,7 @@ static void rewrite(struct replica *replica, struct identity_owed owed)
         replica->identity.owed = owed;
     job->identity = replica->identity;
     job->first = replica->mending.least;
+    job->last = replica->mending.spoiled;
     replica->mending.writing = true;
     log_submit(replica, job);
 }
@@ -118,6 +119,14 @@ static bool ask(struct replica *replica, node_id peer, bool check, raft_index fi
     const struct message message = {.type = MESSAGE_FETCH, .fetch = {.check = check, .first = first, .last = last}};
     const struct peer *to = replica_peer(replica, peer);
     return to != NULL && to->mends && link_send_message(replica, peer, &message, NULL, 0);
+}
+
+/* Asks for the entries that would make a shortened log longer. */
+static void ask_for_gap(struct replica *replica, node_id peer)
+{
+    const struct mend_state *state = &replica->mending.state;
+    if (state->gap != 0 && is_active(replica) && !PLANTED_BUG(nothing_is_fetched_below_a_lost_entry))
+        (void)ask(replica, peer, false, state->whole + 1, state->gap);
 }
 
 static void ask_all_anew(struct replica *replica)
@@ -151,6 +160,10 @@ static void tell_stuck(struct replica *replica)
 {
     char text[MEND_TEXT_BYTES];
     replica->mending.tell_at = 0;
+    if (is_alone(replica) && replica->mending.state.whole < replica->mending.spoiled) {
+        refuse(replica, "no other member has a copy" REPLICA_SNAPSHOT_ADVICE);
+        return;
+    }
     if (is_alone(replica)) {
         refuse(replica, "no other member has a copy: restore the file, or go on without the damaged entries "
                         "(tidelock recover --data DIR --force-new-cluster --drop-damaged)");
@@ -236,7 +249,10 @@ static void begin_check(struct replica *replica, node_id from, const struct mess
     if (mending->witness != 0 || !is_witness(mending, answer))
         return;
     mending->witness = from;
-    mending->checking = state->highest < answer->durable ? state->highest : answer->durable;
+    const raft_index dropped = mending->spoiled > state->highest && !PLANTED_BUG(damaged_snapshot_goes_unchecked)
+                                   ? mending->spoiled
+                                   : state->highest;
+    mending->checking = dropped < answer->durable ? dropped : answer->durable;
     mending->check_above = state->wanted == 0 ? state->last : state->snapshot;
     check_next(replica, answer->base);
 }
@@ -279,6 +295,8 @@ static void lacks(struct replica *replica, node_id from, const struct message_fe
     if (peer != NULL)
         peer->lender = again ? LENDER_UNASKED : LENDER_LACKS;
     begin_check(replica, from, answer);
+    if (replica->mending.witness == 0)
+        ask_for_gap(replica, from);
 }
 
 void mend_answered(struct replica *replica, node_id from, const struct message *message)
@@ -291,7 +309,8 @@ void mend_answered(struct replica *replica, node_id from, const struct message *
         checked(replica, from, answer);
     } else if (answer->last == mending->state.wanted && message->records.size == 0) {
         lacks(replica, from, answer);
-    } else if (answer->last == mending->state.wanted && mending->offers < OFFERS_MAX) {
+    } else if ((answer->last == mending->state.wanted || answer->last == mending->state.gap) &&
+               message->records.size > 0 && mending->offers < OFFERS_MAX) {
         struct log_job *job = new_job(replica, LOG_JOB_OFFER);
         job->for_peer = from;
         job->fetch = *answer;
@@ -315,6 +334,11 @@ void mend_job_done(struct replica *replica, const struct log_job *job)
         mending->state = job->mended;
         made_progress(replica);
         ask_all_anew(replica);
+    } else if (job->mended.gap != mending->state.gap || job->mended.whole != mending->state.whole) {
+        mending->state = job->mended;
+        made_progress(replica);
+        for (size_t i = 0; i < replica->peers_count; i++)
+            ask_for_gap(replica, replica->peers[i].member.id);
     } else if (job->fetch.last == mending->state.wanted) {
         lacks(replica, job->for_peer, &job->fetch); /* it has another entry there */
     }
@@ -330,6 +354,7 @@ void mend_restore(struct replica *replica, const struct replica_recovered *recov
     mending->log = recovered->mend;
     mending->state = mend_state(mending->log);
     mending->least = !in_cluster && recovered->file.index > 0 ? recovered->file.index + 1 : 0;
+    mending->spoiled = recovered->spoiled;
     snprintf(mending->why, sizeof mending->why, "%s", recovered->log_damage);
     replica->set_differs = in_cluster && recovered->cluster_id != replica->identity.cluster_id;
     machine_get_status(recovered->machine, &replica->machine);

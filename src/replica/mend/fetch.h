@@ -12,8 +12,9 @@
  * has them all, the node notes in its identity how far its log may have gone, and goes on with a shorter log. The core
  * treats that note as its log in elections, until a leader has brought the log that far (raft_restore_owed).
  *
- * Without an intact copy and without a witness the node waits, and says so. It changes nothing on its disk. A peer of
- * version 0.1.0 cannot be asked, so it neither lends nor is a witness.
+ * Without an intact copy and without a witness the node waits, and says so. It leaves its log as it is, but fetches and
+ * keeps what it lacks below that entry, for an operator who gives up. A peer of version 0.1.0 cannot be asked, so it
+ * neither lends nor is a witness.
  */
 #ifndef REPLICA_MEND_FETCH_H
 #define REPLICA_MEND_FETCH_H

@@ -4,8 +4,25 @@
 #include <stdio.h>
 
 #include "base/planted_bug.h"
+#include "replica/log/startup.h"
 
-/* The identity says what is owed before any entry goes. */
+/* Removes the snapshots that end after the entry `last`, oldest first, so that none is taken for the newest. */
+static enum status drop_snapshots(struct disk *disk, raft_index last)
+{
+    raft_index indexes[RECOVERED_FILES_MAX];
+    char name[DISK_NAME_MAX];
+    size_t count = 0;
+    enum status status = snapshot_list(disk, indexes, RECOVERED_FILES_MAX, &count);
+    while (status == STATUS_OK && count-- > 0) {
+        snapshot_name(name, indexes[count]);
+        if (indexes[count] > last)
+            status = disk->remove(disk, name);
+    }
+    return status == STATUS_OK ? disk->sync_directory(disk) : status;
+}
+
+/* job->first: the new log must reach this entry. job->last: the index of a damaged snapshot, or 0.
+ * The identity says what is owed before any entry goes. */
 static enum status rewrite(struct log_job *job, struct disk *disk)
 {
     const bool late = PLANTED_BUG(entries_go_before_the_note_of_them);
@@ -14,6 +31,8 @@ static enum status rewrite(struct log_job *job, struct disk *disk)
         return STATUS_REFUSED;
     if (status == STATUS_OK && job->identity.owed.term != 0 && !late)
         status = identity_save(disk, &job->identity);
+    if (status == STATUS_OK && mend_state(job->mend).last < job->last)
+        status = drop_snapshots(disk, mend_state(job->mend).last);
     if (status == STATUS_OK)
         status = mend_write(job->mend);
     job->identity.mended++;

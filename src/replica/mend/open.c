@@ -51,8 +51,18 @@ static bool is_short(const struct mend_start *start, const struct storage *stora
     return true;
 }
 
-/* Reads the newest snapshot whole, because the entries that it includes will go. No other takes the place of a damaged
- * one: only a sound log can show that it fits. */
+/* True if the log does not reach the newest snapshot. If it begins later, its first segments are missing, or a snapshot
+ * is. If it ends earlier and owes entries, a crash has interrupted the mending of both. */
+static bool misses_snapshot(const struct mend_start *start, const struct storage *storage)
+{
+    const raft_index newest = newest_snapshot(start->disk);
+    return storage_base(storage).index > newest ||
+           (storage_last_index(storage) < newest && start->identity->owed.term != 0 &&
+            !PLANTED_BUG(crash_in_mending_both_is_refused));
+}
+
+/* Reads the newest snapshot whole, because the entries that it includes will go. A damaged one counts as none. No older
+ * one takes its place: only a sound log can show that it fits. */
 static enum status read_snapshot(const struct mend_start *start, struct replica_recovered *recovered,
                                  struct storage_base *last, struct buffer *why)
 {
@@ -69,6 +79,14 @@ static enum status read_snapshot(const struct mend_start *start, struct replica_
     snapshot_name(name, index);
     const enum status status = snapshot_build(start->disk, name, start->machine, start->progress,
                                               &recovered->machine, &head, &recovered->configuration, why);
+    if (status != STATUS_OK && !PLANTED_BUG(log_and_snapshot_together_are_refused) &&
+        replica_snapshot_is_damaged(start->disk, index, recovered->damage)) {
+        buffer_clear(why);
+        buffer_clear(&recovered->configuration);
+        recovered->spoiled = index;
+        recovered->machine = machine_new(start->machine);
+        return STATUS_OK;
+    }
     recovered->file.index = head.index;
     recovered->cluster_id = head.cluster_id;
     recovered->configuration_index = head.configuration_index;
@@ -91,9 +109,14 @@ static enum status open_damaged(const struct mend_start *start, raft_index commi
         status = read_snapshot(start, recovered, &snapshot, &reason);
     else
         buffer_append_text(&reason, "its cluster has not formed: start with an empty directory");
+    const raft_index had = committed > recovered->spoiled ? committed : recovered->spoiled;
     if (status == STATUS_OK)
-        status = mend_open(start->disk, start->log, &snapshot, committed, &recovered->mend, &reason);
+        status = mend_open(start->disk, start->log, &snapshot, had, &recovered->mend, &reason);
     if (status == STATUS_OK) {
+        if (recovered->spoiled != 0 && !slice_equal(buffer_slice(why), slice_text(recovered->damage))) {
+            buffer_append_text(why, "; ");
+            buffer_append_text(why, recovered->damage);
+        }
         snprintf(recovered->log_damage, sizeof recovered->log_damage, "%.*s", (int)why->size,
                  (const char *)why->data);
         buffer_clear(why);
@@ -129,11 +152,12 @@ enum status mend_open_state(const struct mend_start *start, struct storage **sto
         status = replica_check_terms(*storage, why);
     if (status == STATUS_OK) {
         status = replica_recover(start->disk, *storage, start->machine, start->progress, recovered, why);
-        /* The first segments are missing, or the newest snapshot is. */
-        damaged = status == STATUS_CORRUPT && storage_base(*storage).index > newest_snapshot(start->disk);
+        damaged = status == STATUS_CORRUPT && misses_snapshot(start, *storage);
     }
-    if (status == STATUS_OK)
+    if (status == STATUS_OK) {
+        mend_forget(start->disk);
         return status;
+    }
     if (*storage != NULL)
         storage_close(*storage);
     *storage = NULL;

@@ -1,4 +1,11 @@
-/* replica/mend/open.h - the start of a node whose log is damaged. */
+/* replica/mend/open.h - the start of a node whose log is damaged.
+ *
+ * If its newest snapshot is damaged, too, that counts as missing: the node wants all entries from the first on. With
+ * those it makes its state from the log. If peers have compacted them, it needs a witness (replica/mend/fetch.h), which
+ * must hold all that the damaged snapshot included. Only then does that file go, before the log becomes shorter than
+ * it. The log is not mended from the snapshot's last entry on: the intact entries before it would go, and with the
+ * snapshot damaged they may be the last copy.
+ */
 #ifndef REPLICA_MEND_OPEN_H
 #define REPLICA_MEND_OPEN_H
 
@@ -15,7 +22,7 @@ struct mend_start {
 };
 
 /* Opens the log and the newest snapshot, as storage_open, replica_check_terms and replica_recover do. If the log is
- * damaged or gone, or begins after the snapshot, and the other files are sound, *storage is NULL, and
+ * damaged or gone, or begins after the snapshot, and the vote is sound, *storage is NULL, and
  * recovered->mend is for replica_new, which takes it over. Returns OK, or their errors with a sentence in `why`; then
  * there is nothing to free. */
 enum status mend_open_state(const struct mend_start *start, struct storage **storage,

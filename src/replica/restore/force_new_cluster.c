@@ -92,6 +92,11 @@ static enum status replay_damaged(struct disk *disk, const struct replica_recove
     report->drops = found.wanted != 0 || !found.end_known;
     report->drops_to = report->drops && found.end_known ? found.end.index : 0;
     report->from = kept;
+    if (status == STATUS_OK && kept < recovered->spoiled) {
+        restore_say(why, recovered->log_damage);
+        restore_say(why, "; this node has no state to recover" REPLICA_SNAPSHOT_ADVICE);
+        return STATUS_CORRUPT;
+    }
     if (status == STATUS_OK && report->drops && !drop)
         return offer_choices(recovered, kept, why);
     if (status == STATUS_OK && kept == 0) {
