@@ -60,6 +60,10 @@ function recover.run(options, rest, cli)
       .. 'nodes had are lost, and none of those nodes may start again. The old files stay, as %s/before-recover.*'):format(who.id, who.cluster,
       options.listen or who.address or '?', options.data))
     if foreseen.drops_to then tell_dropped(foreseen, cli) end
+    if foreseen.owes_after then
+      cli.say(('THIS LOG HAS LOST ENTRIES after entry %.0f, perhaps acknowledged ones: it was damaged, and no leader has sent them again. '
+        .. 'Another node had them: recover that one if you can (tidelock help disks)'):format(foreseen.owes_after))
+    end
     if not options.yes then confirm(cli) end
   end
   local report, why, code = files.recover(options.data, options.listen, options['drop-damaged'])

@@ -1,5 +1,9 @@
 -- Real nodes mend their damaged logs, within their processes (replica/mend/fetch.h). sim/replica_mend_spec.lua has the rules.
 local P = require 'spec.support.processes'
+local core = require 'spec.support.core'
+local ffi, C = core.ffi, core.load('storage/disk.h', 'storage/identity.h')
+
+ffi.cdef 'int kill(int pid, int signal);'
 
 local p
 
@@ -16,6 +20,16 @@ local function spoil(id, text)
     if at then return end
   end
   error('no record has ' .. text)
+end
+
+-- Makes the identity of a stopped node say that its log has lost entries. A real node is in that state only for a moment.
+local function owe(id)
+  local disk, identity, why = ffi.new('struct disk *[1]'), ffi.new('struct identity'), core.buffer()
+  assert(C.disk_posix_open(p:path('node' .. id), false, true, disk, why) == C.STATUS_OK)
+  assert(C.identity_load(disk[0], identity, why) == C.STATUS_OK)
+  identity.owed.term = 100
+  assert(C.identity_save(disk[0], identity) == C.STATUS_OK)
+  disk[0].free(disk[0])
 end
 
 local function start_all(words) for id = 1, 3 do p:start(id, 'node' .. id, words) end end
@@ -54,6 +68,7 @@ describe('real nodes with damaged logs', function()
     start_all()
     p:wait('it is stuck', function() return p:read('node3.log'):find('node 3 cannot go on: entry %d+ is damaged %(file log%-') end)
     assert.matches('mending .* DAMAGED LOG: entry %d+ is damaged %(file log%-%x+, offset %d+%)', (select(2, p:run 'status')))
+    assert.matches('mends its damaged log', (select(2, P.sh(('curl -s -m 5 127.0.0.1:%d/readyz'):format(p.ports[3])))))
     local status, whole = select(2, p:run 'status'), {}
     for index in status:gmatch('its own log is whole up to entry (%d+)') do whole[#whole + 1] = tonumber(index) end
     assert.same({ whole[1], whole[1] }, { whole[2], whole[3] }) -- node 3 has fetched value-2
@@ -79,6 +94,44 @@ describe('real nodes with damaged logs', function()
     p:start(1, 'node1')
     p:wait('it has decided', function() return p:read('node1.log'):find('is registered at') or p:read('node1.log'):find('mends its log') end)
     assert.matches('node 1 is registered at', p:read('node1.log'))
+  end)
+
+  it('are taken for copies while they owe entries, too, and recover warns of those', function()
+    form(P.BIN)
+    stop_all()
+    spoil(1, 'value-2')
+    p:start(1, 'node1')
+    p:wait('it mends', function() return p:read('node1.log'):find('mends its log') end)
+    p:stop(1)
+    owe(1)
+    p:write('node1.log', '')
+    p.ports[1] = p.ports[2]
+    p:start(1, 'node1')
+    p:wait('it has decided', function() return p:read('node1.log'):find('is registered at') or p:read('node1.log'):find('mends its log') end)
+    assert.matches('node 1 is registered at', p:read('node1.log'))
+    p:says('recover --force-new-cluster --drop-damaged --data ' .. p:path 'node1', 0, 'THIS LOG HAS LOST ENTRIES')
+  end)
+
+  it('take signals while they start again within their process', function()
+    form(P.BIN)
+    stop_all()
+    spoil(1, 'value-2')
+    p:write('node1.log', '')
+    p:start(1, 'node1')
+    p:wait('it mends', function() return p:read('node1.log'):find('mends its log') end)
+    p:start(2, 'node2')
+    local SIGHUP, deadline = 1, os.time() + 60
+    local function lives() return select(2, p:read('node1.log'):gsub('this node listens on', '')) end
+    local function is_over()
+      local ended = io.open(p.pids[1].ended)
+      return ended and ended:close() or lives() > 1 or os.time() > deadline
+    end
+    repeat -- without a pause, for the gap is short
+      for _ = 1, 20 do ffi.C.kill(p.pids[1].pid, SIGHUP) end
+    until is_over()
+    assert.is_nil(io.open(p.pids[1].ended))
+    p:start(3, 'node3')
+    has_mended(1, 1)
   end)
 
   it('wait beside nodes that run 0.1.0, and heal when one of those is upgraded', function()

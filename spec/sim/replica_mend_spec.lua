@@ -338,6 +338,21 @@ describe('nodes with damaged logs', function()
     heals(w, 30)
   end)
 
+  it('mend the entry before a cut, when the cut finds it damaged', function()
+    for seed = 1, 6 do
+      local w, old = noted { seed = seed, offers_writes = seed % 2 == 0 }
+      w:isolate(old)
+      w:run(20)
+      w:ask(old, {}, 'counter.note', 'never committed')
+      w:until_true('another one leads', function() return w:leader() ~= old and w:leader() ~= W.NOBODY end)
+      note(w, 21, 25)
+      files.spoil(disk(w, old), text(20))
+      w:isolate(old, false)
+      w:until_true('it is mended', function() return w:status(old).mended == 1 end, 3000)
+      heals(w, 25)
+    end
+  end)
+
   it('rest between the passes of their scrub, however long one takes', function()
     core.load('replica/replica_private.h', 'sim/cluster/world_private.h')
     local w, busy = W.new { nodes = 1 }, 0

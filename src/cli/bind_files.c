@@ -335,6 +335,8 @@ static int push_report(lua_State *L, const struct restore_report *report)
     bind_set_number(L, "bytes", report->bytes);
     bind_set_number(L, "replayed", report->replayed);
     bind_set_number(L, "aside", report->aside);
+    if (report->owes)
+        bind_set_number(L, "owes_after", report->from);
     if (report->drops)
         bind_set_number(L, "drops_to", report->drops_to);
     set_hex(L, "digest", report->digest);

@@ -125,6 +125,31 @@ static void follow_address(struct node *node, const char *address)
         (void)secure_reload(node);
 }
 
+static const char mended_at_file[] = "mended-at";
+
+/* A mended log may lack the entry with this node's address, until a leader has sent it again. So a node that mends notes
+ * the address that has passed the check. Without room for that, it goes on without a note. */
+static void note_place(struct node *node, const struct identity *identity, const char *here)
+{
+    const bool mends = replica_mends(node->replica) != NULL;
+    if ((!mends && identity->owed.term == 0) ||
+        storage_put_file(node->disk, mended_at_file, slice_text(here)) != STATUS_OK)
+        (void)node->disk->remove(node->disk, mended_at_file);
+}
+
+/* True if a node that owes entries was at `here` when it mended its log, or has no note. Else gives the noted address. */
+static bool has_mended_at(struct node *node, const char *here, char address[MEMBER_ADDRESS_BYTES])
+{
+    struct buffer noted = {0};
+    const bool same = storage_get_file(node->disk, mended_at_file, &noted) != STATUS_OK ||
+                      slice_equal(buffer_slice(&noted), slice_text(here)) ||
+                      PLANTED_BUG(owing_node_runs_at_any_address);
+    if (!same)
+        snprintf(address, MEMBER_ADDRESS_BYTES, "%.*s", (int)noted.size, (const char *)noted.data);
+    buffer_close(&noted);
+    return same;
+}
+
 int node_check_place(struct node *node, const struct node_options *options, const struct identity *identity)
 {
     char address[MEMBER_ADDRESS_BYTES];
@@ -133,10 +158,11 @@ int node_check_place(struct node *node, const struct node_options *options, cons
     follow_address(node, address);
     const char *here = options->advertise != NULL ? options->advertise : options->listen;
     const bool moved = replica_moved(node->replica, node->disk, here, options->cluster);
-    if (options->joins || node_leads_here(here, address) || moved)
+    if (options->joins || node_leads_here(here, address) || moved) {
+        note_place(node, identity, here);
         return NODE_EXIT_OK;
-    /* The entry with this address may be among those that the log has dropped. */
-    if (identity->owed.term != 0) {
+    }
+    if (identity->owed.term != 0 && has_mended_at(node, here, address)) {
         follow_address(node, here);
         return NODE_EXIT_OK;
     }

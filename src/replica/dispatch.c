@@ -92,6 +92,10 @@ void replica_log_done(struct replica *replica, struct log_job *job, struct repli
     }
     switch (job->type) {
     case LOG_JOB_WRITE:
+        if (damage) {
+            log_write_refused(replica, job);
+            return;
+        }
         written(replica, job);
         break;
     case LOG_JOB_READ:

@@ -238,3 +238,8 @@ enum status identity_load(struct disk *disk, struct identity *identity, struct b
     buffer_close(&content);
     return status;
 }
+
+bool identity_owed_before(struct identity_owed left, struct identity_owed right)
+{
+    return left.term != right.term ? left.term < right.term : left.index < right.index;
+}

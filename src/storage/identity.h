@@ -22,6 +22,8 @@ struct identity_owed {
     raft_index index;
 };
 
+bool identity_owed_before(struct identity_owed left, struct identity_owed right);
+
 struct identity {
     node_id id;
     uint64_t incarnation;

@@ -16,8 +16,7 @@ enum status storage_read_back(struct storage *storage, raft_index first, raft_in
     while (index->places[at].first > first && got->bytes + frame_space(index->places[at - 1].bytes) <= bytes_max)
         got->bytes += frame_space(index->places[--at].bytes);
     got->first = index->places[at].first > first ? index->places[at].first : first;
-    raft_index read = 0;
-    return storage_read(storage, got->first, last, SIZE_MAX, records, &read);
+    return storage_read_all(storage, got->first, last, records);
 }
 
 bool storage_is_blank(const struct storage *storage)

@@ -29,6 +29,10 @@ struct storage {
 /* Explains a failure of the disk: `why`, and for a full disk the space that the log needs. */
 void storage_tell(const struct storage *storage, enum status status, const char *why, char *text, size_t size);
 
+/* Works like storage_read without a limit, and reads frames that lie together at once. */
+enum status storage_read_all(struct storage *storage, raft_index first, raft_index last,
+                             struct buffer *records) MUST_USE;
+
 /* Reads the term and chain of an entry from disk. `index` is the base's, or that of an entry in the log. */
 enum status storage_chain_at(struct storage *storage, raft_index index, struct storage_base *at) MUST_USE;
 

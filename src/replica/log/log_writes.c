@@ -277,6 +277,25 @@ void log_written(struct replica *replica, const struct log_job *job)
             replica->persisted_index = next->write.cut_from - 1; /* the entries there will be replaced */
 }
 
+void log_write_refused(struct replica *replica, struct log_job *job)
+{
+    if (job != replica->write_out) { /* the thread began it behind the one that was refused first */
+        log_job_free(job);
+        return;
+    }
+    take_back(replica);
+    replica->write_next = NULL;
+    job->next = replica->queue_first;
+    replica->queue_first = job;
+    if (replica->queue_last == NULL)
+        replica->queue_last = job;
+}
+
+bool log_is_stuck(const struct replica *replica)
+{
+    return replica->write_out != NULL && replica->write_out == replica->queue_first;
+}
+
 bool log_find_chain(const struct replica *replica, raft_index index, raft_term term, uint64_t *chain)
 {
     return index > 0 && index <= replica->last_index && raft_term_at(replica->raft, index) == term &&

@@ -21,4 +21,9 @@ void log_submit_write(struct replica *replica);
 /* Finds the chain of this log's entry with that index and term. False: it is not known. */
 bool log_find_chain(const struct replica *replica, raft_index index, raft_term term, uint64_t *chain);
 
+/* Takes back a write whose cut has met a damaged entry, and owns it. It stays out and at the head of the queue, so no
+ * other begins: to the core it is a write that hangs, until the node starts again. Then log_is_stuck is true. */
+void log_write_refused(struct replica *replica, struct log_job *job);
+bool log_is_stuck(const struct replica *replica);
+
 #endif

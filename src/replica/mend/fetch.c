@@ -21,11 +21,6 @@ static const char choices[] =
     "left, stop all nodes, and recover the one whose log is whole furthest, which may be another (tidelock help "
     "disks)";
 
-static bool is_before(struct identity_owed left, struct identity_owed right)
-{
-    return left.term != right.term ? left.term < right.term : left.index < right.index;
-}
-
 static bool is_active(const struct replica *replica)
 {
     return replica->mending.log != NULL && !replica->mending.writing && !replica->stopping;
@@ -86,7 +81,7 @@ static struct log_job *new_job(const struct replica *replica, enum log_job_type 
 static void rewrite(struct replica *replica, struct identity_owed owed)
 {
     struct log_job *job = new_job(replica, LOG_JOB_REWRITE);
-    if (is_before(replica->identity.owed, owed) || PLANTED_BUG(second_damage_forgets_what_is_owed))
+    if (identity_owed_before(replica->identity.owed, owed) || PLANTED_BUG(second_damage_forgets_what_is_owed))
         replica->identity.owed = owed;
     job->identity = replica->identity;
     job->first = replica->mending.least;
@@ -228,7 +223,8 @@ static bool learn_bound(struct mending *mending, const struct message_fetch *ans
 static bool is_witness(const struct mending *mending, const struct message_fetch *answer)
 {
     const struct identity_owed durable = {.term = answer->durable_term, .index = answer->durable};
-    return durable.term != 0 && (!is_before(durable, most_owed(mending)) || PLANTED_BUG(any_peer_is_a_witness));
+    return durable.term != 0 &&
+           (!identity_owed_before(durable, most_owed(mending)) || PLANTED_BUG(any_peer_is_a_witness));
 }
 
 static void check_next(struct replica *replica, raft_index base)

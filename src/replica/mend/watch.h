@@ -1,4 +1,4 @@
-/* replica/mend/watch.h - a running node watches its log: it scrubs it, and reacts to damage that any read finds.
+/* replica/mend/watch.h - a running node watches its log: it scrubs it, and reacts to damage that any read or cut finds.
  *
  * The scrub reads all entries again, from the last one down, at replica_options.log_scrub_rate. A pass counts as at
  * least SCRUB_PASS_BYTES, and the first one waits that long, because the start has read everything. After a pass the scrub

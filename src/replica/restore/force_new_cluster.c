@@ -335,6 +335,7 @@ static enum status read_old(struct disk *disk, const char *address, const struct
     if (status != STATUS_OK)
         return status;
     report->old_cluster = old->cluster_id;
+    report->owes = old->owed.term != 0;
     status =
         make_identity(old, address, seed, (struct hash128){0}, &identity, why); /* a bad address, before all work */
     return status == STATUS_OK ? rebuild(disk, old, options, seed, drop, progress, machine, report, why) : status;

@@ -34,6 +34,7 @@ struct restore_report {
     uint64_t aside;        /* files that were put aside */
     uint64_t cluster;      /* restore_alone: the new cluster's id */
     bool drops;            /* restore_alone: the log is damaged, and its entries after `from` are dropped */
+    bool owes;             /* restore_alone: the log was mended by shortening it, and has not got the rest back */
     raft_index drops_to;   /* the last of those; 0: the end of the log is lost */
 };
 
@@ -62,7 +63,7 @@ enum status restore_alone(struct disk *disk, const char *address, const struct m
                           uint64_t seed, bool drop, struct snapshot_progress *progress,
                           struct restore_report *report, struct buffer *why) MUST_USE;
 
-/* Refuses what restore_alone would refuse, and does not begin it. Fills in `from`, `drops` and `drops_to` of the report.
+/* Refuses what restore_alone would refuse, and does not begin it. Fills in `from`, `drops`, `drops_to` and `owes` of the report.
  * It opens the log as a start does. */
 enum status restore_foresee(struct disk *disk, const char *address, const struct machine_options *options,
                             uint64_t seed, bool drop, struct snapshot_progress *progress,
