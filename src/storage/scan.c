@@ -1,104 +1,13 @@
-/* storage/scan.c - reads the log: its formats, and the rule that tells a torn end from damage. See storage/log.h. */
+/* storage/scan.c - reads the log, and finds its end or its first damage. See storage/log.h. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/checksum.h"
 #include "base/memory.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
 #include "storage/last_frame.h"
 #include "storage/log.h"
-
-enum { SEGMENT_MAGIC = 0x32474553, SEGMENT_CRC_BYTES = 72 };
-
-void segment_name(char name[DISK_NAME_MAX], uint64_t number)
-{
-    snprintf(name, DISK_NAME_MAX, "log-%08llx", (unsigned long long)number);
-}
-
-static void put(uint8_t *at, const void *value, size_t size)
-{
-    memcpy(at, value, size);
-}
-
-void segment_encode(uint8_t block[DISK_BLOCK_BYTES], const struct segment *segment)
-{
-    memset(block, 0, DISK_BLOCK_BYTES);
-    uint32_t magic = SEGMENT_MAGIC;
-    put(block + 4, &magic, 4);
-    put(block + 8, &segment->number, 8);
-    put(block + 16, &segment->salt, 8);
-    put(block + 24, &segment->bytes, 8);
-    put(block + 32, &segment->before, 8);
-    put(block + 40, &segment->base.index, 8);
-    put(block + 48, &segment->base.term, 8);
-    put(block + 56, &segment->base.chain, 8);
-    block[64] = segment->reused;
-    uint32_t crc = crc32c(0, block + 4, SEGMENT_CRC_BYTES - 4);
-    put(block, &crc, 4);
-}
-
-bool segment_decode(const uint8_t *at, struct segment *segment)
-{
-    uint32_t crc = 0;
-    uint32_t magic = 0;
-    memcpy(&crc, at, 4);
-    memcpy(&magic, at + 4, 4);
-    if (magic != SEGMENT_MAGIC || crc != crc32c(0, at + 4, SEGMENT_CRC_BYTES - 4))
-        return false;
-    memcpy(&segment->number, at + 8, 8);
-    memcpy(&segment->salt, at + 16, 8);
-    memcpy(&segment->bytes, at + 24, 8);
-    memcpy(&segment->before, at + 32, 8);
-    memcpy(&segment->base.index, at + 40, 8);
-    memcpy(&segment->base.term, at + 48, 8);
-    memcpy(&segment->base.chain, at + 56, 8);
-    segment->reused = at[64] != 0;
-    return true;
-}
-
-void frame_encode(uint8_t header[FRAME_HEADER_BYTES], const struct frame *frame)
-{
-    put(header + 4, &frame->type, 4);
-    put(header + 8, &frame->salt, 8);
-    put(header + 16, &frame->number, 8);
-    put(header + 24, &frame->synced, 8);
-    put(header + 32, &frame->bytes, 4);
-    put(header + 36, &frame->count, 4);
-    put(header + 40, &frame->first, 8);
-    put(header + 48, &frame->last, 8);
-    put(header + 56, &frame->last_term, 8);
-    put(header + 64, &frame->last_chain, 8);
-    uint32_t crc = crc32c(0, header + 4, FRAME_HEADER_BYTES - 4);
-    put(header, &crc, 4);
-}
-
-bool frame_decode(const uint8_t *at, struct frame *frame)
-{
-    uint32_t crc = 0;
-    memcpy(&crc, at, 4);
-    if (crc != crc32c(0, at + 4, FRAME_HEADER_BYTES - 4))
-        return false;
-    memcpy(&frame->type, at + 4, 4);
-    memcpy(&frame->salt, at + 8, 8);
-    memcpy(&frame->number, at + 16, 8);
-    memcpy(&frame->synced, at + 24, 8);
-    memcpy(&frame->bytes, at + 32, 4);
-    memcpy(&frame->count, at + 36, 4);
-    memcpy(&frame->first, at + 40, 8);
-    memcpy(&frame->last, at + 48, 8);
-    memcpy(&frame->last_term, at + 56, 8);
-    memcpy(&frame->last_chain, at + 64, 8);
-    return frame->type >= FRAME_ENTRIES && frame->type <= FRAME_RESET && frame->bytes >= FRAME_HEADER_BYTES;
-}
-
-uint64_t frame_space(uint64_t bytes)
-{
-    return (bytes + DISK_BLOCK_BYTES - 1) / DISK_BLOCK_BYTES * DISK_BLOCK_BYTES;
-}
-
-/* --- the scan ---------------------------------------------------------------------------------------------------------- */
 
 struct scan {
     struct disk *disk;
@@ -191,19 +100,6 @@ static const char *scan_records(struct scan *scan, uint64_t offset, const struct
         !all_zero(scan->bytes + at, offset + frame_space(frame->bytes) - at))
         return "the padding of a frame is not zero";
     return NULL;
-}
-
-/* True if these can be the index and term of a log's last entry. */
-static bool is_end(raft_index index, raft_term term)
-{
-    return index <= RAFT_NUMBER_MAX && term <= RAFT_NUMBER_MAX;
-}
-
-bool frame_makes_sense(const struct frame *frame)
-{
-    return is_end(frame->last, frame->last_term) &&
-           (frame->type != FRAME_ENTRIES ||
-            (frame->count > 0 && frame->first > 0 && frame->last - frame->first == (uint64_t)frame->count - 1));
 }
 
 static bool fits(const struct scan *scan, uint64_t offset, const struct frame *frame)
@@ -401,7 +297,7 @@ static enum status scan_segment(struct scan *scan, uint64_t number, bool last_se
     }
     if (!whole || scan->segment.number != number)
         return damaged(scan, 0, "the segment's header does not agree with its checksum");
-    if (!is_end(scan->segment.base.index, scan->segment.base.term))
+    if (scan->segment.base.index > RAFT_NUMBER_MAX || scan->segment.base.term > RAFT_NUMBER_MAX)
         return damaged(scan, 0, "the segment's header has an impossible index or term");
     if (end->segment == 0 && number > 1)
         end->number = scan->segment.before; /* earlier segments were compacted away */
