@@ -182,7 +182,8 @@ bool swarm_wear_ends(struct swarm *swarm, uint32_t node, const char *why)
     if (cut_met_damage(why))
         return true;
     if (swarm->field.spoiled[node] != 0 &&
-        (log_and_snapshot_are_damaged(why) || log_does_not_reach_snapshot(why))) {
+        (log_and_snapshot_are_damaged(why) || log_does_not_reach_snapshot(why) ||
+         (swarm->options.churn != 0 && strstr(why, "knows no other voter") != NULL))) {
         put_back(swarm, node);
         swarm->report->refusals++;
         return true;
