@@ -86,6 +86,26 @@ describe('real nodes with damaged logs', function()
     assert.falsy(select(2, p:run 'query kv.get key4'):find('value'))
   end)
 
+  it("take the leader's state for a damaged snapshot of 0.1.0, beside a damaged log", function()
+    form(RELEASED)
+    for id = 1, 3 do p:says('snapshot --to 127.0.0.1:' .. p.ports[id], 0) end
+    p:says('call kv.set key6 value-6', 0)
+    stop_all()
+    spoil(1, 'value-2') -- mending it leaves a log that begins after the snapshot, so that node needs the file from then on
+    p:start(1, 'node1')
+    p:wait('it has mended its log', function() return p:read('node1.log'):find('the log is mended') end)
+    p:stop(1)
+    assert.equal(0, (P.sh(('truncate -s -100 %s/snapshot-0*'):format(p:path 'node1'))))
+    spoil(2, 'value-3')
+    start_all()
+    p:wait('it is parked', function() return p:read('node1.log'):find('it waits for the state of a leader') end)
+    for id = 1, 2 do
+      p:wait('its files are whole', function() return p:run('log verify ' .. p:path('node' .. id)) == 0 end)
+      p:says('query kv.get key6 --to 127.0.0.1:' .. p.ports[id], 0, 'value-6')
+      p:says('query kv.get key2 --read stale --to 127.0.0.1:' .. p.ports[id], 0, 'value-2')
+    end
+  end)
+
   it('are taken for copies at another address, like any other', function()
     form(P.BIN)
     stop_all()

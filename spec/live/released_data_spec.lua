@@ -14,9 +14,18 @@ local function unpack_to(name, directory)
     name))))
 end
 
--- A copy becomes a cluster of one, and what that says of the state is what the released version said.
-local function same_state(name)
+local function spoil(path, offset)
+  local file = assert(io.open(p:path(path), 'r+b'))
+  assert(file:seek('set', offset) and file:write 'spoiled' and file:close())
+end
+
+-- A copy becomes a cluster of one, and what that says of the state is what the released version said. `damaged`: a file of it.
+local function same_state(name, damaged)
   unpack_to(name, 'copy')
+  if damaged then
+    spoil('copy/' .. damaged, 5000)
+    p:says('log verify ' .. p:path 'copy', 1, damaged)
+  end
   local said = p:says(('recover --data %s --listen 127.0.0.1:%d --force-new-cluster --yes --json'):format(p:path('copy'), p.ports[1]), 0)
   local fact = facts[name]
   assert.equal(fact.digest, said:match('"digest":"(%x+)"'), said)
@@ -49,6 +58,19 @@ describe('a directory of 0.1.0', function()
     same_state 'cluster'
     serves('copy', '', 'kv.set new row', { { 'kv.get key1', 'value one' }, { 'kv.get key2', 'value 2' }, { 'kv.get after', 'the snapshot' },
       { 'kv.get long', 'there' }, { 'queue.count mail', '"ready":2' }, { 'lock.waiting door', '0' } })
+  end)
+
+  it('whose snapshot is damaged, by its log', function()
+    same_state('cluster', 'snapshot-0000000000000010')
+    serves('copy', '', 'kv.set new row', { { 'kv.get key1', 'value one' }, { 'kv.get after', 'the snapshot' } })
+  end)
+
+  it('whose log has a damaged header, which the node mends alone', function()
+    unpack_to('members', 'node')
+    spoil('node/log-00000001', 4096 + 20)
+    p:says('log verify ' .. p:path 'node', 1, 'log-00000001, offset 4096')
+    serves('node', elsewhere, 'kv.set new row', { { 'kv.get key1', 'value 1' }, { 'kv.get key2', 'value 2' } })
+    p:says('log verify ' .. p:path 'node', 0, 'all whole')
   end)
 
   it('of a node that was restored', function()
