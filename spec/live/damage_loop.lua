@@ -1,15 +1,17 @@
--- damage_loop.lua: damages the logs of three nodes under load, and starts them again. All must heal without a command, every acknowledged
--- write must be there, and what clients of a few keys did and were told must be linearizable.
+-- damage_loop.lua: damages logs and snapshots of three nodes under load, and starts them again. All must heal without a command, every
+-- acknowledged write must be there, and what clients of a few keys did and were told must be linearizable.
 --
 --   tidelock run spec/live/damage_loop.lua DAMAGES [SEED]
 --
--- A round stops or kills one node, two or all, and damages each. It leaves a copy of every entry: only one node of a round loses more than
--- a bit, and no two lose a bit of the same entry. It spares the last two frames of a file that it does not cut: a crash may tear those.
+-- A round stops or kills one node, two or all, and damages a file of each. It leaves a copy of everything: no two nodes lose the same entry,
+-- only a node that is down alone loses a file or the end of its log, and snapshots are damaged only while a node runs on. It spares the last
+-- two frames of a log that it does not cut: a crash may tear those.
+-- Every tenth round destroys one entry on all nodes. Each must then wait, and name file and offset, until two have their files back.
 local sys, history, bit = require 'tidelock.sys', require 'tidelock.history', require 'bit'
-local BLOCK, CLIENTS = 4096, 3
+local BLOCK, CLIENTS, SNAPSHOT_HEAD = 4096, 3, 1024
 local wanted, seed = tonumber(arg[1]), tonumber(arg[2] or 1)
 local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' }, mode = 'live', timeout = 3000, direct = true,
-  flags = { '--snapshot-entries', '3000', '--snapshot-keep', '100', '--election', '400', '--heartbeat', '50' } }
+  flags = { '--snapshot-entries', '500', '--snapshot-keep', '100', '--election', '400', '--heartbeat', '50' } }
 math.randomseed(seed)
 
 local function read(path)
@@ -30,8 +32,8 @@ local function number(bytes, at, size)
   return value
 end
 
-local function segments(node)
-  local pipe, paths = assert(io.popen(("ls '%s'/log-0*"):format(node.data))), {}
+local function files(node, prefix)
+  local pipe, paths = assert(io.popen(("ls '%s'/%s* 2>/dev/null"):format(node.data, prefix))), {}
   for path in pipe:lines() do paths[#paths + 1] = path end
   pipe:close()
   return paths
@@ -48,51 +50,148 @@ local function frames_of(bytes)
   return frames
 end
 
--- Damages a node that is down. `struck`: the entries that this round has damaged elsewhere. -> whether it did
-local function damage(node, kind, struck)
-  local paths = segments(node)
+local function flip(path, bytes, at) write(path, 'r+b', at, string.char(bit.bxor(bytes:byte(at + 1), 2 ^ math.random(0, 7)))) end
+
+-- Notes the entries of the frames that begin in a range of bytes. -> false if this round has damaged one of them elsewhere
+local function claim(struck, frames, from, to)
+  for _, frame in ipairs(frames) do
+    for index = frame.first, frame.at >= from and frame.at < to and frame.last or 0 do
+      if struck[index] then return false end
+      struck[index] = true
+    end
+  end
+  return true
+end
+
+-- Damages the log of a node that is down. `struck`: the entries that this round has damaged elsewhere. -> whether it did
+local function damage_log(node, kind, struck)
+  local paths = files(node, 'log-0')
   local path = paths[math.random(#paths)]
   local bytes = read(path)
   local frames = frames_of(bytes)
   local frame = #frames > 2 and frames[math.random(#frames - 2)]
   if kind == 'missing' then return os.remove(path) end
   if not frame then return false end
-  if kind == 'cut' then
-    write(path, 'wb', 0, bytes:sub(1, frame.at + math.random(0, BLOCK)))
-  elseif kind == 'zeros' then
-    write(path, 'r+b', frame.at, ('\0'):rep(math.min(math.random(8) * BLOCK, frames[#frames - 1].at - frame.at)))
-  else
-    for index = frame.first, frame.last do
-      if struck[index] then return false end
-      struck[index] = true
-    end
-    local at = frame.at + math.random(frame.bytes) - 1
-    write(path, 'r+b', at, string.char(bit.bxor(bytes:byte(at + 1), 2 ^ math.random(0, 7))))
-  end
+  local size = kind == 'zeros' and math.min(math.random(8) * BLOCK, frames[#frames - 1].at - frame.at) or 1
+  if not claim(struck, frames, frame.at, frame.at + size) then return false end
+  if kind == 'cut' then write(path, 'wb', 0, bytes:sub(1, frame.at + math.random(0, BLOCK)))
+  elseif kind == 'zeros' then write(path, 'r+b', frame.at, ('\0'):rep(size))
+  else flip(path, bytes, frame.at + math.random(frame.bytes) - 1) end
   return true
 end
 
-local counts, done, written = { flip = 0, zeros = 0, cut = 0, missing = 0 }, 0, 0
+-- Damages the newest snapshot of a node that is down. So many bytes at the beginning are `spared`: they name the members.
+local function damage_snapshot(node, kind, spared)
+  local path = table.remove(files(node, 'snapshot-0'))
+  local bytes = path and read(path) or ''
+  if #bytes <= spared then return false end
+  local at = math.random(spared, #bytes - 1)
+  if kind == 'missing' then return os.remove(path) end
+  if kind == 'cut' then write(path, 'wb', 0, bytes:sub(1, at))
+  elseif kind == 'zeros' then write(path, 'r+b', at, ('\0'):rep(math.min(BLOCK, #bytes - at)))
+  else flip(path, bytes, at) end
+  return true
+end
 
-local function round()
-  local down, first, struck = {}, math.random(3), {}
-  for i = 1, math.max(1, math.random(12) - 9) do down[i] = c:node((first + i) % 3 + 1) end
+local KINDS = { 'flip', 'zeros', 'cut', 'missing' }
+local counts = { log = { flip = 0, zeros = 0, cut = 0, missing = 0 }, snapshot = { flip = 0, zeros = 0, cut = 0, missing = 0 } }
+local done, written, together, lost = 0, 0, 0, 0
+
+local function count(file, kind) counts[file][kind], done = counts[file][kind] + 1, done + 1 end
+
+-- -> so many nodes, which are down
+local function take_down(number_of_nodes)
+  local down, first = {}, math.random(3)
+  for i = 1, number_of_nodes do down[i] = c:node((first + i) % 3 + 1) end
   for _, node in ipairs(down) do
     if math.random(2) == 1 then node:kill() else node:stop() end
   end
+  return down
+end
+
+local spoiled = {} -- nodes whose snapshot was damaged. They serve before they have replaced the file.
+
+local function is_whole(node)
+  local status = os.execute(("'%s' log verify '%s' >/dev/null 2>&1"):format(sys.exe(), node.data))
+  return status == true or status == 0
+end
+
+local function damage_some()
+  local down, struck, before = take_down(math.max(1, math.random(5) - 2)), {}, done
   for _, node in ipairs(down) do
-    local kind = #down > 1 and 'flip' or ({ 'zeros', 'cut', 'missing' })[math.random(3)]
-    if damage(node, kind, struck) then counts[kind], done = counts[kind] + 1, done + 1 end
+    local alone = #down == 1
+    if #down < 3 and math.random(3) == 1 then
+      local kind = KINDS[math.random(alone and 4 or 3)]
+      if damage_snapshot(node, kind, alone and 0 or SNAPSHOT_HEAD) then
+        count('snapshot', kind)
+        spoiled[#spoiled + 1] = node
+      end
+    else
+      local kind = KINDS[math.random(alone and 4 or 2)]
+      if damage_log(node, kind, struck) then count('log', kind) end
+    end
+  end
+  if done - before > 1 then together = together + 1 end
+  for _, node in ipairs(down) do node:start() end
+end
+
+-- -> the newest entry that all logs have before their last two frames, if no snapshot includes it; the frames of each node's log
+local function common_entry(nodes)
+  local index, included, logs = math.huge, 0, {}
+  for i, node in ipairs(nodes) do
+    local all, last = {}, 0
+    for _, path in ipairs(files(node, 'log-0')) do
+      for _, frame in ipairs(frames_of(read(path))) do all[#all + 1], frame.path = frame, path end
+    end
+    for k = 1, #all - 2 do last = all[k].last > 0 and all[k].last or last end
+    for _, path in ipairs(files(node, 'snapshot-0')) do included = math.max(included, tonumber(path:match '%x+$', 16)) end
+    index, logs[i] = math.min(index, last), all
+  end
+  return index > included and index, logs
+end
+
+local function destroy_every_copy()
+  local down, copies = take_down(3), { {}, {}, {} }
+  local index, logs = common_entry(down)
+  for i = 1, index and 3 or 0 do
+    for _, frame in ipairs(logs[i]) do
+      if frame.first <= index and index <= frame.last then
+        copies[i][frame.path] = copies[i][frame.path] or read(frame.path)
+        write(frame.path, 'r+b', frame.at, ('\0'):rep(frame.bytes))
+      end
+    end
+    count('log', 'zeros')
   end
   for _, node in ipairs(down) do node:start() end
+  if not index then return end
+  c:wait('all wait, and name file and offset', 60000, function()
+    for _, node in ipairs(down) do
+      local status = node:status()
+      assert(not status or status.leader == 0, 'a node leads without an entry')
+      if not status or not status.damage:find 'file log%-%x+, offset %d+.*2 of the other nodes said that they lack it' then return false end
+    end
+    return true
+  end)
+  for i = 1, 2 do down[i]:kill() end
+  for i = 1, 2 do
+    for path, bytes in pairs(copies[i]) do write(path, 'r+b', 0, bytes) end
+    down[i]:start()
+  end
+  lost = lost + 1
+end
+
+local function round()
+  if written % 10 == 9 then destroy_every_copy() else damage_some() end
   c:wait('all have healed', 60000, function()
     for _, node in ipairs(c:nodes()) do
       assert(not node:failed(), node:failed())
       local status = node:status()
-      if not status or status.damage ~= '' or status.ending or status.leader == 0 then return false end
+      if not status or status.damage ~= '' or status.parked_at ~= 0 or status.ending or status.leader == 0 then return false end
     end
     return true
   end)
+  for _, node in ipairs(spoiled) do c:wait('its files are whole', 60000, function() return is_whole(node) end) end
+  spoiled = {}
   c:wait('a write is acknowledged', 60000, function() return c:call('kv.set', ('key-%06d'):format(written + 1), written + 1) end)
   written = written + 1
 end
@@ -120,10 +219,12 @@ local ok, why = pcall(function()
   for i = 1, written do assert(c:query('kv.get', ('key-%06d'):format(i)) == i, 'a write is lost') end
   for i = 1, CLIENTS do parts[i] = read(c.dir .. '/history.' .. i) end
   local verdict = assert(history.check(table.concat(parts)))
-  local mended = 0
-  for _, node in ipairs(c:nodes()) do mended = mended + node:status().mended end
-  io.stdout:write(history.explain('history', verdict), ('%d flips, %d runs of zeros, %d cut files, %d missing files; %d logs were mended\n')
-    :format(counts.flip, counts.zeros, counts.cut, counts.missing, mended))
+  io.stdout:write(history.explain('history', verdict))
+  for _, file in ipairs { 'log', 'snapshot' } do
+    local n = counts[file]
+    io.stdout:write(('%ss: %d flips, %d runs of zeros, %d cut files, %d missing files\n'):format(file, n.flip, n.zeros, n.cut, n.missing))
+  end
+  io.stdout:write(('%d rounds: %d damaged several nodes, and %d more left no copy of an entry\n'):format(written, together, lost))
   assert(verdict.verdict == 'linearizable' and verdict.operations > 0, 'the history is not known to be linearizable')
 end)
 stop_clients()
