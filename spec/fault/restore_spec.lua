@@ -66,7 +66,8 @@ local function start(disk, where)
   assert(tonumber(C.storage_open(disk, options, storage, why)) == OK, where .. ': ' .. core.buffer_text(why))
   local how, recovered = ffi.new('struct machine_options[1]'), ffi.new('struct replica_recovered[1]')
   how[0].lua_bytes_max = 64 * 1024 * 1024
-  local status = tonumber(C.replica_recover(disk, storage[0], how, ffi.new('struct snapshot_progress[1]'), recovered, why))
+  local status = tonumber(C.replica_recover(disk, storage[0], how, ffi.new('struct snapshot_progress[1]'),
+    ffi.new('struct snapshot_built'), recovered, why))
   assert(status == OK, where .. ': ' .. core.buffer_text(why))
   local m = setmetatable({ m = ffi.gc(recovered[0].machine, C.machine_free) }, machine)
   local last = tonumber(C.storage_last_index(storage[0]))

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/planted_bug.h"
 #include "node/node_private.h"
+#include "node/read_ahead.h"
 #include "replica/mend/open.h"
 #include "replica/shared/formation.h"
 #include "replica/restore/restore.h"
@@ -370,12 +371,21 @@ struct opening {
     const struct node_options *options;
     const struct identity *identity;
     struct replica_recovered *recovered;
+    struct read_ahead ahead;
 };
+
+static void log_is_read(void *context, struct snapshot_built *built)
+{
+    struct opening *opening = context;
+    struct storage_progress *log = &opening->node->reading.log;
+    atomic_store(&log->files_done, atomic_load(&log->files));
+    read_ahead_end(&opening->ahead, built);
+}
 
 /* Opens the newest snapshot and the log, and reads both completely. */
 static int open_state(void *context)
 {
-    const struct opening *opening = context;
+    struct opening *opening = context;
     struct node *node = opening->node;
     const struct machine_options how = {.lua_bytes_max = opening->options->lua_bytes_max};
     const struct storage_options log = {.seed = node_random(), .progress = &node->reading.log};
@@ -384,12 +394,18 @@ static int open_state(void *context)
                                      .log = &log,
                                      .machine = &how,
                                      .progress = &node->reading.snapshot,
-                                     .will_vote = true};
+                                     .will_vote = true,
+                                     .log_is_read = log_is_read,
+                                     .context = opening};
     enum status status = disk_posix_open(opening->options->data, false, false, &node->snapshot_disk, node->why);
     if (status == STATUS_OK)
         status = disk_posix_open(opening->options->data, false, false, &node->transfer_disk, node->why);
-    if (status == STATUS_OK)
+    if (status == STATUS_OK) {
+        opening->ahead =
+            (struct read_ahead){.disk = node->snapshot_disk, .options = &how, .progress = start.progress};
+        read_ahead_begin(&opening->ahead);
         status = mend_open_state(&start, &node->storage, opening->recovered, node->why);
+    }
     if (node->storage != NULL && storage_was_torn(node->storage))
         LOG(LOG_INFO, "log",
             "a crash cut off the last write to the log; it was never acknowledged, and was removed");

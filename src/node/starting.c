@@ -32,19 +32,17 @@ struct starting {
 static void say_how_far(const struct node_reading *reading, char *text, size_t size)
 {
     const unsigned long long files = atomic_load(&reading->log.files);
+    const unsigned long long files_done = atomic_load(&reading->log.files_done);
     const unsigned long long rows = atomic_load(&reading->snapshot.rows);
-    const char *format =
-        rows > 0 ? "has read %llu of %llu rows of its snapshot" : "has read %llu of %llu files of its log";
-    if (files == 0 && rows == 0)
+    const unsigned long long rows_done = atomic_load(&reading->snapshot.rows_done);
+    if (files_done < files)
+        snprintf(text, size, "has read %llu of %llu files of its log", files_done, files);
+    else if (rows_done < rows)
+        snprintf(text, size, "has read %llu of %llu rows of its snapshot", rows_done, rows);
+    else if (files == 0)
         snprintf(text, size, "has just begun to read its log");
-    else if (files > 0 && atomic_load(&reading->log.files_done) == files &&
-             rows == atomic_load(&reading->snapshot.rows_done))
-        snprintf(text, size, "has read its log, and looks for changes of members in it");
     else
-        snprintf(
-            text, size, format,
-            (unsigned long long)atomic_load(rows > 0 ? &reading->snapshot.rows_done : &reading->log.files_done),
-            rows > 0 ? rows : files);
+        snprintf(text, size, "has read its log, and looks for changes of members in it");
 }
 
 void starting_refuse(struct node *node, uint64_t call)

@@ -15,6 +15,7 @@ struct start {
     struct storage *storage;
     const struct machine_options *options;
     struct snapshot_progress *progress;
+    struct snapshot_built *built;
     raft_index indexes[RECOVERED_FILES_MAX]; /* of the snapshot files, newest first */
     size_t count;
     struct replica_recovered *recovered;
@@ -84,6 +85,31 @@ static void take_head(struct replica_recovered *recovered, const struct snapshot
     recovered->stamp_ms = head->stamp_ms;
 }
 
+void snapshot_built_close(struct snapshot_built *built)
+{
+    if (built->machine != NULL)
+        machine_free(built->machine);
+    buffer_close(&built->configuration);
+    *built = (struct snapshot_built){0};
+}
+
+static enum status build(struct start *start, raft_index index, const char *name, struct buffer *why)
+{
+    struct replica_recovered *recovered = start->recovered;
+    struct snapshot_built *built = start->built;
+    if (built->machine == NULL || built->index != index) {
+        atomic_store(&start->progress->rows_done, 0);
+        return snapshot_build(start->disk, name, start->options, start->progress, &recovered->machine, &start->head,
+                              &recovered->configuration, why);
+    }
+    recovered->machine = built->machine;
+    built->machine = NULL;
+    start->head = built->head;
+    buffer_append(&recovered->configuration, built->configuration.data, built->configuration.size);
+    start->head.configuration = buffer_slice(&recovered->configuration);
+    return STATUS_OK;
+}
+
 /* Builds the machine from the file of this index. After a failure, nothing is changed but `why`. */
 static enum status load(struct start *start, raft_index index, struct buffer *why)
 {
@@ -93,13 +119,11 @@ static enum status load(struct start *start, raft_index index, struct buffer *wh
     uint64_t head_hash = 0;
     snapshot_name(name, index);
     LOG(LOG_INFO, "snapshot", "this node reads its snapshot, file %s", name);
-    atomic_store(&start->progress->rows_done, 0);
     enum status status = snapshot_find_seal(start->disk, name, &seal, why);
     if (status == STATUS_OK)
         status = snapshot_hash_head(start->disk, name, &head_hash, why);
     if (status == STATUS_OK)
-        status = snapshot_build(start->disk, name, start->options, start->progress, &recovered->machine,
-                                &start->head, &recovered->configuration, why);
+        status = build(start, index, name, why);
     if (status != STATUS_OK)
         return status;
     recovered->file =
@@ -270,11 +294,15 @@ static enum status find_state(struct start *start, struct buffer *why)
 }
 
 enum status replica_recover(struct disk *disk, struct storage *storage, const struct machine_options *options,
-                            struct snapshot_progress *progress, struct replica_recovered *recovered,
-                            struct buffer *why)
+                            struct snapshot_progress *progress, struct snapshot_built *built,
+                            struct replica_recovered *recovered, struct buffer *why)
 {
-    struct start start = {
-        .disk = disk, .storage = storage, .options = options, .progress = progress, .recovered = recovered};
+    struct start start = {.disk = disk,
+                          .storage = storage,
+                          .options = options,
+                          .progress = progress,
+                          .built = built,
+                          .recovered = recovered};
     bool reset = false;
     *recovered = (struct replica_recovered){0};
     enum status status = snapshot_list(disk, start.indexes, RECOVERED_FILES_MAX, &start.count);

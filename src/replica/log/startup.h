@@ -43,15 +43,27 @@ struct replica_recovered {
     raft_index unused[RECOVERED_FILES_MAX]; /* with `lost`: the other snapshot files, newest first; 0: no more */
 };
 
+/* What snapshot_build has made of a published file. A zeroed struct holds nothing. */
+struct snapshot_built {
+    raft_index index; /* in the file's name */
+    struct machine *machine;
+    struct snapshot_head head;
+    struct buffer configuration;
+};
+
+/* Frees what it holds, and zeroes it. */
+void snapshot_built_close(struct snapshot_built *built);
+
 /* Whether the vote is as new as the log, and terms never fall there: else a node would promise what it promised others.
  * CORRUPT with a sentence in `why`. */
 enum status replica_check_terms(const struct storage *storage, struct buffer *why) MUST_USE;
 
 /* OK; or CORRUPT, UNSUPPORTED, INVALID, NO_SPACE, IO with a sentence in `why` that names the file and says what to do;
- * then there is nothing to free. */
+ * then there is nothing to free. If `built` is of a file that it wants, it takes the machine from there instead of reading
+ * the file. The caller closes `built` in any case. */
 enum status replica_recover(struct disk *disk, struct storage *storage, const struct machine_options *options,
-                            struct snapshot_progress *progress, struct replica_recovered *recovered,
-                            struct buffer *why) MUST_USE;
+                            struct snapshot_progress *progress, struct snapshot_built *built,
+                            struct replica_recovered *recovered, struct buffer *why) MUST_USE;
 
 /* True if the disk has spoiled the snapshot of this index; then `damage` says where. A file whose checksums agree is not
  * damaged, whatever kept it from being loaded: other nodes would send the same. */

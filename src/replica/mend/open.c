@@ -150,8 +150,12 @@ enum status mend_open_state(const struct mend_start *start, struct storage **sto
     }
     if (status == STATUS_OK && start->will_vote)
         status = replica_check_terms(*storage, why);
+    struct snapshot_built built = {0};
+    if (start->log_is_read != NULL)
+        start->log_is_read(start->context, status == STATUS_OK ? &built : NULL);
     if (status == STATUS_OK) {
-        status = replica_recover(start->disk, *storage, start->machine, start->progress, recovered, why);
+        status = replica_recover(start->disk, *storage, start->machine, start->progress, &built, recovered, why);
+        snapshot_built_close(&built);
         damaged = status == STATUS_CORRUPT && misses_snapshot(start, *storage);
     }
     if (status == STATUS_OK) {

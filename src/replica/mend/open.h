@@ -19,6 +19,10 @@ struct mend_start {
     const struct machine_options *machine;
     struct snapshot_progress *progress;
     bool will_vote; /* a node starts, so replica_check_terms must pass */
+    /* Called once the log is read; may be NULL. Gives a snapshot that another thread has read meanwhile, or drops it if
+     * `built` is NULL. That thread has `progress` until then. */
+    void (*log_is_read)(void *context, struct snapshot_built *built);
+    void *context;
 };
 
 /* Opens the log and the newest snapshot, as storage_open, replica_check_terms and replica_recover do. If the log is

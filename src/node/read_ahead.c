@@ -1,0 +1,44 @@
+/* node/read_ahead.c - see node/read_ahead.h. */
+#include "node/read_ahead.h"
+
+#include "base/check.h"
+#include "base/memory.h"
+
+static void *thread_main(void *argument)
+{
+    struct read_ahead *ahead = argument;
+    struct snapshot_built *built = &ahead->built;
+    struct buffer ignored = {0};
+    char name[DISK_NAME_MAX];
+    snapshot_name(name, ahead->index);
+    if (snapshot_build(ahead->disk, name, ahead->options, ahead->progress, &built->machine, &built->head,
+                       &built->configuration, &ignored) == STATUS_OK)
+        built->index = ahead->index;
+    buffer_close(&ignored);
+    mem_give_back_own();
+    return NULL;
+}
+
+void read_ahead_begin(struct read_ahead *ahead)
+{
+    size_t count = 0;
+    ahead->runs = snapshot_list(ahead->disk, &ahead->index, 1, &count) == STATUS_OK && count > 0;
+    if (ahead->runs)
+        CHECK_EQ(pthread_create(&ahead->thread, NULL, thread_main, ahead), 0);
+}
+
+void read_ahead_end(struct read_ahead *ahead, struct snapshot_built *built)
+{
+    if (!ahead->runs)
+        return;
+    atomic_store(&ahead->progress->cancel, built == NULL);
+    CHECK_EQ(pthread_join(ahead->thread, NULL), 0);
+    atomic_store(&ahead->progress->cancel, false);
+    ahead->runs = false;
+    if (built != NULL) {
+        *built = ahead->built;
+        return;
+    }
+    snapshot_built_close(&ahead->built);
+    atomic_store(&ahead->progress->rows_done, 0);
+}
