@@ -81,6 +81,7 @@ struct request {
 static bool read_request(const struct entry *entry, struct request *request)
 {
     struct pack_reader reader = pack_reader_make(entry->payload);
+    request->name = (struct slice){0};
     if (entry->kind == ENTRY_COMMAND && pack_read_text(&reader, &request->name) != STATUS_OK)
         return false;
     return pack_skip(&reader, PACK_SKIP_DEPTH, &request->args) == STATUS_OK &&
@@ -99,7 +100,7 @@ static bool is_busy(const struct buffer *result)
 static enum vm_outcome apply_request(struct machine *machine, const struct entry *entry, bool skipped,
                                      struct buffer *result)
 {
-    struct request request = {0};
+    struct request request;
     enum vm_outcome outcome = VM_REFUSED;
     if (!read_request(entry, &request))
         return machine_refuse(result, ERROR_BAD_REQUEST, "the entry is not a name, arguments and a ticket");

@@ -387,12 +387,24 @@ enum status pack_walk_on(struct pack_walk *walk, struct slice bytes, uint32_t de
     return status;
 }
 
+/* Passes so many items. False: one of them has parts, or cannot be read. */
+static bool pass_flat(struct pack_reader *reader, uint32_t count)
+{
+    struct pack_item item;
+    for (; count > 0; count--)
+        if (read_item(reader, &item) != STATUS_OK || item.type == PACK_ARRAY || item.type == PACK_MAP)
+            return false;
+    return true;
+}
+
 enum status pack_skip(struct pack_reader *reader, uint32_t depth_max, struct slice *value)
 {
     struct pack_reader after = *reader;
     struct pack_item item;
     enum status status = read_item(&after, &item);
-    if (status == STATUS_OK && (item.type == PACK_ARRAY || item.type == PACK_MAP)) { /* else there are no parts */
+    const bool has_parts = status == STATUS_OK && (item.type == PACK_ARRAY || item.type == PACK_MAP);
+    /* Most lists are flat, as the arguments of a call. */
+    if (has_parts && !(item.type == PACK_ARRAY && depth_max > 0 && pass_flat(&after, item.count))) {
         struct pack_walk walk;
         pack_walk_begin(&walk, false);
         status = pack_walk_on(&walk, pack_rest(reader), depth_max);

@@ -244,11 +244,11 @@ bool waiting_is_over(const struct machine *machine)
 
 enum vm_outcome waiting_follow(struct machine *machine, const struct entry *entry)
 {
-    const struct vm_limits limits = machine->limits;
-    struct buffer why = {0};
     if (machine->waiting.mount[0] == 0 || machine->waiting.position.size == 0 ||
         PLANTED_BUG(writes_pass_the_indexes_of_a_version_that_waits))
         return VM_OK;
+    const struct vm_limits limits = machine->limits;
+    struct buffer why = {0};
     enum vm_outcome outcome = load_module(machine, false, &why);
     if (outcome == VM_OK && vm_must_follow(machine->vm, buffer_slice(&machine->waiting.position))) {
         machine->limits.budget = limits.migrate_budget;

@@ -24,7 +24,9 @@
 #include "wire/error.h"
 #include "wire/pack.h"
 
-enum { KEPT_STRINGS = 1024, GC_PAUSE = 200 };
+/* A collection begins when the heap has grown to so many percent. The rows of a large state push Lua's objects out of the
+ * CPU's cache. The sooner garbage is used again, the more of it is still there: that saves more than marking takes. */
+enum { GC_PAUSE = 150 };
 
 /* The allocator's bound: beyond it Lua raises, and the node parks. LuaJIT makes another error of it where a stack must
  * grow, so the fault is noted here. */
@@ -120,18 +122,6 @@ const char *vm_why(const struct vm *vm)
     return vm->why;
 }
 
-/* With few living strings, each collection would halve LuaJIT's string table and the next commands would double it
- * again: an eighth of what a small command costs. These keep it at its size. */
-static void keep_strings(lua_State *L)
-{
-    lua_createtable(L, KEPT_STRINGS, 0);
-    for (int i = 1; i <= KEPT_STRINGS; i++) {
-        lua_pushfstring(L, "kept %d", i);
-        lua_rawseti(L, -2, i);
-    }
-    lua_setfield(L, LUA_REGISTRYINDEX, "tidelock.kept");
-}
-
 static int call_protected(lua_State *L);
 
 /* Opens what needs protection from Lua's own errors. */
@@ -152,7 +142,6 @@ static int setup(lua_State *L)
     library_push_utf8(L);
     sandbox_add(L, -2, "utf8");
     lua_setfield(L, LUA_REGISTRYINDEX, "tidelock.env");
-    keep_strings(L);
     lua_pushcfunction(L, call_protected);
     vm->call_ref = luaL_ref(L, LUA_REGISTRYINDEX);
     lua_pushcfunction(L, index_run_task);
@@ -296,7 +285,7 @@ struct calling {
     struct slice row_value;
     struct slice args;
     struct buffer *result;
-    char bad_args[256];
+    char *bad_args; /* run has its room, which is not cleared for each call */
 };
 
 static int call_protected(lua_State *L)
@@ -377,7 +366,9 @@ static enum vm_outcome run(struct vm *vm, struct calling *calling)
     CHECK(vm->running);
     struct vm_mark mark = vm_savepoint(vm);
     size_t start = calling->result->size;
-    vm->why[0] = 0;
+    char bad_args[256];
+    calling->bad_args = bad_args;
+    vm->why[0] = bad_args[0] = 0;
     lua_rawgeti(vm->L, LUA_REGISTRYINDEX, vm->handler_ref);
     lua_rawgeti(vm->L, LUA_REGISTRYINDEX, vm->call_ref); /* lua_cpcall would make a closure each time */
     lua_pushlightuserdata(vm->L, calling);

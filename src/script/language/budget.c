@@ -159,27 +159,33 @@ void budget_look_closer(lua_State *L, size_t bytes)
     set_step(L, budget, mean);
 }
 
-/* The state is asked once for what it belongs to: rows are charged for by the million. */
-static void charge(lua_State *L, struct budget *budget, uint64_t units)
+static __attribute__((cold, noinline)) void refuse_charge(lua_State *L, struct budget *budget)
 {
-    budget->left -= units < INT64_MAX / 2 ? (int64_t)units : INT64_MAX / 2;
-    if (budget->left >= budget->kept && budget->fault == BUDGET_OK)
-        return;
     if (budget->fault == BUDGET_OK)
         set_spent(L, budget);
     raise(L, budget);
 }
 
+/* Rows are charged for by the million. So the state is asked once for what it belongs to, and a charge that fits calls
+ * nothing else. */
+static inline void charge(lua_State *L, struct vm *vm, uint64_t units)
+{
+    struct budget *budget = vm->running ? &vm->budget : &vm->idle_budget;
+    budget->left -= units < INT64_MAX / 2 ? (int64_t)units : INT64_MAX / 2;
+    if (budget->left < budget->kept || budget->fault != BUDGET_OK)
+        refuse_charge(L, budget);
+}
+
 void budget_charge(lua_State *L, uint64_t units)
 {
-    charge(L, budget_of(L), units);
+    charge(L, vm_of(L), units);
 }
 
 void budget_charge_more(lua_State *L, uint64_t units)
 {
     struct vm *vm = vm_of(L);
     if (units > 0 && charges_more(vm))
-        charge(L, vm->running ? &vm->budget : &vm->idle_budget, units);
+        charge(L, vm, units);
 }
 
 void budget_charge_call(lua_State *L, int function)

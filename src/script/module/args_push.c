@@ -423,6 +423,47 @@ static bool push_given(lua_State *L, const struct args *args, size_t at, const s
     return true;
 }
 
+/* Whether a value goes to Lua as it is, for nothing: a short text or a whole number, where its type wants that. */
+static bool is_plain(const struct arg *arg, const struct pack_item *item)
+{
+    char said[TYPE_WHY_BYTES];
+    const enum type_kind kind = arg->type.kind;
+    if (arg->type.list)
+        return false;
+    if (item->type == PACK_STR || item->type == PACK_BIN)
+        return item->bytes.size < HEAVY_TEXT &&
+               (kind == TYPE_ANY || (kind == TYPE_TEXT && type_holds_text(&arg->type, item->bytes, said)));
+    if (item->type != PACK_INT || item->integer < INT32_MIN || item->integer > INT32_MAX)
+        return false;
+    return kind == TYPE_ANY || ((kind == TYPE_INT || kind == TYPE_NUMBER) &&
+                                type_holds_number(&arg->type, (double)item->integer, said));
+}
+
+/* The short way, for most calls: plain values by place, and nil for the others. False: the call is not so, and nothing
+ * was pushed. */
+static bool push_plain(lua_State *L, const struct args *args, struct pack_reader reader, size_t count)
+{
+    struct pack_item items[ARGS_MAX];
+    if (count > args->count)
+        return false;
+    for (size_t i = 0; i < args->count; i++) {
+        const struct arg *arg = &args->list[i];
+        const bool plain = i < count ? pack_read(&reader, &items[i]) == STATUS_OK && is_plain(arg, &items[i])
+                                     : arg->optional && !arg->has_default;
+        if (!plain || arg->rest)
+            return false;
+    }
+    for (size_t i = 0; i < args->count; i++) {
+        if (i >= count)
+            lua_pushnil(L);
+        else if (items[i].type == PACK_INT)
+            lua_pushnumber(L, (double)items[i].integer);
+        else
+            lua_pushlstring(L, (const char *)items[i].bytes.data, items[i].bytes.size);
+    }
+    return true;
+}
+
 int args_push(lua_State *L, const struct args *args, struct slice list, char *why)
 {
     struct pack_reader reader = pack_reader_make(list);
@@ -439,6 +480,8 @@ int args_push(lua_State *L, const struct args *args, struct slice list, char *wh
         }
         return push_raw(L, &reader, count, why);
     }
+    if (push_plain(L, args, reader, count))
+        return (int)args->count;
     struct given given;
     if (!read_given(args, &reader, count, &given, why))
         return -1;
