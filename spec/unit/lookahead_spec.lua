@@ -1,4 +1,4 @@
--- The lookahead (machine/apply/lookahead.h) expects the rows that commands of a name have changed, and survives any command.
+-- The lookahead (machine/apply/lookahead.h) expects the rows that calls of a name have used, and survives any command.
 local core = require 'spec.support.core'
 local pack = require('spec.support.machine').pack
 local ffi = core.ffi
@@ -61,6 +61,19 @@ describe('the lookahead', function()
     applied(command('m.c2', 'a'))
     assert.same({}, expected(command('m.c1', 'b')))
     assert.same({ key_of(20, 'b') }, expected(command('m.c2', 'b')))
+  end)
+
+  it('expects of a query the map of the row that it asked for, if an argument was its key', function()
+    local function asked(name, argument, key)
+      for _ = 1, C.LOOKAHEAD_EVERY do C.lookahead_learn_query(ahead, tree, core.slice(name), core.slice(pack { argument }), core.slice(key)) end
+      C.lookahead_step_call(ahead, tree, core.slice(name), core.slice(pack { 'next' }))
+      return ahead.count > 0 and core.buffer_text(ahead.keys[0])
+    end
+    for _, key in ipairs { '', '\0\0', key_of(20, 'b'), key_of(3, 'a') } do assert.is_false(asked('m.get', 'a', key)) end
+    assert.equal(key_of(20, 'next'), asked('m.get', 'a', key_of(20, 'a')))
+    assert.equal(key_of(21, 'next'), asked('m.find', 7, key_of(21, 7)))
+    C.lookahead_step_call(ahead, tree, core.slice '', core.slice '')
+    assert.equal(0, tonumber(ahead.count))
   end)
 
   it('follows no argument that is long or no key, and no command that is cut short', function()

@@ -17,6 +17,11 @@
 
 /* --- on the machine's thread ------------------------------------------------------------------------------------------ */
 
+void machine_expect_query(struct machine *machine, struct slice name, struct slice args)
+{
+    lookahead_step_call(&machine->lookahead, machine->tree, name, args);
+}
+
 bool machine_query_briefly(struct machine *machine, struct slice name, struct slice args, uint64_t now_ms,
                            uint64_t *used, struct machine_results *results)
 {
@@ -38,6 +43,7 @@ bool machine_query_briefly(struct machine *machine, struct slice name, struct sl
     *used += vm_spent(machine->vm) - before;
     if (outcome == VM_PARK || vm_budget_exhausted(machine->vm))
         return false;
+    lookahead_learn_query(&machine->lookahead, machine->tree, name, args, vm_last_key(machine->vm));
     machine_answer_alone(results, machine->applied, outcome, &machine->result);
     return true;
 }

@@ -110,18 +110,39 @@ void log_job_run(struct log_job *job, struct storage *storage, struct disk *disk
         snprintf(job->why, sizeof job->why, "%s", storage_why(storage));
 }
 
+static struct slice query_name(const struct machine_job *job, const struct machine_query_item *item)
+{
+    return slice_make(job->bytes.data + item->name_offset, item->name_size);
+}
+
+static struct slice query_args(const struct machine_job *job, const struct machine_query_item *item)
+{
+    return slice_make(job->bytes.data + item->args_offset, item->args_size);
+}
+
+/* Tells the machine which query follows this one. */
+static void expect_next(const struct machine_job *job, const struct machine_query_item *item,
+                        struct machine *machine)
+{
+    if (item + 1 < job->queries + job->queries_count)
+        machine_expect_query(machine, query_name(job, item + 1), query_args(job, item + 1));
+    else
+        machine_expect_query(machine, slice_make(NULL, 0), slice_make(NULL, 0));
+}
+
 /* A command that is only tried; or a query, which has its slice: one that wants more is run over a view, shared with
  * others. */
 static void run_query(struct machine_job *job, struct machine_query_item *item, uint64_t *used,
                       struct machine *machine)
 {
-    struct slice name = slice_make(job->bytes.data + item->name_offset, item->name_size);
-    struct slice args = slice_make(job->bytes.data + item->args_offset, item->args_size);
+    struct slice name = query_name(job, item);
+    struct slice args = query_args(job, item);
     struct slice ticket = slice_make(args.data + args.size, item->ticket_size);
     if (item->try) {
         machine_try(machine, name, args, ticket, item->now_ms, &job->results);
         return;
     }
+    expect_next(job, item, machine);
     machine_ask_for(machine, ticket);
     item->later = item->live ? !machine_query_live(machine, item->live_number, name, args, used, &job->results)
                              : !machine_query_briefly(machine, name, args, item->now_ms, used, &job->results);
@@ -267,10 +288,11 @@ static bool query_briefly(struct machine_job *job, struct machine *machine, uint
     uint64_t used = 0;
     for (size_t count = 0; count < BRIEF_ENTRIES && used < units && job->reached < job->queries_count; count++) {
         const struct machine_query_item *item = &job->queries[job->reached];
-        const struct slice name = slice_make(job->bytes.data + item->name_offset, item->name_size);
-        const struct slice args = slice_make(job->bytes.data + item->args_offset, item->args_size);
+        const struct slice name = query_name(job, item);
+        const struct slice args = query_args(job, item);
         if (item->try || item->live)
             break;
+        expect_next(job, item, machine);
         machine_ask_for(machine, slice_make(args.data + args.size, item->ticket_size));
         if (!machine_query_at_once(machine, name, args, item->now_ms, units, &used, &job->results))
             break;

@@ -7,15 +7,23 @@
 
 enum { CHANGES_EXAMINED = 16 }; /* the first ones of a command */
 
-/* Reads a command up to its first argument. `count` gets how many of its arguments may be followed. */
-static bool read_command(const struct entry *entry, struct pack_reader *reader, struct slice *name, uint32_t *count)
+/* Finds the name of a command, and where its list of arguments begins. */
+static bool read_command(const struct entry *entry, struct slice *name, struct slice *args)
 {
-    *reader = pack_reader_make(entry->payload);
-    if (entry->kind != ENTRY_COMMAND || pack_read_text(reader, name) != STATUS_OK ||
-        pack_read_array(reader, count) != STATUS_OK)
+    struct pack_reader reader = pack_reader_make(entry->payload);
+    if (entry->kind != ENTRY_COMMAND || pack_read_text(&reader, name) != STATUS_OK)
         return false;
-    *count = *count < LOOKAHEAD_ARGUMENTS ? *count : LOOKAHEAD_ARGUMENTS;
+    *args = pack_rest(&reader);
     return true;
+}
+
+/* Reads a list up to its first argument. Returns how many of them may be followed. */
+static uint32_t open_arguments(struct pack_reader *reader)
+{
+    uint32_t count = 0;
+    if (pack_read_array(reader, &count) != STATUS_OK)
+        return 0;
+    return count < LOOKAHEAD_ARGUMENTS ? count : LOOKAHEAD_ARGUMENTS;
 }
 
 /* Reads an argument. False: it is no short text, and no whole number. */
@@ -46,22 +54,17 @@ static struct lookahead_command *find_command(struct lookahead *ahead, struct sl
     return NULL;
 }
 
-void lookahead_step(struct lookahead *ahead, const struct tree *tree, struct slice behind)
+void lookahead_step_call(struct lookahead *ahead, const struct tree *tree, struct slice name, struct slice args)
 {
-    struct entry entry;
-    struct pack_reader reader;
+    struct pack_reader reader = pack_reader_make(args);
     struct pack_item argument;
-    struct slice name;
-    uint32_t count = 0;
     for (size_t i = 0; i < ahead->count; i++)
         tree_prefetch_row(tree, ahead->hints[i], buffer_slice(&ahead->keys[i]));
     ahead->count = 0;
-    if (ahead->noted == 0 || entry_peek(behind, &entry) != STATUS_OK ||
-        !read_command(&entry, &reader, &name, &count))
-        return;
     const struct lookahead_command *command = find_command(ahead, name);
     if (command == NULL)
         return;
+    uint32_t count = open_arguments(&reader);
     while (count > 0 && command->maps[count - 1] == 0)
         count--;
     for (uint32_t i = 0; i < count && read_argument(&reader, &argument); i++) {
@@ -73,33 +76,40 @@ void lookahead_step(struct lookahead *ahead, const struct tree *tree, struct sli
     }
 }
 
-/* Returns the number of a service's map in which the entry changed a row with the argument as its key; 0: none. */
-static uint32_t find_map(struct lookahead *ahead, const struct tree *tree, const struct pack_item *argument)
+void lookahead_step(struct lookahead *ahead, const struct tree *tree, struct slice behind)
+{
+    struct entry entry;
+    struct slice name = {0};
+    struct slice args = {0};
+    if (ahead->noted == 0)
+        return;
+    if (entry_peek(behind, &entry) == STATUS_OK)
+        (void)read_command(&entry, &name, &args);
+    lookahead_step_call(ahead, tree, name, args);
+}
+
+/* Returns the number of a service's map in which one of the rows has the argument as its key; 0: none. */
+static uint32_t find_map(struct lookahead *ahead, const struct slice *keys, size_t count,
+                         const struct pack_item *argument)
 {
     const struct slice wanted = row_key(make_key(&ahead->scratch, 0, argument));
-    for (tree_mark at = 0; at < tree_savepoint(tree) && at < CHANGES_EXAMINED; at++) {
-        struct slice key;
-        struct slice before;
-        (void)tree_change(tree, at, &key, &before);
-        if (row_number(key) >= USER_MAPS_FIRST && slice_equal(row_key(key), wanted))
-            return row_number(key);
-    }
+    for (size_t i = 0; i < count; i++)
+        if (row_number(keys[i]) >= USER_MAPS_FIRST && slice_equal(row_key(keys[i]), wanted))
+            return row_number(keys[i]);
     return 0;
 }
 
-void lookahead_learn(struct lookahead *ahead, const struct tree *tree, const struct entry *entry)
+/* A call has used the rows with these keys. */
+static void learn(struct lookahead *ahead, struct slice name, struct slice args, const struct slice *keys,
+                  size_t keys_count)
 {
-    struct pack_reader reader;
+    struct pack_reader reader = pack_reader_make(args);
     struct pack_item argument;
-    struct slice name;
-    uint32_t count = 0;
+    const uint32_t count = open_arguments(&reader);
     uint32_t maps[LOOKAHEAD_ARGUMENTS] = {0};
     bool some = false;
-    if (entry->index % LOOKAHEAD_EVERY != 0 || tree_rows(tree) < LOOKAHEAD_ROWS ||
-        !read_command(entry, &reader, &name, &count))
-        return;
     for (uint32_t i = 0; i < count && read_argument(&reader, &argument); i++) {
-        maps[i] = find_map(ahead, tree, &argument);
+        maps[i] = find_map(ahead, keys, keys_count, &argument);
         some = some || maps[i] != 0;
     }
     if (!some) /* it may have been refused: what was noted stays */
@@ -111,6 +121,28 @@ void lookahead_learn(struct lookahead *ahead, const struct tree *tree, const str
         buffer_append(&command->name, name.data, name.size);
     }
     memcpy(command->maps, maps, sizeof maps);
+}
+
+void lookahead_learn(struct lookahead *ahead, const struct tree *tree, const struct entry *entry)
+{
+    struct slice name;
+    struct slice args;
+    struct slice keys[CHANGES_EXAMINED];
+    struct slice before;
+    size_t count = 0;
+    if (entry->index % LOOKAHEAD_EVERY != 0 || tree_rows(tree) < LOOKAHEAD_ROWS ||
+        !read_command(entry, &name, &args))
+        return;
+    for (; count < tree_savepoint(tree) && count < CHANGES_EXAMINED; count++)
+        (void)tree_change(tree, count, &keys[count], &before);
+    learn(ahead, name, args, keys, count);
+}
+
+void lookahead_learn_query(struct lookahead *ahead, const struct tree *tree, struct slice name, struct slice args,
+                           struct slice key)
+{
+    if (ahead->queries++ % LOOKAHEAD_EVERY == 0 && tree_rows(tree) >= LOOKAHEAD_ROWS && key.size > ROW_NUMBER_BYTES)
+        learn(ahead, name, args, &key, 1);
 }
 
 void lookahead_close(struct lookahead *ahead)

@@ -89,6 +89,11 @@ struct slice map_key(lua_State *L, const struct use *use, const char *what, int 
     return buffer_slice(&vm->key);
 }
 
+struct slice vm_last_key(const struct vm *vm)
+{
+    return buffer_slice(&vm->key);
+}
+
 void map_whole(const struct use *use, struct buffer *lo, struct buffer *hi)
 {
     begin_key(lo, use->map);

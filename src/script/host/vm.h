@@ -187,6 +187,9 @@ void vm_end(struct vm *vm);
 /* Whether the entry that was begun last has looked at its clock, or at rows with a ttl, which come and go by it. */
 bool vm_read_clock(const struct vm *vm);
 
+/* The latest key that a method of a map has made, as a hint: mostly that of a row. Borrowed until the next call. */
+struct slice vm_last_key(const struct vm *vm);
+
 /* Whether it ended because its budget was spent. */
 bool vm_budget_exhausted(const struct vm *vm);
 
