@@ -54,7 +54,9 @@ struct clients {
     struct client *held;
     struct quiet_list *quiet;
     struct buffer scratch;
-    uint64_t adopted; /* clients so far */
+    uint64_t adopted;  /* clients so far */
+    uint64_t arrivals; /* of bytes, so far */
+    uint64_t arrival;  /* clients_arrival */
 };
 
 enum {
@@ -449,8 +451,10 @@ void client_hold(struct client *client)
 static size_t on_received(void *owner, struct connection *connection, struct slice bytes, size_t *need, bool *alive)
 {
     struct client *client = owner;
+    struct clients *clients = client->clients;
     size_t used = 0;
     (void)alive;
+    clients->arrival = ++clients->arrivals;
     while (used < bytes.size && !client->stopped) {
         if (load(client) >= client->protocol->calls_max ||
             connection_unread(connection) > CLIENT_OUTPUT_BYTES_MAX / 2) {
@@ -464,7 +468,13 @@ static size_t on_received(void *owner, struct connection *connection, struct sli
         if (size == 0)
             break;
     }
+    clients->arrival = 0;
     return client->stopped ? bytes.size : used;
+}
+
+uint64_t clients_arrival(const struct clients *clients)
+{
+    return clients->arrival;
 }
 
 static bool can_resume(const struct client *client)

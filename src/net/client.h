@@ -125,6 +125,10 @@ struct client *clients_listen(struct clients *clients, uint64_t call, uint64_t *
 /* Reads again from paused clients whose load has fallen. Call it once a turn. */
 void clients_resume(struct clients *clients);
 
+/* For owner.request: a number that the requests share which one read of a socket has brought. 0: this one is handed over
+ * at another time. */
+uint64_t clients_arrival(const struct clients *clients);
+
 /* True if clients_resume would have something to do: do not sleep before the next turn. */
 bool clients_can_resume(const struct clients *clients);
 

@@ -162,6 +162,16 @@ bool admin_requests_have(struct slice name)
     return slice_equal(name, slice_text("tidelock.batch")) || replica_takes(name);
 }
 
+/* Reads the clocks once for all requests that have arrived together. */
+static struct replica_time arrival_time(struct node *node)
+{
+    const uint64_t arrival = clients_arrival(node->clients);
+    if (arrival == 0 || arrival != node->arrival)
+        node->arrival_time = node_time();
+    node->arrival = arrival;
+    return node->arrival_time;
+}
+
 void admin_requests_take(struct node *node, uint64_t call, const struct request *from)
 {
     static const char host[] = "tidelock.";
@@ -184,9 +194,10 @@ void admin_requests_take(struct node *node, uint64_t call, const struct request 
     }
     bool ours = request->name.size > sizeof host - 1 && memcmp(request->name.data, host, sizeof host - 1) == 0;
     if (!ours || slice_equal(request->name, slice_text("tidelock.batch")) || replica_takes(request->name)) {
-        replica_request(node->replica, call, request, node_time());
+        replica_request(node->replica, call, request, arrival_time(node));
         return;
     }
+    node->arrival = 0; /* these calls read the clocks themselves, and the replica's time must not go back */
     for (size_t i = 0; i < CALLS; i++)
         if (slice_equal(request->name, slice_text(calls[i].name))) {
             if (request->query_only && !calls[i].reads && !PLANTED_BUG(a_query_can_change_a_node))

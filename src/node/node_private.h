@@ -62,6 +62,8 @@ struct node {
     struct ev_loop *loop;
     struct net *net;
     struct clients *clients;
+    uint64_t arrival;                 /* clients_arrival of the latest request; 0: none */
+    struct replica_time arrival_time; /* when the first request of that arrival was taken */
     struct listener *listener;
     struct tls_context *tls; /* NULL: without TLS */
     struct keys_state keys;
