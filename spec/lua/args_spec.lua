@@ -56,6 +56,18 @@ describe('arguments with bounds, lists and maps', function()
     end)
   end
 
+  it('are the same by place, where plain ones go a short way, as by name', function()
+    local values = { 0, 7, -1, 2 ^ 31 - 1, 2 ^ 31, -2 ^ 31, 2 ^ 53, 1.5, true, '', '7', 'abcd', '\255\0', ('x'):rep(1535), ('x'):rep(1536) }
+    for _, kind in ipairs { 'text', 'text(1..3)', 'chars(..3)', 'any', 'json', 'int', 'int(0..7)', 'number(..6)', 'ms', 'bool', 'int[]' } do
+      for _, last in ipairs { '[z]', 'z=last', 'z', 'z...' } do
+        local m = machine.new { m = module(('a v:%s %s'):format(kind, last)) }
+        for _, value in ipairs(values) do
+          assert.same({ m:call('m.c', { a = 'a', v = value }) }, { m:call('m.c', 'a', value) })
+        end
+      end
+    end
+  end)
+
   it('have defaults, options and a rest of the same types', function()
     local m = machine.new { m = module 'limit:int(1..100)=20 [tag:text(1..)] more:int(0..9)...' }
     assert.same({ 20 }, m:call 'm.c')
