@@ -50,5 +50,4 @@ return {
   { 'damaged_snapshot_stands_for_entries', 'a node drops intact entries that its witness has in a damaged snapshot alone', BOTH },
   { 'learner_is_a_witness', 'all voters drop entries on the word of a learner, which nobody can elect', BOTH },
   { 'new_snapshot_waits_for_who_needs_it', 'a leader replaces its damaged snapshot only once a voter that needs it has caught up', BOTH },
-  { 'damaged_snapshot_waits_for_a_lost_digest', 'a damaged snapshot stays, as its successor is older than what the others started from', BOTH },
 }

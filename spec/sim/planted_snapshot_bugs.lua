@@ -88,5 +88,5 @@ return {
     'a node without a state is offered the snapshot that its cluster was restored from', 'spec/sim/replica_restore_spec.lua' },
   { 'node_goes_on_in_a_removed_directory', 'a node goes on writing to files whose directory was removed', 'spec/live/disks_spec.lua' },
   { 'snapshot_waits_for_a_lost_digest',
-    'a leader waits for ever for a digest from before the snapshot that a voter started from, and a parked node gets no state', 'seed 1207' },
+    'a node waits for ever for a digest from before the snapshots that the others started from', 'spec/sim/replica_snapshot_spec.lua' },
 }

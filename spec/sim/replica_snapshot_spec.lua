@@ -104,6 +104,23 @@ describe('a snapshot by hand', function()
     w:until_true('it counts after all', function() return w:status(leader).snapshot > 0 end)
   end)
 
+  it('gives way to a later one, if the others have started from snapshots after it', function()
+    local w = world { snapshots = { every_ms = 5000, keep = 1000 } }
+    local leader = w:leader()
+    local node, other = (leader + 1) % 3, (leader + 2) % 3
+    fill(w, 5, leader)
+    w:equal()
+    w:isolate(node)
+    fill(w, 5, leader)
+    w:run(8000) -- each has begun one
+    for _, peer in ipairs { leader, other } do w:crash(peer) end
+    w:isolate(node, false)
+    w:start_all()
+    w:equal()
+    assert.equal(0, tonumber(w:status(node).snapshot))
+    w:until_true('a later one counts', function() return w:status(node).snapshot > 0 end)
+  end)
+
   it('cuts the log, and a restart begins from it', function()
     core.load('sim/cluster/world_private.h', 'replica/replica_private.h')
     local w = world { snapshots = { keep = 5 } }

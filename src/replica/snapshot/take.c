@@ -362,19 +362,14 @@ bool snapshot_take_is_late(const struct replica *replica)
            replica->now.boot_ms >= take->wanted_at + patience_ms && !PLANTED_BUG(full_disk_waits_for_an_agreement);
 }
 
-/* A parked node waits for this snapshot, or it is to replace a damaged one, and no digest is agreed. A voter that has started from a later snapshot cannot
- * say its digest back there, so a later snapshot must do. A voter that is only slow gets twice the time with each try. */
+/* No digest is agreed, and the log has gone on. A voter that has started from a later snapshot cannot say its digest
+ * back there, so a later snapshot must do. A voter that is only slow gets twice the time with each try. */
 static bool waits_in_vain(const struct replica *replica)
 {
     const struct taking *take = &replica->snapshots.take;
     const uint64_t patience_ms = (LATE_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms)
                                  << (take->failures < RETRIES_DOUBLED ? take->failures : RETRIES_DOUBLED);
-    bool some_parked = false;
-    for (size_t i = 0; i < replica->peers_count; i++)
-        some_parked |= replica->peers[i].parked;
-    const bool needed = (some_parked && take->asked_for > newest(replica)) ||
-                        (is_damaged(replica) && !PLANTED_BUG(damaged_snapshot_waits_for_a_lost_digest));
-    return needed && replica->applied > take->file.index && replica->now.boot_ms >= take->wanted_at + patience_ms &&
+    return replica->applied > take->file.index && replica->now.boot_ms >= take->wanted_at + patience_ms &&
            !PLANTED_BUG(snapshot_waits_for_a_lost_digest);
 }
 
