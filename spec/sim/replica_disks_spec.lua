@@ -1,6 +1,6 @@
 -- Damaged logs (sim/replica_mend_spec.lua) and damaged snapshots (sim/replica_spoiled_spec.lua) in one cluster, and on one node.
 local S, files, R = require 'spec.support.spoiled', require 'spec.support.log_files', require 'spec.support.restored'
-local C = require('spec.support.replicas').C
+local C, core = require('spec.support.replicas').C, require 'spec.support.core'
 
 local function note(w, text)
   assert.is_true(w:call(w:leader(), 'counter.note', text).ok)
@@ -188,6 +188,22 @@ describe('a damaged snapshot of a running node', function()
     all_heal(w)
   end)
 
+  it('costs a leader its office if a voter needs that file, and no new one can count', function()
+    local w = S.world { nodes = 4 }
+    local leader = w:leader()
+    local lagging, down = (leader + 1) % 4, (leader + 2) % 4
+    w:crash(lagging)
+    S.add(w, 25, true)
+    S.take(w, leader)
+    C.replica_world_hang_machine(w.world, down, 1000) -- it acknowledges the next entry, and says no digest there
+    S.add(w, 1)
+    w:crash(down)
+    S.spoil(w, leader, 'body')
+    w:start(lagging)
+    local applied = w:status(leader).applied
+    w:until_true('it has caught up', function() return w:status(lagging).applied >= applied end)
+  end)
+
   it('is replaced, though the others have started from snapshots after the one that it began', function()
     local w = S.world(nil, { scrub_rate = 100000, scrub_ms = 600, keep = 1000 })
     local leader = w:leader()
@@ -207,6 +223,22 @@ describe('a damaged snapshot of a running node', function()
 end)
 
 describe('a node that mends', function()
+  it('takes entries from a node that knows no members, though it knows none either', function()
+    local w, _, node, lender = noted()
+    crash_all(w)
+    for _, one in ipairs { node, lender } do S.spoil(w, one, 'head') end
+    files.spoil(S.disk(w, node), 'after')
+    w:start(lender)
+    w:start(node)
+    local function wanted()
+      local out = core.buffer()
+      C.replica_world_pack_status(w.world, node, out)
+      return tonumber(core.buffer_text(out):match 'entry (%d+) is damaged')
+    end
+    local damaged = wanted()
+    w:until_true('it has the entry', function() return (wanted() or damaged) < damaged end)
+  end)
+
   it('drops no entry on the word of a learner', function()
     local w, leader, node, learner = noted()
     assert.is_true(w:change(leader, { { op = 'demote', id = learner + 1 } }).ok)

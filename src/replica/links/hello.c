@@ -72,12 +72,14 @@ static const char *object_to_restored(const struct replica *replica, const struc
 }
 
 /* Whether the sender is a member in a configuration that this node has yet to hear of. Then it need not be a member in
- * those that this node knows. */
+ * those that this node knows. Damage may have taken all configurations from both, and they may need each other. */
 static bool is_newer(const struct replica *replica, const struct message_hello *hello)
 {
     return replica->identity.formation == FORMATION_FORMED && hello->cluster_id == replica->identity.cluster_id &&
            !PLANTED_BUG(refuse_a_leader_that_joined_meanwhile) &&
-           hello->configuration > (members_now(replica) != NULL ? members_now(replica)->id : 0);
+           (members_now(replica) != NULL
+                ? hello->configuration > members_now(replica)->id
+                : hello->configuration > 0 || !PLANTED_BUG(nodes_without_members_refuse_each_other));
 }
 
 /* Returns why the HELLO is refused; NULL: it is not. `text` is room for a reason that contains values. */

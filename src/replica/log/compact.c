@@ -25,6 +25,7 @@
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
+#include "replica/shared/digests.h"
 #include "replica/shared/questions.h"
 
 enum {
@@ -327,11 +328,29 @@ bool compact_gave_way(const struct replica *replica)
            !PLANTED_BUG(full_node_takes_leadership_back);
 }
 
+enum { STRANDED_ELECTIONS = 5 };
+
+/* True if a peer needs this leader's damaged snapshot, and the new one has long waited for an agreed digest. Another
+ * leader may have a whole file, or a longer log. */
+static bool strands_a_peer(const struct replica *replica)
+{
+    const struct taking *take = &replica->snapshots.take;
+    const uint64_t patience_ms = STRANDED_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
+    if (take->state != TAKE_WAITING || replica->now.boot_ms < take->wanted_at + patience_ms ||
+        PLANTED_BUG(leader_with_a_damaged_snapshot_leads_on))
+        return false;
+    for (size_t i = 0; i < replica->peers_count; i++)
+        if (digest_is_stranded(replica, &replica->peers[i]))
+            return true;
+    return false;
+}
+
 /* A leader without room would refuse commands: another may have some. If none has, that costs an entry a minute. */
 static void hand_over(struct replica *replica)
 {
     struct keeping *keeping = &replica->snapshots.keeping;
-    if (!compact_lacks_room(replica) || !replica_leads(replica) || replica->stopping || handed_over_lately(replica))
+    if (!replica_leads(replica) || replica->stopping || handed_over_lately(replica) ||
+        !(compact_lacks_room(replica) || strands_a_peer(replica)))
         return;
     keeping->handed_at = replica->now.boot_ms;
     struct raft_event event = {.type = RAFT_EVENT_TRANSFER, .transfer = {.to = 0}};

@@ -1,6 +1,7 @@
 /* replica/shared/digests.c - see replica/shared/digests.h. */
 #include "replica/shared/digests.h"
 
+#include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
 
@@ -46,4 +47,18 @@ void digest_attach(struct replica *replica, struct peer *peer, struct message *m
         if (said->index != 0)
             said->digest = digests->asked.digest;
     }
+}
+
+bool digest_is_stranded(const struct replica *replica, const struct peer *peer)
+{
+    const struct snapshots *snapshots = &replica->snapshots;
+    struct raft_status raft;
+    if (snapshots->files_count == 0 || snapshots->files[0].index != snapshots->damaged ||
+        PLANTED_BUG(new_snapshot_waits_for_who_needs_it))
+        return false;
+    raft_get_status(replica->raft, &raft);
+    for (size_t i = 0; i < raft.peers_count; i++)
+        if (raft.peers[i].id == peer->member.id)
+            return raft.peers[i].snapshot && raft.peers[i].active;
+    return false;
 }

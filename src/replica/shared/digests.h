@@ -17,4 +17,7 @@ void digest_want(struct replica *replica, raft_index index, struct hash128 diges
 /* Adds digests to an AppendEntries, or to its answer, that goes to this peer. */
 void digest_attach(struct replica *replica, struct peer *peer, struct message *message);
 
+/* Whether the peer waits for this leader's snapshot, which cannot be sent until it is replaced. */
+bool digest_is_stranded(const struct replica *replica, const struct peer *peer);
+
 #endif

@@ -207,21 +207,6 @@ static bool is_majority(const struct replica *replica, struct hash128 digest, bo
     return members_majority(replica, counts);
 }
 
-/* Whether the peer waits for this leader's snapshot, which cannot be sent until it is replaced. */
-static bool is_stranded(const struct replica *replica, const struct peer *peer)
-{
-    const struct snapshots *snapshots = &replica->snapshots;
-    struct raft_status raft;
-    if (snapshots->files_count == 0 || snapshots->files[0].index != snapshots->damaged ||
-        PLANTED_BUG(new_snapshot_waits_for_who_needs_it))
-        return false;
-    raft_get_status(replica->raft, &raft);
-    for (size_t i = 0; i < raft.peers_count; i++)
-        if (raft.peers[i].id == peer->member.id)
-            return raft.peers[i].snapshot && raft.peers[i].active;
-    return false;
-}
-
 /* Whether every voter has `digest` at the named index, or has no state at all. This leader must be one that has it. */
 static bool is_unanimous(const struct replica *replica, struct hash128 digest)
 {
@@ -233,7 +218,7 @@ static bool is_unanimous(const struct replica *replica, struct hash128 digest)
         if (!members_votes(peer))
             continue;
         if ((peer->parked && replica->now.boot_ms < peer->lost_until) ||
-            (answer == NULL && is_stranded(replica, peer)))
+            (answer == NULL && digest_is_stranded(replica, peer)))
             some_lost = true;
         else if ((answer == NULL || !same(*answer, digest)) && !PLANTED_BUG(lost_voters_outvote_the_others))
             return false;

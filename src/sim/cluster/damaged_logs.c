@@ -131,7 +131,7 @@ static bool can_catch_up(const struct world_node *node, const struct world_node 
                                                     raft_term_at(replica_raft(candidate->replica), base));
 }
 
-/* True if nodes without a state can get one under this candidate. Its snapshot is new enough for them, or it may take a
+/* True if nodes without a state, or behind its log, can get one from this candidate. Its snapshot is new enough for them, or it may take a
  * new one. That needs the states of a majority, or an answer from every voter. */
 static bool may_spread_state(const struct replica_world *world, const struct world_node *candidate)
 {
@@ -146,6 +146,8 @@ static bool may_spread_state(const struct replica_world *world, const struct wor
         replica_world_status(world, i, &status);
         if (is_stateless(other) && status.applied >= needed)
             needed = status.applied > 0 ? status.applied : 1;
+        if (needed == 0 && is_voter(other) && core_of(candidate).base_index > 0 && !can_catch_up(other, candidate))
+            needed = 1;
         for (size_t k = 0; k < members.voters_count; k++) {
             states += members.voters[k] == other->id && can_catch_up(other, candidate);
             answers += members.voters[k] == other->id && status.raft;
@@ -168,7 +170,8 @@ bool replica_world_is_beyond_repair(struct replica_world *world)
         if (state != NULL ? is_within_reach(world, i, state)
                           : may_be_elected(world, node) && may_spread_state(world, node))
             return false;
-        damaged |= state != NULL || replica_identity(replica)->owed.term != 0 || is_stateless(node);
+        damaged |= state != NULL || replica_identity(replica)->owed.term != 0 || is_stateless(node) ||
+                   (core_of(node).base_index > 0 && whole_snapshot(node) == 0);
     }
     return damaged;
 }

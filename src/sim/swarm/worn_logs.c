@@ -157,17 +157,6 @@ static void put_back(struct swarm *swarm, uint32_t node)
     put_back_files(disk, has_begun(disk) ? kept_files(swarm, node) : NULL);
 }
 
-/* The next start mends that. */
-static bool cut_met_damage(const char *why)
-{
-    return strstr(why, "the log failed: file log-") != NULL && strstr(why, "is damaged") != NULL;
-}
-
-static bool log_and_snapshot_are_damaged(const char *why)
-{
-    return strstr(why, "this node cannot mend it: file snapshot-") != NULL;
-}
-
 /* The damaged file alone holds some entries. */
 static bool log_does_not_reach_snapshot(const char *why)
 {
@@ -179,10 +168,8 @@ bool swarm_wear_ends(struct swarm *swarm, uint32_t node, const char *why)
 {
     if (swarm->wear_rarity == 0)
         return false;
-    if (cut_met_damage(why))
-        return true;
     if (swarm->field.spoiled[node] != 0 &&
-        (log_and_snapshot_are_damaged(why) || log_does_not_reach_snapshot(why) ||
+        (log_does_not_reach_snapshot(why) ||
          (swarm->options.churn != 0 && strstr(why, "knows no other voter") != NULL))) {
         put_back(swarm, node);
         swarm->report->refusals++;
