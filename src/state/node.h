@@ -114,7 +114,7 @@ void node_reword(struct node *node);
  * row. */
 void node_set(struct node *node, size_t at, struct row *row);
 
-/* The same for the key of a child of an inner node, in place of the key that this child had. */
+/* Works like node_set for a child of an inner node: `first` replaces the key that this child had. */
 void node_replace(struct node *node, size_t at, struct row *first);
 
 /* Moves the first `count` rows of a leaf to the end of the leaf before it; its last ones to the beginning of the leaf
