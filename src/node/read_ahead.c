@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/trace.h"
 
 static void *thread_main(void *argument)
 {
@@ -11,6 +12,7 @@ static void *thread_main(void *argument)
     struct buffer ignored = {0};
     char name[DISK_NAME_MAX];
     snapshot_name(name, ahead->index);
+    LOG(LOG_INFO, "snapshot", "this node reads its snapshot, file %s", name);
     if (snapshot_build(ahead->disk, name, ahead->options, ahead->progress, &built->machine, &built->head,
                        &built->configuration, &ignored) == STATUS_OK)
         built->index = ahead->index;

@@ -98,6 +98,7 @@ static enum status build(struct start *start, raft_index index, const char *name
     struct replica_recovered *recovered = start->recovered;
     struct snapshot_built *built = start->built;
     if (built->machine == NULL || built->index != index) {
+        LOG(LOG_INFO, "snapshot", "this node reads its snapshot, file %s", name);
         atomic_store(&start->progress->rows_done, 0);
         return snapshot_build(start->disk, name, start->options, start->progress, &recovered->machine, &start->head,
                               &recovered->configuration, why);
@@ -118,7 +119,6 @@ static enum status load(struct start *start, raft_index index, struct buffer *wh
     struct snapshot_seal seal = {0};
     uint64_t head_hash = 0;
     snapshot_name(name, index);
-    LOG(LOG_INFO, "snapshot", "this node reads its snapshot, file %s", name);
     enum status status = snapshot_find_seal(start->disk, name, &seal, why);
     if (status == STATUS_OK)
         status = snapshot_hash_head(start->disk, name, &head_hash, why);
