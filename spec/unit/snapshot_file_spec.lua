@@ -323,3 +323,31 @@ describe('a real directory', function()
     os.execute('rm -rf ' .. path)
   end)
 end)
+
+describe('a scrub that keeps the page cache, on a real disk', function()
+  it('reads in steps to the end, and finds a changed byte', function()
+    local function sh(line)
+      local pipe = io.popen(line)
+      local text = pipe:read('*a'):gsub('%s', '')
+      pipe:close()
+      return text
+    end
+    local path, opened, why = sh 'mktemp -d', ffi.new('struct disk *[1]'), core.buffer()
+    assert.equal(OK, tonumber(C.disk_posix_open(path, false, true, opened, why)))
+    local disk = opened[0]
+    finally(function()
+      disk.free(disk)
+      sh('rm -rf ' .. path)
+    end)
+    local seal = assert(file.write(disk, 'a', 'head', random_rows(1, 40, 3000), 5000))
+    local function scrub()
+      local state = ffi.new('struct snapshot_scrub', { keeps_cache = true })
+      local status
+      repeat status = tonumber(C.snapshot_scrub(disk, 'a', 1, state, why)) until state.reader == nil
+      return status, state.seal.file_bytes
+    end
+    assert.same({ OK, seal.file_bytes }, { scrub() })
+    sh(('printf X | dd of=%s/a bs=1 seek=%d conv=notrunc 2> /dev/null'):format(path, tonumber(seal.file_bytes) / 2))
+    assert.equal(CORRUPT, (scrub()))
+  end)
+end)

@@ -19,7 +19,10 @@ enum disk_flags {
     DISK_CREATE = 1,    /* make the file if it does not exist */
     DISK_EXCLUSIVE = 2, /* with CREATE: return EXISTS if the file exists */
     /* bypass the page cache; write_at is durable on return (the data, and the metadata it needs) */
-    DISK_DIRECT = 4
+    DISK_DIRECT = 4,
+    /* For a file that is only read and synced: where the file system allows it, reads bypass the page cache, at any
+     * offset and size. A sync then leaves the cache as it is. */
+    DISK_PAST_CACHE = 8
 };
 
 struct disk_file;

@@ -97,7 +97,8 @@ enum status snapshot_publish(struct disk *disk, const char *name, raft_index ind
     char final[DISK_NAME_MAX];
     struct disk_file *file = NULL;
     snapshot_name(final, index);
-    enum status status = disk->open(disk, name, 0, &file);
+    /* The file stays in the page cache, for the next start. */
+    enum status status = disk->open(disk, name, DISK_PAST_CACHE, &file);
     if (status != STATUS_OK)
         return status;
     if (!PLANTED_BUG(publish_a_snapshot_before_its_sync))

@@ -117,6 +117,7 @@ enum status snapshot_check(struct disk *disk, const char *name, struct snapshot_
 
 /* A check of a file in steps. No file is open between two steps. Zero it before the first one. */
 struct snapshot_scrub {
+    bool keeps_cache;               /* set by the caller: the file stays in the page cache, for the next start */
     struct snapshot_reader *reader; /* NULL: the check has not begun, or has ended */
     uint64_t read;                  /* bytes of the last step */
     struct snapshot_seal seal;      /* the footer, when the check has ended with OK */

@@ -92,9 +92,10 @@ static enum status read_head(struct snapshot_reader *reader)
     return STATUS_OK;
 }
 
-static enum status open_file(struct disk *disk, const char *name, struct disk_file **file, struct buffer *why)
+static enum status open_file(struct disk *disk, const char *name, unsigned flags, struct disk_file **file,
+                             struct buffer *why)
 {
-    const enum status status = disk->open(disk, name, 0, file);
+    const enum status status = disk->open(disk, name, flags, file);
     if (status == STATUS_OK)
         return status;
     buffer_append_text(why, "file ");
@@ -123,7 +124,7 @@ enum status snapshot_reader_open(struct disk *disk, const char *name, struct sna
 {
     struct disk_file *file = NULL;
     struct snapshot_reader *reader = NULL;
-    enum status status = open_file(disk, name, &file, why);
+    enum status status = open_file(disk, name, 0, &file, why);
     if (status != STATUS_OK)
         return status;
     status = begin_reading(disk, name, file, &reader);
@@ -314,14 +315,14 @@ enum status snapshot_scrub(struct disk *disk, const char *name, uint64_t bytes, 
 {
     struct disk_file *file = NULL;
     bool end = false;
-    enum status status = open_file(disk, name, &file, why);
+    enum status status = open_file(disk, name, scrub->keeps_cache ? DISK_PAST_CACHE : 0, &file, why);
     if (status != STATUS_OK) {
         snapshot_scrub_close(scrub);
         return status;
     }
     if (scrub->reader == NULL) {
         if (!PLANTED_BUG(scrub_reads_the_page_cache))
-            (void)disk->sync(disk, file); /* drops the page cache; a file system that is read-only may refuse */
+            (void)disk->sync(disk, file); /* so reads come from the disk; a read-only one may refuse */
         status = begin_reading(disk, name, file, &scrub->reader);
     }
     struct snapshot_reader *reader = scrub->reader;

@@ -64,6 +64,7 @@ void snapshot_check_turn(struct replica *replica)
     job->number = check->number;
     job->size = check->suspects || slice > SLICE_BYTES_MAX ? SLICE_BYTES_MAX : slice;
     job->scrub = check->scrub;
+    job->scrub.keeps_cache = !check->suspects; /* else the cache may be what is damaged */
     check->scrub = (struct snapshot_scrub){0};
     check->busy = true;
     snapshot_submit(replica, job);
