@@ -43,7 +43,7 @@ struct replica_recovered {
     raft_index unused[RECOVERED_FILES_MAX]; /* with `lost`: the other snapshot files, newest first; 0: no more */
 };
 
-/* What snapshot_build has made of a published file. A zeroed struct holds nothing. */
+/* The result of snapshot_build for a published file. A zeroed struct holds nothing. */
 struct snapshot_built {
     raft_index index; /* in the file's name */
     struct machine *machine;
