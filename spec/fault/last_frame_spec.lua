@@ -105,11 +105,17 @@ describe('a last frame without a mark', function()
     assert.same({ 'damaged', false }, { last, state_of(disk).end_known })
   end)
 
+  it('shows by its damaged header that the frame before it is lost, and not unwritten', function()
+    local last, disk = opened(unmarked(false, 3, 20), { 40, 'garbage!' }, { -BLOCK, ('\0'):rep(BLOCK) })
+    assert.same({ 'damaged', false }, { last, state_of(disk).end_known })
+  end)
+
   it('is not repaired to other bytes that have its checksum', function()
     local log = unmarked(false, 1, 200)
     local record = log.new:sub(HEADER + 5, HEADER + RECORD) .. ('q'):rep(200)
     local crc = ffi.string(ffi.new('uint32_t[1]', C.crc32c(0, record, #record)), 4)
-    assert.equal('damaged', (opened(log, { HEADER, crc .. record }, { HEADER + 100, 'r' })))
+    local last, disk = opened(log, { HEADER, crc .. record }, { HEADER + 100, 'r' })
+    assert.same({ 'damaged', 'r' }, { last, string.char(files.read(disk, log.name):byte(log.at + HEADER + 101)) })
   end)
 
   it('is whole after a crash at any step of its repair', function()

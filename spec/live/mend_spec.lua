@@ -3,8 +3,6 @@ local P = require 'spec.support.processes'
 local core = require 'spec.support.core'
 local ffi, C = core.ffi, core.load('storage/disk.h', 'storage/identity.h')
 
-ffi.cdef 'int kill(int pid, int signal);'
-
 local p
 
 before_each(function() p = P.new(3) end)
@@ -132,26 +130,24 @@ describe('real nodes with damaged logs', function()
     p:says('recover --force-new-cluster --drop-damaged --data ' .. p:path 'node1', 0, 'THIS LOG HAS LOST ENTRIES')
   end)
 
-  it('take signals while they start again within their process', function()
+  it('take signals that come while they start again within their process', function()
     form(P.BIN)
     stop_all()
+    local noted = p:path 'node1/committed'
+    P.sh('touch -d 2001-01-01 ' .. noted)
+    p:start(1, 'node1', '--scrub-rate 2000000000')
+    p:wait('it has noted its commits', function() return P.sh(('test %s -nt %s'):format(noted, p:path 'node2/vote')) == 0 end)
+    local held = P.hold(p:write('node1/committed.new', '')) -- alone, it notes them next between its two lives
+    if not held then return pending('this file system has no leases') end
+    local pid = p.pids[1].pid
     spoil(1, 'value-2')
-    p:write('node1.log', '')
-    p:start(1, 'node1')
-    p:wait('it mends', function() return p:read('node1.log'):find('mends its log') end)
-    p:start(2, 'node2')
-    local SIGHUP, deadline = 1, os.time() + 60
-    local function lives() return select(2, p:read('node1.log'):gsub('this node listens on', '')) end
-    local function is_over()
-      local ended = io.open(p.pids[1].ended)
-      return ended and ended:close() or lives() > 1 or os.time() > deadline
-    end
-    repeat -- without a pause, for the gap is short
-      for _ = 1, 20 do ffi.C.kill(p.pids[1].pid, SIGHUP) end
-    until is_over()
-    assert.is_nil(io.open(p.pids[1].ended))
-    p:start(3, 'node3')
-    has_mended(1, 1)
+    p:wait('it catches SIGTERM no more', function()
+      return bit.band(tonumber(select(2, P.sh(('grep SigCgt /proc/%d/status'):format(pid))):match('(%x%x%x%x)\n'), 16), 0x4000) == 0
+    end)
+    P.sh(('kill -HUP %d; kill -TERM %d'):format(pid, pid))
+    P.release(held)
+    p:wait('it has ended', function() return P.sh('test -e ' .. p.pids[1].ended) == 0 end)
+    assert.matches('starts again, to mend its log.*signal 15: this node ends', p:read('node1.log'))
   end)
 
   it('wait beside nodes that run 0.1.0, and heal when one of those is upgraded', function()

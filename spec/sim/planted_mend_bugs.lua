@@ -9,6 +9,7 @@ return {
   { 'damaged_last_frame_is_cut', 'a last frame whose sectors were all written is cut as torn', LAST },
   { 'damaged_last_header_is_cut', 'a last frame whose header was written, and has rotted, is cut as torn', LAST },
   { 'mended_log_ends_before_a_damaged_header', 'a node that mends believes that its log ended before a damaged header', LAST },
+  { 'damaged_header_hides_a_lost_frame', 'a lost frame counts as never written if the header of the next one is damaged', LAST },
   { 'zeros_count_as_written', 'a torn frame in a new file counts as damage', LAST },
   { 'old_bytes_count_as_written', 'a torn frame in a reused file counts as damage', LAST },
   { 'rot_in_padding_is_damage', 'a frame whose padding has rotted counts as damaged, or as torn', FILES },

@@ -181,6 +181,15 @@ static bool is_blank(const struct salvage *salvage)
            memcmp(salvage->bytes, salvage->bytes + 1, DISK_BLOCK_BYTES - 1) == 0;
 }
 
+/* True if a frame with this salt was written at or after `offset`, and its header is damaged. */
+static bool has_damaged_header(const struct salvage *salvage, uint64_t offset, uint64_t salt)
+{
+    for (; offset < salvage->size; offset += DISK_BLOCK_BYTES)
+        if (last_frame_lost_its_header(salvage->bytes + offset, salt))
+            return !PLANTED_BUG(mended_log_ends_before_a_damaged_header);
+    return false;
+}
+
 /* Finds out where the log ended, if the loaded file is its last one. */
 static void see_file(struct survey *survey, bool adjacent)
 {
@@ -208,7 +217,8 @@ static void see_file(struct survey *survey, bool adjacent)
     }
     const uint64_t behind = see_frames(survey, salt);
     if (behind == 0 && !header) {
-        salvage->end_known = ended_before && is_blank(salvage);
+        salvage->end_known =
+            ended_before && is_blank(salvage) && !has_damaged_header(salvage, DISK_BLOCK_BYTES, salt);
         return;
     }
     /* Zeros before the end of a short file prove nothing: frames may have been lost with the rest. Without a header, the
@@ -217,8 +227,7 @@ static void see_file(struct survey *survey, bool adjacent)
     const bool whole = next_frame < salvage->size && (!header || salvage->size >= segment.bytes);
     salvage->end_known = (!survey->next || PLANTED_BUG(missing_last_segment_ends_the_log)) &&
                          (whole || PLANTED_BUG(short_segment_ends_the_log));
-    if (next_frame < salvage->size && last_frame_lost_its_header(salvage->bytes + next_frame, salt) &&
-        !PLANTED_BUG(mended_log_ends_before_a_damaged_header))
+    if (has_damaged_header(salvage, next_frame, salt))
         salvage->end_known = false;
     for (size_t i = salvage->runs_count; i-- > 0 && salvage->runs[i].segment == salvage->loaded;)
         if (salvage->runs[i].from >= next_frame)

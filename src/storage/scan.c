@@ -108,14 +108,19 @@ static bool fits(const struct scan *scan, uint64_t offset, const struct frame *f
 }
 
 /* True if a frame with a number above `number` exists at or after `offset`. Only frames with `salt` count. If `salt` is
- * NULL because it was lost, all count: old frames in a reused file have lower numbers. */
+ * NULL because it was lost, all count: old frames in a reused file have lower numbers. A damaged header with `salt`
+ * counts after `offset`: it is of a later write than the one there. */
 static bool frames_follow(const struct scan *scan, uint64_t offset, uint64_t number, const uint64_t *salt)
 {
     struct frame frame;
-    for (; offset + DISK_BLOCK_BYTES <= scan->size; offset += DISK_BLOCK_BYTES)
-        if (frame_decode(scan->bytes + offset, &frame) && (salt == NULL || frame.salt == *salt) &&
+    for (uint64_t at = offset; at + DISK_BLOCK_BYTES <= scan->size; at += DISK_BLOCK_BYTES) {
+        if (frame_decode(scan->bytes + at, &frame) && (salt == NULL || frame.salt == *salt) &&
             frame.number > number)
             return true;
+        if (at > offset && salt != NULL && last_frame_lost_its_header(scan->bytes + at, *salt) &&
+            !PLANTED_BUG(damaged_header_hides_a_lost_frame))
+            return true;
+    }
     return false;
 }
 
