@@ -15,11 +15,6 @@ uint32_t replica_world_sound_starts(const struct replica_world *world, uint32_t 
     return world->nodes[node].sound_starts;
 }
 
-static bool is_before(struct identity_owed left, struct identity_owed right)
-{
-    return left.term != right.term ? left.term < right.term : left.index < right.index;
-}
-
 /* All zeros if the node has no core. */
 static struct raft_status core_of(const struct world_node *node)
 {
@@ -90,7 +85,8 @@ static bool is_within_reach(struct replica_world *world, uint32_t number, const 
         const struct raft *raft = replica_raft(other->replica);
         const raft_index base = core_of(other).base_index;
         const raft_index kept = state->wanted == 0 ? state->last : state->snapshot;
-        if (is_voter(other) && !is_before(end_of(other), most) && (base <= kept || whole_snapshot(other) != 0))
+        if (is_voter(other) && !identity_owed_before(end_of(other), most) &&
+            (base <= kept || whole_snapshot(other) != 0))
             return true;
         if (term != 0 && state->wanted > base && worn_log_holds(other->disk, state->wanted, term) &&
             (raft == NULL || raft_term_at(raft, state->wanted) == term))
@@ -110,8 +106,9 @@ static bool may_be_elected(const struct replica_world *world, const struct world
     raft_get_configuration(replica_raft(candidate->replica), &members);
     for (uint32_t i = 0; i < world->options.nodes; i++) {
         const struct world_node *voter = &world->nodes[i];
-        if (voter->replica == NULL || replica_raft(voter->replica) == NULL || is_before(end, end_of(voter)) ||
-            is_before(end, replica_identity(voter->replica)->owed))
+        if (voter->replica == NULL || replica_raft(voter->replica) == NULL ||
+            identity_owed_before(end, end_of(voter)) ||
+            identity_owed_before(end, replica_identity(voter->replica)->owed))
             continue;
         for (size_t k = 0; k < members.voters_count; k++)
             votes += members.voters[k] == voter->id;

@@ -2,17 +2,12 @@
  * must behave in elections as if it still had the longer one. See sim/cluster/invariant_checker.h. */
 #include "sim/cluster/invariant_checker_private.h"
 
-static bool is_before(struct identity_owed left, struct identity_owed right)
-{
-    return left.term != right.term ? left.term < right.term : left.index < right.index;
-}
-
 bool checker_loses(struct seen *seen, raft_index base, raft_index least, struct identity_owed owed)
 {
     const struct identity_owed had = {.term = checker_durable_term(seen, least), .index = least};
-    if (owed.term == 0 || is_before(owed, had))
+    if (owed.term == 0 || identity_owed_before(owed, had))
         return false;
-    if (is_before(seen->had, had))
+    if (identity_owed_before(seen->had, had))
         seen->had = had;
     for (raft_index index = base + 1; index <= seen->durable; index++) {
         seen->lost = checker_grown(seen->lost, &seen->lost_capacity, seen->lost_count, sizeof *seen->lost);
@@ -31,7 +26,8 @@ bool checker_has_lost(const struct seen *seen, raft_index index, raft_term term)
 
 void checker_regains(struct seen *seen)
 {
-    if (!is_before((struct identity_owed){checker_durable_term(seen, seen->durable), seen->durable}, seen->had))
+    if (!identity_owed_before((struct identity_owed){checker_durable_term(seen, seen->durable), seen->durable},
+                              seen->had))
         seen->had = (struct identity_owed){0};
 }
 
@@ -50,7 +46,7 @@ void checker_hold_election(struct invariant_checker *checker, uint32_t number, c
         return;
     for (uint32_t i = 0; i < checker->nodes; i++)
         if (checker->seen[i].id == message->to && checker->seen[i].asked_in == message->term &&
-            is_before(checker->seen[i].asked_with, seen->had))
+            identity_owed_before(checker->seen[i].asked_with, seen->had))
             checker_break(checker, "a node votes for a log behind the one that it has lost: node, term",
                           message->from, message->term);
 }
@@ -59,7 +55,7 @@ void checker_hold_owed(struct invariant_checker *checker, uint32_t number, struc
 {
     struct seen *seen = &checker->seen[number];
     checker_regains(seen);
-    if (!seen->damaged && is_before(owed, seen->had))
+    if (!seen->damaged && identity_owed_before(owed, seen->had))
         checker_break(checker, "a restart forgot that the log has lost entries: node, up to", number + 1,
                       seen->had.index);
 }

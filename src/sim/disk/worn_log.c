@@ -28,7 +28,7 @@ struct newest {
     uint64_t number; /* of the write */
     uint64_t segment, offset;
     uint64_t spared; /* from this offset on; if the newest frame may be torn, that of the one before it */
-    bool next;
+    bool next, entries;
 };
 
 static void find_newest(const struct inode *inode, uint64_t number, struct newest *newest)
@@ -46,7 +46,8 @@ static void find_newest(const struct inode *inode, uint64_t number, struct newes
                                       .spared = frame.type != FRAME_ENTRIES ? at
                                                 : newest->segment == number ? newest->offset
                                                                             : 0,
-                                      .next = frame.type == FRAME_NEXT};
+                                      .next = frame.type == FRAME_NEXT,
+                                      .entries = frame.type == FRAME_ENTRIES};
 }
 
 static void set_bytes(struct inode *inode, uint64_t at, const uint8_t *data, size_t size)
@@ -86,6 +87,38 @@ static bool zero(struct inode *inode, uint64_t bytes, struct prng *prng)
     return true;
 }
 
+static bool is_whole(const struct buffer *bytes, uint64_t offset, struct frame *frame)
+{
+    struct entry entry;
+    if (offset + DISK_BLOCK_BYTES > bytes->size || !frame_decode(bytes->data + offset, frame) ||
+        offset + frame_space(frame->bytes) > bytes->size)
+        return false;
+    for (size_t at = FRAME_HEADER_BYTES; at < frame->bytes; at += entry.size)
+        if (entry_decode(slice_make(bytes->data + offset + at, frame->bytes - at), &entry) != STATUS_OK)
+            return false;
+    return true;
+}
+
+/* Only the salt shows that a damaged header was written. So the header of the file must be there, and the salt stays. */
+static bool strike_newest(struct inode *inode, uint64_t offset, enum wear wear, struct prng *prng)
+{
+    enum { AFTER_SALT = 16 };
+    struct segment segment;
+    struct frame frame;
+    if (!is_whole(&inode->durable, offset, &frame) || !segment_decode(inode->durable.data, &segment) ||
+        segment.salt != frame.salt)
+        return false;
+    const uint64_t garbage = prng_next(prng);
+    const uint64_t at = offset + prng_below(prng, frame.bytes);
+    const uint8_t flipped = inode->durable.data[at] ^ (uint8_t)(1u << prng_below(prng, 8));
+    if (wear == WEAR_LAST_BIT)
+        set_bytes(inode, at, &flipped, 1);
+    else
+        set_bytes(inode, offset + prng_between(prng, AFTER_SALT, FRAME_HEADER_BYTES - sizeof garbage),
+                  (const uint8_t *)&garbage, sizeof garbage);
+    return true;
+}
+
 static bool remove_segments(struct disk *disk, const uint64_t *numbers, size_t count)
 {
     char name[DISK_NAME_MAX];
@@ -106,6 +139,8 @@ static bool strike(struct disk *disk, const struct segment_numbers *all, enum we
         before_last = newest;
         find_newest(inode_of(disk, all->list[i]), all->list[i], &newest);
     }
+    if (wear == WEAR_LAST_BIT || wear == WEAR_LAST_HEADER)
+        return newest.entries && strike_newest(inode_of(disk, newest.segment), newest.offset, wear, prng);
     const size_t place = prng_below(prng, 2) == 0 ? all->count - 1 : (size_t)prng_below(prng, all->count);
     const uint64_t number = all->list[place];
     struct inode *inode = inode_of(disk, number);
@@ -135,6 +170,18 @@ bool worn_log_strike(struct disk *disk, enum wear wear, struct prng *prng)
         segment_list(disk, "log-", &all) == STATUS_OK && all.count > 0 && strike(disk, &all, wear, prng);
     mem_free(all.list);
     return struck;
+}
+
+bool worn_log_is_unmarked(struct disk *disk)
+{
+    struct segment_numbers all = {0};
+    struct newest newest = {0};
+    if (segment_list(disk, "log-", &all) != STATUS_OK)
+        all.count = 0;
+    for (size_t i = 0; i < all.count; i++)
+        find_newest(inode_of(disk, all.list[i]), all.list[i], &newest);
+    mem_free(all.list);
+    return newest.entries;
 }
 
 bool worn_snapshot_strike(struct disk *disk, enum wear wear, struct prng *prng)

@@ -1,7 +1,7 @@
 /* sim/disk/worn_log.h - destroys parts of the log, or of the snapshot, on a simulated disk, behind the back of its node.
  *
- * It spares only what no node could tell from a crash: the newest frame, unless the file ends before it or is gone.
- * And it spares what shows such a loss: the header of a short file, the next frame for a missing one.
+ * It spares only what no node could tell from a crash: the newest frame, unless the file ends before it or is gone,
+ * or the kind of wear names that frame. And it spares what shows such a loss: the header of a short file, the next frame for a missing one.
  */
 #ifndef SIM_DISK_WORN_LOG_H
 #define SIM_DISK_WORN_LOG_H
@@ -11,11 +11,13 @@
 #include "storage/disk.h"
 
 enum wear {
-    WEAR_FLIP,      /* a bit that is not padding */
-    WEAR_ZEROS,     /* some blocks */
-    WEAR_CUT,       /* a file becomes shorter; from here on, the node must be down */
-    WEAR_REMOVE,    /* a file */
-    WEAR_REMOVE_ALL /* the whole log */
+    WEAR_FLIP,        /* a bit that is not padding */
+    WEAR_ZEROS,       /* some blocks */
+    WEAR_LAST_BIT,    /* of the newest frame, if that has entries and is whole */
+    WEAR_LAST_HEADER, /* some bytes of its header, likewise */
+    WEAR_CUT,         /* a file becomes shorter; from here on, the node must be down */
+    WEAR_REMOVE,      /* a file */
+    WEAR_REMOVE_ALL   /* the whole log */
 };
 
 /* Returns false if nothing was destroyed. */
@@ -23,6 +25,9 @@ bool worn_log_strike(struct disk *disk, enum wear wear, struct prng *prng);
 
 /* Strikes any part of the newest snapshot. Returns false if there is none. */
 bool worn_snapshot_strike(struct disk *disk, enum wear wear, struct prng *prng);
+
+/* True if the newest frame has entries. */
+bool worn_log_is_unmarked(struct disk *disk);
 
 /* True if an intact record of this entry is anywhere in the segments. */
 bool worn_log_holds(struct disk *disk, raft_index index, raft_term term);

@@ -83,6 +83,8 @@ static bool strike(struct swarm *swarm, uint32_t node, bool ends, bool restart)
     enum wear wear = kind % 2 == 0 ? WEAR_FLIP : WEAR_ZEROS;
     if (kind < 4 && ends)
         wear = of_ends[kind];
+    if (kind >= 8 && worn_log_is_unmarked(disk))
+        wear = kind == 8 && ends ? WEAR_LAST_HEADER : WEAR_LAST_BIT;
     prepare(swarm, node, wear, restart);
     if (kind == 4 || kind == 5)
         sim_disk_lose_write(disk, 0);
@@ -92,7 +94,7 @@ static bool strike(struct swarm *swarm, uint32_t node, bool ends, bool restart)
         return false;
     swarm->report->worn++;
     start_mostly(swarm, node);
-    return wear >= WEAR_CUT;
+    return wear >= WEAR_CUT || wear == WEAR_LAST_HEADER;
 }
 
 /* True if another node has a state and a whole snapshot, or the seed is blind. False where the faults of faults.c have
