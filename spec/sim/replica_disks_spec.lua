@@ -87,7 +87,7 @@ describe('a node with a damaged log and a damaged snapshot', function()
   it('changes no file while no peer has all that its snapshot had, is refused by recover, and heals when one has', function()
     local w, leader, node, other = noted()
     S.take(w, node)
-    for each = 0, 2 do S.stop(w, each) end
+    crash_all(w)
     S.put(w, node, 'snapshot.new', select(2, spoil_both(w, node, 'body')))
     for _, name in ipairs(files.segments(S.disk(w, node))) do -- no record is left, and the end is known
       local bytes = files.read(S.disk(w, node), name)
