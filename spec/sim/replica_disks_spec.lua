@@ -154,6 +154,22 @@ describe('a node without a state', function()
     end)
   end
 
+  it('hands leadership over, though it cannot commit: a majority needs its snapshot', function()
+    local w = S.world { nodes = 4 }
+    local leader = w:leader()
+    local lagging, down, whole = (leader + 1) % 4, (leader + 2) % 4, (leader + 3) % 4
+    w:crash(lagging)
+    S.add(w, 25, true)
+    S.take(w, leader)
+    for _, node in ipairs { down, whole } do w:crash(node) end
+    w:ask(leader, {}, 'counter.note', 'longest') -- so only this node can be elected
+    w:run(50)
+    w:crash(leader)
+    S.spoil(w, leader, 'body')
+    for _, node in ipairs { leader, lagging, whole } do w:start(node) end
+    w:until_true('the node with a state leads', function() return w:leader() == whole end)
+  end)
+
   it('is no witness for entries that only its damaged snapshot has', function()
     local w, leader, node, other = noted()
     note(w, 'intact')

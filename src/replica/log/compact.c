@@ -330,13 +330,25 @@ bool compact_gave_way(const struct replica *replica)
 
 enum { STRANDED_ELECTIONS = 5 };
 
-/* True if a peer needs this leader's damaged snapshot, and the new one has long waited for an agreed digest. Another
- * leader may have a whole file, or a longer log. */
+static bool has_successor(const struct replica *replica)
+{
+    for (size_t i = 0; i < replica->peers_count; i++) {
+        const node_id id = replica->peers[i].member.id;
+        if (id != 0 && id != replica->identity.id && raft_why_no_transfer(replica->raft, id) == NULL &&
+            replica->peers[i].unsaid_since == 0 && !PLANTED_BUG(parked_leader_waits_for_a_commit))
+            return true;
+    }
+    return false;
+}
+
+/* True if a peer needs this leader's damaged snapshot, and no new one comes: it has long waited for an agreed digest, or
+ * this node is parked and a voter could take over. Another leader may have a whole file, or a longer log. */
 static bool strands_a_peer(const struct replica *replica)
 {
     const struct taking *take = &replica->snapshots.take;
     const uint64_t patience_ms = STRANDED_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
-    if (take->state != TAKE_WAITING || replica->now.boot_ms < take->wanted_at + patience_ms ||
+    const bool waits = take->state == TAKE_WAITING && replica->now.boot_ms >= take->wanted_at + patience_ms;
+    if (!(waits || (replica_is_parked(replica) && has_successor(replica))) ||
         PLANTED_BUG(leader_with_a_damaged_snapshot_leads_on))
         return false;
     for (size_t i = 0; i < replica->peers_count; i++)

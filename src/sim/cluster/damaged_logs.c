@@ -101,7 +101,7 @@ static bool may_be_elected(const struct replica_world *world, const struct world
     struct raft_configuration members;
     size_t votes = 0;
     size_t old_votes = 0;
-    if (end.term == 0 || raft_owes(replica_raft(candidate->replica)))
+    if (end.term == 0 || !is_voter(candidate) || raft_owes(replica_raft(candidate->replica)))
         return false;
     raft_get_configuration(replica_raft(candidate->replica), &members);
     for (uint32_t i = 0; i < world->options.nodes; i++) {
