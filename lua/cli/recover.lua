@@ -20,7 +20,7 @@ The old files stay, under names that begin with before-recover. After a crash, r
 
   --data DIR             the directory of the stopped node
   --force-new-cluster    required: confirms that the old cluster is given up
-  --drop-damaged         go on without the first damaged entry and all after it
+  --drop-damaged         go on without the first entry that is lost here, and all after it
   --listen H:P           where the node will listen, if not where it did
   --yes                  do not ask for confirmation (without a terminal, recover never asks)
   --json                 what was recovered, as JSON]],
