@@ -65,7 +65,7 @@ return {
   { 'answered_reads_are_kept', 'queries that others have answered are kept while the machine is busy', 'spec/sim/replica_read_spec.lua' },
   { 'handover_waits_for_long_queries', 'a leader that ends waits for long queries before it hands over', 'spec/sim/replica_handover_spec.lua' },
   { 'transfer_to_an_ending_node', 'leadership is handed to a node that is about to end', 'spec/sim/replica_handover_spec.lua' },
-  { 'removed_node_ends_before_it_answers', 'a node that was removed ends before it has answered its clients', 'seed 1' },
+  { 'removed_node_ends_before_it_answers', 'a node that was removed ends before it has answered its clients', 'seed 2' },
   { 'end_without_a_goodbye', 'a node that ends does not tell its clients what it has not taken', 'spec/live/goodbye_spec.lua' },
   { 'end_before_the_answers_are_out', 'a node ends before its sockets have taken all answers', 'spec/live/goodbye_spec.lua' },
   { 'propose_behind_the_removal_of_the_leader',
