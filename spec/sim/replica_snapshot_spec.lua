@@ -481,6 +481,17 @@ describe('taking snapshots', function()
     assert.is_true(w:status(0).taken <= 6, tostring(w:status(0).taken))
   end)
 
+  it('by the bytes on the disk, where single small commands fill a block each', function()
+    for padded, expected in pairs { [0] = 0, [400000] = 1 } do
+      local w = world { snapshots = { bytes = 100000, padded = padded } }
+      fill(w, 60, w:leader(), 10)
+      assert.equal(0, tonumber(w:status(0).taken))
+      fill(w, 80, w:leader(), 10)
+      w:run(2000)
+      for i = 0, 2 do assert.equal(expected, tonumber(w:status(i).taken)) end
+    end
+  end)
+
   it('at rest, by a quarter of those bytes', function()
     local w = world { segment_bytes = 1024 * 1024, snapshots = { bytes = 400000, rest_ms = 2000 } }
     local function put(first, last)

@@ -136,6 +136,7 @@ static void snapshot_fields(lua_State *L, struct replica_snapshots *snapshots)
     snapshots->entries = (uint64_t)number_field(L, "snapshot_entries");
     snapshots->work = snapshots->bytes != 0 ? NODE_SNAPSHOT_WORK : 0;
     snapshots->rest_ms = NODE_SNAPSHOT_REST_MS;
+    snapshots->padded = snapshots->bytes != 0 ? NODE_SNAPSHOT_PADDED : 0;
     snapshots->every_ms = (uint64_t)number_field(L, "snapshot_every");
     snapshots->keep = (uint64_t)number_field(L, "snapshot_keep");
     snapshots->keep_bytes = NODE_SNAPSHOT_KEEP_BYTES;

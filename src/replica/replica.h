@@ -126,8 +126,9 @@ struct replica_time {
 /* When snapshots are taken without a request, how much of the log stays behind them, how they are sent. A node may take
  * its time beyond a threshold, up to half of it again: so followers do not all take theirs at once. */
 struct replica_snapshots {
-    uint64_t bytes;    /* of the log after the last one, and not before it has as many as that one; 0: off */
-    uint64_t entries;  /* after the last one; 0: off */
+    uint64_t bytes;   /* of the log after the last one, and not before it has as many as that one; 0: off */
+    uint64_t padded;  /* of that log on the disk, with its padding; at least four times what `bytes` asks; 0: off */
+    uint64_t entries; /* after the last one; 0: off */
     uint64_t every_ms; /* after the last one, if there are new entries; 0: off */
     uint64_t work; /* instructions of entries after the last one, and not before they are as many as the state has
                            * bytes: a node that starts again repeats them; 0: off */

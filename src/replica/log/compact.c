@@ -32,6 +32,7 @@ enum {
     LAG_BYTES_LEAST = 64 * 1024 * 1024,
     AGAIN_BYTES_MAX = 8 * 1024 * 1024, /* measured again when so much was written, */
     AGAIN_PARTS = 64,                  /* or such a part of what the log may take */
+    PADDED_TIMES = 4,                  /* see `padded` of struct replica_snapshots */
     HAND_OVER_MS = 60 * 1000,
     AGAIN_MS = 1000 /* or so late, if anything was, or there is too little room: others use the volume, too */
 };
@@ -262,7 +263,11 @@ bool compact_wants_snapshot(const struct replica *replica)
     /* A full node takes no entries, so the others may never become due. */
     if (room->gives != 0 && replica->applied >= room->gives && !PLANTED_BUG(full_log_waits_for_more_entries))
         return true;
-    return room->after + keeping->written >= room->due + room->due / 2000 * replica->snapshots.take.stretch;
+    const struct replica_snapshots *policy = &replica->snapshots.policy;
+    uint64_t due = room->due;
+    if (policy->padded != 0 && policy->bytes < due) /* a single small command fills a block */
+        due = least(due, most(policy->padded, PADDED_TIMES * most(policy->bytes, newest(replica)->bytes)));
+    return room->after + keeping->written >= due + due / 2000 * replica->snapshots.take.stretch;
 }
 
 /* --- giving back -------------------------------------------------------------------------------------------------------------- */
