@@ -50,9 +50,9 @@ end
 
 local function flipped(log, at, mask) return { at, string.char(bit.bxor(log.new:byte(at + 1), mask)) } end
 
-local function state_of(disk)
+local function state_of(disk, had)
   local mend = ffi.new('struct mend *[1]')
-  assert(C.mend_open(disk, ffi.new('struct storage_options'), ffi.new('struct storage_base'), 0, mend, core.buffer()) == C.STATUS_OK)
+  assert(C.mend_open(disk, ffi.new('struct storage_options'), ffi.new('struct storage_base'), had or 0, mend, core.buffer()) == C.STATUS_OK)
   local state = C.mend_state(mend[0])
   C.mend_free(mend[0])
   return state
@@ -86,7 +86,28 @@ describe('a last frame without a mark', function()
 
     it('is damaged if garbage is in its first sector' .. where, function()
       local log = unmarked(reused, 3, 20)
-      for at = 16, log.size - 16, 8 do assert.equal('damaged', (opened(log, { at, 'garbage!' })), at) end
+      for at = 0, log.size - 16, 8 do assert.equal('damaged', (opened(log, { at, 'garbage!' })), at) end
+    end)
+
+    it('leaves the end of the log unknown if its header is garbage' .. where, function()
+      local log = unmarked(reused, 3, 20)
+      for _, change in ipairs { { 40, 'garbage!' }, { 0, ('?'):rep(HEADER) } } do
+        local last, disk = opened(log, change)
+        assert.same({ 'damaged', false }, { last, state_of(disk).end_known })
+      end
+    end)
+
+    it('leaves the end of the log unknown if garbage goes on behind it' .. where, function()
+      local last, disk = opened(unmarked(reused, 3, 20), { HEADER + 8, ('?'):rep(2 * BLOCK - HEADER - 8) })
+      assert.same({ 'damaged', false }, { last, state_of(disk).end_known })
+    end)
+
+    it('is not torn if a damaged mark follows it' .. where, function()
+      local log = unmarked(reused, 1, 1000)
+      local mark = { BLOCK, 'crc?' .. log.new:sub(5, HEADER) .. ('\0'):rep(BLOCK - HEADER) }
+      assert.equal('damaged', (opened(log, mark, { SECTOR, ('\0'):rep(SECTOR) })))
+      local last, disk = opened(log, mark, { 0, ('\0'):rep(BLOCK) })
+      assert.same({ 'damaged', false }, { last, state_of(disk).end_known })
     end)
   end
 
@@ -100,14 +121,21 @@ describe('a last frame without a mark', function()
     end
   end)
 
-  it('leaves the end of the log unknown if its header is garbage', function()
-    local last, disk = opened(unmarked(false, 3, 20), { 40, 'garbage!' })
-    assert.same({ 'damaged', false }, { last, state_of(disk).end_known })
+  it('is damaged if garbage is in a last entry that ends with a zero', function()
+    local log = unmarked(false, 1, 200)
+    assert.equal('damaged', (opened(log, { HEADER + 100, 'garbage!' }, { log.size - 1, '\0' })))
   end)
 
   it('shows by its damaged header that the frame before it is lost, and not unwritten', function()
     local last, disk = opened(unmarked(false, 3, 20), { 40, 'garbage!' }, { -BLOCK, ('\0'):rep(BLOCK) })
     assert.same({ 'damaged', false }, { last, state_of(disk).end_known })
+  end)
+
+  it('may be torn in a damaged log, too; but if it was committed, the zeros may have taken later frames', function()
+    local log = unmarked(false, 3, 300)
+    files.put(log.disk, log.name, log.at + SECTOR, ('\0'):rep(BLOCK))
+    local torn, committed = state_of(log.disk, log.before), state_of(log.disk, log.before + 1)
+    assert.same({ true, true, false, false }, { torn.torn, torn.end_known, committed.torn, committed.end_known })
   end)
 
   it('is not repaired to other bytes that have its checksum', function()

@@ -2,7 +2,7 @@
 -- what the node had made durable.
 local core = require 'spec.support.core'
 local W, files, machine = require 'spec.support.replicas', require 'spec.support.log_files', require 'spec.support.machine'
-local R = require 'spec.support.restored'
+local R, disk_log = require 'spec.support.restored', require 'spec.support.disk_log'
 local C = W.C
 
 local function disk(w, node) return C.replica_world_disk(w.world, node) end
@@ -199,6 +199,65 @@ describe('nodes with damaged logs', function()
     w:start(node)
     assert.matches('file committed says', said(w, node).damage)
     heals(w, 20)
+  end)
+
+  -- Leaves zeros from a text on, over the rest of its block and the mark behind it.
+  local function zero_from(w, node, wanted)
+    local name, at = files.find(disk(w, node), wanted)
+    files.put(disk(w, node), name, at, ('\0'):rep(2 * 4096 - at % 4096))
+    return name
+  end
+
+  it('keep the intact entries of a last frame that looks torn, if their note of commits names it', function()
+    local w = noted { nodes = 1 }
+    local asked = { w:ask(0, {}, 'counter.note', text(21)), w:ask(0, {}, 'counter.note', text(22)) } -- one write
+    for _, number in ipairs(asked) do assert.is_true(w:wait(number).ok) end
+    local last = tonumber(w:status(0).applied)
+    C.replica_world_stop(w.world, 0)
+    w:run(100)
+    local name = zero_from(w, 0, text(22))
+    local before = files.read(disk(w, 0), name)
+    w:start(0)
+    w:until_true('it ends', function() return not w:status(0).up end, 2000)
+    assert.matches('file committed says', w:fatal(0))
+    assert.is_true(before == files.read(disk(w, 0), name))
+    assert.equal(last - 1, tonumber(assert(R.alone(disk(w, 0), nil, nil, true)).from))
+  end)
+
+  -- Leaves what a power failure leaves of one more write.
+  local function tear(w, node)
+    local storage, model = assert(disk_log.open(disk(w, node))), disk_log.model()
+    model.last, model.term = tonumber(C.storage_last_index(storage)), tonumber(C.storage_last_term(storage))
+    model.history[model.last] = { term = model.term, chain = C.storage_last_chain(storage) }
+    assert(disk_log.write(storage, model, { count = 1, bytes = 2000 }))
+    C.storage_close(storage)
+    zero_from(w, node, 'pppppppp')
+  end
+
+  it('heal other damage after a power failure that tore the same write on all, once all have said that they lack it', function()
+    local w = noted()
+    crash_all(w)
+    for node = 0, 2 do
+      tear(w, node)
+      files.spoil(disk(w, node), text(5 + node))
+    end
+    w:start(0)
+    w:start(1)
+    w:run(2000)
+    assert.same({ true, true }, { w:status(0).mending, w:status(1).mending })
+    w:start(2)
+    heals(w, 20)
+  end)
+
+  it('start alone after a power failure, with damage that their snapshot includes', function()
+    local w = noted { nodes = 1, snapshots = { keep = 100 } }
+    assert.is_true(w:snapshot(0).ok)
+    note(w, 21, 22)
+    w:crash(0)
+    tear(w, 0)
+    files.spoil(disk(w, 0), text(7))
+    w:start(0)
+    heals(w, 22)
   end)
 
   it("take the leader's snapshot for an entry that the others have compacted", function()

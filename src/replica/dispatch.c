@@ -113,6 +113,7 @@ void replica_log_done(struct replica *replica, struct log_job *job, struct repli
             mend_scrubbed(replica, job);
         break;
     case LOG_JOB_OFFER:
+    case LOG_JOB_CUT_TORN:
     case LOG_JOB_REWRITE:
         mend_job_done(replica, job);
         break;

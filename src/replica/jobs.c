@@ -100,6 +100,7 @@ void log_job_run(struct log_job *job, struct storage *storage, struct disk *disk
         return;
     case LOG_JOB_LEND:
     case LOG_JOB_OFFER:
+    case LOG_JOB_CUT_TORN:
     case LOG_JOB_REWRITE:
         mend_job_run(job, storage, disk);
         return;

@@ -28,6 +28,7 @@ enum log_job_type {
     LOG_JOB_LOOK,     /* only the room that is left: for people, who ask also while nothing is written */
     LOG_JOB_LEND,     /* reads from `last` backward: for a peer that mends its log, or for the scrub */
     LOG_JOB_OFFER,    /* gives a peer's records to the damaged log */
+    LOG_JOB_CUT_TORN, /* ends the damaged log before its torn last frame */
     LOG_JOB_REWRITE   /* replaces the damaged log by one that has at least the entry `first` */
 };
 

@@ -91,14 +91,23 @@ static bool repair_record(uint8_t *at, size_t room, uint64_t chain)
 
 /* --- torn or damaged ---------------------------------------------------------------------------------------------- */
 
-bool last_frame_lost_its_header(const uint8_t block[DISK_BLOCK_BYTES], uint64_t salt)
+bool last_frame_is_damaged_header(const uint8_t block[DISK_BLOCK_BYTES], uint64_t salt)
 {
     struct frame frame;
     size_t wrong = 0;
     for (size_t i = 0; i < sizeof salt; i++)
         wrong += block[SALT_AT + i] != (uint8_t)(salt >> 8 * i);
-    return wrong <= 1 && !frame_decode(block, &frame) &&
-           !is_zeros(block + FRAME_HEADER_BYTES, SECTOR_BYTES - FRAME_HEADER_BYTES);
+    return wrong <= 1 && !frame_decode(block, &frame);
+}
+
+bool last_frame_lost_its_header(const struct last_frame *last)
+{
+    struct frame frame;
+    const uint8_t *records = last->bytes.data + FRAME_HEADER_BYTES;
+    if (last_frame_is_damaged_header(last->bytes.data, last->segment->salt))
+        return !is_zeros(records, SECTOR_BYTES - FRAME_HEADER_BYTES);
+    return !frame_decode(last->bytes.data, &frame) && !PLANTED_BUG(header_without_salt_is_cut) &&
+           is_record(records, last->bytes.size - FRAME_HEADER_BYTES, last->chain);
 }
 
 /* True if a crash can have left the invalid record at `at` of a frame with `size` bytes. */
@@ -108,11 +117,14 @@ static bool may_be_torn(const uint8_t *bytes, size_t size, size_t at, bool reuse
     size_t end = at + ENTRY_HEADER_BYTES; /* the fault is before it */
     if (end > size)
         return true;
-    if (entry_peek(slice_make(bytes + at, size - at), &entry) == STATUS_OK)
-        end = entry.payload.size > 0 ? end + entry.payload.size : at + KIND_AT + 1;
-    if (is_zeros(bytes + end - 1, size - end + 1))
+    size_t stop = end - 1; /* a write that stopped, and has left this fault, did so here or before */
+    if (entry_peek(slice_make(bytes + at, size - at), &entry) == STATUS_OK) {
+        end += entry.payload.size;
+        /* The loss of the last byte alone would have been repaired. */
+        stop = entry.payload.size == 0 ? at + KIND_AT : end - (PLANTED_BUG(one_last_zero_is_a_tear) ? 1 : 2);
+    }
+    if (is_zeros(bytes + stop, size - stop))
         return true;
-    end = end > at + ENTRY_HEADER_BYTES ? end : at + ENTRY_HEADER_BYTES;
     for (size_t sector = at - at % SECTOR_BYTES; sector < end; sector += SECTOR_BYTES)
         if (sector > 0 && ((reused && !PLANTED_BUG(old_bytes_count_as_written)) ||
                            (is_zeros(bytes + sector, SECTOR_BYTES) && !PLANTED_BUG(zeros_count_as_written))))
@@ -146,8 +158,7 @@ enum last_frame_verdict last_frame_judge(const struct last_frame *last, uint8_t 
     uint8_t header[FRAME_HEADER_BYTES];
     struct frame frame;
     memcpy(header, last->bytes.data, sizeof header);
-    if (last_frame_lost_its_header(last->bytes.data, last->segment->salt) &&
-        !repair(header, sizeof header, is_header, last->segment->salt))
+    if (last_frame_lost_its_header(last) && !repair(header, sizeof header, is_header, last->segment->salt))
         return PLANTED_BUG(damaged_last_header_is_cut) ? LAST_FRAME_TORN : LAST_FRAME_DAMAGED;
     if (!frame_decode(header, &frame) || frame.salt != last->segment->salt || frame.number != last->number ||
         frame.type != FRAME_ENTRIES || !frame_makes_sense(&frame) || frame_space(frame.bytes) > last->bytes.size)

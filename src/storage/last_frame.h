@@ -10,7 +10,8 @@
  * 1. One wrong byte in the header, and one in each record, is put right. The checksum says where it is; the salt, or
  *    the chain, proves the result. The frame is then the one that was to be written, so its past does not matter.
  * 2. A header or record that is wrong although all its sectors were written is damage. The first sector was written
- *    if it has the segment's salt, which no older bytes have. In a new file, any sector was that is not all zeros.
+ *    if it has the segment's salt, which no older bytes have, or a record that follows the chain. In a new file, any
+ *    sector was that is not all zeros.
  * 3. All else counts as torn, because a crash can leave the same bytes.
  *
  * Only frames with records are judged. A mark promises nothing. A cut is acknowledged with the records after it, a reset
@@ -33,7 +34,11 @@ struct last_frame {
 /* With REPAIRED, *repaired is the frame's *space bytes as they were to be written, aligned; the caller frees them. */
 enum last_frame_verdict last_frame_judge(const struct last_frame *last, uint8_t **repaired, size_t *space);
 
-/* True if a frame with records and this salt was written to `block`, and its header is damaged. */
-bool last_frame_lost_its_header(const uint8_t block[DISK_BLOCK_BYTES], uint64_t salt);
+/* True if a frame with records was written to this place, and its header is damaged. */
+bool last_frame_lost_its_header(const struct last_frame *last);
+
+/* True if a frame of any type was written to `block` with this salt, and its header is damaged. Then no frame before it
+ * is the last one. */
+bool last_frame_is_damaged_header(const uint8_t block[DISK_BLOCK_BYTES], uint64_t salt);
 
 #endif

@@ -195,6 +195,17 @@ static enum status survey(struct mend *mend)
     return status;
 }
 
+enum status mend_cut_torn(struct mend *mend)
+{
+    CHECK(mend_state(mend).torn);
+    mend->salvage.end = mend->salvage.before_torn;
+    mend->salvage.may_be_torn = false;
+    drop_pieces(mend);
+    mend->walk.wanted = mend->salvage.end.index;
+    const enum status status = go_back(mend);
+    return status == STATUS_OK ? survey(mend) : status;
+}
+
 /* --- other nodes' records ----------------------------------------------------------------------------------------- */
 
 /* Makes the kept records durable; only then do they count for `whole`. Without room, the node does without them. */
@@ -271,6 +282,12 @@ static enum status read_term(struct disk *disk, raft_term *term, struct buffer *
     return STATUS_OK;
 }
 
+/* A frame that looks torn, and is known to have been whole, has met damage that may have taken later frames. */
+static raft_index lowest_end(const struct salvage *salvage)
+{
+    return salvage->may_be_torn ? salvage->before_torn.index : salvage->end.index;
+}
+
 enum status mend_open(struct disk *disk, const struct storage_options *options, const struct storage_base *snapshot,
                       raft_index had, struct mend **opened, struct buffer *why)
 {
@@ -288,7 +305,7 @@ enum status mend_open(struct disk *disk, const struct storage_options *options, 
                                 "the directory aside and let the node join anew");
         status = STATUS_CORRUPT;
     }
-    if (mend->salvage.end.index < had)
+    if (lowest_end(&mend->salvage) < had)
         mend->salvage.end_known = false;
     if (status == STATUS_OK && storage_get_file(disk, MEND_KEPT_FILE, &mend->kept) != STATUS_OK)
         buffer_clear(&mend->kept);
@@ -324,6 +341,8 @@ struct mend_state mend_state(const struct mend *mend)
                                .wanted = mend->walk.wanted > mend->snapshot.index ? mend->walk.wanted : 0,
                                .last =
                                    mend->walk.pieces_count > 0 ? mend->walk.pieces[0].last : mend->snapshot.index};
+    state.torn = salvage->may_be_torn && salvage->end_known && state.wanted > salvage->before_torn.index &&
+                 salvage->before_torn.index >= mend->snapshot.index;
     if (mend->gap.wanted > mend->whole && mend->gap.wanted < state.wanted)
         state.gap = mend->gap.wanted;
     for (size_t i = 0; i < salvage->runs_count; i++)

@@ -34,6 +34,7 @@ struct mend_state {
     raft_index snapshot;          /* the new log begins after it */
     raft_index highest;           /* of all intact records */
     raft_index wanted;            /* the highest entry that is missing; 0: all are there, up to `last` */
+    bool torn;                    /* that one is in the last frame, and a crash can have left the frame so */
     raft_index gap;               /* the last entry of the lowest gap below that one; 0: there is none */
     raft_index last;              /* of the log that mend_write would write */
     raft_index whole;             /* how far the log goes without other nodes: `last` after mend_shorten alone */
@@ -56,6 +57,10 @@ struct slice mend_configuration(const struct mend *mend, raft_index *index);
 /* Takes what fits of another node's records, which may be anything, and goes on with this log's own. Returns OK, or
  * the disk's error. */
 enum status mend_offer(struct mend *mend, struct slice records) MUST_USE;
+
+/* Ends the log before its last frame, as the start of a sound log would. mend_state must say `torn`. Returns OK, or the
+ * disk's error. */
+enum status mend_cut_torn(struct mend *mend) MUST_USE;
 
 /* Removes the kept records. Call it when the log has opened. */
 void mend_forget(struct disk *disk);

@@ -165,6 +165,23 @@ static void say_disk(const struct storage *storage, enum status status, struct b
         buffer_append(why, mend, sizeof mend - 1);
 }
 
+/* A committed frame that looks torn must not be overwritten: its intact records may be the last copies. */
+static enum status check_end(const struct storage *storage, const struct log_end *end, raft_index committed,
+                             struct buffer *why)
+{
+    char name[DISK_NAME_MAX];
+    char text[400];
+    if (end->dirty == 0 || storage->index.last.index >= committed || PLANTED_BUG(committed_frame_is_erased))
+        return STATUS_OK;
+    segment_name(name, end->segment);
+    snprintf(text, sizeof text,
+             "file %s, offset %llu: the frame is invalid, and file committed says that the log had entry %llu; the "
+             "log is damaged: start this node beside the other members, and it mends the log from them",
+             name, (unsigned long long)end->offset, (unsigned long long)committed);
+    buffer_append_text(why, text);
+    return STATUS_CORRUPT;
+}
+
 uint64_t storage_segment_bytes(uint64_t volume)
 {
     uint64_t bytes = volume / STORAGE_VOLUME_SEGMENTS;
@@ -210,6 +227,8 @@ enum status storage_open(struct disk *disk, const struct storage_options *option
         buffer_append_text(why, storage->why);
         status = STATUS_CORRUPT;
     }
+    if (status == STATUS_OK)
+        status = check_end(storage, &end, options->committed, why);
     /* If the log has no segment, this node has promised nothing yet, and may make a new vote file. Otherwise the file
      * must exist. */
     if (status == STATUS_OK)

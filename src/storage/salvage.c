@@ -76,7 +76,9 @@ struct survey {
     uint64_t end_number; /* write number after which the log ended with salvage->end */
     bool next;           /* the last file ends with a next frame, for this salt: */
     uint64_t next_salt;
-    bool foreign; /* a file contradicts those before it */
+    bool foreign;    /* a file contradicts those before it */
+    uint64_t flawed; /* offset of the newest frame, if a record is invalid and `before` is known; else 0 */
+    struct storage_base before; /* the last entry before that frame */
 };
 
 static void add_flaw(struct salvage *salvage, raft_index index, uint64_t offset)
@@ -86,8 +88,8 @@ static void add_flaw(struct salvage *salvage, raft_index index, uint64_t offset)
         (struct salvage_flaw){.index = index, .segment = salvage->loaded, .offset = offset};
 }
 
-/* Notes the configurations among a frame's records, and the first damaged record. */
-static void see_entries(struct salvage *salvage, uint64_t offset, const struct frame *frame)
+/* Notes the configurations among a frame's records, and the first damaged record. Returns true if there is one. */
+static bool see_entries(struct salvage *salvage, uint64_t offset, const struct frame *frame)
 {
     struct entry entry;
     uint64_t at = offset + FRAME_HEADER_BYTES;
@@ -96,7 +98,7 @@ static void see_entries(struct salvage *salvage, uint64_t offset, const struct f
             entry_decode(slice_make(salvage->bytes + at, (size_t)(salvage->size - at)), &entry) != STATUS_OK ||
             entry.index != index) {
             add_flaw(salvage, index, at);
-            return;
+            return true;
         }
         if (entry.kind != ENTRY_CONFIGURATION)
             continue;
@@ -104,6 +106,7 @@ static void see_entries(struct salvage *salvage, uint64_t offset, const struct f
         buffer_clear(&salvage->configuration);
         buffer_append(&salvage->configuration, entry.payload.data, entry.payload.size);
     }
+    return false;
 }
 
 static void see_cut(struct salvage *salvage, uint64_t offset, raft_index last)
@@ -136,8 +139,11 @@ static uint64_t see_frames(struct survey *survey, uint64_t salt)
             survey->foreign = true;
             continue;
         }
-        if (frame.type == FRAME_ENTRIES)
-            see_entries(salvage, offset, &frame);
+        const bool flawed = frame.type == FRAME_ENTRIES && see_entries(salvage, offset, &frame);
+        if (frame.number > salvage->write_number) {
+            survey->flawed = flawed && frame.number == survey->end_number + 1 ? offset : 0;
+            survey->before = salvage->end;
+        }
         if (frame.type == FRAME_CUT || frame.type == FRAME_RESET)
             see_cut(salvage, offset, frame.last);
         if (frame.type != FRAME_NEXT && frame.number > survey->end_number) {
@@ -181,13 +187,45 @@ static bool is_blank(const struct salvage *salvage)
            memcmp(salvage->bytes, salvage->bytes + 1, DISK_BLOCK_BYTES - 1) == 0;
 }
 
-/* True if a frame with this salt was written at or after `offset`, and its header is damaged. */
-static bool has_damaged_header(const struct salvage *salvage, uint64_t offset, uint64_t salt)
+static struct slice bytes_from(const struct salvage *salvage, uint64_t offset)
 {
-    for (; offset < salvage->size; offset += DISK_BLOCK_BYTES)
-        if (last_frame_lost_its_header(salvage->bytes + offset, salt))
-            return !PLANTED_BUG(mended_log_ends_before_a_damaged_header);
-    return false;
+    return slice_make(salvage->bytes + offset, (size_t)(salvage->size - offset));
+}
+
+/* True if a damaged header shows that entries were written at `offset`, or that some frame was written after it. */
+static bool has_damaged_header(const struct salvage *salvage, uint64_t offset, const struct segment *segment)
+{
+    if (offset >= salvage->size || PLANTED_BUG(mended_log_ends_before_a_damaged_header))
+        return false;
+    const struct last_frame last = {
+        .segment = segment, .chain = salvage->end.chain, .bytes = bytes_from(salvage, offset)};
+    for (uint64_t at = offset + DISK_BLOCK_BYTES; at < salvage->size; at += DISK_BLOCK_BYTES)
+        if (last_frame_is_damaged_header(salvage->bytes + at, segment->salt))
+            return true;
+    return last_frame_lost_its_header(&last);
+}
+
+/* Judges the newest frame, which has an invalid record and ends at `behind`. If damage has reached the end of its
+ * padding, it may have gone on over later frames. */
+static void judge_newest(const struct survey *survey, const struct segment *segment, uint64_t behind)
+{
+    struct salvage *salvage = survey->salvage;
+    const struct last_frame last = {.segment = segment,
+                                    .number = salvage->write_number,
+                                    .chain = survey->before.chain,
+                                    .bytes = bytes_from(salvage, survey->flawed)};
+    uint8_t *repaired = NULL;
+    size_t space = 0;
+    uint64_t padding = 0;
+    const enum last_frame_verdict verdict = last_frame_judge(&last, &repaired, &space);
+    mem_free(repaired);
+    memcpy(&padding, salvage->bytes + behind - sizeof padding, sizeof padding);
+    if (verdict == LAST_FRAME_DAMAGED && padding != 0 && !PLANTED_BUG(garbage_ends_with_the_last_frame))
+        salvage->end_known = false;
+    /* A damaged mark shows that the frame was whole. */
+    salvage->may_be_torn =
+        verdict == LAST_FRAME_TORN && !last_frame_is_damaged_header(salvage->bytes + behind, segment->salt);
+    salvage->before_torn = survey->before;
 }
 
 /* Finds out where the log ended, if the loaded file is its last one. */
@@ -197,10 +235,11 @@ static void see_file(struct survey *survey, bool adjacent)
     const bool announced = adjacent && survey->next;
     const bool ended_before =
         announced ? survey->end_number + 1 == salvage->write_number : adjacent && salvage->end_known;
-    struct segment segment;
+    struct segment segment = {.reused = true}; /* without a header, that is unknown */
     uint64_t salt = survey->next_salt;
     const bool header = salvage->size >= DISK_BLOCK_BYTES && segment_decode(salvage->bytes, &segment);
-    survey->next = salvage->end_known = false;
+    survey->next = salvage->end_known = salvage->may_be_torn = false;
+    survey->flawed = 0;
     if (header && (segment.number != salvage->loaded || segment.before < salvage->write_number ||
                    (announced && segment.salt != salt) || segment.base.index > RAFT_NUMBER_MAX)) {
         survey->foreign = true;
@@ -215,10 +254,11 @@ static void see_file(struct survey *survey, bool adjacent)
             ended_before && is_blank(salvage) && !has_other_frames(salvage, salvage->write_number, NULL);
         return;
     }
+    segment.salt = salt;
     const uint64_t behind = see_frames(survey, salt);
     if (behind == 0 && !header) {
         salvage->end_known =
-            ended_before && is_blank(salvage) && !has_damaged_header(salvage, DISK_BLOCK_BYTES, salt);
+            ended_before && is_blank(salvage) && !has_damaged_header(salvage, DISK_BLOCK_BYTES, &segment);
         return;
     }
     /* Zeros before the end of a short file prove nothing: frames may have been lost with the rest. Without a header, the
@@ -227,8 +267,10 @@ static void see_file(struct survey *survey, bool adjacent)
     const bool whole = next_frame < salvage->size && (!header || salvage->size >= segment.bytes);
     salvage->end_known = (!survey->next || PLANTED_BUG(missing_last_segment_ends_the_log)) &&
                          (whole || PLANTED_BUG(short_segment_ends_the_log));
-    if (has_damaged_header(salvage, next_frame, salt))
+    if (has_damaged_header(salvage, next_frame, &segment))
         salvage->end_known = false;
+    if (salvage->end_known && survey->flawed != 0 && behind < salvage->size)
+        judge_newest(survey, &segment, behind);
     for (size_t i = salvage->runs_count; i-- > 0 && salvage->runs[i].segment == salvage->loaded;)
         if (salvage->runs[i].from >= next_frame)
             salvage->runs[i].stood = 0;

@@ -117,7 +117,7 @@ static bool frames_follow(const struct scan *scan, uint64_t offset, uint64_t num
         if (frame_decode(scan->bytes + at, &frame) && (salt == NULL || frame.salt == *salt) &&
             frame.number > number)
             return true;
-        if (at > offset && salt != NULL && last_frame_lost_its_header(scan->bytes + at, *salt) &&
+        if (at > offset && salt != NULL && last_frame_is_damaged_header(scan->bytes + at, *salt) &&
             !PLANTED_BUG(damaged_header_hides_a_lost_frame))
             return true;
     }

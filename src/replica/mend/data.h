@@ -17,7 +17,8 @@ struct mending {
     raft_index spoiled;       /* the last entry of its snapshot, if that is damaged, too; else 0 */
     uint64_t ask_at;          /* boot_ms at which it asks all peers again */
     uint64_t tell_at;         /* boot_ms from which it reports that it is stuck; 0: it has */
-    size_t offers;            /* jobs with records of peers that are out */
+    size_t offers;            /* jobs with records of peers that are out, or that cut */
+    bool witnessed;           /* some peer's log has been at least as up to date as this one */
     node_id witness;          /* the peer whose log is checked, so that this one may be shortened; 0: none */
     raft_index checking;      /* the entry down from which the witness has yet to read */
     raft_index check_above;   /* and above which */

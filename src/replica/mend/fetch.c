@@ -151,6 +151,30 @@ static bool is_alone(const struct replica *replica)
     return replica->identity.members_count == 1 && !replica->identity.joined;
 }
 
+/* True if the wanted entry is in a last frame that may be torn, and every other member has said that it lacks it. */
+static bool is_torn(const struct replica *replica)
+{
+    const struct mending *mending = &replica->mending;
+    if (!mending->state.torn || mending->witnessed || mending->offers > 0 ||
+        PLANTED_BUG(damaged_log_waits_for_a_torn_write))
+        return false;
+    for (size_t i = 0; i < replica->peers_count; i++)
+        if (replica->peers[i].member.id != replica->identity.id && replica->peers[i].lender != LENDER_LACKS &&
+            !PLANTED_BUG(torn_write_goes_before_all_have_answered))
+            return false;
+    return replica->peers_count > 1 || is_alone(replica);
+}
+
+static void cut_torn(struct replica *replica)
+{
+    LOG(LOG_WARN, "log",
+        "the last write to the log looks torn by a crash, and no member has entry %llu: it is removed",
+        (unsigned long long)replica->mending.state.wanted);
+    replica->mending.offers++;
+    log_submit(replica, new_job(replica, LOG_JOB_CUT_TORN));
+    made_progress(replica);
+}
+
 static void tell_stuck(struct replica *replica)
 {
     char text[MEND_TEXT_BYTES];
@@ -179,6 +203,8 @@ void mend_turn(struct replica *replica)
         rewrite(replica, (struct identity_owed){0});
         return;
     }
+    if (replica->now.boot_ms >= mending->tell_at && is_torn(replica))
+        cut_torn(replica);
     if (mending->tell_at != 0 && replica->now.boot_ms >= mending->tell_at)
         tell_stuck(replica);
     if (replica->now.boot_ms >= mending->ask_at)
@@ -245,6 +271,7 @@ static void begin_check(struct replica *replica, node_id from, const struct mess
     if (mending->witness != 0 || !is_witness(mending, answer))
         return;
     mending->witness = from;
+    mending->witnessed = true;
     const raft_index dropped = mending->spoiled > state->highest && !PLANTED_BUG(damaged_snapshot_goes_unchecked)
                                    ? mending->spoiled
                                    : state->highest;

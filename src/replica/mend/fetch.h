@@ -12,6 +12,9 @@
  * has them all, the node notes in its identity how far its log may have gone, and goes on with a shorter log. The core
  * treats that note as its log in elections, until a leader has brought the log that far (raft_restore_owed).
  *
+ * A power failure may have torn the last write of a damaged log, on all nodes alike. A sound log cuts such a frame at
+ * once. This node does so only when no witness has come, and all other members have said that they lack the entry.
+ *
  * Without an intact copy and without a witness the node waits, and says so. It leaves its log as it is, but fetches and
  * keeps what it lacks below that entry, for an operator who gives up. A peer of version 0.1.0 cannot be asked, so it
  * neither lends nor is a witness.

@@ -141,8 +141,10 @@ enum status mend_open_state(const struct mend_start *start, struct storage **sto
                             struct replica_recovered *recovered, struct buffer *why)
 {
     *storage = NULL;
-    enum status status = storage_open(start->disk, start->log, storage, why);
     const raft_index committed = noted_committed(start);
+    struct storage_options options = *start->log;
+    options.committed = committed;
+    enum status status = storage_open(start->disk, &options, storage, why);
     bool damaged = status == STATUS_CORRUPT;
     if (status == STATUS_OK && is_short(start, *storage, committed, why)) {
         status = STATUS_CORRUPT;
