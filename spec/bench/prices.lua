@@ -72,4 +72,7 @@ local function measure(rows)
   end
 end
 
-for _, rows in ipairs(#arg > 0 and arg or { 1000, 100000 }) do measure(tonumber(rows)) end
+for _, rows in ipairs(#arg > 0 and arg or { 1000, 100000 }) do
+  collectgarbage() -- the last machine: 10 million rows take seconds to free, which would count for some case
+  measure(tonumber(rows))
+end
