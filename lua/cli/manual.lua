@@ -21,6 +21,7 @@ manual.about = {
   policies = 'modules that decide who is a member',
   protocol = 'MessagePack-RPC, and every request to tidelock itself',
   redis = 'how Redis clients call services',
+  rewind = 'why a row is as it is; what a node keeps of its past',
   running = 'how to start, watch, end and upgrade nodes',
   scripts = 'how to drive clients and clusters from Lua scripts',
   security = 'encryption, tokens and certificates',
@@ -39,6 +40,7 @@ local explained = {
   restore = 'snapshots', rebuild = 'consistency', recover = 'snapshots', limits = 'limits', key = 'security', token = 'security',
   skip = 'consistency', new = 'services testing', check = 'testing', types = 'testing', test = 'testing', run = 'scripts',
   sim = 'simulator scripts', bench = 'bench', history = 'histories', log = 'disks snapshots deploy', version = 'running',
+  why = 'rewind',
   help = 'services running',
 }
 

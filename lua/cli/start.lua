@@ -33,6 +33,8 @@ needs --join instead: it becomes a learner when an operator (tidelock members ad
                                      a node that lags by fewer needs no snapshot
   --snapshot-chunk BYTES (262144)   size of the pieces of a snapshot, on disk and on the network
   --snapshot-rate BYTES/S (no limit)   speed at which snapshots are sent   --snapshot-zstd   compress snapshots
+  --past-bytes N|off (536870912, or four snapshots if that is more)   old log and snapshots that are kept for tidelock why and at;
+                                     they hold deleted rows, and go first when the disk fills (tidelock help rewind)
   --scrub-rate BYTES/S|off (1048576)   speed at which memory and the log are checked for corruption; snapshot files at half of it
   --log-level error|warn|info|debug|trace   --log-format text|json
   --resp MOUNT|off (kv)  the service that GET, SET and other commands of Redis clients mean; off refuses such clients (tidelock help redis)
@@ -50,7 +52,7 @@ needs --join instead: it becomes a learner when an operator (tidelock members ad
     ['snapshot-every'] = 'value', ['snapshot-keep'] = 'value', ['snapshot-chunk'] = 'value', ['snapshot-rate'] = 'value',
     ['snapshot-zstd'] = 'flag', ['scrub-rate'] = 'value', ['log-level'] = 'value', ['log-format'] = 'value', resp = 'value',
     insecure = 'flag', key = 'value', ['tls-cert'] = 'value', ['tls-key'] = 'value', ['tls-ca'] = 'value', ['allow-plain'] = 'flag',
-    ['http-host'] = 'many', ['http-origin'] = 'many', ['http-files'] = 'value' },
+    ['http-host'] = 'many', ['http-origin'] = 'many', ['http-files'] = 'value', ['past-bytes'] = 'value' },
 }
 
 -- Formats a remark about a service or a file in the style of the node's log.
@@ -279,6 +281,7 @@ function start.run(options, rest, cli)
     snapshot_chunk = cli.number(options, 'snapshot-chunk', 4096, 16 * 1024 * 1024) or 0,
     snapshot_rate = cli.number(options, 'snapshot-rate', 1024, 2^50) or 0,
     snapshot_zstd = options['snapshot-zstd'],
+    past_bytes = threshold(options, 'past-bytes', 4096, -1, cli),
     scrub_rate = threshold(options, 'scrub-rate', 1024, 1024 * 1024, cli),
     bundles = bundles_of(options, cli), zone = self.zone, priority = self.priority, tags_packed = self.tags_packed,
     joins = told, reload = read_again,

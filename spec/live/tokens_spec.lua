@@ -14,7 +14,8 @@ local REQUESTS = {
   { 'tidelock.members_change', '[]', 'admin' }, { 'tidelock.skip', '[]', 'admin' }, { 'tidelock.transfer', '["x"]', 'admin' },
   { 'tidelock.snapshot_read', '[]', 'admin' }, { 'tidelock.tokens', '[]', 'admin' }, { 'tidelock.tokens', '["x"]', 'admin' },
   { 'tidelock.notable', '[]', 'admin' }, -- or a role in all services
-  { 'tidelock.ready', '[]', 'none' },
+  { 'tidelock.past', '[]', 'admin' }, { 'tidelock.past_log', '[]', 'admin' }, { 'tidelock.past_snapshot', '[]', 'admin' },
+  { 'tidelock.past_digest', '[]', 'admin' }, { 'tidelock.ready', '[]', 'none' },
 }
 local ROLES = { 'none', 'read', 'write', 'deploy', 'admin' } -- each includes those before it
 

@@ -142,6 +142,10 @@ static void snapshot_fields(lua_State *L, struct replica_snapshots *snapshots)
     snapshots->keep_bytes = NODE_SNAPSHOT_KEEP_BYTES;
     snapshots->chunk_bytes = (uint32_t)number_field(L, "snapshot_chunk");
     snapshots->rate = (uint64_t)number_field(L, "snapshot_rate");
+    const bool by_default = number_field(L, "past_bytes") < 0;
+    snapshots->tends_past = true;
+    snapshots->past_bytes = by_default ? NODE_PAST_BYTES : (uint64_t)number_field(L, "past_bytes");
+    snapshots->past_snapshots = by_default ? NODE_PAST_SNAPSHOTS : 0;
     lua_getfield(L, 1, "snapshot_zstd");
     snapshots->zstd = lua_toboolean(L, -1) != 0;
     lua_pop(L, 1);

@@ -4,6 +4,7 @@
 #define CLI_NATIVE_H
 
 #include "base/memory.h"
+#include "machine/apply/changes.h"
 #include "machine/membership/membership.h"
 #include "machine/snapshot/snapshot.h"
 #include "node/node.h"

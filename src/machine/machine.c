@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
+#include "machine/apply/changes.h"
 #include "machine/apply/run_entry.h"
 #include "machine/apply/skip.h"
 #include "machine/code/deploy_private.h"
@@ -217,6 +218,25 @@ static void give_results(struct machine *machine, const struct entry *entry, enu
         machine_add_result(results, entry->index, outcome == VM_OK, buffer_slice(&machine->result));
 }
 
+/* Works like apply_payload while changes are watched: a command may run twice (machine/apply/changes.h). */
+static enum vm_outcome apply_watched(struct machine *machine, const struct entry *entry, bool skipped)
+{
+    const tree_mark mark = tree_savepoint(machine->tree);
+    const uint64_t spent = vm_spent(machine->vm);
+    const uint64_t results_hash = machine->results_hash;
+    changes_begin(machine, entry);
+    const enum vm_outcome outcome = apply_payload(machine, entry, skipped, &machine->result);
+    if (outcome == VM_PARK || !changes_want_lines(machine))
+        return outcome;
+    tree_rollback(machine->tree, mark);
+    vm_unspend(machine->vm, spent);
+    vm_events_clear(machine->vm);
+    buffer_clear(&machine->result);
+    machine->results_hash = results_hash;
+    machine->parts = 0;
+    return apply_payload(machine, entry, skipped, &machine->result);
+}
+
 /* Does what an entry says. VM_PARK: nothing of it is left. */
 static enum vm_outcome attempt(struct machine *machine, const struct entry *entry, bool *skipped)
 {
@@ -234,7 +254,8 @@ static enum vm_outcome attempt(struct machine *machine, const struct entry *entr
         membership_new_term(machine);
     }
     *skipped = skip_is_next(machine, entry->index);
-    enum vm_outcome outcome = apply_payload(machine, entry, *skipped, &machine->result);
+    enum vm_outcome outcome = machine->changes == NULL ? apply_payload(machine, entry, *skipped, &machine->result)
+                                                       : apply_watched(machine, entry, *skipped);
     if (outcome != VM_PARK && waiting_follow(machine, entry) == VM_OK)
         return outcome;
     const bool briefly = vm_lends(machine->vm);
@@ -256,6 +277,8 @@ static void keep_entry(struct machine *machine, const struct entry *entry, enum 
 {
     if (machine->live != NULL)
         live_changed(machine->live, machine->tree, entry->index, machine->frozen != NULL);
+    if (machine->changes != NULL)
+        changes_end(machine, entry);
     lookahead_learn(&machine->lookahead, machine->tree, entry);
     tree_commit(machine->tree);
     machine->applied = entry->index;
@@ -334,6 +357,11 @@ raft_index machine_apply(struct machine *machine, struct slice records, bool wan
 raft_index machine_applied(const struct machine *machine)
 {
     return machine->applied;
+}
+
+uint64_t machine_chain(const struct machine *machine)
+{
+    return machine->chain;
 }
 
 void machine_get_marks(const struct machine *machine, struct machine_status *status)

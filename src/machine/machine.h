@@ -133,6 +133,9 @@ bool machine_skip(struct machine *machine, raft_index index);
  * The other parts happen. 0: the whole entry. machine_status.parked_part says at which part a machine has parked. */
 bool machine_skip_part(struct machine *machine, raft_index index, uint64_t part);
 
+/* For replays: appends a MessagePack list of [index, part] of what this state has skipped after the entry `after`. */
+void machine_pack_skipped(struct machine *machine, raft_index after, struct buffer *out);
+
 /* For replays: between two entries, puts a bundle in force in place of its mount's code, of whatever version; migrate
  * runs to its end. False: it was refused, and everything is as it was; `answer` gets the error map. And whether a mount
  * has code. */
@@ -143,6 +146,7 @@ void machine_get_status(const struct machine *machine, struct machine_status *st
 
 /* The entry that was applied last. */
 raft_index machine_applied(const struct machine *machine);
+uint64_t machine_chain(const struct machine *machine);
 
 /* The part of the status that shows after a job what the job did. It is at hand; for the whole, the tree is searched. */
 void machine_get_marks(const struct machine *machine, struct machine_status *status);

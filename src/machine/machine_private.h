@@ -96,6 +96,7 @@ struct machine {
     struct digests *digests;
     struct lookahead lookahead;
     struct live *live;       /* machine/apply/live.h; NULL: no live query has run here yet */
+    struct changes *changes; /* machine/apply/changes.h; NULL: none are watched, as on a node */
     struct read_notes notes; /* what the live query read that ran last */
 };
 

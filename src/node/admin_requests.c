@@ -83,6 +83,11 @@ static void take_notable(struct node *node, uint64_t call, const struct request 
     buffer_close(&value);
 }
 
+static void take_past(struct node *node, uint64_t call, const struct request *request)
+{
+    replica_request_past(node->replica, call, request, node_time());
+}
+
 static void take_ready(struct node *node, uint64_t call, const struct request *request)
 {
     replica_request_ready(node->replica, call, request, node_time());
@@ -121,6 +126,8 @@ static const struct host_call {
     bool reads; /* a client that wants a query may ask it */
 } calls[] = {{"tidelock.auth", authenticate, true},       {"tidelock.live", take_live, true},
              {"tidelock.metrics", take_metrics, true},    {"tidelock.notable", take_notable, true},
+             {"tidelock.past", take_past, true},          {"tidelock.past_digest", take_past, true},
+             {"tidelock.past_log", take_past, true},      {"tidelock.past_snapshot", take_past, true},
              {"tidelock.ready", take_ready, true},        {"tidelock.rebuild", rebuild, false},
              {"tidelock.snapshot", take_snapshot, false}, {"tidelock.snapshot_read", read_snapshot, true},
              {"tidelock.status", take_status, true},

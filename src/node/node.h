@@ -24,6 +24,8 @@ enum {
     NODE_SNAPSHOT_KEEP_BYTES = 512 * 1024 * 1024, /* log kept behind a snapshot, at most */
     NODE_SNAPSHOT_WORK = 200 * 1000 * 1000,       /* instructions after a snapshot that wait for no more log */
     NODE_SNAPSHOT_PADDED = 256 * 1024 * 1024,     /* bytes of the disk that the log after a snapshot may take */
+    NODE_PAST_BYTES = 512 * 1024 * 1024,          /* that the past takes by default, */
+    NODE_PAST_SNAPSHOTS = 4,                      /* or as much as so many snapshots */
     NODE_SNAPSHOT_REST_MS = 2000, /* without a new entry, after which a shorter log is worth a snapshot */
     NODE_DRAIN_MS = 5000,         /* at SIGTERM: time for requests in progress */
     /* if a member's machine acknowledges nothing for this long, its link is dialled again */

@@ -24,6 +24,8 @@
 #include "replica/shared/digests.h"
 #include "replica/snapshot/backup.h"
 #include "replica/snapshot/check.h"
+#include "replica/snapshot/files.h"
+#include "replica/snapshot/past.h"
 #include "replica/snapshot/receive.h"
 #include "replica/snapshot/take.h"
 #include "replica/snapshot/send.h"
@@ -61,17 +63,36 @@ static void written(struct replica *replica, const struct log_job *job)
     }
 }
 
+/* Handles the jobs whose failure does not fail the log. False: this is another one. */
+static bool log_done_aside(struct replica *replica, struct log_job *job)
+{
+    switch (job->type) {
+    case LOG_JOB_COMPACT:
+    case LOG_JOB_MEASURE:
+        compact_done(replica, job);
+        break;
+    case LOG_JOB_LOOK:
+        compact_looked(replica, job);
+        break;
+    case LOG_JOB_KEEP:
+        snapshot_kept(replica, job);
+        break;
+    case LOG_JOB_PAST:
+    case LOG_JOB_LOCATE:
+        past_log_done(replica, job);
+        break;
+    default:
+        return false;
+    }
+    snapshot_trim_past(replica, &job->room);
+    return true;
+}
+
 void replica_log_done(struct replica *replica, struct log_job *job, struct replica_time now)
 {
     replica->now = now;
     replica->log_jobs--;
-    if (job->type == LOG_JOB_COMPACT || job->type == LOG_JOB_MEASURE) {
-        compact_done(replica, job);
-        log_job_free(job);
-        return;
-    }
-    if (job->type == LOG_JOB_LOOK) {
-        compact_looked(replica, job);
+    if (log_done_aside(replica, job)) {
         log_job_free(job);
         return;
     }
@@ -137,6 +158,9 @@ static void done_aside(struct replica *replica, struct machine_job *job)
     case MACHINE_JOB_LOOK:
         replica->digests.looking = false;
         digest_at(replica, job->index, job->found ? &job->digest : NULL);
+        break;
+    case MACHINE_JOB_PAST:
+        past_machine_done(replica, job);
         break;
     case MACHINE_JOB_SKIP:
         skip_told(replica);
@@ -227,6 +251,10 @@ void replica_snapshot_done(struct replica *replica, struct snapshot_job *job, st
             snapshot_send_piece(replica, job);
         else
             backup_piece(replica, job);
+        break;
+    case SNAPSHOT_JOB_PAST_LOG:
+    case SNAPSHOT_JOB_PAST_SNAPSHOT:
+        past_file_done(replica, job);
         break;
     case SNAPSHOT_JOB_BUILD:
     case SNAPSHOT_JOB_WRITE:

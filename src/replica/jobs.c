@@ -71,6 +71,18 @@ static void run_write(struct log_job *job, struct storage *storage, struct disk 
         snprintf(job->why, sizeof job->why, "%s", storage_why(storage));
 }
 
+static void run_past(struct log_job *job, struct storage *storage)
+{
+    bool done = true;
+    if (job->type == LOG_JOB_KEEP)
+        done = storage_keep_snapshot(storage, job->last);
+    else if (job->type == LOG_JOB_LOCATE)
+        done = storage_locate(storage, job->first, job->last, job->bytes_max, job->span);
+    else
+        job->got = storage_pack_past(storage, &job->records, &job->snapshots);
+    job->status = done ? STATUS_OK : STATUS_NOT_FOUND;
+}
+
 void log_job_run(struct log_job *job, struct storage *storage, struct disk *disk)
 {
     switch (job->type) {
@@ -97,6 +109,11 @@ void log_job_run(struct log_job *job, struct storage *storage, struct disk *disk
         job->status = compact_look(&job->room, storage, disk);
         if (job->status == STATUS_NOT_FOUND)
             snprintf(job->why, sizeof job->why, "%s", disk->error(disk));
+        return;
+    case LOG_JOB_KEEP:
+    case LOG_JOB_PAST:
+    case LOG_JOB_LOCATE:
+        run_past(job, storage);
         return;
     case LOG_JOB_LEND:
     case LOG_JOB_OFFER:
@@ -224,6 +241,10 @@ void machine_job_run(struct machine_job *job, struct machine *machine)
         break;
     case MACHINE_JOB_LOOK:
         job->found = machine_digest_at(machine, job->index, &job->digest);
+        break;
+    case MACHINE_JOB_PAST:
+        job->found = machine_digest_at(machine, job->index, &job->digest);
+        machine_pack_skipped(machine, job->index, &job->bytes);
         break;
     case MACHINE_JOB_SKIP:
         (void)machine_skip_part(machine, job->index, job->part);
@@ -422,6 +443,13 @@ void snapshot_job_run(struct snapshot_job *job, struct disk *disk)
     case SNAPSHOT_JOB_READ:
         snapshot_name(name, job->file.index);
         job->status = snapshot_read_piece(disk, name, job->offset, (size_t)job->size, &job->bytes);
+        break;
+    case SNAPSHOT_JOB_PAST_LOG:
+        job->status =
+            past_read(job->reader, disk, job->span, (size_t)job->size, &job->bytes, &job->file.index, &why);
+        break;
+    case SNAPSHOT_JOB_PAST_SNAPSHOT:
+        job->status = past_read_snapshot(disk, job->file.index, job->offset, (size_t)job->size, &job->bytes);
         break;
     case SNAPSHOT_JOB_WRITE:
         job->status = snapshot_write_piece(disk, job->offset, buffer_slice(&job->bytes));

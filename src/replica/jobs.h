@@ -14,6 +14,7 @@
 #include "replica/log/committed.h"
 #include "rows/read_notes.h"
 #include "storage/mend.h"
+#include "storage/past.h"
 #include "storage/snapshot_file.h"
 #include "storage/storage.h"
 #include "wire/message.h"
@@ -29,7 +30,10 @@ enum log_job_type {
     LOG_JOB_LEND,     /* reads from `last` backward: for a peer that mends its log, or for the scrub */
     LOG_JOB_OFFER,    /* gives a peer's records to the damaged log */
     LOG_JOB_CUT_TORN, /* ends the damaged log before its torn last frame */
-    LOG_JOB_REWRITE   /* replaces the damaged log by one that has at least the entry `first` */
+    LOG_JOB_REWRITE,  /* replaces the damaged log by one that has at least the entry `first` */
+    LOG_JOB_KEEP,     /* the snapshot of index `last` becomes a file of the past (storage/past.h) */
+    LOG_JOB_PAST,     /* how far the past reaches: `got` is its base, and its snapshots are added to `records` */
+    LOG_JOB_LOCATE    /* where the entries from `first` on are, for a client */
 };
 
 /* Waiting writes gather in one job, up to so many bytes, which is a frame of the log. So a disk that takes long for
@@ -45,9 +49,13 @@ struct log_room {
     uint64_t snapshot_bytes; /* what the next one will take */
     uint64_t keep_bytes;     /* of the policy, behind a snapshot; 0: no bound */
     bool yields;             /* a leader's snapshot found no room: the log takes no more than it must */
+    bool tends_past;         /* as the policy says */
+    uint64_t past_bytes;     /* that the past may take, if the disk has room */
     /* Answered: */
-    uint64_t after;       /* what entries after the snapshot take */
-    uint64_t due;         /* when they take so much, the next snapshot is due */
+    raft_index past_snapshot; /* not 0: this snapshot of the past is to be removed */
+    bool past_more;           /* more files of the past are to be removed */
+    uint64_t after;           /* what entries after the snapshot take */
+    uint64_t due;             /* when they take so much, the next snapshot is due */
     raft_index gives;     /* not 0: room is scarce, and a snapshot at this entry or later gives log files back */
     uint64_t again;       /* ask again when so much more was written */
     raft_index keep_from; /* entries up to here are too many to be kept behind the snapshot */
@@ -93,6 +101,9 @@ struct log_job {
     bool more; /* set: not all of it was given back yet */
     /* MEASURE, LOOK */
     struct log_room room;
+    /* PAST, LOCATE; `number` is the token of the request */
+    uint32_t snapshots;     /* in `records` */
+    struct past_span *span; /* owned */
     /* LEND, OFFER, REWRITE; they use fields of READ and IDENTITY, too */
     struct mend *mend;          /* the damaged log, borrowed from the replica; NULL: the log is open */
     struct mend_state mended;   /* set, with `mend` */
@@ -116,6 +127,7 @@ enum machine_job_type {
     MACHINE_JOB_SKIP,      /* the entry `index` is to be skipped */
     MACHINE_JOB_SWAP,      /* a machine built from a snapshot replaces the present one */
     MACHINE_JOB_LIVE_READ, /* what the live query `number` has read, at `index`, by a reader: `notes` */
+    MACHINE_JOB_PAST,      /* as LOOK, for `request`; `bytes`: set, machine_pack_skipped */
     MACHINE_JOB_LIVE_END   /* nobody follows the live queries in `bytes` any more: uint32_t each */
 };
 
@@ -178,12 +190,14 @@ enum snapshot_job_type {
     SNAPSHOT_JOB_BUILD, /* SNAPSHOT_IN -> a machine; it must be the file that was offered */
     SNAPSHOT_JOB_FREE,  /* a machine */
     /* on the transfer thread: files, piece by piece */
-    SNAPSHOT_JOB_PUBLISH, /* SNAPSHOT_NEW becomes the one that counts for file.index */
-    SNAPSHOT_JOB_REMOVE,  /* the file `name`; SNAPSHOT_NEW on the snapshot thread, which writes it */
-    SNAPSHOT_JOB_CHECK,   /* whether the next `size` bytes of the file of file.index are as they were written */
-    SNAPSHOT_JOB_READ,    /* a piece of the file of file.index, for a follower */
-    SNAPSHOT_JOB_WRITE,   /* a piece that came, at `offset` of SNAPSHOT_IN */
-    SNAPSHOT_JOB_RESUME   /* how much of SNAPSHOT_IN is whole, if it is the file that is offered */
+    SNAPSHOT_JOB_PUBLISH,  /* SNAPSHOT_NEW becomes the one that counts for file.index */
+    SNAPSHOT_JOB_REMOVE,   /* the file `name`; SNAPSHOT_NEW on the snapshot thread, which writes it */
+    SNAPSHOT_JOB_CHECK,    /* whether the next `size` bytes of the file of file.index are as they were written */
+    SNAPSHOT_JOB_READ,     /* a piece of the file of file.index, for a follower */
+    SNAPSHOT_JOB_WRITE,    /* a piece that came, at `offset` of SNAPSHOT_IN */
+    SNAPSHOT_JOB_PAST_LOG, /* at most `size` bytes of the records of `span`; file.index: set, the last one */
+    SNAPSHOT_JOB_PAST_SNAPSHOT, /* as READ, for a client; the file may be of the past */
+    SNAPSHOT_JOB_RESUME         /* how much of SNAPSHOT_IN is whole, if it is the file that is offered */
 };
 
 struct snapshot_job {
@@ -204,6 +218,9 @@ struct snapshot_job {
     uint64_t offset;     /* READ, WRITE; RESUME: set */
     uint64_t size;       /* READ: at most so many bytes; CHECK */
     struct buffer bytes; /* WRITE; READ: set */
+    /* PAST_LOG */
+    struct past_reader *reader; /* borrowed from the replica */
+    struct past_span *span;     /* owned */
     /* CHECK: how far it is */
     struct snapshot_scrub scrub;
 };

@@ -140,6 +140,9 @@ struct replica_snapshots {
     uint64_t scrub_rate;  /* bytes a second at which the newest file is read again; 0: only when it is suspected */
     uint64_t scrub_ms;    /* between the beginnings of two such passes, at least */
     bool zstd;
+    bool tends_past;         /* it looks for files of the past (storage/past.h), and removes what is too much */
+    uint64_t past_bytes;     /* that these may take; 0: none are kept */
+    uint64_t past_snapshots; /* or as much as so many snapshots take, if that is more */
 };
 
 struct replica_recovered; /* replica/log/startup.h */
@@ -290,6 +293,11 @@ void replica_request_rebuild(struct replica *replica, uint64_t client, uint32_t 
 enum { REPLICA_PIECE_BYTES = 1024 * 1024 };
 void replica_request_piece(struct replica *replica, uint64_t client, raft_index index, uint64_t offset,
                            uint64_t bytes, uint32_t timeout_ms, struct replica_time now);
+
+/* Begins tidelock.past, tidelock.past_log, tidelock.past_snapshot or tidelock.past_digest, by the name of `request`.
+ * lua/help/protocol.md has their arguments and answers. A parked node answers them, too. */
+void replica_request_past(struct replica *replica, uint64_t client, const struct request *request,
+                          struct replica_time now);
 
 /* Begins tidelock.tamper, of test builds: memory of about the row of this rank rots. Its answer is a map {row}. */
 void replica_request_rot(struct replica *replica, uint64_t client, uint64_t rank, struct replica_time now);

@@ -549,6 +549,12 @@ bool tree_change(const struct tree *tree, tree_mark at, struct slice *key, struc
     return give_old(change->before, before);
 }
 
+bool tree_change_after(const struct tree *tree, tree_mark at, struct slice *after)
+{
+    CHECK(at < tree->changes_count);
+    return give_old(tree->changes[at].after, after);
+}
+
 void tree_rollback(struct tree *tree, tree_mark mark)
 {
     CHECK(mark <= tree->changes_count);

@@ -94,6 +94,9 @@ void tree_rollback(struct tree *tree, tree_mark mark);
  * previous value. Returns false if the row was new. Both are borrowed until the entry ends or is rolled back. */
 bool tree_change(const struct tree *tree, tree_mark at, struct slice *key, struct slice *before);
 
+/* Gives the value that this change left, borrowed in the same way. Returns false if it removed the row. */
+bool tree_change_after(const struct tree *tree, tree_mark at, struct slice *after);
+
 /* Ends an entry: keeps its changes and empties the undo list. No cursor may be open. */
 void tree_commit(struct tree *tree);
 

@@ -75,4 +75,8 @@ enum status disk_posix_open(const char *path, bool create, bool lock, struct dis
  * as usual. */
 void disk_posix_scratch(struct disk *disk);
 
+/* Makes a disk on which every name is the same file with these bytes, borrowed until the disk is freed. It has only open,
+ * close, read_at, size, error and free. */
+struct disk *disk_of_bytes(struct slice bytes);
+
 #endif

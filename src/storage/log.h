@@ -28,7 +28,8 @@
  * Compaction renames or removes the oldest segments, and syncs the directory after each one, so a crash leaves no gap.
  * The remaining segments can be read alone: they begin after the base of the first one. If one of their cut frames cuts
  * below that base, the end of the cut becomes the base, because nothing below it was needed. A free file keeps its old
- * header until it becomes the spare. By then its old name is durably gone.
+ * header until it becomes the spare. By then its old name is durably gone. A segment may be kept as a file of the past
+ * first (storage/past.h).
  *
  * Recovery reads all segments. The log ends where the next frame should be but is not valid. This must be in the last
  * segment, and no valid frame may follow. The place was never written, or a frame is torn: storage/last_frame.h tells

@@ -92,8 +92,11 @@ static bool see_record(void *context, const char *file, uint64_t offset, const s
 /* Begins a segment that has no frames yet. */
 static enum status begin(struct storage *storage, const struct log_end *end)
 {
-    enum status status = end->headless && end->next ? tail_resume(&storage->tail, end, &storage->written)
-                                                    : tail_roll(&storage->tail, 0, &storage->written);
+    const bool resumes = end->headless && end->next;
+    enum status status =
+        resumes ? tail_resume(&storage->tail, end, &storage->written) : storage_finish_spare(storage, 0);
+    if (status == STATUS_OK && !resumes)
+        status = tail_roll(&storage->tail, &storage->written);
     if (status == STATUS_OK)
         index_add_segment(&storage->index, &storage->tail.segment);
     return status;
@@ -147,6 +150,7 @@ static void close_all(struct storage *storage)
         vote_file_close(disk, &storage->vote);
     tail_close(&storage->tail);
     index_close(&storage->index);
+    mem_free(storage->past.list);
     chains_close(&storage->chains);
     mem_free(storage->frame);
     mem_free(storage);

@@ -4,6 +4,7 @@
 
 #include "storage/chains.h"
 #include "storage/index.h"
+#include "storage/past_files.h"
 #include "storage/tail.h"
 #include "storage/vote_file.h"
 
@@ -13,6 +14,8 @@ struct storage {
     struct vote_file vote;
     struct tail tail; /* the current segment */
     struct log_index index;
+    struct past_files past;
+    bool keeps_past;
     struct chains chains;        /* from recovery, until storage_take_chains */
     struct storage_base written; /* the last entry in written frames: a new segment follows it */
     bool marked;
@@ -35,5 +38,11 @@ enum status storage_read_all(struct storage *storage, raft_index first, raft_ind
 
 /* Reads the term and chain of an entry from disk. `index` is the base's, or that of an entry in the log. */
 enum status storage_chain_at(struct storage *storage, raft_index index, struct storage_base *at) MUST_USE;
+
+/* Makes the oldest segment a file of the past; the caller syncs the directory. False: it is as it was. */
+bool storage_keep_segment(struct storage *storage);
+
+/* Works like tail_finish_spare. If the disk is full, removes the files of the past, and tries again. */
+enum status storage_finish_spare(struct storage *storage, uint64_t need) MUST_USE;
 
 #endif

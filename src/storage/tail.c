@@ -128,10 +128,8 @@ static enum status begin_segment(struct tail *tail, struct disk_file *file, cons
     return status;
 }
 
-enum status tail_roll(struct tail *tail, uint64_t need, const struct storage_base *base)
+enum status tail_finish_spare(struct tail *tail, uint64_t need)
 {
-    struct disk *disk = tail->disk;
-    char name[DISK_NAME_MAX];
     bool more = true;
     enum status status = STATUS_OK;
     uint64_t bytes = need + 2 * DISK_BLOCK_BYTES; /* for the header and the next frame */
@@ -139,15 +137,20 @@ enum status tail_roll(struct tail *tail, uint64_t need, const struct storage_bas
         bytes = tail->segment_bytes;
     while (more && status == STATUS_OK)
         status = tail_prepare(tail, bytes, &more);
-    if (status != STATUS_OK)
-        return status;
+    return status;
+}
+
+enum status tail_roll(struct tail *tail, const struct storage_base *base)
+{
+    struct disk *disk = tail->disk;
+    char name[DISK_NAME_MAX];
     struct segment next = {.number = tail->segment.number + 1,
                            .salt = prng_next(&tail->prng),
                            .bytes = tail->spare_bytes,
                            .base = *base,
                            .reused = tail->spare_reused};
     segment_name(name, next.number);
-    status = disk->rename(disk, spare_name, name);
+    enum status status = disk->rename(disk, spare_name, name);
     if (status == STATUS_OK && !PLANTED_BUG(use_segment_before_name_is_durable))
         status = disk->sync_directory(disk);
     if (status == STATUS_OK && tail->file != NULL)
@@ -232,6 +235,21 @@ enum status tail_give_back(struct tail *tail, uint64_t number, uint64_t bytes, b
     if (status == STATUS_OK)
         tail_note_synced(tail);
     return status;
+}
+
+bool tail_take_free(struct tail *tail, const char *name, uint64_t number, uint64_t bytes)
+{
+    struct disk *disk = tail->disk;
+    char other[DISK_NAME_MAX];
+    free_name(other, number);
+    if (tail->free_count >= TAIL_FREE_MAX || bytes != tail->segment_bytes ||
+        disk->rename(disk, name, other) != STATUS_OK)
+        return false;
+    if (disk->sync_directory(disk) == STATUS_OK)
+        tail->free[tail->free_count++] = number;
+    else
+        (void)disk->remove(disk, other);
+    return true;
 }
 
 void tail_note_synced(struct tail *tail)

@@ -38,9 +38,12 @@ enum status tail_zero(struct disk *disk, struct disk_file *file, uint64_t offset
  * which frees its disk space. */
 enum status tail_prepare(struct tail *tail, uint64_t bytes, bool *more) MUST_USE;
 
-/* Begins a new segment after `base`, with room for a frame of `need` bytes. Renames the spare, syncs the directory,
- * writes a next frame to the old segment, and writes the new header. */
-enum status tail_roll(struct tail *tail, uint64_t need, const struct storage_base *base) MUST_USE;
+/* Extends the spare to a whole segment, with room for a frame of `need` bytes. */
+enum status tail_finish_spare(struct tail *tail, uint64_t need) MUST_USE;
+
+/* Makes the finished spare a new segment after `base`. Renames it, syncs the directory, writes a next frame to the old
+ * segment, and writes the new header. */
+enum status tail_roll(struct tail *tail, const struct storage_base *base) MUST_USE;
 
 /* Call this after a scan whose last frame is a next frame for a segment without a header (end->next, end->headless).
  * Writes that header. */
@@ -56,6 +59,10 @@ enum status tail_drop_free(struct tail *tail) MUST_USE;
  * *gone: the segment's name is gone, so do not read it again, whatever the status. OK: this is durable. Otherwise sync
  * the directory before the next call. */
 enum status tail_give_back(struct tail *tail, uint64_t number, uint64_t bytes, bool *gone) MUST_USE;
+
+/* Makes a free file of `name`, which was the segment `number`, and has `bytes` bytes. False: it is not wanted, and is as it
+ * was. */
+bool tail_take_free(struct tail *tail, const char *name, uint64_t number, uint64_t bytes);
 
 /* Call this after a directory sync that makes up for one that failed in tail_give_back. The file can be reused then. */
 void tail_note_synced(struct tail *tail);

@@ -121,6 +121,23 @@ uint64_t entry_chain(struct slice record, uint64_t previous_chain)
     return chain;
 }
 
+bool entry_follow(struct entry_run *run, struct slice records, raft_index upto)
+{
+    struct entry entry;
+    for (run->bytes = 0; run->bytes < records.size && run->last < upto; run->bytes += entry.size) {
+        const struct slice rest = slice_make(records.data + run->bytes, records.size - run->bytes);
+        if (entry_decode(rest, &entry) != STATUS_OK || entry.index != run->last + 1 ||
+            (run->chained && entry_chain(slice_make(rest.data, entry.size), run->chain) != entry.chain))
+            return false;
+        if (entry.kind == ENTRY_SKIP && run->skips != NULL)
+            buffer_append(run->skips, entry.payload.data, entry.payload.size);
+        run->last = entry.index;
+        run->chain = entry.chain;
+        run->chained = true;
+    }
+    return true;
+}
+
 const char *entry_kind_name(uint8_t kind)
 {
     static const char *const names[ENTRY_KINDS] = {

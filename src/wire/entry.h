@@ -75,6 +75,19 @@ enum status entry_peek(struct slice bytes, struct entry *entry) MUST_USE;
  * the successor. */
 uint64_t entry_chain(struct slice record, uint64_t previous_chain);
 
+/* Records that follow each other, as far as they were checked. */
+struct entry_run {
+    raft_index last;
+    uint64_t chain; /* of that entry, if `chained` */
+    bool chained;
+    size_t bytes;         /* of the records that the last call has passed */
+    struct buffer *skips; /* gets the payloads of entries SKIP; may be NULL */
+};
+
+/* Passes the records up to the entry `upto`, and checks crc, index and chain of each. False: the one after run->last
+ * is damaged, or is not its successor. */
+bool entry_follow(struct entry_run *run, struct slice records, raft_index upto);
+
 /* Returns a word for the kind: "command"; "unknown" for other numbers. Static memory. */
 const char *entry_kind_name(uint8_t kind);
 

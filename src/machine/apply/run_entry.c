@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
+#include "machine/apply/changes.h"
 #include "machine/apply/failures.h"
 #include "machine/apply/refused.h"
 #include "machine/apply/session.h"
@@ -148,9 +149,12 @@ enum vm_outcome machine_run_part(struct machine *machine, const char *what, mach
         LOG(LOG_WARN, "machine", "%s is skipped at entry %llu", what, (unsigned long long)machine->entry->index);
         return VM_OK;
     }
+    const tree_mark from = tree_savepoint(machine->tree);
     machine_begin(machine, machine->entry, machine->parts, NULL);
     enum vm_outcome outcome = call(machine->vm, context, &result);
     vm_end(machine->vm);
+    if (machine->changes != NULL)
+        changes_note_part(machine, what, from);
     if (outcome != VM_PARK)
         machine_hash_answer(machine, outcome, buffer_slice(&result));
     if (outcome == VM_REFUSED) {

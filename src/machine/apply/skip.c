@@ -52,6 +52,33 @@ bool machine_skip_part(struct machine *machine, raft_index index, uint64_t part)
     return true;
 }
 
+void machine_pack_skipped(struct machine *machine, raft_index after, struct buffer *out)
+{
+    struct tree_cursor *cursor = row_cursor(machine->tree, HOST_COUNTERS, slice_text("skipped"));
+    struct key_reader reader = {0};
+    struct buffer list = {0};
+    struct slice key;
+    struct slice value;
+    uint32_t count = 0;
+    while (tree_cursor_next(cursor, &key, &value)) {
+        struct key_element index;
+        struct key_element part;
+        reader.rest = row_key(key);
+        if (!key_pass(&reader.rest) || key_read(&reader, &index) != STATUS_OK || index.type != KEY_NUMBER ||
+            index.number <= (double)after)
+            continue;
+        pack_array(&list, 2);
+        pack_number(&list, index.number);
+        pack_number(&list, key_read(&reader, &part) == STATUS_OK && part.type == KEY_NUMBER ? part.number : 0);
+        count++;
+    }
+    tree_cursor_close(cursor);
+    pack_array(out, count);
+    buffer_append(out, list.data, list.size);
+    buffer_close(&list);
+    buffer_close(&reader.scratch);
+}
+
 /* Whether this entry, the next one, is to be skipped. That becomes a fact of the state, also where it is only a part of
  * it. */
 bool skip_is_next(struct machine *machine, raft_index index)

@@ -2,6 +2,7 @@
  * into it. See machine/machine_private.h. */
 #include "base/check.h"
 #include "base/memory.h"
+#include "machine/apply/changes.h"
 #include "machine/apply/limits.h"
 #include "machine/apply/live.h"
 #include "machine/membership/membership_private.h"
@@ -35,6 +36,7 @@ struct machine *machine_new_empty(const struct machine_options *options)
 void machine_free(struct machine *machine)
 {
     CHECK(machine->frozen == NULL);
+    changes_free(machine);
     membership_free(machine->membership);
     vm_forget_waiting(machine->vm);
     vm_free(machine->vm);

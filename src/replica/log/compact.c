@@ -9,6 +9,9 @@
  * snapshot (at least LAG_BYTES_LEAST). So a follower that fetches the snapshot faster than half the rate of writes
  * finds the entries after it. A slower one gets one newer snapshot after the other.
  *
+ * The past (storage/past.h) counts as free space for that share. It may take a quarter of what would be free without
+ * it, beyond the next snapshot and two segments. So it shrinks as the disk fills, and is gone before room is scarce.
+ *
  * If there is no room for one more snapshot, or a leader's found none, the log keeps no entries behind the newest one,
  * and a snapshot is due as soon as it gives a file of the log back.
  * Before its disk is full, a node stops taking entries. A leader then refuses commands; a follower answers as to a
@@ -58,12 +61,31 @@ static void find_room(struct log_room *room, const struct storage_files *files, 
     room->reserve = next + room->snapshot_bytes / 4 + snapshot_reserve(volume);
 }
 
-enum status compact_look(struct log_room *room, const struct storage *storage, struct disk *disk)
+/* Asks the volume for its space, after the past has given up what it may not take. `lists`: the files of the past are
+ * looked for even if the disk has much room; the first measurement leaves that out, because a start waits for it. */
+static enum status find_space(struct log_room *room, struct storage *storage, struct disk *disk, bool lists,
+                              uint64_t *free, uint64_t *volume)
 {
-    const struct storage_files files = storage_files(storage);
+    const enum status status = disk->space(disk, free, volume);
+    if (status != STATUS_OK || !room->tends_past)
+        return status;
+    const uint64_t needed = room->snapshot_bytes + room->snapshot_bytes / 4 +
+                            2 * (snapshot_reserve(*volume) + storage_files(storage).segment);
+    const bool is_short = *free < 2 * needed || room->yields;
+    const uint64_t without = *free + storage_past_bytes(storage, lists || is_short);
+    const uint64_t allowed =
+        room->yields || without < 2 * needed ? 0 : least(room->past_bytes, (without - needed) / 4);
+    storage_keep_past(storage, allowed > 0);
+    room->past_more = storage_trim_past(storage, allowed, is_short, &room->past_snapshot);
+    return is_short ? disk->space(disk, free, volume) : STATUS_OK;
+}
+
+enum status compact_look(struct log_room *room, struct storage *storage, struct disk *disk)
+{
     uint64_t free = 0;
     uint64_t volume = 0;
-    const enum status status = disk->space(disk, &free, &volume);
+    const enum status status = find_space(room, storage, disk, true, &free, &volume);
+    const struct storage_files files = storage_files(storage);
     if (status == STATUS_OK)
         find_room(room, &files, free, volume, room->snapshot_bytes + snapshot_reserve(volume));
     return status;
@@ -71,14 +93,14 @@ enum status compact_look(struct log_room *room, const struct storage *storage, s
 
 enum status compact_measure(struct log_room *room, struct storage *storage, struct disk *disk)
 {
-    const struct storage_files files = storage_files(storage);
     uint64_t free = 0;
     uint64_t volume = 0;
-    enum status status = disk->space(disk, &free, &volume);
+    enum status status = find_space(room, storage, disk, false, &free, &volume);
     if (status != STATUS_OK)
         return status;
+    const struct storage_files files = storage_files(storage);
     const uint64_t next = room->snapshot_bytes + snapshot_reserve(volume);
-    const uint64_t all = free + files.held + files.idle + files.spare;
+    const uint64_t all = free + files.held + files.idle + files.spare + storage_past_bytes(storage, false);
     const uint64_t share = most(all > next ? all - next : 0, all / 8);
     const uint64_t keep = least(room->keep_bytes != 0 ? room->keep_bytes : UINT64_MAX, share / 4);
     const uint64_t lag = least(most(2 * room->snapshot_bytes, LAG_BYTES_LEAST), share / 2);
@@ -176,6 +198,19 @@ static uint64_t next_bytes(const struct replica *replica)
     return most(newest(replica)->bytes, unknown ? 0 : replica->machine.bytes);
 }
 
+/* Returns what the log thread needs to know to divide the room. */
+static struct log_room ask_room(const struct replica *replica)
+{
+    const struct replica_snapshots *policy = &replica->snapshots.policy;
+    const uint64_t past = most(policy->past_bytes, policy->past_snapshots * newest(replica)->bytes);
+    return (struct log_room){.snapshot = newest(replica)->index,
+                             .snapshot_bytes = next_bytes(replica),
+                             .keep_bytes = policy->keep_bytes,
+                             .yields = yields(replica),
+                             .tends_past = policy->tends_past,
+                             .past_bytes = replica->snapshots.take.no_room ? 0 : past};
+}
+
 static void measure(struct replica *replica)
 {
     struct keeping *keeping = &replica->snapshots.keeping;
@@ -183,10 +218,7 @@ static void measure(struct replica *replica)
         return;
     struct log_job *job = mem_zalloc(1, sizeof *job);
     job->type = LOG_JOB_MEASURE;
-    job->room = (struct log_room){.snapshot = newest(replica)->index,
-                                  .snapshot_bytes = next_bytes(replica),
-                                  .keep_bytes = replica->snapshots.policy.keep_bytes,
-                                  .yields = yields(replica)};
+    job->room = ask_room(replica);
     keeping->measuring = true;
     keeping->written = 0;
     log_submit(replica, job);
@@ -227,7 +259,7 @@ void replica_look_at_room(struct replica *replica)
         return;
     struct log_job *job = mem_zalloc(1, sizeof *job);
     job->type = LOG_JOB_LOOK;
-    job->room.snapshot_bytes = next_bytes(replica);
+    job->room = ask_room(replica);
     keeping->looking = true;
     log_submit(replica, job);
 }

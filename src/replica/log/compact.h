@@ -14,8 +14,8 @@ struct replica;
  * wait to be used again if a snapshot needs their room. OK, IO. */
 enum status compact_measure(struct log_room *room, struct storage *storage, struct disk *disk) MUST_USE;
 
-/* Runs a LOG_JOB_LOOK: finds only `held`, `room` and `reserve`, and changes nothing. OK, IO. */
-enum status compact_look(struct log_room *room, const struct storage *storage, struct disk *disk) MUST_USE;
+/* Runs a LOG_JOB_LOOK: finds only `held`, `room` and `reserve`, and removes nothing but files of the past. OK, IO. */
+enum status compact_look(struct log_room *room, struct storage *storage, struct disk *disk) MUST_USE;
 
 /* After a LOOK job. */
 void compact_looked(struct replica *replica, const struct log_job *job);

@@ -60,6 +60,10 @@ size_t replica_rest(struct replica *replica)
     const size_t before = replica->cache.bytes;
     forget_read(replica, replica->cache.bytes_max / REST_PART);
     chains_forget(&replica->chains, replica->snapshots.compacted);
+    if (replica->snapshots.past.jobs == 0) {
+        past_reader_free(replica->snapshots.past.reader);
+        replica->snapshots.past.reader = NULL;
+    }
     return before - replica->cache.bytes;
 }
 

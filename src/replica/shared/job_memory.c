@@ -26,6 +26,7 @@ void log_job_free(struct log_job *job)
     mem_free(job->pinned);
     buffer_close(&job->records);
     buffer_close(&job->bundles);
+    mem_free(job->span);
     mem_free(job);
 }
 
@@ -56,6 +57,7 @@ void snapshot_job_free(struct snapshot_job *job)
     if (job->machine != NULL)
         machine_free(job->machine);
     snapshot_scrub_close(&job->scrub);
+    mem_free(job->span);
     buffer_close(&job->configuration);
     buffer_close(&job->bytes);
     mem_free(job);

@@ -51,6 +51,7 @@ struct taking {
     uint64_t work;        /* snapshots.work when it was frozen */
     uint64_t stamp_ms;    /* cluster time at its index */
     uint32_t failures;    /* in a row */
+    bool no_room;         /* the last one found the disk full */
     uint64_t not_before;  /* boot_ms of the next attempt */
     uint32_t stretch;     /* thousandths by which thresholds are exceeded; drawn anew for each snapshot */
     raft_index asked_for; /* a request waits for a snapshot that includes this entry */
@@ -95,6 +96,12 @@ struct backup {
     size_t jobs;         /* READ jobs that are out */
 };
 
+/* Clients read the past (past.c). */
+struct past_reads {
+    struct past_reader *reader; /* for the transfer thread; NULL: not needed lately */
+    size_t jobs;                /* that are out */
+};
+
 /* The newest file is read again (check.c). */
 struct checking {
     struct snapshot_scrub scrub; /* the pass, while no job has it */
@@ -135,6 +142,7 @@ struct snapshots {
     struct taking take;
     struct receiving receive;
     struct backup backup;
+    struct past_reads past;
     struct keeping keeping;
     struct checking check;
     /* Files that the start could not use; 0: none. They go when another snapshot counts. */

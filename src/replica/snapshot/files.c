@@ -6,7 +6,10 @@
 
 #include "base/memory.h"
 #include "base/planted_bug.h"
+#include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
+
+enum { TRIM_JOBS_MAX = 8 };
 
 /* One thread writes SNAPSHOT_NEW and removes it: a removal that came late would take the next attempt's file. */
 static bool is_for_snapshots(const struct snapshot_job *job)
@@ -49,6 +52,44 @@ static bool is_read(const struct replica *replica, raft_index index)
     return backup->index == index && replica->now.boot_ms < backup->held_until;
 }
 
+static void remove_published(struct replica *replica, raft_index index)
+{
+    char name[DISK_NAME_MAX];
+    snapshot_name(name, index);
+    snapshot_remove_file(replica, name);
+}
+
+/* Makes a snapshot a file of the past, or removes it. */
+static void retire(struct replica *replica, raft_index index)
+{
+    if (replica->snapshots.policy.past_bytes == 0) {
+        remove_published(replica, index);
+        return;
+    }
+    struct log_job *job = mem_zalloc(1, sizeof *job);
+    job->type = LOG_JOB_KEEP;
+    job->last = index;
+    log_submit(replica, job);
+}
+
+void snapshot_kept(struct replica *replica, const struct log_job *job)
+{
+    if (job->status != STATUS_OK)
+        remove_published(replica, job->last);
+}
+
+void snapshot_trim_past(struct replica *replica, const struct log_room *room)
+{
+    char name[DISK_NAME_MAX];
+    if (room->past_snapshot != 0) {
+        past_snapshot_name(name, room->past_snapshot);
+        snapshot_remove_file(replica, name);
+    }
+    /* The transfer thread's queue is bounded, and removing takes its time. The next look goes on. */
+    if (room->past_more && replica->snapshots.jobs < TRIM_JOBS_MAX)
+        replica_look_at_room(replica);
+}
+
 void snapshot_clean(struct replica *replica)
 {
     struct snapshots *snapshots = &replica->snapshots;
@@ -58,9 +99,7 @@ void snapshot_clean(struct replica *replica)
             snapshots->files[kept++] = snapshots->files[i];
             continue;
         }
-        char name[DISK_NAME_MAX];
-        snapshot_name(name, snapshots->files[i].index);
-        snapshot_remove_file(replica, name);
+        retire(replica, snapshots->files[i].index);
     }
     snapshots->files_count = kept;
 }

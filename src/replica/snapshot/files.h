@@ -11,4 +11,10 @@ void snapshot_remove_file(struct replica *replica, const char *name);
 /* Removes those files that are neither the newest nor being read by a follower or a client. */
 void snapshot_clean(struct replica *replica);
 
+/* After a KEEP job: removes the snapshot if it was not kept. */
+void snapshot_kept(struct replica *replica, const struct log_job *job);
+
+/* After a MEASURE or LOOK job: removes what it has left of the past, and has it go on. */
+void snapshot_trim_past(struct replica *replica, const struct log_room *room);
+
 #endif

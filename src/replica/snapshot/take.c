@@ -313,6 +313,7 @@ void snapshot_take_written(struct replica *replica, const struct snapshot_job *j
 {
     struct taking *take = &replica->snapshots.take;
     thaw(replica);
+    take->no_room = job->status == STATUS_NO_SPACE;
     if (job->status != STATUS_OK || take->drop) {
         digest_want(replica, 0, (struct hash128){0});
         if (job->status == STATUS_OK)

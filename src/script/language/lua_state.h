@@ -128,6 +128,7 @@ struct vm {
     const struct test_hooks *test_hooks; /* NULL on a node */
     unsigned instruments;                /* enum instrument_flags */
     struct row_copies *row_copies;       /* NULL: copies are not watched */
+    struct write_notes *write_notes;     /* NULL: writes were never noted */
 };
 
 /* The vm of a state: a few instructions. */

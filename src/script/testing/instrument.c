@@ -9,6 +9,7 @@
 #include "script/host/index.h"
 #include "script/host/vm_private.h"
 #include "script/testing/row_copies.h"
+#include "script/testing/write_notes.h"
 #include "state/key.h"
 #include "wire/pack.h"
 
@@ -103,6 +104,7 @@ static void begin(struct vm *vm, bool querying)
         litter(vm);
     if (vm->row_copies != NULL)
         row_copies_begin(vm, querying);
+    write_notes_begin(vm);
 }
 
 static void give_copy(lua_State *L, struct slice key, const char *map)
@@ -116,19 +118,37 @@ static void give_copy(lua_State *L, struct slice key, const char *map)
         row_copies_watch(L, key, map);
 }
 
+static void note_write(struct vm *vm, struct slice key)
+{
+    row_copies_note_write(vm, key);
+    write_notes_write(vm, key);
+}
+
+static void note_line(lua_State *L, void *debug)
+{
+    write_notes_line(L, debug);
+    row_copies_note_line(L, debug);
+}
+
+static const struct test_hooks hooks = {.begin = begin,
+                                        .end = row_copies_end,
+                                        .mark = row_copies_mark,
+                                        .undo = row_copies_undo,
+                                        .take_arguments = take_arguments,
+                                        .give_copy = give_copy,
+                                        .note_write = note_write,
+                                        .note_use = row_copies_note_use,
+                                        .note_nothing = row_copies_note_nothing,
+                                        .note_line = note_line,
+                                        .free = row_copies_free};
+
+void vm_note_writes(struct vm *vm, bool on)
+{
+    write_notes_switch(vm, on, &hooks);
+}
+
 void vm_set_instruments(struct vm *vm, unsigned flags)
 {
-    static const struct test_hooks hooks = {.begin = begin,
-                                            .end = row_copies_end,
-                                            .mark = row_copies_mark,
-                                            .undo = row_copies_undo,
-                                            .take_arguments = take_arguments,
-                                            .give_copy = give_copy,
-                                            .note_write = row_copies_note_write,
-                                            .note_use = row_copies_note_use,
-                                            .note_nothing = row_copies_note_nothing,
-                                            .note_line = row_copies_note_line,
-                                            .free = row_copies_free};
     vm->instruments = flags;
     if ((flags & INSTRUMENT_ROW_COPIES) != 0)
         row_copies_open(vm);

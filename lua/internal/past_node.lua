@@ -1,0 +1,91 @@
+-- internal/past_node.lua: reads the past from a running node, for internal/past.lua. internal/native/past.lua does the same for a directory.
+local wire, native = require 'tidelock.wire', require 'internal.native.past'
+
+local past_node, methods = {}, {}
+methods.__index = methods
+
+local PIECE_BYTES, READY_MS = 1024 * 1024, 1000
+
+function past_node.new(client) return setmetatable({ client = client }, methods) end
+
+function methods:close() self.ahead = nil end
+
+-- Sends a request whose answer is read later, so that the node works while this process does. Another request of the client drops it.
+local function ask_ahead(self, name, args)
+  local client, packed = self.client, wire.pack(args)
+  local id, sent = client:post(name, packed, { timeout_ms = math.ceil(client.timeout) }, client.timeout)
+  self.ahead = sent and { id = id, socket = client.socket, request = name .. packed } or nil
+end
+
+local function answer_ahead(self, request)
+  local client, ahead = self.client, self.ahead
+  self.ahead = nil
+  if not ahead or ahead.request ~= request or ahead.id ~= client.id or ahead.socket ~= client.socket then return nil end
+  local got, err, value, index = client:receive(ahead.id, client.now() + client.timeout)
+  if not got then client:close() elseif not err then return value, nil, index end
+end
+
+-- -> the answer, its index; or nil, why
+local function ask(self, name, args)
+  local packed = wire.pack(args)
+  local value, err, index = answer_ahead(self, name .. packed)
+  if not value then value, err, index = self.client:raw(name, packed, {}, true) end
+  self.error = err
+  if value then return select(2, wire.unpack(value)), index end
+  if err.code == 'UNKNOWN_COMMAND' then return nil, 'this node is of a version that does not tell its past: upgrade it, or use --data DIR' end
+  return nil, err.code .. ': ' .. (err.message or '')
+end
+
+-- -> { base, last, node, snapshots = { { index, bytes }, ... } }
+function methods:list()
+  -- Lets a follower catch up with what was acknowledged. A node that cannot still has a past.
+  local client = self.client
+  client:attempt('tidelock.ready', wire.pack {}, { timeout_ms = READY_MS }, client.now() + READY_MS, { again = true })
+  local list, why = ask(self, 'tidelock.past', {})
+  return list, not list and why or nil
+end
+
+-- Returns records from `from` on; '': there are none yet. `upto`: the caller will ask for all up to this index.
+function methods:records(from, bytes, upto)
+  local records, last = ask(self, 'tidelock.past_log', { from, bytes })
+  if not records then return nil, last end
+  if upto and last >= from and last < upto then ask_ahead(self, 'tidelock.past_log', { last + 1, bytes }) end
+  return records
+end
+
+function methods:wait(ms)
+  self.client.sleep(ms)
+  return true
+end
+
+-- Returns the first bytes of a snapshot's file.
+function methods:snapshot_front(index) return ask(self, 'tidelock.past_snapshot', { index, 0, 64 * 1024 }) end
+
+function methods:load(start, options)
+  local file, offset = native.snapshot_file(), 0
+  while offset < start.bytes do
+    local piece, why = ask(self, 'tidelock.past_snapshot', { start.index, offset, PIECE_BYTES })
+    if not piece then return nil, why end
+    if piece == '' then break end
+    offset = offset + #piece
+    if offset < start.bytes then ask_ahead(self, 'tidelock.past_snapshot', { start.index, offset, PIECE_BYTES }) end
+    file:add(piece)
+  end
+  return file:build(start.index, options)
+end
+
+-- Returns the node's digest after an entry; false: it cannot say.
+function methods:digest(index)
+  local told, why = ask(self, 'tidelock.past_digest', { index })
+  if not told then return nil, why end
+  return told.digest ~= '' and told.digest
+end
+
+-- Returns { index, part } of what was skipped after the entry `after`.
+function methods:skipped(after)
+  local told, why = ask(self, 'tidelock.past_digest', { after })
+  if not told then return nil, why end
+  return told.skipped
+end
+
+return past_node

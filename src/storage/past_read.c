@@ -1,0 +1,250 @@
+/* storage/past_read.c - reads old entries without the log's own thread. See storage/past.h. */
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "storage/past_files.h"
+#include "storage/snapshot_file.h"
+#include "wire/pack.h"
+
+enum { SCAN_BYTES = 1024 * 1024, SURVEY_SNAPSHOTS = 16 };
+
+struct past_reader {
+    char scanned[DISK_NAME_MAX]; /* the file of the past whose frames `frames` has; "": none */
+    struct log_index frames;
+    struct log_index log; /* after a survey */
+    struct past_files files;
+    uint8_t *blocks; /* aligned */
+    size_t capacity;
+};
+
+struct past_reader *past_reader_new(void)
+{
+    return mem_zalloc(1, sizeof(struct past_reader));
+}
+
+void past_reader_free(struct past_reader *reader)
+{
+    if (reader == NULL)
+        return;
+    index_close(&reader->frames);
+    index_close(&reader->log);
+    mem_free(reader->files.list);
+    mem_free(reader->blocks);
+    mem_free(reader);
+}
+
+static enum status read_blocks(struct past_reader *reader, struct disk *disk, struct disk_file *file,
+                               uint64_t offset, size_t size, size_t *got)
+{
+    if (size > reader->capacity) {
+        mem_free(reader->blocks);
+        reader->capacity = size;
+        reader->blocks = mem_alloc_aligned(DISK_BLOCK_BYTES, size);
+    }
+    return disk->read_at(disk, file, offset, reader->blocks, size, got);
+}
+
+/* --- finding the frames of a segment ------------------------------------------------------------------------------------- */
+
+/* Adds a frame to an index. False: it cannot follow what the index has. */
+static bool take_frame(struct log_index *index, const struct frame *frame, uint64_t segment, uint64_t offset)
+{
+    const struct storage_base end = {.index = frame->last, .term = frame->last_term, .chain = frame->last_chain};
+    if (!frame_makes_sense(frame) || frame->bytes > FRAME_BYTES_MAX + ENTRY_BYTES_MAX)
+        return false;
+    if (frame->type == FRAME_ENTRIES) {
+        if (frame->first != index->last.index + 1)
+            return false;
+        index_add_place(index, frame, segment, offset);
+        index->last = end;
+    } else if (frame->type == FRAME_CUT && end.index <= index->last.index) {
+        index_cut(index, &end);
+    } else if (frame->type == FRAME_RESET) {
+        index_reset(index, &end);
+    }
+    return true;
+}
+
+/* Adds a segment and its frames to an index, up to the first header that is not whole. past_read checks the records.
+ * *goes_on: the segment ends with a next frame. */
+static enum status scan_file(struct past_reader *reader, struct disk *disk, struct disk_file *file,
+                             struct log_index *index, bool *goes_on)
+{
+    struct segment segment;
+    struct frame frame;
+    uint64_t window = 0;
+    size_t got = 0;
+    enum status status = read_blocks(reader, disk, file, 0, SCAN_BYTES, &got);
+    if (status != STATUS_OK || got < DISK_BLOCK_BYTES || !segment_decode(reader->blocks, &segment) ||
+        segment.base.index > RAFT_NUMBER_MAX ||
+        (index->segments_count > 0 && segment.number != index->oldest + index->segments_count))
+        return status;
+    index_add_segment(index, &segment);
+    uint64_t number = segment.before;
+    for (uint64_t offset = DISK_BLOCK_BYTES; !*goes_on; offset += frame_space(frame.bytes)) {
+        if (offset + DISK_BLOCK_BYTES > window + got) {
+            window = offset;
+            status = read_blocks(reader, disk, file, window, SCAN_BYTES, &got);
+        }
+        if (status != STATUS_OK || got < DISK_BLOCK_BYTES ||
+            !frame_decode(reader->blocks + (offset - window), &frame) || frame.salt != segment.salt ||
+            frame.number != ++number || !take_frame(index, &frame, segment.number, offset))
+            break;
+        *goes_on = frame.type == FRAME_NEXT;
+    }
+    return status;
+}
+
+/* --- records --------------------------------------------------------------------------------------------------------------- */
+
+/* Appends records from the blocks of a span, until one is damaged. Returns the index of the last one. */
+static raft_index take_records(const struct past_span *span, struct slice blocks, size_t bytes,
+                               struct buffer *records)
+{
+    const size_t start = records->size;
+    raft_index last = span->first - 1;
+    for (size_t i = 0; i < span->count; i++) {
+        const size_t begin = (size_t)(span->frames[i].offset - span->frames[0].offset);
+        const size_t end = begin + span->frames[i].bytes;
+        struct entry entry;
+        for (size_t at = begin + FRAME_HEADER_BYTES; last < span->frames[i].last; at += entry.size) {
+            if (last == span->last || end > blocks.size || at >= end)
+                return last;
+            const struct slice rest = slice_make(blocks.data + at, end - at);
+            if (entry_peek(rest, &entry) != STATUS_OK)
+                return last;
+            if (i == 0 && entry.index < span->first)
+                continue;
+            if (entry.index != last + 1 || entry_decode(rest, &entry) != STATUS_OK ||
+                (last >= span->first && records->size - start + entry.size > bytes))
+                return last;
+            buffer_append(records, rest.data, entry.size);
+            last++;
+        }
+    }
+    return last;
+}
+
+static enum status find_frames(struct past_reader *reader, struct disk *disk, struct disk_file *file,
+                               struct past_span *span, size_t bytes)
+{
+    bool goes_on = false;
+    if (strcmp(reader->scanned, span->file) != 0) {
+        reader->scanned[0] = 0;
+        index_close(&reader->frames);
+        const enum status status = scan_file(reader, disk, file, &reader->frames, &goes_on);
+        if (status != STATUS_OK)
+            return status;
+        memcpy(reader->scanned, span->file, sizeof reader->scanned);
+    }
+    (void)past_span_fill(span, &reader->frames, bytes);
+    return STATUS_OK;
+}
+
+enum status past_read(struct past_reader *reader, struct disk *disk, struct past_span *span, size_t bytes,
+                      struct buffer *records, raft_index *last, struct buffer *why)
+{
+    struct disk_file *file = NULL;
+    char text[200];
+    size_t got = 0;
+    enum status status = disk->open(disk, span->file, DISK_DIRECT, &file);
+    if (status == STATUS_OK && span->count == 0)
+        status = find_frames(reader, disk, file, span, bytes);
+    if (status == STATUS_OK && span->count > 0) {
+        const uint64_t end =
+            span->frames[span->count - 1].offset + frame_space(span->frames[span->count - 1].bytes);
+        status =
+            read_blocks(reader, disk, file, span->frames[0].offset, (size_t)(end - span->frames[0].offset), &got);
+    }
+    if (status != STATUS_OK)
+        buffer_append_text(why, disk->error(disk));
+    if (file != NULL)
+        disk->close(disk, file);
+    if (status != STATUS_OK)
+        return status;
+    *last = take_records(span, slice_make(reader->blocks, got), bytes, records);
+    if (*last >= span->first)
+        return STATUS_OK;
+    reader->scanned[0] = 0;
+    snprintf(text, sizeof text, "file %s: entry %llu is damaged; another node may have it", span->file,
+             (unsigned long long)span->first);
+    buffer_append_text(why, text);
+    return STATUS_CORRUPT;
+}
+
+enum status past_read_snapshot(struct disk *disk, raft_index index, uint64_t offset, size_t size,
+                               struct buffer *bytes)
+{
+    char name[DISK_NAME_MAX];
+    snapshot_name(name, index);
+    const enum status status = snapshot_read_piece(disk, name, offset, size, bytes);
+    past_snapshot_name(name, index);
+    return status != STATUS_NOT_FOUND ? status : snapshot_read_piece(disk, name, offset, size, bytes);
+}
+
+/* --- a directory ----------------------------------------------------------------------------------------------------------- */
+
+static enum status survey_log(struct past_reader *reader, struct disk *disk)
+{
+    struct segment_numbers numbers = {0};
+    char name[DISK_NAME_MAX];
+    bool goes_on = true;
+    enum status status = segment_list(disk, "log-", &numbers);
+    for (size_t i = 0; i < numbers.count && goes_on && status == STATUS_OK; i++) {
+        struct disk_file *file = NULL;
+        goes_on = false;
+        segment_name(name, numbers.list[i]);
+        status = disk->open(disk, name, DISK_DIRECT, &file);
+        if (status != STATUS_OK)
+            break;
+        status = scan_file(reader, disk, file, &reader->log, &goes_on);
+        disk->close(disk, file);
+    }
+    mem_free(numbers.list);
+    return status;
+}
+
+enum status past_reader_survey(struct past_reader *reader, struct disk *disk, struct buffer *out,
+                               struct buffer *why)
+{
+    raft_index indexes[SURVEY_SNAPSHOTS];
+    struct buffer snapshots = {0};
+    char name[DISK_NAME_MAX];
+    size_t published = 0;
+    index_close(&reader->log);
+    enum status status = survey_log(reader, disk);
+    if (status == STATUS_OK)
+        status = snapshot_list(disk, indexes, SURVEY_SNAPSHOTS, &published);
+    if (status != STATUS_OK || reader->log.segments_count == 0) {
+        buffer_append_text(why,
+                           status != STATUS_OK ? disk->error(disk) : "no log is here: name a node's directory");
+        return status != STATUS_OK ? status : STATUS_NOT_FOUND;
+    }
+    past_files_list(&reader->files, disk);
+    uint32_t count = (uint32_t)published;
+    for (size_t i = 0; i < published; i++) {
+        snapshot_name(name, indexes[i]);
+        pack_array(&snapshots, 2);
+        pack_u64(&snapshots, indexes[i]);
+        pack_u64(&snapshots, past_file_bytes(disk, name));
+    }
+    pack_map(out, 3);
+    pack_field_u64(out, "base", past_files_pack(&reader->files, &reader->log, &snapshots, &count));
+    pack_field_u64(out, "last", reader->log.last.index);
+    pack_name(out, "snapshots");
+    pack_array(out, count);
+    buffer_append(out, snapshots.data, snapshots.size);
+    buffer_close(&snapshots);
+    return STATUS_OK;
+}
+
+enum status past_reader_records(struct past_reader *reader, struct disk *disk, raft_index first, size_t bytes,
+                                struct buffer *records, struct buffer *why)
+{
+    struct past_span span;
+    raft_index last = 0;
+    if (past_files_locate(&reader->files, &reader->log, first, reader->log.last.index, bytes, &span))
+        return past_read(reader, disk, &span, bytes, records, &last, why);
+    buffer_append_text(why, "that entry is no longer here");
+    return STATUS_NOT_FOUND;
+}
