@@ -22,7 +22,7 @@ CLANG   ?= clang
 LLHTTP      ?= /usr/share/llhttp
 BUILD_NEEDS := pkg-config:pkg-config luajit.pc:libluajit-5.1-dev msgpack.h:libmsgpack-dev ev.h:libev-dev \
                libxxhash.pc:libxxhash-dev libzstd.pc:libzstd-dev libcrypto.pc:libssl-dev \
-               $(LLHTTP)/llhttp.c:node-llhttp
+               $(LLHTTP)/llhttp.c:node-llhttp histedit.h:libedit-dev
 TEST_NEEDS  := gcc:gcc curl:curl luajit:luajit busted:lua-busted luacheck:lua-check clang:clang clang-format:clang-format \
                clang-tidy:clang-tidy libclang_rt.asan-x86_64.a:libclang-rt-dev nm:binutils \
                redis-cli:redis-tools /usr/lib/python3/dist-packages/redis:python3-redis hiredis/hiredis.h:libhiredis-dev \

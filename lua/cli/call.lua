@@ -67,7 +67,7 @@ local function is_text(packed)
 end
 
 function call.print_answer(options, value, index)
-  local json = wire.pack_json(value)
+  local json = escape.json(wire.pack_json(value))
   if options.json then
     io.stdout:write(('{"ok":%s,"index":%.0f}\n'):format(json, index or 0))
     return
@@ -156,7 +156,8 @@ local function say_instead(options, name, cli)
   if text then cli.say('tidelock: ', text) end
 end
 
-local function read_batch(path, cli)
+-- Reads the file of --batch. -> its commands, packed
+function call.read_batch(path, cli)
   local bytes, problem = require 'tidelock.text_file'.json(path)
   if not bytes then cli.stop(2, '--batch ', problem) end
   local head = bytes:byte(1)
@@ -167,7 +168,7 @@ local function read_batch(path, cli)
 end
 
 -- If the caller gives no number, the clock gives one, and answers older than two time-outs are given up.
-local function session_flags(options, timeout, cli)
+function call.session_flags(options, timeout, cli)
   if not options.session then
     if options.seq then cli.stop(2, '--seq goes with --session') end
     return {}
@@ -251,7 +252,7 @@ local function help_of(line, cli)
 end
 
 -- Suggests the argument that was probably meant.
-local function near_argument(cli)
+function call.near_argument(cli)
   return function(word, declared)
     local names = {}
     for i, arg in ipairs(declared) do names[i] = arg.name end
@@ -307,13 +308,13 @@ function call.go(list, cli, is_query)
   local name, declared, failed = line.name, nil, nil
   if name and words.asks(line) then declared, failed = look_up(line, cli) end
   if failed then return failed end
-  local given, wrong = words.place(line, declared, near_argument(cli))
+  local given, wrong = words.place(line, declared, call.near_argument(cli))
   if not given then cli.stop(2, wrong) end
   local options, packed = given.options, nil
   call.check_read(options, cli)
   if options.batch then
     if name or is_query then cli.stop(2, '--batch goes with call, and without the name of a command') end
-    name, packed = 'tidelock.batch', read_batch(options.batch, cli)
+    name, packed = 'tidelock.batch', call.read_batch(options.batch, cli)
   elseif not name or #given.arguments + #given.named == 0 and name:find '^[^.]+%.?$' then
     return list_offers(name, options, cli, is_query)
   elseif not name:find('.', 1, true) then
@@ -322,7 +323,7 @@ function call.go(list, cli, is_query)
   local timeout = cli.number(options, 'timeout', 1, 600000) or DEFAULT_MS
   local c = call.client(options, cli, math.max(1, timeout - (sys.now() - began) * 1000))
   if options.live then return require 'cli.query'.follow(c, name, packed, options, cli) end
-  local flags = session_flags(options, timeout, cli)
+  local flags = call.session_flags(options, timeout, cli)
   local tries = options['dry-run'] and not is_query
   if tries then flags.dry_run = true end
   if is_query then flags.query = true end

@@ -1,13 +1,13 @@
 -- cli/main.lua: finds the subcommand, reads its options, and turns failures into exit codes.
 --
 -- A subcommand is a file beside this one that returns { summary, usage, options = { name = 'value'|'flag'|'many' }, run }.
-local commands = { 'dev', 'start', 'call', 'query', 'watch', 'status', 'doctor', 'members', 'transfer', 'deploy', 'undeploy', 'code',
+local commands = { 'dev', 'start', 'call', 'query', 'repl', 'watch', 'status', 'doctor', 'members', 'transfer', 'deploy', 'undeploy', 'code',
   'snapshot', 'backup', 'restore', 'rebuild', 'recover', 'limits', 'key', 'token', 'skip', 'new', 'check', 'types', 'test', 'run', 'sim',
   'bench', 'history', 'log', 'why', 'version', 'help' }
 
 -- Names from other programs, and the commands that do the same here.
 local elsewhere = { get = 'query', put = 'call', set = 'call', member = 'members', endpoint = 'status',
-  init = 'start', dump = 'backup', save = 'backup', export = 'backup', load = 'restore', server = 'start', serve = 'start', repl = 'run',
+  init = 'start', dump = 'backup', save = 'backup', export = 'backup', load = 'restore', server = 'start', serve = 'start', shell = 'repl',
   stop = 'help running', kill = 'help running', join = 'help members', leave = 'help members' }
 
 local escape, text_file = require 'internal.escape', require 'tidelock.text_file'

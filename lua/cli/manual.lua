@@ -8,6 +8,7 @@ manual.about = {
   bench = 'how to measure a cluster, and read the numbers',
   calling = 'how arguments, options and addresses are written; batches, dry runs',
   consistency = 'which values reads see; transfers, parked nodes, states that differ',
+  console = 'how to type commands, look at rows, and step through the past',
   deploy = 'how to change a running service: versions, migrations, the way back',
   disks = 'what a node does when its disk is damaged, full, gone or set back',
   errors = 'error codes and exit codes, and what to do',
@@ -41,7 +42,7 @@ local explained = {
   skip = 'consistency', new = 'services testing', check = 'testing', types = 'testing', test = 'testing', run = 'scripts',
   sim = 'simulator scripts', bench = 'bench', history = 'histories', log = 'disks snapshots deploy', version = 'running',
   why = 'rewind',
-  help = 'services running',
+  help = 'services running', repl = 'console calling',
 }
 
 -- Returns the names of the pages that explain a command.

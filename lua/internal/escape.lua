@@ -44,4 +44,11 @@ function escape.lines(text)
   return (tostring(text):gsub('[%c\127]', function(c) return c ~= '\n' and c ~= '\t' and hex(c) or nil end):gsub('[\128-\255]+', high))
 end
 
+-- JSON may hold the control characters U+0080 to U+009F as they are. Returns the same value without them.
+---@param json string
+---@return string
+function escape.json(json)
+  return (json:gsub('\194([\128-\159])', function(c) return ('\\u%04x'):format(c:byte()) end))
+end
+
 return escape

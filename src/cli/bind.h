@@ -1,5 +1,5 @@
 /* cli/bind.h - the C functions for the Lua files in lua/, as the tables `tidelock.sys`, `.wire`, `.node`, `.files`,
- * `.checker`, `.sim_script`, `.text_file`, `.command`, `.pages`, `.cluster_key`, `.load`.
+ * `.checker`, `.sim_script`, `.text_file`, `.command`, `.pages`, `.cluster_key`, `.load`, `.terminal`.
  *
  * Each function pushes a table of functions [-0, +1]. Lua files get it by require.
  */
@@ -34,6 +34,9 @@ int bind_wire(struct lua_State *L);
 
 /* Text files in the forms in which people save them. */
 int bind_text(struct lua_State *L);
+
+/* Line editing and Ctrl-C, for the console. */
+int bind_terminal(struct lua_State *L);
 
 /* The pages of the manual. */
 int bind_pages(struct lua_State *L);

@@ -80,6 +80,8 @@ static void add_loader(lua_State *L)
     lua_setfield(L, -2, "tidelock.cluster_key");
     lua_pushcfunction(L, bind_pages);
     lua_setfield(L, -2, "tidelock.pages");
+    lua_pushcfunction(L, bind_terminal);
+    lua_setfield(L, -2, "tidelock.terminal");
     lua_pop(L, 2);
 }
 

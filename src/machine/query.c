@@ -14,6 +14,7 @@
 #include "machine/membership/membership.h"
 #include "machine/apply/session.h"
 #include "machine/apply/tokens.h"
+#include "script/host/browse.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 
@@ -83,6 +84,9 @@ void machine_query(struct machine *machine, struct slice name, struct slice args
         outcome = VM_OK;
     } else if (slice_equal(name, slice_text("tidelock.code"))) {
         outcome = deploy_tell_code(machine, args, &machine->result);
+    } else if (slice_equal(name, slice_text("tidelock.rows"))) {
+        outcome =
+            vm_browse(machine->vm, args, now_ms > machine->now_ms ? now_ms : machine->now_ms, &machine->result);
     } else if (slice_equal(name, slice_text("tidelock.commands"))) {
         outcome = deploy_list_commands(machine, &machine->result);
     } else if (slice_equal(name, slice_text("tidelock.openapi"))) {

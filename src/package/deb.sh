@@ -38,13 +38,14 @@ mkdir -p "$root/../debian"
 printf 'Source: tidelock\n\nPackage: tidelock\nArchitecture: any\n' > "$root/../debian/control"
 needs=$(cd "$root/.." && dpkg-shlibdeps -O -e"$(basename "$root")/usr/bin/tidelock" | sed -n 's/^shlibs:Depends=//p')
 
+# The console loads libedit when it needs it, so dpkg-shlibdeps does not see that one.
 cat > "$root/DEBIAN/control" << END
 Package: tidelock
 Version: $version
 Architecture: $(dpkg --print-architecture)
 Maintainer: $maintainer
 Installed-Size: $(du -sk --exclude=DEBIAN "$root" | cut -f 1)
-Depends: $needs, systemd | systemd-standalone-sysusers | systemd-sysusers
+Depends: $needs, libedit2, systemd | systemd-standalone-sysusers | systemd-sysusers
 Section: database
 Priority: optional
 Description: Raft node whose replicated service is a Lua module

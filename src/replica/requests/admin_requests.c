@@ -277,6 +277,7 @@ static const struct admin_request requests[] = {
     {.name = "tidelock.members_change", .kind = ENTRY_MEMBERSHIP, .encode = encode_members},
     {.name = "tidelock.members_history"},
     {.name = "tidelock.openapi"},
+    {.name = "tidelock.rows"},
     {.name = "tidelock.session_end",
      .kind = ENTRY_SESSION,
      .refuse = migrating_refuse_session,

@@ -1,0 +1,237 @@
+/* script/host/browse.c - see script/host/browse.h. */
+#include "script/host/browse.h"
+
+#include <math.h>
+
+#include "rows/deadlines.h"
+#include "rows/host_rows.h"
+#include "script/host/row_upgrade.h"
+#include "state/key.h"
+#include "wire/error.h"
+#include "wire/pack.h"
+
+enum { PAGE_DEPTH = 3 }; /* lists and maps around a value in the answer */
+
+struct page {
+    const struct vm_mount *mount;
+    uint32_t number;      /* of the map */
+    struct buffer lo, hi; /* lo <= key < hi */
+    uint64_t limit;
+    bool reverse;
+    bool keys_only;
+};
+
+/* --- the request ------------------------------------------------------------------------------------------------------ */
+
+/* `open_text`: a text is appended without its end, so that longer ones begin with it. */
+static bool append_element(struct buffer *key, const struct pack_item *item, bool open_text)
+{
+    const bool is_text = item->type == PACK_STR || item->type == PACK_BIN;
+    if (is_text && open_text)
+        key_append_text_prefix(key, item->bytes);
+    else if (is_text)
+        key_append_text(key, item->bytes);
+    else if (item->type == PACK_BOOLEAN)
+        key_append_boolean(key, item->boolean);
+    else if (item->type == PACK_INT)
+        key_append_number(key, (double)item->integer);
+    else if (item->type == PACK_FLOAT && isfinite(item->number))
+        key_append_number(key, item->number);
+    else
+        return false;
+    return true;
+}
+
+/* Reads a key, and appends it to the number of its map. */
+static bool read_key(struct pack_reader *reader, uint32_t number, bool is_prefix, struct buffer *key)
+{
+    uint8_t head[ROW_NUMBER_BYTES];
+    struct pack_item item;
+    row_number_write(head, number);
+    buffer_append(key, head, sizeof head);
+    if (pack_read(reader, &item) != STATUS_OK)
+        return false;
+    if (item.type != PACK_ARRAY)
+        return append_element(key, &item, is_prefix);
+    const uint32_t count = item.count;
+    bool good = count >= 1 && count <= KEY_ELEMENTS_MAX;
+    for (uint32_t i = 0; good && i < count; i++)
+        good = pack_read(reader, &item) == STATUS_OK && append_element(key, &item, false);
+    return good;
+}
+
+/* Moves a bound to `key`, if that leaves fewer rows. `inward`: 1 for the lower bound, -1 for the upper one. */
+static void narrow(struct buffer *bound, const struct buffer *key, int inward)
+{
+    if (slice_compare(buffer_slice(key), buffer_slice(bound)) * inward <= 0)
+        return;
+    buffer_clear(bound);
+    buffer_append(bound, key->data, key->size);
+}
+
+static bool is(struct slice name, const char *word)
+{
+    return slice_equal(name, slice_text(word));
+}
+
+/* Reads an option that is a key. `after` gets that option, whose meaning depends on `reverse`. */
+static bool read_bound(struct pack_reader *reader, struct slice name, struct page *page, struct buffer *after)
+{
+    struct buffer key = {0};
+    bool good = read_key(reader, page->number, is(name, "prefix"), &key);
+    if (good && (is(name, "key") || is(name, "prefix"))) {
+        narrow(&page->lo, &key, 1);
+        if (is(name, "key"))
+            buffer_append_byte(&key, 0);
+        else
+            key_after_prefix(&key);
+        narrow(&page->hi, &key, -1);
+    } else if (is(name, "from")) {
+        narrow(&page->lo, &key, 1);
+    } else if (is(name, "before")) {
+        narrow(&page->hi, &key, -1);
+    } else if (is(name, "after")) {
+        buffer_clear(after);
+        buffer_append(after, key.data, key.size);
+    } else {
+        good = false;
+    }
+    buffer_close(&key);
+    return good;
+}
+
+static bool read_options(struct pack_reader *reader, struct page *page)
+{
+    struct buffer after = {0};
+    uint32_t count = 0;
+    bool good = pack_read_map(reader, &count) == STATUS_OK;
+    for (uint32_t i = 0; good && i < count; i++) {
+        struct slice name;
+        if (pack_read_text(reader, &name) != STATUS_OK)
+            good = false;
+        else if (is(name, "limit"))
+            good = pack_read_u64(reader, &page->limit) == STATUS_OK && page->limit >= 1 &&
+                   page->limit <= BROWSE_ROWS_MAX;
+        else if (is(name, "reverse"))
+            good = pack_read_boolean(reader, &page->reverse) == STATUS_OK;
+        else if (is(name, "keys_only"))
+            good = pack_read_boolean(reader, &page->keys_only) == STATUS_OK;
+        else
+            good = read_bound(reader, name, page, &after);
+    }
+    if (after.size > 0 && page->reverse) {
+        narrow(&page->hi, &after, -1);
+    } else if (after.size > 0) {
+        buffer_append_byte(&after, 0);
+        narrow(&page->lo, &after, 1);
+    }
+    buffer_close(&after);
+    return good;
+}
+
+static bool find_map(const struct vm *vm, struct slice mount, struct slice map, struct page *page)
+{
+    page->mount = vm_mount_find(vm, mount);
+    for (size_t i = 0; page->mount != NULL && i < page->mount->maps_count; i++) {
+        if (is(map, page->mount->maps[i].name)) {
+            page->number = page->mount->maps[i].number;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* --- the answer ------------------------------------------------------------------------------------------------------- */
+
+static void pack_row(const struct page *page, struct slice key, struct slice value, uint64_t deadline_ms,
+                     struct buffer *out)
+{
+    const bool expires = deadline_ms != DEADLINE_NEVER;
+    const bool older = upgrade_take_mark(page->mount, &value);
+    pack_map(out, 1u + expires + older + !page->keys_only);
+    if (expires)
+        pack_field_u64(out, "expires", deadline_ms);
+    pack_name(out, "key");
+    row_key_pack(out, row_key(key));
+    if (older)
+        pack_field_boolean(out, "older", true);
+    if (page->keys_only)
+        return;
+    struct pack_reader reader = pack_reader_make(value);
+    if (pack_skip(&reader, VALUE_DEPTH_MAX - PAGE_DEPTH, NULL) == STATUS_OK) {
+        pack_name(out, "value");
+        buffer_append(out, value.data, value.size);
+    } else {
+        pack_name(out, "packed");
+        pack_bin(out, value);
+    }
+}
+
+static void pack_page(const struct vm *vm, const struct page *page, uint64_t now_ms, struct buffer *out)
+{
+    struct rows all = {.tree = vm->tree, .all = true};
+    struct rows_cursor cursor = {0};
+    struct buffer rows = {0};
+    struct buffer last = {0};
+    struct slice key;
+    struct slice value;
+    uint64_t deadline_ms = 0;
+    uint32_t count = 0;
+    bool more = false;
+    if (slice_compare(buffer_slice(&page->lo), buffer_slice(&page->hi)) < 0)
+        cursor = rows_open(&all, buffer_slice(&page->lo), buffer_slice(&page->hi), page->reverse);
+    for (uint32_t looked = 0; rows_is_open(&cursor) && rows_next(&cursor, &key, &value, &deadline_ms); looked++) {
+        more = count == page->limit || looked == BROWSE_ROWS_MAX || rows.size >= BROWSE_BYTES;
+        if (more)
+            break;
+        buffer_clear(&last);
+        buffer_append(&last, key.data, key.size);
+        if (deadline_ms > now_ms) {
+            pack_row(page, key, value, deadline_ms, &rows);
+            count++;
+        }
+    }
+    rows_close(&cursor);
+    pack_map(out, 1u + more);
+    if (more) {
+        pack_name(out, "after");
+        row_key_pack(out, row_key(buffer_slice(&last)));
+    }
+    pack_name(out, "rows");
+    pack_array(out, count);
+    buffer_append(out, rows.data, rows.size);
+    buffer_close(&rows);
+    buffer_close(&last);
+}
+
+static enum vm_outcome refuse_arguments(struct buffer *result)
+{
+    error_pack(result, ERROR_BAD_ARGS,
+               "tidelock.rows takes a mount, a map, and perhaps a map with key, prefix, from, before, after (each "
+               "a text, a "
+               "number, a boolean, or a list of 1 to 16 of those), limit (1 to 1000), reverse, keys_only");
+    return VM_REFUSED;
+}
+
+enum vm_outcome vm_browse(const struct vm *vm, struct slice args, uint64_t now_ms, struct buffer *result)
+{
+    struct pack_reader reader = pack_reader_make(args);
+    struct page page = {.limit = BROWSE_ROWS};
+    struct slice mount;
+    struct slice map;
+    uint32_t count = 0;
+    if (pack_read_array(&reader, &count) != STATUS_OK || count < 2 || count > 3 ||
+        pack_read_text(&reader, &mount) != STATUS_OK || pack_read_text(&reader, &map) != STATUS_OK)
+        return refuse_arguments(result);
+    if (!find_map(vm, mount, map, &page)) {
+        error_pack(result, ERROR_NOT_FOUND, page.mount == NULL ? "there is no such mount" : "there is no such map");
+        return VM_REFUSED;
+    }
+    row_bounds(page.number, &page.lo, &page.hi);
+    const bool good = count == 2 || read_options(&reader, &page);
+    if (good)
+        pack_page(vm, &page, now_ms, result);
+    buffer_close(&page.lo);
+    buffer_close(&page.hi);
+    return good ? VM_OK : refuse_arguments(result);
+}
