@@ -62,7 +62,9 @@ function methods:stamp_of(index)
   end
   local records, why = self.files:records(index, 1)
   if not records then return nil, why end
-  return native.stamp(records, index)
+  local stamp, wrong = native.stamp(records, index)
+  if stamp == 0 and index < self.last then return self:stamp_of(index + 1) end -- the entry that forms a cluster has no time
+  return stamp, wrong
 end
 
 -- -> { first, first_ms, last, last_ms }: the earliest and the latest index whose state can be made, as of now

@@ -133,7 +133,7 @@ static enum status find_frames(struct past_reader *reader, struct disk *disk, st
         reader->scanned[0] = 0;
         index_close(&reader->frames);
         const enum status status = scan_file(reader, disk, file, &reader->frames, &goes_on);
-        if (status != STATUS_OK)
+        if (status != STATUS_OK || !goes_on) /* a frame that is missing may have cut the entries before it */
             return status;
         memcpy(reader->scanned, span->file, sizeof reader->scanned);
     }

@@ -9,12 +9,9 @@
 #include "machine/machine_private.h"
 #include "rows/deadlines.h"
 #include "rows/host_rows.h"
-#include "script/module/bundle.h"
 #include "script/testing/write_notes.h"
 #include "state/key.h"
 #include "wire/pack.h"
-
-enum { CODE_BYTES_MAX = 200 };
 
 struct map_name {
     uint32_t number;
@@ -357,41 +354,30 @@ static uint32_t pack_value(struct buffer *out, const char *name, struct slice va
     return 1u + (deadline_ms != DEADLINE_NEVER) + (version != 0);
 }
 
-static uint32_t pack_code(const struct machine *machine, const struct write_place *place, struct buffer *out)
-{
-    struct buffer key = {0};
-    struct slice text;
-    host_key(&key, HOST_BUNDLES, slice_text(place->mount), slice_make(NULL, 0));
-    const bool found = place->count > 0 && tree_get(machine->tree, buffer_slice(&key), &text) &&
-                       bundle_source(text, place->lines[0].file, &text);
-    buffer_close(&key);
-    for (unsigned number = 1; found && text.size > 0; number++) {
-        const uint8_t *end = memchr(text.data, '\n', text.size);
-        const size_t size = end != NULL ? (size_t)(end - text.data) : text.size;
-        if (number == place->lines[0].number) {
-            pack_field_text(out, "code", slice_make(text.data, size < CODE_BYTES_MAX ? size : CODE_BYTES_MAX));
-            return 1;
-        }
-        text = end != NULL ? slice_make(end + 1, text.size - size - 1) : (struct slice){0};
-    }
-    return 0;
-}
-
 static uint32_t pack_place(const struct machine *machine, const struct write_place *place, struct buffer *out)
 {
+    struct buffer key = {0};
+    struct slice bundle = {0};
     char text[200];
     pack_name(out, "lines");
     pack_array(out, place != NULL ? (uint32_t)place->count : 0);
-    if (place == NULL)
+    if (place == NULL || place->count == 0)
         return 1;
+    host_key(&key, HOST_BUNDLES, slice_text(place->mount), slice_make(NULL, 0));
+    (void)tree_get(machine->tree, buffer_slice(&key), &bundle);
+    buffer_close(&key);
+    unsigned first = 0;
+    const struct slice code = write_find_code(place, bundle, &first);
     for (size_t i = 0; i < place->count; i++) {
-        snprintf(text, sizeof text, "%s:%u", place->lines[i].file, place->lines[i].number);
+        snprintf(text, sizeof text, "%s:%u", place->lines[i].file, i == 0 ? first : place->lines[i].number);
         pack_text(out, slice_text(text));
     }
     const bool batch = machine->entry->kind == ENTRY_BATCH;
     if (batch)
         pack_field_u64(out, "call", place->call);
-    return 1u + batch + pack_code(machine, place, out);
+    if (code.size > 0)
+        pack_field_text(out, "code", code);
+    return 1u + batch + (code.size > 0);
 }
 
 static uint32_t pack_part(const struct changes *changes, tree_mark at, struct buffer *out)

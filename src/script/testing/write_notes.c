@@ -4,7 +4,10 @@
 #include "base/memory.h"
 #include "script/host/row_upgrade.h"
 #include "script/language/test_hooks.h"
+#include "script/module/bundle.h"
 #include "wire/pack.h"
+
+enum { CODE_BYTES_MAX = 200 };
 
 /* The line that ran last in a frame of Lua's stack. A tail call takes the place of its caller's frame. */
 struct frame_line {
@@ -91,6 +94,7 @@ void write_notes_write(struct vm *vm, struct slice key)
     for (size_t i = notes->frames_count; i-- > 0 && note.place.count < WRITE_LINES_MAX;) {
         if (notes->frames[i].slot > slot_of(&method))
             continue; /* a function that the method has called */
+        note.place.tail |= notes->frames[i].slot == slot_of(&method);
         note.place.lines[note.place.count].file = notes->frames[i].file;
         note.place.lines[note.place.count++].number = notes->frames[i].number;
     }
@@ -149,6 +153,44 @@ const struct write_place *vm_find_write(const struct vm *vm, tree_mark at, struc
             high = middle;
     }
     return NULL;
+}
+
+/* Returns the line that begins at `at` of a source, without its indentation. */
+static struct slice line_at(struct slice source, size_t at, size_t *indentation)
+{
+    for (*indentation = 0; at < source.size && (source.data[at] == ' ' || source.data[at] == '\t'); at++)
+        ++*indentation;
+    const uint8_t *end = memchr(source.data + at, '\n', source.size - at);
+    return slice_make(source.data + at, end != NULL ? (size_t)(end - source.data) - at : source.size - at);
+}
+
+struct slice write_find_code(const struct write_place *place, struct slice bundle, unsigned *number)
+{
+    struct slice source;
+    size_t at = 0;
+    size_t deepest = 0;
+    *number = place->lines[0].number;
+    if (bundle.size == 0 || !bundle_source(bundle, place->lines[0].file, &source))
+        return (struct slice){0};
+    for (unsigned line = 1; line < *number && at < source.size; at++)
+        line += source.data[at] == '\n';
+    struct slice code = line_at(source, at, &deepest);
+    /* A `return` that is indented more is in a function among the arguments. */
+    for (unsigned line = *number; place->tail && line > 0; line--) {
+        size_t indentation = 0;
+        const struct slice text = line_at(source, at, &indentation);
+        if (indentation <= deepest && memmem(text.data, text.size, "return", 6) != NULL) {
+            code = text;
+            *number = line;
+            break;
+        }
+        for (at -= at > 0; at > 0 && source.data[at - 1] != '\n';)
+            at--;
+    }
+    size_t size = code.size < CODE_BYTES_MAX ? code.size : CODE_BYTES_MAX;
+    while (size > 0 && size < code.size && (code.data[size] & 0xC0) == 0x80)
+        size--; /* no half of a character */
+    return slice_make(code.data, size);
 }
 
 uint64_t write_take_version(struct slice *value)

@@ -18,6 +18,7 @@ enum { WRITE_LINES_MAX = 6 };
 struct write_place {
     uint32_t call; /* it was made by this call of the host since vm_note_writes, from 1 */
     const char *mount;
+    bool tail; /* the method was called by `return`: LuaJIT names the line where that statement ends */
     size_t count;
     struct {
         const char *file;
@@ -33,6 +34,10 @@ void write_notes_free(struct vm *vm);
 
 /* Finds the note of the change at `at` of the undo list, whose row has this key. NULL: no service made it. */
 const struct write_place *vm_find_write(const struct vm *vm, tree_mark at, struct slice key);
+
+/* Returns the text of the line that wrote, at most 200 bytes, borrowed from the mount's bundle; empty: it is not there.
+ * *number gets the line on which the statement begins. */
+struct slice write_find_code(const struct write_place *place, struct slice bundle, unsigned *number);
 
 /* Takes the mark off a row's value (script/host/row_upgrade.h). Returns the version in it; 0: it has no mark. */
 uint64_t write_take_version(struct slice *value);

@@ -1,0 +1,152 @@
+-- The files of the past (storage/past.h) on a simulated disk: they give back what the log had, also through cuts; a crash or a failure at
+-- any step, and any damage in them, leaves the log as it is.
+local core, disk_log, seeds = require 'spec.support.core', require 'spec.support.disk_log', require 'spec.support.seeds'
+local files, restored = require 'spec.support.log_files', require 'spec.support.restored'
+local ffi = core.ffi
+local C = core.load('base/trace.h', 'wire/entry.h', 'storage/past.h', 'sim/disk/sim_disk.h')
+
+C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
+
+local OK, SEGMENT = 0, disk_log.segment_bytes
+
+local function open(disk)
+  local storage, status, why = disk_log.open(disk)
+  assert(storage, status .. why)
+  C.storage_keep_past(storage, true)
+  return storage
+end
+
+local function trim(storage, bytes, at_once)
+  while C.storage_trim_past(storage, bytes, at_once or false, ffi.new 'raft_index[1]') do end
+end
+
+local function named(disk, pattern)
+  local list = {}
+  for _, name in ipairs(restored.files(disk)) do if name:find(pattern) then list[#list + 1] = name end end
+  return list
+end
+
+local function base_of(storage) return tonumber(C.storage_pack_past(storage, core.buffer(), ffi.new 'uint32_t[1]')) end
+
+-- Reads all entries after the past's base, as clients do. -> how many there were; or nil, why, if a read was refused
+local function read_all(storage, disk, model, bytes)
+  local reader, span, last = ffi.gc(C.past_reader_new(), C.past_reader_free), ffi.new 'struct past_span', ffi.new 'raft_index[1]'
+  local base = base_of(storage)
+  local run = ffi.new('struct entry_run', { last = base, chain = model.history[base].chain, chained = true })
+  while run.last < model.last do
+    local records, why = core.buffer(), core.buffer()
+    assert.is_true(C.storage_locate(storage, run.last + 1, model.last, bytes, span))
+    if tonumber(C.past_read(reader, disk, span, bytes, records, last, why)) ~= OK then return nil, core.buffer_text(why) end
+    assert.is_true(C.entry_follow(run, C.buffer_slice(records), model.last))
+    assert.is_true(run.last == last[0] and run.chain == model.history[tonumber(run.last)].chain)
+  end
+  return model.last - base
+end
+
+-- Writes, cuts and compacts, and keeps at most `bytes` of the past. False: the disk has failed.
+local function live(storage, model, steps, bytes)
+  local settled = model.last
+  for _ = 1, steps do
+    local cut = math.random(4) == 1 and model.last > settled and math.random(settled + 1, model.last) or nil
+    if not disk_log.write(storage, model, { count = math.random(6), bytes = math.random(3000), cut = cut,
+      term = model.term + (cut and 1 or 0) + (model.term == 0 and 1 or 0) }) then return false end
+    if math.random(6) == 1 then
+      settled = math.random(settled, model.last)
+      if disk_log.compact(storage, model, settled) ~= OK then return false end
+      trim(storage, bytes)
+    end
+  end
+  return true
+end
+
+local function lived(seed, steps, bytes)
+  math.randomseed(seed)
+  local disk, model = C.sim_disk_new(seed), disk_log.model()
+  local storage = open(disk)
+  assert.is_true(live(storage, model, steps, bytes))
+  return disk, storage, model
+end
+
+local function close(disk, storage)
+  C.storage_close(storage)
+  disk.free(disk)
+end
+
+describe('the past of a log', function()
+  it('has every entry that the log gave back, and none that was cut', function()
+    for seed = 1, seeds.some(10) do
+      local disk, storage, model = lived(seed, 80, 2 ^ 40)
+      assert.is_true(model.base > 0)
+      assert.equal(model.last, read_all(storage, disk, model, seed % 2 == 0 and 1 or 20000))
+      C.storage_close(storage)
+      storage = open(disk)
+      assert.equal(0, tonumber(C.storage_past_bytes(storage, false))) -- a start has not looked
+      assert.equal(model.last, read_all(storage, disk, model, 20000))
+      close(disk, storage)
+    end
+  end)
+
+  it('stays within its bytes, and its oldest files become segments again', function()
+    local disk, storage, model = lived(1, 200, 3 * SEGMENT)
+    assert.equal(3, #named(disk, '^past%-log%-'))
+    assert.is_true(base_of(storage) > 0 and base_of(storage) < model.base)
+    assert.truthy(read_all(storage, disk, model, 20000))
+    local free = #named(disk, '^log%-free%-')
+    trim(storage, 2 * SEGMENT)
+    assert.equal(free + 1, #named(disk, '^log%-free%-'))
+    trim(storage, 0, true)
+    assert.same({ free + 1, 0 }, { #named(disk, '^log%-free%-'), #named(disk, '^past') })
+    close(disk, storage)
+  end)
+
+  it('is given up before a write fails for want of room', function()
+    local disk, storage, model = lived(1, 80, 2 ^ 40)
+    C.sim_disk_set_size(disk, #named(disk, 'log%-') * SEGMENT + SEGMENT / 2)
+    for _ = 1, 12 do assert.is_true(disk_log.write(storage, model, { count = 2, bytes = 3000 })) end
+    assert.same({}, named(disk, '^past'))
+    close(disk, storage)
+  end)
+
+  it('harms no log by a crash or a failure at any step', function()
+    local disk, storage = lived(3, 40, SEGMENT)
+    local operations = tonumber(C.sim_disk_operations(disk))
+    close(disk, storage)
+    for at = 12, operations, seeds.step() do
+      for _, fails in ipairs { false, true } do
+        local model = disk_log.model()
+        math.randomseed(3)
+        disk = C.sim_disk_new(at)
+        storage = open(disk)
+        if fails then C.sim_disk_fail_at(disk, at, C.STATUS_IO) else C.sim_disk_crash_at(disk, at) end
+        live(storage, model, 40, SEGMENT)
+        C.sim_disk_crash(disk)
+        C.storage_close(storage)
+        C.sim_disk_restart(disk, at)
+        storage = open(disk)
+        disk_log.check(storage, model, 'operation ' .. at)
+        assert.truthy(read_all(storage, disk, model, 20000), at)
+        close(disk, storage)
+      end
+    end
+  end)
+
+  it('gives no wrong entry however it is damaged, and the log goes on', function()
+    local refused = 0
+    for seed = 1, seeds.some(60) do
+      local disk, storage, model = lived(seed, 40, 2 ^ 40)
+      C.storage_close(storage)
+      for _, name in ipairs(named(disk, '^past')) do
+        local at = math.random(0, SEGMENT / 4096 - 1) * 4096 + math.random(0, seed % 2 == 0 and 130 or 4095)
+        if seed % 5 == 0 then files.cut(disk, name, at) else files.flip(disk, name, at) end
+      end
+      storage = open(disk)
+      local count, why = read_all(storage, disk, model, 20000)
+      assert.truthy(count or why:find '^file past%-log%-%x+%-%x+: entry %d+ is damaged', why)
+      refused = refused + (count and 0 or 1)
+      assert.is_true(live(storage, model, 20, SEGMENT))
+      disk_log.check(storage, model, 'seed ' .. seed)
+      close(disk, storage)
+    end
+    assert.is_true(refused > 0)
+  end)
+end)

@@ -1,0 +1,175 @@
+-- `tidelock why`, and the past that it reads, with real nodes. why_model.lua holds it against a model.
+local P, seeds = require 'spec.support.processes', require 'spec.support.seeds'
+
+local p
+
+local SHOP = [[
+local shop = { name = 'shop', version = 1, state = { stock = 'map', old = 'map' }, commands = {}, timers = {} }
+function shop.commands.put(ctx, k, v) ctx.db.stock:put(k, v) end
+function shop.commands.relay(ctx, k)
+  ctx.call('kv.set', k, 'relayed')
+end
+function shop.commands.fill(ctx, n) for i = 1, n do ctx.db.old:put(i, i) end end
+function shop.commands.burst(ctx) ctx.db.stock:put('a', 'burst') local s = 'x' while true do s = s .. s end end
+function shop.commands.pad() end
+--MORE
+return shop
+]]
+
+local function start(words)
+  p:start(1, 'n', ('--cluster %s --machine examples/kv.lua --machine %s %s'):format(p.line, p:write('shop.lua', SHOP), words or ''))
+  p:ready()
+end
+
+local function version(number, more) return p:write('shop.lua', (SHOP:gsub('version = 1', 'version = ' .. number):gsub('%-%-MORE', more))) end
+local function lua(code) return p:says('run ' .. p:write('script.lua', "local c = require 'tidelock.client'.new()\n" .. code), 0) end
+local function kept() return select(2, P.sh(('cd %s && ls | grep ^past-'):format(p:path 'n'))) end
+
+-- Fills a file of the log, and has a snapshot give it back.
+local function cut_log() lua "for _ = 1, 20 do c:call('shop.pad', ('x'):rep(900000)) end assert(c:snapshot())" end
+
+before_each(function() p = P.new(1) end)
+after_each(function() p:close() end)
+
+describe('tidelock why', function()
+  it('says what a plain model says of the history of a row', function()
+    local said = p:says(('run spec/live/why_model.lua 1 %d 300'):format(seeds.some(1)), 0, 'writes as the model has them')
+    assert.is_true(tonumber(said:match '(%d+) writes') > 30 and tonumber(said:match 'after entry (%d+)') > 0, said)
+  end)
+
+  it('shows cause, caller, line, and the row before and after; and says what is wrong with a question', function()
+    start()
+    p:says([[call shop.put '["berlin",7]' '"\u001b[2J"']], 0)
+    p:says('call shop.relay 4711 --text --session ' .. p:says('call tidelock.session_open 30000', 0):match '%S+' .. ' --seq 5', 0)
+    local said = p:says('why shop.stock berlin 7', 0, '  cause   shop.put ["berlin",7] ', '  before  no row\n  after   "\\u001b[2J"',
+      '  line    shop.lua:2  function shop.commands.put(', '1 change in entries 1 to ', 'node 1 has the past from entry 1 on',
+      "the cluster's digest")
+    assert.equal(said, p:says([[why shop.stock '["berlin",7]']], 0))
+    p:says('why kv.rows 4711', 0, ', seq 5\n  cause   shop.relay "4711"\n  key     "4711"\n  line    kv.lua:', '  from    ', 'shop.lua:4\n')
+    p:says('why kv.rows 4711 --before 5', 5, 'no change in entries 1 to 4; there is no such row')
+    p:says('why kv.rows 4711 --before "1d ago"', 5, 'is too long ago: the past begins at ')
+    p:says('why kv.rows 4711 --before noon', 2, '--before noon is no moment')
+    p:says('why kv.rowz 4711', 5, 'there is no map kv.rowz; did you mean kv.rows?')
+    p:says('why kv.rows', 2, 'why takes a map and a key')
+    p:says('why kv.rows null', 2, 'not null')
+    p:says('why kv.rows a --data ' .. p.dir, 1, 'no log is here')
+    p:says('call tidelock.past_log 0 1', 2, 'BAD_ARGS')
+    p:says('call tidelock.past_snapshot 3 0 1', 5, 'NOT_FOUND')
+  end)
+
+  it('follows a row through a migration that is taken back, an upgrade, and the end of a large map', function()
+    start()
+    p:says('call shop.put a 1', 0)
+    p:says('call shop.fill 5000', 0)
+    p:says('deploy --yes ' .. version(2, [[function shop.migrate(ctx)
+      if ctx.db.stock:add('a', 1) == 3 then error('no') end return 'more' end]]), 1)
+    p:says('deploy --yes ' .. version(3, "function shop.upgrade_row(_, _, value) return value end shop.state.old = nil"), 0)
+    p:says('call shop.put a 5', 0)
+    local said = p:says('why shop.stock a', 0):gsub('entry %d[^\n]*\n', ''):gsub('  line [^\n]*\n', ''):gsub('%s+', ' ')
+    assert.truthy(said:find('cause shop.put "a" 5 before 1 after 5, written by version 3 cause the migration of shop was taken back before 2 '
+      .. 'after 1 cause a deploy of shop before 1 after 2 cause shop.put "a" 1 before no row after 1 4 changes', 1, true), said)
+    for _, key in ipairs { 1, 5000 } do p:says('why shop.old ' .. key, 0, 'a deploy of shop dropped the map', '2 changes') end
+  end)
+
+  it('shows the last changes of a row that thousands of entries change, and no entry that was skipped', function()
+    p.binary = 'env TIDELOCK_LUA_BYTES_MAX=30000000 ' .. P.BIN
+    start()
+    p:says('bench --each --keys 60000 shop.put a {n}', 0)
+    p:says('call shop.burst --timeout 300', 4)
+    p:wait('the node parks', function() return select(2, p:run 'status'):find 'PARKED at entry' end)
+    p:says('why shop.stock a --limit 1', 0, '  cause   shop.put "a" ') -- a parked node has a past
+    p:says('skip ' .. select(2, p:run 'status'):match 'PARKED at entry (%d+)', 0)
+    p:says('bench --each --keys 50000 shop.pad {n}', 0)
+    for _, from in ipairs { '', '--data ' .. p:path 'n' } do
+      local said = p:says('why shop.stock a --limit 3 ' .. from, 0, '3 changes', 'for older ones: --before ')
+      assert.same({ 3, 0 }, { select(2, said:gsub('  line    shop.lua:2 ', '')), (select(2, said:gsub('burst', ''))) })
+    end
+  end)
+end)
+
+describe('the past of a node', function()
+  it('lasts over snapshots and restarts; damage in it stops only its readers; and it can be off', function()
+    start '--snapshot-keep 0'
+    for value = 1, 3 do
+      p:says('call shop.put a ' .. value, 0)
+      cut_log()
+    end
+    p:wait('old files', function() return select(2, kept():gsub('past%-snapshot', '')) >= 2 and kept():find 'past%-log%-0+1%-' end)
+    p:stop(1, 'KILL')
+    p:says('why shop.stock a --data ' .. p:path 'n', 0, '3 changes in entries 1 to ', "the cluster's digest")
+    P.sh(('for f in %s/past-snapshot-*; do truncate -s 3000 $f; done'):format(p:path 'n'))
+    start '--snapshot-keep 0'
+    p:says('why shop.stock a', 0, '3 changes in entries 1 to ')
+    P.sh(('truncate -s 5000 %s/%s'):format(p:path 'n', kept():match 'past%-log%-0+1%-%x+'))
+    p:says('why shop.stock a', 1, 'entry 1 is damaged; another node may have it')
+    p:says('call shop.put a 4', 0)
+    p:says('why shop.stock a --limit 1', 0, '  before  3\n  after   4')
+    p:stop(1)
+    start '--past-bytes off'
+    p:wait('no old files', function() return kept() == '' end)
+    p:says('why shop.stock a', 0, '1 change in entries ')
+  end)
+
+  it('does not keep version 0.1.0 from its directory', function()
+    local released = select(2, P.sh 'ls build/released/*/tidelock'):match '%S+'
+    p.binary, p.ports[2] = released, require 'spec.support.closed_port'()
+    p.line = ('%s,2=127.0.0.1:%d'):format(p.line, p.ports[2])
+    local words = ('--cluster %s --machine %s --snapshot-keep 0'):format(p.line, p:write('shop.lua', SHOP))
+    p:start(2, 'old', words) -- so the rules stay those of that version
+    p.binary = P.BIN
+    p:start(1, 'n', words)
+    p:ready()
+    p:says('call shop.put a 1', 0)
+    cut_log()
+    p:wait('old files', function() return kept():find 'past%-log' end)
+    p:says('why shop.stock a --to 127.0.0.1:' .. p.ports[2], 1, 'a version that does not tell its past')
+    p:says('why shop.stock a --to 127.0.0.1:' .. p.ports[1], 0, '1 change in entries 1 to ')
+    p:stop(1)
+    p.binary = released
+    p:start(1, 'n', '')
+    p.binary = P.BIN
+    p:ready()
+    p:says('call shop.put a 2', 0)
+  end)
+
+  it('has the state after each entry, by index or by time', function()
+    start '--snapshot-entries 7 --snapshot-keep 0'
+    assert.equal('ok\n', lua [[
+      local past, marks = require 'internal.past', {}
+      for i = 1, 30 do
+        c.sleep(2)
+        assert(not select(2, c:call('kv.set', 'a', i)))
+        marks[i] = assert(c:status())
+      end
+      local source = assert(past.open { client = c })
+      for _, mark in ipairs(marks) do
+        local m, verified = assert(source:machine_at(mark.applied))
+        assert(m:status().digest == mark.digest and verified == mark.applied)
+        assert(source:stamp_of(assert(source:index_at(mark.now))) == mark.now and source:index_at(mark.now - 1) < mark.applied)
+        m:close()
+      end
+      local last = source:reach().last
+      assert(select(2, source:machine_at(last + 1)):find 'there is no entry')
+      assert(source:records(last + 1, 30) == '' and select(2, source:records(2)) == last)
+      local m = assert(source:machine_at(last - 1))
+      m:apply(last, 1, 1, 0, '')
+      assert(select(2, source:verify(m)):find 'the replay has the digest')
+      local native, records = require 'internal.native.past', source:records(last + 1 - 2)
+      assert(not native.check(records:sub(1, -2) .. 'x', last - 1) and not native.check(records, last))
+      c:call('kv.set', 'a', 0)
+      assert(select(2, source:advance(m, last + 1)):find 'not the successor')
+      print 'ok']])
+  end)
+
+  it('reads moments', function()
+    local script = p:write('moments.lua', [[
+      for _, text in ipairs { '4711', '5m ago', '1.5 s ago', '10:32', '13:00:01.25', '12:00Z', '2026-12-25T10:00:00Z', '2024-02-29 10:00+01:00',
+        '2026-12-25', '2026-02-29', '24:00', '5 ago', '1e3', '10:32 pm', '' } do
+        local moment = require 'internal.past'.parse_moment(text, 1798196400000) -- 2026-12-25T11:00:00Z
+        print(not moment and '-' or moment.index or require 'internal.past'.time_text(moment.ms))
+      end]])
+    assert.equal('4711 2026-12-25T10:55:00.000Z 2026-12-25T10:59:58.500Z 2026-12-25T08:32:00.000Z 2026-12-24T11:00:01.250Z '
+      .. '2026-12-24T12:00:00.000Z 2026-12-25T10:00:00.000Z 2024-02-29T09:00:00.000Z 2026-12-24T22:00:00.000Z - - - - - - ',
+      (select(2, p:run('run ' .. script, 'TZ=EET-2 ')):gsub('\n', ' ')))
+  end)
+end)
