@@ -145,7 +145,7 @@ function methods:advance(m, index, after_piece)
   while applied < index do
     local records, why = self.files:records(applied + 1, PIECE_BYTES, index)
     if not records then return nil, why end
-    if records == '' then return nil, ('entry %.0f is not there yet'):format(applied + 1) end
+    if native.size(records) == 0 then return nil, ('entry %.0f is not there yet'):format(applied + 1) end
     applied, why = native.apply(m, records, index)
     if not applied then return nil, why end
     if after_piece then after_piece(applied) end

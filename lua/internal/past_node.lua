@@ -6,7 +6,7 @@ methods.__index = methods
 
 local PIECE_BYTES, READY_MS = 1024 * 1024, 1000
 
-function past_node.new(client) return setmetatable({ client = client }, methods) end
+function past_node.new(client) return setmetatable({ client = client, inbox = native.inbox() }, methods) end
 
 function methods:close() self.ahead = nil end
 
@@ -17,23 +17,38 @@ local function ask_ahead(self, name, args)
   self.ahead = sent and { id = id, socket = client.socket, request = name .. packed } or nil
 end
 
+-- Returns the piece that was asked for ahead, until the next call, and its index; nil: ask again.
 local function answer_ahead(self, request)
   local client, ahead = self.client, self.ahead
   self.ahead = nil
-  if not ahead or ahead.request ~= request or ahead.id ~= client.id or ahead.socket ~= client.socket then return nil end
-  local got, err, value, index = client:receive(ahead.id, client.now() + client.timeout)
-  if not got then client:close() elseif not err then return value, nil, index end
+  if not ahead or ahead.request ~= request or ahead.id ~= client.id or ahead.socket ~= client.socket or client.input ~= '' then return nil end
+  local inbox, piece, index = self.inbox, nil, nil
+  inbox:clear()
+  repeat
+    local bytes = client.await(client.socket, client.timeout)
+    if not bytes or bytes == '' then return client:close() end
+    inbox:add(bytes)
+    piece, index = inbox:answer(ahead.id)
+  until piece ~= nil
+  if piece then return piece, index end
+  client.input = inbox:text()
 end
 
 -- -> the answer, its index; or nil, why
 local function ask(self, name, args)
   local packed = wire.pack(args)
-  local value, err, index = answer_ahead(self, name .. packed)
-  if not value then value, err, index = self.client:raw(name, packed, {}, true) end
+  local value, err, index = self.client:raw(name, packed, {}, true)
   self.error = err
   if value then return select(2, wire.unpack(value)), index end
   if err.code == 'UNKNOWN_COMMAND' then return nil, 'this node is of a version that does not tell its past: upgrade it, or use --data DIR' end
   return nil, err.code .. ': ' .. (err.message or '')
+end
+
+-- As `ask`, for a caller that takes the piece as a slice, too.
+local function ask_piece(self, name, args)
+  local piece, index = answer_ahead(self, name .. wire.pack(args))
+  if piece then return piece, index end
+  return ask(self, name, args)
 end
 
 -- -> { base, last, node, snapshots = { { index, bytes }, ... } }
@@ -45,9 +60,10 @@ function methods:list()
   return list, not list and why or nil
 end
 
--- Returns records from `from` on; '': there are none yet. `upto`: the caller will ask for all up to this index.
+-- Returns records from `from` on; '': there are none yet. `upto`: the caller will ask for all up to this index, and
+-- gives them to internal/native/past.lua alone.
 function methods:records(from, bytes, upto)
-  local records, last = ask(self, 'tidelock.past_log', { from, bytes })
+  local records, last = (upto and ask_piece or ask)(self, 'tidelock.past_log', { from, bytes })
   if not records then return nil, last end
   if upto and last >= from and last < upto then ask_ahead(self, 'tidelock.past_log', { last + 1, bytes }) end
   return records
@@ -64,10 +80,10 @@ function methods:snapshot_front(index) return ask(self, 'tidelock.past_snapshot'
 function methods:load(start, options)
   local file, offset = native.snapshot_file(), 0
   while offset < start.bytes do
-    local piece, why = ask(self, 'tidelock.past_snapshot', { start.index, offset, PIECE_BYTES })
+    local piece, why = ask_piece(self, 'tidelock.past_snapshot', { start.index, offset, PIECE_BYTES })
     if not piece then return nil, why end
-    if piece == '' then break end
-    offset = offset + #piece
+    if native.size(piece) == 0 then break end
+    offset = offset + native.size(piece)
     if offset < start.bytes then ask_ahead(self, 'tidelock.past_snapshot', { start.index, offset, PIECE_BYTES }) end
     file:add(piece)
   end

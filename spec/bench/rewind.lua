@@ -27,7 +27,8 @@ local function fill(address)
     local prefix = part % math.max(1, math.floor(rows / each + 0.5))
     assert(c:call('kv.set', 'part' .. part, part))
     for left = each, 1, -rows do
-      bench(('--to %s --each --keys %d --size 16 --pipeline 64 kv.set k%d-{n} %d{value}'):format(address, math.min(left, rows), prefix, left))
+      bench(('--to %s --each --keys %d --size 16 --pipeline 64 kv.set k%d-{n} %d.%d{value}'):format(address, math.min(left, rows), prefix,
+        part, left))
     end
     local index, digest = c:wait_equal { within = 60000 }
     marks[part] = { index = index, digest = digest }

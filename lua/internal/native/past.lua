@@ -7,6 +7,37 @@ local past = { DIGEST_STEP = C.MACHINE_DIGEST_STEP }
 
 local function whole(what, value) return native.whole(what, value, 0, 2 ^ 53) end
 
+-- Pieces are texts, or slices of an inbox.
+local function slice_of(piece) return type(piece) == 'string' and native.slice(piece) or ffi.new('struct slice', piece) end
+
+-- --- answers ---
+
+-- Gathers a large answer of a node in memory that is used again: Lua's texts would copy it a dozen times.
+local inbox = {}
+inbox.__index = inbox
+
+function past.inbox() return setmetatable({ bytes = native.buffer(), reader = ffi.new 'struct pack_reader[1]' }, inbox) end
+function inbox:clear() self.bytes.size = 0 end
+function inbox:add(text) C.buffer_append(self.bytes, text, #text) end
+function inbox:text() return native.text(self.bytes) end
+
+-- Returns the bytes that answer request `id`, until the inbox changes, and the answer's index. nil: more must come.
+-- false: the inbox has something else.
+function inbox:answer(id)
+  local reader, item = self.reader, ffi.new 'struct pack_item[6]'
+  local items = { C.PACK_ARRAY, C.PACK_INT, C.PACK_INT, C.PACK_NIL, C.PACK_BIN, C.PACK_INT } -- [1, id, error, value, index]
+  reader[0].at, reader[0]['end'] = self.bytes.data, self.bytes.data + self.bytes.size
+  for i, kind in ipairs(items) do
+    local status = C.pack_read(reader, item[i - 1])
+    if status == C.STATUS_INCOMPLETE then return nil end
+    if status ~= C.STATUS_OK or item[i - 1].type ~= kind or i == 1 and item[0].count ~= 5 then return false end
+  end
+  if item[1].integer ~= 1 or item[2].integer ~= id or reader[0].at ~= reader[0]['end'] then return false end
+  return ffi.new('struct slice', item[4].bytes), tonumber(item[5].integer)
+end
+
+function past.size(piece) return type(piece) == 'string' and #piece or tonumber(piece.size) end
+
 -- --- records and machines ---
 
 function past.applied(m) return tonumber(C.machine_applied(m.m)) end
@@ -38,7 +69,7 @@ end
 -- Checks the records that follow a machine's last entry, and applies those up to `upto`. -> the last index applied; or nil, why
 function past.apply(m, records, upto)
   local run = ffi.new('struct entry_run', { last = C.machine_applied(m.m), chain = C.machine_chain(m.m), chained = true })
-  local bytes, results = native.slice(records), m.results
+  local bytes, results = slice_of(records), m.results
   if not C.entry_follow(run, bytes, whole('index', upto)) then return nil, unfit(tonumber(run.last) + 1) end
   bytes.size, results.count, results.bytes.size, results.events.size = run.bytes, 0, 0, 0
   local applied = tonumber(C.machine_apply(m.m, bytes, false, results))
@@ -80,7 +111,7 @@ end
 -- Gathers the pieces of a snapshot's file in memory. file:add(piece); file:build(index, options) -> a machine; or nil, why
 function past.snapshot_file()
   local file, bytes = {}, native.buffer()
-  function file.add(_, piece) C.buffer_append(bytes, piece, #piece) end
+  function file.add(_, piece) C.buffer_append(bytes, slice_of(piece).data, past.size(piece)) end
   function file.build(_, index, options)
     local disk = C.disk_of_bytes(ffi.new('struct slice', { bytes.data, bytes.size }))
     local m, why = build(disk, snapshot_name(index, C.snapshot_name), index, options)
