@@ -22,7 +22,8 @@ local function answer_ahead(self, request)
   local client, ahead = self.client, self.ahead
   self.ahead = nil
   if not ahead or ahead.request ~= request or ahead.id ~= client.id or ahead.socket ~= client.socket or client.input ~= '' then return nil end
-  local inbox, piece, index = self.inbox, nil, nil
+  local inbox = self.inbox
+  local piece, index
   inbox:clear()
   repeat
     local bytes = client.await(client.socket, client.timeout)
