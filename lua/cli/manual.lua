@@ -14,6 +14,7 @@ manual.about = {
   errors = 'error codes and exit codes, and what to do',
   histories = 'the format of histories, and what the checker finds',
   http = 'calls over HTTP; the page of a node, and pages of your own',
+  incidents = 'how to repeat the last minutes of a cluster on virtual time',
   installing = 'packages, containers, and where the files are',
   limits = 'how large, how many and how long things may be',
   lua = 'the client for programs in Lua',
@@ -43,6 +44,7 @@ local explained = {
   sim = 'simulator scripts', bench = 'bench', history = 'histories', log = 'disks snapshots deploy', version = 'running',
   why = 'rewind',
   help = 'services running', repl = 'console calling',
+  incident = 'incidents',
 }
 
 -- Returns the names of the pages that explain a command.

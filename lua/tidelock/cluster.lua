@@ -81,8 +81,8 @@ local function start_over(options)
     .. 'run it by: tidelock run --mode sim FILE', 3)
 end
 
-local function open(options)
-  local mode = check(options)
+local function open(options, prepared)
+  local mode = prepared and 'sim' or check(options)
   if mode == 'sim' and not setting.clock then start_over(options) end
   local how = {}
   for key, value in pairs(options) do how[key] = value end
@@ -99,6 +99,9 @@ local function open(options)
   self.started = self.back.now()
   return self
 end
+
+-- For tidelock/incident.lua: opens a simulated cluster whose disks options.prepare fills (internal/cluster/sim.lua).
+function cluster.open_prepared(options) return open(options, true) end
 
 -- --- nodes ---
 

@@ -196,6 +196,18 @@ static int sys_mkdir(lua_State *L)
     return 1;
 }
 
+/* private_directory(path) -> true: makes a directory that must not exist. Only its owner can read it, or any file that this
+ * process makes from now on. */
+static int sys_private_directory(lua_State *L)
+{
+    const char *path = luaL_checkstring(L, 1);
+    (void)umask(0077);
+    if (mkdir(path, 0700) != 0)
+        return fail(L, path);
+    lua_pushboolean(L, 1);
+    return 1;
+}
+
 /* Adds the plain files below `path`, which is on top of the stack, to the list at 2. Goes at most `depth` directories
  * down [-1, +0]. */
 static bool add_files(lua_State *L, int depth)
@@ -384,6 +396,7 @@ int bind_sys(lua_State *L)
                                          {"wait", sys_wait},
                                          {"tmpdir", sys_tmpdir},
                                          {"mkdir", sys_mkdir},
+                                         {"private_directory", sys_private_directory},
                                          {"files", sys_files},
                                          {"exe", sys_exe},
                                          {"isatty", sys_isatty},

@@ -12,6 +12,7 @@
 #include "script/language/runtime.h"
 #include "script/testing/instrument.h"
 #include "sim/cluster/followers.h"
+#include "sim/cluster/steering.h"
 #include "sim/cores/stepper.h"
 #include "sim/disk/corrupt_file.h"
 #include "sim/disk/sim_disk.h"

@@ -102,6 +102,18 @@ static void take_status(struct node *node, uint64_t call, const struct request *
     buffer_close(&value);
 }
 
+/* tidelock.recorded: all that the recorder has; with any argument only the time of its clock */
+static void take_recorded(struct node *node, uint64_t call, const struct request *request)
+{
+    struct buffer value = {0};
+    if (request->args_count > 0)
+        pack_u64(&value, node_time().boot_ms);
+    else
+        replica_pack_recorded(node->replica, node_time(), &value);
+    clients_reply(node->clients, call, &(struct client_answer){.ok = true, .value = buffer_slice(&value)});
+    buffer_close(&value);
+}
+
 static void rebuild(struct node *node, uint64_t call, const struct request *request)
 {
     replica_request_rebuild(node->replica, call, request->timeout_ms, node_time());
@@ -130,7 +142,7 @@ static const struct host_call {
              {"tidelock.past_log", take_past, true},      {"tidelock.past_snapshot", take_past, true},
              {"tidelock.ready", take_ready, true},        {"tidelock.rebuild", rebuild, false},
              {"tidelock.snapshot", take_snapshot, false}, {"tidelock.snapshot_read", read_snapshot, true},
-             {"tidelock.status", take_status, true},
+             {"tidelock.status", take_status, true},      {"tidelock.recorded", take_recorded, true},
 #if defined PLANTED_BUGS || defined DEBUG_INVARIANTS
              {"tidelock.tamper", tamper, false},
 #endif

@@ -313,6 +313,10 @@ size_t replica_rest(struct replica *replica);
 /* Appends tidelock.status's answer for this node: a MessagePack map. */
 void replica_pack_status(const struct replica *replica, struct buffer *out);
 
+/* Appends tidelock.recorded's answer: a MessagePack map of all that the recorder has (replica/shared/recorder.h). Its
+ * times are boot_ms. */
+void replica_pack_recorded(const struct replica *replica, struct replica_time now, struct buffer *out);
+
 /* Appends what this node knows of the cluster, its state and its log, as metrics (wire/metrics_write.h). */
 void replica_write_metrics(const struct replica *replica, struct buffer *out);
 

@@ -59,6 +59,8 @@ struct peer {
     uint64_t spare_failed; /* how many snapshots had failed here when it asked */
     uint64_t unsaid_since; /* boot_ms since when it has yet to say whether it is parked; 0: it has said it */
     uint64_t heard_at;     /* boot_ms of its last message; or since when this node looks for it */
+    uint64_t received_at;  /* boot_ms of the last message of its core, for the recorder; 0: none came */
+    uint64_t sent_at;      /* boot_ms of the last one of this core to it; 0: none went */
     struct life life;      /* the newest known start of its directory; number 0: none is known */
     bool life_answers; /* the node of that start answered at the member's address; else it only came in its name */
     raft_index held;   /* the last committed entry that it acknowledged to this node as leader */
@@ -119,6 +121,13 @@ struct outbox {
     size_t count, capacity;
 };
 
+/* The decisions of the simulator (steer.h). All is 0 on a real node. */
+struct steering {
+    uint32_t timeouts_late_ms;
+    bool paced;
+    uint64_t steps; /* of migrations that a paced replica may still propose */
+};
+
 struct replica {
     struct replica_env env;
     struct raft *raft;                     /* NULL while the cluster forms */
@@ -158,6 +167,8 @@ struct replica {
     struct membering membering;
     struct changing changing;
     struct observing observing;
+    struct recorder *recorder;
+    struct steering steering;
 
     /* the log */
     struct cache cache;

@@ -316,6 +316,7 @@ local function begin_world(self)
   return begun
 end
 
+-- Beside the options of a cluster: world, other options for internal/native/world.lua; prepare(world), called before any node starts.
 function virtual.open(cluster, options)
   if open then error("cluster: in mode 'sim' one cluster is there at a time: close the other first", 0) end
   local self = setmetatable({ list = {}, seed = setting.seed or options.seed or 1, base = 0 }, virtual)
@@ -326,7 +327,9 @@ function virtual.open(cluster, options)
     snapshot_bytes = snapshots.bytes or SNAPSHOT_BYTES, snapshot_entries = snapshots.entries or 0, snapshot_every = snapshots.every or 0,
     snapshot_keep = snapshots.keep or SNAPSHOT_KEEP, trace = setting.trace }
   self.priorities = options.priorities or {}
+  for name, value in pairs(options.world or {}) do self.begins[name] = value end
   self.world = begin_world(self)
+  if options.prepare then options.prepare(self.world) end
   self.cluster, self.founders = cluster, options.founders or options.nodes
   for id = 1, options.nodes do
     self.list[id] = setmetatable({ id = id, name = 'node ' .. id, cluster = cluster, world = self.world, backing = self, held = {} }, node)

@@ -6,6 +6,7 @@
 #include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
+#include "replica/shared/recorder.h"
 
 void outbox_add(struct outbox *to, const struct raft_message *message)
 {
@@ -23,13 +24,17 @@ void replica_step(struct replica *replica, struct raft_event *event)
     struct raft_digest before;
     raft_get_digest(replica->raft, &before);
 #endif
+    recorder_before_step(replica, event);
     raft_step(replica->raft, event, effects);
+    if (effects->role != RAFT_LEADER && effects->wake_at != UINT64_MAX)
+        effects->wake_at += replica->steering.timeouts_late_ms;
 #ifdef DEBUG_INVARIANTS
     const char *broken = raft_invariants(replica->raft, &before);
     if (broken != NULL)
         check_failed(__FILE__, __LINE__, broken);
 #endif
     log_take_effects(replica, &effects->write, replica->incoming);
+    recorder_after_step(replica);
     for (size_t i = 0; i < effects->messages_count; i++)
         outbox_add(&replica->outbox, &effects->messages[i]);
     replica->told(replica);

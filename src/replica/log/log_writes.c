@@ -14,6 +14,7 @@
 #include "replica/replica_private.h"
 #include "replica/shared/clock.h"
 #include "replica/shared/configurations.h"
+#include "replica/shared/recorder.h"
 
 void log_submit(struct replica *replica, struct log_job *job)
 {
@@ -261,6 +262,7 @@ void log_submit_identity(struct replica *replica, bool drop_bundles)
 
 void log_written(struct replica *replica, const struct log_job *job)
 {
+    recorder_written(replica);
     if (!PLANTED_BUG(offered_write_waits_for_ever))
         take_back(replica);
     note_out(replica, replica->write_next); /* the thread has begun it; NULL: none */

@@ -334,6 +334,9 @@ static void propose_step(struct replica *replica)
 {
     if (replica->migrate_term == replica->effects.term && replica->applied < replica->migrate_index)
         return;
+    if (replica->steering.paced && replica->steering.steps == 0)
+        return;
+    replica->steering.steps -= replica->steering.paced;
     struct buffer payload = {0};
     pack_text(&payload, slice_text(replica->machine.migrating_mount));
     requests_propose_own(replica, ENTRY_MIGRATE, buffer_slice(&payload));

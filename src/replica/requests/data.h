@@ -51,6 +51,7 @@ struct pending {
     uint64_t number;     /* requests that came later have greater ones */
     uint64_t sender;     /* the client whose commands keep their order (order.h); 0: none does */
     uint32_t way;        /* REQUEST_FORWARDED: the number of the way that it went */
+    uint32_t timeout_ms; /* as its client gave it */
     raft_index index;    /* of its entry; 0: it has none */
     raft_term term;      /* of that entry */
     uint64_t read_id;    /* REQUEST_SNAPSHOT: the entry that the snapshot must include */
@@ -80,6 +81,7 @@ struct pending {
     struct buffer bytes;     /* its name, arguments and ticket; empty once it has an entry */
     uint32_t name_size;
     uint32_t args_size;
+    uint32_t ticket_size;
     uint32_t next_free;
 };
 

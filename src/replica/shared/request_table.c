@@ -8,6 +8,7 @@
 #include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/shared/answers.h"
+#include "replica/shared/recorder.h"
 #include "wire/pack.h"
 
 enum { BYTES_KEPT_MAX = 1024 };
@@ -26,7 +27,7 @@ struct pending *request_of(struct replica *replica, uint64_t token)
     return request->state != REQUEST_FREE && request->generation == token >> 32 ? request : NULL;
 }
 
-/* Small buffers stay with their slot: no allocation for each command. */
+/* Small buffers stay with their slot: no allocation for each command. The recorder reads them until the request ends. */
 static void drop_bytes(struct replica *replica, struct pending *request)
 {
     replica->requests_bytes -= request->bytes.size;
@@ -61,6 +62,8 @@ void request_end(struct replica *replica, struct pending *request, bool ok, bool
         value = buffer_slice(&lost);
         definite = false;
     }
+    if (!ok && index == 0)
+        recorder_failed(replica, request, definite, value);
     if (request->live != 0) {
         replica->living.answered(replica, request, ok, index, value);
     } else if (request->origin != 0) {
@@ -134,6 +137,7 @@ uint64_t request_add(struct replica *replica, uint64_t client, node_id origin, c
     request->sender = from->sender;
     request->access_version = replica->access_version;
     request->deadline = replica->now.boot_ms + from->timeout_ms;
+    request->timeout_ms = from->timeout_ms;
     request->batch = batch;
     request->query_only = from->query_only;
     request->stale = from->read == READ_STALE && !batch && !from->dry_run;
@@ -147,6 +151,7 @@ uint64_t request_add(struct replica *replica, uint64_t client, node_id origin, c
     buffer_append(&request->bytes, from->name.data, from->name.size);
     buffer_append(&request->bytes, from->args.data, from->args.size);
     request_pack_ticket(from, &request->bytes);
+    request->ticket_size = (uint32_t)(request->bytes.size - from->name.size - from->args.size);
     replica->requests_bytes += request->bytes.size;
     if (from->args.size > request_args_max(from->name)) {
         request_fail(replica, request, ERROR_TOO_LARGE, "the arguments are larger than 1 MiB");
@@ -190,6 +195,8 @@ void request_has_entry(struct replica *replica, struct pending *request, raft_in
     uint32_t *place = &replica->by_index[index % UNCOMMITTED_MAX];
     request->index = index;
     request->term = term;
+    if (request->host != NULL)
+        recorder_host_entry(replica, request);
     drop_bytes(replica, request);
     *place = (uint32_t)(request - replica->requests) + 1;
     replica->proposed_count++;

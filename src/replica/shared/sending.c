@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
+#include "replica/shared/recorder.h"
 
 bool link_send_frame(struct replica *replica, struct link *link, const struct message *message,
                      const struct slice *records, size_t records_count, bool mark)
@@ -29,6 +30,8 @@ bool link_send_message(struct replica *replica, node_id id, const struct message
     struct peer *peer = replica_peer(replica, id);
     if (peer == NULL || peer->out == NULL)
         return false;
+    if (message->type == MESSAGE_RAFT)
+        recorder_sent(replica, peer);
     struct message stamped = *message;
     stamped.wall_ms = replica->now.wall_ms;
     return link_send_frame(replica, peer->out, &stamped, records, records_count, false);

@@ -1,0 +1,89 @@
+-- Incidents of simulated clusters (spec/sim/incidents/seeds.lua): each is written from the nodes' recorders, and must repeat when it is played.
+local P = require 'spec.support.processes'
+
+local p
+setup(function() p = P.new(0) end)
+teardown(function() p:close() end)
+
+local function seeds(kind, first, last)
+  local status, said = P.sh(('%s run spec/sim/incidents/seeds.lua %s %d %d %s 2>&1'):format(P.BIN, kind, first, last, p.dir))
+  assert.equal(0, status, said)
+  assert.equal(last - first + 1, select(2, said:gsub('\nsame +rows +%d%d%d in 1 map', '')), said)
+  return said
+end
+
+local function play(name, more) return P.sh(('%s sim %s %s 2>&1'):format(P.BIN, p:path(name), more or '')) end
+
+local function edit(from, to, pattern, other)
+  local text, count = p:read(from):gsub(pattern, other)
+  assert.is_true(count > 0, pattern)
+  p:write(to, text)
+end
+
+describe('an incident repeats', function()
+  for kind, shows in pairs { partition = 'its migration begins.*links fail.*the migration has ended', silence = 'no message gets through',
+    lost_deploy = 'deploy of tally at node %d: %u', kill = 'is gone', pause = 'stands still.*goes on', transfer = 'hands over',
+    disk = 'takes %d%d ms a write.*takes 4%d%d%d ms for a write' } do
+    it('with its leaders, answers and rows: ' .. kind, function()
+      local said = seeds(kind, 3, 4)
+      assert.truthy(said:find(shows), said)
+      assert.truthy(said:find '\nsame +leaders +%d, %d', said)
+    end)
+  end
+
+  it('with an election that a flood of refused commands has followed', function()
+    local said = seeds('flood', 1, 1)
+    assert.truthy(said:find 'has dropped its failed commands' and said:find '\nsame +leaders +%d, %d', said)
+  end)
+
+  it('with names, keys and values that stay text', function()
+    seeds('text', 1, 1)
+    local script = p:read 'text1.lua'
+    assert.truthy(script:find([['\'); os.exit(9) --']], 1, true), script)
+    assert.falsy(script:find '[%z\1-\9\11-\31\226\255]')
+  end)
+end)
+
+describe('a script that was edited', function()
+  setup(function() seeds('partition', 1, 1) end)
+
+  it('keeps its leader without the partition, and says what differs', function()
+    edit('partition1.lua', 'whole.lua', '\nr:at%(%d+%):cut[^\n]*', '')
+    edit('whole.lua', 'whole.lua', '\nr:at%(%d+%):step_down[^\n]*', '')
+    local status, said = play 'whole.lua'
+    assert.equal(1, status, said)
+    assert.truthy(said:find '^DIFFERS +leaders +%d; recorded: %d, %d\n', said)
+  end)
+
+  it('elects a leader after a fault of its own', function()
+    edit('partition1.lua', 'more.lua', '\nreturn r:at.*', '\nlocal old = r.cluster:leader():kill()\nr.cluster:wait_leader { not_node = old }')
+    assert.same({ 0, '' }, { play 'more.lua' })
+  end)
+
+  it('begins with other code, whose answers and rows differ', function()
+    local file = assert(io.open 'spec/sim/incidents/tally.lua')
+    local other = p:write('other.lua', (file:read '*a':gsub('%* 3', '* 4')))
+    file:close()
+    edit('partition1.lua', 'code.lua', '\n%-%- To begin[^\n]*', ('\nr:code(%q)'):format('tally=' .. other))
+    local status, said = play 'code.lua'
+    assert.equal(1, status, said)
+    assert.truthy(said:find '\nsame +deploys' and said:find '\nDIFFERS +commands' and said:find '\nDIFFERS +rows', said)
+  end)
+
+  it('writes a page and a transcript', function()
+    local status, said = play('partition1.lua', '--trace --html ' .. p:path 'run.html')
+    assert.equal(0, status)
+    assert.truthy(said:find('"message":"RequestVote"', 1, true))
+    assert.truthy(p:read 'run.html':find 'the link from %d to %d fails')
+  end)
+
+  it('is refused with the reason if it names what is not there', function()
+    for _, case in ipairs { { ':cut%(%d', ':cut(9', 'there is no node 9' }, { 'partition1.files', 'gone', 'gone' },
+      { 'index = %d+', 'index = 99', 'write that for index' }, { 'r:commands%(1, %d+', 'r:commands(99999, 99999', 'the file has only' } } do
+      edit('partition1.lua', 'wrong.lua', case[1], case[2])
+      local status, said = play 'wrong.lua'
+      assert.equal(1, status, said)
+      assert.truthy(said:find(case[3], 1, true), said)
+    end
+  end)
+end)

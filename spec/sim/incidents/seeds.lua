@@ -1,0 +1,168 @@
+-- seeds.lua KIND FIRST LAST DIRECTORY: for each seed, lets a fault strike a simulated cluster under load, writes the incident from the nodes'
+-- recorders into DIRECTORY, and plays it. Prints the time line and the comparison of each. Ends with 1 at the first that differs.
+local world, machine, native = require 'internal.native.world', require 'internal.native.machine', require 'internal.native.incident'
+local story, script = require 'internal.incident.story', require 'internal.incident.script'
+local wire, sys, deploy = require 'tidelock.wire', require 'tidelock.sys', require 'internal.deploy'
+
+local HERE = arg[0]:match '^.*/'
+local old, new = assert(deploy.build(HERE .. 'tally.lua', nil, true)), assert(deploy.build(HERE .. 'tally_v2.lua', nil, true))
+local w, ids, clients, paused, sent
+
+local function leader()
+  local best, highest = nil, 0
+  for _, id in ipairs(ids) do
+    local _, _, role, term = w:look(id)
+    if role == 'leader' and term > highest then best, highest = id, term end
+  end
+  return best
+end
+
+local function call(id, name, args, ms) return w:request(id, name, wire.pack(args), ms) end
+
+-- Lets time pass. Each client waits for its answer, rests, and sends the next command to any node.
+local function run(ms)
+  local ends = w:now() + ms
+  while w:now() < ends do
+    for _, client in ipairs(clients) do
+      if client.number and w:reply(client.number) then client.number, client.at = nil, w:now() + math.random(60) end
+      local id = ids[math.random(#ids)]
+      if not client.number and w:now() >= client.at and id ~= paused then
+        sent = sent + 1
+        client.number = call(id, 'tally.add', { math.random(5), sent }, 400)
+      end
+    end
+    assert(not w:run(math.min(5, ends - w:now())))
+  end
+end
+
+local function isolate(id, change, on)
+  for _, other in ipairs(ids) do
+    if other ~= id then
+      change(w, id, other, on)
+      change(w, other, id, on)
+    end
+  end
+end
+
+local function apart(id, change, ms)
+  isolate(id, change, true)
+  run(ms)
+  isolate(id, change, false)
+end
+
+local function send_deploy(id) call(id, 'tidelock.deploy', { { kind = 'machine', mount = 'tally', expect = old.hash }, new.bundle }, 5000) end
+
+local kinds = {}
+
+function kinds.partition(id)
+  send_deploy(ids[math.random(#ids)])
+  run(math.random(30, 300))
+  apart(id, w.cut, math.random(2500, 5000))
+end
+
+function kinds.lost_deploy(id)
+  isolate(id, w.cut, true)
+  send_deploy(id)
+  apart(id, w.cut, 3500)
+end
+
+function kinds.silence(id) apart(id, native.stall, math.random(2500, 5000)) end
+
+function kinds.kill(id)
+  w:crash(id)
+  run(math.random(2500, 4000))
+  if math.random(2) == 1 then assert(w:start(id)) end
+end
+
+function kinds.pause(id)
+  w:pause(id, 1e9)
+  paused = id
+  run(math.random(2500, 4000))
+  w:resume(id)
+  paused = nil
+end
+
+function kinds.disk(id)
+  w:slow(id % #ids + 1, 40, 1, 20)
+  run(2000)
+  native.hang(w, id, 4000)
+  run(4500)
+end
+
+function kinds.transfer(id)
+  call(id, 'tidelock.transfer', { id % #ids + 1 }, 1000)
+  run(1000)
+  w:stop(leader())
+end
+
+-- One node is refused thousands of commands after an election.
+function kinds.flood(id)
+  apart(id, w.cut, 3000)
+  run(1000)
+  for n = 1, 5000 do call(leader(), 'tally.nothing', { n }, 100) end
+end
+
+-- The names, keys and values of these commands would be code, were they not quoted.
+function kinds.text(id)
+  for _, text in ipairs { "'); os.exit(9) --", 'a\nerror "ran"\r', ']]\\', '\0\27[2J\255\254', 'gr\195\188n \226\128\174',
+    ('long'):rep(2000) } do
+    call(id, 'tally.put', { text, { [text] = { 1.5, -0.1, 2 ^ 53, true, {} }, ['end'] = 1 } }, 400)
+    call(id, text:sub(1, 100), { text }, 400)
+    run(150)
+  end
+end
+
+-- The past, as internal/past.lua gives it, from the log that the world has kept.
+local function source()
+  local entries, self = native.entries(native.log(w)), {}
+  function self.reach() return { first = 1, last = #entries } end
+  function self.records(_, from) return entries[from] and entries[from].record or '' end
+  function self.index_at(_, ms)
+    for index = #entries, 1, -1 do if entries[index].stamp <= ms then return index end end
+  end
+  function self.machine_at(_, index)
+    local m = machine.make {}
+    for i = 1, index do m:apply_record(entries[i].record) end
+    return m
+  end
+  return self
+end
+
+local function record(seed, kind, path)
+  math.randomseed(seed)
+  ids, clients, sent = seed % 4 == 0 and { 1, 2, 3, 4, 5 } or { 1, 2, 3 }, {}, 0
+  w = world.new { seed = seed, nodes = #ids, founders = #ids, bundles = { old.bundle }, delay_ms = 3, write_ms = 2, apply_ms = 1,
+    snapshot_ms = 20, election_ms = 1000, heartbeat_ms = 100, snapshot_bytes = 0, snapshot_entries = 0, snapshot_every = 0, snapshot_keep = 0,
+    sweep_rows = 0, keep_log = true }
+  for _, id in ipairs(ids) do assert(w:start(id)) end
+  repeat run(500) until leader()
+  for i = 1, kind == 'text' and 0 or 3 do clients[i] = { at = 0 } end
+  run(1500)
+  kinds[kind](leader())
+  run(2500)
+  clients = {}
+  run(500)
+  local records, directory = {}, path:gsub('lua$', 'files')
+  for _, id in ipairs(ids) do
+    records[id] = native.recorded(w, id)
+    if records[id] then records[id].offset = math.random() * 2 - records[id].now end -- clocks are never matched exactly
+  end
+  assert(sys.private_directory(directory))
+  local told = story.make { records = records, ids = ids, source = source(), directory = directory,
+    from = seed % 2 == 0 and { index = 20 } or nil }
+  w:close()
+  script.write(told, path, directory)
+  for _, line in ipairs(script.timeline(told)) do print(line.at, line.what) end
+  for _, note in ipairs(told.notes) do print(note) end
+end
+
+for seed = tonumber(arg[2]), tonumber(arg[3]) do
+  local path = ('%s/%s%d.lua'):format(arg[4], arg[1], seed)
+  print(path)
+  machine.silently(record, seed, arg[1], path)
+  local code, why = require 'cli.sim_script'.once { source = assert(require 'cli.sim_script'.read(path)), name = path, args = {} }
+  if code ~= 0 then
+    print(why or '')
+    os.exit(1)
+  end
+end

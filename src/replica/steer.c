@@ -1,0 +1,46 @@
+/* replica/steer.c - see replica/steer.h. */
+#include "replica/steer.h"
+
+#include "replica/log/core_step.h"
+#include "replica/replica_private.h"
+#include "replica/shared/questions.h"
+
+void replica_delay_timeouts(struct replica *replica, uint32_t ms)
+{
+    replica->steering.timeouts_late_ms = ms;
+}
+
+void replica_time_out(struct replica *replica, bool lost, struct replica_time now)
+{
+    const size_t before = replica->outbox.count;
+    struct raft_event event = {.type = RAFT_EVENT_CAMPAIGN};
+    replica->now = now;
+    replica_step(replica, &event);
+    if (lost)
+        replica->outbox.count = before;
+}
+
+void replica_step_down(struct replica *replica, struct replica_time now)
+{
+    struct raft_event event = {.type = RAFT_EVENT_STEP_DOWN, .step_down = {.why = "as recorded"}};
+    replica->now = now;
+    if (replica_leads(replica))
+        replica_step(replica, &event);
+}
+
+void replica_pace_migration(struct replica *replica, bool paced, uint64_t steps)
+{
+    replica->steering.paced = paced;
+    replica->steering.steps = steps;
+}
+
+bool replica_has_steps_to_go(const struct replica *replica)
+{
+    const struct steering *steering = &replica->steering;
+    if (!replica_leads(replica))
+        return false;
+    if (replica->applied_term != replica->effects.term ||
+        (replica->migrate_term == replica->effects.term && replica->applied < replica->migrate_index))
+        return true;
+    return (replica->machine.migrating || replica->machine.sweeping) && (!steering->paced || steering->steps > 0);
+}
