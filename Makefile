@@ -85,7 +85,7 @@ EMBED    := $(sort $(shell find lua src/web -type f ! -name '.*' 2>/dev/null) $(
 Q        := $(if $(V),,@)
 
 .PHONY: all core demo demo-grow test spec tidy tidy-c tidy-lua fmt golden sim bugs soak storm damage install uninstall clean help FORCE
-.PHONY: micro-costs released unicode test-page manual deb rock
+.PHONY: exhaustive micro-costs released unicode test-page manual deb rock
 .PHONY: deps test-deps install-deps
 .DELETE_ON_ERROR:
 
@@ -244,6 +244,9 @@ sim: test-deps all ## many seeds of the simulated worlds: SEEDS=1..500
 bugs: test-deps ## plant bugs in the source, one at a time: the simulator or a spec must find each (SEEDS=400 ONLY="NAME ...")
 	@$(MAKE) --no-print-directory MODE=bugs all
 	@env -u SEEDS TIDELOCK_BUILD=build/bugs luajit spec/sim/find_planted_bugs.lua $(or $(SEEDS),400) $(ONLY)
+
+exhaustive: test-deps all ## sim --exhaustive 4: 20 services with a mistake, their twins, the examples (ONLY="bugs seeds examples")
+	@luajit spec/bench/exhaustive.lua $(BUILD)/tidelock $(ONLY)
 
 soak: test-deps all ## kill -9 of all nodes under load, LOOPS=50 times
 	@$(BUILD)/tidelock run spec/live/kill_loop.lua $(or $(LOOPS),50)

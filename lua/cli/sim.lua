@@ -103,32 +103,37 @@ local function named_from(directory, file)
   return file:sub(1, 1) == '/' and file or (os.getenv 'PWD' or '') .. '/' .. file
 end
 
--- Writes the script of a seed into `directory`. -> its path; nil, why
-local function write_script(small, directory, file, others, seed)
-  local path, names = ('%s%s.seed%.0f.lua'):format(directory, file:match('[^/]*$'):gsub('%.lua$', ''), seed), {}
-  for i, other in ipairs(others) do names[i] = named_from(directory, other) end
+-- Writes a script into `directory`. make(names): its text, for a script that names the files thus. -> its path; nil, why
+local function write_into(directory, files, ending, make)
+  local path, names = ('%s%s.%s.lua'):format(directory, files[1]:match('[^/]*$'):gsub('%.lua$', ''), ending), {}
+  for i, file in ipairs(files) do names[i] = named_from(directory, file) end
   local out, why = io.open(path, 'w')
   if not out then return nil, why end
-  local written, bad = out:write(shrink.scenario(small, named_from(directory, file), names))
+  local written, bad = out:write(make(names))
   local closed, late = out:close()
   if written and closed then return path end
   os.remove(path)
   return nil, path .. ': ' .. (bad or late)
 end
 
--- Writes a short script of a failing seed beside the service. If that place takes no file, writes it to a temporary directory.
--- -> the script, its path; nil, why
+-- Writes FILE.ENDING.lua beside the service, the first of `files`. If that place takes no file, writes it to a temporary directory. -> its path
+local function write_script(files, ending, make, cli)
+  local path, why = write_into(files[1]:match '^.*/' or '', files, ending, make)
+  if path then return path end
+  local directory, missing = sys.tmpdir()
+  if not directory then cli.stop(1, cli.lines(why .. '\n' .. missing)) end
+  cli.say('note: ', why, '; the script is in ', directory)
+  path, why = write_into(directory .. '/', files, ending, make)
+  return path or cli.stop(1, cli.lines(why))
+end
+
+-- Writes a short script of a failing seed. -> the script, its path
 local function shrink_seed(file, others, report, progress, cli)
   local bundles = {}
   for i, other in ipairs(others) do bundles[i] = assert(node.bundle('', other)) end
   local small = shrink.run(assert(node.bundle('', file)), bundles, report, progress)
-  local path, why = write_script(small, file:match '^.*/' or '', file, others, report.seed)
-  if path then return small, path end
-  local directory, missing = sys.tmpdir()
-  if not directory then return nil, why .. '\n' .. missing end
-  cli.say('note: ', why, '; the script is in ', directory)
-  path, why = write_script(small, directory .. '/', file, others, report.seed)
-  return path and small, path or why
+  local function make(names) return shrink.scenario(small, names[1], { unpack(names, 2) }) end
+  return small, write_script({ file, unpack(others) }, ('seed%.0f'):format(report.seed), make, cli)
 end
 
 local function print_shrunk(small, path)
@@ -190,14 +195,29 @@ local function print_result(file, sums, seconds, wrong, notes, report, line, sma
   if not report and #wrong > 0 and sums.ok > 0 then io.stdout:write(file, ': no seed failed, but the service cannot work as it is\n') end
 end
 
-local function run_service(file, named, options, cli)
-  local tty, began, said = sys.isatty(2), os.clock(), os.clock()
-  -- Writes a progress line on a terminal, over the previous one.
-  local function progress(text)
+-- Returns a function that writes a progress line now and then: on a terminal, over the previous one. With nil, it removes the line.
+local function progress_line()
+  local tty, said = sys.isatty(2), os.clock()
+  return function(text)
+    if not text then return tty and io.stderr:write('\r\27[K') end
     if os.clock() - said < (tty and EACH_S or EACH_LINE_S) then return end
     said = os.clock()
     io.stderr:write(tty and '\r\27[K' or '', text, tty and '' or '\n')
   end
+end
+
+local function run_orders(file, named, options, cli)
+  for _, name in ipairs { 'seeds', 'nodes', 'trace', 'shrink' } do
+    if options[name] then cli.stop(2, '--', name, ' is for seeds, and --exhaustive runs none: say one of them') end
+  end
+  local others, found = look(file, named)
+  local files, wrong = { file, unpack(others) }, {}
+  for _, one in ipairs(found) do wrong[#wrong + 1] = not one.doubt and lint_service.text(one) or nil end
+  return require 'cli.sim_orders'.run(files, options, wrong, progress_line(), function(make) return write_script(files, 'order', make, cli) end)
+end
+
+local function run_service(file, named, options, cli)
+  local began, progress = os.clock(), progress_line()
   if options.trace and not options.seed then cli.stop(2, '--trace shows one seed: say --seed N') end
   local others, found = look(file, named)
   local how = { seeds = seeds_of(options, cli), faults = faults_of(options, cli), nodes = cli.number(options, 'nodes', 1, 7),
@@ -211,12 +231,9 @@ local function run_service(file, named, options, cli)
   sums = sums or report.sums
   if failed then
     line = again(file, named, report.seed, options)
-    if options.shrink then
-      small, path = shrink_seed(file, others, report, progress, cli)
-      if not small then cli.stop(1, cli.lines(path)) end
-    end
+    if options.shrink then small, path = shrink_seed(file, others, report, progress, cli) end
   end
-  if tty then io.stderr:write('\r\27[K') end
+  progress(nil)
   local wrong, notes = judge(found, sums, report or options.trace, options.strict)
   if options.json then
     print_json(sums, seconds, wrong, report, line, small, path)
@@ -238,6 +255,7 @@ return {
   summary = 'test a service under faults on virtual time; run a script or a scenario',
   usage = [[
 tidelock sim SERVICE.lua [OTHER.lua...] [--seed N | --seeds A..B] [--faults LIST] [--nodes N] [--trace] [--shrink] [--strict] [--json]
+tidelock sim SERVICE.lua [OTHER.lua...] --exhaustive N [--plan FILE] [--once LIST] [--faults LIST] [--seed N] [--strict] [--json]
 tidelock sim SCRIPT.lua [--seed N | --seeds A..B] [--nodes N] [--trace] [--html OUT]
 tidelock sim SCENARIO.txt
 
@@ -245,6 +263,8 @@ tidelock sim SCENARIO.txt
   tidelock sim my.lua --seeds 1..1000 --shrink    more seeds; writes a short script of the one that fails
   tidelock sim my.lua --seed 17 --trace           what happened, one JSON object a line
   tidelock sim my.seed17.lua                      the short script
+  tidelock sim my.lua --exhaustive 4              every order of four calls, with one fault between them
+  tidelock sim my.lua --exhaustive 3 --once pay   also fails if a retry of pay takes effect again
   tidelock sim examples/demos/partition.lua       a script
   tidelock sim spec/scenario/026_figure_8.txt     a scenario of a few cores, step by step
 
@@ -256,6 +276,10 @@ A seed fails if invariant(ctx) does not hold on a node after an entry, if a clie
 fails, or if a valid call ends with SCRIPT_ERROR. The command ends at the first seed that fails, and prints the reason and the line that
 repeats it. Then it lists how often each command was called, with the results, and the mistakes that `tidelock check` finds. OTHER.lua are
 services that this one calls; those in the same directory need not be named.
+
+With --exhaustive the simulator runs no seeds. It lists a few calls, and tries every order of them on one node's state, with waits and a fault
+between them. It prints a shortest order that fails, and writes FILE.order.lua, which repeats it. Or it says that none exists, or that a bound
+has cut it short. Its --faults are lost, late, crash and failover; --seed gives the service other random numbers.
 
 A script drives a cluster (tidelock.cluster) on virtual time, as with `tidelock run --mode sim`. The exit code is the script's, or 1 if the
 script fails or the simulator finds a broken promise. A scenario prints its transcript; the exit code is 1 if another one was expected.
@@ -269,18 +293,29 @@ script fails or the simulator finds a broken promise. A scenario prints its tran
   --html OUT               for a script: write a page that shows leaders, faults and calls over time, also if the script fails
   --strict                 for a service: also fail for a command of which no call was seen to succeed
   --json                   print one object: what was run, and what failed
+  --exhaustive N           try every order of up to N calls, 1 to 20
+  --plan FILE              for --exhaustive: the calls to choose from, and those that come first (tidelock help simulator)
+  --once LIST              for --exhaustive: commands, separated by commas, that must not take effect twice when they are sent again
+  --max-faults N           for --exhaustive: faults in one order, 0 to 4 (default: 1)
+  --max-waits N            for --exhaustive: how often time passes in one order, 0 to 20 (default: 2)
+  --max-seconds N          for --exhaustive: cut the search short after this time (default: 60)
+  --max-states N           for --exhaustive: or at so many states in memory, of up to 100 bytes each (default: 10000000)
   --faults LIST            the faults that may strike, separated by commas, or none (default: all; each seed draws some of them):
 ]] .. faults_help() .. [[
 
 
-exit codes: 0 all well, 1 a seed, a script or a scenario failed, 2 usage, 78 the file is invalid]],
-  options = { seed = 'value', seeds = 'value', faults = 'value', nodes = 'value', html = 'value',
+exit codes: 0 all well, 1 a seed, an order, a script or a scenario failed, 2 usage, 4 --exhaustive was cut short, 78 the file is invalid]],
+  options = { seed = 'value', seeds = 'value', faults = 'value', nodes = 'value', html = 'value', exhaustive = 'value', plan = 'value',
+    once = 'value', ['max-faults'] = 'value', ['max-waits'] = 'value', ['max-seconds'] = 'value', ['max-states'] = 'value',
     trace = 'flag', shrink = 'flag', json = 'flag', strict = 'flag' },
   run = function(options, files, cli)
     if #files == 0 then cli.stop(2, 'sim takes one file: tidelock sim FILE') end
     local file, named = files[1], { unpack(files, 2) }
+    for _, name in ipairs { 'plan', 'once', 'max-faults', 'max-waits', 'max-seconds', 'max-states' } do
+      if options[name] and not options.exhaustive then cli.stop(2, '--', name, ' goes with --exhaustive N') end
+    end
     if file:lower():find('%.txt$') then
-      not_for_this(options, { 'seed', 'seeds', 'faults', 'nodes', 'trace', 'shrink', 'json', 'html', 'strict' },
+      not_for_this(options, { 'seed', 'seeds', 'faults', 'nodes', 'trace', 'shrink', 'json', 'html', 'strict', 'exhaustive' },
         cli, 2, file .. ' is a scenario')
       return play_text(file, cli)
     end
@@ -295,14 +330,14 @@ exit codes: 0 all well, 1 a seed, a script or a scenario failed, 2 usage, 78 the
         local good, bad = node.bundle('', other)
         if not good then cli.stop(78, cli.lines(bad)) end
       end
-      return run_service(file, named, options, cli)
+      return (options.exhaustive and run_orders or run_service)(file, named, options, cli)
     end
     if #named > 0 then cli.stop(2, cli.lines(why .. '\n(more files are for a service that calls others)')) end
     -- A script that ran to its end without any effect is a module whose last line, the return, is missing.
     if why:find 'a module returns a table, not nothing$' then cli.stop(78, cli.lines(check.advised(why))) end
     -- It is no script: node.bundle refuses `require 'tidelock.cluster'` before it runs anything.
     if why:find('is spent while the module is loaded', 1, true) then cli.stop(78, cli.lines(why)) end
-    not_for_this(options, { 'faults', 'shrink', 'json', 'strict' }, cli, 78, why)
+    not_for_this(options, { 'faults', 'shrink', 'json', 'strict', 'exhaustive' }, cli, 78, why)
     return run_script(file, why, options, cli)
   end,
 }

@@ -189,4 +189,47 @@ function sim.replay(t)
   return report
 end
 
+--- For a plan of `tidelock sim --exhaustive`: an argument that is each of these in turn. nil leaves it out.
+---@param ... any values, or results of sim.answer
+---@return table
+function sim.any(...) return setmetatable({ n = select('#', ...), ... }, require 'internal.exhaustive.space'.ANY) end
+
+--- For a plan: an argument that is each value that a client has got as the answer of a command, or in a field of it.
+---@param command string
+---@param field? string
+---@return table
+function sim.answer(command, field)
+  if field ~= nil and type(field) ~= 'string' then error("answer: wants the name of a field, as in sim.answer('pull', 'lease')", 2) end
+  return setmetatable({ command = command, field = field }, require 'internal.exhaustive.space'.ANSWER)
+end
+
+---@class tidelock.sim.step one of call, again, wait, failover and crash
+---@field call? any[] { 'name', arguments... }
+---@field client? integer who sends a call with session = true (1)
+---@field fault? 'lost'|'late' of a call: it may come again
+---@field again? integer the number of that step
+---@field wait? integer ms; then one entry fires what is due
+---@field failover? integer ms without a leader; nothing fires yet
+---@field crash? integer the client whose session ends
+
+--- Plays one order, as `tidelock sim --exhaustive` writes it. service and others are files, relative to the calling script.
+--- clients, once and before are as in a plan.
+---@param t { service: string, steps: tidelock.sim.step[], others?: string[], seed?: integer, clients?: integer, once?: table, before?: table }
+---@return string[]|nil steps in words
+---@return string? failed the steps in words, and the failure
+function sim.play(t)
+  local order, space = require 'internal.exhaustive.order', require 'internal.exhaustive.space'
+  if type(t.service) ~= 'string' then error('play: service: wants the name of a file', 0) end
+  if type(t.steps) ~= 'table' then error('play: steps: wants a list', 0) end
+  local directory, files = directory_of_caller(), { t.service, unpack(t.others or {}) }
+  for i, file in ipairs(files) do files[i] = file:sub(1, 1) == '/' and file or directory .. file end
+  local failure, lines = require 'internal.native.machine'.silently(function()
+    local bare = space.bare(files, { clients = t.clients, once = t.once, before = t.before }, t.seed or 1)
+    return order.play(bare, order.read(bare, t.steps))
+  end)
+  if not failure then return lines end
+  for i, line in ipairs(lines) do lines[i] = ('%3d. %s\n'):format(i, line) end
+  return nil, ('this order fails:\n%s%s'):format(table.concat(lines), require 'internal.escape'.line(failure))
+end
+
 return sim

@@ -192,7 +192,8 @@ describe('the manual', function()
     local p, files = P.new(0), {}
     for name, text in pairs(pages) do
       for at, block in ipairs(blocks(text, 'lua')) do
-        if ('\n' .. block):find '\nreturn ' then files[#files + 1] = p:write(name .. at .. '.lua', block .. '\n') end
+        local is_plan = block:find "require 'tidelock.sim'"
+        if ('\n' .. block):find '\nreturn ' and not is_plan then files[#files + 1] = p:write(name .. at .. '.lua', block .. '\n') end
       end
     end
     assert.truthy(#files >= 7, #files)
@@ -225,7 +226,7 @@ describe('the manual', function()
       scripts = { ['FILE ARG...'] = 'run.lua', ['SCRIPT'] = 'run.lua', ['1..1000'] = '1..3' },
       security = { ['cluster.key ...'] = 'cluster.key --data n1 --machine examples/kv.lua ' .. SERVE },
       sessions = { ['8123.1-89abcdef'] = '1' },
-      simulator = { ['1..20'] = '1..5', ['--seed 17'] = '--seed 1' },
+      simulator = { ['1..20'] = '1..5', ['--seed 17'] = '--seed 1', ['--exhaustive 3'] = '--exhaustive 2' },
       snapshots = { OLD = '$TIDELOCK_TO', NEW = '$TIDELOCK_TO' },
       testing = { ['sim stock.lua'] = 'sim stock.lua --seeds 1..5', ['--check-determinism'] = '--check-determinism --runs 3' },
     }

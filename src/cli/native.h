@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "machine/apply/changes.h"
+#include "machine/branch.h"
 #include "machine/membership/membership.h"
 #include "machine/snapshot/snapshot.h"
 #include "node/node.h"

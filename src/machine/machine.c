@@ -331,6 +331,12 @@ bool machine_apply_one_briefly(struct machine *machine, const struct entry *entr
     return outcome != VM_PARK;
 }
 
+enum vm_outcome machine_attempt(struct machine *machine, const struct entry *entry)
+{
+    bool skipped = false;
+    return attempt(machine, entry, &skipped);
+}
+
 raft_index machine_apply(struct machine *machine, struct slice records, bool want_results,
                          struct machine_results *results)
 {

@@ -106,6 +106,10 @@ struct machine {
 bool machine_apply_one_briefly(struct machine *machine, const struct entry *entry, uint64_t units, bool want,
                                struct machine_results *results);
 
+/* Does what an entry says, and leaves its changes in the tree's undo list. The answer is in `result`. VM_PARK: all changes
+ * of that list are taken back. */
+enum vm_outcome machine_attempt(struct machine *machine, const struct entry *entry);
+
 /* --- query.c ---------------------------------------------------------------------------------------------------------- */
 
 /* Runs a query on the state as it is, under these limits: the answer is in `result`, and query_timed is set. */

@@ -42,10 +42,11 @@ enum vm_outcome machine_ask(struct machine *machine, const struct vm_limits *lim
                                    .now_ms = now_ms > machine->now_ms ? now_ms : machine->now_ms,
                                    .seed = machine_seed(machine->cluster_id, machine->applied),
                                    .user = machine->user};
+    const tree_mark before = tree_savepoint(machine->tree);
     vm_begin(machine->vm, &facts, limits);
     enum vm_outcome outcome = vm_call(machine->vm, name, args, true, &machine->result);
     vm_end(machine->vm);
-    CHECK_EQ(tree_savepoint(machine->tree), 0);
+    CHECK_EQ(tree_savepoint(machine->tree), before);
     machine->query_timed = vm_read_clock(machine->vm);
     return outcome;
 }

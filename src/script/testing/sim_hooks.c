@@ -82,6 +82,12 @@ bool vm_check_invariants(struct vm *vm, struct buffer *why)
     return holds;
 }
 
+bool vm_has_invariant(const struct vm *vm, struct slice name)
+{
+    const struct vm_mount *mount = vm_mount_find(vm, name);
+    return mount != NULL && mount->invariant_ref != LUA_NOREF;
+}
+
 bool vm_has_workload(const struct vm *vm, struct slice name)
 {
     const struct vm_mount *mount = vm_mount_find(vm, name);

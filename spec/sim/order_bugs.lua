@@ -1,0 +1,25 @@
+-- Services with a mistake that depends on order. Each row has the name of one, a text of its file, what mends it in place of that text, and
+-- options for `tidelock sim --exhaustive`.
+return {
+  { 'pool', "  ctx.db.free:add('count', 1)", "  if loan.open then ctx.db.free:add('count', 1) end" },
+  { 'wiki', "  table.insert(", "  if draft.revision ~= page.revision then return ctx.fail('CONFLICT') end\n  table.insert(" },
+  { 'lease', "if lease then", "if lease and lease.ends <= ctx.now then" },
+  { 'refunds', "  if ctx.db.payments:add", "  if ctx.db.refunds:has(request) then return end\n  if ctx.db.payments:add", '--once refund' },
+  { 'seats', "ctx.db.holds:len { seat } == 0", "not ctx.db.holds:has { seat, who }" },
+  { 'jobs', "  ctx.db.leased:del(id)\n", "  if not ctx.db.leased:del(id) then return ctx.fail('CONFLICT', 'the lease has run out') end\n" },
+  { 'presence', "if user then", "if user and #ctx.db.devices:list { where = function(_, other) return other == user end } == 0 then" },
+  { 'election', "  ctx.db.alive:del(session)", "  ctx.db.queue:del(ctx.db.alive:take(session))" },
+  { 'auction', "if not lot.open then", "if ctx.now >= lot.ends then" },
+  { 'reminders', "  ctx.after(300000, 'ring', id)", "  ctx.db.notes:patch(id, { timer = ctx.after(300000, 'ring', id) })" },
+  { 'oncall', "  ctx.db.duty:del(doctor)\n", "  ctx.db.duty:del(doctor)\n  if ctx.db.duty:len() == 0 then return ctx.fail('LAST') end\n" },
+  { 'folders', "  if into == name or",
+    "  while above ~= name and above ~= '/' do above = ctx.db.parents:get(above) end\n  if into == name or" },
+  { 'names', "  ctx.db.owners:del(gone.mail)", "  if gone.active then ctx.db.owners:del(gone.mail) end" },
+  { 'tickets', "ctx.db.open:len() + 1", "ctx.id()" },
+  { 'cart', "-ctx.db.prices:get(item)", "-cents" },
+  { 'payouts', "ctx.db.pending:del(key)", "ctx.db.pending:patch(key, { settled = true })", '--once send' },
+  { 'groups', "  ctx.db.groups:del(group)\n", "  ctx.db.groups:del(group)\n  ctx.db.invited:clear { group }\n" },
+  { 'cache', "ctx.db.tags:del(key) -- the row is gone", "if not ctx.db.rows:has(key) then ctx.db.tags:del(key) end" },
+  { 'quota', "add(today(ctx), -1)", "add(day, -1)" },
+  { 'approvals', "patch(id, { cents = cents })", "patch(id, { cents = cents, approved = false })" },
+}
