@@ -59,6 +59,14 @@ local function add_services(found, given, kinds, cli)
   end
 end
 
+-- Adds the maps of the running services: kv.rows.
+local function add_maps(found, given, cli)
+  local c = connect(given, cli)
+  for _, one in ipairs(c and require 'internal.deploy'.list(c, 'stale') or {}) do
+    for map in pairs(one.kind == 'machine' and one.rows or {}) do found[#found + 1] = { one.mount .. '.' .. map, 'a map' } end
+  end
+end
+
 -- Adds the options of the command or query that the line names: the arguments that may be left out.
 local function add_declared(found, line, cli)
   local mount, name = (line and line.name or ''):match '^([^.]+)%.(.+)$'
@@ -104,6 +112,7 @@ local function fitting(list, cli)
     local line = words.read(before, name == 'query')
     if line and not line.name then
       add(found, complete.verbs[name] or '')
+      if name == 'why' then add_maps(found, words.likely(line), cli) end
       if kinds_of[name] or of_mounts[name] then add_services(found, words.likely(line), kinds_of[name], cli) end
     end
   end
