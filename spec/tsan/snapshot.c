@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "machine/snapshot/snapshot.h"
 #include "script/extension/bundle_build.h"
+#include "script/language/runtime.h"
 #include "wire/entry.h"
 #include "wire/pack.h"
 
@@ -89,7 +90,7 @@ static void *write_and_build(void *context)
 
 int main(int count, char **words)
 {
-    struct machine_options options = {0};
+    struct machine_options options = {.runtime = RUNTIME_NEWEST};
     struct machine *machine = machine_new(&options);
     struct work work = {0};
     struct buffer why = {0};
@@ -104,6 +105,7 @@ int main(int count, char **words)
         for (unsigned i = 0; i < COMMANDS; i++)
             set(machine, i * 7 % KEYS);
         work.frozen = machine_freeze(machine);
+        CHECK(machine_frozen_head(work.frozen)->rows >= KEYS); /* else the commands were refused */
         pthread_t thread;
         CHECK(pthread_create(&thread, NULL, write_and_build, &work) == 0);
         for (unsigned i = 0; i < COMMANDS; i++)
