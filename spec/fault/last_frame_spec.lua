@@ -148,16 +148,22 @@ describe('a last frame without a mark', function()
 
   it('is whole after a crash at any step of its repair', function()
     local log = unmarked(true, 3, 1500)
+    local step, ends = 0, 0
     for seed = 1, 30 do
       local disk = new_disk(log.disk)
       files.flip(disk, log.name, log.at + seed * 150)
-      C.sim_disk_crash_at(disk, C.sim_disk_operations(disk) + seed % 6 + 1)
+      step = step + 1
+      C.sim_disk_crash_at(disk, C.sim_disk_operations(disk) + step)
       local storage = disk_log.open(disk)
-      if storage then C.storage_close(storage) end
+      if storage then -- the start has fewer steps
+        C.storage_close(storage)
+        step, ends = 0, ends + 1
+      end
       C.sim_disk_restart(disk, seed)
       storage = assert(disk_log.open(disk))
       disk_log.check(storage, log.model, 'seed ' .. seed)
       C.storage_close(storage)
     end
+    assert.is_true(ends > 1 and ends < 15, ends)
   end)
 end)
