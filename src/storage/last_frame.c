@@ -9,11 +9,6 @@
 
 enum { SECTOR_BYTES = 512, CRC_BYTES = 4, SALT_AT = 8, SIZE_AT = 4, KIND_AT = 40, PAYLOAD_SIZE_AT = 44 };
 
-static bool is_zeros(const uint8_t *at, size_t size)
-{
-    return size == 0 || (at[0] == 0 && memcmp(at, at + 1, size - 1) == 0);
-}
-
 static uint32_t load32(const uint8_t *at)
 {
     uint32_t value = 0;
@@ -105,7 +100,7 @@ bool last_frame_lost_its_header(const struct last_frame *last)
     struct frame frame;
     const uint8_t *records = last->bytes.data + FRAME_HEADER_BYTES;
     if (last_frame_is_damaged_header(last->bytes.data, last->segment->salt))
-        return !is_zeros(records, SECTOR_BYTES - FRAME_HEADER_BYTES);
+        return !log_is_zeros(records, SECTOR_BYTES - FRAME_HEADER_BYTES);
     return !frame_decode(last->bytes.data, &frame) && !PLANTED_BUG(header_without_salt_is_cut) &&
            is_record(records, last->bytes.size - FRAME_HEADER_BYTES, last->chain);
 }
@@ -123,11 +118,11 @@ static bool may_be_torn(const uint8_t *bytes, size_t size, size_t at, bool reuse
         /* The loss of the last byte alone would have been repaired. */
         stop = entry.payload.size == 0 ? at + KIND_AT : end - (PLANTED_BUG(one_last_zero_is_a_tear) ? 1 : 2);
     }
-    if (is_zeros(bytes + stop, size - stop))
+    if (log_is_zeros(bytes + stop, size - stop))
         return true;
     for (size_t sector = at - at % SECTOR_BYTES; sector < end; sector += SECTOR_BYTES)
         if (sector > 0 && ((reused && !PLANTED_BUG(old_bytes_count_as_written)) ||
-                           (is_zeros(bytes + sector, SECTOR_BYTES) && !PLANTED_BUG(zeros_count_as_written))))
+                           (log_is_zeros(bytes + sector, SECTOR_BYTES) && !PLANTED_BUG(zeros_count_as_written))))
             return true;
     return false;
 }

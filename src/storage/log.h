@@ -120,5 +120,7 @@ bool frame_decode(const uint8_t *at, struct frame *frame);
 bool frame_makes_sense(const struct frame *frame);
 /* Returns the bytes that a frame takes on disk. */
 uint64_t frame_space(uint64_t bytes);
+/* True if all bytes are 0, as in a part of a new file that was never written. */
+bool log_is_zeros(const uint8_t *at, size_t size);
 
 #endif

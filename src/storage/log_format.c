@@ -99,3 +99,8 @@ bool frame_makes_sense(const struct frame *frame)
            (frame->type != FRAME_ENTRIES ||
             (frame->count > 0 && frame->first > 0 && frame->last - frame->first == (uint64_t)frame->count - 1));
 }
+
+bool log_is_zeros(const uint8_t *at, size_t size)
+{
+    return size == 0 || (at[0] == 0 && memcmp(at, at + 1, size - 1) == 0); /* each byte equals the one before it */
+}

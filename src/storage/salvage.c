@@ -183,8 +183,8 @@ static bool guess_salt(const struct salvage *salvage, uint64_t *salt)
 /* True if the file looks like one whose header a crash has kept from being written. */
 static bool is_blank(const struct salvage *salvage)
 {
-    return salvage->size >= SEGMENT_BLOCKS_LEAST * DISK_BLOCK_BYTES && salvage->bytes[0] == 0 &&
-           memcmp(salvage->bytes, salvage->bytes + 1, DISK_BLOCK_BYTES - 1) == 0;
+    return salvage->size >= SEGMENT_BLOCKS_LEAST * DISK_BLOCK_BYTES &&
+           log_is_zeros(salvage->bytes, DISK_BLOCK_BYTES);
 }
 
 static struct slice bytes_from(const struct salvage *salvage, uint64_t offset)

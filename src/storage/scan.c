@@ -61,12 +61,6 @@ static enum status damaged(struct scan *scan, uint64_t offset, const char *what)
     return STATUS_CORRUPT;
 }
 
-/* True if the first byte is 0 and each byte equals the one before it. */
-static bool all_zero(const uint8_t *at, size_t size)
-{
-    return size == 0 || (at[0] == 0 && memcmp(at, at + 1, size - 1) == 0);
-}
-
 /* Checks the records of a frame. With `show`, passes those of a checked frame to the visitor. Returns NULL, or what is
  * wrong; *bad gets its offset in the file. */
 static const char *scan_records(struct scan *scan, uint64_t offset, const struct frame *frame, bool show,
@@ -97,7 +91,7 @@ static const char *scan_records(struct scan *scan, uint64_t offset, const struct
     if (at != end)
         return "a frame is longer than its records";
     if (PLANTED_BUG(rot_in_padding_is_damage) &&
-        !all_zero(scan->bytes + at, offset + frame_space(frame->bytes) - at))
+        !log_is_zeros(scan->bytes + at, offset + frame_space(frame->bytes) - at))
         return "the padding of a frame is not zero";
     return NULL;
 }
@@ -182,7 +176,7 @@ static void end_at(struct scan *scan, uint64_t offset)
         scan->segment.reused || PLANTED_BUG(torn_write_counts_as_next_one) ? DISK_BLOCK_BYTES : scan->size - offset;
     if (past && end->dirty == DISK_BLOCK_BYTES)
         end->dirty = 0;
-    while (end->dirty > 0 && all_zero(scan->bytes + offset + end->dirty - DISK_BLOCK_BYTES, DISK_BLOCK_BYTES))
+    while (end->dirty > 0 && log_is_zeros(scan->bytes + offset + end->dirty - DISK_BLOCK_BYTES, DISK_BLOCK_BYTES))
         end->dirty -= DISK_BLOCK_BYTES;
     end->torn = end->dirty > 0 && (header || !scan->segment.reused);
 }
@@ -277,7 +271,7 @@ static bool is_headless(const struct scan *scan, uint64_t number)
         return false;
     if (scan->size < DISK_BLOCK_BYTES) /* a file has its size before it gets its name */
         return end->segment == 0 || PLANTED_BUG(emptied_segment_was_never_begun);
-    if (!all_zero(scan->bytes, DISK_BLOCK_BYTES))
+    if (!log_is_zeros(scan->bytes, DISK_BLOCK_BYTES))
         return false;
     if (PLANTED_BUG(damaged_header_ends_the_log))
         return true;
