@@ -102,8 +102,8 @@ struct node {
     int signals;   /* signals to end, so far */
     bool terminal; /* started at a terminal: if that closes, the node ends */
     bool draining;
-    bool again;         /* it ends only to start again, in this process */
-    bool takes_signals; /* then: the loop has yet to take the signals that came before they were held back */
+    bool again;           /* it ends only to start again, in this process */
+    bool signals_pending; /* then: the loop has yet to take the signals that came before they were held back */
     bool ending;
     int exit_code;
     char last_line[256]; /* for a removed node: why it ends; otherwise empty */

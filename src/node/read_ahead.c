@@ -11,6 +11,7 @@ static void *thread_main(void *argument)
     struct snapshot_built *built = &ahead->built;
     struct buffer ignored = {0};
     char name[DISK_NAME_MAX];
+    (void)pthread_setname_np(pthread_self(), "tidelock-load");
     snapshot_name(name, ahead->index);
     LOG(LOG_INFO, "snapshot", "this node reads its snapshot, file %s", name);
     if (snapshot_build(ahead->disk, name, ahead->options, ahead->progress, &built->machine, &built->head,

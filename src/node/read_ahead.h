@@ -15,8 +15,8 @@ struct read_ahead {
     struct disk *disk;
     const struct machine_options *options;
     struct snapshot_progress *progress;
-    bool runs;
-    raft_index index;
+    bool runs;        /* the thread was started, and is not joined yet */
+    raft_index index; /* of the snapshot that it reads */
     struct snapshot_built built;
     pthread_t thread;
 };

@@ -98,6 +98,7 @@ static void on_tell(struct ev_loop *loop, ev_timer *watcher, int events)
 static void *thread_main(void *argument)
 {
     struct starting *starting = argument;
+    (void)pthread_setname_np(pthread_self(), "tidelock-start");
     starting->exit_code = starting->read(starting->context);
     mem_give_back_own();
     ev_async_send(starting->node->loop, &starting->over);

@@ -36,6 +36,7 @@ enum {
     AGAIN_BYTES_MAX = 8 * 1024 * 1024, /* measured again when so much was written, */
     AGAIN_PARTS = 64,                  /* or such a part of what the log may take */
     PADDED_TIMES = 4,                  /* see `padded` of struct replica_snapshots */
+    STRANDED_ELECTIONS = 5, /* time-outs for which a peer waits for a new snapshot before the leader hands over */
     HAND_OVER_MS = 60 * 1000,
     AGAIN_MS = 1000 /* or so late, if anything was, or there is too little room: others use the volume, too */
 };
@@ -365,8 +366,7 @@ bool compact_gave_way(const struct replica *replica)
            !PLANTED_BUG(full_node_takes_leadership_back);
 }
 
-enum { STRANDED_ELECTIONS = 5 };
-
+/* True if leadership could go to another member now. */
 static bool has_successor(const struct replica *replica)
 {
     for (size_t i = 0; i < replica->peers_count; i++) {
@@ -394,7 +394,8 @@ static bool strands_a_peer(const struct replica *replica)
     return false;
 }
 
-/* A leader without room would refuse commands: another may have some. If none has, that costs an entry a minute. */
+/* A leader without room would refuse commands, and one that strands a peer cannot bring it up to date. Another may do
+ * better. If none does, that costs an entry a minute. */
 static void hand_over(struct replica *replica)
 {
     struct keeping *keeping = &replica->snapshots.keeping;

@@ -285,7 +285,7 @@ struct calling {
     struct slice row_value;
     struct slice args;
     struct buffer *result;
-    char *bad_args; /* run has its room, which is not cleared for each call */
+    char *bad_args; /* why the arguments are refused, or ""; on the stack of run, and valid only within it */
 };
 
 static int call_protected(lua_State *L)

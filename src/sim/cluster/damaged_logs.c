@@ -128,8 +128,8 @@ static bool can_catch_up(const struct world_node *node, const struct world_node 
                                                     raft_term_at(replica_raft(candidate->replica), base));
 }
 
-/* True if nodes without a state, or behind its log, can get one from this candidate. Its snapshot is new enough for them, or it may take a
- * new one. That needs the states of a majority, or an answer from every voter. */
+/* True if this candidate can give a state to the nodes that lack one, or are behind its log. Its snapshot is new enough
+ * for them, or it may take a new one. That needs the states of a majority, or an answer from every voter. */
 static bool may_spread_state(const struct replica_world *world, const struct world_node *candidate)
 {
     struct raft_configuration members;

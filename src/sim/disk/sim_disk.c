@@ -117,7 +117,7 @@ static void wreck_add(struct sim_disk *disk, struct inode *inode, uint64_t offse
     inode_note_harm(inode, offset, good, size);
 }
 
-/* Whether the destroyed bytes are in the last frame of a log. A node cannot tell that from a frame that was never
+/* Whether the destroyed bytes are in the last frame of a log. A node cannot always tell that from a frame that was never
  * written, so it is not destroyed after all. Earlier frames are: the frames after them show the loss. */
 static bool stands_last(const struct sim_disk *disk, const struct wreck *wreck)
 {

@@ -1,7 +1,8 @@
 /* sim/disk/worn_log.h - destroys parts of the log, or of the snapshot, on a simulated disk, behind the back of its node.
  *
- * It spares only what no node could tell from a crash: the newest frame, unless the file ends before it or is gone,
- * or the kind of wear names that frame. And it spares what shows such a loss: the header of a short file, the next frame for a missing one.
+ * It spares what a node cannot always tell from a crash: the newest frame, unless the file ends before it or is gone,
+ * or the kind of wear names that frame. And it spares what shows such a loss: the header of a short file, the next frame
+ * for a missing one.
  */
 #ifndef SIM_DISK_WORN_LOG_H
 #define SIM_DISK_WORN_LOG_H
