@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <sched.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdbool.h>
@@ -269,6 +270,15 @@ static int sys_say(lua_State *L)
     return 0;
 }
 
+/* yield_cpu(): from now on this process runs only when a core has nothing else to do -> true; or nil, why */
+static int sys_yield_cpu(lua_State *L)
+{
+    if (sched_setscheduler(0, SCHED_IDLE, &(struct sched_param){0}) != 0)
+        return fail(L, "sched_setscheduler");
+    lua_pushboolean(L, 1);
+    return 1;
+}
+
 static int sys_isatty(lua_State *L)
 {
     lua_pushboolean(L, isatty((int)luaL_checkinteger(L, 1)));
@@ -401,6 +411,7 @@ int bind_sys(lua_State *L)
                                          {"exe", sys_exe},
                                          {"isatty", sys_isatty},
                                          {"say", sys_say},
+                                         {"yield_cpu", sys_yield_cpu},
                                          {"free_port", sys_free_port},
                                          {"secret", sys_secret},
                                          {"end_with_parent", sys_end_with_parent},

@@ -7,6 +7,8 @@
 #include "machine/apply/changes.h"
 #include "machine/branch.h"
 #include "machine/membership/membership.h"
+#include "machine/pair.h"
+#include "machine/rehearsal.h"
 #include "machine/snapshot/snapshot.h"
 #include "node/node.h"
 #include "replica/restore/restore.h"

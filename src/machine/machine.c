@@ -279,6 +279,8 @@ static void keep_entry(struct machine *machine, const struct entry *entry, enum 
         live_changed(machine->live, machine->tree, entry->index, machine->frozen != NULL);
     if (machine->changes != NULL)
         changes_end(machine, entry);
+    if (machine->entry_ends != NULL)
+        machine->entry_ends(machine->part_context);
     lookahead_learn(&machine->lookahead, machine->tree, entry);
     tree_commit(machine->tree);
     machine->applied = entry->index;

@@ -87,6 +87,8 @@ struct machine {
     char timer_failure[256];                                                 /* the first in this process */
     void (*part_runs)(void *context, struct slice mount, struct slice name); /* machine_options */
     void *part_context;
+    /* Called with part_context while the undo list still has an entry's changes (machine/pair.h); NULL on a node */
+    void (*entry_ends)(void *context);
     struct buffer result;
     struct slice user; /* for whom queries run; empty: nobody */
     bool invariants;

@@ -65,4 +65,15 @@ function methods:learn(name, args, answer)
   clients.ended(clients.context, 1, 0, C.SWARM_OK, ffi.new('struct replica_world_reply', { index = 1, value = native.slice(answer) }))
 end
 
+--- Tells how a call ended. Returns a sentence if the service must not answer so: with SCRIPT_ERROR to a call as its author means it.
+---@param answer string packed: the value, or the error map
+---@param index integer of the call's entry, or of the state that a query read; 0: it got no further than a node
+---@return string? wrong
+function methods:judge(client, name, args, query, ok, answer, index)
+  local clients, reply = self.clients, ffi.new('struct replica_world_reply', { index = index, value = native.slice(answer) })
+  clients.begun(clients.context, client, native.slice(name), native.slice(args), native.slice '', query)
+  clients.ended(clients.context, client, 0, ok and C.SWARM_OK or C.SWARM_REFUSED, reply)
+  return native.string(clients.wrong(clients.context))
+end
+
 return random_calls

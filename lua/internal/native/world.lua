@@ -2,7 +2,8 @@
 --
 --   world.new(options) -> w        options: seed, nodes, founders, bundles (a list of texts), delay_ms, write_ms, apply_ms, election_ms,
 --                                  heartbeat_ms, snapshot_ms, snapshot_bytes, snapshot_entries, snapshot_every, snapshot_keep,
---                                  trace (a transcript to standard output), sweep_rows (0: as a real node; else by the seed), keep_log
+--                                  trace (a transcript to standard output), sweep_rows (0: as a real node; else by the seed), keep_log,
+--                                  invariants
 --   w:METHOD(...)                  nodes are named by their ids, from 1; times are virtual ms
 local native = require 'internal.native'
 local ffi, C, whole = native.ffi, native.C, native.whole
@@ -29,7 +30,7 @@ function world.new(options)
   local nodes, seed = whole('nodes', options.nodes, 1, C.REPLICA_WORLD_NODES_MAX), whole('seed', options.seed, 0, 2 ^ 64 - 2048)
   local how = ffi.new('struct replica_world_options', { seed = seed, nodes = nodes, lua_bytes_max = LUA_BYTES_MAX,
     sweep_rows = options.sweep_rows or seed % 3 == 0 and 0 or seed % 40 + 1, keep_log = options.keep_log == true,
-    delay_ms_max = whole('delay_ms', options.delay_ms, 1, SLOW_MS_MAX) })
+    invariants = options.invariants == true, delay_ms_max = whole('delay_ms', options.delay_ms, 1, SLOW_MS_MAX) })
   for _, name in ipairs { 'write_ms', 'apply_ms', 'snapshot_ms' } do how[name .. '_max'] = slow_ms(name, options[name]) end
   for _, name in ipairs { 'election_ms', 'heartbeat_ms' } do how[name] = slow_ms(name, options[name]) end
   for option, field in pairs { bytes = 'bytes', entries = 'entries', every = 'every_ms', keep = 'keep' } do

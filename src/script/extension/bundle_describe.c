@@ -106,8 +106,8 @@ static int describe(lua_State *L)
 {
     static const char *const tables[] = {"commands", "queries", "timers"};
     static const char *const plain[] = {"name", "version"};
-    static const char *const functions[] = {"apply",          "init",  "migrate",    "on_expire",
-                                            "on_session_end", "query", "upgrade_row"};
+    static const char *const functions[] = {"apply", "init",        "migrate",   "on_expire", "on_session_end",
+                                            "query", "upgrade_row", "invariant", "workload"};
     struct describing *describing = lua_touserdata(L, 1);
     enum module_holds holds = HOLDS_NOTHING;
     lua_settop(L, 0);

@@ -129,6 +129,7 @@ struct vm {
     unsigned instruments;                /* enum instrument_flags */
     struct row_copies *row_copies;       /* NULL: copies are not watched */
     struct write_notes *write_notes;     /* NULL: writes were never noted */
+    struct buffer *taken_key;            /* vm_watch_loops; NULL: loops are not watched */
 };
 
 /* The vm of a state: a few instructions. */

@@ -65,3 +65,9 @@ void world_keep_log(struct replica_world *world, const struct machine_job *job)
         world->log_last = entry.index;
     }
 }
+
+struct machine *replica_world_machine(struct replica_world *world, uint32_t node)
+{
+    CHECK(world->nodes[node].replica != NULL);
+    return world->nodes[node].machine;
+}

@@ -208,6 +208,8 @@ uint64_t replica_world_events_told(const struct replica_world *world);
  * (or the error map), at the end of `out`; true: it is an answer. */
 bool replica_world_peek(struct replica_world *world, uint32_t node, struct slice name, struct slice args,
                         struct buffer *out);
+/* The machine of a node that is up, borrowed until the world runs on: for verdicts when all is at rest. */
+struct machine *replica_world_machine(struct replica_world *world, uint32_t node);
 void replica_world_status(const struct replica_world *world, uint32_t node, struct replica_world_status *status);
 struct replica_world_look replica_world_look(const struct replica_world *world, uint32_t node);
 /* Appends the answer of a node that is up to tidelock.status: a MessagePack map. */

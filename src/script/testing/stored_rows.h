@@ -1,0 +1,28 @@
+/* script/testing/stored_rows.h - single rows as they are stored, for tools that try a new version on real data. No node
+ * uses this.
+ *
+ * A key has its map's number, and that map is one of a mounted module. A stored value may have a deadline and the mark of
+ * a version. The functions that return an outcome run between vm_begin and vm_end.
+ */
+#ifndef SCRIPT_TESTING_STORED_ROWS_H
+#define SCRIPT_TESTING_STORED_ROWS_H
+
+#include "script/host/vm.h"
+
+/* Appends the value that the module reads in this row: upgrade_row converts one of an older version. VM_REFUSED: that
+ * failed, and `result` gets the error map. */
+enum vm_outcome vm_read_row(struct vm *vm, struct slice key, struct slice stored, struct buffer *result);
+
+/* Checks that the module can read the row, and that it fits the schema of its map. VM_REFUSED: `result` gets the error
+ * map. */
+enum vm_outcome vm_check_row(struct vm *vm, struct slice key, struct slice stored, struct buffer *result);
+
+/* Adds a row that was put straight into the tree to the indexes of its map. `stored` must not point into the tree.
+ * VM_REFUSED: an index does not take the row, and none has it. */
+enum vm_outcome vm_index_row(struct vm *vm, struct slice key, struct slice stored);
+
+/* From now on `key`, which is borrowed, gets the key of each row that a loop takes, in place of the one before. NULL ends
+ * that. */
+void vm_watch_loops(struct vm *vm, struct buffer *key);
+
+#endif
