@@ -8,6 +8,7 @@ tidelock deploy [MOUNT=]FILE
 
   tidelock deploy kv=examples/kv_v2.lua
   tidelock deploy kv=examples/kv_v2.lua --dry-run    say what would change, and change nothing
+  tidelock deploy kv=examples/kv_v2.lua --shadow 10m run it beside the code in force, say what differs, and change nothing
   tidelock deploy --format jsonl.lua                 write snapshots in this format
   tidelock deploy --format default                   write snapshots as rows again
   tidelock deploy --policy autopilot.lua             let this policy decide about members
@@ -21,6 +22,10 @@ time, one of you gets a CONFLICT. A policy keeps the memory that it still declar
 
   --dry-run          print what would change; exit 1 if the file would be refused, 6 if only its version is wrong. Errors that depend on
                      rows and timers show at the deploy alone: those of migrate, and timers whose function is gone
+  --shadow TIME      run both versions in this process for that long (30s, 10m, 2h) or until Ctrl-C, on the commands that the cluster
+                     commits. Then list the answers, errors, rows and costs that differ. Exit 1 if more than costs differ; else 6 if
+                     somebody deployed the mount meanwhile
+  --eager            with --shadow: compete for the CPU. Without it, the shadow runs only when a core is idle
   --budget N         instructions for each step of migrate (the limit migrate_budget)
   --format FILE      deploy a snapshot format in place of a service; default: rows
   --policy FILE      deploy a membership policy in place of a service; manual: operators decide
@@ -29,7 +34,7 @@ time, one of you gets a CONFLICT. A policy keeps the memory that it still declar
   --timeout MS       give up after this long. Without it: after 60000 without an answer, or without progress of a migration
   --json             print {"ok":value,"index":n} or {"error":{...}}]],
   options = { ['dry-run'] = 'flag', budget = 'value', yes = 'flag', to = 'value', timeout = 'value', json = 'flag', format = 'value',
-    policy = 'value' },
+    policy = 'value', shadow = 'value', eager = 'flag' },
 }
 
 -- Asks on a terminal. Returns false for no.
@@ -158,11 +163,23 @@ local function bring(options, c, built, before, how, cli)
     before.hash ~= built.hash and replaced(before, built) or ''), cli)
 end
 
+local function run_shadow(options, word, cli)
+  for _, name in ipairs { 'dry-run', 'budget', 'format', 'policy' } do
+    if options[name] then cli.stop(2, '--shadow tries a service, and deploys nothing: leave out --', name) end
+  end
+  local shadow = require 'cli.shadow'
+  local seconds, built, why = shadow.seconds(options.shadow, cli), deploy.build(word)
+  if not built then cli.stop(1, cli.lines(why)) end
+  return shadow.run(options, seconds, built, cli)
+end
+
 function command.run(options, words, cli)
   local kind = options.format and 'format' or options.policy and 'policy' or 'machine'
   if #words ~= (kind == 'machine' and 1 or 0) or options.format and options.policy then
     cli.stop(2, 'deploy one file, like: tidelock deploy kv=kv_v2.lua')
   end
+  if options.shadow then return run_shadow(options, words[1], cli) end
+  if options.eager then cli.stop(2, '--eager goes with --shadow TIME') end
   local budget = cli.number(options, 'budget', 1, 100000000000)
   local c = command.client(options, cli)
   if options.format == 'default' then

@@ -119,13 +119,25 @@ tidelock log cat DIR       its entries, one a line, and the snapshots beside it
 tidelock log verify DIR    every checksum and number, of the snapshots too; exit 1 with file and offset if something is damaged.
                            The node may run meanwhile
 tidelock log replay DIR    applies the entries after the newest snapshot again, and prints their answers
+tidelock log replay [DIR] --without INDEX
+                           says what would differ if that command had never come; without DIR, it reads the running cluster's log
+
+  tidelock log replay data1 --with kv=examples/kv_v2.lua
+  tidelock log replay --without 4711
 
   --with [MOUNT=]FILE      replay: applies the entries with this code in place of the mount's, too, and prints the commands whose
-                           answers differ; exit 1 if there are any
+                           answers differ, then the rows and timers that differ in the end; exit 1 if any answers differ
+  --without INDEX          replay: applies the later entries without this command or batch, too, and prints the answers, rows and timers
+                           that differ; exit 1 if there are any, 5 if the past does not reach that far
+  --to H:P,...             with --without: nodes to ask (or TIDELOCK_TO; default 127.0.0.1:7301..7303)
   --json                   cat, replay: print entries and answers whole, one JSON object a line]],
-  options = { json = 'flag', with = 'value' },
+  options = { json = 'flag', with = 'value', without = 'value', to = 'value' },
   run = function(options, words, cli)
     local what, dir = words[1], words[2]
+    if options.without and (what ~= 'replay' or words[3] or options.with or dir and options.to) or options.to and not options.without then
+      cli.stop(2, 'log replay DIR --without INDEX, or log replay --without INDEX [--to H:P,...]; --with is a replay of its own')
+    end
+    if options.without then return require('cli.replay_without').run(options, dir, cli) end
     if what == 'replay' and dir and not words[3] then return require('cli.replay').run(options, dir, cli) end
     if (what ~= 'cat' and what ~= 'verify') or not dir or words[3] or options.with then
       cli.stop(2, 'log cat DIR, log verify DIR, or log replay DIR [--with FILE]')

@@ -32,19 +32,21 @@ manual.about = {
   simulator = 'how to try a service under faults, and repeat a failure',
   snapshots = 'snapshots and their formats, backup and restore, a lost majority',
   testing = 'specs, tidelock check, determinism, types for editors',
+  trials = 'how to try a version on real commands and real data; what if a command had never come',
 }
 
 -- The pages that explain each command, the one with the most about it first.
 local explained = {
   dev = 'running deploy', start = 'running security members', call = 'calling errors sessions', query = 'calling consistency sessions',
   watch = 'sessions', status = 'running snapshots', doctor = 'running security', members = 'members policies', transfer = 'consistency members',
-  deploy = 'deploy policies snapshots', undeploy = 'deploy', code = 'deploy services', snapshot = 'snapshots', backup = 'snapshots',
+  deploy = 'deploy trials policies snapshots', undeploy = 'deploy', code = 'deploy services', snapshot = 'snapshots', backup = 'snapshots',
   restore = 'snapshots', rebuild = 'consistency', recover = 'snapshots', limits = 'limits', key = 'security', token = 'security',
   skip = 'consistency', new = 'services testing', check = 'testing', types = 'testing', test = 'testing', run = 'scripts',
-  sim = 'simulator scripts', bench = 'bench', history = 'histories', log = 'disks snapshots deploy', version = 'running',
   why = 'rewind',
   help = 'services running', repl = 'console calling',
   incident = 'incidents',
+  sim = 'simulator scripts', bench = 'bench', history = 'histories', log = 'disks snapshots trials', version = 'running',
+  rehearse = 'trials deploy',
 }
 
 -- Returns the names of the pages that explain a command.

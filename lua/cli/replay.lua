@@ -4,6 +4,7 @@
 -- never have been committed; this node cannot tell.
 local node, wire, machine, deploy, log = require 'tidelock.node', require 'tidelock.wire', require 'internal.native.machine',
   require 'internal.deploy', require 'cli.log'
+local findings, pair = require 'cli.findings', require 'internal.native.pair'
 
 local replay = {}
 
@@ -47,21 +48,6 @@ local function begin(dir, cli)
   return machine.open(), 0
 end
 
--- Returns the mount whose migration is in progress; nil: none.
-local function migrating(m)
-  local mount = m:status().migrating
-  return mount ~= '' and mount or nil
-end
-
--- Puts the other code in force, once its mount exists and no migration is in progress. -> true if it is in force
-local function put_other(m, other, cli, index)
-  if not m:has(other.mount) or migrating(m) then return false end
-  local ok, err = m:put_code(other.bundle)
-  if ok then return true end
-  local _, map = wire.unpack(err)
-  cli.stop(1, ('%s cannot take over after entry %.0f: %s: %s'):format(other.path, index, map.code, map.message))
-end
-
 local function shown(ok, answer)
   if ok == nil then return '' end
   if ok then return wire.pack_json(answer) end
@@ -103,93 +89,69 @@ local function show_decision(options, m, index)
   alarm = told.alarm
 end
 
-local NOOP, DEPLOY = 1, 8
-
--- Replaces a deploy or undeploy of the mount for the run with the other code. Once the other code is in force, it stays through deploys; an
--- undeploy removes it, and the next deploy brings it back. -> kind, payload
-local function deploy_instead(with, other, payload, done)
-  local ok, facts = wire.unpack_first(payload)
-  if not ok or facts.mount ~= other.mount then return nil end
-  local has = with:has(other.mount)
-  if not done or facts.abort or (facts.undeploy == true) ~= has then return NOOP, '' end
-  local expect, undeploy = has and other.hash or '', facts.undeploy
-  return DEPLOY, wire.pack { kind = 'machine', mount = other.mount, expect = expect, undeploy = undeploy, any_version = true }
-    .. (undeploy and '' or other.bundle)
-end
-
--- True if a command was refused because its mount was migrating. The log has it again later.
-local function was_busy(m, kind, good, answer)
-  if good ~= false or kind ~= 'command' and kind ~= 'batch' or not migrating(m) then return false end
-  return select(2, wire.unpack(answer)).code == 'BUSY'
-end
-
--- Applies an entry with the other code, after the log's own code has applied it. `placed`: the other code is in force. -> ok, answer
-local function apply_instead(m, with, other, entry, placed, good, answer)
-  local kind, payload = nil, nil
-  if entry.kind == 'deploy' and (placed or not with:has(other.mount)) then kind, payload = deploy_instead(with, other, entry.payload, good)
-  elseif was_busy(m, entry.kind, good, answer) then kind, payload = NOOP, '' end
-  if not kind then return with:apply_record(entry.record) end
-  return with:apply(entry.index, entry.term, kind, entry.stamp, payload)
-end
-
-local compared = { command = true, batch = true }
-
-function replay.run(options, dir, cli)
-  local other, why
-  if options.with then
-    other, why = deploy.build(options.with)
-    if not other then cli.stop(1, cli.lines(why)) end
-  end
-  local counts, skips, last = survey(dir, cli)
-  local m, applied = begin(dir, cli)
-  local with = other and begin(dir, cli)
-  local placed = with and put_other(with, other, cli, applied)
-  for index, skipped in pairs(skips) do
-    if index > applied and skipped[1] > applied then
-      m:note_skip(skipped[1], skipped[2])
-      if with then with:note_skip(skipped[1], skipped[2]) end
-    end
-  end
-  local count, changed, compared_count, parked = 0, 0, 0, nil
-  local ok, wrong = node.walk_log(dir, function(_, _, index, term, stamp, kind, payload, record)
+-- Calls each(index, kind, payload, record) with the valid entries after `applied`, until it returns why the replay cannot go on.
+local function walk(dir, counts, applied, cli, each)
+  local count, stopped = 0, nil
+  local ok, wrong = node.walk_log(dir, function(_, _, index, _, _, kind, payload, record)
     count = count + 1
-    if counts[index] ~= count or index <= applied then return true end
-    local good, answer = m:apply_record(record)
-    if good == nil and answer then
-      parked = ('entry %.0f parks a node: %s'):format(index, answer)
-      return false
-    end
-    if not with then
-      show(options, index, kind, payload, good, answer)
-      if asked[kind] then show_decision(options, m, index) end
-      return true
-    end
-    local busy = was_busy(m, kind, good, answer)
-    local entry = { index = index, term = term, stamp = stamp, kind = kind, payload = payload, record = record }
-    local with_good, with_answer = apply_instead(m, with, other, entry, placed, good, answer)
-    if with_good == nil and with_answer then
-      parked = ('entry %.0f parks a node with %s: %s'):format(index, other.path, with_answer)
-      return false
-    end
-    if compared[kind] and not busy then
-      compared_count = compared_count + 1
-      if good ~= with_good or answer ~= with_answer then
-        changed = changed + 1
-        show(options, index, kind, payload, good, answer, with_good, with_answer)
-      end
-    end
-    if not placed then placed = put_other(with, other, cli, index) end
-    return true
+    if counts[index] == count and index > applied then stopped = each(index, kind, payload, record) end
+    return not stopped
   end, function() return true end)
   if not ok then cli.stop(1, wrong) end
-  if parked then cli.stop(1, parked) end
-  if with and not placed then cli.stop(5, 'no mount ', other.mount, ' ever was in this log') end
-  if with then
-    cli.say(('%d of %d commands would have had another answer with %s'):format(changed, compared_count, other.path))
-  else
-    cli.say(('entries %.0f to %.0f; those at the end may never have been committed'):format(applied + 1, last))
+  if stopped then cli.stop(1, stopped) end
+end
+
+local function note_skips(m, skips, applied)
+  for index, skipped in pairs(skips) do
+    if index > applied and skipped[1] > applied then m:note_skip(skipped[1], skipped[2]) end
   end
+end
+
+local function replay_alone(options, dir, cli)
+  local counts, skips, last = survey(dir, cli)
+  local m, applied = begin(dir, cli)
+  note_skips(m, skips, applied)
+  walk(dir, counts, applied, cli, function(index, kind, payload, record)
+    local good, answer = m:apply_record(record)
+    if good == nil and answer then return ('entry %.0f parks a node: %s'):format(index, answer) end
+    show(options, index, kind, payload, good, answer)
+    if asked[kind] then show_decision(options, m, index) end
+  end)
+  cli.say(('entries %.0f to %.0f; those at the end may never have been committed'):format(applied + 1, last))
+  return 0
+end
+
+local function replay_with(options, dir, cli)
+  local other, why = deploy.build(options.with)
+  if not other then cli.stop(1, cli.lines(why)) end
+  local counts, skips = survey(dir, cli)
+  local m, applied = begin(dir, cli)
+  local both, with, changed = pair.new(m, { bundle = other.bundle }), begin(dir, cli), 0
+  note_skips(m, skips, applied)
+  note_skips(with, skips, applied)
+  both:join(with)
+  local function show_difference(difference)
+    local was, is = difference.findings[1].was, difference.findings[1].with
+    changed = changed + 1
+    show(options, difference.index, difference.kind, difference.payload, not was.failed, was.value, not is.failed, is.value)
+  end
+  local function apply(index, _, _, record)
+    local _, stop, wrong = both:apply_all(record, show_difference)
+    if stop == 'refused' then return ('%s cannot take over after entry %.0f: %s'):format(other.path, index, wrong) end
+    if stop == 'other parked' then return ('entry %.0f parks a node with %s: %s'):format(index, other.path, wrong) end
+    return stop and ('entry %.0f parks a node: %s'):format(index, wrong)
+  end
+  local refused = apply(applied, nil, nil, '')
+  if refused then cli.stop(1, refused) end
+  walk(dir, counts, applied, cli, apply)
+  if not both:has_code() then cli.stop(5, 'no mount ', other.mount, ' ever was in this log') end
+  local rows, timers = findings.print_states(both, options.json, 'with', cli)
+  if rows + timers > 0 then cli.say(('in the end, %s and %s would differ'):format(cli.count(rows, 'row'), cli.count(timers, 'timer'))) end
+  cli.say(('%d of %d commands would have had another answer with %s'):format(changed, both:counts().commands, other.path))
+  both:close()
   return changed > 0 and 1 or 0
 end
+
+function replay.run(options, dir, cli) return (options.with and replay_with or replay_alone)(options, dir, cli) end
 
 return replay

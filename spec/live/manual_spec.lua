@@ -228,6 +228,7 @@ describe('the manual', function()
       sessions = { ['8123.1-89abcdef'] = '1' },
       simulator = { ['1..20'] = '1..5', ['--seed 17'] = '--seed 1', ['--exhaustive 3'] = '--exhaustive 2' },
       snapshots = { OLD = '$TIDELOCK_TO', NEW = '$TIDELOCK_TO' },
+      trials = { ['--shadow 10m'] = '--shadow 100ms --eager', ['kv.snapshot --seeds 1..100'] = 'kv.snapshot --seeds 1..2' },
       testing = { ['sim stock.lua'] = 'sim stock.lua --seeds 1..5', ['--check-determinism'] = '--check-determinism --runs 3' },
     }
 
@@ -239,7 +240,7 @@ describe('the manual', function()
     }
 
     -- Pages that change the cluster have one of their own, which begins with so many nodes. The others share three.
-    local founders = { deploy = 1, incidents = 3, limits = 1, members = 3, running = 0, security = 0 }
+    local founders = { deploy = 1, incidents = 3, limits = 1, members = 3, running = 0, security = 0, trials = 1 }
 
     local function begin(count)
       local p, line = P.new(6), {}

@@ -1,0 +1,78 @@
+-- `tidelock rehearse`, on the backup of one real node.
+local P = require 'spec.support.processes'
+local p
+
+local SHOP = [[
+local shop = { name = 'shop', version = VERSION, state = { prices = STATE }, commands = {}, queries = {}, timers = {} }
+shop.commands.fill = { args = 'n:int(1..300)', run = function(ctx, n)
+  for i = 1, n do ctx.db.prices:put(i, i == 250 and 'free' or i) end
+end }
+shop.queries.price = { args = 'item:int', run = function(ctx, item) return ctx.db.prices:get(item) end }
+MORE
+return shop]]
+
+local function shop(version, more, state)
+  return p:write('shop.lua', (SHOP:gsub('%u%u%u%u+', { VERSION = version, MORE = more or '', STATE = state or "'map'" })))
+end
+
+local function rehearse(file, words, ...) return p:says(('rehearse %s --from %s %s'):format(file, p:path 'backup', words), ...) end
+
+setup(function()
+  p = P.new(1)
+  p:start(1, 'n1', ('--cluster %s --machine %s --machine examples/kv.lua'):format(p.line, shop(1)))
+  p:ready()
+  p:says('call shop.fill 300', 0)
+  p:says('bench --each --keys 2500 kv.set key-{n} {n}', 0)
+  p:says('backup ' .. p:path 'backup', 0)
+  p:stop(1)
+end)
+
+teardown(function() p:close() end)
+
+describe('tidelock rehearse', function()
+  it('migrates the rows of a backup, then under faults', function()
+    local said = rehearse('kv=examples/kv_v2.lua', '--seeds 1..3', 0, 'kv: kv 3 -> kv 4', 'the deploy succeeds in 4 entries',
+      '-        2,500  cells\n       2,500            -  rows', 'version 4 reads every row', '3 seeds of three nodes')
+    assert.truthy(said:find '%d faults: the deploy succeeds in each.-%([1-9][%d,]* by the new version', said)
+    rehearse('kv=examples/kv_v2.lua', '--seeds none --json', 0, '"rows_after":{"cells":2500}', '"simulated":false', '"ok":true')
+  end)
+
+  it('names the row at which migrate fails', function()
+    local file = shop(2, 'function shop.migrate(ctx) for k, v in ctx.db.prices:pairs() do ctx.db.prices:put(k, v * 100) end end')
+    rehearse(file, '', 1, 'the deploy fails in its entry 1, and is undone: SCRIPT_ERROR: shop.lua:6:', 'shop.prices 250 = "free"')
+    rehearse(file, '--json', 1, '"row":{"map":"shop.prices","key":250,"value":"free"}')
+    assert.is_nil(rehearse(file, '--budget 1000', 1, 'BUDGET'):find 'last row')
+    rehearse(shop(1, '-- edited'), '', 1, 'CONFLICT', 'raise it')
+  end)
+
+  it('finds rows that fail only when they are read or written', function()
+    rehearse(shop(2, 'function shop.upgrade_row(_, _, value) return value * 100 end'), '', 1, 'the deploy succeeds in 1 entry',
+      '1 row fails in version 2; the first: shop.prices 250 = "free"', 'attempt to perform arithmetic')
+    rehearse(shop(2, '', "{ row = 'cents:int' }"), '', 1, '300 rows fail in version 2; the first: shop.prices 1 = 1', 'does not fit the schema')
+  end)
+
+  it('holds the invariant on the real rows', function()
+    rehearse(shop(2, "function shop.invariant(ctx) return ctx.db.prices:get(250) ~= 'free', 'a gift' end"), '', 1,
+      'after the deploy, the invariant of shop does not hold: a gift')
+    rehearse(shop(2, 'function shop.invariant(ctx) return ctx.db.prices:len() == 300 end'), '--seeds none', 0, 'the invariant holds')
+  end)
+
+  it('prints a line that repeats a failing seed', function()
+    local file = shop(2, "shop.queries.cents = { args = 'item:int', run = function(ctx, item) return ctx.db.prices:need(item) * 100 end }\n"
+      .. "function shop.workload(ctx) return { 'cents', 245 + ctx.random(10) } end")
+    local said = rehearse(file, '', 1, 'after the deploy, at ', 'shop.cents [250]: SCRIPT_ERROR')
+    local finding, again = said:match '\n(seed [^\n]+)\ntidelock ([^\n]+)\n$'
+    p:says(again, 1, finding)
+    p:says(again .. ' --trace', 1, '"kind":"apply"', finding)
+  end)
+
+  it('says what is wrong with its words and files', function()
+    p:says('rehearse examples/kv_v2.lua', 2, '--from kv.snapshot')
+    rehearse('kv=examples/kv_v2.lua', '--seeds 5', 2, 'wants A..B')
+    rehearse('kv=examples/kv_v2.lua', '--trace', 2, '--seed N')
+    rehearse('examples/bank.lua', '', 5, 'has no mount bank')
+    rehearse('examples/kv.lua', '', 2, 'this very code is in force')
+    p:says('rehearse kv=examples/kv_v2.lua --from ' .. p:path 'none', 5, 'none')
+    p:says('rehearse kv=examples/kv_v2.lua --from ' .. p:write('half', p:read('backup'):sub(1, 5000)), 78, 'half')
+  end)
+end)
