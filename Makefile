@@ -23,11 +23,13 @@ LLHTTP      ?= /usr/share/llhttp
 BUILD_NEEDS := pkg-config:pkg-config luajit.pc:libluajit-5.1-dev msgpack.h:libmsgpack-dev ev.h:libev-dev \
                libxxhash.pc:libxxhash-dev libzstd.pc:libzstd-dev libcrypto.pc:libssl-dev \
                $(LLHTTP)/llhttp.c:node-llhttp histedit.h:libedit-dev
+LAB_NEEDS   := clang:clang wasm-ld:lld /usr/lib/wasm32-wasi/libc.a:wasi-libc libclang_rt.builtins-wasm32.a:libclang-rt-dev-wasm32
 TEST_NEEDS  := gcc:gcc curl:curl luajit:luajit busted:lua-busted luacheck:lua-check clang:clang clang-format:clang-format \
                clang-tidy:clang-tidy libclang_rt.asan-x86_64.a:libclang-rt-dev nm:binutils \
                redis-cli:redis-tools /usr/lib/python3/dist-packages/redis:python3-redis hiredis/hiredis.h:libhiredis-dev \
                /usr/lib/python3/dist-packages/pynvim:python3-pynvim groff:groff-base dpkg-shlibdeps:dpkg-dev \
-               lua5.1:lua5.1 lua5.4:lua5.4 /usr/share/lua/5.4/socket.lua:lua-socket zip:zip openssl:openssl
+               lua5.1:lua5.1 lua5.4:lua5.4 /usr/share/lua/5.4/socket.lua:lua-socket zip:zip openssl:openssl \
+               $(filter-out clang:clang,$(LAB_NEEDS)) node:nodejs
 
 # --- libraries: each has NAME_CFLAGS and NAME_LIBS that can be overridden ---------------------------------------------
 # pkg-config is asked once, when a recipe first needs the answer: only then is it sure to be installed.
@@ -85,7 +87,7 @@ EMBED    := $(sort $(shell find lua src/web -type f ! -name '.*' 2>/dev/null) $(
 Q        := $(if $(V),,@)
 
 .PHONY: all core demo demo-grow test spec tidy tidy-c tidy-lua fmt golden sim bugs soak storm damage install uninstall clean help FORCE
-.PHONY: exhaustive micro-costs released unicode test-page manual deb rock
+.PHONY: exhaustive micro-costs released unicode test-page manual deb rock lab
 .PHONY: deps test-deps install-deps
 .DELETE_ON_ERROR:
 
@@ -137,18 +139,20 @@ endif
 
 # Everything under lua/ and src/web/, and the examples with their specs (tidelock new --from) become bytes in the binary (base/embed.h), anew when a file comes, goes or changes.
 # The paths lie together: who looks for one reads no page of the files.
-$(BUILD)/embed.S: $(EMBED) $(DECLARATIONS) $(BUILD)/embed.list
-	@{ echo '.section .rodata'; i=0; for f in $(EMBED) $(DECLARATIONS); do \
-	   echo "p$$i: .asciz \"$${f#$(BUILD)/}\""; i=$$((i+1)); done; i=0; for f in $(EMBED) $(DECLARATIONS); do \
+embed = { files=$$(echo $(1)); echo '.section .rodata'; i=0; for f in $$files; do \
+	   name=$${f\#$(BUILD)/}; echo "p$$i: .asciz \"$${name\#$(LAB_BUILD)/}\""; i=$$((i+1)); done; i=0; for f in $$files; do \
 	   echo "d$$i: .incbin \"$$f\""; echo "e$$i: .byte 0"; i=$$((i+1)); done; \
 	   echo '.section .data.rel.ro,"aw"'; echo '.balign 8'; echo '.globl embed_files'; echo 'embed_files:'; i=0; \
-	   for f in $(EMBED) $(DECLARATIONS); do echo ".quad p$$i, d$$i, e$$i - d$$i"; i=$$((i+1)); done; echo '.quad 0, 0, 0'; \
+	   for f in $$files; do echo ".quad p$$i, d$$i, e$$i - d$$i"; i=$$((i+1)); done; echo '.quad 0, 0, 0'; \
 	   echo '.globl embed_files_count'; echo '.balign 8'; echo "embed_files_count: .quad $$i"; \
-	   echo '.section .note.GNU-stack,"",%progbits'; } > $@
+	   echo '.section .note.GNU-stack,"",%progbits'; }
+
+$(BUILD)/embed.S: $(EMBED) $(DECLARATIONS) $(BUILD)/embed.list
+	@$(call embed,$(EMBED) $(DECLARATIONS) $(if $(LAB_FILES),$$(find $(LAB_WEB) -type f | sort))) > $@
 
 $(BUILD)/embed.list: FORCE
 	@mkdir -p $(@D)
-	@echo '$(EMBED)' | cmp -s - $@ || echo '$(EMBED)' > $@
+	@echo '$(EMBED) $(LAB_FILES)' | cmp -s - $@ || echo '$(EMBED) $(LAB_FILES)' > $@
 
 $(BUILD)/embed.o: $(BUILD)/embed.S
 	$(Q)$(CC) -c -o $@ $<
@@ -195,6 +199,48 @@ build/.luajit: | build/.build-deps
 deps: build/.build-deps build/.luajit
 test-deps: build/.test-deps
 install-deps: deps test-deps ## install the Debian packages that building and testing need
+
+# --- the lab ----------------------------------------------------------------------------------------------------------
+# The binary has the lab if its tools are there. `make lab`, `make deb` and the tests install them. LAB=no leaves it out.
+LAB_TOOLS = $(and $(wildcard /usr/lib/wasm32-wasi/libc.a),$(wildcard /usr/lib/llvm-*/lib/clang/*/lib/wasi/libclang_rt.builtins-wasm32.a),$\
+  $(shell command -v $(CLANG)),$(shell command -v wasm-ld))
+LAB       ?= $(if $(or $(TESTING),$(filter lab deb test-page,$(MAKECMDGOALS)),$(LAB_TOOLS)),yes,no)
+LAB_BUILD := build/lab
+LAB_WEB   := $(LAB_BUILD)/src/web
+LAB_FILES := $(if $(filter yes,$(LAB)),$(LAB_WEB)/lab.wasm $(LAB_WEB)/lessons.json)
+LAB_SRC   := $(filter-out %/core_world.c,$(filter src/raft/% src/sim/cores/% src/sim/lab/%,$(SRC))) \
+             $(patsubst %,src/base/%.c,check memory prng slice trace_sink)
+LAB_CODE  := $(LAB_SRC) $(wildcard $(patsubst %,src/%/*.h,base raft sim/cores sim/lab))
+LESSONS   := $(sort $(wildcard src/sim/lab/tour/*.txt)) $(sort $(wildcard spec/scenario/*.txt))
+
+lab: all ## build the binary with the lab, for `tidelock lab` and the page of a node; installs clang and wasi-libc
+
+$(BUILD)/embed.S: $(LAB_FILES)
+
+build/.lab-deps: | build/.build-deps $(if $(TESTING),build/.test-deps)
+	$(call need,$(LAB_NEEDS))
+
+# The page brings log_put, by which a failed CHECK says what it found.
+$(LAB_WEB)/lab.wasm: $(LAB_CODE) Makefile | build/.lab-deps
+	@mkdir -p $(@D) && echo log_put > $(LAB_BUILD)/imports
+	@echo "WASM $@"
+	$(Q)$(CLANG) --target=wasm32-wasi --sysroot=/usr -mexec-model=reactor -std=c11 -D_GNU_SOURCE -DLAB -O1 $(WARN) -Isrc -fvisibility=default \
+	  -Wl,--export-dynamic,--strip-all,--stack-first,-z,stack-size=1048576,--allow-undefined-file=$(LAB_BUILD)/imports -o $@ $(LAB_SRC)
+
+$(LAB_BUILD)/lessons.list: FORCE
+	@mkdir -p $(@D)
+	@echo '$(LESSONS)' | cmp -s - $@ || echo '$(LESSONS)' > $@
+
+# A binary without the lab records the lessons. If a scenario ends that process, the build goes on: the specs need it to show why.
+$(LAB_WEB)/lessons.json: $(LESSONS) $(LAB_BUILD)/lessons.list src/sim/lab/lessons.lua $(LAB_CODE) lua/internal/native/stepper.lua \
+    $(filter lua/internal/scenario%,$(EMBED)) | $(filter-out %/embed.o,$(OBJ)) $(BUILD)/native.exports $(DECLARATIONS)
+	@echo "RECORD $@"
+	@rm -rf $(@D)/lessons && mkdir -p $(@D)/lessons
+	@$(call embed,$(EMBED) $(DECLARATIONS)) > $(BUILD)/recorder.S
+	$(Q)$(CC) $(SANITIZE) -pthread -Wl,--dynamic-list=$(BUILD)/native.exports $(LDFLAGS) -o $(BUILD)/recorder $(BUILD)/recorder.S \
+	  $(filter %.o,$|) $(LIBS)
+	@$(BUILD)/recorder run src/sim/lab/lessons.lua $(@D) $(LESSONS) || { echo "the lab has no lessons: recording them failed"; echo '[]' > $@; }
+	@rm $(BUILD)/recorder $(BUILD)/recorder.S
 
 # --- running ----------------------------------------------------------------------------------------------------------
 demo: all ## three nodes, a Lua service, a killed leader, nothing lost
@@ -289,7 +335,7 @@ tidy: all ## floors, purity, sizes, linters
 	@$(RUN_SPEC) spec/tidy_spec.lua
 
 tidy-lua: test-deps
-	@$(LUACHECK) -q --no-color --std luajit --max-line-length 144 src/package $(filter-out examples/spec %.yml %.html,$(wildcard lua examples/*))
+	@$(LUACHECK) -q --no-color --std luajit --max-line-length 144 src/package src/sim/lab $(filter-out examples/spec %.yml %.html,$(wildcard lua examples/*))
 	@$(LUACHECK) -q --no-color --std luajit+busted --max-line-length 144 spec examples/spec
 
 tidy-c: test-deps
@@ -322,7 +368,7 @@ build/.page-deps:
 	$(call need,chromium:chromium node:nodejs)
 
 # The rest of `make test` holds what can be held without a browser, which is a large download.
-test-page: test-deps all build/.page-deps ## a node's pages, examples/guests.html and an EventSource, in a headless Chromium (SHOTS=FOLDER: with a picture of each step)
+test-page: test-deps all build/.page-deps ## a node's pages, the lab, examples/guests.html and an EventSource, in a headless Chromium (SHOTS=FOLDER: with a picture of each step)
 	@$(RUN_SPEC) spec/live/page/in_browser.lua
 
 # Settings by environment: REPS=3 SECS=3, and those that spec/bench/peers/lib.sh names.
@@ -428,7 +474,7 @@ install: all manual ## install the binary, manual pages, completion, the example
 DEB_MAINTAINER ?= The tidelock developers <tidelock@packages.invalid>
 DEB = $(BUILD)/deb
 
-build/.deb-deps: | deps
+build/.deb-deps: | deps $(if $(LAB_FILES),build/.lab-deps)
 	$(call need,dpkg-shlibdeps:dpkg-dev strip:binutils)
 
 deb: all manual build/.deb-deps ## make a Debian package with a systemd unit, build/release/deb

@@ -24,7 +24,7 @@ local below = {
 
 -- Folders within a room, the lowest first: a file includes and calls only what is beside it or below it. Files in no folder stand above all
 -- of them, but their headers are everybody's.
-local order = { sim = 'disk cores cluster swarm workload', script = 'language module host extension testing',
+local order = { sim = 'disk cores lab cluster swarm workload', script = 'language module host extension testing',
   machine = 'apply membership code snapshot', replica = 'shared log snapshot members mend state requests links restore' }
 
 -- The files of a room that call each other in a circle: how many the longest circle has. A room that is not named has none. Where a

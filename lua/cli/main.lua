@@ -3,7 +3,7 @@
 -- A subcommand is a file beside this one that returns { summary, usage, options = { name = 'value'|'flag'|'many' }, run }.
 local commands = { 'dev', 'start', 'call', 'query', 'repl', 'watch', 'status', 'doctor', 'members', 'transfer', 'deploy', 'undeploy', 'code',
   'snapshot', 'backup', 'restore', 'rebuild', 'recover', 'limits', 'key', 'token', 'skip', 'new', 'check', 'types', 'test', 'run', 'sim',
-  'incident', 'bench', 'history', 'log', 'why', 'rehearse', 'version', 'help' }
+  'incident', 'lab', 'bench', 'history', 'log', 'why', 'rehearse', 'version', 'help' }
 
 -- Names from other programs, and the commands that do the same here.
 local elsewhere = { get = 'query', put = 'call', set = 'call', member = 'members', endpoint = 'status',

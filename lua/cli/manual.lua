@@ -16,6 +16,7 @@ manual.about = {
   http = 'calls over HTTP; the page of a node, and pages of your own',
   incidents = 'how to repeat the last minutes of a cluster on virtual time',
   installing = 'packages, containers, and where the files are',
+  lab = 'the Raft core in a browser: a tour, lessons, free play',
   limits = 'how large, how many and how long things may be',
   lua = 'the client for programs in Lua',
   members = 'how nodes join, vote, move and leave',
@@ -37,6 +38,7 @@ manual.about = {
 
 -- The pages that explain each command, the one with the most about it first.
 local explained = {
+  lab = 'lab simulator',
   dev = 'running deploy', start = 'running security members', call = 'calling errors sessions', query = 'calling consistency sessions',
   watch = 'sessions', status = 'running snapshots', doctor = 'running security', members = 'members policies', transfer = 'consistency members',
   deploy = 'deploy trials policies snapshots', undeploy = 'deploy', code = 'deploy services', snapshot = 'snapshots', backup = 'snapshots',

@@ -4,6 +4,7 @@
 --
 -- ok: all expectations hold, no check failed, and the output equals the text below the line of dashes, if there is one. output: the transcript.
 -- why: FILE:LINE: text. kind: 'input' (the file is invalid) or 'failed'. spec/README.md describes the verbs.
+-- A second argument watches the play (internal/scenario/record.lua). Then the text below the dashes is not compared.
 local stepper = require 'internal.native.stepper'
 local words = require 'internal.scenario.words'
 local expect = require 'internal.scenario.expect'
@@ -38,6 +39,7 @@ end
 
 function play:say(...)
   self.output[#self.output + 1] = string.format(...)
+  if self.watcher then self.watcher:said(self.output[#self.output]) end
 end
 
 function play:node(word, verb)
@@ -105,6 +107,7 @@ function play:begin()
   if self.stepper then return end
   self.options.nodes = self.count
   self.stepper = stepper.new(self.options)
+  if self.watcher then self.watcher:made(self.stepper, self.options) end
   for id = 1, self.count do
     self.nodes[id] = self.nodes[id] or (members.has(self, id) and { term = 1, log = { 1 } } or { term = 0, log = {} })
   end
@@ -122,6 +125,7 @@ function play:begin()
     if node.role then elect(self, id, node.role, node) end
   end
   self.stepper:trace()
+  if self.watcher then self.watcher:begun() end
   self:take()
 end
 
@@ -139,7 +143,7 @@ local switches = { prevote = 'no_pre_vote', checkquorum = 'no_check_quorum', sti
 local settings = { election = { 'election_timeout_ms', 10, 1000000 }, heartbeat = { 'heartbeat_ms', 1, 100000 },
   window = { 'window_messages', 1, 256 }, ['window-bytes'] = { 'window_bytes', 1, 4000000000 },
   ['message-bytes'] = { 'message_bytes_max', 1, 4000000000 }, ['entry-bytes'] = { 'entry_bytes', 1, 1000000 },
-  uncommitted = { 'uncommitted_entries_max', 1, 1000000 }, lease = { 'lease_drift_ms', 1, 1000000 } }
+  uncommitted = { 'uncommitted_entries_max', 1, 1000000 }, lease = { 'lease_drift_ms', 1, 1000000 }, seed = { 'seed', 0, 2 ^ 32 - 1 } }
 
 function setup.set(self, list)
   local name, value = list[1], list[2]
@@ -151,7 +155,7 @@ function setup.set(self, list)
     self.options[settings[name][1]] = words.number(value, 'set ' .. name, settings[name][2], settings[name][3])
   else
     wrong('set knows prevote checkquorum stickiness startwait followpriority (on, off), election heartbeat window window-bytes '
-      .. 'message-bytes entry-bytes uncommitted lease (a number), voters learners priority, not %s', name or 'nothing')
+      .. 'message-bytes entry-bytes uncommitted lease seed (a number), voters learners priority, not %s', name or 'nothing')
   end
   if self.options.heartbeat_ms >= self.options.election_timeout_ms then wrong('set: heartbeat must be less than election') end
   self.options.start_wait_ms = self.startwait and 2 * self.options.election_timeout_ms or 0
@@ -542,7 +546,7 @@ local function visible(text)
   return (text:gsub('[ \t]+\n', '\n'):gsub('\n+$', '\n'))
 end
 
-function scenario.run(source)
+function scenario.run(source, watcher)
   local path, text, why = 'scenario', source, nil
   if not source:find('\n', 1, true) then
     path = source
@@ -551,17 +555,20 @@ function scenario.run(source)
     if not text then return false, '', why, 'input' end
   end
   local self = setmetatable({ output = {}, count = 3, nodes = {}, held = {}, told = {}, proposed = {}, changed = {}, copied = {},
-    reads = 0, clock = 0,
+    reads = 0, clock = 0, watcher = watcher,
     options = { election_timeout_ms = 1000, heartbeat_ms = 100, start_wait_ms = 0 } }, play)
   local number, golden, ok = 0, nil, true
   for line, after in (text:sub(-1) == '\n' and text or text .. '\n'):gmatch('([^\n]*)\n()') do
     number = number + 1
     if line:find('^%-%-%-%-+%s*$') then
-      golden = visible(text:sub(after))
+      golden = not watcher and visible(text:sub(after))
       break
     end
-    ok, why = pcall(run_line, self, without_comment(line))
+    local code = without_comment(line)
+    if watcher then watcher:line(line, code) end
+    ok, why = pcall(run_line, self, code)
     if not ok then break end
+    if watcher then watcher:played(number) end
   end
   if ok then ok, why = pcall(self.begin, self) end -- a file without steps only checks its initial state
   local output = table.concat(self.output, '\n') .. (#self.output > 0 and '\n' or '')

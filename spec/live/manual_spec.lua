@@ -210,6 +210,7 @@ describe('the manual', function()
     -- Commands that begin like this are not run here.
     local not_run = {
       ['tidelock dev '] = 'takes the default ports, and runs until Ctrl-C: dev_spec.lua',
+      ['tidelock lab'] = 'takes a default port, and runs until Ctrl-C: lab_spec.lua',
       ['npx '] = 'asks the registry of npm',
       ['make rock'] = 'builds a package: lua_client_spec.lua',
       ['luarocks '] = 'installs it',

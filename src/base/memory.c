@@ -7,8 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#ifndef LAB
 #include <sys/mman.h>
 #include <unistd.h>
+#endif
 
 #include "base/check.h"
 
@@ -76,6 +78,7 @@ void mem_free(void *pointer)
     free(pointer);
 }
 
+#ifndef LAB /* WebAssembly has no pages to map or give back */
 void *mem_pages(size_t size)
 {
     void *pages = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
@@ -157,3 +160,4 @@ void mem_give_back_all(void)
 {
     (void)malloc_trim(0);
 }
+#endif

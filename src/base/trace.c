@@ -126,13 +126,3 @@ void log_write(enum log_level level, const char *component, const char *format, 
     if (size > 0)
         log_put(line, (size_t)size < sizeof line ? (size_t)size : sizeof line - 1);
 }
-
-void trace_write(const struct trace_sink *sink, const char *format, ...)
-{
-    char text[LINE_MAX_BYTES];
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(text, sizeof text, format, arguments);
-    va_end(arguments);
-    sink->line(sink->context, text);
-}

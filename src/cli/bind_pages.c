@@ -1,11 +1,12 @@
-/* cli/bind_pages.c - tidelock.pages: the embedded pages of the manual (lua/help), and the examples. See
- * cli/bind.h. */
+/* cli/bind_pages.c - tidelock.pages: the embedded pages of the manual (lua/help), the examples, and the
+ * files for browsers. See cli/bind.h. */
 #include <lauxlib.h>
 #include <lua.h>
 #include <string.h>
 
 #include "base/embed.h"
 #include "cli/bind.h"
+#include "net/page.h"
 
 static const char folder[] = "lua/help/";
 static const char ending[] = ".md";
@@ -66,10 +67,24 @@ static int pages_file(lua_State *L)
     return 0;
 }
 
+/* web(path) -> what a node serves at a path like "/page/lab.html": bytes, type, policy; nil: nothing */
+static int pages_web(lua_State *L)
+{
+    size_t size = 0;
+    const char *path = luaL_checklstring(L, 1, &size);
+    struct page_file file;
+    if (page_find(&(struct operator_files){0}, slice_make(path, size), slice_text(""), &file) != PAGE_FOUND)
+        return 0;
+    lua_pushlstring(L, (const char *)file.bytes.data, file.bytes.size);
+    lua_pushstring(L, file.type);
+    lua_pushstring(L, file.policy);
+    return 3;
+}
+
 int bind_pages(lua_State *L)
 {
     static const luaL_Reg functions[] = {
-        {"topics", pages_topics}, {"text", pages_text}, {"file", pages_file}, {NULL, NULL}};
+        {"topics", pages_topics}, {"text", pages_text}, {"file", pages_file}, {"web", pages_web}, {NULL, NULL}};
     lua_newtable(L);
     luaL_register(L, NULL, functions);
     return 1;

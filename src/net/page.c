@@ -13,9 +13,15 @@ static const char front[] = "index.html";
 static const char html[] = "text/html";
 
 /* The page runs its own scripts alone, makes no markup of texts, talks to this node alone, and no other site can frame it. */
-static const char page_policy[] =
-    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; "
-    "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'";
+#define POLICY(scripts)                                                                                            \
+    "default-src 'none'; script-src " scripts                                                                      \
+    "; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; "                                    \
+    "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+static const char page_policy[] = POLICY("'self'");
+
+/* The lab alone may compile WebAssembly. That does not let it run a text as JavaScript. */
+static const char lab[] = "lab.html";
+static const char lab_policy[] = POLICY("'self' 'wasm-unsafe-eval'");
 
 /* The operator's files do as they like, but no other site can lay them under its own page, and have its visitor click. */
 static const char operators_policy[] = "frame-ancestors 'self'";
@@ -61,7 +67,7 @@ static enum page_found find_embedded(struct slice name, struct page_file *file)
             continue;
         *file = (struct page_file){.type = type_of(name),
                                    .bytes = slice_make(embed_files[i].data, embed_files[i].size),
-                                   .policy = page_policy};
+                                   .policy = slice_equal(name, slice_text(lab)) ? lab_policy : page_policy};
         return PAGE_FOUND;
     }
     return PAGE_ELSEWHERE;

@@ -3,7 +3,15 @@
 // make('button', { type: 'button', click: run }, 'Run'): a function listens to an event, all else is an attribute. An attribute
 // that is false or undefined is left out.
 export function make(tag, properties = {}, ...children) {
-  const element = document.createElement(tag)
+  return fill(document.createElement(tag), properties, children)
+}
+
+// Works like make, for an element of SVG.
+export function draw(tag, properties = {}, ...children) {
+  return fill(document.createElementNS('http://www.w3.org/2000/svg', tag), properties, children)
+}
+
+function fill(element, properties, children) {
   for (const [name, value] of Object.entries(properties)) {
     if (typeof value === 'function') element.addEventListener(name, value)
     else if (value !== false && value !== undefined) element.setAttribute(name, value === true ? '' : value)

@@ -326,17 +326,23 @@ end
 local plain_options = { nodes = 3, entry_bytes = 100, start_wait_ms = 0 }
 local core_options = { election_timeout_ms = 1000, heartbeat_ms = 100, window_messages = 8, window_bytes = 100000, message_bytes_max = 10000,
   uncommitted_entries_max = 1000, lease_drift_ms = 0, follow_priority = false, no_pre_vote = false, no_check_quorum = false,
-  no_stickiness = false }
+  no_stickiness = false, seed = 0 }
 
 local stepper = {}
 
+-- Returns all options of a stepper: the given ones, and the usual values of the others.
+function stepper.with_defaults(options)
+  local all = {}
+  for _, from in ipairs { plain_options, core_options, options } do
+    for name, value in pairs(from) do all[name] = value end
+  end
+  return all
+end
+
 function stepper.new(options)
-  local o = ffi.new 'struct stepper_options'
+  local o, all = ffi.new 'struct stepper_options', stepper.with_defaults(options)
   local function put(into, usual)
-    for name, value in pairs(usual) do
-      if options[name] ~= nil then value = options[name] end
-      into[name] = number_or_flag(value)
-    end
+    for name in pairs(usual) do into[name] = number_or_flag(all[name]) end
   end
   put(o, plain_options)
   put(o.cores, core_options)

@@ -39,6 +39,17 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal(0, code, said)
   end)
 
+  it('shows the lab: the tour by mouse, free play, keys, lessons, and a file of the user', function()
+    local p = P.new(2)
+    local file = p:write('mine.txt', '# <b>Mine</b>\ncampaign 1\nexpect 1 leader\n')
+    finally(function() p:close() end)
+    p:background(('lab %s --port %d'):format(file, p.ports[2]), 'lab')
+    p:start(1, 'n1', '--machine examples/kv.lua --cluster 1=127.0.0.1:' .. p.ports[1])
+    assert.equal(0, (p:run(('status --wait --timeout 20000 --to 127.0.0.1:%d'):format(p.ports[1]))))
+    local code, said = P.sh(('node spec/live/page/lab.mjs %d %d %s 2>&1'):format(p.ports[1], p.ports[2], os.getenv('SHOTS') or ''))
+    assert.equal(0, code, said)
+  end)
+
   it('hears from an EventSource what all clients are told', function()
     local p = P.new(3)
     finally(function() p:close() end)

@@ -60,6 +60,11 @@ raft_index core_checks_committed(const struct core_checks *checks)
     return checks->committed_last;
 }
 
+const raft_term *core_checks_committed_terms(const struct core_checks *checks)
+{
+    return checks->committed;
+}
+
 /* --- after a step ------------------------------------------------------------------------------------------------------ */
 
 /* The configuration that a step acted on: in the log before what it appended. */

@@ -36,4 +36,7 @@ void core_checks_read(struct core_checks *checks, uint32_t node, raft_index floo
 /* The highest index that was ever committed anywhere. */
 raft_index core_checks_committed(const struct core_checks *checks);
 
+/* The terms of the entries up to there, by index, as they were first committed. The checks own them. */
+const raft_term *core_checks_committed_terms(const struct core_checks *checks);
+
 #endif
