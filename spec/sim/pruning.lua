@@ -40,9 +40,22 @@ local function hold_against_plain(space, entries, count, answer, rows)
   m:close()
 end
 
+-- Lets a world fail if it drops a state that differs from all that it has followed. levels: term, time and rows after each entry
+local function watch_pruning(w, levels)
+  local is_new, followed = w.is_new, {}
+  function w.is_new(self, state, steps)
+    local text, new = ('%d %.0f %s'):format(state.level, state.clock, levels[state.level]), is_new(self, state, steps)
+    assert(new or followed[text], 'pruning has dropped a state with another index, term, time or rows')
+    followed[text] = true
+    return new
+  end
+  return w
+end
+
 -- Searches, and notes each entry with its result. -> the report, the set of notes
 local function observed(space, bounds, prunes)
-  local seen, new, applied = {}, branch.new, 0
+  local seen, new, new_world, levels, applied = {}, branch.new, world.new, {}, 0
+  function world.new(...) return watch_pruning(new_world(...), levels) end
   function branch.new(...)
     local b, entries = new(...), {}
     local apply = b.apply
@@ -50,6 +63,7 @@ local function observed(space, bounds, prunes)
       local answer = branch.text(apply(self, level, kind, term, stamp, payload).answer)
       local rows = rows_of(self.machine)
       seen[table.concat({ level, kind, term, ('%.0f'):format(stamp), payload, answer, rows }, ' ')] = true
+      levels[level + 1] = ('%d %.0f '):format(term, stamp) .. rows
       entries[level + 1], applied = { term, kind, stamp, payload }, applied + 1
       if applied % 997 == 0 then hold_against_plain(space, entries, level + 1, answer, rows) end
       return apply(self, level, kind, term, stamp, payload) -- the query has overwritten the answer
@@ -57,7 +71,7 @@ local function observed(space, bounds, prunes)
     return b
   end
   local report = machine.silently(search.run, space, bounds, function() end, prunes)
-  branch.new = new
+  branch.new, world.new = new, new_world
   return report, seen
 end
 

@@ -68,6 +68,10 @@ local function try_call(round, state, call, client)
   local ok, answer, failure, changed = w:send(state, call, client)
   if ok then count.ok = count.ok + 1 else count_refused(count, answer) end
   if failure then return follow(round, nil, failure) and ended(round, { call = call, client = client }) end
+  if not ok and round.prunes and not call.session and not call.single then -- all such refusals lead to the same state
+    if call.query or state.has_refused then return false end
+    state.has_refused = true
+  end
   answer = ok and answer
   local after = w:sent(state, call, client, answer)
   if call.query and after.clients == state.clients then return false end -- nobody is any the wiser
@@ -142,7 +146,7 @@ end
 -- Tries all orders within three bounds, on a new machine. steps_max: nil for any number. -> a failure, its order
 local function run_round(shared, calls_max, faults_max, steps_max)
   local round = { calls_max = calls_max, faults_max = faults_max, steps_max = steps_max, states = 0,
-    world = world.new(shared.space, { prunes = shared.prunes }) }
+    world = world.new(shared.space, { prunes = shared.prunes, last_call = shared.prunes and calls_max or nil }) }
   for name, value in pairs(shared) do round[name] = value end
   shared.report.round = { calls = calls_max, faults = faults_max, shorter = steps_max ~= nil }
   follow(round, round.world:begin())

@@ -127,7 +127,7 @@ function methods:sent(state, call, client, answer, fault, changed)
   local entries = call.query and 0 or 1
   local after, before = following(state, entries, entries), state.clients
   after.calls = state.calls + 1
-  local sources = self.sources[call.name]
+  local sources = after.calls ~= self.last_call and self.sources[call.name]
   local known = answer and sources and fault ~= 'lost' and answers.learn(before.known, sources, answer) or before.known
   local in_session = call.session and not call.query
   if not (fault or in_session or call.single or known ~= before.known) then return after end
@@ -165,7 +165,7 @@ function methods:again(state, at)
   if result.changed and request.ran and self.once[call.name] then
     failure = failure or ('%s has taken effect twice: it came again, and changed a row, a timer or the events'):format(call.name)
   end
-  local sources = ok and request.teaches and self.sources[call.name]
+  local sources = ok and request.teaches and state.calls ~= self.last_call and self.sources[call.name]
   if sources then clients.known = answers.learn(clients.known, sources, answer) end
   after.clients = sealed(clients)
   return after, failure, ok, answer
@@ -251,12 +251,14 @@ function world.machine(bundles, seed)
   return m
 end
 
---- Makes a world of a space (internal/exhaustive/space.lua). how: tells, every answer is returned; prunes, as for branch.new.
+--- Makes a world of a space (internal/exhaustive/space.lua). how: tells, every answer is returned; prunes, as for branch.new;
+--- last_call, after so many calls none follows, so clients need not remember answers.
 --- Callers read `ran`, the timers and handlers of the latest entry that had some, a line each; `parked`, no further step is possible; and
 --- `first_answers`, those of the calls `before`.
 function world.new(space, how)
   return setmetatable({ space = space, sources = space.sources, once = space.once, tells = how.tells, refusals = {}, refusals_count = 0,
-    first_answers = {}, branch = branch.new(world.machine(space.bundles, space.seed), how.prunes or false) }, methods)
+    last_call = how.last_call, first_answers = {},
+    branch = branch.new(world.machine(space.bundles, space.seed), how.prunes or false) }, methods)
 end
 
 function methods:close() self.branch:close() end
