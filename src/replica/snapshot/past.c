@@ -42,6 +42,13 @@ static uint64_t sent(struct replica *replica, const struct pending *request)
     return request_token(replica, request);
 }
 
+/* Returns the last entry that clients get. A state that was replaced alone may be ahead of what is committed in this log. */
+static raft_index last_told(const struct replica *replica)
+{
+    const raft_index commit = replica->effects.commit_index;
+    return commit < replica->applied ? commit : replica->applied;
+}
+
 static size_t piece_bytes(uint64_t wanted)
 {
     return wanted < REPLICA_PIECE_BYTES ? (size_t)wanted : REPLICA_PIECE_BYTES;
@@ -57,7 +64,7 @@ static void ask_reach(struct replica *replica, struct pending *request, const ui
     (void)numbers;
     job->type = LOG_JOB_PAST;
     job->number = sent(replica, request);
-    job->last = replica->applied;
+    job->last = last_told(replica);
     job->snapshots = (uint32_t)snapshots->files_count;
     for (size_t i = 0; i < snapshots->files_count; i++) {
         pack_array(&job->records, 2);
@@ -88,7 +95,7 @@ static raft_index read_cache(const struct replica *replica, raft_index first, si
 {
     const struct chunk *chunk = NULL;
     raft_index index = first;
-    for (; index <= replica->applied; index++) {
+    for (; index <= last_told(replica); index++) {
         if ((chunk == NULL || index > chunk->last) && (chunk = cache_find(&replica->cache, index)) == NULL)
             break;
         const struct slice record = chunk_records(chunk, index, index);
@@ -105,7 +112,7 @@ static void locate(struct replica *replica, struct pending *request, raft_index 
     job->type = LOG_JOB_LOCATE;
     job->number = sent(replica, request);
     job->first = first;
-    job->last = replica->applied < replica->persisted_index ? replica->applied : replica->persisted_index;
+    job->last = last_told(replica) < replica->persisted_index ? last_told(replica) : replica->persisted_index;
     job->bytes_max = bytes;
     job->span = mem_alloc(sizeof *job->span);
     log_submit(replica, job);
@@ -120,7 +127,7 @@ static void ask_records(struct replica *replica, struct pending *request, const 
         return;
     }
     const raft_index last = read_cache(replica, first, piece_bytes(numbers[1]), &records);
-    if (last >= first || first > replica->applied || first > replica->persisted_index)
+    if (last >= first || first > last_told(replica) || first > replica->persisted_index)
         answer(replica, request, last, buffer_slice(&records), false);
     else
         locate(replica, request, first, piece_bytes(numbers[1]));
