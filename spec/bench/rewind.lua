@@ -53,8 +53,8 @@ local function measure_at(address, marks)
     local made, digest = sys.now() - began, m:status().digest
     m:close()
     assert(digest == mark.digest, ('entry %.0f: the replay has %s, and the cluster said %s'):format(mark.index, digest, mark.digest))
-    local first, _, text = timed(("echo 'kv.get part1' | %s at %.0f --to %s"):format(sys.exe(), mark.index, address))
-    local answers = text:find '%f[%w]1%f[%W]'
+    local first, _, text = timed(("%s at %.0f -e 'kv.get part1' --to %s"):format(sys.exe(), mark.index, address))
+    local answers = text:find '^1\n'
     print(('at %7.0f: digest as the cluster said; state in %.2f s; tidelock at %s'):format(mark.index, made,
       answers and ('answers in %.2f s'):format(first) or 'gives no answer'))
     worst = answers and math.max(worst, first) or math.huge
