@@ -233,13 +233,14 @@ $(LAB_BUILD)/lessons.list: FORCE
 
 # A binary without the lab records the lessons. If a scenario ends that process, the build goes on: the specs need it to show why.
 $(LAB_WEB)/lessons.json: $(LESSONS) $(LAB_BUILD)/lessons.list src/sim/lab/lessons.lua $(LAB_CODE) lua/internal/native/stepper.lua \
-    $(filter lua/internal/scenario%,$(EMBED)) | $(filter-out %/embed.o,$(OBJ)) $(BUILD)/native.exports $(DECLARATIONS)
+    $(filter lua/internal/scenario%,$(EMBED)) | $(filter-out $(BUILD)/embed.o,$(OBJ)) $(BUILD)/native.exports $(DECLARATIONS)
 	@echo "RECORD $@"
 	@rm -rf $(@D)/lessons && mkdir -p $(@D)/lessons
 	@$(call embed,$(EMBED) $(DECLARATIONS)) > $(BUILD)/recorder.S
 	$(Q)$(CC) $(SANITIZE) -pthread -Wl,--dynamic-list=$(BUILD)/native.exports $(LDFLAGS) -o $(BUILD)/recorder $(BUILD)/recorder.S \
 	  $(filter %.o,$|) $(LIBS)
-	@$(BUILD)/recorder run src/sim/lab/lessons.lua $(@D) $(LESSONS) || { echo "the lab has no lessons: recording them failed"; echo '[]' > $@; }
+	@ASAN_OPTIONS=detect_leaks=0 $(BUILD)/recorder run src/sim/lab/lessons.lua $(@D) $(LESSONS) \
+	  || { echo "the lab has no lessons: recording them failed"; echo '[]' > $@; }
 	@rm $(BUILD)/recorder $(BUILD)/recorder.S
 
 # --- running ----------------------------------------------------------------------------------------------------------

@@ -45,6 +45,17 @@ describe('the page', function()
     end
   end)
 
+  it('keeps no memory for the files that it has served', function()
+    local function file_kib() return tonumber(select(2, P.sh(('cat /proc/%d/status'):format(p.pids[1].pid))):match 'RssFile:%s*(%d+)') end
+    local urls = {}
+    for name in select(4, get '/page/lessons.json'):gmatch '"name":"([^"]+)"' do
+      urls[#urls + 1] = ('http://127.0.0.1:%d/page/lessons/%s.json'):format(p.ports[1], name)
+    end
+    local before = file_kib()
+    assert.truthy(tonumber((select(2, P.sh('curl -sf -m 60 ' .. table.concat(urls, ' ') .. ' | wc -c')))) > 1e6)
+    assert.truthy(file_kib() < before + 500, file_kib() - before)
+  end)
+
   it('names only files that are there, and no other site', function()
     for name, text in pairs(files) do
       for file in text:gmatch("from '%./([^']+)'") do assert.truthy(files[file], name .. ' imports ' .. file) end

@@ -15,4 +15,7 @@ struct embed_file {
 extern const struct embed_file embed_files[];
 extern const unsigned long embed_files_count;
 
+/* Gives back the memory of what was read of these files. The system reads them from the binary again when they are needed. */
+void embed_give_back(void);
+
 #endif

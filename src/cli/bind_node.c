@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -229,12 +228,8 @@ static bool reload(void *context, enum log_level *level)
  * system reads them again if somebody asks for a page. */
 static void forget_start(lua_State *L)
 {
-    const struct embed_file *last = &embed_files[embed_files_count - 1];
-    const uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
-    const uintptr_t from = ((uintptr_t)embed_files[0].data + page - 1) / page * page;
-    const uintptr_t to = ((uintptr_t)last->data + last->size) / page * page;
     lua_gc(L, LUA_GCCOLLECT, 0);
-    (void)madvise((void *)from, to - from, MADV_DONTNEED); /* a wish: nothing depends on it */
+    embed_give_back();
 }
 
 /* run{ id, data, listen, cluster, bundles = { bytes... }, ... } -> exit code, sentence */

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/embed.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
 #include "net/http_route.h"
@@ -77,6 +78,8 @@ static void write_file(struct client *client, const struct client_call *call, in
                                                                   .shared = (call->flags & SHARED) != 0,
                                                                   .retry = status == 503});
     buffer_append(out, file->bytes.data, file->bytes.size);
+    if (file->embedded)
+        embed_give_back();
     if (file->policy == NULL && file->bytes.size > 0 && file->bytes.data[file->bytes.size - 1] != '\n')
         buffer_append_byte(out, '\n'); /* so that a shell's prompt begins a line */
     http_write_end(out, place, (call->flags & BODILESS) != 0);

@@ -66,6 +66,7 @@ static enum page_found find_embedded(struct slice name, struct page_file *file)
             !slice_equal(slice_text(path + sizeof source - 1), name))
             continue;
         *file = (struct page_file){.type = type_of(name),
+                                   .embedded = true,
                                    .bytes = slice_make(embed_files[i].data, embed_files[i].size),
                                    .policy = slice_equal(name, slice_text(lab)) ? lab_policy : page_policy};
         return PAGE_FOUND;

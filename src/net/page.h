@@ -12,6 +12,7 @@ struct page_file {
     const char *type; /* "text/css; charset=utf-8" */
     struct slice bytes;
     const char *policy; /* what the browser lets it do; NULL: it is no file, but a plain text */
+    bool embedded;      /* in the binary */
 };
 
 /* A file of the operator's. */
