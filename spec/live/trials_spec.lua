@@ -78,7 +78,7 @@ describe('deploy --shadow', function()
 
   it('reports a share of the planted changes, and nothing else', function()
     p = P.new(0)
-    p:says('run spec/live/shadow/run.lua 10', 0, '10 planted changes, 5 versions that are only rewritten: 0 reports are wrong')
+    p:says('run spec/live/shadow/run.lua 10', 0, '10 planted changes, 6 versions that are only rewritten: 0 reports are wrong')
   end)
 
   it('goes on after the loss of each node, and after a deploy of another mount', function()

@@ -44,6 +44,7 @@ void pair_free(struct pair *pair)
     buffer_close(&pair->bundle);
     buffer_close(&pair->without_session);
     buffer_close(&pair->findings);
+    buffer_close(&pair->timer_ids);
     buffer_close(&pair->record);
     buffer_close(&pair->why);
     mem_free(pair->costs);
@@ -385,6 +386,8 @@ static enum pair_stop apply_entry(struct pair *pair, const struct entry *entry, 
         pair->counts.alone++;
         return PAIR_MORE;
     }
+    if (pair->shadow)
+        pair_offer_timer_ids(pair);
     if (!apply_to(pair, OTHER, entry, record_for_other(pair, entry, record, &asked)))
         return say_parked(pair, OTHER);
     judge(pair, entry, asked, false, out);

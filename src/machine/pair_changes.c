@@ -119,14 +119,16 @@ const char *pair_differing_part(const struct pair *pair)
 {
     const struct pair_side *real = &pair->sides[REAL];
     const struct pair_side *other = &pair->sides[OTHER];
-    size_t i = 0;
-    while (i < real->parts_count && i < other->parts_count && real->parts[i].effects == other->parts[i].effects &&
-           strcmp(real->parts[i].name, other->parts[i].name) == 0 &&
-           pair_same_error(pair_part_error(real, i), pair_part_error(other, i)))
-        i++;
-    if (i < real->parts_count || i < other->parts_count)
-        return i < real->parts_count ? real->parts[i].name : other->parts[i].name;
-    return i > 0 ? real->parts[0].name : NULL;
+    const struct pair_side *longer = real->parts_count >= other->parts_count ? real : other;
+    const struct pair_side *shorter = longer == real ? other : real;
+    for (size_t i = 0; i < longer->parts_count; i++) /* one that only one machine ran comes first */
+        if (i == shorter->parts_count || strcmp(longer->parts[i].name, shorter->parts[i].name) != 0)
+            return longer->parts[i].name;
+    for (size_t i = 0; i < real->parts_count; i++)
+        if (real->parts[i].effects != other->parts[i].effects ||
+            !pair_same_error(pair_part_error(real, i), pair_part_error(other, i)))
+            return real->parts[i].name;
+    return real->parts_count > 0 ? real->parts[0].name : NULL;
 }
 
 /* --- entries ---------------------------------------------------------------------------------------------------------- */

@@ -68,6 +68,7 @@ struct pair {
     struct tree *since;   /* of a replay: key -> the entry from which the row differs */
     struct pair_walk walk;
     struct buffer read[SIDES]; /* scratch: the values of a row */
+    struct buffer timer_ids;   /* that the real machine gave in this entry */
     struct buffer record;
     struct buffer why;
 };
@@ -127,6 +128,10 @@ void pair_walk_close(struct pair_walk *walk);
 
 /* Decides which maps are shared, once the code has taken its place. */
 void pair_share_maps(struct pair *pair, struct slice mount);
+
+/* Has the other machine's timers take the ids that the real machine gave in this entry. Rows with a ttl and schedules take
+ * ids from the same counter, so those of the other machine would differ without a cause in the command. */
+void pair_offer_timer_ids(struct pair *pair);
 
 /* Finds what the entry did differently, apart from its answer, and sets the other machine right. Returns whether a
  * difference is a consequence of an earlier one. */

@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "machine/pair_private.h"
-#include "state/key.h"
+#include "script/testing/stored_rows.h"
 #include "wire/pack.h"
 
 /* --- which maps are shared -------------------------------------------------------------------------------------------- */
@@ -89,6 +89,22 @@ void pair_pack_own_maps(const struct pair *pair, struct buffer *out)
     pack_array(out, count);
     buffer_append(out, names.data, names.size);
     buffer_close(&names);
+}
+
+void pair_offer_timer_ids(struct pair *pair)
+{
+    const struct pair_side *real = &pair->sides[REAL];
+    uint64_t last = real->last_id;
+    struct deadline due;
+    struct slice key;
+    buffer_clear(&pair->timer_ids);
+    for (struct slice list = buffer_slice(&real->changed); real->armed && pair_next_key(&list, &key);) {
+        if (!pair_read_deadline(key, &due) || due.kind != DEADLINE_TIMER || due.id <= last)
+            continue;
+        last = due.id;
+        buffer_append(&pair->timer_ids, &last, sizeof last);
+    }
+    vm_offer_timer_ids(pair->sides[OTHER].machine->vm, buffer_slice(&pair->timer_ids));
 }
 
 /* --- marks ------------------------------------------------------------------------------------------------------------ */
@@ -287,6 +303,7 @@ static bool judge_rows(struct pair *pair)
 bool pair_judge(struct pair *pair)
 {
     bool follows = has_read_a_mark(&pair->sides[REAL]) || has_read_a_mark(&pair->sides[OTHER]);
+    vm_offer_timer_ids(pair->sides[OTHER].machine->vm, (struct slice){0});
     judge_failures(pair);
     if (!pair_changed_alike(pair))
         follows |= judge_rows(pair);

@@ -229,6 +229,18 @@ uint64_t deadline_arm_timer(struct tree *tree, uint64_t deadline_ms, struct slic
     return id;
 }
 
+void deadline_arm_timer_as(struct tree *tree, uint64_t id, uint64_t deadline_ms, struct slice what)
+{
+    struct buffer key = {0};
+    counter_key(&key);
+    if (deadline_last_id(tree) < id)
+        put_number(tree, buffer_slice(&key), id);
+    deadline_set(tree, &(struct deadline){.kind = DEADLINE_TIMER, .deadline_ms = deadline_ms, .id = id}, what);
+    timer_key(&key, id);
+    put_number(tree, buffer_slice(&key), deadline_ms);
+    buffer_close(&key);
+}
+
 bool deadline_find_timer(struct tree *tree, uint64_t id, struct deadline *due)
 {
     struct buffer key = {0};

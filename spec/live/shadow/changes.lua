@@ -82,6 +82,9 @@ local rewritten = {
   { "index = { customer = 'customer' }", "index = { customer = 'customer', item = 'item' }" },
   { "log = 'map',", "log = 'map', calls = 'map',", '  local bonus =', "  ctx.db.calls:add(who, 1)\n  local bonus =" },
   { '  local prize =', '  for _ = 1, 20000 do end\n  local prize =', dearer = 'shop.draw' },
+  { "log = 'map',", "log = 'map', seen = 'map',", '  local id = ctx.id()', '  ctx.db.seen:put(who, 1, { ttl = 40 })\n  local id = ctx.id()',
+    '(ctx, _, item, who)', "(ctx, map, item, who)\n  if map == 'seen' then return end" },
+  { '\nreturn shop', "\nshop.schedule = { idle = { every = 100 } }\nfunction shop.timers.idle() end\nreturn shop" },
   { '\nreturn shop', '\nfunction shop.migrate(_, from) assert(from == 1) end\nreturn shop' },
   { '\nreturn shop', '\nfunction shop.upgrade_row(_, _, value) return value end\nreturn shop' },
 }

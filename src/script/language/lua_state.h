@@ -130,6 +130,7 @@ struct vm {
     struct row_copies *row_copies;       /* NULL: copies are not watched */
     struct write_notes *write_notes;     /* NULL: writes were never noted */
     struct buffer *taken_key;            /* vm_watch_loops; NULL: loops are not watched */
+    struct slice timer_ids;              /* vm_offer_timer_ids; empty on a node */
 };
 
 /* The vm of a state: a few instructions. */

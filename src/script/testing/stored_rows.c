@@ -98,21 +98,17 @@ static void add_to_indexes(lua_State *L, void *context)
     index_add(L, &use, row->key, row->value);
 }
 
-static void set_ready(const struct vm_map *map, bool ready)
-{
-    for (size_t i = 0; i < map->indexes_count; i++)
-        map->indexes[i].ready = ready;
-}
-
 enum vm_outcome vm_index_row(struct vm *vm, struct slice key, struct slice stored)
 {
     struct stored_row row = find_row(vm, key, stored);
     struct buffer error = {0};
-    if (row.map->indexes_count == 0)
-        return VM_OK;
-    set_ready(row.map, false); /* index_add serves the indexes that are being built */
-    const enum vm_outcome outcome = run_task(vm, add_to_indexes, &row, &error);
-    set_ready(row.map, true);
+    enum vm_outcome outcome = VM_OK;
+    for (size_t i = 0; i < row.map->indexes_count; i++) {
+        row.map->indexes[i].ready = false; /* index_add serves the indexes that are being built */
+        if (run_task(vm, add_to_indexes, &row, &error) != VM_OK)
+            outcome = VM_REFUSED;
+        row.map->indexes[i].ready = true;
+    }
     buffer_close(&error);
     return outcome;
 }
@@ -128,4 +124,9 @@ void vm_watch_loops(struct vm *vm, struct buffer *key)
 {
     vm->taken_key = key;
     vm->took_row = key != NULL ? keep_key : NULL;
+}
+
+void vm_offer_timer_ids(struct vm *vm, struct slice ids)
+{
+    vm->timer_ids = ids;
 }

@@ -18,11 +18,15 @@ enum vm_outcome vm_read_row(struct vm *vm, struct slice key, struct slice stored
 enum vm_outcome vm_check_row(struct vm *vm, struct slice key, struct slice stored, struct buffer *result);
 
 /* Adds a row that was put straight into the tree to the indexes of its map. `stored` must not point into the tree.
- * VM_REFUSED: an index does not take the row, and none has it. */
+ * VM_REFUSED: an index does not take the row; the others have it. */
 enum vm_outcome vm_index_row(struct vm *vm, struct slice key, struct slice stored);
 
 /* From now on `key`, which is borrowed, gets the key of each row that a loop takes, in place of the one before. NULL ends
  * that. */
 void vm_watch_loops(struct vm *vm, struct buffer *key);
+
+/* Has the next timers take these ids, uint64_t one after another, which are borrowed until the next call. Further timers
+ * get new ones. */
+void vm_offer_timer_ids(struct vm *vm, struct slice ids);
 
 #endif
