@@ -3,7 +3,7 @@
 --   make bench-shadow       (or: tidelock run spec/bench/shadow.lua SECONDS ROUNDS [WORDS OF tidelock bench])
 --
 -- Each round measures without a shadow, with one, with it, and without, so that a machine that gets faster or slower favours neither. A shadow
--- that gets no CPU slows nothing down: so each round also says how many commands it had compared when it ended.
+-- that gets no CPU slows nothing down: so each round also says how many commands it compared, and how many it left.
 local json, sys, bench, measure = require 'tidelock.json', require 'tidelock.sys', require 'bench', require 'measure'
 local seconds, rounds, words = tonumber(arg[1]) or 2, tonumber(arg[2]) or 5, table.concat(arg, ' ', 3)
 
@@ -39,8 +39,8 @@ local ok, why = pcall(function()
     local report = end_shadow()
     local without, with = (first.requests_s + load().requests_s) / 2, (second.requests_s + third.requests_s) / 2
     ratios[round] = with / without
-    print(('with a shadow: %.0f commands a second; without: %.0f; ratio %.3f; it compared %.0f of %.0f commands'):format(with, without,
-      ratios[round], report.commands, second.answered + third.answered))
+    print(('with a shadow: %.0f commands a second; without: %.0f; ratio %.3f; it compared %.0f commands, and left %.0f'):format(with, without,
+      ratios[round], report.commands, report.behind + report.missed))
   end
   table.sort(ratios)
   print(('median ratio of commands a second: %.3f (%.3f to %.3f)'):format(ratios[math.ceil(rounds / 2)], ratios[1], ratios[rounds]))
