@@ -1,7 +1,7 @@
 -- cli/console.lua: the console of `tidelock repl` and `tidelock at`: reads lines, runs them, and keeps the exit code.
 --
 -- A line is a request, MOUNT.NAME ARG... (cli/console/request.lua), or it begins with a verb. A line that fails raises { exit, text }, as
--- cli.stop does. The back end has the state: a cluster (cli/repl.lua), or a machine in this process.
+-- cli.stop does. The back end has the state: a cluster (cli/repl.lua), or a machine in this process (cli/console/replay.lua).
 local call, cli, sys = require 'cli.call', require 'cli.cli', require 'tidelock.sys'
 local catalog, help, input = require 'cli.console.catalog', require 'cli.console.help', require 'cli.console.input'
 local request, rows, show, split = require 'cli.console.request', require 'cli.console.rows', require 'cli.console.show',

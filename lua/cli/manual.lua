@@ -45,7 +45,7 @@ local explained = {
   restore = 'snapshots', rebuild = 'consistency', recover = 'snapshots', limits = 'limits', key = 'security', token = 'security',
   skip = 'consistency', new = 'services testing', check = 'testing', types = 'testing', test = 'testing', run = 'scripts',
   why = 'rewind',
-  help = 'services running', repl = 'console calling',
+  help = 'services running', repl = 'console calling', at = 'console',
   incident = 'incidents',
   sim = 'simulator scripts', bench = 'bench', history = 'histories', log = 'disks snapshots trials', version = 'running',
   rehearse = 'trials deploy',

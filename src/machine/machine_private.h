@@ -91,6 +91,7 @@ struct machine {
     void (*entry_ends)(void *context);
     struct buffer result;
     struct slice user; /* for whom queries run; empty: nobody */
+    bool debugged;     /* a debugger hears of its lines, so no command runs twice for them */
     bool invariants;
     bool query_timed;
     raft_index broken_at; /* 0: the invariants have held */

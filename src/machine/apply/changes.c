@@ -288,7 +288,7 @@ static void begin_run(struct machine *machine, bool lines)
 void changes_begin(struct machine *machine, const struct entry *entry)
 {
     struct changes *changes = machine->changes;
-    const bool repeats = entry->kind == ENTRY_COMMAND || entry->kind == ENTRY_BATCH;
+    const bool repeats = (entry->kind == ENTRY_COMMAND || entry->kind == ENTRY_BATCH) && !machine->debugged;
     changes->was = changes->number;
     begin_run(machine, changes->detail == CHANGES_LINES && (!repeats || changes->in_row));
 }

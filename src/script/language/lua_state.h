@@ -16,6 +16,7 @@
 #include "script/language/runtime.h"
 #include "script/language/sample.h"
 
+struct debugger;
 struct index_work;
 struct test_hooks;
 struct vm_aside;
@@ -127,6 +128,7 @@ struct vm {
 
     const struct test_hooks *test_hooks; /* NULL on a node */
     unsigned instruments;                /* enum instrument_flags */
+    struct debugger *debugger;           /* borrowed; NULL: nothing stops at lines */
     struct row_copies *row_copies;       /* NULL: copies are not watched */
     struct write_notes *write_notes;     /* NULL: writes were never noted */
     struct buffer *taken_key;            /* vm_watch_loops; NULL: loops are not watched */

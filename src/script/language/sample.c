@@ -78,6 +78,11 @@ uint32_t sample_find(lua_State *L)
     return 0;
 }
 
+bool sample_is_first(lua_State *L, const struct sampler *sampler, const void *function)
+{
+    return sampler->place != 0 && find_next(L, sampler->place) == word_at((uintptr_t)function + FUNCTION_CODE) + 4;
+}
+
 /* --- texts that are read as numbers ------------------------------------------------------------------------------------- */
 
 void sample_add_reader(lua_State *L, struct sampler *sampler)

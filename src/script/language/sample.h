@@ -10,6 +10,7 @@
 #ifndef SCRIPT_LANGUAGE_SAMPLE_H
 #define SCRIPT_LANGUAGE_SAMPLE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct lua_State;
@@ -25,6 +26,10 @@ struct sampler {
 /* Where a C frame of LuaJIT's has the instruction that is about to run, in bytes; 0: not where it is expected. Takes
  * the state's hook, and leaves none. */
 uint32_t sample_find(struct lua_State *L);
+
+/* For a hook: whether the instruction that is about to run is the first of its function, given as lua_topointer has it.
+ * False if the sampler has no place. */
+bool sample_is_first(struct lua_State *L, const struct sampler *sampler, const void *function);
 
 /* The function at the top reads its first argument as a number, and is LuaJIT's own. */
 void sample_add_reader(struct lua_State *L, struct sampler *sampler);

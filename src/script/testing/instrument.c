@@ -8,6 +8,7 @@
 #include "rows/host_rows.h"
 #include "script/host/index.h"
 #include "script/host/vm_private.h"
+#include "script/testing/debugger.h"
 #include "script/testing/row_copies.h"
 #include "script/testing/write_notes.h"
 #include "state/key.h"
@@ -105,6 +106,15 @@ static void begin(struct vm *vm, bool querying)
     if (vm->row_copies != NULL)
         row_copies_begin(vm, querying);
     write_notes_begin(vm);
+    if (vm->debugger != NULL)
+        debugger_note_call(vm->debugger, true);
+}
+
+static void end(struct vm *vm, bool refused)
+{
+    row_copies_end(vm, refused);
+    if (vm->debugger != NULL)
+        debugger_note_call(vm->debugger, false);
 }
 
 static void give_copy(lua_State *L, struct slice key, const char *map)
@@ -128,10 +138,12 @@ static void note_line(lua_State *L, void *debug)
 {
     write_notes_line(L, debug);
     row_copies_note_line(L, debug);
+    if (vm_of(L)->debugger != NULL)
+        debugger_note_line(vm_of(L)->debugger, L, debug);
 }
 
 static const struct test_hooks hooks = {.begin = begin,
-                                        .end = row_copies_end,
+                                        .end = end,
                                         .mark = row_copies_mark,
                                         .undo = row_copies_undo,
                                         .take_arguments = take_arguments,
@@ -145,6 +157,13 @@ static const struct test_hooks hooks = {.begin = begin,
 void vm_note_writes(struct vm *vm, bool on)
 {
     write_notes_switch(vm, on, &hooks);
+}
+
+void vm_set_debugger(struct vm *vm, struct debugger *debugger)
+{
+    vm->debugger = debugger;
+    vm->test_hooks = &hooks;
+    vm->budget.lines = true;
 }
 
 void vm_set_instruments(struct vm *vm, unsigned flags)

@@ -10,6 +10,7 @@
 
 #include "base/slice.h"
 
+struct debugger;
 struct vm;
 
 /* Flags of vm_set_instruments. */
@@ -25,6 +26,10 @@ enum instrument_flags {
 
 /* Turns on what the flags say, before anything is mounted. 0: nothing, as on a node. */
 void vm_set_instruments(struct vm *vm, unsigned flags);
+
+/* From now on calls stop where this debugger says (script/testing/debugger.h). It is borrowed as long as the vm runs
+ * calls. Call it between entries. */
+void vm_set_debugger(struct vm *vm, struct debugger *debugger);
 
 /* The warning about the calls since the last time, once; borrowed until the next call. NULL: no warning. */
 const char *vm_take_warning(struct vm *vm);
