@@ -394,6 +394,12 @@ bench-growth: all $(BUILD)/peers/loadgen ## what kv.set costs as rows, values, n
 bench-reads: all $(BUILD)/peers/loadgen ## linearizable reads a second, at the leader and at each follower
 	@$(RUN_BENCH) spec/bench/reads.lua $(BUILD)/peers/loadgen
 
+build/.valgrind-deps:
+	$(call need,valgrind:valgrind)
+
+bench-recorder: all build/.valgrind-deps ## which share of a node's instructions the recorder of incidents takes
+	@$(BUILD)/tidelock run spec/bench/recorder.lua
+
 build/.trace-deps:
 	$(call need,perf:linux-perf /usr/sbin/filefrag:e2fsprogs)
 

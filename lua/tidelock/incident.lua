@@ -376,7 +376,7 @@ end
 
 ---@class tidelock.incident_options
 ---@field nodes integer[] the ids of the voters, at most 7
----@field leader integer
+---@field leader? integer at the beginning
 ---@field election integer ms
 ---@field heartbeat integer ms
 ---@field files string the folder beside the script
@@ -387,7 +387,7 @@ end
 local function check(options)
   local function wrong(text) error('incident: ' .. text, 3) end
   if type(options) ~= 'table' or type(options.nodes) ~= 'table' then wrong 'takes a table, as tidelock incident writes it' end
-  for _, name in ipairs { 'leader', 'election', 'heartbeat', 'index', 'began' } do
+  for _, name in ipairs { 'election', 'heartbeat', 'index', 'began' } do
     if type(options[name]) ~= 'number' then wrong(name .. ' must be a number') end
   end
   if type(options.files) ~= 'string' then wrong 'files must name the folder beside the script' end
@@ -403,18 +403,23 @@ function incident.open(options)
   local self = setmetatable({ ids = options.nodes, nodes = {}, election = options.election, late = 0, open = {}, calls = {}, deploys = {},
     sessions = {}, opening = {}, hashes = {} }, player)
   self.directory = options.files:sub(1, 1) == '/' and options.files or ((setting.file or ''):match '^.*/' or './') .. options.files
+  local unled_ms = options.leader and 0 or options.election + options.heartbeat -- until no node counts on the one that formed the cluster
   self.cluster = cluster.open_prepared { nodes = #options.nodes,
     world = { election_ms = options.election, heartbeat_ms = options.heartbeat, delay_ms = 1, write_ms = 1, apply_ms = 0, sweep_rows = 0 },
     prepare = function(w)
       must(native.load_state(w, self.directory, options.index))
-      for id = 1, #options.nodes do w:skew(id, options.began - FORM_MS - SIM_START_MS) end
+      for id = 1, #options.nodes do w:skew(id, options.began - FORM_MS - unled_ms - SIM_START_MS) end
     end }
   self.world = self.cluster.back.world
   for place, id in ipairs(options.nodes) do self.nodes[id] = self.cluster:node(place) end
   pace(self, true)
-  local first = pick(self, options.leader)
+  local first = pick(self, options.leader or options.nodes[1])
   if not elect(self, first, 10 * options.election) then
-    error(('incident: node %d does not come to lead: %s'):format(options.leader, first:failed() or 'it gets no majority'), 2)
+    error(('incident: node %d does not come to lead: %s'):format(self.ids[first.id], first:failed() or 'it gets no majority'), 2)
+  end
+  if not options.leader then
+    native.step_down(self.world, first.id)
+    tasks.sleep(unled_ms)
   end
   self.late = 0
   pace(self, options.paced == true)

@@ -23,6 +23,7 @@ end
 describe('an incident repeats', function()
   for kind, shows in pairs { partition = 'its migration begins.*links fail.*the migration has ended', silence = 'no message gets through',
     lost_deploy = 'deploy of tally at node %d: %u', kill = 'is gone', pause = 'stands still.*goes on', transfer = 'hands over',
+    forgotten = 'has a record from.*has a record from', outage = 'no node leads',
     disk = 'takes %d%d ms a write.*takes 4%d%d%d ms for a write' } do
     it('with its leaders, answers and rows: ' .. kind, function()
       local said = seeds(kind, 3, 4)

@@ -25,8 +25,24 @@ describe('tidelock incident', function()
     assert.equal('600\n700\n', select(2, P.sh(('stat -c %%a %s %s'):format(p:path 'night.lua', p:path 'night.files'))))
   end)
 
+  it('records failed commands, and no request about tokens', function()
+    p = P.new(3)
+    p:start(1, 'n1', '--machine examples/kv.lua --cluster ' .. p.line) -- alone, it refuses everything
+    p:wait('the node answers', function() return p:run('query tidelock.recorded --timeout 200') == 0 end)
+    p:says('run ' .. p:write('ask.lua', [[
+      local client, wire = require 'tidelock.client'.new(nil, { timeout = 60000 }), require 'tidelock.wire'
+      for _, name in ipairs { 'kv.set', 'tidelock.tokens', 'tidelock.auth' } do
+        assert(client:attempt(name, wire.pack { 'sent to ' .. name }, { timeout_ms = 1 }, client.now() + 60000, {}) == 'answered')
+      end
+      for name in client:raw('tidelock.recorded', wire.pack {}, {}, true):gmatch 'sent to (%l+)' do
+        assert(name == 'kv')
+        print 'kept'
+      end]]), 0, 'kept')
+  end)
+
   it('needs no leader, names the nodes that are gone, and plays sessions and batches', function()
     p = P.new(3)
+    p.times = '--heartbeat 100 --election 1000'
     for id = 1, 3 do p:start(id, 'n' .. id, '--machine examples/kv.lua --cluster ' .. p.line) end
     p:ready()
     p:says('run ' .. p:write('calls.lua', [[

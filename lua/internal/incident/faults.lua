@@ -126,15 +126,21 @@ local function add_elections(steps, records, ids, leaders, from)
       local at = math.max(from, cause and math.min(cause[1], leader.at - 0.001) or leader.at - 2)
       if handed then steps[#steps + 1] = { at, 'transfer', old, leader.node, fault = true }
       elseif cause and cause[2] then cause[1] = at
-      else steps[#steps + 1] = { at, 'time_out', leader.node } end
+      else
+        steps[#steps + 1] = { at, 'time_out', leader.node }
+        if old and old ~= leader.node then -- the winner has no record, and cannot have heard the old leader
+          local since = math.max(leaders[i - 1].at, at - select(2, next(records)).election - 5)
+          steps[#steps + 1] = { since, 'stall', old, leader.node, ends = leader.at, fault = true }
+          steps[#steps + 1] = { leader.at + 0.001, 'flow', old, leader.node }
+        end
+      end
       steps[#steps + 1] = { leader.at, 'leads', leader.node }
     end
   end
   for _, step in ipairs(own) do
     if step[1] >= from or step[2] == 'step_down' and step[3] == first.node and step[1] > first.at then steps[#steps + 1] = step end
   end
-  if not first.node then steps[#steps + 1] = { from, 'step_down', ids[1], fault = true } end
-  return first.node or ids[1]
+  return first.node
 end
 
 -- --- nodes and links ---
@@ -152,25 +158,33 @@ local function down(records, id)
   return (lost or never) and { { from = lost or -NEVER, to = began } } or {}
 end
 
-local function led(leaders, id, at)
+-- Returns until when one of two nodes led without a break from `at` on; `at` if neither did then.
+local function led_until(leaders, a, b, at)
   local leader
-  for _, one in ipairs(leaders) do if one.at <= at then leader = one.node end end
-  return leader == id
+  for _, one in ipairs(leaders) do
+    if one.at > at then return (leader == a or leader == b) and one.at + 0.01 or at end
+    leader = one.node
+  end
+  return (leader == a or leader == b) and NEVER or at
 end
 
 -- Returns when `to` heard nothing of `from`, though that node sent. A node without a record is taken to have sent if one of the two led.
-local function unheard(records, leaders, from, to)
-  local spans, sender = {}, records[from]
+-- while_led: only as long as that one led
+local function unheard(records, leaders, from, to, while_led)
+  local spans, began = {}, records[from] and records[from].began or NEVER
   for _, span in ipairs(delays(records[to], 'unheard', from)) do
-    local first = span.from + 1
-    if sender and sender.began <= span.from then
-      for _, rest in ipairs(delays(sender, 'unsent', to)) do
-        if rest.from <= span.from + SLACK_MS and rest.to > first then first = rest.to end
-      end
-    elseif not led(leaders, from, span.from) and not led(leaders, to, span.from) then first = NEVER end
+    local led = led_until(leaders, from, to, span.from)
+    if span.from < began and led > span.from then
+      spans[#spans + 1] = { from = span.from + 1, to = math.min(span.to, began, while_led and led or NEVER) }
+    end
+    local since = math.max(span.from, began)
+    local first = since + 1
+    for _, rest in ipairs(delays(records[from], 'unsent', to)) do
+      if rest.from <= since + SLACK_MS and rest.to > first then first = rest.to end
+    end
     if first < span.to then spans[#spans + 1] = { from = first, to = span.to } end
   end
-  return without(spans, delays(records[to], 'pause'))
+  return without(longer(spans, 1), delays(records[to], 'pause'))
 end
 
 -- Returns when the link from one node to another was cut, and when it stalled. A way without a witness is taken to be like the way back.
@@ -179,11 +193,11 @@ local function link(records, leaders, downs, from, to, delay_ms)
   local cuts = append(unlinked(records[from], to), without(unlinked(records[to], from), life(records[from])))
   local whole = {}
   for _, span in ipairs(cuts) do
-    local parts = without({ span }, either)
-    local untouched = #parts == 1 and parts[1].from == span.from and parts[1].to == span.to
-    append(whole, untouched and parts or longer(parts, SLACK_MS))
+    local touches = false -- links need a moment to follow a node's start or end
+    for _, gone in ipairs(either) do touches = touches or span.from <= gone.to + SLACK_MS and span.to >= gone.from end
+    append(whole, longer(without({ span }, either), touches and SLACK_MS or 0))
   end
-  local stalls = append(unheard(records, leaders, from, to), without(unheard(records, leaders, to, from), life(records[to])))
+  local stalls = append(unheard(records, leaders, from, to), without(unheard(records, leaders, to, from, true), life(records[to])))
   return whole, longer(without(without(stalls, whole), either), delay_ms / 2)
 end
 
@@ -216,7 +230,7 @@ local function add_disk(steps, record, from)
 end
 
 -- Makes the steps between two times. records: by id; ids: the nodes that are played; leaders: of faults.leaders. -> the steps, in no order;
--- the node that leads at `from`
+-- the node that leads at `from`, nil if none has yet
 function faults.steps(records, ids, leaders, from, to)
   local steps, downs, heartbeat = {}, {}, select(2, next(records)).heartbeat
   for _, id in ipairs(ids) do downs[id] = down(records, id) end

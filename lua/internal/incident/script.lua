@@ -143,7 +143,7 @@ function script.write(told, path, directory)
       script.date(told.began)) }
   for _, note in ipairs(told.notes) do out[#out + 1] = '-- Note: ' .. escape.line(note) .. '.' end
   out[#out + 1] = "local r = require 'tidelock.incident'.open {"
-  out[#out + 1] = ('  nodes = %s, leader = %d, election = %d, heartbeat = %d,'):format(literal(told.ids), told.leader, told.election,
+  out[#out + 1] = ('  nodes = %s, leader = %s, election = %d, heartbeat = %d,'):format(literal(told.ids), literal(told.leader), told.election,
     told.heartbeat)
   out[#out + 1] = ('  files = %s, index = %.0f, began = %.0f,%s\n}'):format(quoted(directory:match '[^/]*$'), told.index, told.began,
     told.paced and ' paced = true,' or '')
@@ -184,7 +184,7 @@ end
 
 -- Lists what a reader should know: { at = ms, what = TEXT }. The text is not escaped.
 function script.timeline(told)
-  local lines, open = { { at = 0, what = ('node %d leads'):format(told.leader) } }, {}
+  local lines, open = { { at = 0, what = told.leader and ('node %d leads'):format(told.leader) or 'no node leads' } }, {}
   for _, step in ipairs(told.steps) do
     local verb, what = step[2], words_of(step)
     if link_words[verb] then

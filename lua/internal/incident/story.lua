@@ -272,7 +272,7 @@ function story.make(given)
   after_last_entries(steps, entries)
   order_failed(failed, steps, logged)
   told.steps = in_order(from, steps, logged, failed)
-  table.insert(told.outcome.leaders, told.leader)
+  told.outcome.leaders[1] = told.leader
   for _, step in ipairs(told.steps) do if step[2] == 'leads' then table.insert(told.outcome.leaders, step[3]) end end
   add_notes(told, records, left_out, from, to)
   return told

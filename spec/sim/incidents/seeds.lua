@@ -82,6 +82,26 @@ function kinds.pause(id)
   paused = nil
 end
 
+-- Both leaders of an election lose their records, so only a follower knows of it.
+function kinds.forgotten(id)
+  kinds.pause(id)
+  run(1000)
+  for _, gone in ipairs { leader(), id } do
+    w:crash(gone)
+    run(3000)
+    assert(w:start(gone))
+    run(1000)
+  end
+end
+
+-- All nodes start again, so the records begin without a leader.
+function kinds.outage()
+  for _, id in ipairs(ids) do w:crash(id) end
+  for _, id in ipairs(ids) do assert(w:start(id)) end
+  run(2500)
+  kinds.kill(leader())
+end
+
 function kinds.disk(id)
   w:slow(id % #ids + 1, 40, 1, 20)
   run(2000)
