@@ -70,6 +70,23 @@ static bool is_voter(const struct world_node *node)
     return votes;
 }
 
+/* True if the node has a core, and by its log `id` is no member: it takes no link from that one. */
+static bool refuses(const struct world_node *node, node_id id)
+{
+    struct raft_configuration members;
+    bool known = false;
+    if (replica_raft(node->replica) == NULL)
+        return false;
+    raft_get_configuration(replica_raft(node->replica), &members);
+    for (size_t k = 0; k < members.voters_count; k++)
+        known |= members.voters[k] == id;
+    for (size_t k = 0; k < members.old_voters_count; k++)
+        known |= members.old_voters[k] == id;
+    for (size_t k = 0; k < members.learners_count; k++)
+        known |= members.learners[k] == id;
+    return members.voters_count > 0 && !known;
+}
+
 /* Looks at the bytes of the disks, and not at what the nodes believe. */
 static bool is_within_reach(struct replica_world *world, uint32_t number, const struct mend_state *state)
 {
@@ -80,7 +97,7 @@ static bool is_within_reach(struct replica_world *world, uint32_t number, const 
         return true;
     for (uint32_t i = 0; i < world->options.nodes; i++) {
         const struct world_node *other = &world->nodes[i];
-        if (other->replica == NULL || i == number)
+        if (other->replica == NULL || i == number || refuses(other, world->nodes[number].id))
             continue;
         const struct raft *raft = replica_raft(other->replica);
         const raft_index base = core_of(other).base_index;
