@@ -69,6 +69,18 @@ describe('a node that knows what was committed', function()
     end
   end)
 
+  it('ends at each start, also if it has yet to cut its log behind a snapshot', function()
+    local w = fork({ segment_bytes = 32 * 1024, snapshots = { keep = 0 } }, 3, function(w)
+      w:run(6000)
+      elect_anew(w, 1, 1) -- its term is above those of the others, so it could overthrow them
+      w:run(6000)
+      assert.is_true(w:snapshot(0).ok)
+      w:crash(0)
+    end)
+    w:start(0)
+    hold_ended(w, 0, 'with a snapshot')
+  end)
+
   it('knows that after a loss of power, too, a few seconds later', function()
     local w = fork({ seed = 1 }, 0, function(w)
       w:run(6000)

@@ -326,6 +326,9 @@ static raft_index wanted_no_more(const struct replica *replica)
     /* It has no snapshot to send in their place, and the only node with a state may lack them. */
     if (replica->rebuilding.lost && !room->tight && !PLANTED_BUG(node_without_state_cuts_its_log))
         return 0;
+    /* It may be about to end, as the others contradict these entries. It needs them to find that at each start. */
+    if (replica->leadership.changes == 0 && !room->tight && !PLANTED_BUG(log_is_cut_before_a_leader_is_known))
+        return 0;
     if (!PLANTED_BUG(kept_entries_fill_the_disk))
         index = most(index, room->keep_from);
     index = keep_for_followers(replica, index);
