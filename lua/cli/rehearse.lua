@@ -4,7 +4,7 @@ local one_machine, seed = require 'internal.rehearsal.one_machine', require 'int
 local log, sim_script, sys, wire = require 'cli.log', require 'cli.sim_script', require 'tidelock.sys', require 'tidelock.wire'
 
 -- The largest state that is simulated. Each of three nodes has it in memory, and its snapshots, too.
-local ROWS_MAX, BYTES_MAX = 1000000, 128 * 1024 * 1024
+local ROWS_MAX, BYTES_MAX = 250000, 32 * 1024 * 1024
 local SEEDS, SEEDS_LEAST, SEEDS_BYTES, ROW_BYTES = 20, 3, 64 * 1024 * 1024, 100 -- without --seeds, larger states get fewer seeds
 local INVARIANT_UNITS_MAX = 20000 -- a dearer invariant is held only at the end of a seed
 local TELL_S = 5
@@ -23,7 +23,7 @@ First one machine applies the deploy to the backup's state. rehearse says whethe
 rows before and after, whether the invariants hold, and the first row that fails. Then simulated clusters are restored from the file, and get
 the deploy among clients and faults. The first seed that fails ends the run, with the line that repeats it. No cluster is asked or changed.
 
-A state of more than 1,000,000 rows or 128 MiB is not simulated: it gets the first part alone, and a note says so.
+A state of more than 250,000 rows or 32 MiB is not simulated: it gets the first part alone, and a note says so.
 
   --from BACKUP            a file of `tidelock backup`, or a snapshot of a node
   --budget N               instructions for each step of migrate, as for deploy

@@ -24,6 +24,8 @@ setup(function()
   p:says('call shop.fill 300', 0)
   p:says('bench --each --keys 2500 kv.set key-{n} {n}', 0)
   p:says('backup ' .. p:path 'backup', 0)
+  p:says('bench --each --clients 1 --pipeline 1 --keys 70 --size 500000 kv.set large-{n} {value}', 0)
+  p:says('backup ' .. p:path 'large', 0)
   p:stop(1)
 end)
 
@@ -64,6 +66,11 @@ describe('tidelock rehearse', function()
     local finding, again = said:match '\n(seed [^\n]+)\ntidelock ([^\n]+)\n$'
     p:says(again, 1, finding)
     p:says(again .. ' --trace', 1, '"kind":"apply"', finding)
+  end)
+
+  it('simulates no cluster with a state beyond its bound, and says so', function()
+    p:says(('rehearse %s --from %s'):format(shop(2), p:path 'large'), 0, 'the deploy succeeds in 1 entry',
+      'note: no cluster was simulated', 'at most 250,000 rows and 32 MiB')
   end)
 
   it('says what is wrong with its words and files', function()
