@@ -125,6 +125,7 @@ function choose(what, byKey) {
   if (what.message) pause()
   chosen = what
   show()
+  byId('chosen').scrollIntoView({ block: 'nearest' }) // on a narrow screen its buttons may be below the edge
   if (byKey) byId('chosen').querySelector('button')?.focus()
 }
 
