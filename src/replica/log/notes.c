@@ -1,6 +1,8 @@
 /* replica/log/notes.c - see replica/log/notes.h. */
 #include "replica/log/notes.h"
 
+#include <stdio.h>
+
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/planted_bug.h"
@@ -54,6 +56,7 @@ void log_restore_notes(struct replica *replica, struct storage *storage)
         buffer_clear(&bytes);
         if (storage_read(storage, next, replica->last_index, READ_BYTES_MAX, &bytes, &got) != STATUS_OK) {
             replica->membering.unreadable = true;
+            snprintf(replica->membering.unread, sizeof replica->membering.unread, "%s", storage_why(storage));
             break;
         }
         for (struct slice rest = buffer_slice(&bytes); rest.size > 0;

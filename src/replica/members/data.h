@@ -21,6 +21,7 @@ struct membering {
     struct members **list; /* the newest configuration known as committed, and those after it */
     size_t count, capacity;
     bool unreadable;  /* a configuration in the log could not be read */
+    char unread[256]; /* why, if the disk is the cause: file and offset */
     bool ever;        /* some configuration of this life had this node as a member */
     uint64_t version; /* grows when the answer of replica_peers changes */
     bool returns;     /* at the start, this node's log said that it is no member: it may have been let in since */
