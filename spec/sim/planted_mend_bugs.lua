@@ -58,6 +58,7 @@ return {
   { 'leader_with_a_damaged_snapshot_leads_on', 'writes stop, though another node could lead and send what a voter lacks', BOTH },
   { 'nodes_without_members_refuse_each_other', 'a node that knows no members does not lend to another such node', BOTH },
   { 'parked_leader_waits_for_a_commit', 'a leader without a state leads on while a majority needs its damaged snapshot', BOTH },
+  { 'parked_leader_lets_no_other_try', 'all wait, though another parked voter has the entries that the only state lacks', BOTH },
   { 'learner_is_a_witness', 'all voters drop entries on the word of a learner, which nobody can elect', BOTH },
   { 'new_snapshot_waits_for_who_needs_it', 'a leader replaces its damaged snapshot only once a voter that needs it has caught up', BOTH },
 }

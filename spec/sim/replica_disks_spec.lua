@@ -170,6 +170,21 @@ describe('a node without a state', function()
     w:until_true('the node with a state leads', function() return w:leader() == whole end)
   end)
 
+  it('lets another without a state lead, whose log has what the only one with a state lacks', function()
+    local w = S.world()
+    local cut = w:leader()
+    local whole, behind = (cut + 1) % 3, (cut + 2) % 3
+    w:crash(behind)
+    S.add(w, 25, true)
+    S.take(w, cut)
+    for _, node in ipairs { cut, whole } do w:crash(node) end
+    for _, node in ipairs { cut, whole } do S.spoil(w, node, 'body') end
+    for _, node in ipairs { cut, behind } do w:start(node) end
+    w:until_true('the one that has cut leads', function() return w:status(cut).role == C.RAFT_LEADER end)
+    w:start(whole)
+    S.heals(w, cut)
+  end)
+
   it('is no witness for entries that only its damaged snapshot has', function()
     local w, leader, node, other = noted()
     note(w, 'intact')

@@ -397,6 +397,31 @@ static bool strands_a_peer(const struct replica *replica)
     return false;
 }
 
+enum { STEPS_DOWN_DOUBLED = 8 };
+
+/* Nobody takes over from a parked leader while the others are parked, too. But the log of such a voter may still have
+ * the entries that the stranded peer lacks. So this leader lets them elect anew, and waits twice as long each time. */
+static void let_another_try(struct replica *replica)
+{
+    struct keeping *keeping = &replica->snapshots.keeping;
+    bool stranded = false;
+    bool parked = false;
+    for (size_t i = 0; replica_is_parked(replica) && replica_leads(replica) && i < replica->peers_count; i++) {
+        stranded |= digest_is_stranded(replica, &replica->peers[i]);
+        parked |= replica->peers[i].parked;
+    }
+    if (!stranded || !parked || PLANTED_BUG(parked_leader_lets_no_other_try))
+        keeping->strands_since = 0;
+    else if (keeping->strands_since == 0)
+        keeping->strands_since = replica->now.boot_ms;
+    const uint64_t patience_ms = (uint64_t)replica->raft_options.election_timeout_ms << keeping->steps_down;
+    if (keeping->strands_since == 0 || replica->now.boot_ms < keeping->strands_since + patience_ms)
+        return;
+    keeping->steps_down += keeping->steps_down < STEPS_DOWN_DOUBLED;
+    struct raft_event event = {.type = RAFT_EVENT_STEP_DOWN, .step_down = {.why = "a peer lacks what it has cut"}};
+    replica_step(replica, &event);
+}
+
 /* A leader without room would refuse commands, and one that strands a peer cannot bring it up to date. Another may do
  * better. If none does, that costs an entry a minute. */
 static void hand_over(struct replica *replica)
@@ -417,6 +442,7 @@ void compact_turn(struct replica *replica)
     struct snapshots *snapshots = &replica->snapshots;
     measure(replica);
     hand_over(replica);
+    let_another_try(replica);
     const raft_index index = wanted_no_more(replica);
     if (snapshots->leftovers && !snapshots->compacting && !replica->stopping) {
         snapshots->leftovers = false;

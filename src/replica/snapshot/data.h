@@ -116,16 +116,18 @@ struct checking {
 
 /* How much of the disk the log may take (log/compact.c). */
 struct keeping {
-    struct log_room room; /* as the log thread last measured it */
-    struct log_room seen; /* for status and metrics: the same, or what a later LOOK job has found */
-    bool looking;         /* a LOOK job is out */
-    bool measured;        /* `room` is known */
-    bool measuring;       /* a MEASURE job is out */
-    bool failed;          /* the last MEASURE job failed; the next one waits a while */
-    uint64_t measured_at; /* boot_ms */
-    uint64_t written;     /* bytes written to the log since it was measured */
-    uint64_t answered_at; /* boot_ms when entries were last refused for want of room */
-    uint64_t handed_at;   /* boot_ms when leadership was last given up for want of room; 0: never */
+    struct log_room room;   /* as the log thread last measured it */
+    struct log_room seen;   /* for status and metrics: the same, or what a later LOOK job has found */
+    bool looking;           /* a LOOK job is out */
+    bool measured;          /* `room` is known */
+    bool measuring;         /* a MEASURE job is out */
+    bool failed;            /* the last MEASURE job failed; the next one waits a while */
+    uint64_t measured_at;   /* boot_ms */
+    uint64_t written;       /* bytes written to the log since it was measured */
+    uint64_t answered_at;   /* boot_ms when entries were last refused for want of room */
+    uint64_t strands_since; /* boot_ms since which this parked leader lets a peer wait; 0: it does not */
+    uint32_t steps_down;    /* for that reason, in this life */
+    uint64_t handed_at;     /* boot_ms when leadership was last given up for want of room; 0: never */
 };
 
 struct snapshots {
