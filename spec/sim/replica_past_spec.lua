@@ -47,6 +47,22 @@ describe('a node that keeps its past', function()
     for node = 0, 2 do assert.is_true(kept(w, node) < 25) end
   end)
 
+  it('takes snapshots for it after so many entries, but only of a small state', function()
+    local w = room.world { snapshots = { bytes = 64 * MB, keep = 0, tends_past = true, past_bytes = 100 * MB, past_entries = 20 } }
+    for _ = 1, 3 do
+      write(w, 31)
+      w:run(1100)
+    end
+    local _, small = kept(w, w:leader())
+    assert.is_true(small >= 1, small)
+    for key = 1, 3000 do assert.is_true(w:call(w:leader(), 'counter.add', TEXT:sub(1, 300) .. key).ok) end
+    w:run(1100)
+    local _, grown = kept(w, w:leader())
+    write(w, 100)
+    w:run(1100)
+    assert.equal(grown, (select(2, kept(w, w:leader()))))
+  end)
+
   it('keeps little on a small volume', function()
     local w = world(100 * MB, 2 * MB)
     write(w, 150)

@@ -145,6 +145,8 @@ static void snapshot_fields(lua_State *L, struct replica_snapshots *snapshots)
     snapshots->tends_past = true;
     snapshots->past_bytes = by_default ? NODE_PAST_BYTES : (uint64_t)number_field(L, "past_bytes");
     snapshots->past_snapshots = by_default ? NODE_PAST_SNAPSHOTS : 0;
+    const bool wants_fewer = snapshots->bytes == 0 || snapshots->bytes > NODE_SNAPSHOT_BYTES;
+    snapshots->past_entries = wants_fewer || snapshots->past_bytes == 0 ? 0 : NODE_PAST_ENTRIES;
     lua_getfield(L, 1, "snapshot_zstd");
     snapshots->zstd = lua_toboolean(L, -1) != 0;
     lua_pop(L, 1);

@@ -26,6 +26,8 @@ enum {
     NODE_SNAPSHOT_PADDED = 256 * 1024 * 1024,     /* bytes of the disk that the log after a snapshot may take */
     NODE_PAST_BYTES = 512 * 1024 * 1024,          /* that the past takes by default, */
     NODE_PAST_SNAPSHOTS = 4,                      /* or as much as so many snapshots */
+    NODE_PAST_ENTRIES = 200 * 1000,               /* after which a small state is worth a snapshot */
+    NODE_SNAPSHOT_BYTES = 64 * 1024 * 1024,       /* of log after which one is taken by default */
     NODE_SNAPSHOT_REST_MS = 2000, /* without a new entry, after which a shorter log is worth a snapshot */
     NODE_DRAIN_MS = 5000,         /* at SIGTERM: time for requests in progress */
     /* if a member's machine acknowledges nothing for this long, its link is dialled again */

@@ -143,6 +143,8 @@ struct replica_snapshots {
     bool tends_past;         /* it looks for files of the past (storage/past.h), and removes what is too much */
     uint64_t past_bytes;     /* that these may take; 0: none are kept */
     uint64_t past_snapshots; /* or as much as so many snapshots take, if that is more */
+    uint64_t
+        past_entries; /* after the last snapshot, if the state is small beside them: replays are short then; 0: off */
 };
 
 struct replica_recovered; /* replica/log/startup.h */

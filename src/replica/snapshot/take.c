@@ -27,6 +27,7 @@ enum {
     LATE_ELECTIONS = 10,  /* time-outs for which a full disk waits for a majority's digest */
     STRETCH_PARTS = 500,  /* of a threshold, in thousandths, at most */
     REST_PARTS = 4,       /* at rest, this part of the threshold in bytes is enough */
+    PAST_TIMES = 4,       /* the log has so many times the bytes of a snapshot that is taken for the past */
     DIGESTS_RECENT = 4096 /* as machine/machine.h says of machine_digest_at */
 };
 
@@ -139,6 +140,16 @@ static uint64_t rest_at(const struct replica *replica)
     return snapshots->take.rests_since + stretched(replica, policy->rest_ms);
 }
 
+/* Clients replay the past from a snapshot on. So it is worth one sooner, as long as that costs little. */
+static bool past_wants_one(const struct replica *replica)
+{
+    const struct snapshots *snapshots = &replica->snapshots;
+    const uint64_t entries = snapshots->policy.past_entries;
+    const uint64_t part = log_bytes_since(replica) / PAST_TIMES;
+    return entries != 0 && replica->applied >= newest(replica) + stretched(replica, entries) &&
+           part >= replica->machine.bytes && (snapshots->files_count == 0 || part >= snapshots->files[0].bytes);
+}
+
 /* Whether the policy, or a request, wants a snapshot now. */
 static bool is_due(const struct replica *replica)
 {
@@ -152,7 +163,7 @@ static bool is_due(const struct replica *replica)
         return true; /* not while it catches up: the others may have forgotten their digests back there */
     if (!apply_code_ready(replica))
         return false; /* the first entries of all */
-    if (compact_wants_snapshot(replica))
+    if (compact_wants_snapshot(replica) || past_wants_one(replica))
         return true;
     if (policy->bytes != 0 && bytes >= stretched(replica, policy->bytes) &&
         (snapshots->files_count == 0 || bytes >= stretched(replica, snapshots->files[0].bytes)))
