@@ -114,6 +114,7 @@ function why.run(options, words, cli)
     fail(options, cli, found.first <= upto and ('entries before %.0f were not searched: %s'):format(found.first, failure) or failure,
       source:error())
   end
+  reach = found.reach or reach
   if not found.saw_map then
     local near = cli.nearest(name, found.maps or {})
     fail(options, cli, ('there is no map %s; %s'):format(name, near and 'did you mean ' .. near .. '?'

@@ -59,6 +59,16 @@ local function search(source, m, start, row, found, tell)
   return true
 end
 
+-- Returns what was found, and why the search has failed. It has not if the node has meanwhile removed all that was left to search.
+local function ended(source, found, why)
+  local err = source:error()
+  if not why or not found.maps or not err or err.code ~= 'NOT_FOUND' then return found, why end
+  local reach = source:reach()
+  if not reach or reach.first < found.first - 1 or source.base == 0 then return found, why end
+  found.reach = reach
+  return found
+end
+
 -- Calls tell(entry) for the last `limit` entries up to `upto` that changed the row; internal/native/changes.lua describes them.
 -- row: { mount, map, keys }. Returns what it has found, also if it fails, and then why:
 --   count       entries that were told
@@ -66,6 +76,7 @@ end
 --   more        true: there are older changes, or entries that were not searched because of the limit
 --   exists      the row is there after entry `upto`; maps: the names of all maps there; saw_map: the row's map has existed
 --   verified    the newest index at which the replay's digest was held against the cluster's
+--   reach       as source:reach() says, if the past has become shorter meanwhile
 function row_history.find(source, row, upto, limit, tell)
   local found, unread = { count = 0, first = upto + 1, more = false }, nil
   local starts = source.starts
@@ -79,11 +90,11 @@ function row_history.find(source, row, upto, limit, tell)
         local watched = { mount = row.mount, map = row.map, keys = row.keys, keep = limit - found.count }
         local ok, wrong = machine.silently(search, source, m, start, watched, found, tell)
         m:close()
-        if not ok then return found, wrong end
+        if not ok then return ended(source, found, wrong) end
       elseif source:error() and source:error().code ~= 'NOT_FOUND' then break end
     end
   end
-  return found, unread
+  return ended(source, found, unread)
 end
 
 return row_history

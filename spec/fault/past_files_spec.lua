@@ -3,7 +3,7 @@
 local core, disk_log, seeds = require 'spec.support.core', require 'spec.support.disk_log', require 'spec.support.seeds'
 local files, restored = require 'spec.support.log_files', require 'spec.support.restored'
 local ffi = core.ffi
-local C = core.load('base/trace.h', 'wire/entry.h', 'storage/past.h', 'sim/disk/sim_disk.h')
+local C = core.load('base/trace.h', 'wire/entry.h', 'storage/mend.h', 'storage/past.h', 'sim/disk/sim_disk.h')
 
 C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
 
@@ -104,6 +104,51 @@ describe('the past of a log', function()
     C.sim_disk_set_size(disk, #named(disk, 'log%-') * SEGMENT + SEGMENT / 2)
     for _ = 1, 12 do assert.is_true(disk_log.write(storage, model, { count = 2, bytes = 3000 })) end
     assert.same({}, named(disk, '^past'))
+    close(disk, storage)
+  end)
+
+  it('leaves its room to a mended log', function()
+    local disk, storage, model = lived(1, 80, 2 ^ 40)
+    local base, mend, used = ffi.new('struct storage_base', C.storage_base(storage)), ffi.new 'struct mend *[1]', 0
+    assert.equal(OK, tonumber(C.storage_write(storage, ffi.new('struct storage_write', { vote = true, term = model.term }))))
+    C.storage_close(storage)
+    for _, name in ipairs(restored.files(disk)) do used = used + #files.read(disk, name) end
+    C.sim_disk_set_size(disk, used)
+    assert.equal(OK, tonumber(C.mend_open(disk, ffi.new('struct storage_options', { segment_bytes = SEGMENT }), base, 0, mend, core.buffer())))
+    assert.equal(OK, tonumber(C.mend_write(mend[0])))
+    C.mend_free(mend[0])
+    storage = open(disk)
+    assert.equal(model.last - tonumber(base.index), read_all(storage, disk, model, 20000))
+    close(disk, storage)
+  end)
+
+  it('forgets files that were removed by hand', function()
+    local disk, storage, model = lived(1, 80, 2 ^ 40)
+    local names = named(disk, '^past')
+    files.remove(disk, names[2])
+    assert.equal(tonumber(names[2]:match '%x+$', 16), base_of(storage))
+    assert.equal((#names - 1) * SEGMENT, tonumber(C.storage_past_bytes(storage, false)))
+    assert.truthy(read_all(storage, disk, model, 20000))
+    close(disk, storage)
+  end)
+
+  it('is not read from a directory whose log is damaged before its end', function()
+    local disk, storage, model = lived(2, 40, 2 ^ 40)
+    for _ = 1, 12 do assert.is_true(disk_log.write(storage, model, { count = 1, bytes = 100 })) end
+    local function survey()
+      local reader, out, why = ffi.gc(C.past_reader_new(), C.past_reader_free), core.buffer(), core.buffer()
+      return tonumber(C.past_reader_survey(reader, disk, out, why)) == OK and core.buffer_text(out) or core.buffer_text(why)
+    end
+    local whole, others = survey(), {}
+    for _, name in ipairs(files.segments(disk)) do
+      for at = 0, SEGMENT - 1, 4096 do
+        files.flip(disk, name, at + 9)
+        local said = survey()
+        if said ~= whole and not said:find '^the log is damaged after entry %d+' then others[#others + 1] = name end
+        files.flip(disk, name, at + 9)
+      end
+    end
+    assert.same({ table.remove(files.segments(disk)) }, others) -- the last frame, which looks like a torn one
     close(disk, storage)
   end)
 

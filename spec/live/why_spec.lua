@@ -110,6 +110,22 @@ describe('the past of a node', function()
     p:says('why shop.stock a', 0, '1 change in entries ')
   end)
 
+  it('may lose its oldest files before or during a search, which then ends where the past begins', function()
+    start '--snapshot-keep 0'
+    for value = 1, 3 do
+      p:says('call shop.put a ' .. value, 0)
+      cut_log()
+    end
+    p:says('call shop.put a 4', 0)
+    p:wait('old files', function() return select(2, kept():gsub('past%-log', '')) >= 3 end)
+    assert.equal('1 false nil\n', lua(([[
+      local source = assert(require 'internal.past'.open { client = c })
+      local row = { mount = 'shop', map = 'stock', keys = { require 'tidelock.wire'.pack 'a' } }
+      local found, why = require 'internal.row_history'.find(source, row, source.last, 20, function() os.execute 'rm -f %s/past-*' end)
+      print(('%%d %%s %%s'):format(found.count, found.more, why))]]):format(p:path 'n')))
+    p:says('why shop.stock a', 0, '1 change in entries ')
+  end)
+
   it('does not keep version 0.1.0 from its directory', function()
     local released = select(2, P.sh 'ls build/released/*/tidelock'):match '%S+'
     p.binary, p.ports[2] = released, require 'spec.support.closed_port'()

@@ -91,6 +91,7 @@ enum status storage_finish_spare(struct storage *storage, uint64_t need)
 raft_index storage_pack_past(struct storage *storage, struct buffer *snapshots, uint32_t *count)
 {
     past_files_list(&storage->past, storage->disk);
+    past_files_forget_gone(&storage->past, storage->disk);
     return past_files_pack(&storage->past, &storage->index, snapshots, count);
 }
 

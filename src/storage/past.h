@@ -53,7 +53,7 @@ uint64_t storage_past_bytes(struct storage *storage, bool list);
 bool storage_trim_past(struct storage *storage, uint64_t bytes, bool at_once, raft_index *snapshot);
 
 /* Appends [index, bytes] of each snapshot of the past, and adds their number to *count. Returns the entry after which
- * the past and the log hold all entries. */
+ * the past and the log hold all entries. It first looks which files are still there. */
 raft_index storage_pack_past(struct storage *storage, struct buffer *snapshots, uint32_t *count);
 
 /* Finds the entries from `first` to at most `last`, about `bytes` of them. Reads nothing. False: `first` is not here. */
@@ -79,7 +79,7 @@ enum status past_read_snapshot(struct disk *disk, raft_index index, uint64_t off
 
 /* For a directory whose log this process has not opened; it changes nothing there. Finds the frames of the log, as far
  * as they are whole, and appends the map {base, last, snapshots} of tidelock.past. The last entries may never have been
- * committed. Returns OK; or NOT_FOUND or IO, with a sentence in `why`. */
+ * committed. Returns OK; or NOT_FOUND, CORRUPT or IO, with a sentence in `why`. */
 enum status past_reader_survey(struct past_reader *reader, struct disk *disk, struct buffer *out,
                                struct buffer *why) MUST_USE;
 

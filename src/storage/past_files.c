@@ -70,19 +70,25 @@ struct past_file past_files_take_oldest(struct past_files *files)
 }
 
 /* Takes only names that past_file_name gives. */
-static void note_name(void *context, const char *name)
+static bool read_name(const char *name, struct past_file *file)
 {
-    struct past_file file = {0};
     char same[DISK_NAME_MAX];
     char *rest = NULL;
+    *file = (struct past_file){0};
     if (strncmp(name, snapshot_prefix, sizeof snapshot_prefix - 1) == 0) {
-        file.last = strtoull(name + sizeof snapshot_prefix - 1, NULL, 16);
+        file->last = strtoull(name + sizeof snapshot_prefix - 1, NULL, 16);
     } else if (strncmp(name, log_prefix, sizeof log_prefix - 1) == 0) {
-        file.first = strtoull(name + sizeof log_prefix - 1, &rest, 16);
-        file.last = *rest == '-' ? strtoull(rest + 1, NULL, 16) : 0;
+        file->first = strtoull(name + sizeof log_prefix - 1, &rest, 16);
+        file->last = *rest == '-' ? strtoull(rest + 1, NULL, 16) : 0;
     }
-    past_file_name(same, &file);
-    if (file.last > 0 && file.first <= file.last && file.last <= RAFT_NUMBER_MAX && strcmp(name, same) == 0)
+    past_file_name(same, file);
+    return file->last > 0 && file->first <= file->last && file->last <= RAFT_NUMBER_MAX && strcmp(name, same) == 0;
+}
+
+static void note_name(void *context, const char *name)
+{
+    struct past_file file;
+    if (read_name(name, &file))
         past_files_add(context, &file);
 }
 
@@ -98,6 +104,53 @@ void past_files_list(struct past_files *files, struct disk *disk)
         files->list[i].bytes = past_file_bytes(disk, name);
         files->bytes += files->list[i].bytes;
     }
+}
+
+static int compare_ages(const void *left, const void *right)
+{
+    return is_older(right, left) - is_older(left, right);
+}
+
+static void see_name(void *context, const char *name)
+{
+    const struct past_files *files = context;
+    struct past_file file;
+    if (!read_name(name, &file))
+        return;
+    struct past_file *known = bsearch(&file, files->list, files->count, sizeof file, compare_ages);
+    if (known != NULL)
+        known->seen = true;
+}
+
+void past_files_forget_gone(struct past_files *files, struct disk *disk)
+{
+    size_t left = 0;
+    for (size_t i = 0; i < files->count; i++)
+        files->list[i].seen = false;
+    if (files->count == 0 || disk->list(disk, see_name, files) != STATUS_OK)
+        return;
+    for (size_t i = 0; i < files->count; i++) {
+        const struct past_file file = files->list[i];
+        if (file.seen) {
+            files->list[left++] = file;
+            continue;
+        }
+        files->bytes -= file.bytes;
+        files->snapshots -= file.first == 0;
+    }
+    files->count = left;
+}
+
+void past_files_remove_all(struct disk *disk)
+{
+    struct past_files files = {0};
+    char name[DISK_NAME_MAX];
+    past_files_list(&files, disk);
+    for (size_t i = 0; i < files.count; i++) {
+        past_file_name(name, &files.list[i]);
+        (void)disk->remove(disk, name);
+    }
+    mem_free(files.list);
 }
 
 /* --- finding entries ----------------------------------------------------------------------------------------------------- */

@@ -10,6 +10,7 @@ struct past_file {
     raft_index last;
     uint64_t bytes;
     uint64_t segment; /* its number, if this process has kept it; else 0 */
+    bool seen;        /* during past_files_forget_gone */
 };
 
 /* A zeroed struct is empty, and not listed. */
@@ -28,6 +29,12 @@ uint64_t past_file_bytes(struct disk *disk, const char *name);
 
 /* Reads the names and sizes, unless that was done. After a failure the list is empty, and the next call tries again. */
 void past_files_list(struct past_files *files, struct disk *disk);
+
+/* Drops the files from the list that someone else has removed. */
+void past_files_forget_gone(struct past_files *files, struct disk *disk);
+
+/* Removes all files of the past, as far as it can, while no log is open. */
+void past_files_remove_all(struct disk *disk);
 
 /* Adds a file, in place of one with the same name. */
 void past_files_add(struct past_files *files, const struct past_file *file);

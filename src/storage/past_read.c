@@ -13,6 +13,8 @@ struct past_reader {
     struct log_index frames;
     struct log_index log; /* after a survey */
     struct past_files files;
+    uint64_t number; /* write number of the last frame that a scan has passed */
+    uint64_t end;    /* the offset after it in the file that was scanned last */
     uint8_t *blocks; /* aligned */
     size_t capacity;
 };
@@ -75,21 +77,23 @@ static enum status scan_file(struct past_reader *reader, struct disk *disk, stru
     uint64_t window = 0;
     size_t got = 0;
     enum status status = read_blocks(reader, disk, file, 0, SCAN_BYTES, &got);
+    reader->end = 0;
     if (status != STATUS_OK || got < DISK_BLOCK_BYTES || !segment_decode(reader->blocks, &segment) ||
         segment.base.index > RAFT_NUMBER_MAX ||
         (index->segments_count > 0 && segment.number != index->oldest + index->segments_count))
         return status;
     index_add_segment(index, &segment);
-    uint64_t number = segment.before;
-    for (uint64_t offset = DISK_BLOCK_BYTES; !*goes_on; offset += frame_space(frame.bytes)) {
-        if (offset + DISK_BLOCK_BYTES > window + got) {
-            window = offset;
+    reader->number = segment.before;
+    for (reader->end = DISK_BLOCK_BYTES; !*goes_on; reader->end += frame_space(frame.bytes)) {
+        if (reader->end + DISK_BLOCK_BYTES > window + got) {
+            window = reader->end;
             status = read_blocks(reader, disk, file, window, SCAN_BYTES, &got);
         }
         if (status != STATUS_OK || got < DISK_BLOCK_BYTES ||
-            !frame_decode(reader->blocks + (offset - window), &frame) || frame.salt != segment.salt ||
-            frame.number != ++number || !take_frame(index, &frame, segment.number, offset))
+            !frame_decode(reader->blocks + (reader->end - window), &frame) || frame.salt != segment.salt ||
+            frame.number != reader->number + 1 || !take_frame(index, &frame, segment.number, reader->end))
             break;
+        reader->number = frame.number;
         *goes_on = frame.type == FRAME_NEXT;
     }
     return status;
@@ -184,24 +188,57 @@ enum status past_read_snapshot(struct disk *disk, raft_index index, uint64_t off
 
 /* --- a directory ----------------------------------------------------------------------------------------------------------- */
 
-static enum status survey_log(struct past_reader *reader, struct disk *disk)
+/* Returns CORRUPT if a file has a frame from `offset` on that was written after those that the scan has passed. */
+static enum status check_rest(struct past_reader *reader, struct disk *disk, struct disk_file *file,
+                              uint64_t offset)
+{
+    struct frame frame;
+    for (size_t got = SCAN_BYTES; got == SCAN_BYTES; offset += got) {
+        const enum status status = read_blocks(reader, disk, file, offset, SCAN_BYTES, &got);
+        if (status != STATUS_OK)
+            return status;
+        for (size_t at = 0; at + DISK_BLOCK_BYTES <= got; at += DISK_BLOCK_BYTES)
+            if (frame_decode(reader->blocks + at, &frame) && frame.number > reader->number)
+                return STATUS_CORRUPT;
+    }
+    return STATUS_OK;
+}
+
+/* CORRUPT: frames follow the place where the scan has ended. */
+static enum status scan_log(struct past_reader *reader, struct disk *disk)
 {
     struct segment_numbers numbers = {0};
     char name[DISK_NAME_MAX];
-    bool goes_on = true;
+    bool ended = false;
     enum status status = segment_list(disk, "log-", &numbers);
-    for (size_t i = 0; i < numbers.count && goes_on && status == STATUS_OK; i++) {
+    index_close(&reader->log);
+    reader->number = 0;
+    for (size_t i = 0; i < numbers.count && status == STATUS_OK; i++) {
         struct disk_file *file = NULL;
-        goes_on = false;
+        bool goes_on = false;
         segment_name(name, numbers.list[i]);
         status = disk->open(disk, name, DISK_DIRECT, &file);
         if (status != STATUS_OK)
             break;
-        status = scan_file(reader, disk, file, &reader->log, &goes_on);
+        if (!ended)
+            status = scan_file(reader, disk, file, &reader->log, &goes_on);
+        if (status == STATUS_OK && !goes_on)
+            status = check_rest(reader, disk, file, ended ? 0 : reader->end);
+        ended = !goes_on;
         disk->close(disk, file);
     }
     mem_free(numbers.list);
     return status;
+}
+
+/* A node that runs gives files back, and writes behind the scan. So the log is damaged only if two scans end at the same frame. */
+static enum status survey_log(struct past_reader *reader, struct disk *disk)
+{
+    enum status status = scan_log(reader, disk);
+    const uint64_t number = reader->number;
+    if (status == STATUS_CORRUPT || status == STATUS_NOT_FOUND)
+        status = scan_log(reader, disk);
+    return status == STATUS_CORRUPT && reader->number != number ? STATUS_OK : status;
 }
 
 enum status past_reader_survey(struct past_reader *reader, struct disk *disk, struct buffer *out,
@@ -211,8 +248,15 @@ enum status past_reader_survey(struct past_reader *reader, struct disk *disk, st
     struct buffer snapshots = {0};
     char name[DISK_NAME_MAX];
     size_t published = 0;
-    index_close(&reader->log);
     enum status status = survey_log(reader, disk);
+    if (status ==
+        STATUS_CORRUPT) { /* the frames that are missing may have changed a row, or cut the entries before them */
+        char text[120];
+        snprintf(text, sizeof text, "the log is damaged after entry %llu: ask another node",
+                 (unsigned long long)reader->log.last.index);
+        buffer_append_text(why, text);
+        return status;
+    }
     if (status == STATUS_OK)
         status = snapshot_list(disk, indexes, SURVEY_SNAPSHOTS, &published);
     if (status != STATUS_OK || reader->log.segments_count == 0) {

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "base/planted_bug.h"
+#include "storage/past_files.h"
 
 static const char new_prefix[] = "log-new-";
 static const char mark_name[] = "log-rewritten";
@@ -132,6 +133,7 @@ enum status rewrite_begin(struct rewrite *rewrite, struct disk *disk, const stru
                                 .last = *base};
     prng_seed(&rewrite->prng, options->seed);
     begin_segment(rewrite, rewrite->first, prng_next(&rewrite->prng));
+    past_files_remove_all(disk);
     enum status status = disk->remove(disk, "log-spare");
     if (status == STATUS_OK || status == STATUS_NOT_FOUND)
         status = remove_all(disk, "log-free-", UINT64_MAX);

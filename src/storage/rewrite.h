@@ -22,8 +22,9 @@ struct rewrite {
     struct storage_base last; /* the last entry so far */
 };
 
-/* Begins a log after `base`. `newest` and `write_number` are the highest of the old one. Removes the free files and the
- * spare, to make room. Returns OK, or the disk's error. Close `rewrite` in either case. */
+/* Begins a log after `base`. `newest` and `write_number` are the highest of the old one. To make room, removes the free files,
+ * the spare, and the files of the past, whose entries end before `base`. Returns OK, or the disk's error. Close `rewrite` in either
+ * case. */
 enum status rewrite_begin(struct rewrite *rewrite, struct disk *disk, const struct storage_options *options,
                           uint64_t newest, uint64_t write_number, const struct storage_base *base) MUST_USE;
 
