@@ -1,8 +1,9 @@
 -- cli/backup.lua: copies a snapshot of a running cluster to a local file.
 local wire, client, files = require 'tidelock.wire', require 'tidelock.client', require 'tidelock.files'
 local call, snapshot, start = require 'cli.call', require 'cli.snapshot', require 'cli.start'
+local sys = require 'tidelock.sys'
 
-local PIECE_BYTES, ATTEMPTS = 1024 * 1024, 3
+local PIECE_BYTES, ATTEMPTS, REPLACE_SECONDS = 1024 * 1024, 3, 1
 
 local backup = {
   summary = 'copy the state of a live cluster into a file',
@@ -70,12 +71,13 @@ local function copy(options, path, timeout, cli)
   return nil, failure
 end
 
--- Gives `part` its name, and converts it if another format is wanted. -> bytes of the file
+-- Gives `part` its name, and converts it if another format is wanted. -> bytes of the file; or nil, where it is damaged
 local function keep(part, path, format, cli)
   local name = path:match('[^/]*$')
   local ok, why, status
   if format then ok, why, status = part:export(name, format) else ok, why, status = part:keep(name) end
   part:close()
+  if status == 'CORRUPT' then return nil, (why:gsub('^file .-%.part, ', '')) end
   if not ok then cli.stop(status == 'EXISTS' and 6 or 1, why) end
   if format and why ~= '' then
     cli.say('tidelock: an export that cannot be restored: ', why)
@@ -97,14 +99,24 @@ function backup.run(options, rest, cli)
   end
   local timeout = cli.number(options, 'timeout', 1, 600000)
   local format = start.other('format', options.format, cli)
-  local facts, got = copy(options, path, timeout, cli)
-  if not facts then
-    got.definite = true -- no file was made, whether or not the snapshot exists
-    return call.refused(options, got, cli, true)
+  for attempt = 1, ATTEMPTS do
+    local facts, got = copy(options, path, timeout, cli)
+    if not facts then
+      got.definite = true -- no file was made, whether or not the snapshot exists
+      return call.refused(options, got, cli, true)
+    end
+    local bytes, damage = keep(got, path, format, cli)
+    if bytes then
+      facts.bytes, facts.file = bytes, path
+      call.print_answer(options, wire.pack(facts), facts.index)
+      return 0
+    end
+    -- A node checks its file when a backup has read it, and replaces a damaged one.
+    cli.say(('tidelock: the snapshot of node %.0f is damaged (%s); %s'):format(facts.node, damage, attempt < ATTEMPTS
+      and 'that node replaces it, and the backup begins again' or 'check its disk; try again later, or ask another node with --to'))
+    if attempt < ATTEMPTS then sys.sleep(attempt * REPLACE_SECONDS) end
   end
-  facts.bytes, facts.file = keep(got, path, format, cli), path
-  call.print_answer(options, wire.pack(facts), facts.index)
-  return 0
+  return 1
 end
 
 return backup

@@ -61,8 +61,12 @@ local function walk(dir, what, options)
     end
     return true
   end
-  local ok, torn, term, voted = node.walk_log(dir, record, frame)
-  if not ok then return { wrong = torn, before = torn:find('^file log%-') and ends } end
+  local ok, walked = node.walk_log(dir, record, frame)
+  if not ok then return { wrong = walked, before = walked:find('^file log%-') and ends } end
+  if (ends or 0) < walked.committed then
+    return { wrong = ('%s: the log ends with entry %.0f, and file committed says that it had entry %.0f')
+      :format(walked.place, ends or 0, walked.committed) }
+  end
   local snapshots, why = node.snapshots(dir)
   if not snapshots then return { wrong = why } end
   for _, snapshot in ipairs(snapshots) do
@@ -76,9 +80,13 @@ local function walk(dir, what, options)
       :format(base, newest)
   end
   local lines = { ('%d entries in %d frames, all whole; term %.0f, voted for %.0f; up to entry %.0f')
-    :format(records, frames, term, voted, ends or 0) }
+    :format(records, frames, walked.term, walked.voted, ends or 0) }
+  if walked.unbegun then lines[1] = 'no log yet: the first start of a node in this directory makes it' end
+  if walked.unbegun and walked.restored and newest == 0 then
+    wrong = 'tidelock restore or recover made this directory, and its snapshot is gone: put the file snapshot-* back, or restore again'
+  end
   if #snapshots > 0 then lines[2] = ('%d snapshots, all whole; the newest holds what entries up to %.0f made'):format(#snapshots, newest) end
-  return { wrong = wrong, torn = torn, lines = lines }
+  return { wrong = wrong, torn = walked.torn and walked.place, lines = lines }
 end
 
 local WALKS_MAX = 20
@@ -103,10 +111,17 @@ local function verify(dir)
 end
 
 -- Says what is wrong. If that is damage, it adds how far the log was read, and where the manual says what to do.
-local function tell_wrong(found, cli)
+local function tell_wrong(found, dir, cli)
   cli.say('tidelock: ', found.wrong)
   if found.before then cli.say(('the last entry before the damaged write is %.0f'):format(found.before)) end
-  if found.wrong:find('^file ') or found.wrong:find('^the log begins') then
+  local fetched = found.wrong:find('^file log%-') and io.open(dir .. '/fetched', 'rb')
+  if fetched then
+    fetched:close()
+    cli.say('file fetched holds entries from other nodes: tidelock status and tidelock recover count them, and may get further')
+  end
+  if found.wrong:find('this node cannot know', 1, true) then
+    cli.say('a node does not start with this, and cannot heal it: tidelock members replace brings in a new one (tidelock help disks)')
+  elseif found.wrong:find('^file ') or found.wrong:find('^the log begins') then
     cli.say('keep this directory; a node heals most damage when it starts beside the other members (tidelock help disks)')
   end
 end
@@ -143,7 +158,7 @@ tidelock log replay [DIR] --without INDEX
       cli.stop(2, 'log cat DIR, log verify DIR, or log replay DIR [--with FILE]')
     end
     local found = what == 'verify' and verify(dir) or walk(dir, what, options)
-    if found.wrong then tell_wrong(found, cli) elseif what == 'verify' then io.stdout:write(found.report) end
+    if found.wrong then tell_wrong(found, dir, cli) elseif what == 'verify' then io.stdout:write(found.report) end
     return found.wrong and 1 or 0
   end,
 }

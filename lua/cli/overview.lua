@@ -60,6 +60,8 @@ function overview.why_down(node)
   return 'does not answer', 'start it again, or see its log'
 end
 
+local function lost_snapshot(node) return (node.parked_at or 0) > 0 and (node.parked_why or ''):find('file snapshot-', 1, true) ~= nil end
+
 -- Finds the problem of one node, up or down. -> the problem, what to do about it; nil: none
 local function trouble_of(node, list)
   if node.down then return overview.why_down(node) end
@@ -72,7 +74,7 @@ local function trouble_of(node, list)
         return ('is parked at entry %.0f'):format(node.parked_at), ('tidelock rebuild %.0f gives it the state of the others'):format(node.id)
       end
     end
-    local page = (node.parked_why or ''):find('file snapshot-', 1, true) and 'disks' or 'consistency'
+    local page = lost_snapshot(node) and 'disks' or 'consistency'
     return ('is parked at entry %.0f'):format(node.parked_at), ('its row says why (tidelock help %s)'):format(page)
   end
   if (node.catching_up_to or 0) > 0 then
@@ -99,6 +101,17 @@ local function way_out(list)
   return ('if this lasts, the nodes cannot heal each other: put an intact file back and restart its node; or stop all nodes, and run '
     .. 'tidelock recover --data DIR --force-new-cluster on node %.0f, whose log is whole furthest, up to entry %.0f (tidelock help disks)')
     :format(best.id, whole_to(best))
+end
+
+-- Names the way out if every voter is parked for a damaged snapshot; nil: that is not the case.
+local function no_state(list)
+  local voters = 0
+  for _, node in ipairs(list) do
+    if node.voter and not lost_snapshot(node) then return nil end
+    voters = voters + (node.voter and 1 or 0)
+  end
+  return voters > 0 and 'no voter has a whole snapshot, so they cannot heal each other: keep their directories; put an intact file back on one '
+    .. 'and restart it, or make a new cluster from a backup with tidelock restore (tidelock help disks)' or nil
 end
 
 local function entries_taken(voters, taking)
@@ -169,6 +182,7 @@ function overview.of(list, confirmed)
       says[#says + 1] = ('%s %s%s'):format(name(node), why, advice and ': ' .. advice or '')
     end
   end
+  says[#says + 1] = no_state(list)
   if leader == 0 then says[#says + 1] = way_out(list) end
   if leader == 0 then
     table.insert(says, 1, no_leader(list, absent))

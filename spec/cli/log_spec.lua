@@ -18,6 +18,13 @@ for i = 1, 40 do assert(select(2, cluster:call('kv.set', 'k' .. i % 4, ('x'):rep
 assert(select(2, cluster:call('kv.set', 'colour', 'teal')) == nil)
 local node = cluster:node(1)
 cluster:sleep(100)
+local function noted()
+  local file = io.open(node.data .. '/committed', 'rb')
+  local bytes = file and file:read('*a') or ''
+  if file then file:close() end
+  return bytes:byte(18) == 45 -- after a head of 16 bytes: [index, term]
+end
+while not noted() do cluster:sleep(20) end
 node:kill()
 assert(os.execute(('cp -r %s %s'):format(node.data, arg[1])) == 0)
 ]]
@@ -95,7 +102,35 @@ describe('log verify', function()
     says('verify DIR', flip('log-00000002', frame + 16), 0, ('file log-00000002, offset %d: the last write is not whole'):format(frame))
   end)
 
+  it('finds a zeroed end by the file committed', function()
+    local frame = math.floor(place('colour') / 4096)
+    says('verify DIR', ('dd if=/dev/zero of=log-00000002 bs=4096 seek=%d count=9 conv=notrunc status=none'):format(frame), 1,
+      ('file log-00000002, offset %d: the log ends with entry 44, and file committed says that it had entry 45'):format(frame * 4096))
+  end)
+
+  it('does not promise that a node heals its vote or identity', function()
+    for change, text in pairs { ['head -c 8192 /dev/zero > vote'] = 'both slots are damaged', [flip('identity', 10)] = 'file identity' } do
+      local status, said = log('verify DIR', change)
+      assert.equal(1, status, said)
+      assert.matches(text .. '.*members replace', said)
+      assert.falsy(said:find('keep this directory') or said:find('heals most'), said)
+    end
+  end)
+
+  it('says that recover gets further with the file fetched', function()
+    says('verify DIR', 'touch fetched && ' .. flip('log-00000002', place('colour')), 1, 'file fetched holds entries')
+  end)
+
+  it('takes a directory that recover has made for whole, unless its snapshot is gone', function()
+    local recover = ('(cd "$OLDPWD" && %s recover --force-new-cluster --yes --data %s/copy 2>&1)'):format(BIN, dir)
+    says('verify DIR', recover, 0, 'no log yet')
+    says('verify DIR', recover .. ' && rm snapshot-*', 1, 'its snapshot is gone')
+  end)
+
   it('names what is missing', function()
+    says('verify DIR', 'mv log-00000002 log-00000003', 1, 'file log-00000002, offset 0: the file is missing')
+    says('verify DIR', 'rm log-00000002 && : > log-00000001', 1, 'file log-00000001 is empty')
+    says('verify DIR', ': > log-00000002', 1, 'file log-00000002, offset 0: the file is empty')
     says('verify DIR', 'rm log-00000001', 1, 'but the newest snapshot here ends with entry 0: the entries between them are gone')
     says('verify DIR', 'rm log-00000002', 1, 'file log-00000002, offset 0: the log goes on in this file, and it is missing')
     says('verify DIR', 'rm log-0*', 1, 'log-00000001 is missing')

@@ -156,7 +156,7 @@ describe('restore', function()
   it('makes a directory that only a first start with --cluster takes', function()
     p:says('restore ' .. p:path('good') .. ' --data ' .. p:path('first'), 0)
     p:says('start --id 1 --listen 127.0.0.1:1 --data ' .. p:path('first'), 78, 'restored from a snapshot, and belongs to no node yet')
-    p:says('log cat ' .. p:path('first'), 1, "no node's data is here")
+    p:says('log verify ' .. p:path('first'), 0, 'no log yet', '1 snapshots, all whole')
     P.sh('rm ' .. p:path('first/restored'))
     p:says('start --id 1 --listen 127.0.0.1:1 --machine examples/kv.lua --cluster 1=127.0.0.1:1 --data ' .. p:path('first'), 78,
       'a restore was interrupted')

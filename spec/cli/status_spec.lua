@@ -27,6 +27,14 @@ describe('the advice of status about disks', function()
     assert.falsy(table.concat(says { mends(1), mends(2), down(3) }):find('recover'))
   end)
 
+  it('says what to do when no voter has a whole snapshot', function()
+    local function lost_state(id) return node(id, { parked_at = 5, parked_why = 'file snapshot-05, offset 9: damaged' }) end
+    local lines = says { lost_state(1), lost_state(2), lost_state(3) }
+    assert.matches('put an intact file.*tidelock restore', lines[#lines])
+    assert.falsy(table.concat(says { lost_state(1), lost_state(2), down(3) }):find('restore'))
+    assert.falsy(table.concat(says { lost_state(1), lost_state(2), node(3) }):find('restore'))
+  end)
+
   it('names the page on disks for a damaged snapshot', function()
     assert.matches('help disks', says { node(1, { parked_at = 5, parked_why = 'file snapshot-05, offset 9: damaged' }) }[2], 1, true)
   end)

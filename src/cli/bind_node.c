@@ -15,6 +15,7 @@
 #include "cli/bind.h"
 #include "machine/code/deploy.h"
 #include "node/node.h"
+#include "replica/log/committed.h"
 #include "script/extension/bundle_build.h"
 #include "storage/log.h"
 #include "storage/snapshot_file.h"
@@ -439,40 +440,64 @@ static bool walk_record(void *context, const char *file, uint64_t offset, const 
     return call_lua(L, 8);
 }
 
-/* walk_log(dir, record function, frame function) -> true, "file F, offset N" of an incomplete last write or false,
- * term, voted for; or nil, why. The functions return true to continue. */
+/* What a walk finds beside entries and frames. */
+struct walked {
+    struct log_end end;
+    struct storage_vote_report vote;
+    raft_index committed; /* the log must reach this entry */
+    bool unbegun;         /* the first start has yet to make log and vote */
+    bool restored;        /* it will begin with a snapshot */
+};
+
+static enum status walk_directory(struct disk *disk, const struct log_visitor *visitor, struct walked *walked,
+                                  struct buffer *why)
+{
+    struct replica_options node = {0};
+    struct disk_file *file = NULL;
+    enum status status = identity_load(disk, &node.identity, why);
+    if (status == STATUS_NOT_FOUND && disk->open(disk, IDENTITY_RESTORED, 0, &file) == STATUS_OK) {
+        disk->close(disk, file);
+        walked->unbegun = walked->restored = true;
+        return STATUS_OK;
+    }
+    if (status == STATUS_NOT_FOUND)
+        buffer_append_text(why, "no node's data is here (no file identity)");
+    if (status != STATUS_OK)
+        return status;
+    const bool formed = node.identity.formation == FORMATION_FORMED;
+    if (formed && node.identity.owed.term == 0) /* before the scan: a running node goes on in both files */
+        committed_load(disk, &node);
+    walked->committed = node.committed_index;
+    status = log_scan(disk, visitor, &walked->end, why);
+    if (status != STATUS_OK)
+        return status;
+    if (walked->end.segment != 0)
+        return storage_check_vote(disk, &walked->vote, why);
+    walked->unbegun = !formed;
+    walked->restored = node.identity.restored != 0;
+    if (!formed)
+        return STATUS_OK;
+    buffer_append_text(why, walked->end.headless ? "file log-00000001 is empty" : "file log-00000001 is missing");
+    buffer_append_text(why, ": this directory was part of a cluster, and its whole log is gone");
+    return STATUS_CORRUPT;
+}
+
+/* walk_log(dir, record function, frame function) -> true, {place: "file F, offset N" where the log ends, torn, term,
+ * voted, committed, unbegun, restored} (struct walked); or nil, why. The functions return true to continue. */
 static int node_walk_log(lua_State *L)
 {
-    struct disk *disk = NULL;
     struct buffer why = {0};
-    struct log_end end = {0};
+    struct walked walked = {0};
     struct walk walk = {.L = L};
     const struct log_visitor visitor = {
         .context = &walk, .file = walk_file, .segment = walk_segment, .frame = walk_frame, .record = walk_record};
-    struct identity identity;
-    struct storage_vote_report vote = {0};
     lua_settop(L, 3);
-    enum status status = disk_posix_open(luaL_checkstring(L, 1), false, false, &disk, &why);
+    enum status status = disk_posix_open(luaL_checkstring(L, 1), false, false, &walk.disk, &why);
     if (status == STATUS_OK) {
-        walk.disk = disk;
-        status = identity_load(disk, &identity, &why);
-        if (status == STATUS_NOT_FOUND) {
-            buffer_append_text(&why, "no node's data is here (no file identity)");
-        } else if (status == STATUS_OK) {
-            status = log_scan(disk, &visitor, &end, &why);
-            if (status == STATUS_OK && end.segment == 0 && identity.formation == FORMATION_FORMED) {
-                static const char gone[] =
-                    "file log-00000001 is missing: this directory was part of a cluster, and its "
-                    "whole log is gone";
-                buffer_append(&why, gone, sizeof gone - 1);
-                status = STATUS_CORRUPT;
-            }
-            if (status == STATUS_OK)
-                status = storage_check_vote(disk, &vote, &why);
-        }
+        status = walk_directory(walk.disk, &visitor, &walked, &why);
         if (status != STATUS_OK && why.size == 0)
-            buffer_append_text(&why, disk->error(disk));
-        disk->free(disk);
+            buffer_append_text(&why, walk.disk->error(walk.disk));
+        walk.disk->free(walk.disk);
     }
     if (status != STATUS_OK) {
         lua_pushnil(L);
@@ -480,16 +505,25 @@ static int node_walk_log(lua_State *L)
         buffer_close(&why);
         return 2;
     }
-    lua_pushboolean(L, 1);
     char file[DISK_NAME_MAX];
-    segment_name(file, end.segment);
-    if (end.torn)
-        lua_pushfstring(L, "file %s, offset %f", file, (lua_Number)end.offset);
-    else
-        lua_pushboolean(L, 0);
-    lua_pushnumber(L, (double)vote.term);
-    lua_pushnumber(L, (double)vote.voted_for);
-    return 4;
+    segment_name(file, walked.end.segment);
+    lua_pushboolean(L, 1);
+    lua_newtable(L);
+    lua_pushfstring(L, "file %s, offset %f", file, (lua_Number)walked.end.offset);
+    lua_setfield(L, -2, "place");
+    lua_pushnumber(L, (double)walked.vote.term);
+    lua_setfield(L, -2, "term");
+    lua_pushnumber(L, (double)walked.vote.voted_for);
+    lua_setfield(L, -2, "voted");
+    lua_pushnumber(L, (double)walked.committed);
+    lua_setfield(L, -2, "committed");
+    lua_pushboolean(L, walked.end.torn);
+    lua_setfield(L, -2, "torn");
+    lua_pushboolean(L, walked.unbegun);
+    lua_setfield(L, -2, "unbegun");
+    lua_pushboolean(L, walked.restored);
+    lua_setfield(L, -2, "restored");
+    return 2;
 }
 
 static void push_snapshot(lua_State *L, struct disk *disk, raft_index index)

@@ -408,7 +408,8 @@ static int open_state(void *context)
     }
     if (node->storage != NULL && storage_was_torn(node->storage))
         LOG(LOG_INFO, "log",
-            "a crash cut off the last write to the log; it was never acknowledged, and was removed");
+            "the last write to the log is not whole, and was removed: a crash cut it short before it was "
+            "acknowledged, or it was damaged since");
     if (status == STATUS_OK)
         return NODE_EXIT_OK;
     return status == STATUS_IO || status == STATUS_NO_SPACE ? NODE_EXIT_FAILED : NODE_EXIT_CONFIG;

@@ -294,6 +294,8 @@ static enum status scan_segment(struct scan *scan, uint64_t number, bool last_se
         end->headless = true;
         return STATUS_OK;
     }
+    if (scan->size == 0)
+        return damaged(scan, 0, "the file is empty, or cut within its header");
     if (!whole || scan->segment.number != number)
         return damaged(scan, 0, "the segment's header does not agree with its checksum");
     if (scan->segment.base.index > RAFT_NUMBER_MAX || scan->segment.base.term > RAFT_NUMBER_MAX)
@@ -321,11 +323,11 @@ enum status log_scan(struct disk *disk, const struct log_visitor *visitor, struc
     enum status status = segment_list(disk, "log-", &numbers);
     struct scan scan = {.disk = disk, .visitor = visitor, .end = end, .why = why};
     for (size_t i = 0; i < numbers.count && status == STATUS_OK && !scan.stopped; i++) {
-        segment_name(scan.file, numbers.list[i]);
+        segment_name(scan.file, numbers.list[0] + i);
         if (visitor->file != NULL)
             visitor->file(visitor->context, i, numbers.count);
         if (numbers.list[i] != numbers.list[0] + i)
-            status = damaged(&scan, 0, "a segment before this one is missing");
+            status = damaged(&scan, 0, "the file is missing, and later ones are there");
         else
             status = scan_segment(&scan, numbers.list[i], i + 1 == numbers.count);
     }

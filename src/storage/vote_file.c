@@ -64,6 +64,15 @@ static enum status write_slots(struct disk *disk, struct vote_file *vote, uint64
     return STATUS_OK;
 }
 
+static enum status both_damaged(struct buffer *why)
+{
+    const char text[] =
+        "file vote, offset 0: both slots are damaged, so this node cannot know what it promised: set "
+        "the directory aside and let the node join anew";
+    buffer_append(why, text, sizeof text - 1);
+    return STATUS_CORRUPT;
+}
+
 static enum status read_slots(struct disk *disk, struct vote_file *vote, struct buffer *why)
 {
     size_t good = 0;
@@ -96,11 +105,7 @@ static enum status read_slots(struct disk *disk, struct vote_file *vote, struct 
          * it. Write the older slot first, because the node may already have acted on the newer one. */
         return write_slots(disk, vote, stale);
     }
-    const char text[] =
-        "file vote, offset 0: both slots are damaged, so this node cannot know what it promised: set "
-        "the directory aside and let the node join anew";
-    buffer_append(why, text, sizeof text - 1);
-    return STATUS_CORRUPT;
+    return both_damaged(why);
 }
 
 static enum status missing(struct buffer *why)
@@ -170,15 +175,18 @@ enum status storage_check_vote(struct disk *disk, struct storage_vote_report *re
     if (status != STATUS_OK)
         return status;
     vote.block = mem_alloc_aligned(DISK_BLOCK_BYTES, DISK_BLOCK_BYTES);
+    bool whole[SLOTS] = {false};
     for (uint64_t slot = 0; slot < SLOTS && status == STATUS_OK; slot++) {
         size_t got = 0;
         status = disk->read_at(disk, vote.file, slot * DISK_BLOCK_BYTES, vote.block, DISK_BLOCK_BYTES, &got);
-        if (status == STATUS_OK && (got != DISK_BLOCK_BYTES || !take(vote.block, &vote))) {
-            const char *text = slot == 0 ? "file vote, offset 0: the first slot is damaged"
-                                         : "file vote, offset 4096: the second slot is damaged";
-            buffer_append_text(why, text);
-            status = STATUS_CORRUPT;
-        }
+        whole[slot] = status == STATUS_OK && got == DISK_BLOCK_BYTES && take(vote.block, &vote);
+    }
+    if (status == STATUS_OK && !whole[0] && !whole[1]) {
+        status = both_damaged(why);
+    } else if (status == STATUS_OK && whole[0] != whole[1]) {
+        buffer_append_text(why, whole[1] ? "file vote, offset 0: the first slot is damaged"
+                                         : "file vote, offset 4096: the second slot is damaged");
+        status = STATUS_CORRUPT;
     }
     *report = (struct storage_vote_report){.term = vote.term, .voted_for = vote.voted_for};
     vote_file_close(disk, &vote);
