@@ -1,8 +1,11 @@
 -- sim/planted_mend_bugs.lua: the planted bugs that show when a log is damaged and mended, and what finds each. See sim/planted_bugs.lua.
 local FILES, NODES, BOTH = 'spec/fault/mend_spec.lua', 'spec/sim/replica_mend_spec.lua', 'spec/sim/replica_disks_spec.lua'
-local LAST = 'spec/fault/last_frame_spec.lua'
+local LAST, END = 'spec/fault/last_frame_spec.lua', 'spec/sim/replica_log_end_spec.lua'
 
 return {
+  { 'shorter_log_campaigns_first', 'after a start a node campaigns, though a linked voter has a longer log', END },
+  { 'longer_log_is_awaited_for_ever', 'nobody campaigns while a voter with a longer log is linked and silent', END },
+  { 'idle_log_is_noted_late', 'a node notes how far its idle log is committed only every few seconds', END },
   { 'last_frame_is_not_repaired', 'one wrong byte costs a last frame that no mark follows', LAST },
   { 'repaired_frame_is_not_written', 'a last frame is repaired in memory alone', LAST },
   { 'repair_by_crc_alone', 'a record is repaired to bytes that have its checksum, and not its chain', LAST },

@@ -440,7 +440,7 @@ static bool walk_record(void *context, const char *file, uint64_t offset, const 
     return call_lua(L, 8);
 }
 
-/* What a walk finds beside entries and frames. */
+/* The findings of a walk, beside entries and frames. */
 struct walked {
     struct log_end end;
     struct storage_vote_report vote;

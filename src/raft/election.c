@@ -3,6 +3,7 @@
 #include "raft/state.h"
 
 enum { PATIENCE_MAX = 2, PRIORITIES_WAITED = 3 };
+enum { LOOK_PARTS = 8 }; /* a server that yields looks again within one of so many parts of a time-out */
 enum { SOON_PARTS = 4 }; /* pre_vote_soon waits for at most one of so many parts of an election time-out */
 
 /* How many times the wait is doubled: once for each term that went by without a leader, as far as this server saw. The
@@ -173,12 +174,35 @@ void election_link(struct raft *raft, node_id id, bool up)
 {
     standing_link(raft, id, up);
     wait_for_fewer(raft);
-    if (!up)
+    if (!up) {
+        longest_first_unlinked(raft, id);
         return;
+    }
     /* After a start of all servers there is no leader to wait for. If there is one, its followers refuse. */
     if (raft->just_started && membership_votes(&raft->configuration, id) && !PLANTED_BUG(start_waits_for_no_leader))
         pre_vote_soon(raft);
     ask_again(raft, id);
+}
+
+/* A voter that is behind waits for this server, so this one waits for no priority. As leader it hands over. */
+void election_peer_log(struct raft *raft, node_id id, struct log_tip tip)
+{
+    if (!membership_votes(&raft->configuration, id) || !longest_first_told(raft, id, tip) ||
+        raft->role == RAFT_CANDIDATE)
+        return;
+    raft->priorities_waited = 0;
+    pre_vote_soon(raft);
+}
+
+/* True if the server lets another go first. It looks again soon. */
+static bool yields(struct raft *raft)
+{
+    if (!longest_first_waits(raft))
+        return false;
+    raft->priorities_waited = 0; /* the deadline below includes none */
+    raft->election_deadline =
+        raft->now + 1 + prng_below(&raft->prng, raft->options.election_timeout_ms / LOOK_PARTS + 1);
+    return true;
 }
 
 /* §5.2: increments the term, votes for itself, asks the others. */
@@ -212,7 +236,7 @@ void election_count_votes(struct raft *raft)
 void election_timeout(struct raft *raft)
 {
     CHECK(raft->role != RAFT_LEADER);
-    if (!membership_may_campaign(raft))
+    if (!membership_may_campaign(raft) || yields(raft))
         return;
     if (raft->options.no_pre_vote) {
         become_candidate(raft, false);
@@ -298,6 +322,9 @@ static const char *why_no_vote(const struct raft *raft, const struct raft_messag
          (request->last_log_term == raft->owed_term && request->last_log_index < raft->owed_index)) &&
         raft->owed_term != 0 && !PLANTED_BUG(vote_by_a_shortened_log))
         return "log is behind the one that was lost here";
+    const struct log_tip tip = {.term = request->last_log_term, .index = request->last_log_index};
+    if (request->pre_vote && longest_first_is_behind(raft, message->from, tip))
+        return "log is behind that of another voter";
     return NULL;
 }
 
@@ -339,7 +366,7 @@ void election_recv_vote_response(struct raft *raft, const struct raft_message *m
         return;
     count_vote(raft, message->from);
     RAFT_TRACE(raft, "recv %s from %llu", pre_vote ? "pre-vote" : "vote", (unsigned long long)message->from);
-    if (pre_vote && have_majority(raft))
+    if (pre_vote && have_majority(raft) && !yields(raft))
         become_candidate(raft, false);
     else if (!pre_vote)
         election_count_votes(raft);

@@ -101,6 +101,7 @@ static void end(struct raft *raft)
 {
     struct raft_effects *effects = raft->effects;
     settle_owed(raft);
+    raft->never_led = raft->never_led && raft->leader == 0;
     effects->leadership_changed =
         effects->role != raft->role || effects->term != raft->current_term || effects->leader != raft->leader;
     effects->role = raft->role;
@@ -273,6 +274,7 @@ void raft_start(struct raft *raft, raft_time now, raft_index committed, struct r
     raft->led_term = raft->current_term;
     election_reset_deadline(raft);
     raft->just_started = true;
+    raft->never_led = raft->options.longest_first;
     const struct raft_configuration *members = &raft->configuration;
     bool alone = members->voters_count == 1 && members->old_voters_count == 0 && raft_is_voter(raft);
     if (alone && now >= raft->votes_from)
@@ -394,6 +396,10 @@ void raft_step(struct raft *raft, const struct raft_event *event, struct raft_ef
     case RAFT_EVENT_PEER_UP:
     case RAFT_EVENT_PEER_DOWN:
         replication_peer(raft, event->peer.peer, event->type == RAFT_EVENT_PEER_UP);
+        break;
+    case RAFT_EVENT_PEER_LOG:
+        election_peer_log(raft, event->peer_log.peer,
+                          (struct log_tip){event->peer_log.term, event->peer_log.index});
         break;
     case RAFT_EVENT_STEP_DOWN:
         step_down(raft, event->step_down.why);

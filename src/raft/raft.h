@@ -82,6 +82,7 @@ struct raft_options {
     /* Reads by lease: how far clocks may drift apart in an election time-out; 0: no such reads */
     uint32_t lease_drift_ms;
     bool follow_priority;    /* a leader hands over to a voter of higher priority */
+    bool longest_first;      /* after a start, a voter with a more up-to-date log campaigns first (PEER_LOG) */
     struct trace_sink trace; /* the narrative; .line NULL: none */
 
     /* For published tests of Raft that assume them away; no node offers these. */
@@ -109,6 +110,7 @@ enum raft_event_type {
     RAFT_EVENT_CAMPAIGN, /* do not wait for the election time-out; ignored while a leader is heard: it can transfer */
     RAFT_EVENT_LEASES, /* another options.lease_drift_ms from now on; 0: no more promises, and none is relied on */
     RAFT_EVENT_STANDING, /* whether this server, or a peer, can lead: it holds until the next, over terms */
+    RAFT_EVENT_PEER_LOG, /* a peer says where its log ends (options.longest_first) */
     RAFT_EVENT_COMMITTED /* a member knows entries as committed: a new leader need not wait for one of its own term */
 };
 
@@ -149,6 +151,11 @@ struct raft_event {
         struct {
             node_id peer;
         } peer;
+        struct {
+            node_id peer;
+            raft_term term; /* of its last entry; 0: it does not say, or will not campaign */
+            raft_index index;
+        } peer_log;
         struct {
             const char *why; /* one word or two, for the trace */
         } step_down;

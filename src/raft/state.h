@@ -48,6 +48,17 @@ struct round_time {
     raft_time began;
 };
 
+/* The last entry of a log; term 0: unknown. */
+struct log_tip {
+    raft_term term;
+    raft_index index;
+};
+
+struct told_tip {
+    node_id id;
+    struct log_tip tip;
+};
+
 struct raft {
     struct raft_options options;
     struct prng prng;
@@ -92,6 +103,12 @@ struct raft {
     size_t votes_count;
     node_id promised_to; /* helps no other server to lead until then (leases) */
     raft_time promised_until;
+
+    /* who campaigns first after a start (longest_first.c) */
+    bool never_led;        /* options.longest_first is set, and no leader was known since the start */
+    raft_time tip_told_at; /* when `tips` grew last */
+    struct told_tip tips[RAFT_MEMBERS_MAX];
+    size_t tips_count;
 
     /* the snapshot that a leader offered last (§7) */
     node_id offer_from;
@@ -204,7 +221,18 @@ void standing_told(struct raft *raft, node_id id);
 void standing_leads_again(struct raft *raft);
 bool standing_failed_lately(const struct raft *raft, node_id id);
 
+/* longest_first.c */
+/* Notes where a voter's log ends. True: that voter will wait for this server. */
+bool longest_first_told(struct raft *raft, node_id id, struct log_tip tip);
+/* Nobody waits for that voter until it says so again. */
+void longest_first_unlinked(struct raft *raft, node_id id);
+/* True if a candidate whose log ends at `tip` must leave the election to another voter for now. */
+bool longest_first_is_behind(const struct raft *raft, node_id candidate, struct log_tip tip);
+/* True if this server must not campaign yet: it is behind, or a voter may be about to say where its log ends. */
+bool longest_first_waits(const struct raft *raft);
+
 /* election.c */
+void election_peer_log(struct raft *raft, node_id id, struct log_tip tip);
 void election_reset_deadline(struct raft *raft);
 void election_link(struct raft *raft, node_id id, bool up);
 bool election_was_granted(const struct raft *raft, node_id voter);

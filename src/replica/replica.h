@@ -175,6 +175,9 @@ struct replica_options {
     struct machine_options machine; /* for what is built from a leader's snapshot */
     uint64_t scrub_rate;            /* bytes of the state a second that are looked at for rot; 0: none */
     uint64_t log_scrub_rate;        /* bytes of the log a second that are read again; 0: none */
+    /* Guards the end of the log, which a disk may lose without a trace: after a start the longest log campaigns first,
+     * and an idle log soon notes how far it is committed. Real nodes set it. */
+    bool distrusts_log_end;
     const struct replica_recovered *recovered;
     /* The last entry that this node knew to be committed in an earlier life, and its term; 0: none */
     raft_index committed_index;

@@ -187,11 +187,13 @@ struct replica {
     raft_index persisted_index;         /* the last entry that can be read from the disk */
     uint64_t written_at;                /* boot_ms of the last write; 0: the end of the log is marked */
     bool marking;
-    raft_index noted;     /* the commit index in the file of log/committed.h */
-    uint64_t noted_at;    /* boot_ms when it was written there */
-    size_t log_jobs;      /* jobs of the log that are out */
-    struct outbox outbox; /* until the end of the turn */
-    struct outbox held;   /* until a write is durable */
+    raft_index noted;       /* the commit index in the file of log/committed.h */
+    uint64_t noted_at;      /* boot_ms when it was written there */
+    uint64_t idle_since;    /* boot_ms of the last write that a mark follows */
+    bool distrusts_log_end; /* as in the options */
+    size_t log_jobs;        /* jobs of the log that are out */
+    struct outbox outbox;   /* until the end of the turn */
+    struct outbox held;     /* until a write is durable */
     struct buffer frame;
     struct raft_run *runs; /* the terms of the message being taken */
     size_t runs_capacity;

@@ -8,11 +8,6 @@
 #include "base/planted_bug.h"
 #include "wire/pack.h"
 
-static void store32(uint8_t *at, uint32_t value)
-{
-    memcpy(at, &value, 4);
-}
-
 static uint32_t load32(const uint8_t *at)
 {
     uint32_t value;
@@ -24,7 +19,7 @@ static uint32_t load32(const uint8_t *at)
 
 static void encode_hello(struct buffer *out, const struct message_hello *hello)
 {
-    pack_array(out, 28);
+    pack_array(out, hello->last_term != 0 ? 29 : 28);
     pack_u64(out, hello->protocol_min);
     pack_u64(out, hello->protocol_max);
     pack_u64(out, hello->cluster_id);
@@ -53,6 +48,8 @@ static void encode_hello(struct buffer *out, const struct message_hello *hello)
     pack_boolean(out, hello->ending);
     pack_boolean(out, hello->ended);
     pack_boolean(out, hello->mends);
+    if (hello->last_term != 0)
+        pack_u64(out, hello->last_term);
 }
 
 static void encode_hash(struct buffer *out, struct hash128 hash)
@@ -269,10 +266,12 @@ void message_encode(struct buffer *out, const struct message *message, size_t re
     CHECK(body <= MESSAGE_BODY_MAX);
     CHECK(size <= MESSAGE_BYTES_MAX);
     uint8_t *at = out->data + start;
-    store32(at, (uint32_t)size);
+    const uint32_t sizes[] = {(uint32_t)size, (uint32_t)body};
+    memcpy(at, &sizes[0], 4);
     at[8] = (uint8_t)message->type;
-    store32(at + 12, (uint32_t)body);
-    store32(at + 4, crc32c(0, at + 8, MESSAGE_HEADER_BYTES - 8 + body));
+    memcpy(at + 12, &sizes[1], 4);
+    const uint32_t crc = crc32c(0, at + 8, MESSAGE_HEADER_BYTES - 8 + body);
+    memcpy(at + 4, &crc, 4);
 }
 
 /* --- bodies in ----------------------------------------------------------------------------------------------------- */
@@ -380,6 +379,7 @@ static void decode_hello(struct fields *fields, struct message_hello *hello)
     hello->ending = fields->left > 0 && field_boolean(fields);
     hello->ended = fields->left > 0 && field_boolean(fields);
     hello->mends = fields->left > 0 && field_boolean(fields);
+    hello->last_term = fields->left > 0 ? field_number(fields) : 0;
     if (hello->from == 0 || hello->to == 0 || hello->protocol_min > hello->protocol_max)
         fields->bad = true;
 }

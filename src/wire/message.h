@@ -90,6 +90,8 @@ struct message_hello {
      * no more. */
     bool ended;
     bool mends; /* the sender knows FETCH */
+    /* The term of the entry `last_index`. 0: the sender will not campaign with that log, or does not send it. */
+    raft_term last_term;
 };
 
 /* State digests to compare, sent with AppendEntries and its answer (replica/state/digest_agreement.c). If all fields

@@ -251,6 +251,15 @@ static void link_agreed(struct replica *replica, struct link *link, struct peer 
     replica->route_again = true;
 }
 
+static void hear_log(struct replica *replica, const struct message_hello *hello)
+{
+    struct raft_event event = {
+        .type = RAFT_EVENT_PEER_LOG,
+        .peer_log = {.peer = hello->from, .term = hello->last_term, .index = hello->last_index}};
+    if (replica->raft_options.longest_first)
+        replica_step(replica, &event);
+}
+
 /* A second link from the same peer: the first is dead, whether we know it or not; answers on it are lost. */
 static void replace_older(struct replica *replica, const struct link *link)
 {
@@ -385,6 +394,7 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
         replace_older(replica, link);
     if (first && !link->outgoing && !link->bulk && !PLANTED_BUG(wait_for_answer_on_dead_link))
         request_link_new(replica, link->peer);
+    hear_log(replica, hello);
     link_agreed(replica, link, peer);
     if (first && !link->outgoing)
         link_say_hello(replica, link);

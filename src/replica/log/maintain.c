@@ -12,24 +12,38 @@
 
 enum {
     NOTE_MS = 5000, /* between two notes of what is committed */
+    IDLE_MS = 100,  /* without a write; then the note need not wait for NOTE_MS */
     READ_PART = 16, /* of the cache is for entries that everybody has */
     REST_PART = 256 /* the same, at rest */
 };
+
+/* Only the note shows that the last frames were written, should the disk lose them. No timer runs for it: the next
+ * heartbeat brings a turn. */
+static bool note_is_due(const struct replica *replica)
+{
+    const uint64_t now = replica->now.boot_ms;
+    if (replica->effects.commit_index <= replica->noted || PLANTED_BUG(note_commit_index_only_at_end))
+        return false;
+    return now >= replica->noted_at + NOTE_MS ||
+           (replica->distrusts_log_end && replica->written_at == 0 && now >= replica->idle_since + IDLE_MS &&
+            committed_now(replica).index > replica->noted && !PLANTED_BUG(idle_log_is_noted_late));
+}
 
 /* Marks the end of an idle log, and now and then notes how far it is committed. */
 static void mark(struct replica *replica)
 {
     const uint64_t now = replica->now.boot_ms;
     const bool written = replica->written_at != 0 && now >= replica->written_at + MARK_MS;
-    const bool note = replica->effects.commit_index > replica->noted && now >= replica->noted_at + NOTE_MS &&
-                      !PLANTED_BUG(note_commit_index_only_at_end);
+    const bool note = note_is_due(replica);
     if (replica->write_out != NULL || replica->marking || !(written || note))
         return;
     struct log_job *job = mem_zalloc(1, sizeof *job);
     job->type = LOG_JOB_MARK;
     replica->marking = true;
-    if (written)
+    if (written) {
+        replica->idle_since = replica->written_at;
         replica->written_at = 0;
+    }
     if (note) {
         job->committed = committed_now(replica);
         replica->noted = job->committed.index;

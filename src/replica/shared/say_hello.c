@@ -32,6 +32,15 @@ static raft_term term_of(const struct replica *replica)
                                                                                    : 0;
 }
 
+/* 0: nobody is to wait for a campaign of this node. */
+static raft_term last_term_of(const struct replica *replica)
+{
+    if (!replica->distrusts_log_end || replica->raft == NULL || replica->identity.owed.term != 0 ||
+        replica->stopping)
+        return 0;
+    return raft_term_at(replica->raft, replica->persisted_index);
+}
+
 void link_say_hello(struct replica *replica, struct link *link)
 {
     const struct identity *identity = &replica->identity;
@@ -69,7 +78,8 @@ void link_say_hello(struct replica *replica, struct link *link)
                                .runtime_newest = replica->running.newest,
                                .ending = replica->stopping,
                                .ended = answers_all_sent(replica, link),
-                               .mends = mends};
+                               .mends = mends,
+                               .last_term = last_term_of(replica)};
     (void)link_send_frame(replica, link, &message, NULL, 0, link->outgoing && !link->marked);
     link->marked = true;
 }

@@ -215,6 +215,7 @@ static void make_replica(struct world_node *node, const struct identity *identit
                                   .machine = machine_options(node),
                                   .scrub_rate = options->scrub_rate,
                                   .log_scrub_rate = node->world->log_scrub_rate,
+                                  .distrusts_log_end = options->distrusts_log_end,
                                   .recovered = recovered};
     committed_load(node->disk, &how);
     node->machine = recovered->machine;

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "replica/log/committed.h"
+#include "replica/replica.h"
 #include "sim/disk/directory.h"
 #include "storage/log.h"
 #include "storage/snapshot_file.h"
@@ -119,6 +121,30 @@ static bool strike_newest(struct inode *inode, uint64_t offset, enum wear wear, 
     return true;
 }
 
+/* A node that owes entries does not hold its log against the note. */
+static bool zero_tail(struct disk *disk, struct inode *inode)
+{
+    static const uint8_t zeros[DISK_BLOCK_BYTES];
+    const struct buffer *bytes = &inode->durable;
+    struct replica_options noted = {0};
+    struct buffer why = {0};
+    struct segment segment;
+    struct frame frame;
+    uint64_t from = 0;
+    committed_load(disk, &noted);
+    const bool owes = identity_load(disk, &noted.identity, &why) != STATUS_OK || noted.identity.owed.term != 0;
+    buffer_close(&why);
+    if (owes || bytes->size < DISK_BLOCK_BYTES || !segment_decode(bytes->data, &segment))
+        return false;
+    for (uint64_t at = DISK_BLOCK_BYTES; at + DISK_BLOCK_BYTES <= bytes->size; at += DISK_BLOCK_BYTES)
+        if (frame_decode(bytes->data + at, &frame) && frame.salt == segment.salt && frame.type == FRAME_ENTRIES &&
+            frame.first <= noted.committed_index && noted.committed_index <= frame.last)
+            from = at;
+    for (uint64_t at = from; from != 0 && at + DISK_BLOCK_BYTES <= bytes->size; at += DISK_BLOCK_BYTES)
+        set_bytes(inode, at, zeros, sizeof zeros);
+    return from != 0;
+}
+
 static bool remove_segments(struct disk *disk, const uint64_t *numbers, size_t count)
 {
     char name[DISK_NAME_MAX];
@@ -141,6 +167,10 @@ static bool strike(struct disk *disk, const struct segment_numbers *all, enum we
     }
     if (wear == WEAR_LAST_BIT || wear == WEAR_LAST_HEADER)
         return newest.entries && strike_newest(inode_of(disk, newest.segment), newest.offset, wear, prng);
+    if (wear == WEAR_TAIL && newest.segment == all->list[all->count - 1] &&
+        zero_tail(disk, inode_of(disk, newest.segment)))
+        return true;
+    wear = wear == WEAR_TAIL ? WEAR_CUT : wear;
     const size_t place = prng_below(prng, 2) == 0 ? all->count - 1 : (size_t)prng_below(prng, all->count);
     const uint64_t number = all->list[place];
     struct inode *inode = inode_of(disk, number);

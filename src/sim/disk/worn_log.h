@@ -1,8 +1,8 @@
 /* sim/disk/worn_log.h - destroys parts of the log, or of the snapshot, on a simulated disk, behind the back of its node.
  *
  * It spares what a node cannot always tell from a crash: the newest frame, unless the file ends before it or is gone,
- * or the kind of wear names that frame. And it spares what shows such a loss: the header of a short file, the next frame
- * for a missing one.
+ * or the kind of wear names that frame, or the file `committed` shows its loss. And it spares what shows such a
+ * loss: the header of a short file, the next frame for a missing one.
  */
 #ifndef SIM_DISK_WORN_LOG_H
 #define SIM_DISK_WORN_LOG_H
@@ -17,6 +17,7 @@ enum wear {
     WEAR_LAST_BIT,    /* of the newest frame, if that has entries and is whole */
     WEAR_LAST_HEADER, /* some bytes of its header, likewise */
     WEAR_CUT,         /* a file becomes shorter; from here on, the node must be down */
+    WEAR_TAIL,        /* zeros from the entry that the file `committed` names to the end; else as WEAR_CUT */
     WEAR_REMOVE,      /* a file */
     WEAR_REMOVE_ALL   /* the whole log */
 };

@@ -77,7 +77,7 @@ static void start_mostly(struct swarm *swarm, uint32_t node)
 /* `ends`: the strike may destroy the end of the log. Returns whether it may have. */
 static bool strike(struct swarm *swarm, uint32_t node, bool ends, bool restart)
 {
-    static const enum wear of_ends[] = {WEAR_CUT, WEAR_CUT, WEAR_REMOVE, WEAR_REMOVE_ALL};
+    static const enum wear of_ends[] = {WEAR_CUT, WEAR_TAIL, WEAR_REMOVE, WEAR_REMOVE_ALL};
     struct disk *disk = replica_world_disk(swarm->world, node);
     const uint64_t kind = prng_below(&swarm->wear_prng, KINDS);
     enum wear wear = kind % 2 == 0 ? WEAR_FLIP : WEAR_ZEROS;
