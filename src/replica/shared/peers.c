@@ -62,3 +62,12 @@ bool members_majority(const struct replica *replica, const bool *counts)
 {
     return majority_of(replica, MEMBER_VOTER, counts) && majority_of(replica, MEMBER_OLD_VOTER, counts);
 }
+
+size_t replica_peers(const struct replica *replica, struct identity_member peers[REPLICA_PEERS_MAX])
+{
+    size_t count = 0;
+    for (size_t i = 0; i < replica->peers_count; i++)
+        if (replica->peers[i].member.id != replica->identity.id && replica->peers[i].dialled)
+            peers[count++] = replica->peers[i].member;
+    return count;
+}
