@@ -2,7 +2,7 @@
 local escape, sys, text_file, wire = require 'internal.escape', require 'tidelock.sys', require 'tidelock.text_file', require 'tidelock.wire'
 local order, search, spaces = require 'internal.exhaustive.order', require 'internal.exhaustive.search', require 'internal.exhaustive.space'
 local answers, machine, packed = require 'internal.exhaustive.answers', require 'internal.native.machine', require 'internal.packed'
-local cli, sim_script = require 'cli.cli', require 'cli.sim_script'
+local cli, sim_script, sorted = require 'cli.cli', require 'cli.sim_script', require 'lint.words'.sorted
 
 local sim_orders = {}
 
@@ -87,10 +87,12 @@ local function space_text(space)
   add('Orders of up to %s, 1 ms apart, of these (%s):', count(space.max_calls, 'call'), origins[space.origin])
   for _, text in ipairs(space.calls) do add('  %s', text) end
   if table.concat(space.calls):find '[ =|]<' then
-    add('  <NAME> is each value that a client has got as this answer, or field of an answer (the first %d of each answer)', answers.EACH)
+    add('  <NAME> is each value that a client has got as this answer, or field of an answer:')
+    add('  of each answer the first %d numbers or texts of up to %d bytes, at most %d tables deep', answers.EACH, answers.TEXT_BYTES,
+      answers.DEPTH)
   end
   if #space.before > 0 then add('after these:\n  %s', table.concat(space.before, '\n  ')) end
-  local waits = { 'to the next deadline of a timer or a row, which fires' }
+  local waits = { 'to the next deadline of a timer or a row within ten years, which fires' }
   for i, ms in ipairs(space.waits) do waits[i + 1] = ('by %s, if no deadline is that near'):format(order.duration(ms)) end
   if space.max_waits == 0 then add 'with no wait'
   else add('with up to %s, in which time goes on\n  %s', count(space.max_waits, 'wait'), table.concat(waits, '\n  or ')) end
@@ -107,17 +109,10 @@ end
 
 -- --- results -----------------------------------------------------------------------------------------------------------------------
 
-local function sorted_keys(map)
-  local keys = {}
-  for key in pairs(map or {}) do keys[#keys + 1] = key end
-  table.sort(keys)
-  return keys
-end
-
 -- Says what the search has not reached. -> the commands and queries that never succeeded; notes
 local function unreached(space, report)
-  local never, notes, ran = {}, {}, '\n' .. table.concat(sorted_keys(report.ran))
-  for _, name in ipairs(sorted_keys(space.offers)) do
+  local never, notes, ran = {}, {}, '\n' .. table.concat(sorted(report.ran))
+  for _, name in ipairs(sorted(space.offers)) do
     local one = report.calls[name]
     if one and one.ok == 0 or not one and name:match '^[^.]*' == space.mount then
       never[#never + 1] = name
@@ -125,12 +120,12 @@ local function unreached(space, report)
         or name .. ' was never called'
     end
   end
-  for _, name in ipairs(sorted_keys(report.calls)) do
+  for _, name in ipairs(sorted(report.calls)) do
     local lenient = report.calls[name].ok > 0 and report.calls[name].errors
     notes[#notes + 1] = lenient and ('%s has ended with %s; that fails no order, for its args leave open what it takes'):format(name, lenient)
       or nil
   end
-  local parts = sorted_keys(space.shape.timers)
+  local parts = sorted(space.shape.timers or {})
   for _, name in ipairs { 'on_expire', 'on_session_end' } do parts[#parts + 1] = space.shape[name] and name or nil end
   for _, name in ipairs(parts) do
     if not ran:find('\n' .. space.mount .. '.' .. name .. '\n', 1, true) then notes[#notes + 1] = space.mount .. '.' .. name .. ' never ran' end
@@ -208,7 +203,7 @@ function sim_orders.run(files, options, wrong, progress, write)
   end
   result.verdict, result.wrong = report.failure and 'fails' or report.cut and 'cut short' or 'none exists', wrong[1] and wrong or nil
   if options.json then
-    io.stdout:write(wire.pack_json(wire.pack(result)), '\n')
+    io.stdout:write(escape.json(wire.pack_json(wire.pack(result))), '\n')
   else
     io.stdout:write(verdict_text(result, report, bounds))
     for _, text in ipairs(wrong) do io.stdout:write(escape.lines(text), '\n') end

@@ -1,15 +1,9 @@
 -- tidelock sim --exhaustive: what it finds, what it says of its space, its bounds, and the scripts that it writes. `make exhaustive` runs all
 -- services with a mistake, their twins and the examples with four calls.
 local order_bugs, seeds = require 'spec.support.order_bugs', require 'spec.support.seeds'
-local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
+local P = require 'spec.support.processes'
+local BIN, sh = P.BIN, P.sh
 local dir
-
-local function sh(command)
-  local pipe = assert(io.popen(command .. '; echo "#!$?"'))
-  local body, status = pipe:read('*a'):match('^(.*)#!(%d+)\n$')
-  pipe:close()
-  return tonumber(status), body
-end
 
 local function write(name, text)
   local file = assert(io.open(dir .. '/' .. name, 'w'))
@@ -91,6 +85,45 @@ the invariant of lease does not hold: a has lost a lease before its end
     says(write('s.lua', [[local NEW = { n = 0 } return { name = 's', version = 1, state = { m = 'map' }, commands = {
       add = function(ctx) local row = ctx.db.m:get(1) or NEW row.n = row.n + 1 ctx.db.m:put(1, row) end } }]]) .. ' --exhaustive 2', 1,
       '1. s.add -> ok\nthe service has changed a table of its module')
+  end)
+
+  it('fails for a loop also where the arguments are open', function()
+    says(service 'commands = { spin = function(ctx, n) while n == 1 do end end }' .. ' --exhaustive 1', 1, 's.spin ends with BUDGET')
+  end)
+
+  it('fails for an iterator that the module keeps', function()
+    for _, made in ipairs { "('abc'):gmatch '.'", 'pairs { a = 1, b = 2 }' } do
+      says(write('s.lua', ([[local take = %s return { name = 's', version = 1, state = { m = 'map' }, commands = {
+        put = { args = '', run = function(ctx) ctx.db.m:put(1, take() or 0) end } } }]]):format(made)) .. ' --exhaustive 1', 1, 'an iterator')
+    end
+  end)
+
+  it('fails for a new metatable of a table of the module', function()
+    says(write('s.lua', [[local T = setmetatable({}, {}) local function teach(t) setmetatable(t, { __index = { x = 1 } }) end
+      return { name = 's', version = 1, state = { m = 'map' }, commands = { put = { args = '', run = function() teach(T) end } } }]])
+      .. ' --exhaustive 1', 1, 'has changed a table of its module')
+  end)
+
+  it('knows the answers of the calls before, however few follow', function()
+    says(service [[commands = { open = { args = '', run = function() return 77 end },
+      shut = { args = 'id:int', run = function(ctx, id) ctx.db.m:put(id, 1) end } }, invariant = function(ctx) return not ctx.db.m:has(77) end]]
+      .. ' --exhaustive 1' .. plan "{ before = { { 'open' } }, calls = { { 'shut', sim.any(1, sim.answer 'open') } } }", 1, '1. s.shut 77')
+  end)
+
+  it('keeps sessions alive through a long wait', function()
+    local said = says(service [[commands = { use = { args = '', session = true, run = function(ctx)
+        if ctx.db.m:has 'over' then error 'used after the trial' end
+        ctx.after(30 * 86400000, 'over')
+      end } }, timers = { over = function(ctx) ctx.db.m:put('over', true) end }]] .. ' --exhaustive 2 --faults none', 1,
+      '2. 30 d later: the timer s.over fires', 'used after the trial')
+    says(said:match 'tidelock sim (%S+)', 1, 'used after the trial')
+    says(service [[commands = { arm = { args = '', session = true, run = function(ctx) ctx.after(36500 * 86400000, 'ring') end } },
+      timers = { ring = function() end }]] .. ' --exhaustive 1', 0, 'within ten years', 'note: s.ring never ran')
+  end)
+
+  it('lets no control character of a failure out', function()
+    local path = service [[commands = { no = { args = '', run = function() error '\194\155\27' end } }]]
+    for _, option in ipairs { '', ' --json' } do assert.is_nil(says(path .. ' --exhaustive 1' .. option, 1):find '[\27\155]') end
   end)
 
   it('never says that none exists when a bound has cut it short', function()

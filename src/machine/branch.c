@@ -177,8 +177,8 @@ static const struct branch_result *finish(struct branch *branch, enum vm_outcome
         result->parked = true;
     } else if (vm_hash_module_tables(machine->vm, branch->tables) != branch->tables_hash) {
         buffer_clear(&branch->why);
-        buffer_append_text(&branch->why, "the service has changed a table of its module, and a node that starts "
-                                         "from a snapshot lacks the change; keep state in maps");
+        buffer_append_text(&branch->why, "the service has changed a table of its module or an iterator there, and "
+                                         "a node that starts from a snapshot lacks the change; keep state in maps");
     }
     result->ok = outcome == VM_OK;
     result->failed = branch->why.size > 0;

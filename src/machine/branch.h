@@ -4,8 +4,8 @@
  * all levels stay in the tree's undo list. A function that takes a level first drops the levels above it.
  *
  * Two levels are equal if they have the same rows (the host's among them: timers, sessions, ids), index, term and time.
- * Random numbers follow from the index. A service can see nothing else but the tables of its module, and an entry or a
- * query that changes those fails. No node uses this.
+ * Random numbers follow from the index. A service can see nothing else but the tables and iterators of its module, and an
+ * entry or a query that changes those fails. No node uses this.
  */
 #ifndef MACHINE_BRANCH_H
 #define MACHINE_BRANCH_H

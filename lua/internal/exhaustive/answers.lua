@@ -1,21 +1,20 @@
 -- internal/exhaustive/answers.lua: the ids that clients learn from answers.
 --
--- A source is a field of a command's answers, at any depth: 'queue.pull.lease'. An answer that is no map is the source 'queue.push'.
+-- A source is a field of a command's answers, also of a table within them: 'queue.pull.lease'. An answer that is no map is the source
+-- 'queue.push'.
 local wire = require 'tidelock.wire'
 if jit then jit.off(true, true) end
 
-local answers = { EACH = 4 } -- values that one answer gives to a source
-
-local DEPTH, TEXT_BYTES = 4, 200
+local answers = { EACH = 4, DEPTH = 4, TEXT_BYTES = 200 } -- EACH: values that one answer gives to a source
 
 local function collect(value, field, depth, found)
-  if type(value) == 'table' and depth < DEPTH then
+  if type(value) == 'table' and depth < answers.DEPTH then
     local names = {}
     for key in pairs(value) do if type(key) == 'string' then names[#names + 1] = key end end
     table.sort(names)
     for _, name in ipairs(names) do collect(value[name], name, depth + 1, found) end
     for _, element in ipairs(value) do collect(element, field, depth + 1, found) end
-  elseif type(value) == 'number' or type(value) == 'string' and #value <= TEXT_BYTES then
+  elseif type(value) == 'number' or type(value) == 'string' and #value <= answers.TEXT_BYTES then
     local list = found[field] or {}
     found[field] = list
     if #list < answers.EACH then list[#list + 1] = value end

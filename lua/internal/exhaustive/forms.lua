@@ -5,7 +5,7 @@
 --   form   name, slots; lenient, single: as of a call (internal/exhaustive/world.lua)
 --   slot   values: packed; sources: the answers whose ids it takes, too (internal/exhaustive/answers.lua); name, kind: where it is declared
 local args, clients = require 'lint.args', require 'internal.native.random_calls'
-local packed, wire = require 'internal.packed', require 'tidelock.wire'
+local packed, sorted, wire = require 'internal.packed', require 'lint.words'.sorted, require 'tidelock.wire'
 if jit then jit.off(true, true) end
 
 local forms = { EACH = 8 } -- made-up or drawn calls of one command
@@ -13,13 +13,6 @@ local forms = { EACH = 8 } -- made-up or drawn calls of one command
 local NIL = packed.NIL
 local DRAWS, FEW, SINGLES = 10000, 12, 4 -- of a workload: calls that are drawn; all are taken up to so many; of those that never repeat
 local TEXT_BYTES = 64 * 1024
-
-local function sorted_keys(map)
-  local keys = {}
-  for key in pairs(map) do keys[#keys + 1] = key end
-  table.sort(keys)
-  return keys
-end
 
 --- Makes a call of packed arguments. offers: by name, what the services have
 function forms.call(offers, form, list, count)
@@ -106,7 +99,7 @@ end
 function forms.declared(mount, bundle, shape)
   local list, counts = {}, nil
   for _, kind in ipairs { 'commands', 'queries' } do
-    for _, name in ipairs(sorted_keys(shape[kind] or {})) do
+    for _, name in ipairs(sorted(shape[kind] or {})) do
       local form, text = { name = mount .. '.' .. name, slots = {}, declared = true }, shape[kind][name]
       for i, arg in ipairs(args.parse(text or '')) do
         form.slots[i] = slot_of(arg)
@@ -180,7 +173,7 @@ end
 --- a command hardly ever repeat, they have ids of their own, and each is made only once.
 function forms.drawn(bundle)
   local list, drawn, different = {}, draw(bundle)
-  for _, name in ipairs(sorted_keys(drawn)) do
+  for _, name in ipairs(sorted(drawn)) do
     local all, chosen = drawn[name], {}
     local single = all.draws >= 100 and #all > 0.95 * all.draws
     if single then

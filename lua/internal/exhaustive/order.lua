@@ -123,6 +123,7 @@ function order.read(space, list)
       hold(name == kind or kind == 'call' and (name == 'client' or name == 'fault'), ('%s does not go with %s'):format(tostring(name), kind))
     end
     hold(kind == 'call' or is_whole(given[kind], 0, 2 ^ 53 - 1), kind .. ': wants a whole number')
+    hold(kind ~= 'wait' or given.wait <= world.WAIT_MAX, 'wait: wants at most ten years, in ms')
     hold(given.fault == nil or notes[given.fault], "fault: wants 'lost' or 'late'")
     hold(given.client == nil or is_whole(given.client, 1, space.clients > 0 and space.clients or math.huge), 'client: there is no such client')
     steps[i] = { [kind] = kind == 'call' and spaces.call(space, given.call, where) or given[kind], client = given.client, fault = given.fault }

@@ -90,7 +90,7 @@ local function check_plan(plan)
   if plan.calls and plan.values then refuse('values is for calls that are made up: say calls or values') end
   if plan.clients and not is_whole(plan.clients, 1, CLIENTS_MAX) then refuse('clients: wants a whole number from 1 to %d', CLIENTS_MAX) end
   for i, ms in ipairs(plan.waits or {}) do
-    if not is_whole(ms, 1, 3660 * DAY) then refuse('waits[%d]: wants whole ms, from 1 to ten years', i) end
+    if not is_whole(ms, 1, world.WAIT_MAX) then refuse('waits[%d]: wants whole ms, from 1 to ten years', i) end
   end
 end
 

@@ -10,12 +10,16 @@ local answers, branch, machine = require 'internal.exhaustive.answers', require 
 local native, wire = require 'internal.native', require 'tidelock.wire'
 if jit then jit.off(true, true) end
 
-local world, methods = { SESSION_TTL = 7 * 24 * 3600 * 1000 }, {}
+local DAY = 24 * 3600 * 1000
+
+local world, methods = { WAIT_MAX = 3660 * DAY }, {} -- ms: a deadline that is further away does not count
 methods.__index = methods
 
 local CONFIGURATION, BUNDLE = 2, 3
 local START = 1700000000000 -- ms; the same as in seeds
 local LUA_BYTES = 64 * 1024 * 1024 -- likewise
+local SESSION_TTL, KEEP_EVERY = 7 * DAY, 6 * DAY
+local CALLS_TAKE = 1000 -- ms: more than all steps between two waits
 local REFUSALS_KEPT = 10000
 local FAILS = { SCRIPT_ERROR = true, BUDGET = true, DEPTH = true }
 local COMMAND, text_of = branch.COMMAND, branch.text
@@ -85,7 +89,7 @@ local function read(self, call, result)
     err = value_of(bytes)
     self.refusals[bytes] = err
   end
-  if FAILS[err.code] and not call.lenient then
+  if FAILS[err.code] and not (call.lenient and err.code == 'SCRIPT_ERROR') then
     failure = failure or ('%s ends with %s: %s; mend it, or refuse such a call with ctx.fail'):format(call.name, err.code, err.message)
   end
   return false, err, failure
@@ -101,8 +105,21 @@ end
 
 local function open_session(self, state)
   state.clock = state.clock + 1
-  local failure, result = apply(self, state, branch.SESSION, wire.pack { 'open', world.SESSION_TTL })
+  local failure, result = apply(self, state, branch.SESSION, wire.pack { 'open', SESSION_TTL })
   return failure, { id = value_of(text_of(result.answer)), seq = 0 }
+end
+
+-- Lets the clients keep their sessions alive, from the state's clock up to `end_ms`. They do so at fixed times, so equal states stay equal.
+-- -> a failure
+local function keep_sessions(self, state, end_ms)
+  local first = math.max(1, math.ceil((state.clock - CALLS_TAKE - START) / KEEP_EVERY))
+  for ms = START + first * KEEP_EVERY, end_ms, KEEP_EVERY do
+    state.clock = math.max(state.clock, ms)
+    for _, session in ipairs(state.clients.sessions) do
+      local failure = apply(self, state, branch.SESSION, wire.pack { 'keep', session.id })
+      if failure then return failure end
+    end
+  end
 end
 
 -- --- steps ---------------------------------------------------------------------------------------------------------------------------
@@ -171,19 +188,20 @@ function methods:again(state, at)
   return after, failure, ok, answer
 end
 
---- Returns the ms until the first deadline, or the last one: 0 if it has come; nil if nothing waits.
+--- Returns the ms until the first deadline, or the last one: 0 if it has come; nil if there is none within world.WAIT_MAX.
 function methods:until_due(state, last)
   local due = self.branch:deadline(state.level, last or false)
-  return due > 0 and math.max(0, due - state.clock) or nil
+  return due > 0 and due - state.clock <= world.WAIT_MAX and math.max(0, due - state.clock) or nil
 end
 
 --- Lets time pass. If something is due then, the leader writes one entry for it.
 ---@return table state, string? failure
 function methods:wait(state, ms)
-  local after, due = following(state, 0, ms), self:until_due(state)
-  after.waits = state.waits + 1
-  if due and due <= ms then return after, (apply(self, after, branch.DUE, '')) end
-  return after
+  local after, due = following(state, 0, 0), self:until_due(state)
+  local failure = keep_sessions(self, after, state.clock + ms)
+  after.clock, after.waits = state.clock + ms, state.waits + 1
+  if not failure and due and due <= ms then failure = apply(self, after, branch.DUE, '') end
+  return after, failure
 end
 
 --- Lets time pass without a leader. The next one begins its term, and has not got to what is due yet.
@@ -231,6 +249,7 @@ function methods:begin()
     local ok, answer
     ok, answer, failure = self:send(state, call, 1)
     if not ok and not failure then error(('before[%d]: %s is refused: %s: %s'):format(i, call.name, answer.code, answer.message), 0) end
+    state.calls = -math.huge -- these calls do not count, so none is the last one
     state, self.first_answers[i] = self:sent(state, call, 1, ok and answer), ok and answer
   end
   state.calls, state.steps = 0, 0

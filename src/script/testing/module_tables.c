@@ -6,22 +6,23 @@
 #include "script/host/index.h"
 #include "script/host/vm_private.h"
 
-/* Places on the stack: the set of functions and tables that were met; the same as a list; the tables among them. */
-enum { MET = 1, QUEUE = 2, TABLES = 3 };
+/* Places on the stack: the set of functions and tables that were met; the same as a list; the tables and the
+ * functions of C among them. */
+enum { MET = 1, QUEUE = 2, WATCHED = 3 };
 
 static void append(lua_State *L, int list)
 {
     lua_rawseti(L, list, (int)lua_objlen(L, list) + 1);
 }
 
-/* Queues the value at the top, if it is a table or a function of Lua that was not met yet [-1, +0]. */
+/* Queues the value at the top, if it is a table or a function that was not met yet [-1, +0]. */
 static void meet(lua_State *L)
 {
     lua_pushvalue(L, -1);
     lua_rawget(L, MET);
     const bool met = lua_toboolean(L, -1);
     lua_pop(L, 1);
-    if (met || !(lua_istable(L, -1) || (lua_isfunction(L, -1) && !lua_iscfunction(L, -1)))) {
+    if (met || !(lua_istable(L, -1) || lua_isfunction(L, -1))) {
         lua_pop(L, 1);
         return;
     }
@@ -54,6 +55,10 @@ static void meet_mount(lua_State *L, const struct vm_mount *mount)
 static void look_into(lua_State *L)
 {
     const int at = lua_gettop(L);
+    if (lua_iscfunction(L, at)) {
+        append(L, WATCHED);
+        return;
+    }
     if (lua_isfunction(L, at)) {
         for (int i = 1; lua_getupvalue(L, at, i) != NULL; i++)
             meet(L);
@@ -67,7 +72,7 @@ static void look_into(lua_State *L)
         lua_pushvalue(L, -1);
         meet(L);
     }
-    append(L, TABLES);
+    append(L, WATCHED);
 }
 
 int vm_list_module_tables(struct vm *vm)
@@ -75,7 +80,7 @@ int vm_list_module_tables(struct vm *vm)
     lua_State *L = vm->L;
     const size_t bound = vm_bound_memory(vm, SIZE_MAX); /* no pcall is around this */
     lua_settop(L, 0);
-    for (int i = MET; i <= TABLES; i++)
+    for (int i = MET; i <= WATCHED; i++)
         lua_newtable(L);
     for (size_t i = 0; i < vm->functions_capacity; i++)
         if (vm->functions[i] != NULL)
@@ -110,6 +115,34 @@ static uint64_t hash_value(lua_State *L, int at)
     return hash64(parts, sizeof parts);
 }
 
+/* Of the table at the top, which is at this place of the list. */
+static uint64_t hash_table(lua_State *L, int place)
+{
+    uint64_t sum = 0;
+    if (lua_getmetatable(L, -1)) {
+        const uint64_t parts[2] = {(uint64_t)place, hash_value(L, -1)};
+        sum = hash64(parts, sizeof parts);
+        lua_pop(L, 1);
+    }
+    for (lua_pushnil(L); lua_next(L, -2) != 0; lua_pop(L, 1)) {
+        const uint64_t parts[3] = {(uint64_t)place, hash_value(L, -2), hash_value(L, -1)};
+        sum += hash64(parts, sizeof parts);
+    }
+    return sum;
+}
+
+/* Likewise of a function of C. An iterator has an upvalue that says how far it has come. */
+static uint64_t hash_upvalues(lua_State *L, int place)
+{
+    uint64_t sum = 0;
+    for (int i = 1; lua_getupvalue(L, -1, i) != NULL; i++) {
+        const uint64_t parts[3] = {(uint64_t)place, (uint64_t)i, hash_value(L, -1)};
+        sum += hash64(parts, sizeof parts);
+        lua_pop(L, 1);
+    }
+    return sum;
+}
+
 uint64_t vm_hash_module_tables(struct vm *vm, int list)
 {
     lua_State *L = vm->L;
@@ -117,10 +150,7 @@ uint64_t vm_hash_module_tables(struct vm *vm, int list)
     lua_rawgeti(L, LUA_REGISTRYINDEX, list);
     for (int i = (int)lua_objlen(L, -1); i > 0; i--) {
         lua_rawgeti(L, -1, i);
-        for (lua_pushnil(L); lua_next(L, -2) != 0; lua_pop(L, 1)) {
-            const uint64_t parts[3] = {(uint64_t)i, hash_value(L, -2), hash_value(L, -1)};
-            sum += hash64(parts, sizeof parts);
-        }
+        sum += lua_istable(L, -1) ? hash_table(L, i) : hash_upvalues(L, i);
         lua_pop(L, 1);
     }
     lua_pop(L, 1);
