@@ -153,7 +153,7 @@ enum { CALLS = sizeof calls / sizeof calls[0] };
 static void refuse_query(struct node *node, uint64_t call)
 {
     struct buffer error = {0};
-    error_pack(&error, ERROR_BAD_REQUEST, "this request changes the node, so it is not a query");
+    error_pack(&error, ERROR_BAD_REQUEST, "this request changes the node, so it is no query, and has no dry run");
     clients_refuse(node->clients, call, buffer_slice(&error));
     buffer_close(&error);
 }
@@ -219,7 +219,8 @@ void admin_requests_take(struct node *node, uint64_t call, const struct request 
     node->arrival = 0; /* these calls read the clocks themselves, and the replica's time must not go back */
     for (size_t i = 0; i < CALLS; i++)
         if (slice_equal(request->name, slice_text(calls[i].name))) {
-            if (request->query_only && !calls[i].reads && !PLANTED_BUG(a_query_can_change_a_node))
+            if ((request->query_only || request->dry_run) && !calls[i].reads &&
+                !PLANTED_BUG(a_query_can_change_a_node))
                 refuse_query(node, call);
             else
                 calls[i].take(node, call, request);
