@@ -86,6 +86,7 @@ describe('tidelock at', function()
     has(at(anna .. ' --data ' .. p:path 'n1', 'where'), (said:match 'digest %x+'))
     local time = at(greedy, 'entry'):match 'time +(%S+)'
     has(at(time, 'where'), 'after entry ' .. greedy .. ',')
+    p:says("at last -e 'tidelock.limits quota 5'", 2, 'the past cannot be changed')
     p:says('at 99999 -e where', 5, 'there is no entry 99999 yet')
     p:says('at noon', 2, 'noon is no moment')
     p:says('at', 2, 'name a moment')
@@ -98,6 +99,12 @@ describe('tidelock at', function()
       'the past begins with entry 1', '\nentry 1: configuration', '\nentry 3: ')
     has(at(bob .. ' --json', 'entry'), '{"entry":{"answer":5,"index":' .. bob, '"key":"bob","line":"shop.lua:11","map":"shop.orders"}]')
     assert.equal(5, select(2, at('last', 'forward')))
+  end)
+
+  it('keeps a dry run out of what the entries around it did', function()
+    local dry = 'shop.order carl tea 1 --dry-run; '
+    assert.equal(at(anna, 'entry; forward; entry; where'), (at(anna, dry .. 'entry; ' .. dry .. 'forward; ' .. dry .. 'entry; where')
+      :gsub('{"answer":3,"events":%[%]}\n', '')))
   end)
 
   it('steps into, over and out of functions, and stops once in a line', function()

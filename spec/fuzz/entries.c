@@ -2,6 +2,7 @@
  * answer. */
 #include <string.h>
 
+#include "entries.h"
 #include "fuzz.h"
 #include "base/memory.h"
 #include "machine/machine.h"
@@ -12,7 +13,9 @@
 static const char service[] =
     "return { name = 'kv', version = 1, state = { m = 'map' }, commands = { set = { args = 'k v:any=1', "
     "run = function(ctx, k, v) ctx.db.m:put(k, v) return v end }, later = function(ctx, ms) ctx.after(ms or 5, "
-    "'tick') end }, "
+    "'tick') end, "
+    "fill = function(ctx) for _, k in ipairs { false, -1, 7, '', 'a', 'a\\0', { 'a', 1 }, '\\255' } do "
+    "ctx.db.m:put(k, { k }, k == 7 and { ttl = 5 } or nil) end end }, "
     "timers = { tick = function(ctx) ctx.db.m:add('ticks', 1) end }, "
     "queries = { get = function(ctx, k) return ctx.db.m:get(k) end } }";
 
@@ -135,7 +138,7 @@ static void honest(void)
     buffer_close(&one);
 }
 
-static bool apply(struct machine *machine, uint8_t kind, struct slice payload, struct machine_results *results)
+bool entries_apply(struct machine *machine, uint8_t kind, struct slice payload, struct machine_results *results)
 {
     struct machine_status status;
     struct buffer record = {0};
@@ -157,8 +160,7 @@ static bool apply(struct machine *machine, uint8_t kind, struct slice payload, s
     return applied;
 }
 
-/* A cluster of three, and the service. */
-static void found(struct machine *machine, struct machine_results *results)
+void entries_found(struct machine *machine, struct machine_results *results)
 {
     struct buffer one = {0};
     pack_array(&one, 3);
@@ -168,10 +170,10 @@ static void found(struct machine *machine, struct machine_results *results)
         pack_u64(&one, 70 + id);
         text(&one, "h:7300");
     }
-    CHECK(apply(machine, ENTRY_CONFIGURATION, buffer_slice(&one), results));
+    CHECK(entries_apply(machine, ENTRY_CONFIGURATION, buffer_slice(&one), results));
     buffer_clear(&one);
     pack_bundle(&one);
-    CHECK(apply(machine, ENTRY_BUNDLE, buffer_slice(&one), results));
+    CHECK(entries_apply(machine, ENTRY_BUNDLE, buffer_slice(&one), results));
     buffer_close(&one);
 }
 
@@ -180,11 +182,11 @@ static void read_entries(struct slice input)
     const struct machine_options options = {.lua_bytes_max = 32 * 1024 * 1024};
     struct machine *machine = machine_new(&options);
     struct machine_results results = {0};
-    found(machine, &results);
+    entries_found(machine, &results);
     for (bool going = true; input.size > 0 && going;) {
         const uint8_t kind = (uint8_t)fuzz_take(&input, 1);
         const struct slice payload = fuzz_take_slice(&input, (size_t)fuzz_take(&input, 2));
-        going = apply(machine, kind, payload, &results);
+        going = entries_apply(machine, kind, payload, &results);
     }
     results.count = 0;
     buffer_clear(&results.bytes);

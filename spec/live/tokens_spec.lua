@@ -15,7 +15,7 @@ local REQUESTS = {
   { 'tidelock.snapshot_read', '[]', 'admin' }, { 'tidelock.tokens', '[]', 'admin' }, { 'tidelock.tokens', '["x"]', 'admin' },
   { 'tidelock.notable', '[]', 'admin' }, -- or a role in all services
   { 'tidelock.past', '[]', 'admin' }, { 'tidelock.past_log', '[]', 'admin' }, { 'tidelock.past_snapshot', '[]', 'admin' },
-  { 'tidelock.past_digest', '[]', 'admin' }, { 'tidelock.ready', '[]', 'none' },
+  { 'tidelock.past_digest', '[]', 'admin' }, { 'tidelock.rows', '["kv","rows"]', 'admin' }, { 'tidelock.ready', '[]', 'none' },
 }
 local ROLES = { 'none', 'read', 'write', 'deploy', 'admin' } -- each includes those before it
 

@@ -14,6 +14,7 @@ for _, list in ipairs { travel.verbs, debug.verbs } do
 end
 
 local NEAR = 2000 -- entries: it applies so many one by one, rather than build the state anew
+local CHANGES_WITH_ARGUMENTS = { ['tidelock.limits'] = true, ['tidelock.tokens'] = true } -- a machine would answer as if they had none
 
 -- --- the source ---
 
@@ -142,6 +143,7 @@ local function refusal(message) return nil, wire.error { code = 'BAD_REQUEST', m
 local function answer(self, name, args, flags)
   local m = self.m
   local ok, value
+  if CHANGES_WITH_ARGUMENTS[name] and wire.parts(args)[1] then return refusal('the past cannot be changed: ' .. name .. ' alone shows it') end
   if name == 'tidelock.code' or name == 'tidelock.rows' then ok, value = debugger.look(m, name, args)
   elseif self.stop then return refusal 'a line is stopped, so no other call can run: `rows` shows the maps, `forward` ends the entry'
   else

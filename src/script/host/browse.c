@@ -74,17 +74,30 @@ static bool is(struct slice name, const char *word)
     return slice_equal(name, slice_text(word));
 }
 
+/* Makes a prefix the least key behind all that begin with it. The end of a text in a list is the byte 00, and a longer text may
+ * go on with 00 FF (state/key.h), so key_after_prefix would let that one in. */
+static void pass_prefix(struct buffer *key, bool is_list)
+{
+    if (is_list)
+        buffer_append_byte(key, KEY_TEXT + 1);
+    else
+        key_after_prefix(key);
+}
+
 /* Reads an option that is a key. `after` gets that option, whose meaning depends on `reverse`. */
 static bool read_bound(struct pack_reader *reader, struct slice name, struct page *page, struct buffer *after)
 {
     struct buffer key = {0};
+    struct pack_reader ahead = *reader;
+    uint32_t count = 0;
+    const bool is_list = pack_read_array(&ahead, &count) == STATUS_OK;
     bool good = read_key(reader, page->number, is(name, "prefix"), &key);
     if (good && (is(name, "key") || is(name, "prefix"))) {
         narrow(&page->lo, &key, 1);
         if (is(name, "key"))
             buffer_append_byte(&key, 0);
         else
-            key_after_prefix(&key);
+            pass_prefix(&key, is_list);
         narrow(&page->hi, &key, -1);
     } else if (is(name, "from")) {
         narrow(&page->lo, &key, 1);
@@ -208,8 +221,8 @@ static enum vm_outcome refuse_arguments(struct buffer *result)
 {
     error_pack(result, ERROR_BAD_ARGS,
                "tidelock.rows takes a mount, a map, and perhaps a map with key, prefix, from, before, after (each "
-               "a text, a "
-               "number, a boolean, or a list of 1 to 16 of those), limit (1 to 1000), reverse, keys_only");
+               "a text, a number, a boolean, or a list of 1 to 16 of those), limit (1 to 1000), reverse, "
+               "keys_only");
     return VM_REFUSED;
 }
 

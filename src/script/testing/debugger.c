@@ -41,13 +41,6 @@ struct debugger *debugger_new(void (*stopped)(void))
     return debugger;
 }
 
-void debugger_free(struct debugger *debugger)
-{
-    mem_free(debugger->breakpoints);
-    mem_free(debugger->open);
-    mem_free(debugger);
-}
-
 void debugger_set_pace(struct debugger *debugger, enum debugger_pace pace)
 {
     debugger->pace = debugger->L == NULL && pace > DEBUGGER_STEP ? DEBUGGER_STEP : pace;

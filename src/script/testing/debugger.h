@@ -22,9 +22,8 @@ enum debugger_pace {
 };
 
 /* Makes a debugger that stops nowhere. It calls stopped() before a line runs, and the line runs when that returns.
- * Meanwhile the owner must not enter the vm. Free it only when no vm has it. */
+ * Meanwhile the owner must not enter the vm. It lasts as long as the process. */
 struct debugger *debugger_new(void (*stopped)(void));
-void debugger_free(struct debugger *debugger);
 
 /* NEXT and OUT are STEP, unless the debugger is stopped. */
 void debugger_set_pace(struct debugger *debugger, enum debugger_pace pace);
