@@ -1,5 +1,6 @@
 -- cli/findings.lua: shows what differs between the two machines of a pair (internal/native/pair.lua), as text and as JSON.
 local escape, log, wire = require 'internal.escape', require 'cli.log', require 'tidelock.wire'
+local time_text = require 'internal.time_text'
 
 local findings = {}
 
@@ -7,8 +8,6 @@ local ROWS_TOLD = 20 -- of each map, as text
 
 local function json(value) return wire.pack_json(wire.pack(value)) end
 local function unpacked(bytes) return (select(2, wire.unpack(wire.rough(bytes)))) end
-
-function findings.time(ms) return os.date('!%Y-%m-%dT%H:%M:%S', math.floor(ms / 1000)) .. ('.%03dZ'):format(ms % 1000) end
 
 --- Returns the code of a side's error; nil: it has not failed.
 function findings.code(side) return side and side.failed and unpacked(side.value).code or nil end
@@ -21,7 +20,7 @@ local function side_text(finding, side)
     local err = unpacked(side.value)
     return log.cut(('%s: %s%s'):format(err.code, err.message or '', err.data ~= nil and ' ' .. json(err.data) or ''))
   end
-  local when = side.at and (finding.what == 'timer' and ' at ' or ' until ') .. findings.time(side.at) or ''
+  local when = side.at and (finding.what == 'timer' and ' at ' or ' until ') .. time_text(side.at) or ''
   return log.cut(wire.pack_json(side.value)) .. when
 end
 

@@ -83,7 +83,7 @@ function methods:reach()
 end
 
 -- Shows a cluster time: '2026-12-25T10:00:00.000Z'.
-function past.time_text(ms) return os.date('!%Y-%m-%dT%H:%M:%S', math.floor(ms / 1000)) .. ('.%03dZ'):format(ms % 1000) end
+past.time_text = require 'internal.time_text'
 
 -- Returns the last entry stamped at or before this cluster time.
 function methods:index_at(ms)

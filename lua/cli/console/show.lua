@@ -40,7 +40,7 @@ local VALUE_WIDTH = 120
 function show.brief(bytes) return show.cut(show.json(show.packed(bytes)), VALUE_WIDTH) end
 
 -- Returns cluster time, given in ms, as 2026-12-25T10:00:00.000Z.
-function show.time(ms) return ('%s.%03dZ'):format(os.date('!%Y-%m-%dT%H:%M:%S', math.floor(ms / 1000)), ms % 1000) end
+show.time = require 'internal.time_text'
 
 local FIRST_WIDTH = 60
 
