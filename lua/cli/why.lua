@@ -99,7 +99,8 @@ function why.run(options, words, cli)
   local limit, moment, wrong = cli.number(options, 'limit', 1, LIMIT_MAX) or LIMIT, nil, nil
   if options.before then moment, wrong = past.parse_moment(options.before, sys.wall() * 1000) end
   if wrong then cli.stop(2, '--before ', wrong) end
-  local client = not options.data and call.client(options, cli, cli.number(options, 'timeout', 1, 600000) or 5000) or nil
+  local timeout = cli.number(options, 'timeout', 1, 600000) or 5000
+  local client = not options.data and call.client(options, cli, timeout) or nil
   local source, closed, err = past.open { client = client, data = options.data }
   if not source then fail(options, cli, closed, err) end
   if client then client.notice = nil end -- a long search is no sign of trouble
@@ -109,7 +110,7 @@ function why.run(options, words, cli)
   local found, failure = require 'internal.row_history'.find(source, row, upto, limit, function(entry)
     local written, trouble = io.stdout:write(options.json and why_text.json(entry) or why_text.text(entry, row.keys[1]))
     if not written or not io.stdout:flush() then cli.stop(1, 'standard output: ', trouble or 'it is closed') end
-  end)
+  end, client and function() return require 'tidelock.client'.new(call.addresses(options), { timeout = timeout }) end)
   if failure then
     fail(options, cli, found.first <= upto and ('entries before %.0f were not searched: %s'):format(found.first, failure) or failure,
       source:error())

@@ -86,6 +86,19 @@ describe('the past of a log', function()
     end
   end)
 
+  it('scans a file once, also if two clients read in turn', function()
+    local disk, storage, model = lived(1, 80, 2 ^ 40)
+    local reader, span, names = ffi.gc(C.past_reader_new(), C.past_reader_free), ffi.new 'struct past_span', named(disk, '^past')
+    for round = 1, 2 do
+      for i = 1, 2 do
+        assert.is_true(C.storage_locate(storage, tonumber(names[i]:match '%x+$', 16), model.last, 1, span))
+        assert.equal(OK, tonumber(C.past_read(reader, disk, span, 1, core.buffer(), ffi.new 'raft_index[1]', core.buffer())))
+        if round == 1 then files.flip(disk, names[i], 9) end -- a second scan would end at the header
+      end
+    end
+    close(disk, storage)
+  end)
+
   it('stays within its bytes, and its oldest files become segments again', function()
     local disk, storage, model = lived(1, 200, 3 * SEGMENT)
     assert.equal(3, #named(disk, '^past%-log%-'))

@@ -87,6 +87,36 @@ describe('tidelock why', function()
   end)
 end)
 
+describe('a search on several cores', function()
+  it('finds what one process finds, also if its copies fail', function()
+    start()
+    for value = 1, 3 do
+      p:says('call shop.put a ' .. value, 0)
+      p:says('bench --each --keys 20000 shop.pad {n}', 0)
+      p:says('call shop.put a -' .. value, 0)
+      p:says('snapshot', 0)
+    end
+    assert.equal('ok\n', lua [[
+      local past, history, wire = require 'internal.past', require 'internal.row_history', require 'tidelock.wire'
+      local source, row = assert(past.open { client = c }), { mount = 'shop', map = 'stock', keys = { wire.pack 'a' } }
+      local loads
+      require 'tidelock.sys'.cores = function() return 2 end
+      function source:load(...) loads = loads + 1 return getmetatable(self).load(self, ...) end
+      local function told(limit, connect)
+        local lines = {}
+        loads = 0
+        local found, why = history.find(source, row, source.last, limit, function(entry)
+          lines[#lines + 1] = require 'cli.why_text'.json(entry)
+        end, connect)
+        assert(#lines == math.min(limit, 6) and not why, why)
+        return table.concat(lines) .. wire.pack { found.count, found.first, found.more, found.exists, found.verified, found.maps }
+      end
+      for _, limit in ipairs { 1, 2, 3, 20 } do assert(told(limit) == told(limit, require 'tidelock.client'.new) and loads == 0) end
+      assert(told(20) == told(20, error) and loads == 3)
+      print 'ok']])
+  end)
+end)
+
 describe('the past of a node', function()
   it('lasts over snapshots and restarts; damage in it stops only its readers; and it can be off', function()
     start '--snapshot-keep 0'

@@ -149,6 +149,67 @@ static int sys_wait(lua_State *L)
     return 1;
 }
 
+/* In a forked process: calls the function at the top of the stack, and writes the text that it returns. */
+static bool run_forked(lua_State *L, pid_t parent, int fd)
+{
+    size_t size = 0;
+    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent || lua_pcall(L, 0, 1, 0) != 0)
+        return false;
+    const char *text = lua_tolstring(L, -1, &size);
+    FILE *out = fdopen(fd, "w");
+    return text != NULL && out != NULL && fwrite(text, 1, size, out) == size && fclose(out) == 0;
+}
+
+/* fork(f) -> pid, pipe. A copy of this process calls f(), writes the text that it returns to the pipe, and ends with 0; else with 1. It also
+ * ends when this process does. No other thread may run, and f must leave the open sockets alone. The caller drains and waits. */
+static int sys_fork(lua_State *L)
+{
+    const pid_t parent = getpid();
+    int ends[2];
+    luaL_checktype(L, 1, LUA_TFUNCTION);
+    lua_settop(L, 1);
+    if (pipe2(ends, O_CLOEXEC) != 0)
+        return fail(L, "pipe");
+    const pid_t pid = fork();
+    if (pid == 0)
+        _exit(run_forked(L, parent, ends[1]) ? 0 : 1);
+    const int results = pid < 0 ? fail(L, "fork") : 2;
+    close(ends[1]);
+    if (pid < 0) {
+        close(ends[0]);
+        return results;
+    }
+    lua_pushinteger(L, pid);
+    lua_pushinteger(L, ends[0]);
+    return results;
+}
+
+/* drain(pipe) -> all bytes up to its end. Closes it. */
+static int sys_drain(lua_State *L)
+{
+    const int fd = (int)luaL_checkinteger(L, 1);
+    luaL_Buffer bytes;
+    luaL_buffinit(L, &bytes);
+    for (;;) {
+        const ssize_t got = read(fd, luaL_prepbuffer(&bytes), LUAL_BUFFERSIZE);
+        if (got > 0)
+            luaL_addsize(&bytes, (size_t)got);
+        else if (got == 0 || errno != EINTR)
+            break;
+    }
+    close(fd);
+    luaL_pushresult(&bytes);
+    return 1;
+}
+
+/* cores() -> on how many this process may run */
+static int sys_cores(lua_State *L)
+{
+    cpu_set_t set;
+    lua_pushinteger(L, sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : 1);
+    return 1;
+}
+
 /* Whether a small file can be written in the directory; else errno says why. */
 static bool takes_files(const char *directory)
 {
@@ -404,6 +465,9 @@ int bind_sys(lua_State *L)
                                          {"spawn", sys_spawn},
                                          {"kill", sys_kill},
                                          {"wait", sys_wait},
+                                         {"fork", sys_fork},
+                                         {"drain", sys_drain},
+                                         {"cores", sys_cores},
                                          {"tmpdir", sys_tmpdir},
                                          {"mkdir", sys_mkdir},
                                          {"private_directory", sys_private_directory},

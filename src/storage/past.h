@@ -62,7 +62,7 @@ bool storage_locate(struct storage *storage, raft_index first, raft_index last, 
 
 /* --- any one thread ------------------------------------------------------------------------------------------------ */
 
-/* Remembers the frames of the file of the past that was read last. */
+/* Remembers the frames of the files of the past that were read last. */
 struct past_reader;
 
 struct past_reader *past_reader_new(void);

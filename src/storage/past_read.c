@@ -6,11 +6,17 @@
 #include "storage/snapshot_file.h"
 #include "wire/pack.h"
 
-enum { SCAN_BYTES = 1024 * 1024, SURVEY_SNAPSHOTS = 16 };
+enum { SCAN_BYTES = 1024 * 1024, SURVEY_SNAPSHOTS = 16, SCANNED_FILES = 4 };
+
+struct scanned {
+    char file[DISK_NAME_MAX]; /* of the past; "": none */
+    struct log_index frames;
+    uint64_t used; /* `reads` when it was last read */
+};
 
 struct past_reader {
-    char scanned[DISK_NAME_MAX]; /* the file of the past whose frames `frames` has; "": none */
-    struct log_index frames;
+    struct scanned scanned[SCANNED_FILES]; /* several clients read at the same time, each in its own file */
+    uint64_t reads;
     struct log_index log; /* after a survey */
     struct past_files files;
     uint64_t number; /* write number of the last frame that a scan has passed */
@@ -28,7 +34,8 @@ void past_reader_free(struct past_reader *reader)
 {
     if (reader == NULL)
         return;
-    index_close(&reader->frames);
+    for (size_t i = 0; i < SCANNED_FILES; i++)
+        index_close(&reader->scanned[i].frames);
     index_close(&reader->log);
     mem_free(reader->files.list);
     mem_free(reader->blocks);
@@ -129,19 +136,33 @@ static raft_index take_records(const struct past_span *span, struct slice blocks
     return last;
 }
 
+/* Returns what is known of this file; else of the one that was not read for the longest time. */
+static struct scanned *find_scanned(struct past_reader *reader, const char *file)
+{
+    struct scanned *oldest = reader->scanned;
+    for (struct scanned *one = reader->scanned; one < reader->scanned + SCANNED_FILES; one++) {
+        if (strcmp(one->file, file) == 0)
+            return one;
+        oldest = one->used < oldest->used ? one : oldest;
+    }
+    return oldest;
+}
+
 static enum status find_frames(struct past_reader *reader, struct disk *disk, struct disk_file *file,
                                struct past_span *span, size_t bytes)
 {
+    struct scanned *scanned = find_scanned(reader, span->file);
     bool goes_on = false;
-    if (strcmp(reader->scanned, span->file) != 0) {
-        reader->scanned[0] = 0;
-        index_close(&reader->frames);
-        const enum status status = scan_file(reader, disk, file, &reader->frames, &goes_on);
+    scanned->used = ++reader->reads;
+    if (strcmp(scanned->file, span->file) != 0) {
+        scanned->file[0] = 0;
+        index_close(&scanned->frames);
+        const enum status status = scan_file(reader, disk, file, &scanned->frames, &goes_on);
         if (status != STATUS_OK || !goes_on) /* a frame that is missing may have cut the entries before it */
             return status;
-        memcpy(reader->scanned, span->file, sizeof reader->scanned);
+        memcpy(scanned->file, span->file, sizeof scanned->file);
     }
-    (void)past_span_fill(span, &reader->frames, bytes);
+    (void)past_span_fill(span, &scanned->frames, bytes);
     return STATUS_OK;
 }
 
@@ -169,7 +190,7 @@ enum status past_read(struct past_reader *reader, struct disk *disk, struct past
     *last = take_records(span, slice_make(reader->blocks, got), bytes, records);
     if (*last >= span->first)
         return STATUS_OK;
-    reader->scanned[0] = 0;
+    find_scanned(reader, span->file)->file[0] = 0;
     snprintf(text, sizeof text, "file %s: entry %llu is damaged; another node may have it", span->file,
              (unsigned long long)span->first);
     buffer_append_text(why, text);
