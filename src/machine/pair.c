@@ -56,6 +56,8 @@ void pair_join(struct pair *pair, struct machine *other)
     pair_side_watch(&pair->sides[REAL], pair->sides[REAL].machine); /* it has no marks from here on */
     pair_side_watch(&pair->sides[OTHER], other);
     pair->placed = false;
+    if (pair->shadow)
+        pair_take_over_timers(pair);
 }
 
 void pair_replace_real(struct pair *pair, struct machine *real)

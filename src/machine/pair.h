@@ -10,7 +10,8 @@
  * In a shadow it is set right after each difference, so each entry is judged on the real state. It gets the real rows,
  * timers and ids. That needs rows of one form: such maps are *shared*. A map that only one version has, or that migrate
  * may have changed, is each machine's own. There the pair marks the rows that a differing entry wrote. A later difference
- * that read a marked row is a *consequence*.
+ * that read a marked row is a *consequence*. The other machine also has *own timers*: those that migrate arms, and those
+ * that a timer arms whose function only its version has. They run, and only what they do is compared.
  *
  * A *finding* is a MessagePack map {what, was, with, ...}. `was` is the real side, `with` the other. A side that has nothing
  * is missing; else it is {value[, failed][, at]}: the bytes of a MessagePack value, whether that is an error map, and a

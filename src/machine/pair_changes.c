@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "machine/pair_private.h"
+#include "script/testing/stored_rows.h"
 #include "state/key.h"
 #include "wire/pack.h"
 
@@ -49,7 +50,9 @@ static uint64_t hash_effect(const struct pair_side *side, struct slice key)
     struct deadline due;
     const bool there = tree_get(side->machine->tree, key, &value);
     if (pair_read_deadline(key, &due))
-        return there && due.kind == DEADLINE_TIMER ? hash64(value.data, value.size) + due.deadline_ms : 0;
+        return there && due.kind == DEADLINE_TIMER && !pair_is_own_timer(due.id)
+                   ? hash64(value.data, value.size) + due.deadline_ms
+                   : 0;
     if (row_number(key) == HOST_IDS || (map != NULL && map->shared && !map->is_index))
         return tree_row_hash(key, value).lo;
     return 0;
@@ -110,7 +113,7 @@ static void part_runs(void *context, struct slice mount, struct slice name)
     end_part(side);
     MEM_RESERVE(side->parts, side->parts_capacity, side->parts_count + 1);
     struct pair_part *part = &side->parts[side->parts_count++];
-    *part = (struct pair_part){0};
+    *part = (struct pair_part){.mount_size = mount.size};
     snprintf(part->name, sizeof part->name, "%.*s.%.*s", (int)mount.size, (const char *)mount.data, (int)name.size,
              (const char *)name.data);
 }
@@ -186,6 +189,7 @@ void pair_side_watch(struct pair_side *side, struct machine *machine)
         side->machine->part_runs = NULL;
         side->machine->entry_ends = NULL;
         vm_note_reads(side->machine->vm, NULL);
+        vm_arm_timers_by(side->machine->vm, NULL, NULL);
         tree_free(side->marks);
     }
     side->machine = machine;

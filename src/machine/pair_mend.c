@@ -1,8 +1,8 @@
 /* machine/pair_mend.c - sets the other machine of a shadow right after an entry. See machine/pair.h.
  *
  * Shared rows, their deadlines and the timers are the same in both trees before each entry, with the same ids. So it is
- * enough to copy the rows that either machine changed. Only indexes are the other machine's own work. Its own rows and
- * timers take their ids from the same counter: one that is in the way gets a new id.
+ * enough to copy the rows that either machine changed. Only indexes are the other machine's own work. The deadlines of
+ * its own rows take their ids from the same counter: one that is in the way gets a new id. Its own timers stay as they are.
  */
 #include "base/check.h"
 #include "machine/apply/run_entry.h"
@@ -76,33 +76,6 @@ static void move_row_deadline(struct tree *tree, const struct deadline *due, str
     buffer_close(&copy);
 }
 
-/* Gives a new id to an older timer of the other machine, if it has the id of this one of the real machine. */
-static bool move_timer(struct pair *pair, const struct deadline *real)
-{
-    struct tree *tree = tree_of(pair, OTHER);
-    struct buffer key = {0};
-    struct buffer copy = {0};
-    struct deadline due;
-    struct slice what;
-    if (!deadline_find_timer(tree, real->id, &due) || due.deadline_ms == real->deadline_ms)
-        return false;
-    row_number_write(buffer_reserve(&key, ROW_NUMBER_BYTES), HOST_DUE);
-    key.size = ROW_NUMBER_BYTES;
-    key_append_number(&key, DEADLINE_TIMER);
-    key_append_number(&key, (double)due.deadline_ms);
-    key_append_number(&key, (double)due.id);
-    const bool older = !tree_get(pair->touched, buffer_slice(&key), &what);
-    if (older) {
-        CHECK(deadline_get(tree, &due, &what));
-        buffer_append(&copy, what.data, what.size);
-        deadline_drop_timer(tree, &due);
-        (void)deadline_arm_timer(tree, due.deadline_ms, buffer_slice(&copy));
-    }
-    buffer_close(&key);
-    buffer_close(&copy);
-    return older;
-}
-
 /* Mends a row of the kind HOST_DUE. Returns whether the other machine keeps a deadline of its own with an id that the real
  * one has yet to give. */
 static bool mend_deadline(struct pair *pair, struct slice key, const struct deadline *due, uint64_t real_id)
@@ -110,6 +83,8 @@ static bool mend_deadline(struct pair *pair, struct slice key, const struct dead
     struct slice wanted = get(pair, REAL, key);
     const struct slice had = get(pair, OTHER, key);
     bool moved = false;
+    if (pair_is_own_timer(due->id))
+        return false;
     if (wanted.data != NULL && !is_shared_deadline(pair, REAL, due, wanted))
         wanted = (struct slice){0};
     if (had.data != NULL && !is_shared_deadline(pair, OTHER, due, had)) {
@@ -117,8 +92,6 @@ static bool mend_deadline(struct pair *pair, struct slice key, const struct dead
             return due->id > real_id;
         move_row_deadline(tree_of(pair, OTHER), due, had);
         moved = true;
-    } else if (wanted.data != NULL && due->kind == DEADLINE_TIMER) {
-        moved = move_timer(pair, due);
     }
     set(pair, key, wanted);
     return moved;
@@ -130,7 +103,8 @@ static void mend_deadline_of(struct pair *pair, struct slice key)
     struct key_reader reader = {.rest = row_key(key)};
     struct key_element element;
     CHECK(key_read(&reader, &element) == STATUS_OK);
-    if (element.type == KEY_NUMBER || is_shared_row(pair, OTHER, element.text))
+    if (element.type == KEY_NUMBER ? !pair_is_own_timer((uint64_t)element.number)
+                                   : is_shared_row(pair, OTHER, element.text))
         set(pair, key, get(pair, REAL, key));
     buffer_close(&reader.scratch);
 }

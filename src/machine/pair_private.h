@@ -10,7 +10,8 @@ enum { REAL, OTHER, SIDES };
 
 /* A timer, on_expire or on_session_end that ran in the entry. */
 struct pair_part {
-    char name[VM_NAME_MAX];
+    char name[VM_NAME_MAX]; /* "mount.timer" */
+    size_t mount_size;
     uint64_t effects;            /* a hash of what it did */
     size_t error_at, error_size; /* of its error map in pair_side.errors; no size: it has not failed */
 };
@@ -69,6 +70,8 @@ struct pair {
     struct pair_walk walk;
     struct buffer read[SIDES]; /* scratch: the values of a row */
     struct buffer timer_ids;   /* that the real machine gave in this entry */
+    struct slice offered;      /* those of them that the other machine has yet to take */
+    uint64_t own_timers;       /* how many were armed */
     struct buffer record;
     struct buffer why;
 };
@@ -129,13 +132,19 @@ void pair_walk_close(struct pair_walk *walk);
 /* Decides which maps are shared, once the code has taken its place. */
 void pair_share_maps(struct pair *pair, struct slice mount);
 
-/* Has the other machine's timers take the ids that the real machine gave in this entry. Rows with a ttl and schedules take
- * ids from the same counter, so those of the other machine would differ without a cause in the command. */
-void pair_offer_timer_ids(struct pair *pair);
-
 /* Finds what the entry did differently, apart from its answer, and sets the other machine right. Returns whether a
  * difference is a consequence of an earlier one. */
 bool pair_judge(struct pair *pair);
+
+/* --- pair_timers.c -------------------------------------------------------------------------------------------------------- */
+
+/* Chooses the ids of the other machine's timers, until pair_side_watch ends that. */
+void pair_take_over_timers(struct pair *pair);
+
+/* Has the other machine's next timers take the ids that the real machine gave in this entry. */
+void pair_offer_timer_ids(struct pair *pair);
+
+bool pair_is_own_timer(uint64_t id);
 
 /* --- pair_mend.c ---------------------------------------------------------------------------------------------------------- */
 

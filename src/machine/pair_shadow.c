@@ -4,7 +4,6 @@
 
 #include "base/check.h"
 #include "machine/pair_private.h"
-#include "script/testing/stored_rows.h"
 #include "wire/pack.h"
 
 /* --- which maps are shared -------------------------------------------------------------------------------------------- */
@@ -89,22 +88,6 @@ void pair_pack_own_maps(const struct pair *pair, struct buffer *out)
     pack_array(out, count);
     buffer_append(out, names.data, names.size);
     buffer_close(&names);
-}
-
-void pair_offer_timer_ids(struct pair *pair)
-{
-    const struct pair_side *real = &pair->sides[REAL];
-    uint64_t last = real->last_id;
-    struct deadline due;
-    struct slice key;
-    buffer_clear(&pair->timer_ids);
-    for (struct slice list = buffer_slice(&real->changed); real->armed && pair_next_key(&list, &key);) {
-        if (!pair_read_deadline(key, &due) || due.kind != DEADLINE_TIMER || due.id <= last)
-            continue;
-        last = due.id;
-        buffer_append(&pair->timer_ids, &last, sizeof last);
-    }
-    vm_offer_timer_ids(pair->sides[OTHER].machine->vm, buffer_slice(&pair->timer_ids));
 }
 
 /* --- marks ------------------------------------------------------------------------------------------------------------ */
@@ -259,7 +242,7 @@ static bool judge_row(struct pair *pair, struct slice key)
     if (row_number(key) == HOST_IDS)
         return judge_ids(pair, key, stored);
     for (int side = REAL; side < SIDES && pair_read_deadline(key, &due); side++)
-        if (due.kind == DEADLINE_TIMER && stored[side].data != NULL)
+        if (due.kind == DEADLINE_TIMER && !pair_is_own_timer(due.id) && stored[side].data != NULL)
             pair_count_timer(pair, side, due.deadline_ms, stored[side]);
     if (map != NULL && pair_rows_differ(pair, keys, stored, values) && pair_find(pair, "row", values, 2))
         named_map_pack_row(map, key, &pair->findings);
@@ -303,7 +286,7 @@ static bool judge_rows(struct pair *pair)
 bool pair_judge(struct pair *pair)
 {
     bool follows = has_read_a_mark(&pair->sides[REAL]) || has_read_a_mark(&pair->sides[OTHER]);
-    vm_offer_timer_ids(pair->sides[OTHER].machine->vm, (struct slice){0});
+    pair->offered = (struct slice){0};
     judge_failures(pair);
     if (!pair_changed_alike(pair))
         follows |= judge_rows(pair);

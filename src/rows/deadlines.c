@@ -221,20 +221,14 @@ static void timer_key(struct buffer *key, uint64_t id)
 
 uint64_t deadline_arm_timer(struct tree *tree, uint64_t deadline_ms, struct slice what)
 {
-    struct buffer key = {0};
-    uint64_t id = deadline_arm(tree, DEADLINE_TIMER, deadline_ms, what);
-    timer_key(&key, id);
-    put_number(tree, buffer_slice(&key), deadline_ms);
-    buffer_close(&key);
+    const uint64_t id = next_id(tree);
+    deadline_arm_timer_as(tree, id, deadline_ms, what);
     return id;
 }
 
 void deadline_arm_timer_as(struct tree *tree, uint64_t id, uint64_t deadline_ms, struct slice what)
 {
     struct buffer key = {0};
-    counter_key(&key);
-    if (deadline_last_id(tree) < id)
-        put_number(tree, buffer_slice(&key), id);
     deadline_set(tree, &(struct deadline){.kind = DEADLINE_TIMER, .deadline_ms = deadline_ms, .id = id}, what);
     timer_key(&key, id);
     put_number(tree, buffer_slice(&key), deadline_ms);

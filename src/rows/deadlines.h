@@ -67,7 +67,7 @@ uint64_t deadline_count(const struct tree *tree, enum deadline_kind kind);
 
 uint64_t deadline_arm_timer(struct tree *tree, uint64_t deadline_ms, struct slice what);
 
-/* Like deadline_arm_timer, under an id that no waiting timer has. Later ids are greater. For tools: no node calls it. */
+/* Like deadline_arm_timer, under an id that no waiting timer has. It leaves the counter of ids as it is. */
 void deadline_arm_timer_as(struct tree *tree, uint64_t id, uint64_t deadline_ms, struct slice what);
 
 /* Finds a timer by its id. False: it has fired, was cancelled, or never existed. */

@@ -135,6 +135,12 @@ static enum vm_outcome happen(struct machine *machine, const struct deadline *du
     return outcome;
 }
 
+/* Only a shadow has ids beyond the counter (machine/pair_timers.c). */
+static bool is_armed_since(const struct machine *machine, const struct deadline *due, uint64_t last_id)
+{
+    return due->id > last_id && due->id <= deadline_last_id(machine->tree);
+}
+
 /* A timer that is armed meanwhile comes after all that were due: its deadline is later, or the same with a greater
  * id. */
 enum vm_outcome machine_apply_due(struct machine *machine, bool skipped)
@@ -146,7 +152,7 @@ enum vm_outcome machine_apply_due(struct machine *machine, bool skipped)
     for (int i = 0; i < TIMER_DUE_MAX && outcome == VM_OK; i++) {
         struct vm_mark made = vm_savepoint(machine->vm);
         if (!deadline_first_of_all(machine->tree, &due) || due.deadline_ms > machine->now_ms ||
-            (due.id > last_id && !PLANTED_BUG(new_timer_fires_in_same_entry)))
+            (is_armed_since(machine, &due, last_id) && !PLANTED_BUG(new_timer_fires_in_same_entry)))
             break;
         if (made.events > machine->limits.events || made.events_bytes >= machine->limits.event_bytes)
             break; /* the rest waits: an entry's events are bounded */

@@ -67,22 +67,6 @@ static void pack_what(lua_State *L, struct vm *vm, const char *function, struct 
              (double)vm->limits.timer_bytes);
 }
 
-/* Arms the timer in the vm's scratch, under the next id that a tool offers, if there is one. Returns its id. */
-static uint64_t arm_packed(struct vm *vm, uint64_t deadline_ms)
-{
-    struct deadline due;
-    uint64_t id = 0;
-    if (vm->timer_ids.size > 0) {
-        memcpy(&id, vm->timer_ids.data, sizeof id);
-        vm->timer_ids = slice_make(vm->timer_ids.data + sizeof id, vm->timer_ids.size - sizeof id);
-    }
-    /* A timer that is due at once needs a new id: by that, an entry DUE knows that it was armed meanwhile. */
-    if (id == 0 || deadline_ms <= vm->entry.now_ms || deadline_find_timer(vm->tree, id, &due))
-        return deadline_arm_timer(vm->tree, deadline_ms, buffer_slice(&vm->value));
-    deadline_arm_timer_as(vm->tree, id, deadline_ms, buffer_slice(&vm->value));
-    return id;
-}
-
 static int arm(lua_State *L, const char *function, double deadline_ms)
 {
     struct vm *vm = vm_of(L);
@@ -101,7 +85,10 @@ static int arm(lua_State *L, const char *function, double deadline_ms)
     if (deadline_count(vm->tree, DEADLINE_TIMER) >= vm->limits.timers)
         return fail(L, "QUOTA", "ctx.%s: %.0f timers wait, and the limit is as many", function,
                     (double)vm->limits.timers);
-    lua_pushnumber(L, (double)arm_packed(vm, (uint64_t)deadline_ms));
+    const struct slice what = buffer_slice(&vm->value);
+    const uint64_t id = vm->arm_timer != NULL ? vm->arm_timer(vm->arm_context, (uint64_t)deadline_ms, what)
+                                              : deadline_arm_timer(vm->tree, (uint64_t)deadline_ms, what);
+    lua_pushnumber(L, (double)id);
     return 1;
 }
 

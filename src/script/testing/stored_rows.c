@@ -126,7 +126,9 @@ void vm_watch_loops(struct vm *vm, struct buffer *key)
     vm->took_row = key != NULL ? keep_key : NULL;
 }
 
-void vm_offer_timer_ids(struct vm *vm, struct slice ids)
+void vm_arm_timers_by(struct vm *vm, uint64_t (*arm)(void *context, uint64_t deadline_ms, struct slice what),
+                      void *context)
 {
-    vm->timer_ids = ids;
+    vm->arm_timer = arm;
+    vm->arm_context = context;
 }

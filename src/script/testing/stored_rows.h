@@ -25,8 +25,8 @@ enum vm_outcome vm_index_row(struct vm *vm, struct slice key, struct slice store
  * that. */
 void vm_watch_loops(struct vm *vm, struct buffer *key);
 
-/* Has the next timers take these ids, uint64_t one after another, which are borrowed until the next call. Further timers
- * get new ones. */
-void vm_offer_timer_ids(struct vm *vm, struct slice ids);
+/* From now on ctx.at and ctx.after call `arm` in place of deadline_arm_timer (rows/deadlines.h). NULL ends that. */
+void vm_arm_timers_by(struct vm *vm, uint64_t (*arm)(void *context, uint64_t deadline_ms, struct slice what),
+                      void *context);
 
 #endif

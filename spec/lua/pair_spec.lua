@@ -1,0 +1,170 @@
+-- Two machines of a shadow on one log (machine/pair.h), with entries and times that the spec makes.
+local core, machine, seeds = require 'spec.support.core', require 'spec.support.machine', require 'spec.support.seeds'
+local changes = require 'spec.live.shadow.changes'
+local ffi, C = core.ffi, machine.C
+
+local shadow = {}
+shadow.__index = shadow
+
+local open
+after_each(function() open = open and C.pair_free(open.p) end)
+
+-- Applies records to both machines, and notes each finding in self.found, as 'NAME: WHAT'.
+function shadow:apply(records)
+  local rest, out, stop = ffi.new('struct slice', core.slice(records)), core.buffer(), C.PAIR_MORE
+  while stop == C.PAIR_MORE do
+    out.size = 0
+    stop = C.pair_apply(self.p, rest, out)
+    for _, difference in ipairs(machine.unpack_all(core.buffer_text(out))) do
+      for _, finding in ipairs(difference.findings) do self.found[#self.found + 1] = difference.name .. ': ' .. finding.what end
+    end
+  end
+  assert.equal(C.PAIR_DONE, tonumber(stop), core.text(C.pair_why(self.p)))
+  return #records -- they must live as long as they are read
+end
+
+-- Lets `text` run beside the code of the mount `s` of a machine.
+local function begin(real, text)
+  if open then C.pair_free(open.p) end
+  local bundle = assert(machine.bundle('s', text))
+  open = setmetatable({ real = real, other = machine.of(assert(real.own:through())), p = C.pair_new(real.m, true), found = {} }, shadow)
+  C.pair_try_code(open.p, core.slice(bundle))
+  C.pair_join(open.p, open.other.m)
+  open:apply ''
+  return open, #bundle
+end
+
+function shadow:entry(kind, payload)
+  local real, record = self.real, core.buffer()
+  real.index = real.index + 1
+  C.entry_encode(record, ffi.new('struct entry', { index = real.index, term = 1, stamp_ms = real.now, kind = kind,
+    payload = core.slice(payload) }), 0)
+  return self:apply(core.buffer_text(record)), #payload
+end
+
+function shadow:call(name, ...) self:entry(C.ENTRY_COMMAND, machine.pack('s.' .. name) .. machine.pack { n = select('#', ...), ... }) end
+
+-- Lets time pass, with the entries DUE that the real machine's leader makes.
+function shadow:pass(ms)
+  local real, ends = self.real, self.real.now + ms
+  while (real.own:next_due() or math.huge) <= ends do
+    real.now = math.max(real.now + 1, real.own:next_due())
+    self:entry(C.ENTRY_DUE, '')
+  end
+  real.now = math.max(real.now, ends)
+  self:entry(C.ENTRY_NOOP, '')
+end
+
+local LAMP = [[
+local s = { name = 'lamp', version = 1, state = { rows = 'map', spare = 'map' }, commands = {}, timers = {} }
+function s.commands.arm(ctx, key, ms) ctx.db.rows:put(key, ctx.after(ms, 'ring', key)) end
+function s.commands.stop(ctx, key) return ctx.cancel(ctx.db.rows:get(key)) end
+function s.commands.spare(ctx) ctx.db.spare:put('a', 1) end
+function s.commands.say(ctx, text) return ctx.fail('NO', text, { text }) end
+function s.timers.ring(ctx, key) ctx.db.rows:del(key) end
+]]
+
+local function lamp(more)
+  local real = machine.new { s = LAMP .. 'return s' }
+  real:call('s.arm', 'old', 1e6)
+  return begin(real, LAMP .. 's.version = 2\n' .. more .. '\nreturn s')
+end
+
+describe('the timers that migrate arms', function()
+  it('take no id from a real timer, and keep their own', function()
+    local both = lamp [[
+      s.state.own = 'map'
+      function s.migrate(ctx) ctx.db.own:put('timer', ctx.after(1000, 'ring', 'nobody')) end
+      local stop = s.commands.stop
+      function s.commands.stop(ctx, key) assert(ctx.cancel(ctx.db.own:get 'timer')) return stop(ctx, key) end]]
+    for i = 1, 5 do both:call('arm', 'key ' .. i, 100 * i) end
+    both:call('stop', 'key 2')
+    both:pass(2000)
+    assert.same({}, both.found)
+  end)
+
+  it('go on arming themselves, also in an entry with real timers', function()
+    local both = lamp [[
+      s.state.own = 'map'
+      function s.migrate(ctx) ctx.after(100, 'tick') end
+      function s.timers.tick(ctx) ctx.db.own:add('ticks', 1) ctx.after(100, 'tick') end
+      s.queries = { ticks = function(ctx) return ctx.db.own:get 'ticks' end }]]
+    for i = 1, 3 do both:call('arm', 'key ' .. i, 150 * i) end
+    both:pass(1000)
+    assert.same({}, both.found)
+    assert.equal(10, (both.other:query 's.ticks'))
+  end)
+
+  it('differ by what they do to shared rows', function()
+    local both = lamp "function s.migrate(ctx) ctx.after(100, 'ring', 'old') end"
+    both:pass(1000)
+    assert.same({ 's.ring: row' }, both.found)
+  end)
+end)
+
+describe('a shadow', function()
+  it('reports a timer of a new function that a command arms', function()
+    local both = lamp "function s.timers.tick() end function s.commands.stop(ctx) ctx.after(5, 'tick') return false end"
+    both:call('stop', 'none')
+    both:pass(100)
+    assert.same({ 's.stop: timer' }, both.found)
+  end)
+
+  it('gives a timer that is due at once the real id, though only the new version has rows with a ttl', function()
+    local both = lamp "s.state.own = 'map' function s.migrate(ctx) ctx.db.own:put('a', 1, { ttl = 1000 }) end"
+    both:call('arm', 'now', 0)
+    both:pass(2000)
+    assert.same({}, both.found)
+  end)
+
+  it('goes on when the real code writes to a map that the new version does not name', function()
+    local both = lamp 's.state.spare = nil function s.commands.spare() return 1 end'
+    both:call 'spare'
+    both:call('arm', 'a', 5)
+    both:pass(100)
+    assert.same({ 's.spare: answer' }, both.found)
+  end)
+
+  it('sees a difference in texts that are made of places, names of variables and any bytes', function()
+    local parts = { ' ', ':', '(', '\n', '\0', '\255', '.lua', 'a', '12', ': ', 'attempt to ', "local '", "'", 'a.lua:1' }
+    local both = lamp [[function s.commands.say(ctx, text) return ctx.fail('NO', '!' .. text, { '!' .. text }) end]]
+    math.randomseed(1)
+    for _ = 1, seeds.some(2000) do
+      local text = {}
+      for i = 1, math.random(0, 8) do text[i] = parts[math.random(#parts)] end
+      both.found = {}
+      both:call('say', '? ' .. table.concat(text))
+      assert.same({ 's.say: answer' }, both.found)
+    end
+  end)
+
+  it('finds nothing in versions that are only rewritten, under random calls', function()
+    local file = assert(io.open 'spec/live/shadow/shop.lua')
+    local shop = file:read '*a'
+    file:close()
+    local function draw(both)
+      local who, item, id = 'user ' .. math.random(3), 'item ' .. math.random(3), math.random(30)
+      local calls = { { 'restock', item, 9 }, { 'deposit', who, 60 }, { 'place', who, item, 2 }, { 'pay', id }, { 'cancel', id },
+        { 'bill', who }, { 'register', who, item }, { 'hold', item, who }, { 'note', who, 'no' } }
+      both:call(unpack(calls[math.random(#calls)]))
+    end
+    for number, edit in ipairs(changes.rewritten) do
+      local text = shop:gsub('version = 1', 'version = 2')
+      for i = 1, #edit, 2 do
+        local from, to = text:find(edit[i], 1, true)
+        text = text:sub(1, from - 1) .. edit[i + 1] .. text:sub(to + 1)
+      end
+      math.randomseed(number)
+      local real = machine.new { s = shop }
+      for _, call in ipairs { { 's.restock', 'item 1', 9 }, { 's.place', 'user 1', 'item 1', 1 }, { 's.hold', 'item 1', 'user 1' } } do
+        real:call(unpack(call))
+      end
+      local both = begin(real, text)
+      for _ = 1, 300 do
+        draw(both)
+        if math.random(3) == 1 then both:pass(math.random(20)) else real.now = real.now + math.random(0, 3) end
+      end
+      assert.same({}, both.found, edit[2])
+    end
+  end)
+end)
