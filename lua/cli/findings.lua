@@ -6,13 +6,13 @@ local findings = {}
 
 local ROWS_TOLD = 20 -- of each map, as text
 
-local function json(value) return wire.pack_json(wire.pack(value)) end
+local json = log.json
 local function unpacked(bytes) return (select(2, wire.unpack(wire.rough(bytes)))) end
 
 --- Returns the code of a side's error; nil: it has not failed.
 function findings.code(side) return side and side.failed and unpacked(side.value).code or nil end
 
-local absent = { row = 'no row', timer = 'no such timer', events = 'no events', failure = 'no failure' }
+local absent = { row = 'no row', timer = 'no such timer', events = 'no events', failure = 'no failure', code = 'no code' }
 
 local function side_text(finding, side)
   if not side then return absent[finding.what] end
@@ -26,6 +26,7 @@ end
 
 local function heading(finding)
   if finding.what == 'id' then return 'the last ctx.id of ' .. finding.mount end
+  if finding.what == 'code' then return 'the code of ' .. finding.mount end
   if finding.what ~= 'row' then return finding.what end
   return ('row %s %s%s'):format(finding.map, log.cut(wire.pack_json(finding.key)),
     finding.since and (', since entry %.0f'):format(finding.since) or '')
@@ -44,13 +45,13 @@ end
 local function side_json(finding, side)
   if not side then return 'null' end
   local when = side.at and (',"%s":%.0f'):format(finding.what == 'timer' and 'at' or 'expires', side.at) or ''
-  return ('{"%s":%s%s}'):format(side.failed and 'error' or 'value', wire.pack_json(side.value), when)
+  return ('{"%s":%s%s}'):format(side.failed and 'error' or 'value', log.packed_json(side.value), when)
 end
 
 --- Returns a finding as a JSON object, with whole values. `other` names the field of the other machine's side.
 function findings.json(finding, other)
   return ('{"differs":"%s"%s%s%s,"was":%s,"%s":%s}'):format(finding.what,
-    finding.map and (',"map":%s,"key":%s'):format(json(finding.map), wire.pack_json(finding.key)) or '',
+    finding.map and (',"map":%s,"key":%s'):format(json(finding.map), log.packed_json(finding.key)) or '',
     finding.mount and ',"mount":' .. json(finding.mount) or '', finding.since and (',"since":%.0f'):format(finding.since) or '',
     side_json(finding, finding.was), other, side_json(finding, finding.with))
 end

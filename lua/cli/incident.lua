@@ -163,7 +163,7 @@ function incident.run(options, rest, cli)
     cli.stop(1, tostring(told))
   end
   local facts = facts_of(told, asked, path, directory)
-  if options.json then io.stdout:write(wire.pack_json(wire.pack(facts)), '\n') else print_text(facts, cli) end
+  if options.json then io.stdout:write(escape.json(wire.pack_json(wire.pack(facts))), '\n') else print_text(facts, cli) end
   return 0
 end
 

@@ -1,5 +1,5 @@
 -- cli/log.lua: reads a node's log.
-local node, wire = require 'tidelock.node', require 'tidelock.wire'
+local escape, node, wire = require 'internal.escape', require 'tidelock.node', require 'tidelock.wire'
 
 local log = {}
 
@@ -26,6 +26,13 @@ end
 
 function log.cut(text) return #text > 160 and text:sub(1, 157) .. '...' or text end
 
+--- Returns a text as the part of a line: short, and without control characters.
+function log.line(text) return escape.line(log.cut(text)) end
+
+--- Returns the JSON of a packed value, or of a Lua value, without control characters.
+function log.packed_json(packed) return escape.json(wire.pack_json(packed)) end
+function log.json(value) return log.packed_json(wire.pack(value)) end
+
 -- Reads all files once, and prints the entries if `what` is 'cat'. -> { wrong: a sentence, before: the last entry before damage in the
 -- log, torn: the place of a last write that is not whole, lines: of the report }
 local function walk(dir, what, options)
@@ -34,10 +41,10 @@ local function walk(dir, what, options)
     records, ends = records + 1, index
     if what == 'cat' and options.json then
       io.stdout:write(('{"index":%.0f,"term":%.0f,"stamp":%.0f,"kind":"%s","file":"%s","offset":%.0f,"payload":%s}\n')
-        :format(index, term, stamp, kind, file, offset, wire.pack_json(wire.pack(log.describe(kind, payload)))))
+        :format(index, term, stamp, kind, file, offset, log.json(log.describe(kind, payload))))
     elseif what == 'cat' then
       io.stdout:write(('%6.0f  term %-3.0f %-13.0f %-13s %s\n'):format(index, term, stamp, kind,
-        log.cut(log.describe(kind, payload))))
+        log.line(log.describe(kind, payload))))
     end
     return true
   end
@@ -127,7 +134,7 @@ local function tell_wrong(found, dir, cli)
 end
 
 local command = {
-  describe = log.describe, cut = log.cut,
+  describe = log.describe, cut = log.cut, line = log.line, json = log.json, packed_json = log.packed_json,
   summary = "look into a node's log",
   usage = [[
 tidelock log cat DIR       its entries, one a line, and the snapshots beside it
@@ -142,8 +149,8 @@ tidelock log replay [DIR] --without INDEX
 
   --with [MOUNT=]FILE      replay: applies the entries with this code in place of the mount's, too, and prints the commands whose
                            answers differ, then the rows and timers that differ in the end; exit 1 if any answers differ
-  --without INDEX          replay: applies the later entries without this command or batch, too, and prints the answers, rows and timers
-                           that differ; exit 1 if there are any, 5 if the past does not reach that far
+  --without INDEX          replay: applies the later entries without this command or batch, too, and prints the answers, rows, timers
+                           and code that differ; exit 1 if there are any, 5 if the past does not reach that far
   --to H:P,...             with --without: nodes to ask (or TIDELOCK_TO; default 127.0.0.1:7301..7303)
   --json                   cat, replay: print entries and answers whole, one JSON object a line]],
   options = { json = 'flag', with = 'value', without = 'value', to = 'value' },

@@ -137,13 +137,13 @@ end
 -- --- the command ---
 
 local function print_json(head, before, run, sums, note, ok)
-  local function json(value) return wire.pack_json(wire.pack(value)) end
+  local json = log.json
   local out = json { ok = ok, backup = { index = head.index, rows = head.rows, bytes = head.bytes }, error = run.error,
     failed_in = run.failed_in, entries = run.entries, ms = run.ms, longest_ms = run.longest_ms, rows_before = before.rows,
     rows_after = run.after and run.after.rows, invariant_before = run.invariant_before, invariant_after = run.invariant_after,
     rows_failed = run.rows_failed, simulated = sums or false, note = note }
-  local row = run.row and (',"row":{"map":%s,"key":%s,"value":%s%s}'):format(json(run.row.map), wire.pack_json(run.row.key),
-    wire.pack_json(run.row.value), run.row.error and ',"error":' .. json(run.row.error) or '')
+  local row = run.row and (',"row":{"map":%s,"key":%s,"value":%s%s}'):format(json(run.row.map), log.packed_json(run.row.key),
+    log.packed_json(run.row.value), run.row.error and ',"error":' .. json(run.row.error) or '')
   io.stdout:write(out:sub(1, -2), row or '', '}\n')
 end
 

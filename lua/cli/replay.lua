@@ -4,7 +4,7 @@
 -- never have been committed; this node cannot tell.
 local node, wire, machine, deploy, log = require 'tidelock.node', require 'tidelock.wire', require 'internal.native.machine',
   require 'internal.deploy', require 'cli.log'
-local findings, pair = require 'cli.findings', require 'internal.native.pair'
+local escape, findings, pair = require 'internal.escape', require 'cli.findings', require 'internal.native.pair'
 
 local replay = {}
 
@@ -58,14 +58,14 @@ end
 local function show(options, index, kind, payload, ok, answer, other_ok, other_answer)
   local what = log.describe(kind, payload)
   if options.json then
-    local with = other_answer and (',"with":%s,"with_ok":%s'):format(wire.pack_json(other_answer), tostring(other_ok)) or ''
-    io.stdout:write(('{"index":%.0f,"kind":"%s","what":%s,"ok":%s,"answer":%s%s}\n'):format(index, kind, wire.pack_json(wire.pack(what)),
-      tostring(ok == nil and 'null' or ok), answer and wire.pack_json(answer) or 'null', with))
+    local with = other_answer and (',"with":%s,"with_ok":%s'):format(log.packed_json(other_answer), tostring(other_ok)) or ''
+    io.stdout:write(('{"index":%.0f,"kind":"%s","what":%s,"ok":%s,"answer":%s%s}\n'):format(index, kind, log.json(what),
+      tostring(ok == nil and 'null' or ok), answer and log.packed_json(answer) or 'null', with))
   elseif other_answer then
-    io.stdout:write(('%6.0f  %s\n        was  %s\n        with %s\n'):format(index, log.cut(what), log.cut(shown(ok, answer)),
-      log.cut(shown(other_ok, other_answer))))
+    io.stdout:write(('%6.0f  %s\n        was  %s\n        with %s\n'):format(index, log.line(what), log.line(shown(ok, answer)),
+      log.line(shown(other_ok, other_answer))))
   else
-    io.stdout:write(('%6.0f  %-8s %s%s\n'):format(index, kind, log.cut(what), ok ~= nil and '  -> ' .. log.cut(shown(ok, answer)) or ''))
+    io.stdout:write(('%6.0f  %-8s %s%s\n'):format(index, kind, log.line(what), ok ~= nil and '  -> ' .. log.line(shown(ok, answer)) or ''))
   end
 end
 
@@ -79,12 +79,13 @@ local function show_decision(options, m, index)
   if d and d.index == index and not options.json then
     local changes = {}
     for i, c in ipairs(d.changes) do changes[i] = c[1] .. ' ' .. ('%.0f'):format(c[2]) .. (c[3] > 0 and (' with %.0f'):format(c[3]) or '') end
-    io.stdout:write(('        decided by %s%s: %s: %s\n'):format(d.by, d.force and ' (forced)' or '', table.concat(changes, ', '), d.why))
+    io.stdout:write(('        decided by %s%s: %s: %s\n'):format(d.by, d.force and ' (forced)' or '', table.concat(changes, ', '),
+      escape.line(d.why)))
   elseif d and d.index == index then
-    io.stdout:write(('{"index":%.0f,"decision":%s}\n'):format(index, wire.pack_json(wire.pack(d))))
+    io.stdout:write(('{"index":%.0f,"decision":%s}\n'):format(index, log.json(d)))
   end
   if told.alarm and told.alarm ~= alarm and not options.json then
-    io.stdout:write(('        the policy %s failed: %s\n'):format(told.policy, told.alarm))
+    io.stdout:write(('        the policy %s failed: %s\n'):format(told.policy, escape.line(told.alarm)))
   end
   alarm = told.alarm
 end

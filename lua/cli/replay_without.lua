@@ -1,7 +1,6 @@
 -- cli/replay_without.lua: `log replay --without INDEX`: says what would differ if one command had never come.
 local call, findings, log = require 'cli.call', require 'cli.findings', require 'cli.log'
-local escape, machine, pair, past = require 'internal.escape', require 'internal.native.machine', require 'internal.native.pair',
-  require 'internal.past'
+local machine, pair, past = require 'internal.native.machine', require 'internal.native.pair', require 'internal.past'
 local wire = require 'tidelock.wire'
 
 local without = {}
@@ -22,10 +21,10 @@ end
 local function show(options, difference)
   local what, finding = log.describe(difference.kind, difference.payload), difference.findings[1]
   if options.json then
-    io.stdout:write(('{"index":%.0f,"kind":"%s","what":%s,%s\n'):format(difference.index, difference.kind, wire.pack_json(wire.pack(what)),
+    io.stdout:write(('{"index":%.0f,"kind":"%s","what":%s,%s\n'):format(difference.index, difference.kind, log.json(what),
       findings.json(finding, 'without'):sub(2)))
   else
-    io.stdout:write(('%6.0f  %s\n'):format(difference.index, escape.line(log.cut(what))), findings.text(finding, '        ', 'without', true))
+    io.stdout:write(('%6.0f  %s\n'):format(difference.index, log.line(what)), findings.text(finding, '        ', 'without', true))
   end
 end
 
@@ -55,6 +54,22 @@ local function apply(both, source, must, last, options, cli)
   return changed
 end
 
+local function mounts_of(m) return select(2, wire.unpack(m:info())).mounts end
+local function code_side(code) return code and { value = wire.pack(('%s %.0f'):format(code.module, code.version)) } end
+
+-- Prints the mounts whose code differs in the end: a later deploy may fail in one state alone. -> how many
+local function print_code(both, options)
+  local was, with, mounts = mounts_of(both.real), mounts_of(both.other), {}
+  for mount, code in pairs(was) do mounts[#mounts + 1] = code.hash ~= (with[mount] or {}).hash and mount or nil end
+  for mount in pairs(with) do mounts[#mounts + 1] = not was[mount] and mount or nil end
+  table.sort(mounts)
+  for _, mount in ipairs(mounts) do
+    local finding = { what = 'code', mount = mount, was = code_side(was[mount]), with = code_side(with[mount]) }
+    io.stdout:write(options.json and findings.json(finding, 'without') .. '\n' or findings.text(finding, '', 'without'))
+  end
+  return #mounts
+end
+
 -- dir: a node's directory; nil: ask the cluster
 function without.run(options, dir, cli)
   local index = cli.number(options, 'without', 1, 2 ^ 53)
@@ -71,14 +86,16 @@ function without.run(options, dir, cli)
   if not options.json then cli.say(('without entry %.0f: '):format(index), log.cut(log.describe(kind, payload))) end
   local both = begin(source, must, index)
   local changed = apply(both, source, must, reach.last, options, cli)
+  local mounts = print_code(both, options)
   local rows, timers = findings.print_states(both, options.json, 'without', cli)
   local counts = both:counts()
   if counts.left_out > 1 then cli.say('note: its client sent it ', cli.count(counts.left_out, 'time'), ' in a session; all are left out') end
-  cli.say(('%.0f of %.0f later commands would have had another answer; after entry %.0f, %s and %s would differ'):format(changed,
-    counts.commands, both:applied(), cli.count(rows, 'row'), cli.count(timers, 'timer')))
+  cli.say(('%.0f of %.0f later commands would have had another answer; after entry %.0f, %s%s and %s would differ'):format(changed,
+    counts.commands, both:applied(), mounts > 0 and ('the code of %s, '):format(cli.count(mounts, 'mount')) or '', cli.count(rows, 'row'),
+    cli.count(timers, 'timer')))
   both:close()
   source:close()
-  return changed + rows + timers > 0 and 1 or 0
+  return changed + mounts + rows + timers > 0 and 1 or 0
 end
 
 return without

@@ -50,6 +50,7 @@ end
 -- Says that the comparison begins. From here on, Ctrl-C ends the shadow with its report.
 local function announce(run, in_force)
   local own, built = run.pair:own_maps(), run.built
+  run.first, run.missed = run.pair:applied(), -run.pair:counts().alone -- what came before does not count
   sys.on_interrupt()
   say(run, ('%s: version %.0f runs beside version %.0f after entry %.0f; Ctrl-C ends it with its report'):format(built.mount,
     built.shape.version, in_force.version, run.pair:applied()))
@@ -182,7 +183,10 @@ local function follow(run)
     if step(run) and run.pair:applied() < goal then sys.sleep(POLL_S) end
   end
   if run.ended then return end
-  if knows then finish(run, ended) else finish(run, ended, 'no leader answered in the end: later entries may be missing', 3) end
+  run.committed = goal -- later entries came after the end
+  if not run.hash then finish(run, ended, 'nothing was compared: a deploy was in progress all the time; try again after it', 3)
+  elseif knows then finish(run, ended)
+  else finish(run, ended, 'no leader answered in the end: later entries may be missing', 3) end
 end
 
 -- --- the command ---
@@ -197,14 +201,14 @@ local function conclude(run, options)
     if not told.calls[built.mount .. '.' .. name] then uncalled[#uncalled + 1] = built.mount .. '.' .. name end
   end
   if uncalled[1] then told:note('not called meanwhile, unless in a batch or by a service: ' .. names_text(uncalled)) end
-  if facts.missed > 0 and run.ended ~= 'deploy' then
-    told:note(('%s entries in between were not compared: of a deploy, or dropped by the nodes first'):format(cli.thousands(facts.missed)))
+  if facts.missed > 0 then
+    told:note(report.not_compared(facts.missed, cli) .. ' in between: a deploy was in progress, or the nodes had dropped entries')
   end
-  if facts.behind > 0 then told:note(('the last %s entries were not compared: the shadow was behind'):format(cli.thousands(facts.behind))) end
+  if facts.behind > 0 then told:note(report.not_compared(facts.behind, cli) .. ' in the end: the shadow was behind (see --eager)') end
   if run.terminal then io.stderr:write '\r\27[K' end
   if options.json then told:print_json(facts) else told:print(facts, cli) end
   both:close()
-  return told.differences + told.consequences > 0 and 1 or run.exit or 0
+  return told.differences + told.consequences > 0 and 1 or run.exit or facts.missed + facts.behind > 0 and 3 or 0
 end
 
 --- Runs the shadow, and prints its report.

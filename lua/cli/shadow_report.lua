@@ -8,7 +8,7 @@ local GROUPS_MAX, EXAMPLES, BATCH_NAMES = 200, 2, 4
 -- A mean cost is told if it changes by this factor and by so many units: nearly every edit changes it a little.
 local COST_FACTOR, COST_UNITS = 1.5, 100
 
-local function json(value) return wire.pack_json(wire.pack(value)) end
+local json = log.json
 
 function report.new()
   return setmetatable({ groups = {}, by_key = {}, differences = 0, consequences = 0, ungrouped = 0, notes = {} }, report)
@@ -95,7 +95,7 @@ end
 
 local function example_text(difference)
   local lines = { ('  %s %.0f: %s\n'):format(difference.own and 'after entry' or 'entry', difference.index,
-    escape.line(log.cut(describe(difference)))) }
+    log.line(describe(difference))) }
   for _, finding in ipairs(difference.findings) do lines[#lines + 1] = findings.text(finding, '    ', 'with') end
   if difference.more > 0 then lines[#lines + 1] = ('    and %.0f more\n'):format(difference.more) end
   return table.concat(lines)
@@ -120,8 +120,11 @@ local function print_costs(self, cli)
   end
 end
 
+--- Says '3 entries were not compared'.
+function report.not_compared(count, cli) return cli.thousands(count) .. (count == 1 and ' entry was' or ' entries were') .. ' not compared' end
+
 --- Prints the report as text.
----@param facts table first, last (indexes), commands, behind (entries that were committed, and not compared), ended
+---@param facts table first, last (indexes), commands, missed and behind (entries that were not compared: in between, in the end), ended
 function report:print(facts, cli)
   for _, group in ipairs(self.groups) do if group.how then print_group(self, group, cli) end end
   if self.consequences > 0 then
@@ -133,8 +136,10 @@ function report:print(facts, cli)
   for _, text in ipairs(self.notes) do io.stdout:write('note: ', escape.line(text), '\n') end
   local found = self.differences + self.consequences == 0 and 'nothing differs' or cli.count(self.differences, 'difference')
     .. (self.consequences > 0 and (' and %s after them'):format(cli.thousands(self.consequences)) or '')
-  io.stdout:write(('%s in %s command%s, up to entry %.0f; the cluster was not changed\n'):format(found, cli.thousands(facts.commands),
-    facts.commands == 1 and '' or 's', facts.last))
+  local unseen = facts.missed + facts.behind
+  local but = facts.ended == 'failed' and ', but then the shadow failed' or unseen > 0 and ', but ' .. report.not_compared(unseen, cli) or ''
+  io.stdout:write(('%s in %s command%s, up to entry %.0f%s; the cluster was not changed\n'):format(found, cli.thousands(facts.commands),
+    facts.commands == 1 and '' or 's', facts.last, but))
 end
 
 local function list_json(list, of)

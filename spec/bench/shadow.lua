@@ -23,7 +23,7 @@ local function end_shadow()
   sys.kill(pid, 'INT')
   local exit = sys.wait(pid, true)
   pid = nil
-  return exit == 0 and json.decode(said():match '\n({.*})\n$') or error(said(), 0)
+  return (exit == 0 or exit == 3) and json.decode(said():match '\n({.*})\n$') or error(said(), 0)
 end
 
 local ok, why = pcall(function()

@@ -8,6 +8,7 @@ function lamp.commands.arm(ctx, ms) ctx.db.rows:put('timer', ctx.after(ms, 'ring
 function lamp.commands.stop(ctx) return ctx.cancel(ctx.db.rows:get 'timer') end
 function lamp.commands.rang(ctx) return ctx.db.rows:get 'rang' or false end
 function lamp.commands.add(ctx, key) return ctx.db.rows:add(key, STEP) end
+function lamp.commands.no(ctx, text) return ctx.fail('NO', text .. STEP) end
 function lamp.commands.draw(ctx) return { ctx.random(1e9), ctx.now, ctx.index } end
 function lamp.timers.ring(ctx) ctx.db.rows:put('rang', true) end
 return lamp]]
@@ -59,6 +60,33 @@ describe('log replay', function()
     p:says('call lamp.rang', 0, 'false')
     p:says('log replay --without ' .. stop, 1, 'lamp.rang []\n        was     false\n        without true', '1 of ', 'row lamp.rows "rang"')
   end)
+
+  it('names the code that would be in force, if a later deploy needed the command', function()
+    begin(1)
+    local needed = index_of 'lamp.rang'
+    p:says('call kv.set a 1', 0)
+    local last = index_of 'kv.del a'
+    p:says('deploy kv=' .. p:write('next.lua', [[return { name = 'kv', version = 9, state = { rows = 'map' }, commands = { a = function() end },
+      migrate = function(ctx) assert(not ctx.db.rows:get 'a') ctx.db.rows:del 'a' end }]]), 0)
+    p:says('log replay --without ' .. needed, 0)
+    p:says('log replay --without ' .. last, 1, 'the code of kv\n  was     "kv 9"\n  without "kv 3"')
+    p:says('log replay --json --without ' .. last, 1, '{"differs":"code","mount":"kv","was":{"value":"kv 9"},"without":{"value":"kv 3"}}')
+  end)
+
+  it("shows no control character of a client's text", function()
+    begin(1)
+    local text = [["$(printf '\033[2J\302\233')"]]
+    local added = index_of('lamp.add ' .. text)
+    p:says('call lamp.no ' .. text, 1)
+    index_of('lamp.add ' .. text)
+    p:stop(1)
+    for _, words in ipairs { 'cat DIR', 'replay DIR', 'replay DIR --with ' .. lamp(2, 5), 'replay DIR --without ' .. added } do
+      for _, json in ipairs { '', ' --json' } do
+        local _, said = p:run('log ' .. words:gsub('DIR', p:path 'n1') .. json)
+        assert.truthy(said:find('[2J', 1, true) and not said:find '[\27\155]', words .. json)
+      end
+    end
+  end)
 end)
 
 describe('deploy --shadow', function()
@@ -97,6 +125,18 @@ describe('deploy --shadow', function()
     ends(1, 'lamp.add: another answer, 3 of 3 calls', 'was  2\n      with 6', 'begins anew', '3 differences in 3 commands', 'lamp.arm')
     p:says('code', 0, 'lamp')
     p:says('call lamp.add a', 0, '4')
+  end)
+
+  it('does not pass a version if it could not compare all commands', function()
+    begin(1)
+    shadow(lamp(2))
+    p:background('deploy kv=' .. p:write('endless.lua', [[return { name = 'kv', version = 9, state = { rows = 'map' },
+      commands = { a = function() end }, migrate = function(ctx) ctx.db.rows:add('steps', 1) return 'more' end }]]), 'deploy')
+    p:wait('the migration', function() return select(2, p:run 'status --json'):find '"steps":' end)
+    p:says('call lamp.add a', 0)
+    interrupt()
+    ends(3, 'nothing differs in 0 commands', ', but 1 entry was not compared')
+    p:says(('deploy %s --shadow 10ms --eager'):format(lamp(2)), 3, 'nothing was compared')
   end)
 
   it('lists apart what follows from a difference in migrated rows, and ends at a real deploy', function()

@@ -385,7 +385,7 @@ static enum pair_stop apply_entry(struct pair *pair, const struct entry *entry, 
     if (pair->shadow && brings_code && (real->catalog_version != catalog_version || is_deploying(real)))
         pair_side_watch(&pair->sides[OTHER], NULL);
     if (pair->sides[OTHER].machine == NULL) {
-        pair->counts.alone++;
+        pair->counts.alone += entry->kind == ENTRY_DUE || (is_request(entry) && !was_busy(&pair->sides[REAL]));
         return PAIR_MORE;
     }
     if (pair->shadow)

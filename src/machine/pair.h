@@ -97,7 +97,7 @@ struct pair_counts {
     uint64_t commands;  /* and batches, whose answers were compared */
     uint64_t left_out;  /* entries */
     uint64_t own_steps; /* of the other machine */
-    uint64_t alone;     /* entries that the real machine applied without the other */
+    uint64_t alone;     /* commands, batches and entries DUE that the real machine ran without the other */
 };
 
 struct pair_counts pair_counts(const struct pair *pair);
