@@ -28,15 +28,9 @@ bool pair_next_key(struct slice *list, struct slice *key)
 
 bool pair_read_deadline(struct slice key, struct deadline *due)
 {
-    struct key_reader reader = {.rest = row_key(key)};
-    struct key_element parts[3];
     if (row_number(key) != HOST_DUE)
         return false;
-    for (size_t i = 0; i < 3; i++)
-        CHECK(key_read(&reader, &parts[i]) == STATUS_OK && parts[i].type == KEY_NUMBER);
-    *due = (struct deadline){.kind = (enum deadline_kind)parts[0].number,
-                             .deadline_ms = (uint64_t)parts[1].number,
-                             .id = (uint64_t)parts[2].number};
+    deadline_read_key(key, due);
     return true;
 }
 

@@ -41,7 +41,7 @@ static void due_bounds(struct buffer *lo, struct buffer *hi, enum deadline_kind 
         key_after_prefix(hi);
 }
 
-static void read_key(struct slice key, struct deadline *due)
+void deadline_read_key(struct slice key, struct deadline *due)
 {
     struct key_reader reader = {.rest = slice_make(key.data + KEY_BEGIN, key.size - KEY_BEGIN)};
     struct key_element elements[3];
@@ -144,7 +144,7 @@ bool deadline_first(struct tree *tree, enum deadline_kind kind, struct deadline 
     struct tree_cursor *cursor = tree_cursor_open(tree, buffer_slice(&lo), buffer_slice(&hi), false);
     bool found = tree_cursor_next(cursor, &key, &value);
     if (found)
-        read_key(key, due);
+        deadline_read_key(key, due);
     tree_cursor_close(cursor);
     buffer_close(&lo);
     buffer_close(&hi);
@@ -202,7 +202,7 @@ void deadline_each(struct tree *tree, enum deadline_kind kind,
         struct deadline due;
         buffer_clear(&what);
         buffer_append(&what, value.data, value.size);
-        read_key(key, &due);
+        deadline_read_key(key, &due);
         each(context, &due, buffer_slice(&what));
     }
     tree_cursor_close(cursor);

@@ -49,6 +49,9 @@ void deadline_set(struct tree *tree, const struct deadline *due, struct slice wh
 bool deadline_get(const struct tree *tree, const struct deadline *due, struct slice *what);
 bool deadline_drop(struct tree *tree, const struct deadline *due);
 
+/* Reads the key of a row of the kind HOST_DUE. */
+void deadline_read_key(struct slice key, struct deadline *due);
+
 /* Gives the first deadline of a kind, or of all kinds. False: nothing waits. */
 bool deadline_first(struct tree *tree, enum deadline_kind kind, struct deadline *due);
 bool deadline_first_of_all(struct tree *tree, struct deadline *due);

@@ -153,15 +153,6 @@ function methods:note_skip(index, part)
   C.machine_skip_part(self.m, whole('index', index), whole('part', part or 0))
 end
 
--- Replaces the code of the bundle's mount, between two entries. -> true; or nil, the error map
-function methods:put_code(bundle)
-  local wrong = native.buffer()
-  if C.machine_put_code(self.m, native.slice(bundle), wrong) then return true end
-  return nil, native.text(wrong)
-end
-
-function methods:has(mount) return C.machine_has_code(self.m, native.slice(mount)) end
-
 -- --- reports ---
 
 function methods:status()
