@@ -204,7 +204,9 @@ local function conclude(run, options)
   if facts.missed > 0 then
     told:note(report.not_compared(facts.missed, cli) .. ' in between: a deploy was in progress, or the nodes had dropped entries')
   end
-  if facts.behind > 0 then told:note(report.not_compared(facts.behind, cli) .. ' in the end: the shadow was behind (see --eager)') end
+  if facts.behind > 0 and run.ended ~= 'failed' then
+    told:note(report.not_compared(facts.behind, cli) .. ' in the end: the shadow was behind (see --eager)')
+  end
   if run.terminal then io.stderr:write '\r\27[K' end
   if options.json then told:print_json(facts) else told:print(facts, cli) end
   both:close()
