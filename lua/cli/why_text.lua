@@ -1,5 +1,6 @@
 -- cli/why_text.lua: shows an entry that changed a row (internal/native/changes.lua), as text or as JSON.
 local wire, escape, past = require 'tidelock.wire', require 'internal.escape', require 'internal.past'
+local values_of = require 'internal.packed'.values
 
 local why_text = {}
 
@@ -10,15 +11,6 @@ local function json(packed) return packed and wire.pack_json(packed) or 'null' e
 local function value_of(packed)
   local ok, value = wire.unpack(packed or '')
   if ok then return value end
-end
-
--- Returns the values that follow each other in a payload, each still packed.
-local function values_of(payload)
-  for count = 3, 1, -1 do
-    local parts = wire.parts(string.char(0x90 + count) .. payload)
-    if parts then return parts end
-  end
-  return {}
 end
 
 -- Returns who sent an entry: the name of the token, the session, and the command's number in it.

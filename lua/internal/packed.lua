@@ -1,4 +1,6 @@
--- internal/packed.lua: builds MessagePack from packed parts.
+-- internal/packed.lua: builds MessagePack from packed parts, and splits it into them.
+local wire = require 'tidelock.wire'
+
 local packed = {}
 
 packed.NIL = '\192'
@@ -11,6 +13,17 @@ function packed.list(n, list)
   local out = { n < 16 and string.char(0x90 + n) or '\220' .. string.char(math.floor(n / 256), n % 256) }
   for i = 1, n do out[i + 1] = list[i] or packed.NIL end
   return table.concat(out)
+end
+
+--- Returns the values that follow each other in the payload of an entry, each still packed: at most three.
+---@param payload string
+---@return string[]
+function packed.values(payload)
+  for count = 3, 1, -1 do
+    local parts = wire.parts(string.char(0x90 + count) .. payload)
+    if parts then return parts end
+  end
+  return {}
 end
 
 return packed

@@ -2,7 +2,7 @@
 --
 -- The step of a request is { at, 'call' or 'deploy', HOW }. HOW is what tidelock/incident.lua takes, but that a call has its arguments and
 -- its answer packed, and a deploy has its bundle. The step of a migration's entry is { at, 'migrate', node, 1 [, 'last'] }.
-local wire, node = require 'tidelock.wire', require 'tidelock.node'
+local wire, node, values_of = require 'tidelock.wire', require 'tidelock.node', require 'internal.packed'.values
 
 local requests = {}
 
@@ -12,15 +12,6 @@ local SCAN_MS = 60      -- a node notices within this time that a request is ove
 local TRY_MS = 30       -- a request that failed gets at least this time
 
 local function value_of(packed) return (select(2, wire.unpack(packed))) end
-
--- Splits a payload into its values, at most three.
-local function split(payload)
-  for count = 3, 1, -1 do
-    local parts = wire.parts(string.char(0x90 + count) .. payload)
-    if parts then return parts end
-  end
-  return {}
-end
 
 local function add_ticket(how, packed)
   local ticket = packed and packed ~= '' and value_of(packed)
@@ -45,12 +36,12 @@ end
 local readers = {}
 
 function readers.command(payload)
-  local parts = split(payload)
+  local parts = values_of(payload)
   return 'call', add_ticket({ name = value_of(parts[1]), packed = parts[2] }, parts[3])
 end
 
 function readers.batch(payload)
-  local parts = split(payload)
+  local parts = values_of(payload)
   return 'call', add_ticket({ name = 'tidelock.batch', packed = parts[1] }, parts[2])
 end
 
