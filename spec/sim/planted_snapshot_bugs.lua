@@ -88,7 +88,8 @@ return {
     'a node without a state is offered the snapshot that its cluster was restored from', 'spec/sim/replica_restore_spec.lua' },
   { 'node_goes_on_in_a_removed_directory', 'a node goes on writing to files whose directory was removed', 'spec/live/disks_spec.lua' },
   { 'log_is_cut_before_a_leader_is_known',
-    'a node that ended, as the others contradict it, forgets why, and overthrows them at its next start', 'spec/sim/replica_restored_spec.lua' },
+    'a node that ended, as the others contradict it, forgets why, and overthrows them at its next start',
+    'spec/sim/replica_restored_spec.lua' },
   { 'snapshot_waits_for_a_lost_digest',
     'a node waits for ever for a digest from before the snapshots that the others started from', 'spec/sim/replica_snapshot_spec.lua' },
 }
