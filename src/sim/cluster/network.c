@@ -44,7 +44,7 @@ static struct world_wire *new_wire(struct replica_world *world, uint32_t from, u
 static void put(struct world_end *end, const struct slice *parts, size_t count)
 {
     size_t bytes = 0;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count && !end->gap; i++) {
         buffer_append(&end->stream, parts[i].data, parts[i].size);
         bytes += parts[i].size;
     }
@@ -410,6 +410,7 @@ static void break_wire(struct world_wire *wire)
 {
     struct replica_world *world = wire->world;
     for (size_t side = 0; side < 2; side++) {
+        wire->ends[side].gap |= wire->ends[side].stream.size > 0;
         buffer_clear(&wire->ends[side].stream);
         if (!wire->ends[side].closed)
             add(&wire->ends[side], WORLD_END, world->now + delay(world), 0);

@@ -53,6 +53,7 @@ struct world_wire {
         struct link *link; /* NULL: this side has closed, or is not there yet */
         bool closed;
         bool close_asked;
+        bool gap;             /* bytes on their way here were lost, so no later ones arrive */
         struct buffer stream; /* on the way to this side */
         struct buffer input;  /* arrived, not used yet */
         struct buffer held;   /* a frame that the next one overtakes */
