@@ -42,6 +42,7 @@ return { name = 'note', version = 1, state = { rows = 'map' },
   queries = { get = { args = 'key', run = function(ctx, key) return ctx.db.rows:get(key) end } } }
 ]])
 write('note2.lua', (read 'note.lua'):gsub('version = 1', 'version = 2'))
+write('note3.lua', (read 'note.lua'):gsub('version = 1', 'version = 3'))
 write('script.lua', "local c = require 'tidelock.client'.new('127.0.0.1:7301,127.0.0.1:7302,127.0.0.1:7303') "
   .. "assert(c:query('note.get', 'a') == 'red') assert(c:session():call('note.put', 'b', 'blue') == nil)")
 
@@ -54,6 +55,10 @@ local typed = {
   { 'query note.get a' },
   { "watch note --from 1 -- sh -c 'exit 9'", 9 },
   { 'run script.lua' },
+  { "repl -e 'row note.rows a'" },
+  { 'why note.rows a' },
+  { "at last -e 'row note.rows a'" },
+  { 'incident' },
   { 'bench note.put key{n} red --keys 9 --clients 2 --warmup 0 --seconds 1' },
   { 'members' },
   { 'members history' },
@@ -71,6 +76,7 @@ local typed = {
   { 'transfer FOLLOWER' },
   { 'snapshot' },
   { 'backup copy' },
+  { 'rehearse note=note3.lua --from copy --seeds 1..1' },
   { 'restore copy --data restored' },
   { 'rebuild 4' },
   { 'undeploy note --yes' },
@@ -84,6 +90,7 @@ local typed = {
   { 'sim note.lua --seeds 1..1' },
   { 'version' },
   { 'help' },
+  { 'lab --no-such-option', 2 }, -- serves until Ctrl-C
   { 'dev', 2 }, -- three nodes of its own, until Ctrl-C
 }
 
