@@ -6,7 +6,27 @@ methods.__index = methods
 
 local PIECE_BYTES, READY_MS = 1024 * 1024, 1000
 
-function past_node.new(client) return setmetatable({ client = client, inbox = native.inbox() }, methods) end
+-- True if the client's node has all that was acknowledged. One whose disk is full is ready, too: the leader answers for it.
+local function is_current(client)
+  local function attempt(name)
+    local how, err, value, index = client:attempt(name, wire.pack {}, { timeout_ms = READY_MS }, client.now() + READY_MS, { again = true })
+    if how == 'answered' and not err then return value, index end
+  end
+  local _, acknowledged = attempt 'tidelock.ready'
+  local list = acknowledged and attempt 'tidelock.past'
+  return list and select(2, wire.unpack(list)).last >= acknowledged
+end
+
+-- Reads from the first of the client's nodes that is up to date; if none is, from the first that answers.
+function past_node.new(client)
+  local nodes = #client.list
+  for _ = 1, nodes > 1 and nodes or 0 do
+    if is_current(client) then break end
+    client:close()
+    client.at = client.at % nodes + 1
+  end
+  return setmetatable({ client = client, inbox = native.inbox() }, methods)
+end
 
 function methods:close() self.ahead = nil end
 
