@@ -125,14 +125,14 @@ end
 
 local function print_text(facts, cli)
   local function say(format, ...) io.stdout:write(escape.line(format:format(...)), '\n') end
-  say('%.1f s from %s on; not earlier, for %s', facts.ms / 1000, require 'internal.incident.script'.date(facts.began), facts.limit)
+  say('%.1f s from %s on; not earlier, because %s', facts.ms / 1000, require 'internal.incident.script'.date(facts.began), facts.limit)
   local lines = facts.timeline
   for i, line in ipairs(lines) do
     if i <= LINES_MAX / 2 or i > #lines - LINES_MAX / 2 then say('%9.3f s  %s', line.at / 1000, line.what)
     elseif i == LINES_MAX / 2 + 1 then say('%11s  (%s more: the script has all)', '', cli.count(#lines - LINES_MAX, 'line')) end
   end
-  say('%s requests of the log, %s that failed; nodes sent %s messages, and wrote %s times; their clocks are matched within %d ms',
-    cli.thousands(facts.commands), cli.thousands(facts.failed), cli.thousands(facts.sums.sent), cli.thousands(facts.sums.writes),
+  say('%s of the log, %s that failed; nodes sent %s messages, and wrote %s times; their clocks are matched within %d ms',
+    cli.count(facts.commands, 'request'), cli.thousands(facts.failed), cli.thousands(facts.sums.sent), cli.thousands(facts.sums.writes),
     facts.clocks_ms)
   for _, node in ipairs(facts.silent) do say('node %d gave no record: %s', node.id, node.why) end
   for _, note in ipairs(facts.notes) do say('note: %s', note) end

@@ -13,6 +13,11 @@ function sim_script.once(script, quiet)
     nodes = script.nodes, html = script.html, quiet = quiet, trace = script.trace and not quiet, seconds = SECONDS }
   io.stdout:flush()
   if not kind then
+    local message, frames = result:match '^(.-)\nstack traceback:(.*)$'
+    if message and script.source:find("require 'tidelock.incident'", 1, true) then -- a list of steps: its line says all
+      local place = frames:match '\n%s*([^\n]*:%d+:) in main chunk'
+      return 1, place and not message:find(place, 1, true) and place .. ' ' .. message or message
+    end
     -- Remove frames of C functions: their addresses differ from run to run.
     return 1, (result:gsub("\n%s*%[C%]: [^\n]*", ''):gsub('\n%s*lua/internal/cluster/prelude%.lua:[^\n]*', '')
       :gsub('\nstack traceback:%s*$', '')) -- a syntax error has no frames

@@ -32,6 +32,17 @@ describe('an incident repeats', function()
     end)
   end
 
+  it('without taking the silence between two followers for a fault', function()
+    local said = seeds('quiet', 3, 4)
+    assert.falsy(said:find 'no message gets through', said)
+  end)
+
+  it('from a time without a leader on, and marks what it assumes', function()
+    local said = seeds('unled', 3, 3)
+    assert.truthy(said:find '\n0\tno node leads' and said:find '\tassumed: the election time%-out', said)
+    assert.falsy(said:find 'hands over' or said:find 'gives up', said)
+  end)
+
   it('with an election that a flood of refused commands has followed', function()
     local said = seeds('flood', 1, 1)
     assert.truthy(said:find 'has dropped its failed commands' and said:find '\nsame +leaders +%d, %d', said)
@@ -85,6 +96,7 @@ describe('a script that was edited', function()
       local status, said = play 'wrong.lua'
       assert.equal(1, status, said)
       assert.truthy(said:find(case[3], 1, true), said)
+      assert.falsy(said:find 'traceback', said)
     end
   end)
 end)

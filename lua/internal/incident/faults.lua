@@ -4,6 +4,7 @@
 -- a record of its present life only. For the time before, and for a node that does not answer, the others' records must do.
 --
 -- A step is { at, verb, ARGUMENT... }, a method of tidelock/incident.lua. A step that begins a fault has `ends`, the time of its end.
+-- A step of an election has `assumed` if no record has it, and the player needs it to get the recorded leader.
 local faults = {}
 
 local NEVER = math.huge
@@ -114,24 +115,38 @@ local function was_missed(records, leader, at)
   return false
 end
 
-local function add_elections(steps, records, ids, leaders, from)
-  local won, own = {}, {}
+-- Returns the time from which a leader is known not to have led: by its own record, or because it was gone.
+local function led_to(records, downs, leader)
+  local ends = NEVER
+  for _, event in ipairs(records[leader.node] and records[leader.node].events or {}) do
+    local is_later = event.number > leader.term or event.number == leader.term and event.role == 'follower'
+    if event.kind == 'role' and is_later and event.at > leader.at then ends = math.min(ends, event.at) end
+  end
+  for _, span in ipairs(downs[leader.node] or {}) do
+    if span.to > leader.at then ends = math.min(ends, math.max(span.from, leader.at)) end
+  end
+  return ends
+end
+
+local function add_elections(steps, records, ids, leaders, downs, from)
+  local won, own, election = {}, {}, select(2, next(records)).election
   for _, id in ipairs(ids) do if records[id] then add_own_elections(own, records[id], won) end end
   local first = { at = -NEVER }
   for i, leader in ipairs(leaders) do
     local cause, old = won[leader.term], leaders[i - 1] and leaders[i - 1].node
-    if leader.at <= from then first = leader
+    if leader.at <= from then first = led_to(records, downs, leader) > from - SLACK_MS and leader or { at = -NEVER }
     else
+      if old and led_to(records, downs, leaders[i - 1]) < leader.at - election then old = nil end -- nobody led, so nobody handed over
       local handed = old and old ~= leader.node and (cause and not cause[2] or not cause and not was_missed(records, old, leader.at))
       local at = math.max(from, cause and math.min(cause[1], leader.at - 0.001) or leader.at - 2)
-      if handed then steps[#steps + 1] = { at, 'transfer', old, leader.node, fault = true }
+      if handed then steps[#steps + 1] = { at, 'transfer', old, leader.node, fault = true, assumed = not cause }
       elseif cause and cause[2] then cause[1] = at
       else
-        steps[#steps + 1] = { at, 'time_out', leader.node }
+        steps[#steps + 1] = { at, 'time_out', leader.node, assumed = true }
         if old and old ~= leader.node then -- the winner has no record, and cannot have heard the old leader
-          local since = math.max(leaders[i - 1].at, at - select(2, next(records)).election - 5)
-          steps[#steps + 1] = { since, 'stall', old, leader.node, ends = leader.at, fault = true }
-          steps[#steps + 1] = { leader.at + 0.001, 'flow', old, leader.node }
+          local since = math.max(leaders[i - 1].at, at - election - 5)
+          steps[#steps + 1] = { since, 'stall', old, leader.node, ends = leader.at, fault = true, assumed = true }
+          steps[#steps + 1] = { leader.at + 0.001, 'flow', old, leader.node, assumed = true }
         end
       end
       steps[#steps + 1] = { leader.at, 'leads', leader.node }
@@ -158,24 +173,39 @@ local function down(records, id)
   return (lost or never) and { { from = lost or -NEVER, to = began } } or {}
 end
 
--- Returns until when one of two nodes led without a break from `at` on; `at` if neither did then.
-local function led_until(leaders, a, b, at)
+-- Returns until when one of two nodes led without a break from `at` on; `at` if neither did then. one_term: until the next election at most
+local function led_until(leaders, a, b, at, one_term)
   local leader
   for _, one in ipairs(leaders) do
-    if one.at > at then return (leader == a or leader == b) and one.at + 0.01 or at end
+    if one.at > at and leader ~= a and leader ~= b then return at end
+    if one.at > at and (one_term or one.node ~= a and one.node ~= b) then return one.at + 0.01 end
     leader = one.node
   end
   return (leader == a or leader == b) and NEVER or at
 end
 
--- Returns when `to` heard nothing of `from`, though that node sent. A node without a record is taken to have sent if one of the two led.
--- while_led: only as long as that one led
-local function unheard(records, leaders, from, to, while_led)
+-- Returns when any node that had a record at `at` next heard of `id`.
+local function next_heard(records, id, at)
+  local first = NEVER
+  for _, record in pairs(records) do
+    local heard = (record.id == id or record.began > at) and NEVER or at
+    for _, span in ipairs(heard == at and delays(record, 'unheard', id) or {}) do
+      if span.from <= at and span.to > at then heard = span.to end
+    end
+    first = math.min(first, heard)
+  end
+  return first
+end
+
+-- Returns when `to` heard nothing of `from`, though that node sent. A node without a record is taken to have sent while one of the two
+-- led, for followers send each other nothing. If it fell silent in that time, it stays so until any node hears of it; with one_term, only
+-- until the next election.
+local function unheard(records, leaders, from, to, one_term)
   local spans, began = {}, records[from] and records[from].began or NEVER
   for _, span in ipairs(delays(records[to], 'unheard', from)) do
-    local led = led_until(leaders, from, to, span.from)
-    if span.from < began and led > span.from then
-      spans[#spans + 1] = { from = span.from + 1, to = math.min(span.to, began, while_led and led or NEVER) }
+    local led = led_until(leaders, from, to, span.from, one_term)
+    if span.from < began and led > span.from + 3 * records[to].heartbeat then
+      spans[#spans + 1] = { from = span.from + 1, to = math.min(span.to, began, one_term and led or next_heard(records, from, led)) }
     end
     local since = math.max(span.from, began)
     local first = since + 1
@@ -230,7 +260,7 @@ local function add_disk(steps, record, from)
 end
 
 -- Makes the steps between two times. records: by id; ids: the nodes that are played; leaders: of faults.leaders. -> the steps, in no order;
--- the node that leads at `from`, nil if none has yet
+-- the node that leads at `from`, nil if none does
 function faults.steps(records, ids, leaders, from, to)
   local steps, downs, heartbeat = {}, {}, select(2, next(records)).heartbeat
   for _, id in ipairs(ids) do downs[id] = down(records, id) end
@@ -246,7 +276,7 @@ function faults.steps(records, ids, leaders, from, to)
       end
     end
   end
-  local first, kept = add_elections(steps, records, ids, leaders, from), {}
+  local first, kept = add_elections(steps, records, ids, leaders, downs, from), {}
   for _, step in ipairs(steps) do
     step[1] = math.max(step[1], from)
     if step[1] <= to then kept[#kept + 1] = step end

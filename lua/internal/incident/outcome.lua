@@ -49,14 +49,16 @@ local function compare_code(report, was, is)
   end
 end
 
+local function rows_text(count) return ('%d row%s'):format(count, count == 1 and '' or 's') end
+
 local function compare_rows(report, was, is)
   local rows, maps, before = 0, 0, report.differences
   for _, map in ipairs(names(was, is)) do
     local old, new = was[map] or { rows = 0 }, is[map] or { rows = 0 }
-    if old.rows ~= new.rows then add(report, 'DIFFERS', 'rows', '%s has %d; recorded: %d', map, new.rows, old.rows)
+    if old.rows ~= new.rows then add(report, 'DIFFERS', 'rows', '%s has %s; recorded: %d', map, rows_text(new.rows), old.rows)
     elseif old.hash ~= new.hash then
-      add(report, 'DIFFERS', 'rows', '%s has %d as recorded, with other keys or values (times and random numbers are others here)', map,
-        new.rows)
+      add(report, 'DIFFERS', 'rows', '%s has %s, as many as recorded, but other keys or values (times and random numbers are others here)', map,
+        rows_text(new.rows))
     else rows, maps = rows + old.rows, maps + 1 end
   end
   if maps > 0 or report.differences == before then
@@ -109,6 +111,7 @@ local function compare_requests(report, what, list)
     local found = by[verdict[1]] or {}
     if found[1] then add(report, verdict[2], what, '%d %s', #found, verdict[3]) end
     for i = 1, verdict[2] ~= 'same' and math.min(#found, EXAMPLES) or 0 do report[#report + 1] = example(found[i]) end
+    if verdict[2] ~= 'same' and #found > EXAMPLES then report[#report + 1] = ('%21sand %d more'):format('', #found - EXAMPLES) end
   end
 end
 

@@ -87,7 +87,8 @@ end
 
 local function call_text(how)
   local shown = copy(how)
-  shown.args = readable(how.packed)
+  local count = how.packed:match '^\220%z([%z\1-\15])' -- tidelock call gives a short list a long head
+  shown.args = readable(count and string.char(0x90 + count:byte()) .. how.packed:sub(4) or how.packed)
   if shown.args then shown.packed = nil end
   if how.packed_answer then shown.answer = readable(how.packed_answer) end
   shown.packed_answer = nil
@@ -110,7 +111,7 @@ local function step_text(step, out)
   if step[2] == 'deploy' then return deploy_text(step[3], out) end
   local values = {}
   for i = 3, #step do values[#values + 1] = literal(step[i]) end
-  return ('%s(%s)'):format(step[2], table.concat(values, ', '))
+  return ('%s(%s)%s'):format(step[2], table.concat(values, ', '), step.assumed and ' -- assumed' or '')
 end
 
 local function is_ordinary(step) return step and (step[2] == 'migrate' or step[2] == 'call' and not step[3].failed) end
@@ -187,13 +188,15 @@ function script.timeline(told)
   local lines, open = { { at = 0, what = told.leader and ('node %d leads'):format(told.leader) or 'no node leads' } }, {}
   for _, step in ipairs(told.steps) do
     local verb, what = step[2], words_of(step)
+    local mark = step.assumed and 'assumed: ' or ''
     if link_words[verb] then
-      if not open[verb] or step[1] - open[verb].at > LINKS_MS then
-        open[verb] = { at = step[1], what = link_words[verb] }
-        lines[#lines + 1] = open[verb]
+      local head = mark .. link_words[verb]
+      if not open[head] or step[1] - open[head].at > LINKS_MS then
+        open[head] = { at = step[1], what = head }
+        lines[#lines + 1] = open[head]
       end
-      open[verb].what = ('%s %d>%d'):format(open[verb].what, step[3], step[4])
-    elseif what and (what ~= lines[#lines].what or verb == 'leads') then lines[#lines + 1] = { at = step[1], what = what } end
+      open[head].what = ('%s %d>%d'):format(open[head].what, step[3], step[4])
+    elseif what and (mark .. what ~= lines[#lines].what or verb == 'leads') then lines[#lines + 1] = { at = step[1], what = mark .. what } end
   end
   return lines
 end

@@ -226,8 +226,9 @@ local function choose(given, told, convert)
   local from, limit = horizon(given.records)
   if given.to then to = math.min(to, time_of(given.to, source, convert)) end
   local wanted = given.from and time_of(given.from, source, convert)
-  if wanted and wanted > from then from, limit = wanted, 'no more was asked for' end
-  if from >= to then error(('nothing is left to play: the records begin %s ago, for %s'):format(seconds(-from), limit), 0) end
+  if wanted and wanted >= to then error(('--from is not before %s: give an earlier time'):format(given.to and '--until' or 'now'), 0) end
+  if wanted and wanted > from then from, limit = wanted, '--from says so' end
+  if from >= to then error(('nothing is left to play: the records begin %s ago, because %s'):format(seconds(-from), limit), 0) end
   local reach = must(source:reach())
   local function index_at(at) return source:index_at(math.floor(convert('at', 'stamp', at))) end
   local first, last = index_at(from), given.to and (given.to.index or index_at(to) or 0) or reach.last

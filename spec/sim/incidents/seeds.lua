@@ -6,7 +6,7 @@ local wire, sys, deploy = require 'tidelock.wire', require 'tidelock.sys', requi
 
 local HERE = arg[0]:match '^.*/'
 local old, new = assert(deploy.build(HERE .. 'tally.lua', nil, true)), assert(deploy.build(HERE .. 'tally_v2.lua', nil, true))
-local w, ids, clients, paused, sent
+local w, ids, clients, paused, sent, begins
 
 local function leader()
   local best, highest = nil, 0
@@ -94,6 +94,29 @@ function kinds.forgotten(id)
   end
 end
 
+-- A leader hands over, is a quiet follower for a while, and then loses its record.
+function kinds.quiet(id)
+  call(id, 'tidelock.transfer', { id % #ids + 1 }, 1000)
+  run(4000)
+  w:crash(id)
+  run(500)
+  assert(w:start(id))
+end
+
+-- The script begins long after the leader has lost its followers. One of them wins later, and loses its record.
+function kinds.unled(id)
+  for _, other in ipairs(ids) do if other ~= id then w:crash(other) end end
+  run(5000)
+  begins = w:now()
+  run(1000)
+  isolate(id, w.cut, true)
+  for _, other in ipairs(ids) do if other ~= id then assert(w:start(other)) end end
+  repeat run(500) until leader()
+  isolate(id, w.cut, false)
+  run(1000)
+  kinds.kill(leader())
+end
+
 -- All nodes start again, so the records begin without a leader.
 function kinds.outage()
   for _, id in ipairs(ids) do w:crash(id) end
@@ -169,7 +192,7 @@ local function record(seed, kind, path)
   end
   assert(sys.private_directory(directory))
   local told = story.make { records = records, ids = ids, source = source(), directory = directory,
-    from = seed % 2 == 0 and { index = 20 } or nil }
+    from = begins and { ago = w:now() - begins } or seed % 2 == 0 and { index = 20 } or nil }
   w:close()
   script.write(told, path, directory)
   for _, line in ipairs(script.timeline(told)) do print(line.at, line.what) end
