@@ -56,7 +56,7 @@ function show() {
   markSource(play)
   showControls()
   setText(byId('state'), sayCluster(view))
-  setText(byId('broken'), view.broken ? `A check failed: ${view.broken}` : '')
+  setText(byId('broken'), view.broken ? `A check failed: ${view.broken.replace(/entry \((\d+)\)$/, 'entry (index $1)')}` : '')
   byId('play').ariaBusy = play.pending.length > 0
 }
 

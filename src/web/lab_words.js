@@ -61,4 +61,4 @@ export const sayLine = text => text.replace(/^recv /, 'receives ').replace(/^com
   .replace(/^campaign in/, 'campaigns in').replace(/^leader of/, 'is the leader of')
   .replace(/^start term (\d+) log/, 'starts in term $1, last entry').replace(/entries (\d+)\.\.(\d+)/, (_, first, last) => entries(first, last))
   .replace(/^refused by/, 'is refused by').replace(/^time-out/, 'times out').replace(/^term is higher/, 'sees a higher term')
-  .replaceAll(' -> ', ' → ')
+  .replace(/: log is behind$/, ": the candidate's log is behind this node's").replaceAll(' -> ', ' → ')

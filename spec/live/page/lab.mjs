@@ -110,7 +110,7 @@ await step('08 refuses the rival after an entry of the own term', async () => {
   await click('#next')
   await titled("An entry of the leader's own term")
   await next(4)
-  assert.match(await text('#story'), /Node 2 receives RequestVote from 5 term 5: log is behind/)
+  assert.match(await text('#story'), /Node 2 receives RequestVote from 5 term 5: the candidate's log is behind/)
   assert.equal(await text('#broken'), '')
 })
 
