@@ -153,9 +153,13 @@ tidelock log replay [DIR] --without INDEX
                            and code that differ; exit 1 if there are any, 5 if the past does not reach that far
   --to H:P,...             with --without: nodes to ask (or TIDELOCK_TO; default 127.0.0.1:7301..7303)
   --json                   cat, replay: print entries and answers whole, one JSON object a line]],
-  options = { json = 'flag', with = 'value', without = 'value', to = 'value' },
+  options = { json = 'flag', with = 'many', without = 'many', to = 'value' },
   run = function(options, words, cli)
     local what, dir = words[1], words[2]
+    for _, name in ipairs { 'with', 'without' } do
+      if options[name] and options[name][2] then cli.stop(2, 'a replay tries one change: give --', name, ' once') end
+      options[name] = options[name] and options[name][1]
+    end
     if options.without and (what ~= 'replay' or words[3] or options.with or dir and options.to) or options.to and not options.without then
       cli.stop(2, 'log replay DIR --without INDEX, or log replay --without INDEX [--to H:P,...]; --with is a replay of its own')
     end

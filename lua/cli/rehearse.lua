@@ -193,6 +193,10 @@ function command.run(options, words, cli)
       invariants = not run.invariant_before and run.invariant_units <= INVARIANT_UNITS_MAX }, cli)
     ok, sums.again = not sums.failed, sums.failed and again(words[1], sums.seed, options)
     tell_seeds(say, sums, cli)
+  elseif seeds ~= false then
+    note = 'no seed ran, because the rehearsal has failed on one machine' .. (run.invariant_before and run.invariant_after
+      and '; an invariant is broken in the backup already, so mend those rows first, or let migrate do it' or '')
+    say('note: %s', note)
   end
   if options.json then print_json(head, before, run, sums, note, ok) end
   return ok and 0 or 1

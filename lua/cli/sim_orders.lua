@@ -150,7 +150,7 @@ local function verdict_text(result, report, bounds)
     return ('%s\n%s\ntidelock sim %s\n'):format(table.concat(lines, '\n'), escape.line(report.failure),
       escape.line(sim_script.quoted(result.script)))
   end
-  if not report.cut then return ('None of these orders fails: none exists (%s).\n'):format(spent) end
+  if not report.cut then return ('All these orders were tried, and none exists that fails (%s).\n'):format(spent) end
   local done = report.whole > 0 and ('All orders of up to %s were tried, and none fails.'):format(count(report.whole, 'call')) or nil
   local plain = report.plain > math.max(report.whole, 0) and ('Without a fault, all of up to %s were.'):format(count(report.plain, 'call'))
   return ('The search was cut short, so an order may still fail: %s (%s).\n%s%sRaise the bound, or name fewer calls in a plan '
