@@ -122,6 +122,9 @@ end
 local function refuse_word(self, word)
   self:refresh_quietly()
   if self.catalog.mounts[word] then return self.verbs.services.run(self, { word }) end
+  for _, verb in ipairs(require 'cli.console.replay'.verbs) do
+    if word == verb.name then cli.stop(2, word, ' works in a state of the past: open one with tidelock at last') end
+  end
   local names = {}
   for _, verb in ipairs(self.verb_list) do names[#names + 1] = verb.name end
   local near = cli.nearest(word:sub(1, 64), names)

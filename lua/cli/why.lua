@@ -85,8 +85,8 @@ local function tell_end(found, source, reach, upto, cli)
   local row = found.count > 0 and '' or found.exists and '; the row is older' or '; there is no such row'
   cli.say(searched, row, found.more and ('; for older ones: --before %.0f'):format(found.first) or '')
   cli.say(('%s has the past from entry %.0f on, since %s'):format(source.node and ('node %.0f'):format(source.node) or 'the directory',
-    reach.first, time_text(reach.first_ms)), found.verified and ("; the replay has the cluster's digest at entry %.0f"):format(found.verified)
-    or '')
+    reach.first, time_text(reach.first_ms)), found.verified and ("; the replay has %s digest at entry %.0f"):format(
+    source.warning and "this node's" or "the cluster's", found.verified) or '')
 end
 
 function why.run(options, words, cli)
@@ -107,6 +107,8 @@ function why.run(options, words, cli)
   local reach, unknown = source:reach()
   if not reach then fail(options, cli, unknown, source:error()) end
   local upto = last_entry(source, reach, moment, options, cli)
+  local warning = upto == reach.last and source.warning or nil
+  if warning and not options.json then cli.say('warning: ', warning) end
   local found, failure = require 'internal.row_history'.find(source, row, upto, limit, function(entry)
     local written, trouble = io.stdout:write(options.json and why_text.json(entry) or why_text.text(entry, row.keys[1]))
     if not written or not io.stdout:flush() then cli.stop(1, 'standard output: ', trouble or 'it is closed') end
@@ -123,7 +125,7 @@ function why.run(options, words, cli)
   end
   if options.json then
     io.stdout:write('{"searched":', wire.pack_json(wire.pack { first = found.first, last = upto, more = found.more, exists = found.exists,
-      verified = found.verified, reach = reach }), '}\n')
+      verified = found.verified, reach = reach, warning = warning }), '}\n')
   else tell_end(found, source, reach, upto, cli) end
   source:close()
   return (found.count > 0 or found.exists) and 0 or 5

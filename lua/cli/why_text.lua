@@ -21,8 +21,16 @@ local function caller_of(entry, parts)
   return { user = ticket[4], session = has_session and ticket[1] or nil, seq = has_session and ticket[2] or nil }
 end
 
+-- Returns a write as it is shown. If it removed a row whose time had run out, that row was gone already, and the line is not the cause.
+local function shown(entry, write)
+  if write.after or not write.before_expires or write.before_expires > entry.stamp or not write.lines[1] then return write end
+  return { expired = true, lines = {}, key = write.key, before = write.before, before_expires = write.before_expires,
+    before_version = write.before_version }
+end
+
 -- Returns the cause of a write: its kind, its name, and its packed arguments.
 local function cause_of(entry, parts, write)
+  if write.expired then return 'expiry' end
   if write.part then
     local timer = write.part:match '^the timer (.*)$'
     if timer then return 'timer', timer, write.part_args end
@@ -54,7 +62,8 @@ local function plain(value) return value ~= nil and json(wire.pack(value)) end
 
 function why_text.json(entry)
   local parts, writes = values_of(entry.payload), {}
-  for i, write in ipairs(entry.writes) do
+  for i in ipairs(entry.writes) do
+    local write = shown(entry, entry.writes[i])
     local cause, name, args = cause_of(entry, parts, write)
     writes[i] = object { 'cause', plain(cause), 'name', plain(name), 'args', args ~= nil and json(args), 'command', plain(write.call),
       'lines', write.lines[1] and plain(write.lines) or '[]', 'code', plain(write.code), 'key', json(write.key), 'before', json(write.before),
@@ -99,7 +108,7 @@ function why_text.text(entry, key)
   lines[1] = escape.line(('entry %.0f  %s%s%s'):format(entry.index, past.time_text(entry.stamp), caller.user and '  by ' .. caller.user or '',
     caller.session and ('  session %s, seq %.0f'):format(caller.session, caller.seq) or ''))
   for i = #entry.writes, math.max(1, #entry.writes - WRITES_MAX + 1), -1 do
-    local write = entry.writes[i]
+    local write = shown(entry, entry.writes[i])
     local cause = cause_text(entry, parts, write)
     if cause ~= last then add('cause', cause) end
     if write.key ~= key then add('key', cut(json(write.key))) end

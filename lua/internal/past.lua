@@ -15,7 +15,7 @@ methods.__index = methods
 local PIECE_BYTES, POLL_MS = 1024 * 1024, 20
 
 -- Asks again how far the past reaches. self.base: the entries after it can be read. self.starts: where a replay can begin, the newest first:
--- { index, bytes } of snapshots, and index 0 for the empty state.
+-- { index, bytes } of snapshots, and index 0 for the empty state. self.warning: a sentence, if the node may lack acknowledged entries.
 function methods:refresh()
   local list, why = self.files:list()
   if not list then return nil, why end
@@ -26,7 +26,7 @@ function methods:refresh()
   if list.base == 0 then starts[#starts + 1] = { index = 0, bytes = 0 } end
   if not starts[1] then return nil, 'no snapshot is there that the log goes on from (tidelock help disks)' end
   table.sort(starts, function(a, b) return a.index > b.index end)
-  self.starts, self.base, self.last, self.node = starts, list.base, list.last, list.node
+  self.starts, self.base, self.last, self.node, self.warning = starts, list.base, list.last, list.node, list.warning
   return true
 end
 

@@ -72,13 +72,25 @@ local function ask_piece(self, name, args)
   return ask(self, name, args)
 end
 
--- -> { base, last, node, snapshots = { { index, bytes }, ... } }
+local doubts = { NO_LEADER = 'has no leader', PARKED = 'is parked' }
+
+-- -> { base, last, node, snapshots = { { index, bytes }, ... }, warning }. warning: a sentence, if the node may lack acknowledged entries
 function methods:list()
-  -- Lets a follower catch up with what was acknowledged. A node that cannot still has a past.
   local client = self.client
-  client:attempt('tidelock.ready', wire.pack {}, { timeout_ms = READY_MS }, client.now() + READY_MS, { again = true })
-  local list, why = ask(self, 'tidelock.past', {})
-  return list, not list and why or nil
+  for try = 1, 2 do -- again if another node gave the list
+    -- Lets a follower catch up with what was acknowledged. A node that cannot still has a past.
+    local how, err = client:attempt('tidelock.ready', wire.pack {}, { timeout_ms = READY_MS }, client.now() + READY_MS, { again = true })
+    local asked = client.at
+    local list, why = ask(self, 'tidelock.past', {})
+    if not list then return nil, why end
+    local same = how == 'answered' and client.at == asked
+    if same and not err then return list end
+    if same or try == 2 then
+      list.warning = ('node %.0f %s, so newer entries may exist: ask another node with --to'):format(list.node,
+        same and doubts[select(2, wire.unpack(err)).code] or 'did not catch up with a leader in time')
+      return list
+    end
+  end
 end
 
 -- Returns records from `from` on; '': there are none yet. `upto`: the caller will ask for all up to this index, and

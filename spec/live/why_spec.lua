@@ -57,6 +57,34 @@ describe('tidelock why', function()
     p:says('call tidelock.past_snapshot 3 0 1', 5, 'NOT_FOUND')
   end)
 
+  it('warns if its node has no leader, and so does `at`', function()
+    p:close()
+    p = P.new(2)
+    for id = 1, 2 do p:start(id, 'n' .. id, '--machine examples/kv.lua --cluster ' .. p.line) end
+    p:ready()
+    p:says('call kv.set a 1', 0)
+    local to, warning = ' --to 127.0.0.1:' .. p.ports[2], 'node 2 has no leader, so newer entries may exist'
+    assert.falsy(p:says('why kv.rows a' .. to, 0):find 'has no leader')
+    p:stop(1, 'KILL')
+    p:wait('no leader', function() return select(2, p:run('why kv.rows a')):find(warning) end)
+    p:says('why kv.rows a --json' .. to, 0, '"warning":"' .. warning)
+    assert.falsy(p:says('at last -e where' .. to, 0, warning, ', as on node 2'):find 'in the cluster')
+    p:says('at last --json -e "kv.get a"' .. to, 0, '{"warning":"' .. warning)
+    p:says('at 2999-01-01T00:00:00Z -e where' .. to, 5, 'is in the future')
+    p:says('at last -e "break kv.lua:0"' .. to, 2, 'lines begin at 1')
+    p:says('repl -e step' .. to, 2, 'tidelock at')
+    p:says('log replay --without 5 --without 7' .. to, 2, '--without once')
+  end)
+
+  it('says that the time of a row ran out, though a timer of the same entry removed it', function()
+    local said = p:says('run ' .. p:write('late.lua', [[
+      for _, expires in ipairs { 1000, 1001 } do
+        io.write(require 'cli.why_text'.text({ index = 9, stamp = 1000, kind = 'due', payload = '', writes = { { part = 'the timer s.drop',
+          key = '\1', before = '\2', before_expires = expires, lines = { 's.lua:3' } } } }, '\1'))
+      end]]), 0)
+    assert.truthy(said:find 'cause   its time ran out\n  before.*cause   the timer s.drop\n  line', said)
+  end)
+
   it('follows a row through a migration that is taken back, an upgrade, and the end of a large map', function()
     start()
     p:says('call shop.put a 1', 0)

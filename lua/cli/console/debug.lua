@@ -46,6 +46,7 @@ local function read_place(console, word)
   if word:find '^%d+$' then
     file, line = stop and stop.frames[stop.frame].file or cli.stop(2, 'name the file, too: FILE:', word), word
   end
+  if tonumber(line) == 0 then cli.stop(2, 'there is no line 0: lines begin at 1') end
   local name, text = sources.need(console, file or word, stop and stop.mount)
   return name, text, line and math.min(tonumber(line), LINE_MAX)
 end

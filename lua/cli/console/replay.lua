@@ -42,15 +42,27 @@ function replay:need_index(index)
   return index
 end
 
--- Returns the index of a moment: an index, a time, 'first' or 'last'.
-function replay:find(text)
+local function index_of(self, text)
   if text == 'first' or text == 'last' then
     self.reach = self:ask 'reach'
     return self.reach[text]
   end
-  local moment, why = past.parse_moment(text, math.floor(sys.wall() * 1000))
+  local now = math.floor(sys.wall() * 1000)
+  local moment, why = past.parse_moment(text, now)
   if not moment then cli.stop(2, why) end
+  if moment.ms and moment.ms > now and moment.ms > self:ask 'reach'.last_ms then
+    cli.stop(5, text, ' is in the future: `last` names the newest entry')
+  end
   return self:need_index(moment.index or self:ask('index_at', moment.ms))
+end
+
+-- Returns the index of a moment: an index, a time, 'first' or 'last'. Warns if that is the node's last entry, and newer ones may exist.
+function replay:find(text)
+  local index = index_of(self, text)
+  local warning = index == self.source.last and self.source.warning
+  if warning and self.console.json then self.console:print('', { warning = warning })
+  elseif warning then cli.say('warning: ', warning) end
+  return index
 end
 
 -- Holds the digest against the cluster's. -> the index at which they are equal; false: no node can say. If they differ, the line fails.

@@ -78,11 +78,13 @@ local function where(console)
     return console:print(replay.stop.within .. '\n' .. text, { stop = record })
   end
   local status, verified = replay.m:status(), replay:verify()
-  local said = verified == replay.index and ', as in the cluster'
-    or verified and ('; after entry %.0f it was the same as in the cluster'):format(verified) or ''
+  local warning = replay.source.warning
+  local there = warning and ('on node %.0f'):format(replay.source.node) or 'in the cluster'
+  local said = verified == replay.index and ', as ' .. there
+    or verified and ('; after entry %.0f it was the same as %s'):format(verified, there) or ''
   console:print(('after entry %.0f, at %s\ndigest %s%s\nthe past reaches from entry %.0f to %.0f\n'):format(replay.index,
     show.time(status.now), status.digest, said, replay.reach.first, replay.reach.last), { index = replay.index, stamp = status.now,
-    digest = status.digest, verified = verified or nil, first = replay.reach.first, last = replay.reach.last })
+    digest = status.digest, verified = verified or nil, first = replay.reach.first, last = replay.reach.last, warning = warning })
 end
 
 travel.verbs = {
