@@ -299,6 +299,8 @@ static int terminal_read(lua_State *L)
     continued = 0;
     const locale_t before = uselocale(editor.utf8);
     libedit.resize(editor.line);
+    /* libedit would do this behind the prompt, and a Ctrl-D that is typed in between is lost. */
+    libedit.set(editor.line, EL_PREP_TERM, 1);
     const char *line = libedit.gets(editor.line, &count);
     uselocale(before);
     lua_pushstring(L, count > 0 && !interrupted ? line : NULL);
