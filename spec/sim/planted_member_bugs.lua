@@ -3,7 +3,7 @@
 return {
   { 'joint_needs_the_new_majority_alone', 'in a joint configuration, the majority of the new voters decides alone (§6)',
     'spec/scenario/scenario_spec.lua' },
-  { 'joint_needs_the_old_majority_alone', 'in a joint configuration, the majority of the old voters decides alone (§6)', 'seed 2' },
+  { 'joint_needs_the_old_majority_alone', 'in a joint configuration, the majority of the old voters decides alone (§6)', 'seed 3' },
   { 'cut_configuration_stays_in_force',
     'the core keeps a configuration in force that was cut from the log', 'spec/scenario/scenario_spec.lua' },
   { 'change_before_own_term_commits',

@@ -55,7 +55,7 @@ return {
   { 'refused_append_is_not_backed_up', 'a leader whose AppendEntries is refused does not go back in its log', 'seed 1' },
   { 'lost_probe_is_not_repeated', 'a probe that was lost is not sent again', 'spec/scenario/scenario_spec.lua' },
   { 'window_stays_full_after_a_loss', "messages that were lost stay in the leader's window, which stays full", 'seed 8' },
-  { 'broken_link_counts_as_sending', 'a link that broke while sending counts as busy for ever: nothing is sent on it again', 'seed 1' },
+  { 'broken_link_counts_as_sending', 'a link that broke while sending counts as busy for ever: nothing is sent on it again', 'seed 2' },
   { 'candidate_ignores_an_elected_leader', 'a candidate does not give way to the leader of its term', 'spec/scenario/scenario_spec.lua' },
   { 'election_timer_never_ends', 'a follower waits for a leader for ever', 'seed 1' },
   { 'restart_forgets_the_vote', 'a restart forgets the vote', 'spec/scenario/scenario_spec.lua' },
