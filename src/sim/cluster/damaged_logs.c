@@ -1,6 +1,7 @@
 /* sim/cluster/damaged_logs.c - says whether the nodes of a world could mend their files. See sim/cluster/world.h. */
 #include <string.h>
 
+#include "base/memory.h"
 #include "sim/cluster/world_private.h"
 #include "sim/disk/worn_log.h"
 #include "storage/snapshot_file.h"
@@ -70,21 +71,16 @@ static bool is_voter(const struct world_node *node)
     return votes;
 }
 
-/* True if the node has a core, and by its log `id` is no member: it takes no link from that one. */
+/* True if the node knows members, and `id` is none of them: it takes no link from that one. */
 static bool refuses(const struct world_node *node, node_id id)
 {
-    struct raft_configuration members;
+    struct identity_member *peers = mem_zalloc(REPLICA_PEERS_MAX, sizeof *peers);
+    const size_t count = replica_peers(node->replica, peers);
     bool known = false;
-    if (replica_raft(node->replica) == NULL)
-        return false;
-    raft_get_configuration(replica_raft(node->replica), &members);
-    for (size_t k = 0; k < members.voters_count; k++)
-        known |= members.voters[k] == id;
-    for (size_t k = 0; k < members.old_voters_count; k++)
-        known |= members.old_voters[k] == id;
-    for (size_t k = 0; k < members.learners_count; k++)
-        known |= members.learners[k] == id;
-    return members.voters_count > 0 && !known;
+    for (size_t i = 0; i < count; i++)
+        known |= peers[i].id == id;
+    mem_free(peers);
+    return count > 0 && !known;
 }
 
 /* Looks at the bytes of the disks, and not at what the nodes believe. */
@@ -160,9 +156,12 @@ static bool may_spread_state(const struct replica_world *world, const struct wor
         replica_world_status(world, i, &status);
         if (is_stateless(other) && status.applied >= needed)
             needed = status.applied > 0 ? status.applied : 1;
-        if (needed == 0 && is_voter(other) && core_of(candidate).base_index > 0 && !can_catch_up(other, candidate))
+        const bool lags = status.raft && core_of(candidate).base_index > 0 && !can_catch_up(other, candidate);
+        if (needed == 0 && is_voter(other) && lags)
             needed = 1;
         for (size_t k = 0; k < members.voters_count; k++) {
+            if (needed == 0 && members.voters[k] == other->id && lags) /* its own log may name no members */
+                needed = 1;
             states += members.voters[k] == other->id && can_catch_up(other, candidate);
             answers += members.voters[k] == other->id && status.raft;
         }
