@@ -179,7 +179,7 @@ local function check(m, where, names)
   end
   assert.is_false(names.code ~= nil and has_twice(rows, 'code'), where)
   for name in pairs(names) do same(name, '', function() return true end) end
-  for _, tag in ipairs { 'a', 'ab', 'b' } do
+  for _, tag in ipairs { 'a', 'a\0', 'ab', 'b' } do
     same('tags', tag, function(key) return key[1] == tag end)
     same('words', { prefix = tag }, function(key) return type(key[1]) == 'string' and key[1]:sub(1, #tag) == tag end)
   end
@@ -195,7 +195,7 @@ local function check(m, where, names)
   same('each', { 'a', 1 }, function(key) return begins(key, { 'a', 1 }) end)
   same('place', { 'Rome' }, function(key) return begins(key, { 'Rome' }) end)
   same('place', { prefix = { 'Rome', 'V' } }, function(key) return key[1] == 'Rome' and key[2]:sub(1, 1) == 'V' end)
-  same('code', 3, function(key) return key[1] == 3 end)
+  for _, code in ipairs { 3, 'c' } do same('code', code, function(key) return key[1] == code end) end
 end
 
 -- --- random histories --------------------------------------------------------------------------------------------------------------------
@@ -204,11 +204,11 @@ local function draw_row(random)
   local row = { map = true }
   if random(4) > 1 then
     row.tags = { n = 0 }
-    for i = 1, random(4) - 1 do row.tags[i], row.tags.n = ({ 'a', 'ab', 'b', 7, true })[random(5)], i end
+    for i = 1, random(4) - 1 do row.tags[i], row.tags.n = ({ 'a', 'a\0', 'ab', 'b', 7, true })[random(6)], i end
   end
   if random(5) > 1 then row.price = ({ 1, 2.5, 3, 5, -1, 'dear', false })[random(7)] end
-  if random(3) > 1 then row.at = { city = ({ 'Rome', 'Ro', 'Oslo' })[random(3)], street = ({ 'Via', 'V', '' })[random(3)] } end
-  if random(3) == 1 then row.code = random(5) end
+  if random(3) > 1 then row.at = { city = ({ 'Rome', 'Ro', 'Rome\0' })[random(3)], street = ({ 'Via', 'V', '' })[random(3)] } end
+  if random(3) == 1 then row.code = ({ 1, 2, 3, 'c', 'c\0' })[random(5)] end
   return row
 end
 
@@ -340,7 +340,7 @@ describe('an index', function()
           local lazy = upgrades or random(4) == 1
           for _, name in ipairs(sorted(every)) do wanted[name] = random(2) == 1 or nil end
           local more = (random(3) == 1 and migrate or '') .. (lazy and ([[ upgrade_row = function(map, key, row, from)
-              row.price, row.code = (row.code or 0) %% %d, nil
+              row.price, row.code = (tonumber(row.code or 0) or 0) %% %d, nil
               return row
             end, ]]):format(version) or '')
           local text = module(version, wanted, more)
@@ -371,7 +371,7 @@ describe('an index', function()
           local lazy = upgrades or random(4) == 1
           for _, name in ipairs(sorted(every)) do wanted[name] = random(2) == 1 or nil end
           local text = module(version, wanted, lazy and ([[ upgrade_row = function(map, key, row, from)
-              row.price = (row.code or 0) %% %d
+              row.price = (tonumber(row.code or 0) or 0) %% %d
               return row
             end, ]]):format(version) or '')
           local good, err
@@ -396,7 +396,7 @@ describe('an index', function()
             assert(err.code == 'EXISTS' and wanted.code and has_twice(both[1]:query 'm.all', 'code'), where)
           elseif how == 'failed' then
             assert(wanted.code and has_twice(both[1]:query 'm.all', 'code'), where)
-            assert.matches('the row .* cannot be indexed: .*the row .* has the code %d+ already', why_failed(both[1]))
+            assert.matches('the row .* cannot be indexed: .*the row .* has the code .+ already', why_failed(both[1]))
           end
           check(both[1], where, names)
           for _, one in ipairs(both) do finish(one) end

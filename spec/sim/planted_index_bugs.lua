@@ -40,6 +40,8 @@ return {
     'spec/lua/index_use_spec.lua' },
   { 'row_comes_with_each_of_its_keys', 'a loop over an index gives a row once for each of its keys', 'spec/lua/index_use_spec.lua' },
   { 'missing_key_finds_the_first_row', 'who gives no key to map:one gets a row that is not theirs', 'spec/lua/index_use_spec.lua' },
+  { 'prefix_takes_in_longer_texts', 'a prefix that ends with a text chooses keys in which that text goes on with a zero byte',
+    'spec/lua/prefix_spec.lua' },
   { 'short_key_has_every_part', 'a row whose key has one element is in an index of the second', 'spec/lua/index_spec.lua' },
   { 'fields_beside_a_list_are_of_its_first_element', 'an index of a field and a list has that field for the first element alone',
     'spec/lua/index_spec.lua' },

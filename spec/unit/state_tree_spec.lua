@@ -433,6 +433,19 @@ describe('a key', function()
     end
   end)
 
+  it('lies within the bounds of a list if it begins with its elements, and only then', function()
+    local random = core.random(8)
+    for _ = 1, 5000 do
+      local list, key, bound = {}, {}, core.buffer()
+      for i = 1, random(2) do list[i] = elements[random(#elements)] end
+      for i = 1, random(3) do key[i] = random(2) == 1 and list[i] or elements[random(#elements)] end
+      local lo, bytes = encode(list), encode(key)
+      C.buffer_append(bound, lo, #lo)
+      C.key_after_elements(bound)
+      assert.equal(key[1] == list[1] and (#list == 1 or key[2] == list[2]), lo <= bytes and bytes < core.buffer_text(bound))
+    end
+  end)
+
   it('reads back what was written', function()
     local element = ffi.new('struct key_element[1]')
     for _, value in ipairs(elements) do

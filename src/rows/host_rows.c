@@ -44,7 +44,7 @@ static void bounds_below(uint32_t number, struct slice first, struct buffer *lo,
     key_append_text(lo, first);
     buffer_clear(hi);
     buffer_append(hi, lo->data, lo->size);
-    key_after_prefix(hi);
+    key_after_elements(hi);
 }
 
 struct tree_cursor *row_cursor(struct tree *tree, uint32_t number, struct slice first)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/planted_bug.h"
 
 void key_append_boolean(struct buffer *key, bool value)
 {
@@ -155,4 +156,13 @@ void key_after_prefix(struct buffer *key)
         key->size--;
     CHECK(key->size > 0);
     key->data[key->size - 1]++;
+}
+
+void key_after_elements(struct buffer *key)
+{
+    if (PLANTED_BUG(prefix_takes_in_longer_texts))
+        key_after_prefix(key);
+    else
+        buffer_append_byte(
+            key, KEY_TEXT + 1); /* above the type of any next element, below the FF of a text that goes on */
 }

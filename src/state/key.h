@@ -3,8 +3,8 @@
  * A key is a list of 1..16 elements, each a boolean, a finite number or a text; {k} and k are the same key. Order:
  * boolean < number < text, false < true, numbers by value (-0 is 0), text by bytes; element by element, a prefix first.
  * Encoding of an element: one type byte, then bytes that memcmp orders (number: 8 bytes big-endian with the sign trick;
- * text: its bytes with 0x00 escaped as 00 FF, ended by 00). No element's code is a prefix of another's, so the keys of
- * a prefix list are exactly those between `prefix` and key_after_prefix(prefix).
+ * text: its bytes with 0x00 escaped as 00 FF, ended by 00). So the code of the text "z" is the beginning of the code of
+ * "z\0": a key that begins with the bytes of a list need not begin with its elements. key_after_elements tells them apart.
  */
 #ifndef STATE_KEY_H
 #define STATE_KEY_H
@@ -51,8 +51,11 @@ bool key_is_whole(struct slice key);
  * starts with these bytes. */
 void key_append_text_prefix(struct buffer *key, struct slice text);
 
-/* Turns `key`, in place, into the smallest byte string above all that begin with `key`: the upper bound of a prefix
- * scan. `key` is not empty, and not all FF (no encoded key is). */
+/* Turns `key`, in place, into the smallest byte string above all that begin with its bytes: the upper bound for a map's
+ * number, or for key_append_text_prefix. `key` is not empty, and not all FF (no encoded key is). */
 void key_after_prefix(struct buffer *key);
+
+/* Turns `key`, which ends with a whole element, into the upper bound of the keys that begin with its elements. */
+void key_after_elements(struct buffer *key);
 
 #endif

@@ -74,16 +74,6 @@ static bool is(struct slice name, const char *word)
     return slice_equal(name, slice_text(word));
 }
 
-/* Makes a prefix the least key behind all that begin with it. The end of a text in a list is the byte 00, and a longer text may
- * go on with 00 FF (state/key.h), so key_after_prefix would let that one in. */
-static void pass_prefix(struct buffer *key, bool is_list)
-{
-    if (is_list)
-        buffer_append_byte(key, KEY_TEXT + 1);
-    else
-        key_after_prefix(key);
-}
-
 /* Reads an option that is a key. `after` gets that option, whose meaning depends on `reverse`. */
 static bool read_bound(struct pack_reader *reader, struct slice name, struct page *page, struct buffer *after)
 {
@@ -96,8 +86,10 @@ static bool read_bound(struct pack_reader *reader, struct slice name, struct pag
         narrow(&page->lo, &key, 1);
         if (is(name, "key"))
             buffer_append_byte(&key, 0);
+        else if (is_list)
+            key_after_elements(&key);
         else
-            pass_prefix(&key, is_list);
+            key_after_prefix(&key);
         narrow(&page->hi, &key, -1);
     } else if (is(name, "from")) {
         narrow(&page->lo, &key, 1);

@@ -115,7 +115,10 @@ bool map_choose(lua_State *L, const struct use *use, const struct vm_index *inde
         count = append(L, use, index, "the key", at, lo, false);
     buffer_clear(hi);
     buffer_append(hi, lo->data, lo->size);
-    key_after_prefix(hi);
+    if (count > 0)
+        key_after_elements(hi);
+    else
+        key_after_prefix(hi);
     if (named)
         narrow(L, use, index, at, lo, hi);
     return index != NULL && (index->ref != LUA_NOREF || count < (int)index->declared.each);

@@ -5,6 +5,7 @@
 #include <math.h>
 
 #include "script/language/errors.h"
+#include "script/language/runtime.h"
 #include "script/language/slots.h"
 #include "state/key.h"
 #include "wire/pack.h"
@@ -118,7 +119,10 @@ void map_prefix(lua_State *L, const struct use *use, int at, struct buffer *lo, 
         (void)map_append_key(L, use, "the prefix", at, lo, !lua_istable(L, at));
     buffer_clear(hi);
     buffer_append(hi, lo->data, lo->size);
-    key_after_prefix(hi);
+    if (lua_istable(L, at) && runtime_version(L) >= 2)
+        key_after_elements(hi);
+    else
+        key_after_prefix(hi); /* in 0.1.0 { 'z' } chose { 'z\0' }, too */
 }
 
 /* --- decoding --------------------------------------------------------------------------------------------------------- */
