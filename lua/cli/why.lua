@@ -109,10 +109,15 @@ function why.run(options, words, cli)
   local upto = last_entry(source, reach, moment, options, cli)
   local warning = upto == reach.last and source.warning or nil
   if warning and not options.json then cli.say('warning: ', warning) end
-  local found, failure = require 'internal.row_history'.find(source, row, upto, limit, function(entry)
+  local function tell(entry)
     local written, trouble = io.stdout:write(options.json and why_text.json(entry) or why_text.text(entry, row.keys[1]))
     if not written or not io.stdout:flush() then cli.stop(1, 'standard output: ', trouble or 'it is closed') end
-  end, client and function() return require 'tidelock.client'.new(call.addresses(options), { timeout = timeout }) end)
+  end
+  local function connect() return require 'tidelock.client'.new(call.addresses(options), { timeout = timeout }) end
+  local function ahead(news)
+    for _, line in ipairs(why_text.ahead(news, upto, row.keys[1])) do cli.say(line) end
+  end
+  local found, failure = require 'internal.row_history'.find(source, row, upto, limit, tell, client and connect, not options.json and ahead)
   if failure then
     fail(options, cli, found.first <= upto and ('entries before %.0f were not searched: %s'):format(found.first, failure) or failure,
       source:error())

@@ -122,4 +122,24 @@ function why_text.text(entry, key)
   return table.concat(lines, '\n') .. '\n\n'
 end
 
+-- Shows what is known before the list begins (`ahead` of internal/row_history.lua). -> lines, not escaped
+function why_text.ahead(news, upto, key)
+  if news.rows then
+    local rows = {}
+    for i, row in ipairs(news.rows) do
+      rows[i] = ('the row%s is %s'):format(row.key == key and '' or ' ' .. cut(json(row.key)), row_text(row, 'after', 0))
+    end
+    return { ('%s after entry %.0f; entries %.0f to %.0f have not changed that'):format(rows[1] and table.concat(rows, ', and ')
+      or 'there is no such row', upto, news.since + 1, upto) }
+  end
+  local entry = news.entry
+  local rest = ('the snapshots since agree; searching entries %.0f to %.0f, which may have changed it and changed it back'):format(news.first,
+    news.last)
+  if not entry then return { ('it was so before entry %.0f, too'):format(news.first), rest } end
+  local parts, write = values_of(entry.payload), shown(entry, entry.writes[#entry.writes])
+  local user = caller_of(entry, parts).user
+  return { ('entry %.0f made it so, at %s%s: %s%s'):format(entry.index, past.time_text(entry.stamp), user and ' by ' .. user or '',
+    cause_text(entry, parts, write), write.lines[1] and ', in ' .. write.lines[1] or ''), rest }
+end
+
 return why_text

@@ -3,22 +3,24 @@
 --   make bench-rewind       (or: tidelock run spec/bench/rewind.lua ENTRIES ROWS)
 --
 -- Three nodes with the default options get ENTRIES commands kv.set over ROWS rows, in ten parts. After each part, the script notes the
--- index and the digest on which all nodes agree. Then it times the commands as a user types them, from their start to their first line.
+-- index and the digest on which all nodes agree. Then it times the commands as a user types them, from their start to their first answer.
+-- That of `why` is the first line that names the command which wrote the row.
 local sys, client, bench = require 'tidelock.sys', require 'tidelock.client', require 'bench'
 local past = require 'internal.past'
 local entries, rows, PARTS = tonumber(arg[1]) or 1000000, tonumber(arg[2]) or 100000, 10
 
 local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' }, mode = 'live', direct = true }
 
--- -> seconds until the first line, seconds until the end, all that it wrote
-local function timed(line)
-  local began = sys.now()
+-- -> the seconds until the first line that fits each pattern, the seconds until the end, all that it wrote
+local function timed(line, ...)
+  local began, times, lines = sys.now(), {}, {}
   local pipe = assert(io.popen(line))
-  local first = pipe:read '*l'
-  local answered = sys.now()
-  local text = (first or '') .. '\n' .. pipe:read '*a'
+  for one in pipe:lines() do
+    lines[#lines + 1] = one
+    for i, pattern in ipairs { ... } do times[i] = times[i] or one:find(pattern) and sys.now() - began end
+  end
   pipe:close()
-  return answered - began, sys.now() - began, text
+  return times, sys.now() - began, table.concat(lines, '\n') .. '\n'
 end
 
 local function fill(address)
@@ -39,9 +41,9 @@ end
 local function measure_why(address)
   for _, case in ipairs { { 'k0-1', 'a row that is often set' }, { 'part' .. PARTS, 'a row set once, in the last tenth' },
     { 'part' .. PARTS / 2 + 1, 'in the middle' }, { 'part1', 'at the very beginning' } } do
-    local first, all, text = timed(('%s why kv.rows %s --json --to %s'):format(sys.exe(), case[1], address))
-    assert(text:find '^{"index":' and text:find '"verified":%d', text)
-    print(('why, %-36s first answer %.2f s, whole past %.2f s'):format(case[2] .. ':', first, all))
+    local times, all, text = timed(('%s why kv.rows %s --to %s 2>&1'):format(sys.exe(), case[1], address), 'kv%.set', '^entry %d+  ')
+    assert(times[2] and text:match 'entry (%d+) [m ]' == ('\n' .. text):match '\nentry (%d+)  ' and text:find "the cluster's digest", text)
+    print(('why, %-36s the cause after %.2f s, the list from %.2f s to %.2f s'):format(case[2] .. ':', times[1], times[2], all))
   end
 end
 
@@ -53,11 +55,10 @@ local function measure_at(address, marks)
     local made, digest = sys.now() - began, m:status().digest
     m:close()
     assert(digest == mark.digest, ('entry %.0f: the replay has %s, and the cluster said %s'):format(mark.index, digest, mark.digest))
-    local first, _, text = timed(("%s at %.0f -e 'kv.get part1' --to %s"):format(sys.exe(), mark.index, address))
-    local answers = text:find '^1\n'
+    local answers = timed(("%s at %.0f -e 'kv.get part1' --to %s"):format(sys.exe(), mark.index, address), '^1$')[1]
     print(('at %7.0f: digest as the cluster said; state in %.2f s; tidelock at %s'):format(mark.index, made,
-      answers and ('answers in %.2f s'):format(first) or 'gives no answer'))
-    worst = answers and math.max(worst, first) or math.huge
+      answers and ('answers in %.2f s'):format(answers) or 'gives no answer'))
+    worst = answers and math.max(worst, answers) or math.huge
   end
   return worst
 end

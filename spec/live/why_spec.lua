@@ -115,11 +115,12 @@ describe('tidelock why', function()
   end)
 end)
 
-describe('a search on several cores', function()
-  it('finds what one process finds, also if its copies fail', function()
+describe('a long search', function()
+  it('finds on several cores what one process finds, also if its copies fail; and names first the change that has lasted', function()
     start()
     for value = 1, 3 do
       p:says('call shop.put a ' .. value, 0)
+      for _, one in ipairs(({ { 'early', 'lasts' }, { 'away', 'lasts' }, {} })[value]) do p:says('call shop.put b ' .. one, 0) end
       p:says('bench --each --keys 20000 shop.pad {n}', 0)
       p:says('call shop.put a -' .. value, 0)
       p:says('snapshot', 0)
@@ -142,6 +143,18 @@ describe('a search on several cores', function()
       for _, limit in ipairs { 1, 2, 3, 20 } do assert(told(limit) == told(limit, require 'tidelock.client'.new) and loads == 0) end
       assert(told(20) == told(20, error) and loads == 3)
       print 'ok']])
+    for _, from in ipairs { '', ' --data ' .. p:path 'n' } do
+      local said = p:says('why shop.stock b' .. from, 0, '4 changes')
+      local lasted, first, last = said:match('^the row is "lasts" after entry %d+; [^\n]*\nentry (%d+) made it so, at [^\n]*: shop.put "b" '
+        .. '"lasts", in shop.lua:2\nthe snapshots since agree; searching entries (%d+) to (%d+),')
+      local indexes, values = {}, {}
+      for index, value in said:gmatch '\nentry (%d+)  .-  after   "(%l+)"' do indexes[#indexes + 1], values[#values + 1] = index, value end
+      assert.same({ { 'lasts', 'away', 'lasts', 'early' }, indexes[3] }, { values, lasted }, said)
+      assert.is_true(tonumber(first) <= tonumber(indexes[2]) and tonumber(indexes[1]) <= tonumber(last), said)
+    end
+    assert.truthy(p:says('why shop.stock a', 0, '6 changes'):find '^entry %d+  ')
+    assert.truthy(p:says('why shop.stock b --json --limit 1', 0):find '^{"index":')
+    p:says('why shop.stock c', 5, 'there is no such row after entry ', 'it was so before entry 1, too', 'no change in entries 1 to ')
   end)
 end)
 

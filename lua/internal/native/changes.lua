@@ -53,6 +53,13 @@ function changes.saw_map(m) return C.machine_changes_saw_map(m.m) end
 -- True if one of the watched keys has a row now.
 function changes.has_row(m) return C.machine_has_watched_row(m.m) end
 
+-- Returns the watched rows as they are stored now: a MessagePack list of { key, after, after_expires, after_version }, as of a write.
+function changes.rows(m)
+  local out = native.buffer()
+  C.machine_pack_watched_rows(m.m, out)
+  return native.text(out)
+end
+
 -- Returns the entries since the last call, the oldest first.
 function changes.take(m)
   local entries, one = {}, native.buffer()

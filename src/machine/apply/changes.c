@@ -354,6 +354,31 @@ static uint32_t pack_value(struct buffer *out, const char *name, struct slice va
     return 1u + (deadline_ms != DEADLINE_NEVER) + (version != 0);
 }
 
+void machine_pack_watched_rows(const struct machine *machine, struct buffer *out)
+{
+    const struct changes *changes = machine->changes;
+    struct buffer rows = {0};
+    struct buffer key = {0};
+    struct slice value;
+    uint32_t count = 0;
+    for (size_t i = 0; changes != NULL && changes->number != 0 && i < changes->keys_count; i++) {
+        if (!tree_get(machine->tree, tree_key(&key, changes->number, &changes->keys[i]), &value))
+            continue;
+        const size_t head = rows.size;
+        pack_map(&rows, 0);
+        buffer_clear(&key);
+        row_key_pack(&key, buffer_slice(&changes->keys[i]));
+        pack_field_bin(&rows, "key", buffer_slice(&key));
+        const uint32_t fields = 1 + pack_value(&rows, "after", value);
+        rows.data[head] |= (uint8_t)fields;
+        count++;
+    }
+    pack_array(out, count);
+    buffer_append(out, rows.data, rows.size);
+    buffer_close(&rows);
+    buffer_close(&key);
+}
+
 static uint32_t pack_place(const struct machine *machine, const struct write_place *place, struct buffer *out)
 {
     struct buffer key = {0};

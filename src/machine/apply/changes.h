@@ -33,6 +33,9 @@ bool machine_changes_saw_map(const struct machine *machine);
 /* True if one of the watched keys has a row now. */
 bool machine_has_watched_row(const struct machine *machine);
 
+/* Appends a MessagePack list of the watched rows as they are stored, each a map with `key` and `after`, as of a write. */
+void machine_pack_watched_rows(const struct machine *machine, struct buffer *out);
+
 /* Appends the oldest entry that waits, as a MessagePack map, and forgets it. False: none waits. */
 bool machine_take_change(struct machine *machine, struct buffer *out);
 
