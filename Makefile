@@ -359,8 +359,8 @@ bench-live: all ## the same with and without 10,000 quiet live queries (ROUNDS=3
 bench-rewind: all ## why and at on a million entries: the time to the first answer, and the digest (ENTRIES=1000000 ROWS=100000)
 	@$(RUN_BENCH) spec/bench/rewind.lua $(or $(ENTRIES),1000000) $(or $(ROWS),100000)
 
-bench-shadow: all ## the same with and without `deploy --shadow` on this machine (ROUNDS=5 WORDS="--rate 20000")
-	@$(BUILD)/tidelock run spec/bench/shadow.lua $(or $(SECONDS_EACH),2) $(or $(ROUNDS),5) $(WORDS)
+bench-shadow: all ## the same with and without `deploy --shadow` on this machine, in short slices (SECONDS=70 RATE=20000)
+	@$(RUN_BENCH) spec/bench/shadow.lua $(or $(SECONDS),70) $(RATE)
 
 shadow-changes: all ## 100 planted changes of behaviour: `deploy --shadow` must report each, and nothing else
 	@$(BUILD)/tidelock run spec/live/shadow/run.lua

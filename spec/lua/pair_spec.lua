@@ -62,6 +62,14 @@ function s.commands.stop(ctx, key) return ctx.cancel(ctx.db.rows:get(key)) end
 function s.commands.spare(ctx) ctx.db.spare:put('a', 1) end
 function s.commands.say(ctx, text) return ctx.fail('NO', text, { text }) end
 function s.timers.ring(ctx, key) ctx.db.rows:del(key) end
+function s.commands.chain(ctx) ctx.after(10, 'link', 3) end
+function s.timers.link(ctx, left) ctx.db.rows:put('link', left > 0 and ctx.after(0, 'link', left - 1)) end
+function s.commands.twice(ctx)
+  pcall(function() ctx.after(5, 'ring', 'never') error 'no' end)
+  return ctx.after(5, 'ring', 'once')
+end
+function s.commands.note(ctx, text) ctx.db.rows:put('note', text) ctx.emit('notes', 'key', text) return text end
+function s.commands.catch(ctx) return s.commands.note(ctx, 'caught ' .. select(2, pcall(function() local row return row.x end)).message) end
 ]]
 
 local function lamp(more)
@@ -114,6 +122,30 @@ describe('a shadow', function()
     local both = lamp "s.state.own = 'map' function s.migrate(ctx) ctx.db.own:put('a', 1, { ttl = 1000 }) end"
     both:call('arm', 'now', 0)
     both:pass(2000)
+    assert.same({}, both.found)
+  end)
+
+  for name, timers in pairs { chain = 'timers that timers arm for now', twice = 'a timer behind one that was taken back' } do
+    it('gives the real ids to ' .. timers, function()
+      local both = lamp "s.state.own = 'map' function s.migrate(ctx) for i = 1, 9 do ctx.db.own:put(i, 1, { ttl = 1000 }) end end"
+      both:call(name)
+      both:pass(100)
+      assert.same({}, both.found)
+    end)
+  end
+
+  it('sees a difference in a value that only looks like a place in a Lua file', function()
+    for _, text in ipairs { 'see x.lua:12', 's.lua:12: no', "attempt to call local 'a1'" } do
+      local both = lamp "local note = s.commands.note function s.commands.note(ctx, text) return note(ctx, (text:gsub('1', '2'))) end"
+      both:call('note', text)
+      assert.same({ 's.note: answer', 's.note: row', 's.note: events' }, both.found)
+    end
+  end)
+
+  it('sees none in the place and the variable of an error that the service has caught', function()
+    local both = lamp [[function s.commands.catch(ctx)
+      return s.commands.note(ctx, 'caught ' .. select(2, pcall(function() local other return other.x end)).message) end]]
+    both:call 'catch'
     assert.same({}, both.found)
   end)
 

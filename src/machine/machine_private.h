@@ -89,6 +89,9 @@ struct machine {
     void *part_context;
     /* Called with part_context while the undo list still has an entry's changes (machine/pair.h); NULL on a node */
     void (*entry_ends)(void *context);
+    /* Whether this entry has armed a timer, where the ids are not the counter's (machine/pair_timers.c); NULL on a node */
+    bool (*timer_is_new)(const void *context, uint64_t id);
+    const void *timer_context;
     struct buffer result;
     struct slice user; /* for whom queries run; empty: nobody */
     bool debugged;     /* a debugger hears of its lines, so no command runs twice for them */

@@ -11,6 +11,7 @@
 #include "machine/apply/session.h"
 #include "machine/code/waiting.h"
 #include "machine/pair_private.h"
+#include "script/testing/stored_rows.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 
@@ -27,6 +28,7 @@ struct pair *pair_new(struct machine *real, bool shadow)
     pair->touched = tree_new();
     pair->tally = tree_new();
     pair->since = tree_new();
+    pair->caught = tree_new();
     pair_side_watch(&pair->sides[REAL], real);
     return pair;
 }
@@ -41,6 +43,7 @@ void pair_free(struct pair *pair)
     tree_free(pair->touched);
     tree_free(pair->tally);
     tree_free(pair->since);
+    tree_free(pair->caught);
     buffer_close(&pair->bundle);
     buffer_close(&pair->without_session);
     buffer_close(&pair->findings);
@@ -48,6 +51,7 @@ void pair_free(struct pair *pair)
     buffer_close(&pair->record);
     buffer_close(&pair->why);
     mem_free(pair->costs);
+    mem_free(pair->timers);
     mem_free(pair);
 }
 
@@ -56,8 +60,11 @@ void pair_join(struct pair *pair, struct machine *other)
     pair_side_watch(&pair->sides[REAL], pair->sides[REAL].machine); /* it has no marks from here on */
     pair_side_watch(&pair->sides[OTHER], other);
     pair->placed = false;
-    if (pair->shadow)
-        pair_take_over_timers(pair);
+    if (!pair->shadow)
+        return;
+    pair_take_over_timers(pair);
+    for (int side = REAL; side < SIDES; side++)
+        vm_tell_caught(pair->sides[side].machine->vm, pair_note_caught, pair);
 }
 
 void pair_replace_real(struct pair *pair, struct machine *real)
@@ -154,9 +161,12 @@ static void judge_answer(struct pair *pair, const struct entry *entry)
 {
     const struct pair_value answers[SIDES] = {answer_of(&pair->sides[REAL]), answer_of(&pair->sides[OTHER])};
     const bool alike = answers[REAL].failed == answers[OTHER].failed;
-    bool (*same)(struct slice, struct slice) = answers[REAL].failed ? pair_same_error : pair_same_value;
+    const struct slice was = answers[REAL].bytes;
+    const struct slice with = answers[OTHER].bytes;
+    const bool same = !pair->shadow ? slice_equal(was, with)
+                                    : (answers[REAL].failed ? pair_same_error : pair_same_value)(pair, was, with);
     pair->counts.commands++;
-    if (!alike || !(pair->shadow ? same : slice_equal)(answers[REAL].bytes, answers[OTHER].bytes))
+    if (!alike || !same)
         (void)pair_find(pair, "answer", answers, 0);
     if (pair->shadow)
         add_cost(pair, name_of(entry), alike);
@@ -248,6 +258,7 @@ static enum pair_stop take_own_step(struct pair *pair, struct entry *step, struc
     const uint64_t spent = vm_spent(machine->vm);
     pair_side_begin(&pair->sides[REAL]);
     pair_side_begin(side);
+    pair_offer_timer_ids(pair); /* there are none */
     buffer_clear(&pair->record);
     if (step->kind == ENTRY_MIGRATE)
         pack_text(&pair->record, slice_text(machine->migration.mount));

@@ -123,7 +123,7 @@ const char *pair_differing_part(const struct pair *pair)
             return longer->parts[i].name;
     for (size_t i = 0; i < real->parts_count; i++)
         if (real->parts[i].effects != other->parts[i].effects ||
-            !pair_same_error(pair_part_error(real, i), pair_part_error(other, i)))
+            !pair_same_error(pair, pair_part_error(real, i), pair_part_error(other, i)))
             return real->parts[i].name;
     return real->parts_count > 0 ? real->parts[0].name : NULL;
 }
@@ -183,7 +183,9 @@ void pair_side_watch(struct pair_side *side, struct machine *machine)
         side->machine->part_runs = NULL;
         side->machine->entry_ends = NULL;
         vm_note_reads(side->machine->vm, NULL);
+        side->machine->timer_is_new = NULL;
         vm_arm_timers_by(side->machine->vm, NULL, NULL);
+        vm_tell_caught(side->machine->vm, NULL, NULL);
         tree_free(side->marks);
     }
     side->machine = machine;

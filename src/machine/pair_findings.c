@@ -10,6 +10,8 @@
 #include "wire/error.h"
 #include "wire/pack.h"
 
+enum { CAUGHT_MAX = 10000, CAUGHT_BYTES_MAX = 256 }; /* of pair.caught: keys, and the bytes of one */
+
 /* --- values ----------------------------------------------------------------------------------------------------------- */
 
 static bool begins_with(struct slice text, size_t at, const char *word)
@@ -49,36 +51,69 @@ static size_t pass_variable(struct slice text, size_t at)
     return at;
 }
 
-/* Appends a text without its places. `message`: of an error, which may begin with one. */
-static void append_plain(struct buffer *out, struct slice text, bool message)
+static bool is_of_luajit(struct slice text)
 {
     static const char attempt[] = "attempt to ";
-    const bool of_luajit = text.size > 0 && memmem(text.data, text.size, attempt, sizeof attempt - 1) != NULL;
+    return text.size > 0 && memmem(text.data, text.size, attempt, sizeof attempt - 1) != NULL;
+}
+
+/* Returns the place or the variable that begins at `at`; empty: none does. `message`: the text is that of an error, which
+ * may begin with a place. */
+static struct slice incidental_at(struct slice text, size_t at, bool message, bool of_luajit)
+{
+    const bool begins = at == 0 || strchr(" :(\n", text.data[at - 1]) != NULL;
+    size_t end = begins ? pass_place(text, at, message && at == 0) : at;
+    if (end == at && begins && of_luajit)
+        end = pass_variable(text, at);
+    return slice_make(text.data + at, end - at);
+}
+
+void pair_note_caught(void *context, struct slice message)
+{
+    struct pair *pair = context;
+    const bool of_luajit = is_of_luajit(message);
+    for (size_t at = 0; at < message.size && tree_rows(pair->caught) < CAUGHT_MAX; at++) {
+        const struct slice words = incidental_at(message, at, false, of_luajit);
+        if (words.size > 0 && words.size <= CAUGHT_BYTES_MAX)
+            (void)tree_put(pair->caught, words, slice_text(""));
+    }
+    tree_commit(pair->caught);
+}
+
+static bool was_caught(const struct pair *pair, struct slice words)
+{
+    struct slice value;
+    return words.size <= CAUGHT_BYTES_MAX && tree_get(pair->caught, words, &value);
+}
+
+/* Appends a text without its places and variables. Unless it is the `message` of an error, it keeps those that no caught
+ * error had: they are the service's own data. */
+static void append_plain(const struct pair *pair, struct buffer *out, struct slice text, bool message)
+{
+    const bool of_luajit = is_of_luajit(text);
     for (size_t at = 0; at < text.size;) {
-        const bool begins = at == 0 || strchr(" :(\n", text.data[at - 1]) != NULL;
-        size_t end = begins ? pass_place(text, at, message && at == 0) : at;
-        if (end == at && begins && of_luajit)
-            end = pass_variable(text, at);
-        if (end == at)
-            buffer_append_byte(out, text.data[end++]);
-        at = end;
+        const struct slice words = incidental_at(text, at, message, of_luajit);
+        if (words.size > 0 && (message || was_caught(pair, words)))
+            at += words.size;
+        else
+            buffer_append_byte(out, text.data[at++]);
     }
 }
 
-static bool same_text(struct slice left, struct slice right, bool message)
+static bool same_text(const struct pair *pair, struct slice left, struct slice right, bool message)
 {
     struct buffer plain[SIDES] = {0};
     if (slice_equal(left, right))
         return true;
-    append_plain(&plain[REAL], left, message);
-    append_plain(&plain[OTHER], right, message);
+    append_plain(pair, &plain[REAL], left, message);
+    append_plain(pair, &plain[OTHER], right, message);
     const bool same = slice_equal(buffer_slice(&plain[REAL]), buffer_slice(&plain[OTHER]));
     buffer_close(&plain[REAL]);
     buffer_close(&plain[OTHER]);
     return same;
 }
 
-static bool same_items(struct slice left, struct slice right, bool messages)
+static bool same_items(const struct pair *pair, struct slice left, struct slice right, bool messages)
 {
     struct pack_reader readers[SIDES] = {pack_reader_make(left), pack_reader_make(right)};
     while (readers[REAL].at < readers[REAL].end && readers[OTHER].at < readers[OTHER].end) {
@@ -91,19 +126,19 @@ static bool same_items(struct slice left, struct slice right, bool messages)
             bytes[side] = slice_make(from, (size_t)(readers[side].at - from));
         }
         const bool texts = items[REAL].type == PACK_STR && items[OTHER].type == PACK_STR;
-        if (texts ? !same_text(items[REAL].bytes, items[OTHER].bytes, messages)
+        if (texts ? !same_text(pair, items[REAL].bytes, items[OTHER].bytes, messages)
                   : !slice_equal(bytes[REAL], bytes[OTHER]))
             return false;
     }
     return readers[REAL].at == readers[REAL].end && readers[OTHER].at == readers[OTHER].end;
 }
 
-bool pair_same_value(struct slice left, struct slice right)
+bool pair_same_value(const struct pair *pair, struct slice left, struct slice right)
 {
-    return slice_equal(left, right) || same_items(left, right, false);
+    return slice_equal(left, right) || same_items(pair, left, right, false);
 }
 
-bool pair_same_error(struct slice left, struct slice right)
+bool pair_same_error(const struct pair *pair, struct slice left, struct slice right)
 {
     struct slice codes[SIDES], messages[SIDES], data[SIDES];
     if (slice_equal(left, right))
@@ -114,7 +149,7 @@ bool pair_same_error(struct slice left, struct slice right)
         return false;
     if (slice_equal(codes[REAL], slice_text(error_row(ERROR_BUDGET)->name)))
         return true; /* the message says what ran when it was spent */
-    return pair_same_value(data[REAL], data[OTHER]) && same_items(left, right, true);
+    return pair_same_value(pair, data[REAL], data[OTHER]) && same_items(pair, left, right, true);
 }
 
 /* --- findings --------------------------------------------------------------------------------------------------------- */
@@ -182,7 +217,7 @@ bool pair_rows_differ(struct pair *pair, const struct slice keys[SIDES], const s
     values[OTHER] = read_row(other, keys[OTHER], stored[OTHER], &pair->read[OTHER]);
     if (values[REAL].there != values[OTHER].there || values[REAL].at_ms != values[OTHER].at_ms)
         return true;
-    return pair->shadow ? !pair_same_value(values[REAL].bytes, values[OTHER].bytes)
+    return pair->shadow ? !pair_same_value(pair, values[REAL].bytes, values[OTHER].bytes)
                         : !slice_equal(values[REAL].bytes, values[OTHER].bytes);
 }
 

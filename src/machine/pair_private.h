@@ -43,6 +43,14 @@ struct pair_value {
     uint64_t at_ms; /* 0: no deadline */
 };
 
+/* A timer that the other machine has armed. */
+struct pair_timer {
+    uint64_t id;
+    size_t taken;      /* how many of pair.timer_ids were given, with this one */
+    tree_mark at;      /* of its last change in the undo list */
+    uint64_t key_hash; /* of that change */
+};
+
 /* Where pair_compare_states goes on. */
 struct pair_walk {
     size_t map; /* counts the real machine's maps, then the other's */
@@ -67,11 +75,13 @@ struct pair {
     struct tree *touched; /* scratch, never committed: keys that either machine changed */
     struct tree *tally;   /* scratch, likewise: timers */
     struct tree *since;   /* of a replay: key -> the entry from which the row differs */
+    struct tree *caught;  /* of a shadow: the keys are what pair_note_caught has noted */
     struct pair_walk walk;
     struct buffer read[SIDES]; /* scratch: the values of a row */
     struct buffer timer_ids;   /* that the real machine gave in this entry */
-    struct slice offered;      /* those of them that the other machine has yet to take */
-    uint64_t own_timers;       /* how many were armed */
+    struct pair_timer *timers; /* that the other machine has armed in this entry */
+    size_t timers_count, timers_capacity;
+    uint64_t own_timers; /* how many were armed */
     struct buffer record;
     struct buffer why;
 };
@@ -102,11 +112,14 @@ bool pair_read_deadline(struct slice key, struct deadline *due);
 
 /* --- pair_findings.c: comparing, and saying what differs ------------------------------------------------------------------ */
 
-/* Whether two MessagePack values are the same, apart from the places in Lua files that their texts name. */
-bool pair_same_value(struct slice left, struct slice right);
+/* For vm_tell_caught, with a pair: notes the places in Lua files and the names of variables in an error's message. */
+void pair_note_caught(void *context, struct slice message);
 
-/* Like pair_same_value, for error maps. Names of variables in LuaJIT's own messages do not count either. */
-bool pair_same_error(struct slice left, struct slice right);
+/* Whether two MessagePack values are the same, apart from those places and names in their texts. */
+bool pair_same_value(const struct pair *pair, struct slice left, struct slice right);
+
+/* Like pair_same_value, for error maps. In a message no such place or name counts. */
+bool pair_same_error(const struct pair *pair, struct slice left, struct slice right);
 
 /* Begins a finding in pair->findings, which `more` fields of the caller end. False: the entry has enough of them, so it is
  * only counted. */
@@ -141,7 +154,8 @@ bool pair_judge(struct pair *pair);
 /* Chooses the ids of the other machine's timers, until pair_side_watch ends that. */
 void pair_take_over_timers(struct pair *pair);
 
-/* Has the other machine's next timers take the ids that the real machine gave in this entry. */
+/* Has the other machine's next timers take the ids that the real machine gave in this entry. Call it before each entry or
+ * step of the other machine. */
 void pair_offer_timer_ids(struct pair *pair);
 
 bool pair_is_own_timer(uint64_t id);

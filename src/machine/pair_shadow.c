@@ -156,7 +156,7 @@ static void pack_events(struct buffer *out, struct slice events)
 static void judge_events(struct pair *pair)
 {
     struct pair_value values[SIDES] = {0};
-    if (pair_same_value(buffer_slice(&pair->sides[REAL].results.events),
+    if (pair_same_value(pair, buffer_slice(&pair->sides[REAL].results.events),
                         buffer_slice(&pair->sides[OTHER].results.events)))
         return;
     for (int side = REAL; side < SIDES; side++) {
@@ -176,7 +176,7 @@ static void judge_failures(struct pair *pair)
             const struct slice error = pair_part_error(&pair->sides[side], at);
             values[side] = (struct pair_value){.there = error.size > 0, .failed = true, .bytes = error};
         }
-        if (!pair_same_error(values[REAL].bytes, values[OTHER].bytes))
+        if (!pair_same_error(pair, values[REAL].bytes, values[OTHER].bytes))
             (void)pair_find(pair, "failure", values, 0);
     }
 }
@@ -286,7 +286,6 @@ static bool judge_rows(struct pair *pair)
 bool pair_judge(struct pair *pair)
 {
     bool follows = has_read_a_mark(&pair->sides[REAL]) || has_read_a_mark(&pair->sides[OTHER]);
-    pair->offered = (struct slice){0};
     judge_failures(pair);
     if (!pair_changed_alike(pair))
         follows |= judge_rows(pair);

@@ -6,6 +6,8 @@
  */
 #include <string.h>
 
+#include "base/checksum.h"
+#include "base/memory.h"
 #include "machine/pair_private.h"
 #include "script/testing/stored_rows.h"
 
@@ -29,18 +31,37 @@ void pair_offer_timer_ids(struct pair *pair)
         last = due.id;
         buffer_append(&pair->timer_ids, &last, sizeof last);
     }
-    pair->offered = buffer_slice(&pair->timer_ids);
+    pair->timers_count = 0;
 }
 
-/* Returns the next id that the real machine gave; 0: it gave no more. */
-static uint64_t take_offered(struct pair *pair)
+static uint64_t hash_change(const struct tree *tree, tree_mark at)
 {
-    uint64_t id = 0;
-    if (pair->offered.size > 0) {
-        memcpy(&id, pair->offered.data, sizeof id);
-        pair->offered = slice_make(pair->offered.data + sizeof id, pair->offered.size - sizeof id);
+    struct slice key;
+    struct slice before;
+    (void)tree_change(tree, at, &key, &before);
+    return hash64(key.data, key.size);
+}
+
+/* Forgets the timers that were taken back with a failed pcall or part: the real machine has given their ids again. Returns
+ * how many of the real ids the others have taken. */
+static size_t count_taken(struct pair *pair)
+{
+    const struct tree *tree = pair->sides[OTHER].machine->tree;
+    for (; pair->timers_count > 0; pair->timers_count--) {
+        const struct pair_timer *last = &pair->timers[pair->timers_count - 1];
+        if (last->at < tree_savepoint(tree) && hash_change(tree, last->at) == last->key_hash)
+            return last->taken;
     }
-    return id;
+    return 0;
+}
+
+static bool is_new(const void *context, uint64_t id)
+{
+    const struct pair *pair = context;
+    for (size_t i = 0; i < pair->timers_count; i++)
+        if (pair->timers[i].id == id)
+            return true;
+    return false;
 }
 
 /* Whether the other machine runs the function of a timer that only its version has. */
@@ -59,23 +80,29 @@ static bool runs_new_function(const struct pair *pair)
 static uint64_t arm_timer(void *context, uint64_t deadline_ms, struct slice what)
 {
     struct pair *pair = context;
-    const struct machine *machine = pair->sides[OTHER].machine;
-    const bool own = !pair->placed || runs_new_function(pair);
-    const uint64_t id = own ? own_ids + pair->own_timers++ : take_offered(pair);
+    struct tree *tree = pair->sides[OTHER].machine->tree;
+    struct pair_timer timer = {.taken = count_taken(pair)};
     struct deadline due;
-    if (!own) {
-        /* An entry DUE knows by a new id that a timer was armed meanwhile, and must wait for the next entry. */
-        const bool needs_new = machine->entry->kind == ENTRY_DUE && deadline_ms <= machine->now_ms;
-        if (id == 0 || needs_new || deadline_find_timer(machine->tree, id, &due))
-            return deadline_arm_timer(machine->tree, deadline_ms, what);
-        if (deadline_last_id(machine->tree) < id)
-            host_counter_set(machine->tree, "due", id);
-    }
-    deadline_arm_timer_as(machine->tree, id, deadline_ms, what);
-    return id;
+    if (!pair->placed || runs_new_function(pair))
+        timer.id = own_ids + pair->own_timers++;
+    else if (timer.taken < pair->timer_ids.size / sizeof timer.id)
+        memcpy(&timer.id, pair->timer_ids.data + sizeof timer.id * timer.taken++, sizeof timer.id);
+    if (timer.id == 0 || deadline_find_timer(tree, timer.id, &due))
+        timer.id = deadline_last_id(tree) + 1;
+    if (!pair_is_own_timer(timer.id) && deadline_last_id(tree) < timer.id)
+        host_counter_set(tree, "due", timer.id);
+    deadline_arm_timer_as(tree, timer.id, deadline_ms, what);
+    timer.at = tree_savepoint(tree) - 1;
+    timer.key_hash = hash_change(tree, timer.at);
+    MEM_RESERVE(pair->timers, pair->timers_capacity, pair->timers_count + 1);
+    pair->timers[pair->timers_count++] = timer;
+    return timer.id;
 }
 
 void pair_take_over_timers(struct pair *pair)
 {
-    vm_arm_timers_by(pair->sides[OTHER].machine->vm, arm_timer, pair);
+    struct machine *machine = pair->sides[OTHER].machine;
+    vm_arm_timers_by(machine->vm, arm_timer, pair);
+    machine->timer_is_new = is_new;
+    machine->timer_context = pair;
 }

@@ -135,10 +135,11 @@ static enum vm_outcome happen(struct machine *machine, const struct deadline *du
     return outcome;
 }
 
-/* Only a shadow has ids beyond the counter (machine/pair_timers.c). */
 static bool is_armed_since(const struct machine *machine, const struct deadline *due, uint64_t last_id)
 {
-    return due->id > last_id && due->id <= deadline_last_id(machine->tree);
+    if (machine->timer_is_new != NULL && due->kind == DEADLINE_TIMER)
+        return machine->timer_is_new(machine->timer_context, due->id);
+    return due->id > last_id;
 }
 
 /* A timer that is armed meanwhile comes after all that were due: its deadline is later, or the same with a greater

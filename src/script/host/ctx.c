@@ -288,6 +288,17 @@ static void charge_caught(lua_State *L)
     budget_charge_more(L, CHARGE_CAUGHT + (PLANTED_BUG(long_error_messages_are_free) ? 0 : bytes / CAUGHT_BYTES));
 }
 
+/* For the error table at the top. */
+static void tell_caught(lua_State *L, struct vm *vm)
+{
+    size_t size = 0;
+    lua_pushliteral(L, "message");
+    lua_rawget(L, -2);
+    const char *text = lua_type(L, -1) == LUA_TSTRING ? lua_tolstring(L, -1, &size) : NULL;
+    vm->caught(vm->caught_context, slice_make(text, size));
+    lua_pop(L, 1);
+}
+
 int ctx_pcall(lua_State *L)
 {
     struct vm *vm = vm_of(L);
@@ -331,6 +342,8 @@ int ctx_pcall(lua_State *L)
     charge_caught(L);
     fail_lend(L);
     error_table(L);
+    if (vm->caught != NULL)
+        tell_caught(L, vm);
     lua_pushboolean(L, 0);
     lua_insert(L, -2);
     return 2;

@@ -135,6 +135,9 @@ struct vm {
     /* vm_arm_timers_by; NULL on a node */
     uint64_t (*arm_timer)(void *context, uint64_t deadline_ms, struct slice what);
     void *arm_context;
+    /* vm_tell_caught; NULL on a node */
+    void (*caught)(void *context, struct slice message);
+    void *caught_context;
 };
 
 /* The vm of a state: a few instructions. */

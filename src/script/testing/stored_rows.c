@@ -132,3 +132,9 @@ void vm_arm_timers_by(struct vm *vm, uint64_t (*arm)(void *context, uint64_t dea
     vm->arm_timer = arm;
     vm->arm_context = context;
 }
+
+void vm_tell_caught(struct vm *vm, void (*caught)(void *context, struct slice message), void *context)
+{
+    vm->caught = caught;
+    vm->caught_context = context;
+}

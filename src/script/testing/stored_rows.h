@@ -29,4 +29,7 @@ void vm_watch_loops(struct vm *vm, struct buffer *key);
 void vm_arm_timers_by(struct vm *vm, uint64_t (*arm)(void *context, uint64_t deadline_ms, struct slice what),
                       void *context);
 
+/* From now on `caught` gets the message of each error that a pcall gives to a service, borrowed. NULL ends that. */
+void vm_tell_caught(struct vm *vm, void (*caught)(void *context, struct slice message), void *context);
+
 #endif
