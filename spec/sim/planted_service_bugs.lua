@@ -36,6 +36,7 @@ return {
   { 'busy_leader_ignores_wall_clocks',
     'the cluster time of a busy leader does not follow the wall clocks', 'spec/sim/replica_trouble_spec.lua' },
   { 'lost_attempt_counts_as_spent', 'a command seems to cost more where it is run again for want of memory', 'spec/lua/ends_spec.lua' },
+  { 'collector_runs_out_of_memory', 'a node ends when it collects the garbage of a command that took all memory', 'spec/lua/ends_spec.lua' },
   { 'old_garbage_parks_a_node', 'garbage of earlier commands parks a node', 'spec/lua/ends_spec.lua spec/cli/differences_spec.lua' },
   { 'retry_beside_the_same_garbage',
     'a command that had no memory runs again before the garbage is collected', 'spec/cli/differences_spec.lua' },

@@ -63,11 +63,19 @@ bool vm_read_clock(const struct vm *vm)
     return vm->read_clock || vm->rows.timed || (vm->rows.counted && deadline_count(vm->tree, DEADLINE_ROW) > 0);
 }
 
+void vm_collect(struct vm *vm)
+{
+    const size_t bound =
+        vm_bound_memory(vm, PLANTED_BUG(collector_runs_out_of_memory) ? vm->lua_bytes_max : SIZE_MAX);
+    lua_gc(vm->L, LUA_GCCOLLECT, 0);
+    (void)vm_bound_memory(vm, bound);
+}
+
 void vm_spare_memory(struct vm *vm, bool on)
 {
     vm->collects_eagerly = on;
     if (!PLANTED_BUG(retry_beside_the_same_garbage))
-        lua_gc(vm->L, LUA_GCCOLLECT, 0);
+        vm_collect(vm);
     lua_gc(vm->L, LUA_GCSETPAUSE, on ? 100 : GC_PAUSE);
 }
 
@@ -392,7 +400,7 @@ static enum vm_outcome run(struct vm *vm, struct calling *calling)
     }
     lua_settop(vm->L, 0);
     if (outcome == VM_PARK && vm->lent == 0)
-        lua_gc(vm->L, LUA_GCCOLLECT, 0); /* what filled the memory is garbage now */
+        vm_collect(vm); /* what filled the memory is garbage now */
     return outcome;
 }
 

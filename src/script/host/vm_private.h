@@ -149,6 +149,10 @@ void ctx_push(lua_State *L, struct vm_mount *mount, bool query);
 /* Each function of ctx calls this first. Raises outside of a call. `name` is the function's, for errors. */
 struct vm *ctx_begin(lua_State *L, const char *name);
 
+/* Collects all garbage, also outside of any pcall. The collector takes memory to make its table of texts smaller, so the
+ * bound does not hold for it: an error there would end the process. */
+void vm_collect(struct vm *vm);
+
 /* Functions for Lua: the sandbox's pcall, and those of ctx. */
 int ctx_pcall(lua_State *L);
 int ctx_at(lua_State *L);

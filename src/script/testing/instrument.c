@@ -84,7 +84,7 @@ static void take_arguments(lua_State *L, int first)
 /* Fills the memory with garbage. The collector rests until it is told to collect all. */
 static void litter(struct vm *vm)
 {
-    lua_gc(vm->L, LUA_GCCOLLECT, 0);
+    vm_collect(vm);
     lua_gc(vm->L, LUA_GCSTOP, 0);
     while (vm->lua_bytes + LITTER_LEFT + 2 * LITTER_HEAD < vm->lua_bytes_max) {
         size_t left = vm->lua_bytes_max - vm->lua_bytes - LITTER_LEFT;
@@ -96,7 +96,7 @@ static void litter(struct vm *vm)
 static void begin(struct vm *vm, bool querying)
 {
     if ((vm->instruments & INSTRUMENT_GC_ALWAYS) != 0) {
-        lua_gc(vm->L, LUA_GCCOLLECT, 0);
+        vm_collect(vm);
         lua_gc(vm->L, LUA_GCSETPAUSE, 50);
     }
     if ((vm->instruments & INSTRUMENT_GC_NEVER) != 0 && !vm->collects_eagerly)

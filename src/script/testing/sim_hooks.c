@@ -44,7 +44,7 @@ static bool prepare(struct vm *vm, struct vm_mount *mount)
 {
     if (mount->hold_ref != LUA_NOREF)
         return true;
-    lua_gc(vm->L, LUA_GCCOLLECT, 0); /* what earlier calls left may fill the memory */
+    vm_collect(vm); /* what earlier calls left may fill the memory */
     const bool made = lua_cpcall(vm->L, make_hold, mount) == 0;
     lua_settop(vm->L, 0);
     return made;
