@@ -66,13 +66,14 @@ describe('memory', function()
     end
     C.build = { args = 'n:int', run = function(_, n) return build(n) end }
     Q.count = C.build
+    C.add = function(ctx) return ctx.db.rows:add(2, 1) end
     C.eat = function(ctx) ctx.db.rows:put(1, 1) local t = {} while true do t[#t + 1] = { #t, 2, 3, 4 } end end]]
 
   local function new() return machine.new { lua_bytes_max = 5 * MIB, m = code } end
 
   -- The most that a fresh machine can do, to a hundredth.
+  local lo, hi = 1000, 100000
   local function find_most()
-    local lo, hi = 1000, 100000
     while hi - lo > lo / 100 do
       local n = math.floor((lo + hi) / 2)
       if new():call('m.build', n) then lo = n else hi = n end
@@ -97,6 +98,21 @@ describe('memory', function()
       assert.equal(call, cost(m, m.call, 'm.build'))
       assert.equal(query, cost(m, m.query, 'm.count'))
     end
+  end)
+
+  it('is as much for the search of all orders, which keeps its levels', function()
+    local branches, most = require 'internal.native.branch', find_most()
+    local function payload(name, ...) return machine.pack(name) .. machine.pack { n = select('#', ...), ... } end
+    local branch = branches.new(new().own, true)
+    local function call(level, ...) return branch:apply(level, branches.COMMAND, 1, 1.8e12, payload(...)) end
+    assert.is_true(call(0, 'm.add').ok)
+    for level = 1, 4 do
+      assert.is_true(call(level, 'm.build', most).ok)
+      assert.is_true(branch:query(level + 1, 1.8e12, payload('m.count', most)).ok)
+    end
+    assert.equal('\2', branches.text(call(5, 'm.add').answer))
+    assert.is_true(call(6, 'm.eat').parked)
+    branch:close()
   end)
 
   it('parks a node when a command needs more than there is, and leaves nothing', function()

@@ -173,7 +173,7 @@ static const struct branch_result *finish(struct branch *branch, enum vm_outcome
     if (outcome == VM_PARK) {
         buffer_append_text(&branch->why, "the service makes its nodes park: ");
         buffer_append_text(&branch->why, vm_why(machine->vm));
-        branch->count = 1;
+        go_back(branch, 0);
         result->parked = true;
     } else if (vm_hash_module_tables(machine->vm, branch->tables) != branch->tables_hash) {
         buffer_clear(&branch->why);
@@ -200,7 +200,7 @@ const struct branch_result *branch_apply(struct branch *branch, uint32_t level, 
                                 .stamp_ms = (uint64_t)stamp_ms,
                                 .kind = (uint8_t)kind,
                                 .payload = slice_make(payload, size)};
-    const enum vm_outcome outcome = machine_attempt(machine, &entry);
+    const enum vm_outcome outcome = machine_attempt(machine, &entry, &branch->ran);
     if (outcome == VM_PARK)
         return finish(branch, outcome);
     machine->applied = entry.index;
@@ -227,7 +227,7 @@ const struct branch_result *branch_query(struct branch *branch, uint32_t level, 
     struct slice name = {0};
     CHECK(pack_read_text(&reader, &name) == STATUS_OK && vm_find(machine->vm, name) == VM_QUERY);
     begin(branch, level);
-    return finish(branch, machine_ask(machine, &machine->limits, name, pack_rest(&reader), (uint64_t)now_ms));
+    return finish(branch, machine_ask_fully(machine, name, pack_rest(&reader), (uint64_t)now_ms));
 }
 
 /* --- time ------------------------------------------------------------------------------------------------------------- */

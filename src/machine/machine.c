@@ -240,6 +240,7 @@ static enum vm_outcome apply_watched(struct machine *machine, const struct entry
 /* Does what an entry says. VM_PARK: nothing of it is left. */
 static enum vm_outcome attempt(struct machine *machine, const struct entry *entry, bool *skipped)
 {
+    const tree_mark mark = tree_savepoint(machine->tree); /* 0, but in a branch */
     const uint64_t before_ms = machine->now_ms;
     const uint64_t results_hash = machine->results_hash;
     if (entry->stamp_ms > machine->now_ms || PLANTED_BUG(cluster_time_goes_back))
@@ -260,7 +261,7 @@ static enum vm_outcome attempt(struct machine *machine, const struct entry *entr
         return outcome;
     const bool briefly = vm_lends(machine->vm);
     if (!briefly || !PLANTED_BUG(command_left_to_the_thread_keeps_its_changes))
-        tree_rollback(machine->tree, 0);
+        tree_rollback(machine->tree, mark);
     machine->now_ms = before_ms;
     machine->results_hash = results_hash;
     if (briefly) /* then it was a command, which changes none of these */
@@ -293,21 +294,29 @@ static void keep_entry(struct machine *machine, const struct entry *entry, enum 
         hold_invariants(machine, entry);
 }
 
+enum vm_outcome machine_attempt(struct machine *machine, const struct entry *entry, struct buffer *noted)
+{
+    bool skipped = false;
+    const uint64_t spent = vm_spent(machine->vm);
+    enum vm_outcome outcome = attempt(machine, entry, &skipped);
+    if (outcome != VM_PARK || skipped || PLANTED_BUG(old_garbage_parks_a_node))
+        return outcome;
+    /* Garbage of earlier entries, which other nodes do not have, may have filled the memory. */
+    if (noted != NULL)
+        buffer_clear(noted);
+    vm_spare_memory(machine->vm, true);
+    vm_unspend(machine->vm, spent);
+    outcome = attempt(machine, entry, &skipped);
+    vm_spare_memory(machine->vm, false);
+    return outcome;
+}
+
 /* Applies one entry; false: parked, and nothing of it is left. */
 static bool apply_entry(struct machine *machine, const struct entry *entry, bool want,
                         struct machine_results *results)
 {
-    bool skipped = false;
     CHECK_EQ(entry->index, machine->applied + 1);
-    const uint64_t spent = vm_spent(machine->vm);
-    enum vm_outcome outcome = attempt(machine, entry, &skipped);
-    if (outcome == VM_PARK && !skipped && !PLANTED_BUG(old_garbage_parks_a_node)) {
-        /* Garbage of earlier entries, which other nodes do not have, may have filled the memory. */
-        vm_spare_memory(machine->vm, true);
-        vm_unspend(machine->vm, spent);
-        outcome = attempt(machine, entry, &skipped);
-        vm_spare_memory(machine->vm, false);
-    }
+    const enum vm_outcome outcome = machine_attempt(machine, entry, NULL);
     if (outcome == VM_PARK) {
         machine->parked_part = entry->kind == ENTRY_DUE && machine->limits.runtime >= 2 ? machine->parts : 0;
         park(machine, entry->index, vm_why(machine->vm));
@@ -331,12 +340,6 @@ bool machine_apply_one_briefly(struct machine *machine, const struct entry *entr
     else
         keep_entry(machine, entry, outcome, want, results);
     return outcome != VM_PARK;
-}
-
-enum vm_outcome machine_attempt(struct machine *machine, const struct entry *entry)
-{
-    bool skipped = false;
-    return attempt(machine, entry, &skipped);
 }
 
 raft_index machine_apply(struct machine *machine, struct slice records, bool want_results,

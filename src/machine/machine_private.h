@@ -112,11 +112,15 @@ struct machine {
 bool machine_apply_one_briefly(struct machine *machine, const struct entry *entry, uint64_t units, bool want,
                                struct machine_results *results);
 
-/* Does what an entry says, and leaves its changes in the tree's undo list. The answer is in `result`. VM_PARK: all changes
- * of that list are taken back. */
-enum vm_outcome machine_attempt(struct machine *machine, const struct entry *entry);
+/* Does what an entry says, and leaves its changes in the tree's undo list. The answer is in `result`. If Lua's memory runs
+ * out, it collects garbage, empties `noted` (what part_runs has written; may be NULL), and tries once more. VM_PARK: the
+ * entry's changes are taken back. */
+enum vm_outcome machine_attempt(struct machine *machine, const struct entry *entry, struct buffer *noted);
 
 /* --- query.c ---------------------------------------------------------------------------------------------------------- */
+
+/* Works like machine_ask under the machine's own limits, and tries once more as machine_attempt does. */
+enum vm_outcome machine_ask_fully(struct machine *machine, struct slice name, struct slice args, uint64_t now_ms);
 
 /* Runs a query on the state as it is, under these limits: the answer is in `result`, and query_timed is set. */
 enum vm_outcome machine_ask(struct machine *machine, const struct vm_limits *limits, struct slice name,

@@ -51,6 +51,19 @@ enum vm_outcome machine_ask(struct machine *machine, const struct vm_limits *lim
     return outcome;
 }
 
+enum vm_outcome machine_ask_fully(struct machine *machine, struct slice name, struct slice args, uint64_t now_ms)
+{
+    const uint64_t spent = vm_spent(machine->vm);
+    enum vm_outcome outcome = machine_ask(machine, &machine->limits, name, args, now_ms);
+    if (outcome != VM_PARK)
+        return outcome;
+    vm_spare_memory(machine->vm, true);
+    vm_unspend(machine->vm, spent);
+    outcome = machine_ask(machine, &machine->limits, name, args, now_ms);
+    vm_spare_memory(machine->vm, false);
+    return outcome;
+}
+
 void machine_say_no_query(enum vm_kind kind, struct slice name, struct buffer *answer)
 {
     char text[200];
@@ -93,14 +106,7 @@ void machine_query(struct machine *machine, struct slice name, struct slice args
     } else if (slice_equal(name, slice_text("tidelock.openapi"))) {
         outcome = deploy_describe_services(machine, &machine->result);
     } else if (kind == VM_QUERY || kind == VM_RAW) {
-        const uint64_t spent = vm_spent(machine->vm);
-        outcome = machine_ask(machine, &machine->limits, name, args, now_ms);
-        if (outcome == VM_PARK) { /* as an entry: see apply_entry */
-            vm_spare_memory(machine->vm, true);
-            vm_unspend(machine->vm, spent);
-            outcome = machine_ask(machine, &machine->limits, name, args, now_ms);
-            vm_spare_memory(machine->vm, false);
-        }
+        outcome = machine_ask_fully(machine, name, args, now_ms);
     } else if (!refused_pack_error(machine, name, &machine->result)) {
         machine_say_no_query(kind, name, &machine->result);
     }
