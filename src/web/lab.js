@@ -114,6 +114,7 @@ function runOrPause() {
 
 // makeAction(view) returns one of `actions`, or nothing if it is too late for it.
 function act(makeAction) {
+  if (!play) return // the last one is still shown while the next one loads
   catchUp()
   const action = makeAction(play.view)
   if (action && clock) play.move(action.code, action.work)
@@ -122,6 +123,7 @@ function act(makeAction) {
 }
 
 function choose(what, byKey) {
+  if (!play) return
   if (what.message) pause()
   chosen = what
   show()
@@ -134,6 +136,7 @@ function toggleLink(a, b) {
 }
 
 function seek(to) {
+  if (!play) return
   pause()
   play.seek(to)
   picture.forget()
@@ -203,7 +206,7 @@ function begin(lesson, title, unsafe) {
   byId('rule').hidden = !unsafe
   byId('parts').replaceChildren(...kind === 'tour' ? tour.map((part, i) => make('a',
     { href: `#${part.name}`, title: part.title, 'aria-current': i === partOfTour() && 'step' }, String(i + 1))) : [])
-  listSource(kind === 'lesson' ? lesson : { source: [] }, step => play.left === undefined || step <= play.left ? seek(step) : undefined)
+  listSource(kind === 'lesson' ? lesson : { source: [] }, step => step > play?.left || seek(step))
   showPage(kind)
   show()
 }
@@ -249,7 +252,7 @@ async function start() {
   byId('cluster-link').hidden = list.alone === true
   const clicks = { next, back, save, go: runOrPause, event: oneEvent, return: returnToLesson }
   for (const [id, use] of Object.entries(clicks)) byId(id).addEventListener('click', () => play && use())
-  byId('slider').addEventListener('input', event => play && seek(event.target.valueAsNumber))
+  byId('slider').addEventListener('input', event => seek(event.target.valueAsNumber))
   byId('new').addEventListener('submit', newPlay)
   byId('search').addEventListener('input', () => listLessons(lessons))
   addEventListener('keydown', onKey)

@@ -40,6 +40,7 @@ export function showText(play, kind) {
 
 // Lists the file of a lesson. A click on a line goes to its step.
 export function listSource(lesson, seek) {
+  delete byId('source').dataset.key
   byId('source').replaceChildren(...lesson.source.map((text, i) => make('li',
     { click: () => seek(Math.max(0, lesson.steps.findLastIndex(step => step.first <= i + 1))) }, make('code', {}, text || ' '))))
 }

@@ -14,7 +14,7 @@ export function freePlay(seed, nodes) {
     message_bytes_max: 10000, uncommitted_entries_max: 1000 }
   const source = [`# Free play in the lab, from seed ${seed}.`, `nodes ${nodes}`, `set seed ${seed}`, `set heartbeat ${options.heartbeat_ms}`]
   const calls = [['new', options], ...ids.map(id => ['set_disk', id, 1, 0, [1], 0]), ...ids.map(id => ['start', id, 1, false])]
-  return { name: `seed_${seed}`, source, steps: [{ first: 1, last: source.length, code: '', text: '', calls }] }
+  return { name: `seed_${seed}`, free: true, source, steps: [{ first: 1, last: source.length, code: '', text: '', calls }] }
 }
 
 export class Play {
@@ -47,9 +47,9 @@ export class Play {
 
   // --- going back and forth ---
 
-  // Goes to the state after a move. A step back into the lesson forgets the moves by hand.
+  // Goes to the state after a move. A step back into a lesson forgets the moves by hand; free play keeps them.
   seek(to) {
-    if (to <= this.left) Object.assign(this, { moves: this.lesson.steps, left: undefined })
+    if (to <= this.left && !this.lesson.free) Object.assign(this, { moves: this.lesson.steps, left: undefined })
     this.core.breakTheRule(this.unsafe)
     Object.assign(this, { at: 0, story: [], pending: [], before: undefined })
     for (const call of this.moves[0].calls) this.call(call)

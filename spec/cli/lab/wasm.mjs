@@ -136,6 +136,7 @@ function limits() {
   for (let ms = 1; ms <= MOVES_MAX + 5; ms++) play.advance(ms)
   assert.deepEqual([play.at, play.isFull, play.tick()], [MOVES_MAX, true, false])
   play.seek(0)
+  assert.equal(play.moves.length, MOVES_MAX + 1, 'free play keeps its moves when it goes back to the beginning')
   play.call(['deliver', 1, 2, 1])
   assert.match(play.view.broken, /^bug: .*place < queue->count/)
   play.seek(0)

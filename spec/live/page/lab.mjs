@@ -170,6 +170,14 @@ await step('13 finds lessons', async () => {
 await step('14 plays a lesson', async () => {
   await click('#list a[href="#figure_7"]')
   await titled('figure 7')
+  await click('a[href="#lessons"]') // and once more, with a click while it loads
+  await until(`${find('#search')}.offsetParent !== null`)
+  await run(`new Promise(resolve => {
+    addEventListener('hashchange', () => resolve(${find('#node-1')}.dispatchEvent(new Event('click'))), { once: true })
+    location.hash = 'figure_7'
+  })`)
+  await until(`${find('#next')}.offsetParent !== null`)
+  assert.equal(await count('#source .now') > 0, true)
   await next()
   assert.equal(await count('#source .now') > 0, true)
 })
