@@ -10,7 +10,7 @@ local json, sys, load, measure = require 'tidelock.json', require 'tidelock.sys'
 local nodes, requests = require 'cli.bench_nodes', require 'cli.bench_requests'
 local seconds, rate = tonumber(arg[1]) or 70, tonumber(arg[2]) or 0
 
-local SLICE_S, SETTLE_S, WARM_S, AIM = 0.2, 0.02, 3, 0.95
+local SLICE_S, SETTLE_S, WARM_S, AIM, READ_ENTRIES = 0.2, 0.02, 3, 0.95, 500000
 
 local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' }, mode = 'live', direct = true }
 local next_version, out, pid = c.dir .. '/kv_next.lua', c.dir .. '/shadow.out', nil
@@ -84,6 +84,15 @@ local function tell(all, what, field, format)
   return low, high
 end
 
+-- Reads the last entries of the log, as a shadow that is behind does, from nodes without a load. -> their microseconds of CPU for an entry
+local function cost_of_reading(address, clock)
+  local source = assert(require 'internal.past'.open { client = assert(require 'tidelock.client'.new(address, { timeout = 60000 })) })
+  local first, used = math.max(source.base, source.last - READ_ENTRIES), clock()
+  local at = first
+  while at < source.last do at = select(2, assert(source:records(at + 1))) end
+  return (clock() - used) / 1000 / (at - first)
+end
+
 local ok, why = pcall(function()
   local address, all = c:wait_leader {}:address(), {}
   c:wait_equal {}
@@ -105,6 +114,8 @@ local ok, why = pcall(function()
     report.behind + report.missed))
   local low, high = tell(all, 'commands a second', 'speed', '%.0f')
   tell(all, 'CPU of all nodes for a command', 'cpu', '%.2f us')
+  c:wait_equal { within = 60000 }
+  print(('CPU of all nodes for handing an entry to a shadow: %.3f us'):format(cost_of_reading(address, clock)))
   print(('at most 5 %% slower: %s'):format(low >= AIM and 'yes' or high < AIM and 'no' or 'the run cannot say'))
 end)
 if pid then
