@@ -3,6 +3,7 @@
 --
 --   escape.line(text)     for text that must stay within its line
 --   escape.lines(text)    keeps line ends and tabs: for tidelock's own text that quotes others
+--   escape.lua(text)      a Lua string, for the scripts that tidelock writes
 local escape = {}
 
 local function hex(c) return ('\\x%02x'):format(c:byte()) end
@@ -42,6 +43,17 @@ end
 ---@return string
 function escape.lines(text)
   return (tostring(text):gsub('[%c\127]', function(c) return c ~= '\n' and c ~= '\t' and hex(c) or nil end):gsub('[\128-\255]+', high))
+end
+
+local function all_hex(bytes) return (bytes:gsub('.', hex)) end
+
+-- Returns Lua for a text, in single quotes and in one line. Letters stay readable. Invisible characters, and those that turn text round,
+-- do not.
+---@param text string any bytes
+---@return string
+function escape.lua(text)
+  local line = escape.line((text:gsub("[\\']", '\\%0')))
+  return "'" .. line:gsub('[\226\239]..', all_hex):gsub('\194[\160\173]', all_hex):gsub('\216\156', all_hex) .. "'"
 end
 
 -- JSON may hold the control characters U+0080 to U+009F as they are. Returns the same value without them.

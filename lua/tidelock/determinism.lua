@@ -2,7 +2,7 @@
 -- step, and shortens a run that differs.
 --
 -- A run is { modules = { mount = bundle }, seed, now, steps }, with steps as in tidelock.test.
-local refusals, sys = require 'internal.testing.refusals', require 'tidelock.sys'
+local escape, refusals, sys = require 'internal.escape', require 'internal.testing.refusals', require 'tidelock.sys'
 local test, wire = require 'tidelock.test', require 'tidelock.wire'
 
 local determinism = {}
@@ -276,7 +276,7 @@ end
 
 local function literal(value)
   if type(value) == 'string' then
-    return '\'' .. value:gsub('[%c\'\\\127-\255]', function(c) return ('\\%03d'):format(c:byte()) end) .. '\''
+    return escape.lua(value)
   elseif type(value) == 'number' then
     if value ~= value then return '0/0' elseif value == 1 / 0 then return '1/0' elseif value == -1 / 0 then return '-1/0' end
     return value == 0 and 1 / value < 0 and '-0' or ('%.17g'):format(value)

@@ -134,15 +134,11 @@ end
 
 -- --- a script ------------------------------------------------------------------------------------------------------------------------
 
-local function quoted(text)
-  return "'" .. text:gsub("[%c'\\\127-\255]", function(c) return ('\\%03d'):format(c:byte()) end) .. "'"
-end
-
 -- Returns Lua for a packed value.
 local function literal(bytes)
   if bytes == packed.NIL then return 'nil' end
   local value = select(2, wire.unpack(bytes))
-  if type(value) == 'string' then return quoted(value) end
+  if type(value) == 'string' then return escape.lua(value) end
   if type(value) == 'number' then return ('%.17g'):format(value) end
   if type(value) ~= 'table' then return tostring(value) end
   local parts, words = wire.parts(bytes), {}
@@ -154,7 +150,7 @@ local function literal(bytes)
 end
 
 local function call_literal(call)
-  local words = { quoted(call.name) }
+  local words = { escape.lua(call.name) }
   for i, value in ipairs(wire.parts(call.args)) do words[i + 1] = literal(value) end
   return '{ ' .. table.concat(words, ', ') .. ' }'
 end
@@ -163,13 +159,13 @@ local function step_literal(step)
   local kind = kind_of(step)
   if kind ~= 'call' then return ('{ %s = %.0f }'):format(kind, step[kind]) end
   return ('{ call = %s%s%s }'):format(call_literal(step.call), step.call.session and ', client = ' .. step.client or '',
-    step.fault and ', fault = ' .. quoted(step.fault) or '')
+    step.fault and ', fault = ' .. escape.lua(step.fault) or '')
 end
 
 --- Returns the text of a script that plays the steps. files: the service and those that it calls, as paths from the script's directory
 function order.script(space, steps, files, failure)
   local lines = { ('-- %s: %s'):format(escape.line(files[1]), escape.line(failure)), "assert(require 'tidelock.sim'.play {",
-    ('  service = %s, seed = %.0f,%s'):format(quoted(files[1]), space.seed,
+    ('  service = %s, seed = %.0f,%s'):format(escape.lua(files[1]), space.seed,
       space.clients > 0 and (' clients = %d,'):format(space.clients) or '') }
   local function add(name, list, show)
     if #list == 0 and name ~= 'steps' then return end
@@ -177,8 +173,8 @@ function order.script(space, steps, files, failure)
     for _, one in ipairs(list) do lines[#lines + 1] = '    ' .. show(one) .. ',' end
     lines[#lines + 1] = '  },'
   end
-  add('others', { unpack(files, 2) }, quoted)
-  add('once', order.once(space), quoted)
+  add('others', { unpack(files, 2) }, escape.lua)
+  add('once', order.once(space), escape.lua)
   add('before', space.before, call_literal)
   add('steps', steps, step_literal)
   return table.concat(lines, '\n') .. '\n})\n'

@@ -12,13 +12,6 @@ local INLINE_BYTES = 300
 
 -- --- values ---
 
-local function hex(bytes) return (bytes:gsub('.', function(c) return ('\\x%02x'):format(c:byte()) end)) end
-
--- Letters stay readable. Invisible characters, and those that turn text round, do not.
-local function quoted(text)
-  return "'" .. escape.line((text:gsub("[\\']", '\\%0'))):gsub('[\226\239]..', hex):gsub('\194[\160\173]', hex):gsub('\216\156', hex) .. "'"
-end
-
 local first_keys = { node = 1, name = 2, mount = 2, args = 3, packed = 3, code = 3, version = 3, rows = 3, was = 9, failed = 9, answer = 10 }
 
 local function key_before(a, b)
@@ -30,7 +23,7 @@ end
 local function is_name(key) return type(key) == 'string' and key:find '^[%a_][%w_]*$' and loadstring('return { ' .. key .. ' = 1 }') end
 
 local function literal(value)
-  if type(value) == 'string' then return quoted(value) end
+  if type(value) == 'string' then return escape.lua(value) end
   if type(value) == 'number' then return (tonumber(('%.14g'):format(value)) == value and '%.14g' or '%.17g'):format(value) end
   if type(value) ~= 'table' then return type(value) == 'boolean' and tostring(value) or 'nil' end
   local parts, keys, listed = {}, {}, {}
@@ -146,7 +139,7 @@ function script.write(told, path, directory)
   out[#out + 1] = "local r = require 'tidelock.incident'.open {"
   out[#out + 1] = ('  nodes = %s, leader = %s, election = %d, heartbeat = %d,'):format(literal(told.ids), literal(told.leader), told.election,
     told.heartbeat)
-  out[#out + 1] = ('  files = %s, index = %.0f, began = %.0f,%s\n}'):format(quoted(directory:match '[^/]*$'), told.index, told.began,
+  out[#out + 1] = ('  files = %s, index = %.0f, began = %.0f,%s\n}'):format(escape.lua(directory:match '[^/]*$'), told.index, told.began,
     told.paced and ' paced = true,' or '')
   out[#out + 1] = "-- To begin with other code: r:code('MOUNT=FILE')\n"
   add_steps(out, told.steps)

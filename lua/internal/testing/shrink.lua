@@ -125,21 +125,15 @@ function shrink.describe(strike)
 end
 
 local function strike_line(s)
-  return ('    { at = %d, fault = %q, node = %s, peer = %d, amount = %d, lasts = %d },'):format(s.at, s.fault,
+  return ('    { at = %d, fault = %s, node = %s, peer = %d, amount = %d, lasts = %d },'):format(s.at, escape.lua(s.fault),
     s.leader and "'leader'" or s.node, s.peer, s.amount, s.lasts)
-end
-
--- Quotes JSON as a Lua string.
-local function quoted(text)
-  if not text:find("['\\%c]") then return "'" .. text .. "'" end
-  return ('%q'):format(text):gsub('\\\n', '\\n')
 end
 
 local function command_line(r)
   local flags = (r.query and 'query = true, ' or '') .. (r.again and 'again = true, ' or '')
     .. (r.forward and '' or 'forward = false, ')
-  return ('    { at = %d, client = %d, node = %d, timeout = %d, %sname = %q, args = %s },'):format(r.at, r.client, r.node, r.timeout,
-    flags, r.name, quoted(wire.pack_json(r.args)))
+  return ('    { at = %d, client = %d, node = %d, timeout = %d, %sname = %s, args = %s },'):format(r.at, r.client, r.node, r.timeout,
+    flags, escape.lua(r.name), escape.lua(wire.pack_json(r.args)))
 end
 
 -- Returns the text of a scenario file that runs the script again. `service` is the name of the file beside it, and `others` are paths from
@@ -149,8 +143,11 @@ function shrink.scenario(script, service, others)
   local function add(format, ...) lines[#lines + 1] = select('#', ...) > 0 and format:format(...) or format end
   add('-- %s, seed %d: %s', escape.line(service), script.seed, escape.line((script.failed:gsub('[\r\n].*', ''))))
   add('assert(require \'tidelock.sim\'.replay {')
-  add('  service = %q, seed = %.0f, nodes = %d, forms = %d, lasts = %d,', service, script.seed, script.nodes, script.form_ms, script.fault_ms)
-  for i, other in ipairs(others or {}) do add('%s%q%s', i == 1 and '  others = { ' or '    ', other, i == #others and ' },' or ',') end
+  add('  service = %s, seed = %.0f, nodes = %d, forms = %d, lasts = %d,', escape.lua(service), script.seed, script.nodes, script.form_ms,
+    script.fault_ms)
+  for i, other in ipairs(others or {}) do
+    add('%s%s%s', i == 1 and '  others = { ' or '    ', escape.lua(other), i == #others and ' },' or ',')
+  end
   if script.clients then add('  clients = %d,', script.clients) end
   add('  strikes = {')
   for _, strike in ipairs(script.strikes) do add('%s', strike_line(strike)) end
