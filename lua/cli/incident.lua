@@ -38,20 +38,22 @@ local function moment_of(options, name, cli)
 end
 
 -- Asks a node for its record, and finds out how its clock stands to this process's. -> the record, with offset and doubt (ms); nil, error
-local function ask(address, timeout)
-  local c = assert(client.new(address, { timeout = timeout }))
+local function ask(node, timeout)
+  local c = assert(client.new(node.address, { timeout = timeout }))
   local offset, doubt, record, err = nil, math.huge, nil, nil
   for _ = 1, PROBES do
     local sent = c.now()
     local boot, refusal = c:query('tidelock.recorded', 'clock')
-    err = refusal
+    err = refusal or type(boot) ~= 'number' and { message = 'it does not tell its clock' } or nil
     if err then break end
     local half = (c.now() - sent) / 2
     if half < doubt then offset, doubt = sent + half - boot - 0.5, half end
   end
   if not err then record, err = c:query 'tidelock.recorded' end
   c:close()
-  if not record then return nil, err end
+  if err then return nil, err end
+  local sound, why = require 'internal.incident.record'.check(record, node.id)
+  if not sound then return nil, { message = why } end
   record.offset, record.doubt = offset, doubt + 1
   return record
 end
@@ -71,7 +73,7 @@ local function ask_all(options, timeout, cli)
   for _, node in ipairs(list) do
     if node.voter then
       local record, err
-      if not node.down then record, err = ask(node.address, timeout) end
+      if not node.down then record, err = ask(node, timeout) end
       records[node.id], ids[#ids + 1], refusal = record, node.id, refusal or err
       if record then up[#up + 1] = node
       else

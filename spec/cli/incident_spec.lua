@@ -5,8 +5,8 @@ local p
 setup(function() p = P.new(0) end)
 teardown(function() p:close() end)
 
-local function seeds(kind, first, last)
-  local status, said = P.sh(('%s run spec/sim/incidents/seeds.lua %s %d %d %s 2>&1'):format(P.BIN, kind, first, last, p.dir))
+local function seeds(kind, first, last, tries)
+  local status, said = P.sh(('%s run spec/sim/incidents/seeds.lua %s %d %d %s %s 2>&1'):format(P.BIN, kind, first, last, p.dir, tries or ''))
   assert.equal(0, status, said)
   assert.equal(last - first + 1, select(2, said:gsub('\nsame +rows +%d%d%d in 1 map', '')), said)
   return said
@@ -22,8 +22,10 @@ end
 
 describe('an incident repeats', function()
   for kind, shows in pairs { partition = 'its migration begins.*links fail.*the migration has ended', silence = 'no message gets through',
-    lost_deploy = 'deploy of tally at node %d: %u', kill = 'is gone', pause = 'stands still.*goes on', transfer = 'hands over',
-    forgotten = 'has a record from.*has a record from', outage = 'no node leads',
+    lost_deploy = 'deploy of tally at node %d: %u',
+    kill = 'is gone.*it is played as killed at %d.%d s.*\nthe script lacks the requests that failed at node %d',
+    pause = 'stands still.*goes on', transfer = 'hands over',
+    forgotten = 'has a record from.*has a record from', outage = 'no node leads.*the script lacks what ended them',
     disk = 'takes %d%d ms a write.*takes 4%d%d%d ms for a write' } do
     it('with its leaders, answers and rows: ' .. kind, function()
       local said = seeds(kind, 3, 4)
@@ -46,6 +48,16 @@ describe('an incident repeats', function()
   it('with an election that a flood of refused commands has followed', function()
     local said = seeds('flood', 1, 1)
     assert.truthy(said:find 'has dropped its failed commands' and said:find '\nsame +leaders +%d, %d', said)
+  end)
+
+  it('with the first leader, whose election newer events have pushed out of the record', function()
+    local said = seeds('flapping', 1, 1)
+    assert.truthy(said:find '\n0\tnode %d leads', said)
+  end)
+
+  it('and records that are changed at random are refused, or give a script or a sentence', function()
+    local written, refused = seeds('lost_deploy', 1, 1, 60):match 'garbled: (%d+) scripts, (%d+) records refused'
+    assert.is_true(tonumber(written) > 10 and tonumber(refused) > 10)
   end)
 
   it('with names, keys and values that stay text', function()

@@ -20,6 +20,8 @@ local NEAR_MS = 5    -- the clocks of two nodes agree this well
 local EDGE_MS = 50   -- a fault may have been noticed so much before the last entry that got through
 local LOST_MS = 250  -- a request that got nowhere met a fault within this time
 local GROUP_MS = 100 -- steps of a migration within this time are one line
+local START_MS = 1000 -- nodes that start within this time of the beginning lack nothing
+local ALL_STARTED = 'no node has run for longer'
 
 -- The simulated cluster begins after the last of these entries.
 local foundations = { configuration = 'the members changed', bundle = 'the cluster formed', runtime = 'the runtime changed' }
@@ -74,7 +76,7 @@ end
 
 -- Returns the earliest time of which the nodes know enough, and why.
 local function horizon(records)
-  local at, why = math.huge, 'no node has run for longer'
+  local at, why = math.huge, ALL_STARTED
   for _, record in pairs(records) do at = math.min(at, record.began) end
   for _, record in pairs(records) do
     if record.events_lost > at then at, why = record.events_lost, ('node %d has dropped older events'):format(record.id) end
@@ -195,15 +197,27 @@ local function seconds(ms) return ('%.1f s'):format(ms / 1000) end
 
 local rings = { { 'delays', 'silences and slow writes' }, { 'commands', 'failed commands' }, { 'deploys', 'failed deploys' } }
 
+-- Says what the script has of a node whose record is lost, wholly or up to its start, and what it lacks.
+local function note_lost(told, id, record, from)
+  local notes, killed = told.notes, nil
+  for _, step in ipairs(told.steps) do if step[2] == 'kill' and step[3] == id and step[1] > 0 then killed = step[1] end end
+  if record and not killed and record.began <= from + START_MS then return end
+  local start = record and seconds(record.began - from)
+  notes[#notes + 1] = (record and ('node %d has a record from %s on, when it started'):format(id, start)
+    or ('node %d has given no record'):format(id)) .. (killed and (': it is played as killed at %s, when the others lost their links to it, '
+    .. 'though it may have stopped or been cut off'):format(seconds(killed)) or ': the script has what the others saw of it')
+  notes[#notes + 1] = ('the script lacks the requests that failed at node %d%s, its time-outs and slow writes, and why it %s'):format(id,
+    record and ' before ' .. start or '', record and 'ended; an earlier restart shows as links that fail' or 'does not answer')
+end
+
 local function add_notes(told, records, left_out, from, to)
   local notes, sums = told.notes, told.sums
+  if told.limit == ALL_STARTED then
+    notes[#notes + 1] = 'no node has a record of the time before: the script lacks what ended them, and begins with the state that they found'
+  end
   for _, id in ipairs(told.ids) do
     local record = records[id]
-    if not record then notes[#notes + 1] = ('node %d has given no record: the script has what the others saw of it'):format(id)
-    elseif record.began > from + 1000 then
-      notes[#notes + 1] = ('node %d has a record from %s on, when it started: before, the script has what the others saw of it'):format(id,
-        seconds(record.began - from))
-    end
+    note_lost(told, id, record, from)
     for _, ring in ipairs(record and rings or {}) do
       local lost = record[ring[1] .. '_lost']
       if lost > from then notes[#notes + 1] = ('node %d has dropped its %s before %s'):format(id, ring[2], seconds(lost - from)) end

@@ -1,5 +1,6 @@
 -- seeds.lua KIND FIRST LAST DIRECTORY: for each seed, lets a fault strike a simulated cluster under load, writes the incident from the nodes'
 -- recorders into DIRECTORY, and plays it. Prints the time line and the comparison of each. Ends with 1 at the first that differs.
+-- With a number TRIES behind these, it first garbles the records so often (garble.lua).
 local world, machine, native = require 'internal.native.world', require 'internal.native.machine', require 'internal.native.incident'
 local story, script = require 'internal.incident.story', require 'internal.incident.script'
 local wire, sys, deploy = require 'tidelock.wire', require 'tidelock.sys', require 'internal.deploy'
@@ -145,6 +146,22 @@ function kinds.flood(id)
   for n = 1, 5000 do call(leader(), 'tally.nothing', { n }, 100) end
 end
 
+-- The link between two followers fails so often that their records drop the events of the election.
+function kinds.flapping(id)
+  local a, b, saved = id % #ids + 1, (id + 1) % #ids + 1, clients
+  clients = {}
+  for _ = 1, 560 do
+    for _, on in ipairs { true, false } do
+      w:cut(a, b, on)
+      assert(not w:run(on and 5 or 400))
+    end
+  end
+  clients = saved
+  w:crash(id)
+  w:crash(b)
+  assert(w:start(b))
+end
+
 -- The names, keys and values of these commands would be code, were they not quoted.
 function kinds.text(id)
   for _, text in ipairs { "'); os.exit(9) --", 'a\nerror "ran"\r', ']]\\', '\0\27[2J\255\254', 'gr\195\188n \226\128\174',
@@ -187,14 +204,21 @@ local function record(seed, kind, path)
   run(500)
   local records, directory = {}, path:gsub('lua$', 'files')
   for _, id in ipairs(ids) do
-    records[id] = native.recorded(w, id)
-    if records[id] then records[id].offset = math.random() * 2 - records[id].now end -- clocks are never matched exactly
+    local one = native.recorded(w, id)
+    records[id] = one and assert(require 'internal.incident.record'.check(one, id))
+    if one then one.offset = math.random() * 2 - one.now end -- clocks are never matched exactly
   end
   assert(sys.private_directory(directory))
-  local told = story.make { records = records, ids = ids, source = source(), directory = directory,
-    from = begins and { ago = w:now() - begins } or seed % 2 == 0 and { index = 20 } or nil }
+  local past, from = source(), begins and { ago = w:now() - begins } or seed % 2 == 0 and { index = 20 } or nil
   w:close()
-  script.write(told, path, directory)
+  local function make(given)
+    for _, file in ipairs(sys.files(directory)) do os.remove(file) end
+    local told = story.make { records = given, ids = ids, source = past, directory = directory, from = from }
+    script.write(told, path, directory)
+    return told
+  end
+  if arg[5] then print(('garbled: %d scripts, %d records refused'):format(require 'garble'(records, tonumber(arg[5]), make, path))) end
+  local told = make(records)
   for _, line in ipairs(script.timeline(told)) do print(line.at, line.what) end
   for _, note in ipairs(told.notes) do print(note) end
 end
