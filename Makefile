@@ -22,7 +22,7 @@ CLANG   ?= clang
 LLHTTP      ?= /usr/share/llhttp
 BUILD_NEEDS := pkg-config:pkg-config luajit.pc:libluajit-5.1-dev msgpack.h:libmsgpack-dev ev.h:libev-dev \
                libxxhash.pc:libxxhash-dev libzstd.pc:libzstd-dev libcrypto.pc:libssl-dev \
-               $(LLHTTP)/llhttp.c:node-llhttp histedit.h:libedit-dev
+               $(LLHTTP)/llhttp.c:node-llhttp histedit.h:libedit-dev libaio.h:libaio-dev
 LAB_NEEDS   := clang:clang wasm-ld:lld /usr/lib/wasm32-wasi/libc.a:wasi-libc libclang_rt.builtins-wasm32.a:libclang-rt-dev-wasm32
 TEST_NEEDS  := gcc:gcc curl:curl luajit:luajit busted:lua-busted luacheck:lua-check clang:clang clang-format:clang-format \
                clang-tidy:clang-tidy libclang_rt.asan-x86_64.a:libclang-rt-dev nm:binutils \
@@ -40,6 +40,7 @@ LUAJIT_LIBS    = $(LUAJIT_LIBDIR)/libluajit-5.1.a
 MSGPACK_CFLAGS = $(call once,MSGPACK_CFLAGS,pkg-config --cflags msgpack-c 2>/dev/null || pkg-config --cflags msgpack)
 EV_CFLAGS     ?=
 EV_LIBS       ?= -lev
+AIO_LIBS      ?= -laio
 XXHASH_CFLAGS  = $(call once,XXHASH_CFLAGS,pkg-config --cflags libxxhash)
 ZSTD_CFLAGS    = $(call once,ZSTD_CFLAGS,pkg-config --cflags libzstd)
 ZSTD_LIBS      = $(call once,ZSTD_LIBS,pkg-config --libs libzstd)
@@ -75,7 +76,7 @@ WARN := -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-protot
 CFLAGS_ALL = -std=c11 -D_GNU_SOURCE -DTIDELOCK_VERSION='"$(VERSION)"' -fPIC -pthread -ffp-contract=off -ffunction-sections \
              -fdata-sections $(OPT_$(MODE)) $(WARN) -Isrc $(LUAJIT_CFLAGS) $(MSGPACK_CFLAGS) $(EV_CFLAGS) \
              $(XXHASH_CFLAGS) $(ZSTD_CFLAGS) $(CRYPTO_CFLAGS) $(LLHTTP_CFLAGS) $(CFLAGS)
-LIBS = $(LUAJIT_LIBS) $(EV_LIBS) $(ZSTD_LIBS) $(CRYPTO_LIBS) -lm -ldl
+LIBS = $(LUAJIT_LIBS) $(EV_LIBS) $(AIO_LIBS) $(ZSTD_LIBS) $(CRYPTO_LIBS) -lm -ldl
 
 SRC      := $(sort $(shell find src -name '*.c'))
 CORE_SRC := $(filter-out src/net/% src/node/% src/cli/%,$(SRC)) src/net/ordered.c

@@ -41,7 +41,7 @@ local plain_folders = {
 -- Each foreign library has one door.
 local doors = { ['ev.h'] = 'net node', ['lua.h'] = 'script cli', ['lauxlib.h'] = 'script cli', ['lualib.h'] = 'script cli',
   ['luajit.h'] = 'script cli', ['pthread.h'] = 'node', ['threads.h'] = 'node', ['xxhash.h'] = 'base', ['zstd.h'] = 'storage',
-  ['zstd_errors.h'] = 'storage', ['llhttp.h'] = 'wire', ['histedit.h'] = 'cli' }
+  ['zstd_errors.h'] = 'storage', ['llhttp.h'] = 'wire', ['histedit.h'] = 'cli', ['libaio.h'] = 'node' }
 
 local sources = lines_of("find src -name '*.[ch]' | sort")
 

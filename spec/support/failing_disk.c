@@ -4,6 +4,7 @@
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
+#include <libaio.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -32,6 +33,12 @@ ssize_t pwrite(int fd, const void *data, size_t size, off_t offset)
 ssize_t pwrite64(int fd, const void *data, size_t size, off64_t offset)
 {
     return pwrite(fd, data, size, offset);
+}
+
+int io_submit(io_context_t context, long count, struct iocb *requests[])
+{
+    const long result = fails() ? -1 : syscall(SYS_io_submit, context, count, requests);
+    return result < 0 ? -errno : (int)result;
 }
 
 int fsync(int fd)

@@ -1,7 +1,9 @@
 /* spec/support/hanging_disk.c - a disk that hangs: preloaded into a node, it holds the writes of the log while the file
  * HANGS exists, and makes the file HANGS.waits when it holds one. See spec/live/hanging_disk_spec.lua. */
 #define _GNU_SOURCE
+#include <errno.h>
 #include <fcntl.h>
+#include <libaio.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -28,6 +30,14 @@ ssize_t pwrite(int fd, const void *data, size_t size, off_t offset)
 {
     hold(fd);
     return syscall(SYS_pwrite64, fd, data, size, offset);
+}
+
+/* The system call can sleep, too. */
+int io_submit(io_context_t context, long count, struct iocb *requests[])
+{
+    hold(requests[0]->aio_fildes);
+    const long result = syscall(SYS_io_submit, context, count, requests);
+    return result < 0 ? -errno : (int)result;
 }
 
 ssize_t pwrite64(int fd, const void *data, size_t size, off64_t offset)

@@ -5,7 +5,7 @@
 #   checked   clang, optimized, with the invariants: the same specs, with half of the seeds (`make sim` and `make spec` run all)
 #   release   gcc: the command line; live specs, which are real processes on loopback; tidy; the specs that a compiler can change, and those
 #             that write down what a simulated seed gave, which is compared
-#   tsan      the ring between two threads, and a worker; nodes under load, kills and garbage
+#   tsan      the ring between two threads, a worker, the relief of the loop; nodes under load, kills and garbage
 #
 # The release is built first. Then each other build is a job, a process of its own, and so is each spec file and each script as soon as its
 # build is there. One more job computes at a time than there are cores, for those of the command line wait now and then; as many live ones run
@@ -57,7 +57,7 @@ add_jobs_of() { # add_jobs_of RUN
       add waits 'asan:spec/live/divergence.lua' ;;
     checked) add computes "${specs[@]/#/checked:}" ;;
     tsan)
-      add computes tsan:spec/tsan/ring.c tsan:spec/tsan/worker.c tsan:spec/tsan/snapshot.c
+      add computes tsan:spec/tsan/ring.c tsan:spec/tsan/worker.c tsan:spec/tsan/relief.c tsan:spec/tsan/snapshot.c
       add waits 'tsan:examples/demos/failover.lua 1000' 'tsan:spec/live/kill_loop.lua 2' 'tsan:spec/live/storm.lua 6' \
         'tsan:spec/live/snapshots.lua 60' 'tsan:spec/live/garbage.lua 1000' ;;
   esac

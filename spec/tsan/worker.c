@@ -25,6 +25,7 @@ static void *pop_slowly(struct ring *ring)
 }
 
 #define ring_pop pop_slowly
+#include "node/thread.c"
 #include "node/worker.c"
 
 /* Belongs to whoever runs a job, so the two must take turns. */

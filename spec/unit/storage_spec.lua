@@ -39,8 +39,8 @@ local function kind_of(index, term)
   return ({ C.ENTRY_CONFIGURATION, C.ENTRY_SKIP })[(index + term) % 7] or C.ENTRY_COMMAND
 end
 
--- Writes entries after the last one. `chains` is the model: chain by index.
-local function write(node, chains, count, term, random, cut)
+-- Writes entries after the last one. `chains` is the model: chain by index. `how` takes the place of storage_write, without a vote.
+local function write(node, chains, count, term, random, cut, how)
   local last = cut and cut - 1 or #chains
   for i = #chains, last + 1, -1 do chains[i] = nil end
   local records, w = core.buffer(), ffi.new('struct storage_write[1]')
@@ -57,8 +57,8 @@ local function write(node, chains, count, term, random, cut)
   w[0].last = last + count
   local part = ffi.new('struct slice[1]', { C.buffer_slice(records) })
   w[0].records, w[0].records_count = part, count > 0 and 1 or 0
-  w[0].vote, w[0].term, w[0].voted_for = true, term, 2
-  assert.equal(OK, tonumber(C.storage_write(node.storage, w)))
+  w[0].vote, w[0].term, w[0].voted_for = not how, term, 2
+  assert.equal(OK, tonumber((how or C.storage_write)(node.storage, w)))
 end
 
 local function check(node, chains, term)
@@ -137,6 +137,34 @@ end
 describe('the log', function()
   it('holds what was written, over cuts, segments and reopenings', function()
     for seed = 1, 12 do history(seed) end
+  end)
+
+  it('takes appends that its caller writes or gives up, and leaves none to it after which the spare is due', function()
+    local random, path, chains, append, taken = core.random(3), directory(), {}, ffi.new('struct storage_append[1]'), 0
+    local node = open(path)
+    local function by_caller(storage, w)
+      if not C.storage_begin_append(storage, w, append) then
+        local status = C.storage_write(storage, w)
+        repeat until not C.storage_prepare(storage)
+        return status
+      end
+      local at, spare, gives_up = append[0], C.storage_files(storage).spare, random(4) == 1
+      local status = node.disk.write_at(node.disk, at.file, at.offset, at.bytes.data, gives_up and 4096 or at.bytes.size)
+      if gives_up then return C.storage_write(storage, w) end
+      status, taken = C.storage_end_append(storage, status), taken + 1
+      C.storage_prepare(storage)
+      assert.equal(spare, C.storage_files(storage).spare)
+      return status
+    end
+    write(node, chains, 1, 1, random)
+    for _ = 1, 100 do write(node, chains, random(3), 1, random, nil, by_caller) end
+    assert.is_true(taken > 30, taken)
+    check(node, chains, 1)
+    close(node)
+    node = open(path)
+    check(node, chains, 1)
+    close(node)
+    remove(path)
   end)
 
   it('is refused, with file and offset, when an acknowledged byte is flipped (bug 98)', function()

@@ -15,6 +15,7 @@
 #include "net/resp.h"
 #include "net/rpc.h"
 #include "net/tls.h"
+#include "node/log_appends.h"
 #include "node/node_private.h"
 #include "node/notable.h"
 #include "wire/error.h"
@@ -309,6 +310,8 @@ void metrics_write(const struct node *node, struct buffer *out)
     metrics_head(out, "tidelock_log_sync_duration_seconds", "histogram",
                  "Time to write entries or a vote, and make them durable.");
     metrics_histogram(out, "tidelock_log_sync_duration_seconds", NULL, &node->metrics->log_sync);
+    metrics_counter(out, "tidelock_log_loop_writes_total", "Writes of the log that needed no thread.",
+                    (double)log_appends_count(node->appends));
     write_requests(node->metrics, out);
     write_clients(node, out);
     write_keys(node, out);

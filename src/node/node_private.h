@@ -76,6 +76,8 @@ struct node {
     struct machine *machine;
     struct replica *replica;
     struct worker *log_thread;
+    struct log_appends *appends;
+    struct relief *relief;
     struct worker *machine_thread;
     uint64_t brief_until_us; /* metrics_clock until which the loop does the machine's work in this turn */
     struct worker *snapshot_thread;
@@ -91,7 +93,6 @@ struct node {
     struct metrics *metrics;
     struct node_peer peers[REPLICA_PEERS_MAX]; /* id 0: a free place; peers keep their places */
     uint64_t peers_version;
-    ev_prepare turn;
     ev_timer wake;
     ev_timer look; /* at the room on the disk, and whether the node rests */
     struct rest rest;
@@ -103,6 +104,7 @@ struct node {
     bool terminal; /* started at a terminal: if that closes, the node ends */
     bool draining;
     bool again;           /* it ends only to start again, in this process */
+    bool holds_signals;   /* then: the loop's thread holds them back */
     bool signals_pending; /* then: the loop has yet to take the signals that came before they were held back */
     bool ending;
     int exit_code;
@@ -117,6 +119,16 @@ struct replica_time node_time(void);
 /* node/jobs.c: for the threads of a node. The context is the node, but for readers: their reader. */
 extern const struct worker_ops node_log_ops, node_machine_ops, node_snapshot_ops, node_transfer_ops,
     node_reader_ops;
+
+/* node/loop.c: loop_start starts the threads. loop_run turns the loop until the node ends. loop_stop waits for all jobs, and
+ * stops the threads. */
+void loop_start(struct node *node);
+void loop_run(struct node *node);
+void loop_stop(struct node *node);
+
+/* Holds back the signals that end or reload a node, for the calling thread, or lets them in. Between two lives in one process
+ * no loop takes them, so they wait. */
+void node_hold_signals(bool hold);
 
 /* node/open.c: node_refuse stores the sentence and returns exit_code; node_random returns true randomness;
  * node_first_start_needs is the text about a first start. */

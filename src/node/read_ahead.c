@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/trace.h"
+#include "node/thread.h"
 
 static void *thread_main(void *argument)
 {
@@ -11,7 +12,6 @@ static void *thread_main(void *argument)
     struct snapshot_built *built = &ahead->built;
     struct buffer ignored = {0};
     char name[DISK_NAME_MAX];
-    (void)pthread_setname_np(pthread_self(), "tidelock-load");
     snapshot_name(name, ahead->index);
     LOG(LOG_INFO, "snapshot", "this node reads its snapshot, file %s", name);
     if (snapshot_build(ahead->disk, name, ahead->options, ahead->progress, &built->machine, &built->head,
@@ -27,7 +27,7 @@ void read_ahead_begin(struct read_ahead *ahead)
     size_t count = 0;
     ahead->runs = snapshot_list(ahead->disk, &ahead->index, 1, &count) == STATUS_OK && count > 0;
     if (ahead->runs)
-        CHECK_EQ(pthread_create(&ahead->thread, NULL, thread_main, ahead), 0);
+        ahead->thread = thread_start("tidelock-load", thread_main, ahead);
 }
 
 void read_ahead_end(struct read_ahead *ahead, struct snapshot_built *built)

@@ -6,13 +6,12 @@
  * help to detect a copy of the directory. Links of members are refused until the node has started; members retry by
  * themselves.
  */
-#include <pthread.h>
-#include <signal.h>
 #include <stdio.h>
 
 #include "base/check.h"
 #include "base/memory.h"
 #include "node/node_private.h"
+#include "node/thread.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 
@@ -98,7 +97,6 @@ static void on_tell(struct ev_loop *loop, ev_timer *watcher, int events)
 static void *thread_main(void *argument)
 {
     struct starting *starting = argument;
-    (void)pthread_setname_np(pthread_self(), "tidelock-start");
     starting->exit_code = starting->read(starting->context);
     mem_give_back_own();
     ev_async_send(starting->node->loop, &starting->over);
@@ -108,9 +106,6 @@ static void *thread_main(void *argument)
 int starting_run(struct node *node, int (*read)(void *context), void *context)
 {
     struct starting starting = {.node = node, .read = read, .context = context};
-    pthread_t thread;
-    sigset_t all;
-    sigset_t old;
     ev_async_init(&starting.over, on_over);
     ev_async_start(node->loop, &starting.over);
     ev_prepare_init(&starting.turn, on_turn);
@@ -119,11 +114,7 @@ int starting_run(struct node *node, int (*read)(void *context), void *context)
     ev_timer_init(&starting.tell, on_tell, 1., 1.);
     starting.tell.data = &starting;
     ev_timer_start(node->loop, &starting.tell);
-    /* The loop handles signals, not this thread. */
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &old);
-    CHECK_EQ(pthread_create(&thread, NULL, thread_main, &starting), 0);
-    pthread_sigmask(SIG_SETMASK, &old, NULL);
+    const pthread_t thread = thread_start("tidelock-start", thread_main, &starting);
     ev_run(node->loop, 0);
     CHECK_EQ(pthread_join(thread, NULL), 0);
     ev_timer_stop(node->loop, &starting.tell);

@@ -71,6 +71,19 @@ static void run_write(struct log_job *job, struct storage *storage, struct disk 
         snprintf(job->why, sizeof job->why, "%s", storage_why(storage));
 }
 
+bool log_job_begin(const struct log_job *job, struct storage *storage, struct storage_append *append)
+{
+    return job->type == LOG_JOB_WRITE && job->publish == 0 && storage != NULL &&
+           storage_begin_append(storage, &job->write, append);
+}
+
+void log_job_end(struct log_job *job, struct storage *storage, enum status written)
+{
+    job->status = storage_end_append(storage, written);
+    if (job->status != STATUS_OK)
+        snprintf(job->why, sizeof job->why, "%s", storage_why(storage));
+}
+
 static void run_past(struct log_job *job, struct storage *storage)
 {
     bool done = true;

@@ -75,6 +75,11 @@ enum status disk_posix_open(const char *path, bool create, bool lock, struct dis
  * as usual. */
 void disk_posix_scratch(struct disk *disk);
 
+/* For a caller that writes a direct file by system calls of its own. The first returns the file's descriptor, borrowed; -1:
+ * the file uses the page cache. The second takes the errno of a write, and returns what write_at would have returned. */
+int disk_posix_descriptor(const struct disk_file *file);
+enum status disk_posix_write_failed(struct disk *disk, struct disk_file *file, int error) MUST_USE;
+
 /* Makes a disk on which every name is the same file with these bytes, borrowed until the disk is freed. It has only open,
  * close, read_at, size, error and free. */
 struct disk *disk_of_bytes(struct slice bytes);

@@ -94,9 +94,9 @@ static enum status begin(struct storage *storage, const struct log_end *end)
 {
     const bool resumes = end->headless && end->next;
     enum status status =
-        resumes ? tail_resume(&storage->tail, end, &storage->written) : storage_finish_spare(storage, 0);
+        resumes ? tail_resume(&storage->tail, end, &storage->index.last) : storage_finish_spare(storage, 0);
     if (status == STATUS_OK && !resumes)
-        status = tail_roll(&storage->tail, &storage->written);
+        status = tail_roll(&storage->tail, &storage->index.last);
     if (status == STATUS_OK)
         index_add_segment(&storage->index, &storage->tail.segment);
     return status;
@@ -134,7 +134,6 @@ static enum status settle(struct storage *storage, const struct log_end *end)
     enum status status = tail_find_free(&storage->tail);
     storage->tail.number = end->number;
     storage->marked = end->marked;
-    storage->written = storage->index.last;
     storage->tail.segment = (struct segment){0};
     if (status == STATUS_OK && end->segment > 0 && !resume)
         status = open_last(storage, end);

@@ -16,14 +16,14 @@ struct storage {
     struct log_index index;
     struct past_files past;
     bool keeps_past;
-    struct chains chains;        /* from recovery, until storage_take_chains */
-    struct storage_base written; /* the last entry in written frames: a new segment follows it */
+    struct chains chains; /* from recovery, until storage_take_chains */
     bool marked;
     bool torn;
     bool failed;
     bool kept;      /* a segment was freed, but the directory sync after it failed */
     uint8_t *frame; /* aligned; the frame that is being made */
     size_t frame_capacity;
+    struct frame appending; /* its header, after storage_begin_append */
     char why[640];
     enum status failure; /* the status that all writes return after the log has failed */
     char last_words[640];

@@ -45,13 +45,25 @@ bool world_env_log_back(void *context)
     return waits;
 }
 
+/* A real node writes small appends from its loop. It gives up some that it has begun, and its thread writes those. */
+static void run_log_job(struct world_node *node, struct log_job *job)
+{
+    struct storage_append append;
+    if (log_job_begin(job, node->storage, &append) && job->number % 4 != 0)
+        log_job_end(
+            job, node->storage,
+            node->disk->write_at(node->disk, append.file, append.offset, append.bytes.data, append.bytes.size));
+    else
+        log_job_run(job, node->storage, node->disk);
+}
+
 /* If a pause ends early, later events may overtake those that it put off: then a job is run when it is due. */
 static void log_run(struct world_node *node)
 {
     if (node->log_ran == node->log_count)
         return;
     struct log_job *job = node->log_jobs[node->log_ran++];
-    log_job_run(job, node->storage, node->disk);
+    run_log_job(node, job);
     checker_written(node->world->checker, node->number, job);
     world_trace_log_job(node, job, true);
     if (node->log_ran == node->log_count && node->log_next != NULL) {

@@ -1,0 +1,125 @@
+-- Real nodes write small appends from their loop: by the system's AIO, and by one that refuses, fails and hangs (support/odd_aio.c).
+local P = require 'spec.support.processes'
+
+local p
+
+local function at(id) return ' --to 127.0.0.1:' .. p.ports[id] end
+local function exists(name) return P.sh('test -e ' .. p:path(name)) == 0 end
+local function logs(id, text) return p:read(('n%d.log'):format(id)):find(text, 1, true) ~= nil end
+local function start(id, words) p:start(id, 'n' .. id, ('--machine examples/kv.lua --cluster %s %s'):format(p.line, words or '')) end
+
+local function loop_writes(id)
+  return tonumber(select(2, P.sh(('curl -s 127.0.0.1:%d/metrics'):format(p.ports[id]))):match '\ntidelock_log_loop_writes_total (%d+)')
+end
+
+local function start_odd(nodes, word)
+  p = P.new(nodes)
+  if nodes > 1 then p.times = '--heartbeat 20 --election 5000' end
+  assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -pthread -o %s spec/support/odd_aio.c'):format(p:path 'odd_aio.so'))))
+  for id = 1, nodes do
+    p:write('aio' .. id, word or '')
+    p.binary = ('LD_PRELOAD=%s AIO=%s %s'):format(p:path 'odd_aio.so', p:path('aio' .. id), P.BIN)
+    start(id, '--log-level debug')
+  end
+  p.binary = P.BIN
+  p:ready()
+end
+
+-- Sends commands until one has met the word at node `id`. Until then the log thread may be awake, and write them. -> how many
+local function meet(id, word)
+  local sent = 0
+  p:write('aio' .. id, word)
+  p:wait('a write meets: ' .. word, function()
+    sent = sent + 1
+    p:background(('call kv.set %s%d teal --timeout 60000'):format(word, sent), word .. sent)
+    p:wait('it is answered or held', function() return exists(word .. sent .. '.status') or exists(('aio%d.%s'):format(id, word)) end)
+    return exists(('aio%d.%s'):format(id, word))
+  end)
+  return sent
+end
+
+local function answered(name)
+  p:wait('the command is answered', function() return P.sh('test -s ' .. p:path(name .. '.status')) == 0 end)
+  assert.equal('0\n', p:read(name .. '.status'))
+end
+
+after_each(function() p:close() end)
+
+describe('the loop', function()
+  it("writes small commands by the system's AIO, or says why not, and they are there after kill -9", function()
+    p = P.new(1)
+    start(1, '--log-level debug')
+    p:ready()
+    p:says('bench --each --keys 200 --clients 1 --pipeline 1', 0)
+    p:says('call kv.set colour teal', 0)
+    assert.is_true(loop_writes(1) > 0 or logs(1, 'Linux AIO does not work here'))
+    -- Nobody waits for the end of the old process, which the kernel puts off for its AIO.
+    p:background(('start --id 1 --data %s --listen 127.0.0.1:%d'):format(p:path 'n1', p.ports[1]), 'again',
+      ('kill -9 %d; '):format(p.pids[1].pid))
+    p:wait('the new process has the directory', function() return p:read 'again.said' ~= '' end)
+    assert.is_nil(p:read('again.said'):find 'is in use')
+    p:ready()
+    p:says('query kv.get colour', 0, 'teal')
+  end)
+
+  it('leaves all writes to the thread where there is no AIO', function()
+    start_odd(1, 'absent')
+    p:says('call kv.set colour teal', 0)
+    assert.is_true(logs(1, 'Linux AIO does not work here: io_setup'))
+    assert.equal(0, loop_writes(1))
+  end)
+
+  it('leaves a write to the thread if the kernel has not done all of it', function()
+    start_odd(1)
+    local last = {}
+    for _, word in ipairs { 'busy', 'short', 'unsupported' } do
+      last[word] = word .. meet(1, word)
+      answered(last[word])
+    end
+    assert.is_true(logs(1, 'Linux AIO does not work here: io_submit'))
+    p:stop(1, 'KILL')
+    p:says('log verify ' .. p:path 'n1', 0)
+    start(1)
+    p:ready()
+    for _, key in pairs(last) do p:says('query kv.get ' .. key, 0, 'teal') end
+  end)
+
+  it('ends the node if the disk fails a write, and answers nobody', function()
+    start_odd(1)
+    local name = 'fails' .. meet(1, 'fails')
+    p:wait('it ends', function() return exists 'n1.ended' end)
+    assert.is_true(logs(1, 'Input/output error'))
+    assert.is_false(exists(name .. '.status') and p:read(name .. '.status') == '0\n')
+  end)
+
+  for _, word in ipairs { 'hangs', 'sleeps' } do
+    it(('answers no command before its write has ended, and all else meanwhile, if the write %s'):format(word), function()
+      start_odd(1)
+      local name = word .. meet(1, word)
+      p:says('query kv.get --read stale ' .. name, 5, 'NOT_FOUND')
+      assert.equal('', p:read(name .. '.said'))
+      P.sh('kill ' .. p.pids[1].pid)
+      p:wait('it takes the signal', function() return logs(1, 'signal 15') end)
+      p:write('aio1', '')
+      p:wait('it ends', function() return exists 'n1.ended' end)
+      assert.is_true(logs(1, 'this node has ended'))
+    end)
+  end
+
+  it('goes on leading while io_submit sleeps, and comes back afterwards', function()
+    start_odd(3)
+    local leader = tonumber(p:says('status --json', 0):match '"leader":(%d)')
+    answered('sleeps' .. meet(leader, 'sleeps')) -- the followers are a majority
+    p:says('bench --each --keys 300 --clients 3 --pipeline 2', 0)
+    p:says('call kv.set colour teal', 0)
+    p:says('query kv.get colour' .. at(leader % 3 + 1), 0, 'teal')
+    local before = loop_writes(leader)
+    p:write('aio' .. leader, '')
+    p:wait('its loop writes again', function()
+      p:says('bench --each --keys 20 --clients 1 --pipeline 1', 0)
+      return loop_writes(leader) > before + 1
+    end)
+    for id = 1, 3 do p:stop(id, 'KILL') end
+    p:says('log cat ' .. p:path('n' .. leader), 0, 'colour')
+  end)
+end)

@@ -1,0 +1,90 @@
+/* spec/support/odd_aio.c - preloaded into a node, it takes the place of libaio, on any file system. The word in the file AIO
+ * says what becomes of a write. When it has met a word, it makes the file AIO.WORD. See spec/live/log_appends_spec.lua.
+ *
+ *   absent       io_setup fails                        busy    the write ends with EAGAIN
+ *   unsupported  io_submit refuses the file            short   its last block is not written
+ *   sleeps       io_submit sleeps, and takes no        fails   it ends with EIO
+ *                signal, until the word changes        hangs   it does not end until the word changes
+ */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <libaio.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+static struct iocb request;
+static int results[2]; /* a pipe */
+
+static bool is(const char *word)
+{
+    char text[4096] = "";
+    const int fd = open(getenv("AIO"), O_RDONLY | O_CLOEXEC);
+    const bool same = read(fd, text, sizeof text - 1) > 0 && strcmp(text, word) == 0;
+    close(fd);
+    snprintf(text, sizeof text, "%s.%s", getenv("AIO"), word);
+    if (same)
+        close(open(text, O_CREAT | O_WRONLY | O_CLOEXEC, 0600));
+    return same;
+}
+
+static void wait_while(const char *word)
+{
+    while (is(word))
+        usleep(2000);
+}
+
+static void *carry_out(void *unused)
+{
+    const struct io_iocb_common write_of = request.u.c;
+    wait_while("hangs");
+    const long result = is("busy")    ? -EAGAIN
+                        : is("fails") ? -EIO
+                                      : pwrite(request.aio_fildes, write_of.buf, write_of.nbytes - (is("short") ? 4096 : 0), write_of.offset);
+    if (write(results[1], &result, sizeof result) != sizeof result || eventfd_write(write_of.resfd, 1) != 0)
+        abort();
+    return unused;
+}
+
+int io_setup(int events, io_context_t *context)
+{
+    if (is("absent"))
+        return -ENOSYS;
+    *context = (io_context_t)&request;
+    return events == 1 ? pipe2(results, O_CLOEXEC) : -EINVAL;
+}
+
+int io_submit(io_context_t context, long count, struct iocb *requests[])
+{
+    pthread_t thread;
+    sigset_t all, old;
+    if (is("unsupported"))
+        return -EOPNOTSUPP;
+    request = *requests[0];
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &old);
+    wait_while("sleeps");
+    if (pthread_create(&thread, NULL, carry_out, context) != 0)
+        abort();
+    pthread_detach(thread);
+    pthread_sigmask(SIG_SETMASK, &old, NULL);
+    return (int)count;
+}
+
+int io_getevents(io_context_t context, long least, long most, struct io_event *events, struct timespec *timeout)
+{
+    (void)context, (void)least, (void)most, (void)timeout;
+    return read(results[0], &events->res, sizeof events->res) > 0 ? 1 : -errno;
+}
+
+int io_destroy(io_context_t context)
+{
+    (void)context;
+    return close(results[0]) + close(results[1]);
+}

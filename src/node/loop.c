@@ -1,0 +1,217 @@
+/* node/loop.c - the loop of a node that serves: its threads, and the order of a turn. */
+#include <signal.h>
+
+#include "base/check.h"
+#include "base/planted_bug.h"
+#include "machine/brief.h"
+#include "node/log_appends.h"
+#include "node/metrics.h"
+#include "node/node_private.h"
+#include "node/relief.h"
+
+enum { THREADS = 4 + REPLICA_READERS };
+enum { LOOK_SECONDS = 3 };
+/* The relief thread takes the loop over after this part of a heartbeat, but within these bounds. */
+enum { RELIEF_HEARTBEAT_PARTS = 20, RELIEF_US_LEAST = 500, RELIEF_US_MAX = 5000 };
+
+void node_hold_signals(bool hold)
+{
+    sigset_t signals;
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGTERM);
+    sigaddset(&signals, SIGINT);
+    sigaddset(&signals, SIGHUP);
+    if (!PLANTED_BUG(signal_kills_between_two_lives))
+        pthread_sigmask(hold ? SIG_BLOCK : SIG_UNBLOCK, &signals, NULL);
+}
+
+/* Holds the signals back if the node is to start again. The loop turns once more then, for those that came before. */
+static void hold_signals_if_again(struct node *node)
+{
+    if (node->holds_signals == node->again)
+        return;
+    node->holds_signals = node->signals_pending = node->again;
+    node_hold_signals(node->again);
+}
+
+static void end_if_drained(struct node *node)
+{
+    hold_signals_if_again(node);
+    if (!node->draining || node->ending || node->signals_pending || !replica_stopped(node->replica))
+        return;
+    node->ending = true;
+    replica_end(node->replica, node_time());
+    clients_close_all(node->clients);
+}
+
+static void on_wake(struct ev_loop *loop, ev_timer *watcher, int events)
+{
+    (void)loop;
+    (void)watcher;
+    (void)events; /* the next turn does the work */
+}
+
+static void arm_wake(struct node *node)
+{
+    const bool more = node->watches.more || clients_can_resume(node->clients) || node->signals_pending;
+    uint64_t at = more ? 0 : replica_wake_at(node->replica);
+    uint64_t now = node_time().boot_ms;
+    ev_timer_stop(node->loop, &node->wake);
+    if (at == UINT64_MAX)
+        return;
+    double wait = at > now ? (double)(at - now) / 1000.0 : 0.0;
+    ev_now_update(node->loop);
+    ev_timer_set(&node->wake, wait, 0.);
+    ev_timer_start(node->loop, &node->wake);
+}
+
+/* Lists all threads, in the order in which their jobs are collected. */
+static void list_threads(const struct node *node, struct worker *threads[THREADS])
+{
+    size_t count = 0;
+    threads[count++] = node->log_thread;
+    threads[count++] = node->machine_thread;
+    threads[count++] = node->snapshot_thread;
+    threads[count++] = node->transfer_thread;
+    for (size_t i = 0; i < REPLICA_READERS; i++)
+        threads[count++] = node->readers[i].thread;
+    CHECK_EQ(count, THREADS);
+}
+
+static void on_look(struct ev_loop *loop, ev_timer *watcher, int events)
+{
+    struct node *node = watcher->data;
+    struct worker *threads[THREADS];
+    (void)loop;
+    (void)events;
+    replica_look_at_room(node->replica);
+    list_threads(node, threads);
+    rest_look(&node->rest, node->replica, LOOK_SECONDS, threads, THREADS);
+}
+
+/* Processes everything collected so far, then writes all sockets, then the log, then wakes the threads that have something
+ * to do, but for the machine's. So followers write at the same time as this node (thesis 10.2.1). */
+static void take_turn(struct node *node)
+{
+    struct worker *threads[THREADS];
+    list_threads(node, threads);
+    do {
+        for (size_t i = 0; i < THREADS; i++)
+            worker_collect(threads[i]);
+        metrics_time_passes(node->metrics);
+        clients_resume(node->clients);
+        door_turn(node);
+        service_manager_turn(&node->service_manager, node->replica, node_time());
+        first_token_turn(&node->first_token, node->replica, node_time());
+        replica_turn(node->replica, node_time());
+        peers_follow(node);
+        watch_turn(node);
+        net_flush(node->net);
+    } while (log_appends_begin(node->appends)); /* the relief thread may have left work */
+    for (size_t i = 0; i < THREADS; i++)
+        if (threads[i] != node->machine_thread)
+            worker_wake(threads[i]);
+}
+
+/* Runs the machine's jobs here, for as long as they are short and the turn has time. Returns whether one was done. */
+static bool run_brief_jobs(struct node *node)
+{
+    bool any = false;
+    node->brief_until_us = metrics_clock() + BRIEF_TURN_US;
+    while (worker_run_here(node->machine_thread)) {
+        any = true;
+        if (metrics_clock() >= node->brief_until_us)
+            break;
+        if (worker_out(node->machine_thread) == 0)
+            replica_turn(node->replica, node_time()); /* it may have more */
+    }
+    return any;
+}
+
+static void work(struct node *node)
+{
+    take_turn(node);
+    if (run_brief_jobs(node))
+        take_turn(node); /* a client gets the answers of all these jobs by one system call */
+    worker_wake(node->machine_thread);
+}
+
+/* Sleeps until something happens, and calls the watchers. */
+static void take_events(struct node *node)
+{
+    metrics_time_passes(node->metrics);
+    arm_wake(node);
+    ev_run(node->loop, EVRUN_ONCE);
+}
+
+/* Only the loop's own thread ends the node. While that sleeps in the kernel it takes no signal, so this one looks. */
+static bool relieve(void *context)
+{
+    struct node *node = context;
+    if (node->ending)
+        return false;
+    work(node);
+    node_hold_signals(false);
+    node_hold_signals(true);
+    take_events(node);
+    return true;
+}
+
+static uint32_t relief_wait_us(const struct node_options *options)
+{
+    const uint64_t heartbeat_ms = options->heartbeat_ms > 0 ? options->heartbeat_ms : NODE_HEARTBEAT_MS;
+    const uint64_t us = heartbeat_ms * 1000 / RELIEF_HEARTBEAT_PARTS;
+    return us < RELIEF_US_LEAST ? RELIEF_US_LEAST : us > RELIEF_US_MAX ? RELIEF_US_MAX : (uint32_t)us;
+}
+
+void loop_start(struct node *node)
+{
+    node->log_thread = worker_start(node->loop, &node_log_ops, node, node);
+    node->machine_thread = worker_start(node->loop, &node_machine_ops, node, node);
+    node->snapshot_thread = worker_start(node->loop, &node_snapshot_ops, node, node);
+    node->transfer_thread = worker_start(node->loop, &node_transfer_ops, node, node);
+    for (size_t i = 0; i < REPLICA_READERS; i++)
+        node->readers[i].thread = worker_start(node->loop, &node_reader_ops, node->readers[i].reader, node);
+    node->relief = relief_start(node->loop, relief_wait_us(node->options), relieve, node);
+    node->appends = log_appends_new(node->loop, node->relief, node->log_thread, node->storage, node->disk);
+    ev_init(&node->wake, on_wake);
+    ev_timer_init(&node->look, on_look, LOOK_SECONDS, LOOK_SECONDS);
+    node->look.data = node;
+    ev_timer_start(node->loop, &node->look);
+}
+
+void loop_run(struct node *node)
+{
+    while (!node->ending) {
+        work(node);
+        end_if_drained(node);
+        if (!node->ending)
+            take_events(node);
+        node->signals_pending = false;
+    }
+    hold_signals_if_again(node);
+}
+
+void loop_stop(struct node *node)
+{
+    ev_timer_stop(node->loop, &node->wake);
+    ev_timer_stop(node->loop, &node->look);
+    net_flush(node->net);
+    log_appends_free(node->appends);
+    node->appends = NULL;
+    relief_stop(node->relief);
+    /* Jobs that come back may make new ones, so loop until none is left. */
+    struct worker *threads[THREADS];
+    list_threads(node, threads);
+    for (size_t out = 1; out > 0;) {
+        out = 0;
+        for (size_t i = 0; i < THREADS; i++) {
+            worker_wake(threads[i]);
+            worker_collect(threads[i]);
+            out += worker_out(threads[i]);
+        }
+    }
+    net_finish(node->net, "this node ends");
+    for (size_t i = 0; i < THREADS; i++)
+        worker_stop(threads[i]);
+}

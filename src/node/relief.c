@@ -1,0 +1,149 @@
+/* node/relief.c - see node/relief.h.
+ *
+ * A timer wakes the thread. relief_leave sets it, unless it is set already. So a busy node pays one system call and one
+ * wake-up for each `wait_us`, and a node at rest nothing.
+ */
+#include "node/relief.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
+
+#include <ev.h>
+
+#include "base/check.h"
+#include "base/memory.h"
+#include "base/planted_bug.h"
+#include "node/thread.h"
+
+/* Where the loop's own thread is. */
+enum presence {
+    PRESENT,
+    AWAY,     /* nobody runs the loop */
+    RELIEVED, /* away, and the relief thread runs the loop */
+    WAITING   /* back, and waits for the loop */
+};
+
+struct relief {
+    struct ev_loop *loop;
+    bool (*step)(void *context);
+    void *context;
+    uint32_t wait_us;
+    int timer;
+    ev_async back; /* ends the relief thread's wait in the loop */
+    pthread_t thread;
+    pthread_mutex_t lock; /* for all below */
+    pthread_cond_t changed;
+    enum presence presence;
+    bool timer_set;
+    bool same_leave; /* the loop's thread has not been back since the timer was set */
+    bool stopping;
+};
+
+static void set_timer(struct relief *relief, uint32_t us)
+{
+    const struct itimerspec time = {.it_value = {.tv_sec = us / 1000000, .tv_nsec = us % 1000000 * 1000L}};
+    CHECK_EQ(timerfd_settime(relief->timer, 0, &time, NULL), 0);
+    relief->timer_set = relief->same_leave = true;
+}
+
+static void wait_for_timer(const struct relief *relief)
+{
+    uint64_t times = 0;
+    while (read(relief->timer, &times, sizeof times) < 0)
+        CHECK(errno == EINTR);
+}
+
+/* Runs the loop until its own thread is back. Call it with the lock. */
+static void relieve(struct relief *relief)
+{
+    relief->presence = RELIEVED;
+    for (bool goes_on = true; goes_on && relief->presence == RELIEVED;) {
+        pthread_mutex_unlock(&relief->lock);
+        goes_on = relief->step(relief->context);
+        pthread_mutex_lock(&relief->lock);
+    }
+    while (relief->presence == RELIEVED)
+        pthread_cond_wait(&relief->changed, &relief->lock);
+    relief->presence = PRESENT;
+    pthread_cond_signal(&relief->changed);
+}
+
+static void *thread_main(void *argument)
+{
+    struct relief *relief = argument;
+    for (bool stopping = false; !stopping;) {
+        wait_for_timer(relief);
+        pthread_mutex_lock(&relief->lock);
+        relief->timer_set = false;
+        if (relief->presence == AWAY && !relief->same_leave)
+            set_timer(relief, relief->wait_us);
+        else if (relief->presence == AWAY && !PLANTED_BUG(nobody_relieves_the_loop))
+            relieve(relief);
+        stopping = relief->stopping;
+        pthread_mutex_unlock(&relief->lock);
+    }
+    return NULL;
+}
+
+static void on_back(struct ev_loop *loop, ev_async *watcher, int events)
+{
+    (void)loop;
+    (void)watcher;
+    (void)events; /* the step ends, and that is all */
+}
+
+struct relief *relief_start(struct ev_loop *loop, uint32_t wait_us, bool (*step)(void *context), void *context)
+{
+    struct relief *relief = mem_zalloc(1, sizeof *relief);
+    *relief = (struct relief){.loop = loop, .step = step, .context = context, .wait_us = wait_us};
+    relief->timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
+    CHECK(relief->timer >= 0 && wait_us > 0);
+    CHECK_EQ(pthread_mutex_init(&relief->lock, NULL), 0);
+    CHECK_EQ(pthread_cond_init(&relief->changed, NULL), 0);
+    ev_async_init(&relief->back, on_back);
+    ev_async_start(loop, &relief->back);
+    relief->thread = thread_start("tidelock-relief", thread_main, relief);
+    return relief;
+}
+
+void relief_leave(struct relief *relief)
+{
+    pthread_mutex_lock(&relief->lock);
+    CHECK_EQ(relief->presence, PRESENT);
+    relief->presence = AWAY;
+    relief->same_leave = false;
+    if (!relief->timer_set)
+        set_timer(relief, relief->wait_us);
+    pthread_mutex_unlock(&relief->lock);
+}
+
+bool relief_return(struct relief *relief)
+{
+    pthread_mutex_lock(&relief->lock);
+    const bool relieved = relief->presence == RELIEVED;
+    relief->presence = relieved ? WAITING : PRESENT;
+    if (relieved) {
+        ev_async_send(relief->loop, &relief->back);
+        pthread_cond_signal(&relief->changed);
+    }
+    while (relief->presence != PRESENT)
+        pthread_cond_wait(&relief->changed, &relief->lock);
+    pthread_mutex_unlock(&relief->lock);
+    return relieved;
+}
+
+void relief_stop(struct relief *relief)
+{
+    pthread_mutex_lock(&relief->lock);
+    relief->stopping = true;
+    set_timer(relief, 1);
+    pthread_mutex_unlock(&relief->lock);
+    CHECK_EQ(pthread_join(relief->thread, NULL), 0);
+    ev_async_stop(relief->loop, &relief->back);
+    close(relief->timer);
+    pthread_cond_destroy(&relief->changed);
+    pthread_mutex_destroy(&relief->lock);
+    mem_free(relief);
+}
