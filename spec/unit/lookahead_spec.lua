@@ -29,7 +29,7 @@ describe('the lookahead', function()
     local records, keys = core.buffer(), {}
     C.entry_encode(records, entry_of(payload, kind), 0)
     C.lookahead_step(ahead, tree, C.slice_make(records.data, records.size))
-    for i = 1, tonumber(ahead.count) do keys[i] = core.buffer_text(ahead.keys[i - 1]) end
+    for i = 1, ahead.noted > 0 and tonumber(ahead.firsts[1]) or 0 do keys[i] = core.buffer_text(ahead.keys[i - 1]) end
     return keys
   end
 
@@ -66,14 +66,30 @@ describe('the lookahead', function()
   it('expects of a query the map of the row that it asked for, if an argument was its key', function()
     local function asked(name, argument, key)
       for _ = 1, C.LOOKAHEAD_EVERY do C.lookahead_learn_query(ahead, tree, core.slice(name), core.slice(pack { argument }), core.slice(key)) end
-      C.lookahead_step_call(ahead, tree, core.slice(name), core.slice(pack { 'next' }))
-      return ahead.count > 0 and core.buffer_text(ahead.keys[0])
+      if ahead.noted == 0 then return false end
+      C.lookahead_add(ahead, core.slice(name), core.slice(pack { 'next' }))
+      C.lookahead_begin_call(ahead, tree)
+      return ahead.firsts[1] > 0 and core.buffer_text(ahead.keys[0])
     end
     for _, key in ipairs { '', '\0\0', key_of(20, 'b'), key_of(3, 'a') } do assert.is_false(asked('m.get', 'a', key)) end
     assert.equal(key_of(20, 'next'), asked('m.get', 'a', key_of(20, 'a')))
     assert.equal(key_of(21, 'next'), asked('m.find', 7, key_of(21, 7)))
-    C.lookahead_step_call(ahead, tree, core.slice '', core.slice '')
-    assert.equal(0, tonumber(ahead.count))
+  end)
+
+  it('loads the rows of some calls together, and of the next ones when those have begun', function()
+    local records, starts, count = core.buffer(), {}, C.LOOKAHEAD_CALLS + 3
+    applied(command('m.set', '1'), key_of(20, '1'))
+    for i = 1, count do
+      starts[i] = tonumber(records.size)
+      C.entry_encode(records, entry_of(command(i == 2 and 'm.other' or 'm.set', tostring(i))), 0)
+    end
+    for i = 1, count do
+      C.lookahead_step(ahead, tree, C.slice_make(records.data + starts[i], records.size - starts[i]))
+      local call = (i - 1) % C.LOOKAHEAD_CALLS
+      assert.equal(i == 2 and 0 or 1, tonumber(ahead.firsts[call + 1] - ahead.firsts[call]))
+      if i ~= 2 then assert.equal(key_of(20, tostring(i)), core.buffer_text(ahead.keys[ahead.firsts[call]])) end
+    end
+    assert.equal(0, tonumber(ahead.calls))
   end)
 
   it('follows no argument that is long or no key, and no command that is cut short', function()

@@ -170,14 +170,18 @@ local function history(seed)
     C.tree_view_release(tree, v.view)
   end
   local function sweep() C.tree_sweep(tree, random(30)) end
-  local hint, hinted
+  local hints, hinted = ffi.new('struct tree_hint[3]'), {}
   local function prefetch()
-    if hint then
-      C.tree_prefetch_row(tree, hint, core.slice(hinted))
-      assert.equal(rows[hinted], C.tree_get(tree, core.slice(hinted), value_slice) and core.text(value_slice[0]) or nil)
+    for i, key in ipairs(hinted) do
+      C.tree_expect(tree, hints + i - 1)
+      assert.equal(rows[key], C.tree_get(tree, core.slice(key), value_slice) and core.text(value_slice[0]) or nil)
     end
-    hinted = random_key()
-    hint = C.tree_prefetch_leaf(tree, core.slice(hinted))
+    local keys = ffi.new('struct slice[3]')
+    for i = 1, 3 do
+      hinted[i] = random_key()
+      keys[i - 1] = core.slice(hinted[i])
+    end
+    C.tree_prefetch(tree, keys, 3, hints)
   end
 
   local steps = { put, put, put, put, put, del, del, range, get, savepoint, open_cursor, step_cursor, step_cursor,

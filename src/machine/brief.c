@@ -39,11 +39,10 @@ void machine_apply_briefly(struct machine *machine, struct slice *records, uint6
         CHECK(entry_peek(*records, &entry) == STATUS_OK);
         if (vm_spent(machine->vm) - spent >= units || !is_brief(machine, &entry) || tree_needs_page(machine->tree))
             break;
-        const struct slice behind = slice_make(records->data + entry.size, records->size - entry.size);
-        lookahead_step(&machine->lookahead, machine->tree, behind);
+        lookahead_step(&machine->lookahead, machine->tree, *records);
         if (!machine_apply_one_briefly(machine, &entry, units, want_results, results))
             break;
-        *records = behind;
+        *records = slice_make(records->data + entry.size, records->size - entry.size);
     }
 }
 

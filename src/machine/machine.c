@@ -353,8 +353,8 @@ raft_index machine_apply(struct machine *machine, struct slice records, bool wan
             results->events_lost = machine->applied;
             buffer_clear(&results->events);
         }
-        records = slice_make(records.data + entry.size, records.size - entry.size);
         lookahead_step(&machine->lookahead, machine->tree, records);
+        records = slice_make(records.data + entry.size, records.size - entry.size);
         if (!apply_entry(machine, &entry, want_results, results))
             break;
         if (results->reached != NULL)

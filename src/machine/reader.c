@@ -17,9 +17,17 @@
 
 /* --- on the machine's thread ------------------------------------------------------------------------------------------ */
 
-void machine_expect_query(struct machine *machine, struct slice name, struct slice args)
+bool machine_expect_query(struct machine *machine, struct slice name, struct slice args)
 {
-    lookahead_step_call(&machine->lookahead, machine->tree, name, args);
+    if (!lookahead_has_room(&machine->lookahead))
+        return false;
+    lookahead_add(&machine->lookahead, name, args);
+    return true;
+}
+
+void machine_begin_query(struct machine *machine)
+{
+    lookahead_begin_call(&machine->lookahead, machine->tree);
 }
 
 bool machine_query_briefly(struct machine *machine, struct slice name, struct slice args, uint64_t now_ms,

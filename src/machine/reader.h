@@ -20,9 +20,10 @@ enum {
     QUERY_VIEW_BYTES = 512 * 1024 * 1024 /* that views may hold before no more queries are run over them */
 };
 
-/* Call it before a query runs, with the one that follows it; empty slices: none does. The rows that it may want are
- * loaded meanwhile (machine/apply/lookahead.h). */
-void machine_expect_query(struct machine *machine, struct slice name, struct slice args);
+/* Before a query runs, name it and those that follow it to machine_expect_query, until that returns false. Then call
+ * machine_begin_query. So the rows that they may want are loaded together (machine/apply/lookahead.h). */
+bool machine_expect_query(struct machine *machine, struct slice name, struct slice args);
+void machine_begin_query(struct machine *machine);
 
 /* As machine_query, but no longer than a slice; `used` grows by the instructions. False: it takes longer; no answer was
  * added. */

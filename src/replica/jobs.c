@@ -151,14 +151,13 @@ static struct slice query_args(const struct machine_job *job, const struct machi
     return slice_make(job->bytes.data + item->args_offset, item->args_size);
 }
 
-/* Tells the machine which query follows this one. */
-static void expect_next(const struct machine_job *job, const struct machine_query_item *item,
-                        struct machine *machine)
+/* Tells the machine that this query runs next, and which ones follow it. */
+static void announce(const struct machine_job *job, const struct machine_query_item *item, struct machine *machine)
 {
-    if (item + 1 < job->queries + job->queries_count)
-        machine_expect_query(machine, query_name(job, item + 1), query_args(job, item + 1));
-    else
-        machine_expect_query(machine, slice_make(NULL, 0), slice_make(NULL, 0));
+    while (item < job->queries + job->queries_count &&
+           machine_expect_query(machine, query_name(job, item), query_args(job, item)))
+        item++;
+    machine_begin_query(machine);
 }
 
 /* A command that is only tried; or a query, which has its slice: one that wants more is run over a view, shared with
@@ -169,11 +168,11 @@ static void run_query(struct machine_job *job, struct machine_query_item *item, 
     struct slice name = query_name(job, item);
     struct slice args = query_args(job, item);
     struct slice ticket = slice_make(args.data + args.size, item->ticket_size);
+    announce(job, item, machine);
     if (item->try) {
         machine_try(machine, name, args, ticket, item->now_ms, &job->results);
         return;
     }
-    expect_next(job, item, machine);
     machine_ask_for(machine, ticket);
     item->later = item->live ? !machine_query_live(machine, item->live_number, name, args, used, &job->results)
                              : !machine_query_briefly(machine, name, args, item->now_ms, used, &job->results);
@@ -327,7 +326,7 @@ static bool query_briefly(struct machine_job *job, struct machine *machine, uint
         const struct slice args = query_args(job, item);
         if (item->try || item->live)
             break;
-        expect_next(job, item, machine);
+        announce(job, item, machine);
         machine_ask_for(machine, slice_make(args.data + args.size, item->ticket_size));
         if (!machine_query_at_once(machine, name, args, item->now_ms, units, &used, &job->results))
             break;

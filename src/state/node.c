@@ -272,14 +272,9 @@ static inline size_t lower(const struct node *node, uint64_t word)
     return lo;
 }
 
-struct row **node_prefetch_row(const struct node *node, struct slice key)
+size_t node_guess(const struct node *node, struct slice key)
 {
-    size_t at = lower(node, word_at(key, node->common));
-    if (at >= node->count)
-        return NULL;
-    __builtin_prefetch(node->rows[at]);
-    __builtin_prefetch((const void *)((uintptr_t)node->rows[at] + POOL_LINE));
-    return (struct row **)(uintptr_t)&node->rows[at];
+    return lower(node, word_at(key, node->common));
 }
 
 __attribute__((always_inline)) static inline size_t search(const struct node *node, struct slice key, bool *equal)

@@ -95,6 +95,13 @@ __attribute__((always_inline)) static inline void node_prefetch(const struct nod
         __builtin_prefetch(addresses + at);
 }
 
+/* Prefetches a short row, or the beginning of a long one. */
+__attribute__((always_inline)) static inline void row_prefetch(const struct row *row)
+{
+    for (uintptr_t line = 0; line < 3; line++)
+        __builtin_prefetch((const void *)((uintptr_t)row + line * POOL_LINE));
+}
+
 /* Prepares an empty pool for rows and nodes. */
 void node_prepare_pool(struct pool *pool);
 
@@ -122,8 +129,8 @@ void node_replace(struct node *node, size_t at, struct row *first);
 void node_give_left(struct node *leaf, struct node *left, size_t count);
 void node_give_right(struct node *leaf, struct node *right, size_t count);
 
-/* Prefetches the row of a leaf that may have this key, and returns its place; NULL: none. */
-struct row **node_prefetch_row(const struct node *node, struct slice key);
+/* Returns the place that a row with this key most likely has, without reading a row. It may be `count`. */
+size_t node_guess(const struct node *node, struct slice key);
 
 /* Returns the first place whose key is >= `key`. *equal: the keys are equal. */
 size_t node_search(const struct node *node, struct slice key, bool *equal);

@@ -150,16 +150,11 @@ bool tree_get(const struct tree *tree, struct slice key, struct slice *value)
     return true;
 }
 
-struct tree_hint tree_prefetch_leaf(const struct tree *tree, struct slice key)
+void tree_expect(const struct tree *tree, const struct tree_hint *hint)
 {
-    return (struct tree_hint){.leaf = find_leaf(tree, key), .version = tree->version};
-}
-
-void tree_prefetch_row(const struct tree *tree, struct tree_hint hint, struct slice key)
-{
-    struct row **place = hint.version == tree->version ? node_prefetch_row(hint.leaf, key) : NULL;
-    if (place != NULL)
-        note_place(tree, place);
+    const struct node *leaf = hint->node;
+    if (hint->version == tree->version && hint->at < leaf->count)
+        note_place(tree, (struct row **)(uintptr_t)&leaf->rows[hint->at]);
 }
 
 bool tree_rot(struct tree *tree, struct slice key, uint8_t bit)
@@ -490,8 +485,9 @@ bool tree_replace(struct tree *tree, struct slice key, struct slice value, struc
 {
     struct row **place = find_recent(tree, key);
     const struct node *leaf = place == NULL ? find_leaf(tree, key) : NULL;
-    if (leaf != NULL)
-        (void)node_prefetch_row(leaf, key); /* loads while the new row is made */
+    const size_t guess = leaf != NULL ? node_guess(leaf, key) : 0;
+    if (leaf != NULL && guess < leaf->count)
+        row_prefetch(leaf->rows[guess]); /* loads while the new row is made */
     struct row *row = row_new(&tree->pool, key, value, tree->epoch);
     if (leaf != NULL)
         place = find_in(leaf, key);

@@ -69,18 +69,21 @@ struct hash128 tree_row_hash(struct slice key, struct slice value);
 
 /* --- prefetching: changes nothing ------------------------------------------------------------------------------------ */
 
-/* The leaf where a key is or would be. */
+struct node;
+
+/* Where the row of a key is, if there is one. */
 struct tree_hint {
-    const void *leaf;
+    const struct node *node; /* a leaf */
+    size_t at;
     uint64_t version; /* of the tree at that time */
 };
 
-/* Begins to load the leaf of a key into the CPU's cache, and does not wait for it. */
-struct tree_hint tree_prefetch_leaf(const struct tree *tree, struct slice key);
+/* Begins to load the rows of these keys into the CPU's cache, and gives a hint for each. It goes down the tree
+ * with all keys at once. So the CPU waits for many nodes together, and for their addresses to be translated. */
+void tree_prefetch(const struct tree *tree, const struct slice *keys, size_t count, struct tree_hint *hints);
 
-/* Begins to load the row, once its leaf had time to come. `hint` is what tree_prefetch_leaf gave for this key. Does nothing
- * if the tree's nodes have changed since. */
-void tree_prefetch_row(const struct tree *tree, struct tree_hint hint, struct slice key);
+/* Lets the next reads and writes look at this place first. Does nothing if the tree's nodes have changed since the hint. */
+void tree_expect(const struct tree *tree, const struct tree_hint *hint);
 
 /* --- undo ------------------------------------------------------------------------------------------------------- */
 

@@ -1,6 +1,7 @@
 /* machine/apply/lookahead.c - see machine/apply/lookahead.h. */
 #include "machine/apply/lookahead.h"
 
+#include "base/check.h"
 #include "rows/host_rows.h"
 #include "state/key.h"
 #include "wire/pack.h"
@@ -54,38 +55,55 @@ static struct lookahead_command *find_command(struct lookahead *ahead, struct sl
     return NULL;
 }
 
-void lookahead_step_call(struct lookahead *ahead, const struct tree *tree, struct slice name, struct slice args)
+void lookahead_add(struct lookahead *ahead, struct slice name, struct slice args)
 {
     struct pack_reader reader = pack_reader_make(args);
     struct pack_item argument;
-    for (size_t i = 0; i < ahead->count; i++)
-        tree_prefetch_row(tree, ahead->hints[i], buffer_slice(&ahead->keys[i]));
-    ahead->count = 0;
+    CHECK(lookahead_has_room(ahead));
+    size_t key = ahead->firsts[ahead->calls];
     const struct lookahead_command *command = find_command(ahead, name);
-    if (command == NULL)
-        return;
-    uint32_t count = open_arguments(&reader);
+    uint32_t count = command != NULL ? open_arguments(&reader) : 0;
     while (count > 0 && command->maps[count - 1] == 0)
         count--;
-    for (uint32_t i = 0; i < count && read_argument(&reader, &argument); i++) {
-        if (command->maps[i] == 0)
-            continue;
-        ahead->hints[ahead->count] =
-            tree_prefetch_leaf(tree, make_key(&ahead->keys[ahead->count], command->maps[i], &argument));
-        ahead->count++;
-    }
+    for (uint32_t i = 0; i < count && read_argument(&reader, &argument); i++)
+        if (command->maps[i] != 0)
+            (void)make_key(&ahead->keys[key++], command->maps[i], &argument);
+    ahead->firsts[++ahead->calls] = key;
 }
 
-void lookahead_step(struct lookahead *ahead, const struct tree *tree, struct slice behind)
+static void load(struct lookahead *ahead, const struct tree *tree)
+{
+    struct slice keys[LOOKAHEAD_CALLS * LOOKAHEAD_ARGUMENTS];
+    const size_t count = ahead->firsts[ahead->calls];
+    for (size_t i = 0; i < count; i++)
+        keys[i] = buffer_slice(&ahead->keys[i]);
+    if (count > 0)
+        tree_prefetch(tree, keys, count, ahead->hints);
+}
+
+void lookahead_begin_call(struct lookahead *ahead, const struct tree *tree)
+{
+    if (ahead->calls == 0)
+        return;
+    if (ahead->begun == 0)
+        load(ahead, tree);
+    for (size_t i = ahead->firsts[ahead->begun]; i < ahead->firsts[ahead->begun + 1]; i++)
+        tree_expect(tree, &ahead->hints[i]);
+    if (++ahead->begun == ahead->calls)
+        ahead->begun = ahead->calls = 0;
+}
+
+void lookahead_step(struct lookahead *ahead, const struct tree *tree, struct slice records)
 {
     struct entry entry;
-    struct slice name = {0};
-    struct slice args = {0};
-    if (ahead->noted == 0)
-        return;
-    if (entry_peek(behind, &entry) == STATUS_OK)
+    while (lookahead_has_room(ahead) && entry_peek(records, &entry) == STATUS_OK) {
+        struct slice name = {0};
+        struct slice args = {0};
         (void)read_command(&entry, &name, &args);
-    lookahead_step_call(ahead, tree, name, args);
+        lookahead_add(ahead, name, args);
+        records = slice_make(records.data + entry.size, records.size - entry.size);
+    }
+    lookahead_begin_call(ahead, tree);
 }
 
 /* Returns the number of a service's map in which one of the rows has the argument as its key; 0: none. */
@@ -149,7 +167,7 @@ void lookahead_close(struct lookahead *ahead)
 {
     for (size_t i = 0; i < LOOKAHEAD_COMMANDS; i++)
         buffer_close(&ahead->commands[i].name);
-    for (size_t i = 0; i < LOOKAHEAD_ARGUMENTS; i++)
+    for (size_t i = 0; i < LOOKAHEAD_CALLS * LOOKAHEAD_ARGUMENTS; i++)
         buffer_close(&ahead->keys[i]);
     buffer_close(&ahead->scratch);
     *ahead = (struct lookahead){0};
