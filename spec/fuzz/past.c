@@ -19,10 +19,12 @@ static void add_block(struct buffer *input, struct slice block)
 }
 
 /* Adds a frame. Only one of entries has those from first to last. */
-static void add_frame(struct buffer *input, uint64_t number, uint32_t type, raft_index first, raft_index last)
+static void add_frame(struct buffer *input, uint64_t *number, bool packed, uint32_t type, raft_index first,
+                      raft_index last)
 {
     struct frame frame = {
-        .type = type, .salt = SALT, .number = number, .first = first, .last = last, .last_term = 1};
+        .type = type, .salt = SALT, .synced = *number, .first = first, .last = last, .last_term = 1};
+    frame.number = *number += packed ? 3 : 1;
     struct buffer block = {0};
     (void)buffer_reserve(&block, FRAME_HEADER_BYTES);
     block.size = FRAME_HEADER_BYTES;
@@ -39,19 +41,22 @@ static void add_frame(struct buffer *input, uint64_t number, uint32_t type, raft
 
 static void honest(void)
 {
-    const struct segment segment = {.number = 1, .salt = SALT, .bytes = (uint64_t)BLOCKS * DISK_BLOCK_BYTES};
-    uint8_t head[DISK_BLOCK_BYTES];
-    segment_encode(head, &segment);
-    for (int resets = 0; resets < 2; resets++) {
+    for (int kind = 0; kind < 4; kind++) {
+        const bool packed = kind >= 2;
+        const struct segment segment = {
+            .number = 1, .salt = SALT, .bytes = (uint64_t)BLOCKS * DISK_BLOCK_BYTES, .packed = packed};
+        uint8_t head[DISK_BLOCK_BYTES];
         struct buffer input = {0};
+        uint64_t number = 0;
+        segment_encode(head, &segment);
         add_block(&input, slice_make(head, FRAME_HEADER_BYTES));
-        add_frame(&input, 1, FRAME_ENTRIES, 1, 3);
-        add_frame(&input, 2, FRAME_ENTRIES, 4, 6);
-        add_frame(&input, 3, resets ? FRAME_RESET : FRAME_CUT, 5, 4);
-        add_frame(&input, 4, FRAME_ENTRIES, 5, 9);
-        add_frame(&input, 5, FRAME_MARK, 10, 9);
-        add_frame(&input, 6, FRAME_ENTRIES, 10, ENTRIES);
-        add_frame(&input, 7, FRAME_NEXT, SALT, 0);
+        add_frame(&input, &number, packed, FRAME_ENTRIES, 1, 3);
+        add_frame(&input, &number, packed, FRAME_ENTRIES, 4, 6);
+        add_frame(&input, &number, packed, kind % 2 == 1 ? FRAME_RESET : FRAME_CUT, 5, 4);
+        add_frame(&input, &number, packed, FRAME_ENTRIES, 5, 9);
+        add_frame(&input, &number, packed, FRAME_MARK, 10, 9);
+        add_frame(&input, &number, packed, FRAME_ENTRIES, 10, ENTRIES);
+        add_frame(&input, &number, packed, FRAME_NEXT, SALT, 0);
         fuzz_honest(buffer_slice(&input));
         buffer_close(&input);
     }

@@ -1,13 +1,16 @@
-/* records.c - the log on disk (storage/log.h): the blocks of one segment, with checksums that agree. A log that opens can
- * be read, written to, and opened again; any other says why. */
+/* records.c - the log on disk (storage/log.h): the blocks of one segment or two, with checksums that agree; the first may
+ * be packed. A log that opens can be packed, read, written to, and opened again; any other says why. */
 #include <string.h>
 
 #include "base/checksum.h"
+#include "base/memory.h"
 #include "fuzz.h"
 #include "sim/disk/sim_disk.h"
 #include "storage/log.h"
+#include "storage/packing.h"
+#include "storage/salvage.h"
 
-enum { SEGMENT_BYTES = 32768, PAYLOAD_BYTES = 100 };
+enum { SEGMENT_BYTES = 32768, SEGMENTS = 2, PAYLOAD_BYTES = 100 };
 
 static struct storage *open_log(struct disk *disk)
 {
@@ -44,34 +47,53 @@ static void append(struct storage *storage, uint32_t count, raft_term term)
     buffer_close(&records);
 }
 
+/* Packing finds no damage that a start has not found. */
+static void pack(struct storage *storage)
+{
+    bool more = false;
+    while (storage_wants_packing(storage))
+        CHECK(storage_packing_step(storage, 0, &more) == STATUS_OK);
+}
+
+/* A block's zeros at its end are left out: what is fuzzed are the bytes that say something. */
+static void add_segment(struct buffer *input, struct disk *disk, uint64_t number)
+{
+    uint8_t *blocks = NULL;
+    uint64_t bytes = 0;
+    if (segment_read(disk, number, false, &blocks, &bytes) != STATUS_OK)
+        return;
+    for (size_t at = 0; at < SEGMENT_BYTES; at += DISK_BLOCK_BYTES) {
+        uint16_t size = at < bytes ? DISK_BLOCK_BYTES : 0;
+        while (size > 0 && blocks[at + size - 1] == 0)
+            size--;
+        buffer_append(input, &size, sizeof size);
+        buffer_append(input, size > 0 ? blocks + at : blocks, size);
+    }
+    mem_free(blocks);
+}
+
+/* One segment; two; two, of which the first is packed. */
 static void honest(void)
 {
-    struct disk *disk = sim_disk_new(1);
-    struct storage *storage = open_log(disk);
-    append(storage, 3, 1);
-    append(storage, 2, 2);
-    const struct storage_write cut = {.cut_from = 5};
-    CHECK(storage_write(storage, &cut) == STATUS_OK);
-    append(storage, 4, 3);
-    storage_close(storage);
-    struct disk_file *file = NULL;
-    uint8_t blocks[7 * DISK_BLOCK_BYTES];
-    size_t got = 0;
-    CHECK(disk->open(disk, "log-00000001", 0, &file) == STATUS_OK);
-    CHECK(disk->read_at(disk, file, 0, blocks, sizeof blocks, &got) == STATUS_OK);
-    disk->close(disk, file);
-    /* A block's zeros at its end are left out: what is fuzzed are the bytes that say something. */
-    struct buffer input = {0};
-    for (size_t block = 0; block < got / DISK_BLOCK_BYTES; block++) {
-        uint16_t size = DISK_BLOCK_BYTES;
-        while (size > 0 && blocks[block * DISK_BLOCK_BYTES + size - 1] == 0)
-            size--;
-        buffer_append(&input, &size, sizeof size);
-        buffer_append(&input, blocks + block * DISK_BLOCK_BYTES, size);
+    for (int kind = 0; kind < 3; kind++) {
+        struct disk *disk = sim_disk_new(1);
+        struct storage *storage = open_log(disk);
+        struct buffer input = {0};
+        append(storage, 3, 1);
+        append(storage, 2, 2);
+        const struct storage_write cut = {.cut_from = 5};
+        CHECK(storage_write(storage, &cut) == STATUS_OK);
+        for (int i = 0; i < (kind == 0 ? 1 : 4); i++)
+            append(storage, 4, 3);
+        if (kind == 2)
+            pack(storage);
+        storage_close(storage);
+        for (uint64_t number = 1; number <= SEGMENTS; number++)
+            add_segment(&input, disk, number);
+        fuzz_honest(buffer_slice(&input));
+        buffer_close(&input);
+        disk->free(disk);
     }
-    fuzz_honest(buffer_slice(&input));
-    buffer_close(&input);
-    disk->free(disk);
 }
 
 static void sign(uint8_t *at, size_t size)
@@ -93,16 +115,14 @@ static void sign_frame(uint8_t *at, size_t left)
     }
 }
 
-static void read_log(struct slice input)
+static void put_segment(struct disk *disk, uint64_t number, struct slice *input)
 {
     static uint8_t blocks[SEGMENT_BYTES];
-    struct disk *disk = sim_disk_new(1);
-    struct storage *storage = open_log(disk); /* the vote, and a segment to write over */
-    append(storage, 1, 1);
-    storage_close(storage);
+    struct disk_file *file = NULL;
+    char name[DISK_NAME_MAX];
     memset(blocks, 0, sizeof blocks);
-    for (size_t at = 0; at < sizeof blocks && input.size > 0; at += DISK_BLOCK_BYTES) {
-        const struct slice block = fuzz_take_slice(&input, (size_t)fuzz_take(&input, 2) % (DISK_BLOCK_BYTES + 1));
+    for (size_t at = 0; at < sizeof blocks && input->size > 0; at += DISK_BLOCK_BYTES) {
+        const struct slice block = fuzz_take_slice(input, (size_t)fuzz_take(input, 2) % (DISK_BLOCK_BYTES + 1));
         if (block.size > 0)
             memcpy(blocks + at, block.data, block.size);
     }
@@ -110,10 +130,23 @@ static void read_log(struct slice input)
     for (size_t at = DISK_BLOCK_BYTES; at < sizeof blocks; at += DISK_BLOCK_BYTES)
         if (blocks[at + 4] != 0)
             sign_frame(blocks + at, sizeof blocks - at);
-    struct disk_file *file = NULL;
-    CHECK(disk->open(disk, "log-00000001", 0, &file) == STATUS_OK);
+    segment_name(name, number);
+    CHECK(disk->open(disk, name, DISK_CREATE, &file) == STATUS_OK);
     CHECK(disk->write_at(disk, file, 0, blocks, sizeof blocks) == STATUS_OK);
     disk->close(disk, file);
+}
+
+static void read_log(struct slice input)
+{
+    struct salvage salvage;
+    struct disk *disk = sim_disk_new(1);
+    struct storage *storage = open_log(disk); /* the vote, and a segment to write over */
+    append(storage, 1, 1);
+    storage_close(storage);
+    for (uint64_t number = 1; number == 1 || (number <= SEGMENTS && input.size > 0); number++)
+        put_segment(disk, number, &input);
+    CHECK(salvage_open(disk, &salvage) == STATUS_OK);
+    salvage_close(&salvage);
     storage = open_log(disk);
     if (storage != NULL) {
         const raft_index last = storage_last_index(storage);
@@ -121,6 +154,7 @@ static void read_log(struct slice input)
         struct buffer records = {0};
         raft_index got = 0;
         CHECK(last <= RAFT_NUMBER_MAX);
+        pack(storage);
         if (last > base)
             CHECK(storage_read(storage, base + 1, last, SEGMENT_BYTES, &records, &got) == STATUS_OK);
         raft_term term = 0;

@@ -4,8 +4,8 @@
 -- the simulator, or spec files. A name stands in one place of src/, or its row says in how many: so none comes to mean two things. A row
 -- begins with its name, where the Makefile looks for it. Each subject has a file of its own beside this one.
 local subjects = {
-  'brief', 'client', 'cost', 'deploy', 'disk', 'door', 'index', 'join', 'key', 'live', 'map', 'member', 'mend', 'page', 'raft', 'recorder',
-  'request', 'room', 'row', 'schedule', 'service', 'snapshot', 'state', 'store', 'tester',
+  'brief', 'client', 'cost', 'deploy', 'disk', 'door', 'index', 'join', 'key', 'live', 'map', 'member', 'mend', 'packing', 'page', 'raft',
+  'recorder', 'request', 'room', 'row', 'schedule', 'service', 'snapshot', 'state', 'store', 'tester',
 }
 
 local rows = {}

@@ -3,11 +3,11 @@ package.path = './?.lua;./lua/?.lua;' .. package.path
 local core = require 'spec.support.core'
 local ffi, calls = core.ffi, require('spec.support.system_calls').C
 local log, snapshots = require 'spec.support.disk_log', require 'spec.support.snapshots'
-local C = core.load('base/trace.h', 'storage/storage.h', 'storage/snapshot_file.h')
+local C = core.load('base/trace.h', 'storage/storage.h', 'storage/packing.h', 'storage/snapshot_file.h')
 
 C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
 
-local OK, EIO, ENOSPC, ENOLCK = 0, 5, 28, 37
+local OK, EIO, EINVAL, ENOSPC, ENOLCK = 0, 5, 22, 28, 37
 local shm = io.open('/dev/shm/.') and '/dev/shm' or '/tmp'
 local wrong = 0
 
@@ -105,6 +105,45 @@ function checks.log()
         calls.calls_fail(number, number % 3 == 0 and ENOSPC or EIO)
       end)
     end
+  end
+end
+
+-- Packs a segment, and writes on into the file that this frees. -> { calls: their number, packed }
+local function packing_breaks(where, break_it)
+  return within(function(disk)
+    local model, more = log.model(), ffi.new('bool[1]')
+    calls.calls_begin(true)
+    local storage = assert(log.open(disk))
+    for _ = 1, 8 do assert(log.write(storage, model, { count = 1, term = 1 })) end
+    calls.calls_begin(true)
+    break_it()
+    repeat C.storage_packing_step(storage, 0, more) until not more[0]
+    local done = { calls = calls.calls_count(), packed = C.storage_files(storage).held < 2 * log.segment_bytes }
+    for _ = 1, 8 do
+      if not log.write(storage, model, { count = 1, term = 1 }) then
+        if not where:find 'ends' then say('%s: a write failed', where) end
+        break
+      end
+    end
+    calls.calls_stop(calls.calls_count() + 1)
+    C.storage_close(storage)
+    calls.calls_begin(false)
+    calls.calls_power_loss()
+    local again, _, why = log.open(disk)
+    local good, what = pcall(log.check, assert(again, why), model, where)
+    if not good then say('%s', tostring(what)) end
+    C.storage_close(again)
+    return done
+  end)
+end
+
+function checks.packing()
+  local sound = packing_breaks('sound', function() end)
+  local renamed = packing_breaks('no exchange', function() calls.calls_fail_next('exchange', EINVAL) end)
+  if not (sound.packed and renamed.packed) then say('nothing was packed') end
+  for number = 1, sound.calls do
+    packing_breaks(('the process ends at call %d'):format(number), function() calls.calls_stop(number) end)
+    packing_breaks(('call %d fails'):format(number), function() calls.calls_fail(number, EIO) end)
   end
 end
 

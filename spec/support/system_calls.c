@@ -303,6 +303,11 @@ int renameat(int from_directory, const char *from, int to_directory, const char 
     return fails("rename", from) ? -1 : REAL(renameat)(from_directory, from, to_directory, to);
 }
 
+int renameat2(int from_directory, const char *from, int to_directory, const char *to, unsigned flags)
+{
+    return fails("exchange", from) ? -1 : REAL(renameat2)(from_directory, from, to_directory, to, flags);
+}
+
 int unlinkat(int directory, const char *name, int flags)
 {
     return fails("remove", name) ? -1 : REAL(unlinkat)(directory, name, flags);

@@ -143,6 +143,7 @@ static void snapshot_fields(lua_State *L, struct replica_snapshots *snapshots)
     snapshots->chunk_bytes = (uint32_t)number_field(L, "snapshot_chunk");
     snapshots->rate = (uint64_t)number_field(L, "snapshot_rate");
     const bool by_default = number_field(L, "past_bytes") < 0;
+    snapshots->packs = true;
     snapshots->tends_past = true;
     snapshots->past_bytes = by_default ? NODE_PAST_BYTES : (uint64_t)number_field(L, "past_bytes");
     snapshots->past_snapshots = by_default ? NODE_PAST_SNAPSHOTS : 0;

@@ -11,6 +11,7 @@
 #include "replica/log/compact.h"
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
+#include "replica/log/pack_log.h"
 #include "replica/log/send_entries.h"
 #include "replica/log/skip.h"
 #include "replica/members/membership_change.h"
@@ -73,6 +74,10 @@ static bool log_done_aside(struct replica *replica, struct log_job *job)
         break;
     case LOG_JOB_LOOK:
         compact_looked(replica, job);
+        break;
+    case LOG_JOB_PACK:
+        pack_log_done(replica, job);
+        (void)mend_found_damage(replica, job);
         break;
     case LOG_JOB_KEEP:
         snapshot_kept(replica, job);

@@ -11,6 +11,7 @@
 #include "machine/membership/membership.h"
 #include "replica/log/committed.h"
 #include "replica/log/compact.h"
+#include "replica/log/pack_log.h"
 #include "replica/log/startup.h"
 #include "replica/mend/mend_jobs.h"
 #include "replica/replica.h"
@@ -122,6 +123,9 @@ void log_job_run(struct log_job *job, struct storage *storage, struct disk *disk
         job->status = compact_look(&job->room, storage, disk);
         if (job->status == STATUS_NOT_FOUND)
             snprintf(job->why, sizeof job->why, "%s", disk->error(disk));
+        return;
+    case LOG_JOB_PACK:
+        pack_log_run(job, storage, disk);
         return;
     case LOG_JOB_KEEP:
     case LOG_JOB_PAST:

@@ -27,6 +27,7 @@ enum log_job_type {
     LOG_JOB_COMPACT,  /* entries up to `last` are wanted no more */
     LOG_JOB_MEASURE,  /* how much of the volume the log takes, and may take */
     LOG_JOB_LOOK,     /* only the room that is left: for people, who ask also while nothing is written */
+    LOG_JOB_PACK,     /* one step of packing a segment; with identity.packs, saves the identity instead */
     LOG_JOB_LEND,     /* reads from `last` backward: for a peer that mends its log, or for the scrub */
     LOG_JOB_OFFER,    /* gives a peer's records to the damaged log */
     LOG_JOB_CUT_TORN, /* ends the damaged log before its torn last frame */
@@ -64,6 +65,7 @@ struct log_room {
     uint64_t reserve;     /* with less room than this the log takes nothing new */
     bool tight;           /* there is no room for one more snapshot: nothing is kept behind the newest */
     uint64_t held;        /* bytes of the log's segments */
+    bool packs;           /* a segment is worth packing */
 };
 
 struct log_job {
@@ -97,9 +99,9 @@ struct log_job {
     struct buffer bundles;
     /* MARK */
     struct committed_entry committed; /* to be noted; none: that was so lately */
-    /* COMPACT */
-    bool more; /* set: not all of it was given back yet */
-    /* MEASURE, LOOK */
+    /* COMPACT, PACK */
+    bool more; /* set: not all of it was done yet */
+    /* MEASURE, LOOK; PACK leaves its `reserve` free */
     struct log_room room;
     /* PAST, LOCATE; `number` is the token of the request */
     uint32_t snapshots;     /* in `records` */

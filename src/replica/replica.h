@@ -126,9 +126,10 @@ struct replica_time {
 /* When snapshots are taken without a request, how much of the log stays behind them, how they are sent. A node may take
  * its time beyond a threshold, up to half of it again: so followers do not all take theirs at once. */
 struct replica_snapshots {
-    uint64_t bytes;   /* of the log after the last one, and not before it has as many as that one; 0: off */
-    uint64_t padded;  /* of that log on the disk, with its padding; at least four times what `bytes` asks; 0: off */
-    uint64_t entries; /* after the last one; 0: off */
+    uint64_t bytes; /* of the log after the last one, and not before it has as many as that one; 0: off */
+    uint64_t
+        padded; /* of that log on the disk, where it is not packed; at least four times what `bytes` asks; 0: off */
+    uint64_t entries;  /* after the last one; 0: off */
     uint64_t every_ms; /* after the last one, if there are new entries; 0: off */
     uint64_t work; /* instructions of entries after the last one, and not before they are as many as the state has
                            * bytes: a node that starts again repeats them; 0: off */
@@ -140,6 +141,7 @@ struct replica_snapshots {
     uint64_t scrub_rate;  /* bytes a second at which the newest file is read again; 0: only when it is suspected */
     uint64_t scrub_ms;    /* between the beginnings of two such passes, at least */
     bool zstd;
+    bool packs;              /* segments that are mostly padding (replica/log/pack_log.h) */
     bool tends_past;         /* it looks for files of the past (storage/past.h), and removes what is too much */
     uint64_t past_bytes;     /* that these may take; 0: none are kept */
     uint64_t past_snapshots; /* or as much as so many snapshots take, if that is more */

@@ -46,6 +46,8 @@ struct disk {
     enum status (*size)(struct disk *disk, struct disk_file *file, uint64_t *bytes);
     enum status (*resize)(struct disk *disk, struct disk_file *file, uint64_t bytes);
     enum status (*rename)(struct disk *disk, const char *from, const char *to);
+    /* Gives each of two closed files the other's name, atomically. UNSUPPORTED: the file system cannot do that. */
+    enum status (*exchange)(struct disk *disk, const char *one, const char *other);
     enum status (*remove)(struct disk *disk, const char *name);
     /* Calls `each` for every file name, in byte order. If the directory cannot be read completely, makes no calls. */
     enum status (*list)(struct disk *disk, void (*each)(void *context, const char *name), void *context);

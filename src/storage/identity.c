@@ -1,10 +1,10 @@
 /* storage/identity.c - see storage/identity.h. The file's content is a MessagePack list:
  *
  *   [version 1, id, incarnation, cluster id, formation, line hash, code hash, [[id, incarnation, address], ...], restored, lease,
- *    joined, begun, lives (wire/lives.h), owed term, owed index, mended]
+ *    joined, begun, lives (wire/lives.h), owed term, owed index, mended, packs]
  *
- * Files of older versions lack the last fields. While something is owed, the version is 2: an older version of tidelock
- * would vote without regard to it, and so must not start.
+ * Files of older versions lack the last fields. The version is 2 where version 0.1.0 of tidelock must not start: while
+ * something is owed, because it would vote without regard to that; and with `packs`, because it would call the log damaged.
  */
 #include "storage/identity.h"
 
@@ -17,7 +17,7 @@
 #include "wire/members.h"
 #include "wire/pack.h"
 
-enum { IDENTITY_VERSION = 1, IDENTITY_VERSION_OWING = 2, IDENTITY_FIELDS_MIN = 8, IDENTITY_FIELDS = 16 };
+enum { IDENTITY_VERSION = 1, IDENTITY_VERSION_NEWER = 2, IDENTITY_FIELDS_MIN = 8, IDENTITY_FIELDS = 17 };
 
 static const char file_name[] = "identity";
 
@@ -27,7 +27,7 @@ static enum status save_as(struct disk *disk, const char *name, const struct ide
     CHECK(identity->members_count <= RAFT_MEMBERS_MAX);
     struct buffer out = {0};
     pack_array(&out, IDENTITY_FIELDS);
-    pack_u64(&out, identity->owed.term != 0 ? IDENTITY_VERSION_OWING : IDENTITY_VERSION);
+    pack_u64(&out, identity->owed.term != 0 || identity->packs ? IDENTITY_VERSION_NEWER : IDENTITY_VERSION);
     pack_u64(&out, identity->id);
     pack_u64(&out, identity->incarnation);
     pack_u64(&out, identity->cluster_id);
@@ -49,6 +49,7 @@ static enum status save_as(struct disk *disk, const char *name, const struct ide
     pack_u64(&out, identity->owed.term);
     pack_u64(&out, identity->owed.index);
     pack_u64(&out, identity->mended);
+    pack_boolean(&out, identity->packs);
     enum status status = storage_put_file(disk, name, buffer_slice(&out));
     buffer_close(&out);
     return status;
@@ -108,7 +109,8 @@ static bool read_fields(struct pack_reader *reader, uint32_t fields, struct iden
            (fields <= IDENTITY_FIELDS_MIN + 4 || lives_unpack(reader, &identity->lives) == STATUS_OK) &&
            (fields <= IDENTITY_FIELDS_MIN + 5 || (pack_read_u64(reader, &identity->owed.term) == STATUS_OK &&
                                                   pack_read_u64(reader, &identity->owed.index) == STATUS_OK &&
-                                                  pack_read_u64(reader, &identity->mended) == STATUS_OK));
+                                                  pack_read_u64(reader, &identity->mended) == STATUS_OK)) &&
+           (fields <= IDENTITY_FIELDS_MIN + 8 || pack_read_boolean(reader, &identity->packs) == STATUS_OK);
 }
 
 static void say(struct buffer *why, const char *text)
@@ -205,7 +207,7 @@ static enum status read_content(struct slice content, struct identity *identity,
     uint64_t version = 0;
     if (pack_read_array(&reader, &fields) != STATUS_OK || pack_read_u64(&reader, &version) != STATUS_OK)
         return STATUS_CORRUPT;
-    if ((version != IDENTITY_VERSION && (version != IDENTITY_VERSION_OWING || fields < IDENTITY_FIELDS)) ||
+    if ((version != IDENTITY_VERSION && (version != IDENTITY_VERSION_NEWER || fields <= IDENTITY_FIELDS_MIN + 7)) ||
         fields < IDENTITY_FIELDS_MIN) {
         say(why, "file identity: written by a newer version: start this directory with that version");
         return STATUS_UNSUPPORTED;

@@ -42,6 +42,7 @@ struct identity {
     bool joined;
     struct identity_owed owed; /* until the log is that far again (replica/mend/fetch.h) */
     uint64_t mended;           /* how often the log was mended */
+    bool packs;                /* the log may have packed segments (replica/log/pack_log.h) */
     size_t members_count;      /* members of the --cluster line; with all incarnations once the set is pinned */
     struct identity_member members[RAFT_MEMBERS_MAX];
 };

@@ -30,7 +30,7 @@ void index_add_segment(struct log_index *index, const struct segment *segment)
     }
     CHECK_EQ(segment->number, index->oldest + index->segments_count);
     index->segments[index->segments_count++] =
-        (struct held_segment){.bytes = segment->bytes, .base = segment->base};
+        (struct held_segment){.bytes = segment->bytes, .base = segment->base, .packed = segment->packed};
 }
 
 void index_add_entry(struct log_index *index, const struct entry *entry)
@@ -73,6 +73,7 @@ static uint64_t bytes_in_all(const struct log_index *index)
 void index_add_place(struct log_index *index, const struct frame *frame, uint64_t segment, uint64_t offset)
 {
     uint64_t before = bytes_in_all(index);
+    index->segments[segment - index->oldest].filled += frame->bytes;
     MEM_RESERVE(index->places, index->places_capacity, index->places_count + 1);
     index->places[index->places_count++] = (struct place){.first = frame->first,
                                                           .last = frame->last,
@@ -105,6 +106,37 @@ void index_reset(struct log_index *index, const struct storage_base *base)
     for (size_t i = 0; i < index->segments_count; i++)
         index->segments[i].base = *base;
     index->last = *base;
+}
+
+/* No cut lies within a merged frame. So the entries of it that are still in the log are its first ones. */
+void index_pack(struct log_index *index, uint64_t segment, uint64_t bytes, const struct moved_frame *moved,
+                size_t count)
+{
+    struct held_segment *held = &index->segments[segment - index->oldest];
+    const size_t places = index->places_count;
+    const uint64_t before = places > 0 ? index->places[0].before : 0;
+    const struct moved_frame *frame = moved;
+    held->bytes = bytes;
+    held->packed = true;
+    index->places_count = 0;
+    for (size_t i = 0; i < places; i++) {
+        struct place place = index->places[i];
+        struct place *previous = i > 0 ? &index->places[index->places_count - 1] : NULL;
+        if (place.segment == segment) {
+            CHECK(count > 0);
+            while (frame + 1 < moved + count && frame[1].from <= place.offset)
+                frame++;
+            place.offset = frame->to;
+            place.bytes = frame->bytes;
+        }
+        if (previous != NULL && previous->segment == place.segment && previous->offset == place.offset) {
+            previous->last = place.last;
+            continue;
+        }
+        if (!PLANTED_BUG(packed_entries_count_with_their_padding))
+            place.before = previous != NULL ? bytes_in_all(index) : before;
+        index->places[index->places_count++] = place;
+    }
 }
 
 bool index_may_drop(const struct log_index *index, raft_index wanted_no_more)

@@ -25,6 +25,16 @@ struct place {
 struct held_segment {
     uint64_t bytes;
     struct storage_base base;
+    uint64_t filled; /* bytes of its frames of entries, as they were written, without padding */
+    bool packed;
+    bool stays; /* packing has failed, and is not tried again */
+};
+
+/* A frame of entries in a packed segment. It stands for the old ones from the offset `from` up to that of the next. */
+struct moved_frame {
+    uint64_t from;
+    uint64_t to; /* its offset */
+    uint32_t bytes;
 };
 
 /* A zeroed struct is an empty index. */
@@ -59,6 +69,10 @@ void index_cut(struct log_index *index, const struct storage_base *end);
 
 /* Drops all entries. The log continues after `base`. */
 void index_reset(struct log_index *index, const struct storage_base *base);
+
+/* Notes that a segment was packed into `bytes` bytes, with these frames of entries, in the order of the file. */
+void index_pack(struct log_index *index, uint64_t segment, uint64_t bytes, const struct moved_frame *moved,
+                size_t count);
 
 /* True if the oldest segment has no entry above `wanted_no_more`, and is not the last segment. */
 bool index_may_drop(const struct log_index *index, raft_index wanted_no_more);

@@ -7,7 +7,7 @@
  * Segment, block 0:
  *    0 u32 crc32c of bytes 4..72   4 u32 0x32474553 ("SEG2")   8 u64 segment number   16 u64 salt   24 u64 bytes in all
  *   32 u64 write number of the last frame before this segment   40 u64 index   48 u64 term   56 u64 chain of the last entry
- *   before its first frame, as of then (its base)   64 u32 flags: 1 old frames may follow its end   68 u32 0
+ *   before its first frame, as of then (its base)   64 u32 flags: 1 old frames may follow its end, 2 packed   68 u32 0
  * Frame, from block 1 on, each on a block boundary and padded to the next with zeros, which nobody reads:
  *    0 u32 crc32c of bytes 4..72   4 u32 type: 1 entries, 2 cut, 3 mark, 4 next, 5 reset   8 u64 salt of the segment
  *   16 u64 write number   24 u64 write number of the last synced frame   32 u32 bytes (header and records)   36 u32 records
@@ -24,6 +24,11 @@
  * header; each step is durable before the next. So a crash leaves at most one segment without a header, the last one.
  * It holds nothing: it gets its header if there is a next frame for it, otherwise it is removed. A missing segment, or
  * one shorter than its header says, is detected.
+ *
+ * A sealed segment may be replaced by a packed one (storage/packing.h), with the same number, salt, base and records. It
+ * has no marks, and neighbouring frames of entries are merged, up to 64 KiB. Each frame has the highest write number of
+ * those that it stands for, and names the frame before it as the last synced one. So missing frames are detected there,
+ * too. A packed segment ends with its next frame, and is never written: an invalid frame in it is damage, never torn.
  *
  * Compaction renames or removes the oldest segments, and syncs the directory after each one, so a crash leaves no gap.
  * The remaining segments can be read alone: they begin after the base of the first one. If one of their cut frames cuts
@@ -68,6 +73,7 @@ struct segment {
     uint64_t before; /* write number of the last frame before this segment */
     struct storage_base base;
     bool reused; /* the file may contain old frames after the log's end */
+    bool packed;
 };
 
 /* The functions that a scan calls, in the order of the log. Each may be NULL. Return false to stop. */
@@ -118,6 +124,8 @@ void frame_encode(uint8_t header[FRAME_HEADER_BYTES], const struct frame *frame)
 bool frame_decode(const uint8_t *at, struct frame *frame);
 /* True if the indexes and the term in a decoded header are possible. */
 bool frame_makes_sense(const struct frame *frame);
+/* True if the frame is of this segment, and comes right after the one with the write number `number`. */
+bool frame_follows(const struct segment *segment, const struct frame *frame, uint64_t number);
 /* Returns the bytes that a frame takes on disk. */
 uint64_t frame_space(uint64_t bytes);
 /* True if all bytes are 0, as in a part of a new file that was never written. */

@@ -3,9 +3,10 @@
 #include <string.h>
 
 #include "base/checksum.h"
+#include "base/planted_bug.h"
 #include "storage/log.h"
 
-enum { SEGMENT_MAGIC = 0x32474553, SEGMENT_CRC_BYTES = 72 };
+enum { SEGMENT_MAGIC = 0x32474553, SEGMENT_CRC_BYTES = 72, FLAG_REUSED = 1, FLAG_PACKED = 2 };
 
 void segment_name(char name[DISK_NAME_MAX], uint64_t number)
 {
@@ -29,7 +30,7 @@ void segment_encode(uint8_t block[DISK_BLOCK_BYTES], const struct segment *segme
     put(block + 40, &segment->base.index, 8);
     put(block + 48, &segment->base.term, 8);
     put(block + 56, &segment->base.chain, 8);
-    block[64] = segment->reused;
+    block[64] = (uint8_t)((segment->reused ? FLAG_REUSED : 0) | (segment->packed ? FLAG_PACKED : 0));
     uint32_t crc = crc32c(0, block + 4, SEGMENT_CRC_BYTES - 4);
     put(block, &crc, 4);
 }
@@ -49,7 +50,8 @@ bool segment_decode(const uint8_t *at, struct segment *segment)
     memcpy(&segment->base.index, at + 40, 8);
     memcpy(&segment->base.term, at + 48, 8);
     memcpy(&segment->base.chain, at + 56, 8);
-    segment->reused = at[64] != 0;
+    segment->reused = (at[64] & FLAG_REUSED) != 0;
+    segment->packed = (at[64] & FLAG_PACKED) != 0;
     return true;
 }
 
@@ -96,8 +98,18 @@ uint64_t frame_space(uint64_t bytes)
 bool frame_makes_sense(const struct frame *frame)
 {
     return frame->last <= RAFT_NUMBER_MAX && frame->last_term <= RAFT_NUMBER_MAX &&
-           (frame->type != FRAME_ENTRIES ||
-            (frame->count > 0 && frame->first > 0 && frame->last - frame->first == (uint64_t)frame->count - 1));
+           (frame->type != FRAME_ENTRIES
+                ? frame->count == 0
+                : frame->count > 0 && frame->first > 0 && frame->last - frame->first == (uint64_t)frame->count - 1);
+}
+
+bool frame_follows(const struct segment *segment, const struct frame *frame, uint64_t number)
+{
+    if (frame->salt != segment->salt)
+        return false;
+    if (!segment->packed)
+        return frame->number == number + 1;
+    return frame->number > number && (frame->synced == number || PLANTED_BUG(packed_segment_may_lack_frames));
 }
 
 bool log_is_zeros(const uint8_t *at, size_t size)

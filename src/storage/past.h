@@ -8,7 +8,8 @@
  * process has kept becomes a free file of the log then, so a log under steady load still writes no zeros.
  *
  * The log thread keeps and removes the files, and knows where each entry is. Another thread reads them, with a disk of
- * its own. A file may be renamed or used again between the two steps; the reader's checks notice that.
+ * its own. A file may be renamed or used again between the two steps; the reader's checks notice that. If it was packed
+ * meanwhile, the reader finds the frames anew.
  */
 #ifndef STORAGE_PAST_H
 #define STORAGE_PAST_H
@@ -26,6 +27,7 @@ struct past_span {
     char file[DISK_NAME_MAX];
     raft_index first; /* the entry that was asked for */
     raft_index last;  /* no entry after it is read */
+    bool packed;      /* the segment was when its frames were found */
     size_t count;     /* 0: it is a file of the past, whose frames the reader has to find */
     struct {
         uint64_t offset;

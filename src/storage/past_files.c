@@ -180,6 +180,7 @@ uint64_t past_span_fill(struct past_span *span, const struct log_index *index, s
     if (at >= index->places_count || index->places[at].first > span->first || index->places[at].last < span->first)
         return 0;
     const struct place *first = &index->places[at];
+    span->packed = index->segments[first->segment - index->oldest].packed;
     for (size_t taken = 0; at < index->places_count && span->count < PAST_SPAN_FRAMES; at++) {
         const struct place *place = &index->places[at];
         if (place != first &&

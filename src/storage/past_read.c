@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "base/planted_bug.h"
 #include "storage/past_files.h"
 #include "storage/snapshot_file.h"
 #include "wire/pack.h"
@@ -97,8 +98,9 @@ static enum status scan_file(struct past_reader *reader, struct disk *disk, stru
             status = read_blocks(reader, disk, file, window, SCAN_BYTES, &got);
         }
         if (status != STATUS_OK || got < DISK_BLOCK_BYTES ||
-            !frame_decode(reader->blocks + (reader->end - window), &frame) || frame.salt != segment.salt ||
-            frame.number != reader->number + 1 || !take_frame(index, &frame, segment.number, reader->end))
+            !frame_decode(reader->blocks + (reader->end - window), &frame) ||
+            !frame_follows(&segment, &frame, reader->number) ||
+            !take_frame(index, &frame, segment.number, reader->end))
             break;
         reader->number = frame.number;
         *goes_on = frame.type == FRAME_NEXT;
@@ -166,6 +168,22 @@ static enum status find_frames(struct past_reader *reader, struct disk *disk, st
     return STATUS_OK;
 }
 
+/* Drops the frames of a span if its file has been packed since. Other entries, also cut ones, may lie at their offsets. */
+static enum status check_layout(struct past_reader *reader, struct disk *disk, struct disk_file *file,
+                                struct past_span *span)
+{
+    struct segment segment;
+    size_t got = 0;
+    const enum status status = read_blocks(reader, disk, file, 0, DISK_BLOCK_BYTES, &got);
+    if (status != STATUS_OK || got < DISK_BLOCK_BYTES || !segment_decode(reader->blocks, &segment) ||
+        !segment.packed || PLANTED_BUG(past_is_read_at_offsets_from_before_packing))
+        return status;
+    if (span->last > span->frames[span->count - 1].last) /* a later segment may have cut the rest */
+        span->last = span->frames[span->count - 1].last;
+    span->count = 0;
+    return STATUS_OK;
+}
+
 enum status past_read(struct past_reader *reader, struct disk *disk, struct past_span *span, size_t bytes,
                       struct buffer *records, raft_index *last, struct buffer *why)
 {
@@ -173,6 +191,8 @@ enum status past_read(struct past_reader *reader, struct disk *disk, struct past
     char text[200];
     size_t got = 0;
     enum status status = disk->open(disk, span->file, DISK_DIRECT, &file);
+    if (status == STATUS_OK && span->count > 0 && !span->packed)
+        status = check_layout(reader, disk, file, span);
     if (status == STATUS_OK && span->count == 0)
         status = find_frames(reader, disk, file, span, bytes);
     if (status == STATUS_OK && span->count > 0) {
@@ -308,8 +328,14 @@ enum status past_reader_records(struct past_reader *reader, struct disk *disk, r
 {
     struct past_span span;
     raft_index last = 0;
-    if (past_files_locate(&reader->files, &reader->log, first, reader->log.last.index, bytes, &span))
-        return past_read(reader, disk, &span, bytes, records, &last, why);
-    buffer_append_text(why, "that entry is no longer here");
-    return STATUS_NOT_FOUND;
+    const size_t said = why->size;
+    if (!past_files_locate(&reader->files, &reader->log, first, reader->log.last.index, bytes, &span)) {
+        buffer_append_text(why, "that entry is no longer here");
+        return STATUS_NOT_FOUND;
+    }
+    const enum status status = past_read(reader, disk, &span, bytes, records, &last, why);
+    if (status != STATUS_CORRUPT)
+        return status;
+    why->size = said; /* a running node may have packed the segment, and reused the file that was open here */
+    return past_read(reader, disk, &span, bytes, records, &last, why);
 }

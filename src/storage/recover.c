@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/planted_bug.h"
+#include "storage/packing.h"
 #include "storage/rewrite.h"
 #include "storage/snapshot_file.h"
 #include "storage/storage_private.h"
@@ -147,6 +148,7 @@ static void close_all(struct storage *storage)
     struct disk *disk = storage->disk;
     if (storage->vote.file != NULL)
         vote_file_close(disk, &storage->vote);
+    (void)storage_end_packing(storage);
     tail_close(&storage->tail);
     index_close(&storage->index);
     mem_free(storage->past.list);
@@ -222,6 +224,8 @@ enum status storage_open(struct disk *disk, const struct storage_options *option
     /* If only the process ended, not the machine, its last changes of the directory may not be durable yet. From here
      * on the node relies on them. */
     enum status status = PLANTED_BUG(trust_files_that_are_not_synced) ? STATUS_OK : disk->sync_directory(disk);
+    if (status == STATUS_OK && !PLANTED_BUG(start_leaves_a_half_packed_file))
+        (void)disk->remove(disk, PACKING_FILE);
     if (status == STATUS_OK)
         status = rewrite_finish(disk, why);
     if (status == STATUS_OK)

@@ -88,7 +88,26 @@ static void add_flaw(struct salvage *salvage, raft_index index, uint64_t offset)
         (struct salvage_flaw){.index = index, .segment = salvage->loaded, .offset = offset};
 }
 
-/* Notes the configurations among a frame's records, and the first damaged record. Returns true if there is one. */
+/* Notes the damaged records of a frame, from the entry `index` at `at` on. Those that lie together get one offset. */
+static void add_flaws(struct salvage *salvage, raft_index index, uint64_t at, raft_index last, uint64_t end)
+{
+    struct entry entry;
+    end = end < salvage->size ? end : salvage->size;
+    add_flaw(salvage, index++, at);
+    while (index <= last && at < end && !PLANTED_BUG(only_the_first_flaw_of_a_frame_is_named)) {
+        uint64_t next = at;
+        const bool found = find_record(salvage, &next, end, &entry);
+        const raft_index intact = found && entry.index <= last ? entry.index : last + 1;
+        for (uint64_t room = next - at; index < intact && room >= ENTRY_HEADER_BYTES; room -= ENTRY_HEADER_BYTES)
+            add_flaw(salvage, index++, at);
+        if (!found)
+            return;
+        index = intact >= index ? intact + 1 : index;
+        at = next + entry.size;
+    }
+}
+
+/* Notes the configurations among a frame's records, up to the first damaged one. Returns true if there is one. */
 static bool see_entries(struct salvage *salvage, uint64_t offset, const struct frame *frame)
 {
     struct entry entry;
@@ -97,7 +116,7 @@ static bool see_entries(struct salvage *salvage, uint64_t offset, const struct f
         if (at > salvage->size ||
             entry_decode(slice_make(salvage->bytes + at, (size_t)(salvage->size - at)), &entry) != STATUS_OK ||
             entry.index != index) {
-            add_flaw(salvage, index, at);
+            add_flaws(salvage, index, at, frame->last, offset + frame->bytes);
             return true;
         }
         if (entry.kind != ENTRY_CONFIGURATION)
@@ -267,7 +286,8 @@ static void see_file(struct survey *survey, bool adjacent)
     const bool whole = next_frame < salvage->size && (!header || salvage->size >= segment.bytes);
     salvage->end_known = (!survey->next || PLANTED_BUG(missing_last_segment_ends_the_log)) &&
                          (whole || PLANTED_BUG(short_segment_ends_the_log));
-    if (has_damaged_header(salvage, next_frame, &segment))
+    if (has_damaged_header(salvage, next_frame, &segment) ||
+        (segment.packed && !PLANTED_BUG(mended_log_ends_with_a_packed_segment)))
         salvage->end_known = false;
     if (salvage->end_known && survey->flawed != 0 && behind < salvage->size)
         judge_newest(survey, &segment, behind);

@@ -4,9 +4,9 @@
  * candidate: it may have been cut, or be left over in a reused file. The chain decides (storage/mend.h).
  *
  * The frame with the highest write number says where the log ended, also if its records are damaged. The end is unknown
- * if later frames may have gone without a trace: the last file is too short, is missing, or belongs to another log. It
- * is unknown, too, if a frame with a damaged header follows (storage/last_frame.h), or if garbage goes up to the end of
- * the last frame.
+ * if later frames may have gone without a trace: the last file is too short, is missing, is packed, or belongs to another
+ * log. It is unknown, too, if a frame with a damaged header follows (storage/last_frame.h), or if garbage goes up to the
+ * end of the last frame.
  */
 #ifndef STORAGE_SALVAGE_H
 #define STORAGE_SALVAGE_H

@@ -96,9 +96,10 @@ static const char *scan_records(struct scan *scan, uint64_t offset, const struct
     return NULL;
 }
 
-static bool fits(const struct scan *scan, uint64_t offset, const struct frame *frame)
+static bool is_next(const struct scan *scan, uint64_t offset, const struct frame *frame)
 {
-    return frame->salt == scan->segment.salt && offset + frame_space(frame->bytes) <= scan->size;
+    return frame_follows(&scan->segment, frame, scan->end->number) &&
+           offset + frame_space(frame->bytes) <= scan->size;
 }
 
 /* True if a frame with a number above `number` exists at or after `offset`. Only frames with `salt` count. If `salt` is
@@ -148,7 +149,7 @@ static enum status judge(struct scan *scan, uint64_t offset, uint64_t bad, const
                                     .bytes = slice_make(scan->bytes + offset, (size_t)(scan->size - offset))};
     uint8_t *frame = NULL;
     size_t space = 0;
-    if (scan->absurd)
+    if (scan->absurd || (scan->segment.packed && !PLANTED_BUG(packed_segment_ends_the_log)))
         return damaged(scan, bad, what);
     if (PLANTED_BUG(damage_counts_as_end_of_log))
         return STATUS_OK;
@@ -185,12 +186,11 @@ static enum status scan_frames(struct scan *scan)
 {
     struct log_end *end = scan->end;
     uint64_t offset = DISK_BLOCK_BYTES;
-    while (offset + DISK_BLOCK_BYTES <= scan->size && !scan->stopped) {
+    while (offset + DISK_BLOCK_BYTES <= scan->size && !scan->stopped && !(scan->segment.packed && end->next)) {
         struct frame frame;
         uint64_t bad = offset;
         const char *what = "a frame's header does not agree with its checksum";
-        if (frame_decode(scan->bytes + offset, &frame) && fits(scan, offset, &frame) &&
-            frame.number == end->number + 1) {
+        if (frame_decode(scan->bytes + offset, &frame) && is_next(scan, offset, &frame)) {
             if (!frame_makes_sense(&frame))
                 return damaged(scan, offset, "a frame is whole, but its header is impossible");
             what = scan_records(scan, offset, &frame, false, &bad);
@@ -216,6 +216,8 @@ static enum status scan_frames(struct scan *scan)
         end->next_salt = frame.first;
         offset += frame_space(frame.bytes);
     }
+    if (scan->segment.packed && !scan->stopped && !end->next)
+        return damaged(scan, offset, "the last frame of a packed segment is missing");
     end->offset = offset;
     end->dirty = 0;
     end->torn = false;

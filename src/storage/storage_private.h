@@ -16,7 +16,8 @@ struct storage {
     struct log_index index;
     struct past_files past;
     bool keeps_past;
-    struct chains chains; /* from recovery, until storage_take_chains */
+    struct packing *packing; /* of one segment (packing.c); NULL: none is being packed */
+    struct chains chains;    /* from recovery, until storage_take_chains */
     bool marked;
     bool torn;
     bool failed;
@@ -42,7 +43,10 @@ enum status storage_chain_at(struct storage *storage, raft_index index, struct s
 /* Makes the oldest segment a file of the past; the caller syncs the directory. False: it is as it was. */
 bool storage_keep_segment(struct storage *storage);
 
-/* Works like tail_finish_spare. If the disk is full, removes the files of the past, and tries again. */
+/* Gives up the packing of a segment, and removes its file. False: none was being packed. */
+bool storage_end_packing(struct storage *storage);
+
+/* Works like tail_finish_spare. If the disk is full, ends packing, removes the files of the past, and tries again. */
 enum status storage_finish_spare(struct storage *storage, uint64_t need) MUST_USE;
 
 #endif

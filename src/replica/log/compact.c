@@ -9,6 +9,9 @@
  * snapshot (at least LAG_BYTES_LEAST). So a follower that fetches the snapshot faster than half the rate of writes
  * finds the entries after it. A slower one gets one newer snapshot after the other.
  *
+ * All these are bytes on the disk. A single small command fills a block, until its segment is packed
+ * (replica/log/pack_log.h). Then the log is measured again, and the padding counts no more.
+ *
  * The past (storage/past.h) counts as free space for that share. It may take a quarter of what would be free without
  * it, beyond the next snapshot and two segments. So it shrinks as the disk fills, and is gone before room is scarce.
  *
@@ -30,6 +33,7 @@
 #include "replica/replica_private.h"
 #include "replica/shared/digests.h"
 #include "replica/shared/questions.h"
+#include "storage/packing.h"
 
 enum {
     LAG_BYTES_LEAST = 64 * 1024 * 1024,
@@ -107,6 +111,7 @@ enum status compact_measure(struct log_room *room, struct storage *storage, stru
     const uint64_t lag = least(most(2 * room->snapshot_bytes, LAG_BYTES_LEAST), share / 2);
     find_room(room, &files, free, volume, next);
     room->after = storage_bytes_after(storage, room->snapshot);
+    room->packs = storage_wants_packing(storage);
     room->again = least(AGAIN_BYTES_MAX, share / AGAIN_PARTS);
     room->tight = room->room < room->reserve + share / 16 || room->yields;
     room->due = room->tight ? least(share / 4, 2 * files.segment) : share / 4;
@@ -187,9 +192,9 @@ static bool is_old(const struct replica *replica)
         return late;
     const bool refused = keeping->answered_at != 0 && keeping->answered_at >= keeping->measured_at;
     const bool full = refused || compact_is_full(replica, 0);
-    return !keeping->measured || keeping->written >= room->again || room->snapshot != newest(replica)->index ||
-           room->yields != yields(replica) || (late && (room->tight || full || keeping->written > 0)) ||
-           (full && keeping->written > 0);
+    return !keeping->measured || keeping->shrunk || keeping->written >= room->again ||
+           room->snapshot != newest(replica)->index || room->yields != yields(replica) ||
+           (late && (room->tight || full || keeping->written > 0)) || (full && keeping->written > 0);
 }
 
 /* The state may have grown since the newest snapshot, or there is none. How far zstd shrinks it, only that one tells. */
@@ -221,6 +226,7 @@ static void measure(struct replica *replica)
     job->type = LOG_JOB_MEASURE;
     job->room = ask_room(replica);
     keeping->measuring = true;
+    keeping->shrunk = false;
     keeping->written = 0;
     log_submit(replica, job);
 }
@@ -298,7 +304,7 @@ bool compact_wants_snapshot(const struct replica *replica)
         return true;
     const struct replica_snapshots *policy = &replica->snapshots.policy;
     uint64_t due = room->due;
-    if (policy->padded != 0 && policy->bytes < due) /* a single small command fills a block */
+    if (policy->padded != 0 && policy->bytes < due) /* padding that packing has left */
         due = least(due, most(policy->padded, PADDED_TIMES * most(policy->bytes, newest(replica)->bytes)));
     return room->after + keeping->written >= due + due / 2000 * replica->snapshots.take.stretch;
 }

@@ -32,11 +32,12 @@ static bool is_only_voter(const struct replica *replica)
 
 bool mend_found_damage(struct replica *replica, const struct log_job *job)
 {
-    const bool reads = job->type == LOG_JOB_READ || job->type == LOG_JOB_LEND;
+    const bool packs = job->type == LOG_JOB_PACK && !PLANTED_BUG(packing_keeps_damage_to_itself);
+    const bool reads = job->type == LOG_JOB_READ || job->type == LOG_JOB_LEND || packs;
     const bool cuts = job->type == LOG_JOB_WRITE && !PLANTED_BUG(cut_at_damage_ends_the_node);
     if (!((reads || cuts) && job->status == STATUS_CORRUPT) && !(reads && job->status == STATUS_NOT_FOUND))
         return false;
-    const bool scrubs = job->type == LOG_JOB_LEND && job->for_peer == 0;
+    const bool scrubs = packs || (job->type == LOG_JOB_LEND && job->for_peer == 0);
     if (scrubs && is_only_voter(replica) && !PLANTED_BUG(only_voter_gives_up_its_state)) {
         LOG(LOG_WARN, "log", "%s; this node is the only voter, so it keeps its state by a snapshot: check the disk",
             job->why);

@@ -8,7 +8,7 @@
  * the log (replica/mend/fetch.h).
  *
  * The state of a cluster's only voter may be the last copy of a damaged entry's effect. So such a node goes on when its
- * scrub finds damage, and takes a snapshot. Then no start needs that entry.
+ * scrub or the packing of a segment finds damage, and takes a snapshot. Then no start needs that entry.
  */
 #ifndef REPLICA_MEND_WATCH_H
 #define REPLICA_MEND_WATCH_H

@@ -122,12 +122,21 @@ struct keeping {
     bool measured;          /* `room` is known */
     bool measuring;         /* a MEASURE job is out */
     bool failed;            /* the last MEASURE job failed; the next one waits a while */
+    bool shrunk;            /* a segment was packed since */
     uint64_t measured_at;   /* boot_ms */
     uint64_t written;       /* bytes written to the log since it was measured */
     uint64_t answered_at;   /* boot_ms when entries were last refused for want of room */
     uint64_t strands_since; /* boot_ms since which this parked leader lets a peer wait; 0: it does not */
     uint32_t steps_down;    /* for that reason, in this life */
     uint64_t handed_at;     /* boot_ms when leadership was last given up for want of room; 0: never */
+};
+
+/* Packing the log (replica/log/pack_log.h). */
+struct log_packing {
+    bool out;     /* a PACK job */
+    bool goes_on; /* the last one has left more to do */
+    bool unnoted; /* the identity on the disk does not tell of packing yet */
+    bool failed;  /* the last try, which was logged */
 };
 
 struct snapshots {
@@ -146,6 +155,7 @@ struct snapshots {
     struct backup backup;
     struct past_reads past;
     struct keeping keeping;
+    struct log_packing packing;
     struct checking check;
     /* Files that the start could not use; 0: none. They go when another snapshot counts. */
     raft_index unused[SNAPSHOT_FILES_MAX];

@@ -47,6 +47,22 @@ void inode_undo_harm(struct inode *inode)
     buffer_clear(&inode->harmed);
 }
 
+void inode_settle(struct inode *inode, struct prng *prng)
+{
+    struct buffer *durable = &inode->durable;
+    struct buffer *now = &inode->now;
+    size_t size = prng_below(prng, 2) == 0 || now->size < durable->size ? durable->size : now->size;
+    for (size_t at = 0; at < size && at < now->size; at += SECTOR) {
+        size_t part = now->size - at < SECTOR ? now->size - at : SECTOR;
+        if (prng_below(prng, 2) == 0)
+            inode_set_bytes(durable, at, now->data + at, part);
+    }
+    inode_set_bytes(durable, size, NULL, 0);
+    buffer_clear(now);
+    buffer_append(now, durable->data, durable->size);
+    buffer_clear(&inode->given_up);
+}
+
 struct name *directory_find(struct directory *directory, const char *text)
 {
     for (size_t i = 0; i < directory->count; i++)
@@ -127,9 +143,13 @@ static void make_change(struct directory *names, const struct change *change)
 void names_settle(struct sim_names *names, struct prng *prng)
 {
     uint64_t luck = prng_below(prng, 4);
-    for (size_t i = 0; i < names->changes_count; i++)
-        if (luck == 0 || (luck > 1 && prng_below(prng, 2) == 0))
+    bool made = false;
+    for (size_t i = 0; i < names->changes_count; i++) {
+        if (names->changes[i].what != NAME_EXCHANGED)
+            made = luck == 0 || (luck > 1 && prng_below(prng, 2) == 0);
+        if (made)
             make_change(&names->durable, &names->changes[i]);
+    }
     names_forget(names);
     directory_copy(&names->now, &names->durable);
 }

@@ -9,6 +9,8 @@
 #include "base/prng.h"
 #include "storage/disk.h"
 
+enum { SECTOR = 512 };
+
 struct inode {
     struct buffer durable;
     struct buffer now;
@@ -35,9 +37,10 @@ struct directory {
     size_t capacity;
 };
 
-enum name_change { NAME_MADE, NAME_RENAMED, NAME_REMOVED };
+enum name_change { NAME_MADE, NAME_RENAMED, NAME_REMOVED, NAME_EXCHANGED };
 
-/* One change of names since the directory was last synced. */
+/* One change of names since the directory was last synced. An exchange is a NAME_RENAMED, and then a NAME_EXCHANGED
+ * for the other file: a crash leaves both or neither. */
 struct change {
     enum name_change what;
     char from[DISK_NAME_MAX];
@@ -68,6 +71,9 @@ void inode_note_harm(struct inode *inode, uint64_t offset, const uint8_t *good, 
 void inode_forget_harm(struct inode *inode, uint64_t offset, uint64_t size);
 /* Puts all noted bytes back, durably. */
 void inode_undo_harm(struct inode *inode);
+
+/* Power is back: decides sector by sector which of the bytes that were not synced survive. */
+void inode_settle(struct inode *inode, struct prng *prng);
 
 struct name *directory_find(struct directory *directory, const char *text);
 void directory_set(struct directory *directory, const char *text, struct inode *inode);

@@ -9,7 +9,7 @@
 #include "base/prng.h"
 #include "sim/disk/directory.h"
 
-enum { FLIPS = 256, SECTOR = 512, WRECKS_MAX = 2, HEADS = 512 };
+enum { FLIPS = 256, WRECKS_MAX = 2, HEADS = 512 };
 
 #define UNBOUNDED (UINT64_C(1) << 50) /* the size that a disk without a bound reports */
 
@@ -387,6 +387,23 @@ static enum status sim_rename(struct disk *disk, const char *from, const char *t
     return torn ? STATUS_IO : STATUS_OK;
 }
 
+static enum status sim_exchange(struct disk *disk, const char *one, const char *other)
+{
+    struct sim_names *names = &sim(disk)->names;
+    struct name *left = directory_find(&names->now, one);
+    struct name *right = directory_find(&names->now, other);
+    bool torn = false;
+    const enum status status = left == NULL || right == NULL ? STATUS_NOT_FOUND : begin(disk, one, &torn);
+    if (status != STATUS_OK)
+        return status;
+    struct inode *inode = left->inode;
+    names_note(names, NAME_RENAMED, one, other, inode);
+    names_note(names, NAME_EXCHANGED, other, one, right->inode);
+    left->inode = right->inode;
+    right->inode = inode;
+    return torn ? STATUS_IO : STATUS_OK;
+}
+
 static enum status sim_remove(struct disk *disk, const char *text)
 {
     struct name *name = directory_find(&sim(disk)->names.now, text);
@@ -463,6 +480,7 @@ struct disk *sim_disk_new(uint64_t seed)
                                .size = sim_size,
                                .resize = sim_resize,
                                .rename = sim_rename,
+                               .exchange = sim_exchange,
                                .remove = sim_remove,
                                .list = sim_list,
                                .sync_directory = sim_sync_directory,
@@ -533,23 +551,6 @@ bool sim_disk_has_failed(const struct disk *disk)
     return sim(disk)->failed || sim(disk)->crashed || sim(disk)->wrecks_count > 0;
 }
 
-/* Decides sector by sector which of the bytes that were not synced survive. */
-static void settle(struct sim_disk *disk, struct inode *inode)
-{
-    struct buffer *durable = &inode->durable;
-    struct buffer *now = &inode->now;
-    size_t size = prng_below(&disk->prng, 2) == 0 || now->size < durable->size ? durable->size : now->size;
-    for (size_t at = 0; at < size && at < now->size; at += SECTOR) {
-        size_t part = now->size - at < SECTOR ? now->size - at : SECTOR;
-        if (prng_below(&disk->prng, 2) == 0)
-            inode_set_bytes(durable, at, now->data + at, part);
-    }
-    inode_set_bytes(durable, size, NULL, 0);
-    buffer_clear(now);
-    buffer_append(now, durable->data, durable->size);
-    buffer_clear(&inode->given_up);
-}
-
 void sim_disk_restart(struct disk *disk, uint64_t seed)
 {
     struct sim_disk *sim_disk = sim(disk);
@@ -559,7 +560,7 @@ void sim_disk_restart(struct disk *disk, uint64_t seed)
     if (power)
         names_settle(&sim_disk->names, &sim_disk->prng);
     for (size_t i = 0; power && i < sim_disk->names.now.count; i++)
-        settle(sim_disk, sim_disk->names.now.names[i].inode);
+        inode_settle(sim_disk->names.now.names[i].inode, &sim_disk->prng);
     settle_wrecks(sim_disk);
     sim_disk->crashed = sim_disk->failed = false;
     sim_disk_calm(disk);

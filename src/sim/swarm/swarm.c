@@ -106,6 +106,7 @@ static void draw_own(struct swarm *swarm, struct replica_world_options *how)
     how->view_ms_max = (uint32_t)(prng_below(prng, 4) == 0 ? VIEW_MS_MAX : 0);
     how->gathers = prng_below(prng, 2) == 0;
     how->offers_writes = swarm->options.seed % 5 == 4;
+    how->snapshots.packs = (swarm->options.seed + 6) % 7 >= 2;
     how->at_once = swarm->options.seed % 10 == 0;
     how->sweep_rows = prng_below(prng, 2) == 0 ? 0 : prng_between(prng, 1, 50);
 }

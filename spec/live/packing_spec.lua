@@ -1,0 +1,28 @@
+-- A real node packs the padding out of its log, and the released version leaves that directory alone.
+local P = require 'spec.support.processes'
+
+describe('a node that gets one small command at a time', function()
+  local p
+  after_each(function() p:close() end)
+
+  it('packs a full file of its log, reads its past there, and starts from it', function()
+    local released = assert(select(2, P.sh 'ls build/released/*/tidelock'):match '%S+', 'the released version is not built: make released')
+    p = P.new(1)
+    local words = '--machine examples/kv.lua --cluster ' .. p.line
+    p:start(1, 'n1', words)
+    p:ready()
+    p:says('call kv.set colour teal', 0)
+    p:says('bench kv.set key-{n} value --each --keys 4200 --clients 1 --pipeline 1', 0)
+    p:wait('the file is packed', function() return tonumber((select(2, P.sh('stat -c %s ' .. p:path 'n1/log-00000001')))) < 1000000 end)
+    p:says('log verify ' .. p:path 'n1', 0, 'all whole')
+    p:stop(1, 'KILL')
+    p:start(1, 'n1', words)
+    p:ready()
+    p:says('why kv.rows colour', 0, 'teal')
+    p:stop(1)
+    p.binary = released
+    p:start(1, 'n1', '--cluster ' .. p.line)
+    p:wait('it ends', function() return P.sh('test -e ' .. p.pids[1].ended) == 0 end)
+    assert.matches('written by a newer version', p:read 'n1.log', 1, true)
+  end)
+end)

@@ -1,0 +1,62 @@
+/* replica/log/pack_log.c - see replica/log/pack_log.h. */
+#include "replica/log/pack_log.h"
+
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "base/planted_bug.h"
+#include "base/trace.h"
+#include "replica/log/log_writes.h"
+#include "replica/replica_private.h"
+#include "script/language/runtime.h"
+#include "storage/packing.h"
+
+void pack_log_run(struct log_job *job, struct storage *storage, struct disk *disk)
+{
+    if (!job->identity.packs) {
+        job->status = storage_packing_step(storage, job->room.reserve, &job->more);
+        if (job->status != STATUS_OK)
+            snprintf(job->why, sizeof job->why, "%s", storage_why(storage));
+        return;
+    }
+    const enum status status = identity_save(disk, &job->identity);
+    job->more = status == STATUS_OK;
+    job->status = status == STATUS_OK || status == STATUS_NO_SPACE ? status : STATUS_IO;
+    if (status != STATUS_OK)
+        snprintf(job->why, sizeof job->why, "%s", disk->error(disk));
+}
+
+void pack_log_turn(struct replica *replica)
+{
+    struct keeping *keeping = &replica->snapshots.keeping;
+    struct log_packing *packing = &replica->snapshots.packing;
+    if (!replica->snapshots.policy.packs || !(keeping->room.packs || packing->goes_on) || packing->out ||
+        replica->stopping || replica->effects.leader == 0 ||
+        (replica->machine.runtime <= RUNTIME_FIRST && !PLANTED_BUG(log_is_packed_beside_old_versions)))
+        return;
+    struct log_job *job = mem_zalloc(1, sizeof *job);
+    job->type = LOG_JOB_PACK;
+    job->room.reserve = keeping->room.reserve;
+    packing->unnoted |= !replica->identity.packs && !PLANTED_BUG(identity_does_not_tell_of_packing);
+    replica->identity.packs |= packing->unnoted; /* each later save has it, too */
+    if (packing->unnoted)
+        job->identity = replica->identity;
+    packing->out = true;
+    log_submit(replica, job);
+}
+
+void pack_log_done(struct replica *replica, const struct log_job *job)
+{
+    struct keeping *keeping = &replica->snapshots.keeping;
+    struct log_packing *packing = &replica->snapshots.packing;
+    packing->out = false;
+    packing->goes_on = job->more;
+    packing->unnoted &= job->status != STATUS_OK;
+    if (job->more)
+        return;
+    keeping->room.packs = false; /* the next measurement tells of the next segment */
+    keeping->shrunk = job->status == STATUS_OK;
+    if (job->status == STATUS_IO && !packing->failed)
+        LOG(LOG_WARN, "log", "a file of the log could not be packed: %s; this node keeps it as it is", job->why);
+    packing->failed = job->status == STATUS_IO;
+}

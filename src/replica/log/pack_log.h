@@ -1,0 +1,25 @@
+/* replica/log/pack_log.h - has the log thread pack segments that are mostly padding (storage/packing.h).
+ *
+ * Private to replica/. A measurement (replica/log/compact.h) says that there is such a segment. One step is out at a
+ * time, so a write waits for one at most. A node packs only while it knows a leader: elections need the disk.
+ *
+ * Version 0.1.0 cannot read a packed segment. So a node packs none before its state has left runtime 1, and first notes
+ * in its identity that it does. Then that version refuses the directory as a newer one's, and not as damaged.
+ */
+#ifndef REPLICA_LOG_PACK_LOG_H
+#define REPLICA_LOG_PACK_LOG_H
+
+#include "replica/jobs.h"
+
+struct replica;
+
+/* Runs a LOG_JOB_PACK, on the log thread. */
+void pack_log_run(struct log_job *job, struct storage *storage, struct disk *disk);
+
+/* Once a turn: hands out the next step. */
+void pack_log_turn(struct replica *replica);
+
+/* After a PACK job. The caller reacts to damage. */
+void pack_log_done(struct replica *replica, const struct log_job *job);
+
+#endif

@@ -1,0 +1,78 @@
+/* storage/listing.c - see storage/listing.h. */
+#include "storage/listing.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "storage/disk.h"
+
+static int by_name(const void *left, const void *right)
+{
+    return strcmp(*(const char *const *)left, *(const char *const *)right);
+}
+
+/* True if this process writes its own log to the file. */
+static bool is_own_output(int directory, const char *name)
+{
+    struct stat file;
+    struct stat output;
+    if (fstatat(directory, name, &file, 0) != 0)
+        return false;
+    for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO; fd++)
+        if (fstat(fd, &output) == 0 && output.st_dev == file.st_dev && output.st_ino == file.st_ino)
+            return true;
+    return false;
+}
+
+/* True for files that belong to the data directory. lost+found belongs to the file system. */
+static bool is_ours(int directory, const char *name)
+{
+    return name[0] != '.' && strlen(name) < DISK_NAME_MAX && strcmp(name, "lost+found") != 0 &&
+           !is_own_output(directory, name);
+}
+
+bool listing_read(int of, void (*each)(void *context, const char *name), void *context)
+{
+    int fd = openat(of, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *directory = fd >= 0 ? fdopendir(fd) : NULL;
+    if (directory == NULL) {
+        const int error = errno;
+        if (fd >= 0)
+            close(fd);
+        errno = error;
+        return false;
+    }
+    char **names = NULL;
+    size_t count = 0;
+    int error = 0;
+    for (;;) {
+        errno = 0;
+        const struct dirent *entry = readdir(directory);
+        if (entry == NULL && errno != 0)
+            error = errno;
+        if (entry == NULL)
+            break;
+        if (!is_ours(fd, entry->d_name))
+            continue;
+        names = mem_realloc(names, (count + 1) * sizeof *names);
+        names[count] = mem_alloc(DISK_NAME_MAX);
+        memcpy(names[count++], entry->d_name, strlen(entry->d_name) + 1);
+    }
+    closedir(directory);
+    if (count > 0)
+        qsort(names, count, sizeof *names, by_name);
+    for (size_t i = 0; i < count; i++) {
+        if (error == 0)
+            each(context, names[i]);
+        mem_free(names[i]);
+    }
+    mem_free(names);
+    errno = error;
+    return error == 0;
+}

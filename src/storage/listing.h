@@ -1,0 +1,10 @@
+/* storage/listing.h - the names of the files in a real data directory. Private to storage/. */
+#ifndef STORAGE_LISTING_H
+#define STORAGE_LISTING_H
+
+#include <stdbool.h>
+
+/* Works like `list` of storage/disk.h, for the directory with the descriptor `of`. False: errno says why it failed. */
+bool listing_read(int of, void (*each)(void *context, const char *name), void *context);
+
+#endif
