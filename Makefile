@@ -55,7 +55,10 @@ CRYPTO_LIBS    = $(call once,CRYPTO_LIBS,pkg-config --libs libssl libcrypto)
 # release with the invariants: they cost next to nothing. AddressSanitizer itself finds what a NULL pointer or a short object leads to.
 COMPILER := $(if $(findstring clang,$(CC)),-clang,)
 BUILD    := build/$(MODE)$(COMPILER)
-OPT_release := -O2 -g1 -DLOG_LEVEL_MAX=3
+# With -fPIC, gcc inlines no public function unless it knows that none is replaced. On x86 it clears a struct of 100 bytes by
+# `rep stos`, which takes several times as long as memset. A compiler that does not know both flags gets neither.
+GCC_TUNING  := -fno-semantic-interposition -mstringop-strategy=libcall
+OPT_release := -O2 -g1 -DLOG_LEVEL_MAX=3 $(shell $(CC) $(GCC_TUNING) -Werror -E - </dev/null >/dev/null 2>&1 && echo $(GCC_TUNING))
 OPT_debug   := -O0 -g -DDEBUG_INVARIANTS -DTREE_NODE_BYTES=512
 OPT_asan    := -O1 -g1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize=null,object-size -fno-sanitize-recover=undefined \
                -DDEBUG_INVARIANTS -DTREE_NODE_BYTES=512
@@ -342,7 +345,7 @@ tidy-lua: test-deps
 
 tidy-c: test-deps
 	@printf '%s\n' $(SRC) | xargs -P 2 -n 50 sh -c 'clang-tidy --quiet --checks=$(TIDY_CHECKS) \
-	  --warnings-as-errors=* "$$@" -- $(filter-out -Werror -DTIDELOCK_VERSION=%,$(CFLAGS_ALL)) \
+	  --warnings-as-errors=* "$$@" -- $(filter-out -Werror $(GCC_TUNING) -DTIDELOCK_VERSION=%,$(CFLAGS_ALL)) \
 	  -DTIDELOCK_VERSION=\"\" 2>/dev/null' sh
 
 bench: all ## kv.set on three nodes, at 1 to 4096 outstanding
