@@ -1,14 +1,9 @@
 /* state/prefetch.c - loads the rows of many keys into the CPU's cache at once. See state/tree.h.
  *
  * Each step is a loop over all keys. The loads of such a loop do not depend on each other, so the CPU waits for them
- * together. They are real loads, because a CPU drops prefetches when it gets so many at once.
+ * together.
  */
 #include "state/tree_private.h"
-
-static inline void touch(const void *address)
-{
-    (void)*(const volatile char *)address;
-}
 
 /* Moves each hint from an inner node to its child, and loads the child's head and words. */
 static void go_down(const struct slice *keys, size_t count, struct tree_hint *hints)

@@ -91,6 +91,12 @@ static inline void tree_account(struct tree *tree, const struct row *row, bool i
     }
 }
 
+/* Loads a line into the CPU's cache. A CPU drops prefetches when it gets many at once, but no loads. */
+static inline void touch(const void *address)
+{
+    (void)*(const volatile char *)address;
+}
+
 /* True if a view may see a row or node of this epoch. */
 static inline bool tree_seen_by_a_view(const struct tree *tree, uint64_t born)
 {

@@ -5,6 +5,8 @@
 #include "base/memory.h"
 #include "state/tree_private.h"
 
+enum { ROWS_AHEAD = 16 };
+
 struct view_cursor {
     struct buffer lo;
     struct buffer hi;
@@ -67,11 +69,27 @@ bool view_cursor_next_kept(struct view_cursor *cursor, struct slice *key, struct
     return view_cursor_next(cursor, key, value);
 }
 
+/* Rows lie anywhere in memory. So a cursor that goes forward loads ROWS_AHEAD of a leaf together. */
+static void load_ahead(const struct path *path)
+{
+    const struct node *leaf = path->nodes[path->depth - 1];
+    const size_t from = path->at[path->depth - 1];
+    const size_t to = from + ROWS_AHEAD < leaf->count ? from + ROWS_AHEAD : leaf->count;
+    if (from % ROWS_AHEAD != 0)
+        return;
+    for (size_t at = from; at < to; at++)
+        touch(leaf->rows[at]);
+    for (size_t at = from; at < to; at++)
+        row_prefetch(leaf->rows[at]);
+}
+
 bool view_cursor_next(struct view_cursor *cursor, struct slice *key, struct slice *value)
 {
     const struct row *row = path_row(&cursor->path);
     if (row == NULL)
         return false;
+    if (!cursor->reverse)
+        load_ahead(&cursor->path);
     *key = row_key(row);
     *value = row_value(row);
     if (cursor->reverse ? cursor->lo.size > 0 && slice_compare(*key, buffer_slice(&cursor->lo)) < 0
