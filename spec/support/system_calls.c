@@ -57,12 +57,30 @@ void calls_begin(bool on)
     calls.only[0] = calls.failed[0] = calls.synced[0] = 0;
 }
 
-unsigned calls_count(void) { return calls.count; }
-void calls_fail(unsigned number, int error) { calls.fail_at = number, calls.error = error; }
-void calls_stop(unsigned number) { calls.stop_at = number; }
-void calls_direct(unsigned bytes) { calls.direct = bytes; }
-const char *calls_failed(void) { return calls.failed; }
-const char *calls_synced(void) { return calls.synced; }
+unsigned calls_count(void)
+{
+    return calls.count;
+}
+void calls_fail(unsigned number, int error)
+{
+    calls.fail_at = number, calls.error = error;
+}
+void calls_stop(unsigned number)
+{
+    calls.stop_at = number;
+}
+void calls_direct(unsigned bytes)
+{
+    calls.direct = bytes;
+}
+const char *calls_failed(void)
+{
+    return calls.failed;
+}
+const char *calls_synced(void)
+{
+    return calls.synced;
+}
 
 void calls_fail_next(const char *name, int error)
 {
@@ -102,7 +120,8 @@ static void remember(int fd, off_t offset, size_t size)
     struct undo *undo = calloc(1, sizeof *undo + size);
     fstat(fd, &info);
     snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
-    *undo = (struct undo){.older = calls.undo, .device = info.st_dev, .inode = info.st_ino, .offset = offset, .size = size};
+    *undo = (struct undo){
+        .older = calls.undo, .device = info.st_dev, .inode = info.st_ino, .offset = offset, .size = size};
     undo->fd = REAL(open)(path, O_RDWR | O_CLOEXEC);
     if (undo->fd < 0 || REAL(pread)(undo->fd, undo->bytes, size, offset) < 0)
         abort();
@@ -117,8 +136,9 @@ static void settle(int fd, off_t offset, size_t size, bool durable)
     fstat(fd, &info);
     for (struct undo **at = &calls.undo; *at != NULL;) {
         struct undo *undo = *at;
-        bool other = undo->device != info.st_dev || undo->inode != info.st_ino ||
-                     (size != 0 && (undo->offset >= offset + (off_t)size || undo->offset + (off_t)undo->size <= offset));
+        bool other =
+            undo->device != info.st_dev || undo->inode != info.st_ino ||
+            (size != 0 && (undo->offset >= offset + (off_t)size || undo->offset + (off_t)undo->size <= offset));
         if (other || (undo->lost && (size == 0 || !durable))) {
             at = &undo->older;
         } else if (durable) {
@@ -211,7 +231,8 @@ int fcntl(int fd, int what, ...)
 static bool misaligned(int fd, off_t offset, size_t size)
 {
     errno = EINVAL;
-    return calls.on && (calls.flags[fd] & 1) != 0 && ((size_t)offset % calls.direct != 0 || size % calls.direct != 0);
+    return calls.on && (calls.flags[fd] & 1) != 0 &&
+           ((size_t)offset % calls.direct != 0 || size % calls.direct != 0);
 }
 
 /* Makes the file as the disk has it, where a write never got there: clean pages went, or were passed by. */
@@ -272,8 +293,14 @@ static int sync_all(const char *call, int fd)
     return failed ? -1 : 0;
 }
 
-int fsync(int fd) { return sync_all("sync", fd); }
-int fdatasync(int fd) { return sync_all("sync", fd); }
+int fsync(int fd)
+{
+    return sync_all("sync", fd);
+}
+int fdatasync(int fd)
+{
+    return sync_all("sync", fd);
+}
 
 int sync_file_range(int fd, off_t offset, off_t size, unsigned flags)
 {
@@ -295,8 +322,14 @@ int posix_fadvise(int fd, off_t offset, off_t size, int advice)
     return 0;
 }
 
-int ftruncate(int fd, off_t size) { return fails_at("resize", fd) ? -1 : REAL(ftruncate)(fd, size); }
-int flock(int fd, int what) { return fails_at("flock", fd) ? -1 : REAL(flock)(fd, what); }
+int ftruncate(int fd, off_t size)
+{
+    return fails_at("resize", fd) ? -1 : REAL(ftruncate)(fd, size);
+}
+int flock(int fd, int what)
+{
+    return fails_at("flock", fd) ? -1 : REAL(flock)(fd, what);
+}
 
 int renameat(int from_directory, const char *from, int to_directory, const char *to)
 {

@@ -92,6 +92,7 @@ void *pool_alloc(struct pool *pool, size_t size)
     if (block == NULL)
         return cut(pool, size, lined);
     *list = next_of(block);
+    __builtin_prefetch(*list); /* what a view has kept was freed long after its last use */
     return block;
 }
 

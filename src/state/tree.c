@@ -102,67 +102,72 @@ static const struct node *find_leaf(const struct tree *tree, struct slice key)
     return node;
 }
 
-static struct row **find_in(const struct node *node, struct slice key)
+static struct row_place find_in(const struct node *leaf, struct slice key)
 {
     bool equal = false;
-    size_t at = node_search(node, key, &equal);
-    return equal ? (struct row **)(uintptr_t)&node->rows[at] : NULL;
+    const size_t at = node_search(leaf, key, &equal);
+    return (struct row_place){equal ? leaf : NULL, at};
 }
 
-static void note_place(const struct tree *tree, struct row **place)
+static void note_place(const struct tree *tree, struct row_place place)
 {
     struct recent *recent = tree->recent;
-    recent->before = recent->version == tree->version ? recent->last : NULL;
+    recent->before = recent->version == tree->version ? recent->last : (struct row_place){0};
     recent->last = place;
     recent->version = tree->version;
 }
 
-/* Returns the place of one of the last two rows that were found or prefetched, if it has this key. Else NULL. A command
- * mostly writes the row that it has just read. */
-static struct row **find_recent(const struct tree *tree, struct slice key)
+static bool has_key(struct row_place place, struct slice key)
+{
+    return place.leaf != NULL && slice_equal(row_key(place.leaf->rows[place.at]), key);
+}
+
+/* Returns the place of one of the last two rows that were found or prefetched, if it has this key. A command mostly writes the
+ * row that it has just read. */
+static struct row_place find_recent(const struct tree *tree, struct slice key)
 {
     const struct recent *recent = tree->recent;
     if (recent->version != tree->version)
-        return NULL;
-    if (slice_equal(row_key(*recent->last), key))
+        return (struct row_place){0};
+    if (has_key(recent->last, key))
         return recent->last;
-    return recent->before != NULL && slice_equal(row_key(*recent->before), key) ? recent->before : NULL;
+    return has_key(recent->before, key) ? recent->before : (struct row_place){0};
 }
 
-/* Returns the place of the row with this key, or NULL. */
-static struct row **find(const struct tree *tree, struct slice key)
+/* Returns the row with this key, or NULL. */
+static struct row *find(const struct tree *tree, struct slice key)
 {
-    struct row **place = find_recent(tree, key);
-    if (place != NULL)
-        return place;
-    place = find_in(find_leaf(tree, key), key);
-    if (place != NULL)
+    struct row_place place = find_recent(tree, key);
+    if (place.leaf == NULL) {
+        place = find_in(find_leaf(tree, key), key);
+        if (place.leaf == NULL)
+            return NULL;
         note_place(tree, place);
-    return place;
+    }
+    return place.leaf->rows[place.at];
 }
 
 bool tree_get(const struct tree *tree, struct slice key, struct slice *value)
 {
-    struct row **row = find(tree, key);
+    const struct row *row = find(tree, key);
     if (row == NULL)
         return false;
-    *value = row_value(*row);
+    *value = row_value(row);
     return true;
 }
 
 void tree_expect(const struct tree *tree, const struct tree_hint *hint)
 {
-    const struct node *leaf = hint->node;
-    if (hint->version == tree->version && hint->at < leaf->count)
-        note_place(tree, (struct row **)(uintptr_t)&leaf->rows[hint->at]);
+    if (hint->version == tree->version && hint->at < hint->node->count)
+        note_place(tree, (struct row_place){hint->node, hint->at});
 }
 
 bool tree_rot(struct tree *tree, struct slice key, uint8_t bit)
 {
-    struct row **row = find(tree, key);
-    if (row == NULL || row_value(*row).size == 0)
+    struct row *row = find(tree, key);
+    if (row == NULL || row_value(row).size == 0)
         return false;
-    ((uint8_t *)*row)[row_bytes(*row) - 1] ^= (uint8_t)(1u << bit);
+    ((uint8_t *)row)[row_bytes(row) - 1] ^= (uint8_t)(1u << bit);
     return true;
 }
 
@@ -483,8 +488,8 @@ static bool give_old(const struct row *before, struct slice *old)
 
 bool tree_replace(struct tree *tree, struct slice key, struct slice value, struct slice *old)
 {
-    struct row **place = find_recent(tree, key);
-    const struct node *leaf = place == NULL ? find_leaf(tree, key) : NULL;
+    struct row_place place = find_recent(tree, key);
+    const struct node *leaf = place.leaf == NULL ? find_leaf(tree, key) : NULL;
     const size_t guess = leaf != NULL ? node_guess(leaf, key) : 0;
     if (leaf != NULL && guess < leaf->count)
         row_prefetch(leaf->rows[guess]); /* loads while the new row is made */
@@ -492,12 +497,12 @@ bool tree_replace(struct tree *tree, struct slice key, struct slice value, struc
     if (leaf != NULL)
         place = find_in(leaf, key);
     struct row *before = NULL;
-    if (place == NULL) {
+    if (place.leaf == NULL) {
         insert_row(tree, row);
         tree->version++;
-    } else if (tree->views == NULL) {
-        before = *place; /* no view can see the node: change it in place */
-        *place = row;
+    } else if (!tree_seen_by_a_view(tree, place.leaf->born)) {
+        before = place.leaf->rows[place.at];
+        ((struct node *)(uintptr_t)place.leaf)->rows[place.at] = row;
         tree_account(tree, before, false);
     } else {
         before = replace_row(tree, row);

@@ -29,11 +29,17 @@ struct view {
     struct view *next; /* living views, youngest first */
 };
 
+/* Where a row is. */
+struct row_place {
+    const struct node *leaf; /* NULL: nowhere */
+    size_t at;
+};
+
 /* Where the last two rows are that were found or prefetched. */
 struct recent {
-    struct row **last;
-    struct row **before; /* NULL: none */
-    uint64_t version;    /* the tree's version for which both are valid; 0: none */
+    struct row_place last;
+    struct row_place before;
+    uint64_t version; /* the tree's version for which both are valid; 0: none */
 };
 
 struct tree {
