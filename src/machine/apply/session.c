@@ -309,11 +309,11 @@ enum session_verdict session_enter(struct machine *machine, struct session_ticke
 void session_keep_answer(struct machine *machine, const struct session_ticket *ticket, enum vm_outcome outcome,
                          struct slice answer)
 {
+    if (ticket->session.data == NULL)
+        return;
     struct buffer key = {0};
     struct buffer value = {0};
     struct session_facts facts = ticket->facts;
-    if (ticket->session.data == NULL)
-        return;
     pack_boolean(&value, outcome == VM_OK);
     buffer_append(&value, answer.data, answer.size);
     host_key_numbered(&key, HOST_ANSWERS, ticket->session, ticket->seq);

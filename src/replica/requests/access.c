@@ -263,9 +263,10 @@ bool access_admits_forwarded(const struct replica *replica, const struct request
 
 bool access_admits_still(const struct replica *replica, const struct pending *query, char *why, size_t size)
 {
+    if (query->access_version == replica->access_version || PLANTED_BUG(waiting_query_keeps_a_revoked_token))
+        return true;
     struct request again = {
         .name = request_name(query), .args = request_args(query), .query_only = query->query_only};
-    return query->access_version == replica->access_version || PLANTED_BUG(waiting_query_keeps_a_revoked_token) ||
-           !request_read_ticket(request_ticket(query), &again) ||
+    return !request_read_ticket(request_ticket(query), &again) ||
            access_admits_forwarded(replica, &again, query->batch, why, size);
 }

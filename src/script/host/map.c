@@ -107,7 +107,7 @@ void map_put_value(lua_State *L, const struct use *use, int at, uint64_t deadlin
     map_pack_value(L, use, at, deadline_ms, vm->limits.row_bytes);
     if (use->map->row != NULL)
         row_check(L, use, at);
-    budget_charge_more(L, MAP_CHARGE_WRITE);
+    vm_charge_more(L, vm, MAP_CHARGE_WRITE);
     if (vm->test_hooks != NULL)
         vm->test_hooks->note_write(vm, key);
     tree_mark mark = tree_savepoint(vm->tree);
@@ -190,7 +190,7 @@ static int map_update(lua_State *L)
     }
     budget_charge_call(L, 4);
     lua_call(L, 1, LUA_MULTRET);
-    use.vm->rows_of = map_mount(L, use.map); /* the function may have used other maps */
+    use.vm->rows_of = map_mount(use.vm, use.map); /* the function may have used other maps */
     bool nothing = lua_gettop(L) < 4;
     lua_settop(L, 4);
     struct slice key = map_key(L, &use, "the key", 2); /* the function may have used the scratch */

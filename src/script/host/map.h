@@ -42,7 +42,7 @@ struct use map_use(lua_State *L, const char *method, bool writes, int arguments_
 /* The mount whose map it is: it says of which version rows are. ctx.call may have given the map to another service, which
  * may keep it. NULL: the module is gone that it belongs to. By the rules of 0.1.0, and for a map of no module, it is the
  * mount that runs. */
-struct vm_mount *map_mount(lua_State *L, const struct map *map);
+struct vm_mount *map_mount(const struct vm *vm, const struct map *map);
 
 /* Raises "kv.lua:12: rows:put: ..." (lua_pushfstring's formats). Does not return. */
 int map_refuse(lua_State *L, const struct use *use, const char *format, ...);

@@ -91,7 +91,7 @@ static bool take_any(lua_State *L, struct map_loop *loop, uint64_t *deadline_ms)
     struct slice key = {0};
     struct slice value;
     struct vm *vm = vm_of(L);
-    vm->rows_of = map_mount(L, loop->map);
+    vm->rows_of = map_mount(vm, loop->map);
     bool found = false;
     do {
         found = step(vm, loop, &key, &value, deadline_ms);

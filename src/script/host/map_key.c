@@ -12,12 +12,13 @@
 
 /* --- encoding --------------------------------------------------------------------------------------------------------- */
 
-static void append_element(lua_State *L, const struct use *use, const char *what, int at, struct buffer *key,
-                           bool open_text)
+/* `type`: of the value at `at`. */
+static void append_element(lua_State *L, const struct use *use, const char *what, int at, int type,
+                           struct buffer *key, bool open_text)
 {
     struct slice text;
     double number = 0;
-    switch (lua_type(L, at)) {
+    switch (type) {
     case LUA_TBOOLEAN:
         key_append_boolean(key, lua_toboolean(L, at) != 0);
         break;
@@ -38,7 +39,7 @@ static void append_element(lua_State *L, const struct use *use, const char *what
         break;
     default:
         map_refuse(L, use, "%s must be text, a finite number, a boolean, or a list of 1 to 16 of those, got %s",
-                   what, lua_type(L, at) == LUA_TTABLE ? "a table inside it" : luaL_typename(L, at));
+                   what, type == LUA_TTABLE ? "a table inside it" : luaL_typename(L, at));
     }
 }
 
@@ -62,9 +63,10 @@ static int append_list(lua_State *L, const struct use *use, const char *what, in
         map_refuse(L, use, "%s: a list has 1 to 16 elements, got %s", what, count < 1 ? "an empty one" : "more");
     for (int i = 1; i <= count; i++) {
         lua_rawgeti(L, at, i);
-        if (lua_isnil(L, -1))
+        const int type = lua_type(L, -1);
+        if (type == LUA_TNIL)
             map_refuse(L, use, "%s: a list has elements 1 to n, and nothing else", what);
-        append_element(L, use, what, lua_gettop(L), key, open_text && i == count);
+        append_element(L, use, what, lua_gettop(L), type, key, open_text && i == count);
         lua_pop(L, 1);
     }
     return count;
@@ -73,9 +75,10 @@ static int append_list(lua_State *L, const struct use *use, const char *what, in
 int map_append_key(lua_State *L, const struct use *use, const char *what, int at, struct buffer *key,
                    bool open_text)
 {
-    if (lua_type(L, at) == LUA_TTABLE)
+    const int type = lua_type(L, at);
+    if (type == LUA_TTABLE)
         return append_list(L, use, what, at, key, open_text);
-    append_element(L, use, what, at, key, open_text);
+    append_element(L, use, what, at, type, key, open_text);
     return 1;
 }
 

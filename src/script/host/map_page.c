@@ -82,7 +82,7 @@ static struct buffer *begin_token(const struct paged *paged)
     struct vm *vm = use->vm;
     struct buffer *of = &vm->value;
     buffer_clear(of);
-    const struct vm_mount *mount = map_mount(vm->L, use->map); /* not vm->rows_of: where may have used other maps */
+    const struct vm_mount *mount = map_mount(vm, use->map); /* not vm->rows_of: where may have used other maps */
     const char *name = mount != NULL ? mount->name : "";
     buffer_append(of, name, strlen(name) + 1);
     buffer_append(of, use->map->name, strlen(use->map->name) + 1);

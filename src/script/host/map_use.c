@@ -5,7 +5,6 @@
 #include <stdarg.h>
 
 #include "base/planted_bug.h"
-#include "script/language/runtime.h"
 
 int map_refuse(lua_State *L, const struct use *use, const char *format, ...)
 {
@@ -19,11 +18,10 @@ int map_refuse(lua_State *L, const struct use *use, const char *format, ...)
     return lua_error(L);
 }
 
-struct vm_mount *map_mount(lua_State *L, const struct map *map)
+struct vm_mount *map_mount(const struct vm *vm, const struct map *map)
 {
-    struct vm *vm = vm_of(L);
     struct vm_mount *mount = vm->current;
-    if (map->mount == 0 || mount == NULL || mount->number == map->mount || runtime_version(L) < 2 ||
+    if (map->mount == 0 || mount == NULL || mount->number == map->mount || vm->runtime < 2 ||
         PLANTED_BUG(map_outlives_its_module))
         return mount;
     for (mount = vm->mounts; mount != NULL && mount->number != map->mount;)
@@ -43,7 +41,7 @@ struct use map_use(lua_State *L, const char *method, bool writes, int arguments_
                    use.vm->policy               ? "a map is used outside of observe, review and admit"
                    : use.vm->index_runs != NULL ? "an index's function sees its row alone"
                                                 : "a map is used outside of a command or query");
-    use.vm->rows_of = map_mount(L, use.map);
+    use.vm->rows_of = map_mount(use.vm, use.map);
     if (use.vm->rows_of == NULL && use.vm->current != NULL)
         map_refuse(L, &use, "the module that this map is of is no longer in force: get the map anew, by ctx.call");
     if (use.vm->entry.client > 0)
@@ -57,11 +55,11 @@ struct use map_use(lua_State *L, const char *method, bool writes, int arguments_
     if (lua_gettop(L) - 1 > arguments_max)
         map_refuse(L, &use, "takes at most %d argument%s, got %d", arguments_max, arguments_max == 1 ? "" : "s",
                    lua_gettop(L) - 1);
-    budget_charge_more(L, MAP_CHARGE_USE);
+    vm_charge_more(L, use.vm, MAP_CHARGE_USE);
     return use;
 }
 
 void map_charge(lua_State *L, size_t bytes)
 {
-    budget_charge(L, MAP_CHARGE_ROW + bytes / MAP_CHARGE_BYTES);
+    vm_charge(L, vm_of(L), MAP_CHARGE_ROW + bytes / MAP_CHARGE_BYTES);
 }

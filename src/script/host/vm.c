@@ -28,6 +28,16 @@
  * CPU's cache. The sooner garbage is used again, the more of it is still there: that saves more than marking takes. */
 enum { GC_PAUSE = 150 };
 
+/* Apart, so that the allocator saves no registers for what it seldom does. */
+static __attribute__((noinline)) void *resize(struct pool *pool, void *old, size_t old_size, size_t size)
+{
+    if (old_size > POOL_SMALL_MAX && size > POOL_SMALL_MAX)
+        return mem_realloc(old, size); /* neither is the pool's */
+    void *pointer = memcpy(pool_alloc(pool, size), old, size < old_size ? size : old_size);
+    pool_free(pool, old, old_size);
+    return pointer;
+}
+
 /* The allocator's bound: beyond it Lua raises, and the node parks. LuaJIT makes another error of it where a stack must
  * grow, so the fault is noted here. */
 static void *allocate(void *context, void *old, size_t old_size, size_t size)
@@ -42,15 +52,12 @@ static void *allocate(void *context, void *old, size_t old_size, size_t size)
     vm->work.bytes += size > old_size ? size - old_size : 0;
     if (size >= SLOTS_LARGE_BYTES)
         vm->gave_large = true;
-    if (old_size > POOL_SMALL_MAX && size > POOL_SMALL_MAX)
-        return mem_realloc(old, size); /* neither is the pool's */
-    void *pointer = size > 0 ? pool_alloc(&vm->pool, size) : NULL;
-    if (old_size > 0) {
-        if (size > 0)
-            memcpy(pointer, old, size < old_size ? size : old_size);
-        pool_free(&vm->pool, old, old_size);
-    }
-    return pointer;
+    if (old_size == 0)
+        return size > 0 ? pool_alloc(&vm->pool, size) : NULL;
+    if (size > 0)
+        return resize(&vm->pool, old, old_size, size);
+    pool_free(&vm->pool, old, old_size);
+    return NULL;
 }
 
 void vm_set_rules(struct vm *vm, uint64_t rules)
@@ -273,7 +280,7 @@ void vm_enter(lua_State *L, int function, int ref, struct vm_mount *mount, bool 
     vm->entered_ref = ref;
     vm->calls_open++;
     lua_call(L, lua_gettop(L) - function, 2);
-    if (lua_isnil(L, -2) && !lua_isnil(L, -1))
+    if (!lua_isnil(L, -1) && lua_isnil(L, -2))
         raise_refusal(L);
     vm->calls_open--;
     vm->current = outer;
@@ -283,7 +290,6 @@ void vm_enter(lua_State *L, int function, int ref, struct vm_mount *mount, bool 
 }
 
 struct calling {
-    struct vm *vm;
     const struct vm_function *function; /* NULL: `mount` dispatches itself, or init */
     struct vm_mount *mount;
     int ref;
@@ -298,9 +304,8 @@ struct calling {
 
 static int call_protected(lua_State *L)
 {
-    struct calling *calling = lua_touserdata(L, 1);
-    struct vm *vm = calling->vm;
-    lua_settop(L, 0);
+    struct vm *vm = vm_of(L);
+    const struct calling *calling = vm->calling;
     lua_rawgeti(L, LUA_REGISTRYINDEX, calling->ref);
     if (calling->name.size > 0)
         lua_pushlstring(L, (const char *)calling->name.data, calling->name.size);
@@ -317,7 +322,8 @@ static int call_protected(lua_State *L)
     if (vm->test_hooks != NULL)
         vm->test_hooks->take_arguments(L, 2);
     vm_enter(L, 1, calling->ref, calling->mount, calling->querying);
-    budget_rethrow(L);
+    if (vm->budget.fault != BUDGET_OK)
+        budget_rethrow(L);
     if (vm->test_hooks != NULL)
         vm->test_hooks->note_use(L, -1);
     size_t size = 0;
@@ -329,7 +335,7 @@ static int call_protected(lua_State *L)
     if (size > vm->limits.answer_bytes)
         return fail(L, "TOO_LARGE", "an answer of more than %d bytes", (int)vm->limits.answer_bytes);
     vm->calls_open = 0;
-    budget_charge(L, size / 16);
+    vm_charge(L, vm, size / 16);
     return 0;
 }
 
@@ -379,10 +385,11 @@ static enum vm_outcome run(struct vm *vm, struct calling *calling)
     vm->why[0] = bad_args[0] = 0;
     lua_rawgeti(vm->L, LUA_REGISTRYINDEX, vm->handler_ref);
     lua_rawgeti(vm->L, LUA_REGISTRYINDEX, vm->call_ref); /* lua_cpcall would make a closure each time */
-    lua_pushlightuserdata(vm->L, calling);
     if (vm->test_hooks != NULL)
         vm->test_hooks->begin(vm, calling->querying);
-    int status = lua_pcall(vm->L, 1, 0, 1);
+    vm->calling = calling;
+    int status = lua_pcall(vm->L, 0, 0, 1);
+    vm->calling = NULL;
     if (vm->test_hooks != NULL)
         vm->test_hooks->end(vm, status != 0);
     enum vm_outcome outcome = VM_OK;
@@ -423,7 +430,7 @@ static bool refuse_busy(const struct vm_mount *mount, struct buffer *result)
 
 enum vm_outcome vm_call(struct vm *vm, struct slice name, struct slice args, bool as_query, struct buffer *result)
 {
-    struct calling calling = {.vm = vm, .args = args, .result = result};
+    struct calling calling = {.args = args, .result = result};
     if (args.size > vm->limits.args_bytes) {
         error_pack(result, ERROR_TOO_LARGE, "the arguments are larger than the limit");
         return VM_REFUSED;
@@ -465,7 +472,7 @@ enum vm_outcome vm_run_hook(struct vm *vm, struct vm_mount *mount, int ref, stru
         pack_nil(result);
         return VM_OK;
     }
-    struct calling calling = {.vm = vm, .mount = mount, .ref = ref, .args = args, .result = result};
+    struct calling calling = {.mount = mount, .ref = ref, .args = args, .result = result};
     return run(vm, &calling);
 }
 
@@ -473,7 +480,7 @@ enum vm_outcome vm_run(struct vm *vm, struct vm_mount *mount, int ref, struct bu
 {
     static const uint8_t no_args[1] = {0x90};
     struct calling calling = {
-        .vm = vm, .mount = mount, .ref = ref, .querying = true, .args = slice_make(no_args, 1), .result = result};
+        .mount = mount, .ref = ref, .querying = true, .args = slice_make(no_args, 1), .result = result};
     return run(vm, &calling);
 }
 
@@ -546,8 +553,7 @@ static enum vm_outcome call_expire(struct vm *vm, struct vm_mount *mount, const 
     pack_array(&args, 2);
     pack_text(&args, slice_text(map));
     row_key_pack(&args, row_key(key));
-    struct calling calling = {.vm = vm,
-                              .mount = mount,
+    struct calling calling = {.mount = mount,
                               .ref = mount->on_expire_ref,
                               .args = buffer_slice(&args),
                               .row_key = key,

@@ -82,12 +82,6 @@ static bool is_too_wide(lua_State *L)
     return true;
 }
 
-/* Whether what 0.1.0 did for nothing is charged. */
-static bool charges_more(const struct vm *vm)
-{
-    return vm->runtime >= 2 || vm->loads_new || PLANTED_BUG(old_log_is_charged_new_prices);
-}
-
 static void set_step(lua_State *L, struct budget *budget, uint32_t step)
 {
     budget->step = step;
@@ -114,7 +108,7 @@ static void on_count(lua_State *L, lua_Debug *debug)
     }
     if (budget->fault == BUDGET_OK) {
         budget->left -= budget->step;
-        if (vm->running && charges_more(vm))
+        if (vm->running && vm_charges_more(vm))
             take_sample(L, vm);
         lua_Debug frame;
         if (budget->left < budget->kept)
@@ -151,7 +145,7 @@ void budget_look_closer(lua_State *L, size_t bytes)
     uint32_t mean = BUDGET_STEP;
     for (size_t size = BUDGET_CLOSE_TEXT; size <= bytes && mean / 2 >= STEP_LEAST; size *= 2)
         mean /= 2;
-    if (!vm->running || mean >= budget->mean || budget->fault != BUDGET_OK || !charges_more(vm) ||
+    if (!vm->running || mean >= budget->mean || budget->fault != BUDGET_OK || !vm_charges_more(vm) ||
         PLANTED_BUG(huge_texts_are_sampled_too_rarely))
         return;
     budget->mean = mean;
@@ -159,33 +153,21 @@ void budget_look_closer(lua_State *L, size_t bytes)
     set_step(L, budget, mean);
 }
 
-static __attribute__((cold, noinline)) void refuse_charge(lua_State *L, struct budget *budget)
+void budget_refuse(lua_State *L, struct budget *budget)
 {
     if (budget->fault == BUDGET_OK)
         set_spent(L, budget);
     raise(L, budget);
 }
 
-/* Rows are charged for by the million. So the state is asked once for what it belongs to, and a charge that fits calls
- * nothing else. */
-static inline void charge(lua_State *L, struct vm *vm, uint64_t units)
-{
-    struct budget *budget = vm->running ? &vm->budget : &vm->idle_budget;
-    budget->left -= units < INT64_MAX / 2 ? (int64_t)units : INT64_MAX / 2;
-    if (budget->left < budget->kept || budget->fault != BUDGET_OK)
-        refuse_charge(L, budget);
-}
-
 void budget_charge(lua_State *L, uint64_t units)
 {
-    charge(L, vm_of(L), units);
+    vm_charge(L, vm_of(L), units);
 }
 
 void budget_charge_more(lua_State *L, uint64_t units)
 {
-    struct vm *vm = vm_of(L);
-    if (units > 0 && charges_more(vm))
-        charge(L, vm, units);
+    vm_charge_more(L, vm_of(L), units);
 }
 
 void budget_charge_call(lua_State *L, int function)

@@ -61,6 +61,9 @@ void budget_charge(struct lua_State *L, uint64_t units);
  * (script/language/runtime.h). It is also free while a module is loaded, except for the first time. */
 void budget_charge_more(struct lua_State *L, uint64_t units);
 
+/* Raises what a charge raises that does not fit. */
+__attribute__((cold)) void budget_refuse(struct lua_State *L, struct budget *budget);
+
 /* Charge for one step that C takes for a service, as script/language/sample.h does for instructions. One charges a call
  * of the function at `function` with its first argument behind it, the other a read of the table at `at`. */
 void budget_charge_call(struct lua_State *L, int function);

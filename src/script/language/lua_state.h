@@ -8,6 +8,7 @@
 #include <lauxlib.h>
 #include <lua.h>
 
+#include "base/planted_bug.h"
 #include "base/pool.h"
 #include "base/prng.h"
 #include "rows/visible_rows.h"
@@ -16,6 +17,7 @@
 #include "script/language/runtime.h"
 #include "script/language/sample.h"
 
+struct calling;
 struct debugger;
 struct index_work;
 struct test_hooks;
@@ -115,6 +117,7 @@ struct vm {
     bool heavy_kept;               /* heavy.c: its modules keep some */
     int heavy_ref;                 /* heavy.c: the metatable of tables that stand for two registers */
     int heavy_index_ref;           /* its __index */
+    struct calling *calling;       /* vm.c: what call_protected is to call */
     int call_ref;                  /* vm.c: call_protected as a Lua function */
     int handler_ref;               /* message handler of a whole call: fail_handle_last */
     int pcall_handler_ref;         /* message handler of pcall: fail_handle */
@@ -146,6 +149,27 @@ static inline struct vm *vm_of(lua_State *L)
     void *context;
     (void)lua_getallocf(L, &context);
     return context;
+}
+
+/* Whether what 0.1.0 did for nothing is charged. */
+static inline bool vm_charges_more(const struct vm *vm)
+{
+    return vm->runtime >= 2 || vm->loads_new || PLANTED_BUG(old_log_is_charged_new_prices);
+}
+
+/* As budget_charge and budget_charge_more, for what every command does: a charge that fits calls nothing. */
+static inline void vm_charge(lua_State *L, struct vm *vm, uint64_t units)
+{
+    struct budget *budget = vm->running ? &vm->budget : &vm->idle_budget;
+    budget->left -= units < INT64_MAX / 2 ? (int64_t)units : INT64_MAX / 2;
+    if (budget->left < budget->kept || budget->fault != BUDGET_OK)
+        budget_refuse(L, budget);
+}
+
+static inline void vm_charge_more(lua_State *L, struct vm *vm, uint64_t units)
+{
+    if (units > 0 && vm_charges_more(vm))
+        vm_charge(L, vm, units);
 }
 
 /* Cluster time of the entry in progress in ms, for ctx.now and os.time. Sets read_clock. Raises in an index's

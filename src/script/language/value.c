@@ -293,7 +293,7 @@ const char *value_pack_within(lua_State *L, int at, struct buffer *out, size_t m
         *size = out->size - start;
         vm->work.steps++;
         if (charged)
-            budget_charge_more(L, 1);
+            vm_charge(L, vm, 1);
         return NULL;
     }
     const int64_t left = vm->running ? vm->budget.left : INT64_MAX;
