@@ -1,7 +1,7 @@
 -- sim/planted_raft_bugs.lua: the planted bugs of elections, the log, reads, leases and transfers in the core, and what finds each. See
 -- sim/planted_bugs.lua.
 return {
-  { 'vote_twice_in_a_term', 'a server votes twice in a term (§5.2)', 'seed 5' },
+  { 'vote_twice_in_a_term', 'a server votes twice in a term (§5.2)', 'seed 1' },
   { 'vote_for_a_stale_log', 'a server votes for a candidate whose log is behind its own (§5.4.1)', 'seed 2' },
   { 'compare_logs_by_length_alone', 'logs are compared by length alone (§5.4.1)', 'spec/scenario/scenario_spec.lua' },
   { 'compare_logs_by_last_term_alone', 'logs are compared by their last term alone (§5.4.1)', 'seed 2' },
