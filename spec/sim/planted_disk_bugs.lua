@@ -5,7 +5,7 @@ return {
   { 'log_keeps_the_room_of_a_snapshot', "old entries of the log keep out the leader's snapshot, which is larger than the own ones",
     'spec/sim/replica_offer_spec.lua', places = 2 },
   { 'broken_links_fill_the_file_thread', 'each time that the link of a snapshot breaks, a hanging disk is to read one more piece',
-    'spec/sim/replica_snapshot_spec.lua' },
+    'spec/sim/replica_snapshot_transfer_spec.lua' },
   { 'full_node_waits_for_itself', "a full node waits for a leader's snapshot that needs the full node itself",
     'spec/sim/replica_room_spec.lua', places = 2 },
   { 'torn_end_is_not_cut', 'the log goes on behind a torn end, which is not cut off', 'spec/fault/log_base_spec.lua' },
