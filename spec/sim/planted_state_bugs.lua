@@ -7,6 +7,7 @@ return {
   { 'one_voter_decides_the_digest', 'one voter is enough to agree on the digest of a state', 'spec/sim/replica_diverge_spec.lua' },
   { 'skip_of_applied_entry_goes_unnoticed',
     'a node that applied an entry does not notice that the others skipped it', 'spec/lua/skip_spec.lua' },
+  { 'entry_is_applied_before_its_skip_is_decided', 'a node that restarts applies a skipped entry', 'spec/sim/replica_lua_spec.lua' },
   { 'restart_overlooks_a_skip', 'a node that restarts overlooks an entry SKIP in its log', 'spec/sim/replica_lua_spec.lua' },
   { 'parked_machine_skips_entries',
     'the entries that a parked machine did not apply are not given to it again', 'spec/sim/replica_lua_spec.lua' },

@@ -452,6 +452,28 @@ describe('skip', function()
     for i = 0, 2 do assert.equal(0, tonumber(w:status(i).parked_at)) end
   end)
 
+  it('holds for nodes that start with enough memory for the entry, and have yet to learn that it is committed', function()
+    local w = W.formed { lua_bytes_max = 4 * 1024 * 1024, distrusts_log_end = true, bundles = W.bundles { counter = W.counter, big = [[
+      return { name = 'big', version = 1, state = {}, commands = { make = function()
+        local t = {} for i = 1, 100000 do t[i] = { i } end return #t
+      end } }]] } }
+    assert(w:call(0, 'tidelock.limits', 'budget', 1000000000).ok)
+    w:wait(w:ask(w:leader(), { timeout = 3000 }, 'big.make'))
+    w:until_true('one leads', function() return w:status(0).parked and w:leader() ~= W.NOBODY end)
+    w:run(300) -- the entry is noted as committed
+    local at = tonumber(w:status(0).parked_at)
+    w:until_true('it is taken', function() return w:wait(w:ask(1, { timeout = 3000 }, 'tidelock.skip', at)).ok end)
+    w:run(20)
+    for i = 0, 2 do
+      w:crash(i)
+      W.C.replica_world_memory(w.world, i, 256 * 1024 * 1024)
+    end
+    w:start_all()
+    w:ready()
+    w:equal()
+    for i = 0, 2 do assert.is_false(w:status(i).parked) end
+  end)
+
   it('past one timer leaves what was due at the same moment to happen', function()
     local w = W.formed { lua_bytes_max = 16 * 1024 * 1024, bundles = W.bundles { counter = W.counter, jobs = [[
       local function eat() local t = {} for i = 1, 100000000 do t[i] = { i } end end

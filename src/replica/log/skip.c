@@ -3,7 +3,8 @@
  * A parked node applies nothing, but it stores and counts what comes. So it must see a SKIP before it reaches the place
  * where the SKIP stands. Each SKIP is noted when it enters the log, or when the log is read at the start. The machine
  * hears of it once it is committed, and before the entry that it names is applied. So a node that was down meanwhile
- * skips that entry, too.
+ * skips that entry, too. Until a SKIP is committed or cut, the entry that it names waits: a node that has started with
+ * more memory could apply it, and may know of fewer commits than before.
  */
 #include "replica/log/skip.h"
 
@@ -61,6 +62,17 @@ bool skip_waits(const struct replica *replica)
     for (size_t i = 0; i < replica->skips_count && !waits; i++)
         waits = is_due(replica, &replica->skips[i]);
     return waits;
+}
+
+raft_index skip_limit(const struct replica *replica)
+{
+    raft_index limit = UINT64_MAX;
+    for (size_t i = 0; i < replica->skips_count && !PLANTED_BUG(entry_is_applied_before_its_skip_is_decided); i++) {
+        const struct skip *skip = &replica->skips[i];
+        if (!skip->told && skip->names >= replica->apply_next && skip->names <= limit)
+            limit = skip->names - 1;
+    }
+    return limit;
 }
 
 void skip_told(struct replica *replica)

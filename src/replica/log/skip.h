@@ -12,6 +12,8 @@ void skip_turn(struct replica *replica);
 void skip_told(struct replica *replica);
 /* Whether nothing may be applied, because the machine has yet to hear of one. */
 bool skip_waits(const struct replica *replica);
+/* Returns the last entry that may be applied while a SKIP in the log is not known to be committed; UINT64_MAX: any. */
+raft_index skip_limit(const struct replica *replica);
 
 /* Reads the arguments of tidelock.skip: [index]. False: they are wrong. */
 bool skip_read_request(struct slice args, raft_index *index);

@@ -50,6 +50,7 @@ void apply_committed(struct replica *replica)
     raft_index commit =
         PLANTED_BUG(apply_uncommitted_entries) ? replica->last_index : replica->effects.commit_index;
     commit = diverge_limit(replica) < commit ? diverge_limit(replica) : commit;
+    commit = skip_limit(replica) < commit ? skip_limit(replica) : commit;
     raft_index until = UINT64_MAX;
     while (may_apply(replica) && snapshot_take_before_apply(replica, commit, &until) && apply_has_room(replica) &&
            replica->apply_next <= commit && !replica->apply_reading) {
@@ -78,7 +79,8 @@ void apply_committed(struct replica *replica)
 void apply_read_back(struct replica *replica, struct log_job *done)
 {
     replica->apply_reading = false;
-    if (done->first != replica->apply_next || !may_apply(replica) || done->got > diverge_limit(replica))
+    if (done->first != replica->apply_next || !may_apply(replica) || done->got > diverge_limit(replica) ||
+        done->got > skip_limit(replica))
         return; /* entries that are still wanted are read again */
     struct machine_job *job = mem_zalloc(1, sizeof *job);
     job->owned = done->records;
