@@ -64,4 +64,6 @@ return {
   { 'parked_leader_lets_no_other_try', 'all wait, though another parked voter has the entries that the only state lacks', BOTH },
   { 'learner_is_a_witness', 'all voters drop entries on the word of a learner, which nobody can elect', BOTH },
   { 'new_snapshot_waits_for_who_needs_it', 'a leader replaces its damaged snapshot only once a voter that needs it has caught up', BOTH },
+  { 'witness_does_not_read_its_snapshot', 'a node drops intact entries, and the snapshot of its witness has rotted unnoticed', BOTH },
+  { 'one_failed_read_condemns_a_snapshot', 'a snapshot that cannot be replaced counts as damaged, though it is whole again', BOTH },
 }

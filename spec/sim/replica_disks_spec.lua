@@ -204,6 +204,41 @@ describe('a node without a state', function()
   end)
 end)
 
+describe('a witness that has compacted the entries', function()
+  -- Its snapshot is damaged while it runs. The node lacks 'after', and has the only intact 'intact'. -> also the file as it was
+  local function witnessed()
+    local w, witness, node, other = noted()
+    note(w, 'intact')
+    S.add(w, 15)
+    S.take(w, witness)
+    assert.is_nil(files.find(S.disk(w, witness), 'intact'))
+    w:crash(node)
+    w:crash(other)
+    files.spoil(S.disk(w, node), 'after')
+    files.spoil(S.disk(w, other), 'intact')
+    w:crash(witness) -- it forgets the digests that were agreed, so it can take no new snapshot
+    w:start(witness)
+    w:run(1000)
+    local index, bytes = S.spoil(w, witness, 'body')
+    w:start(node)
+    w:run(2000)
+    assert.truthy(w:status(node).mending and files.find(S.disk(w, node), 'intact'))
+    return w, witness, node, S.name(index), bytes
+  end
+
+  it('reads its snapshot before a node drops them', function()
+    local w = witnessed()
+    w:start_all()
+    all_heal(w)
+  end)
+
+  it('counts again if a later read finds its snapshot whole', function()
+    local w, witness, node, name, bytes = witnessed()
+    S.put(w, witness, name, bytes)
+    S.heals(w, node)
+  end)
+end)
+
 describe('a damaged snapshot of a running node', function()
   it('is replaced, though the only other voter that runs with a state needs it to catch up', function()
     local w, leader, node, lost = noted()

@@ -8,7 +8,7 @@
  * An entry may be nowhere to be had: peers have compacted or replaced it. Or the node cannot know where its log ended.
  * Then it waits for a witness: a voter whose log is at least as up to date (§5.4.1) as this one can have been. Such a log
  * has every entry of this one that is committed, or ever will be. The witness reads its copies of the entries that this
- * node would drop. Its snapshot stands for those that it has compacted, unless it knows that file to be damaged. If it
+ * node would drop. Its snapshot stands for those that it has compacted, once it has read that file, too. If it
  * has them all, the node notes in its identity how far its log may have gone, and goes on with a shorter log. The core
  * treats that note as its log in elections, until a leader has brought the log that far (raft_restore_owed).
  *

@@ -7,8 +7,19 @@
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/sending.h"
+#include "replica/snapshot/check.h"
 
 enum { LEND_JOBS_MAX = 4, LEND_BYTES = 256 * 1024 /* of the disk for one answer: writes wait behind the read */ };
+
+/* True if the question is about entries for which this node's snapshot is to stand. */
+static bool asks_for_snapshot(const struct replica *replica, const struct message_fetch *question)
+{
+    struct raft_status raft;
+    if (!question->check || replica->raft == NULL)
+        return false;
+    raft_get_status(replica->raft, &raft);
+    return question->first <= raft.base_index;
+}
 
 void lend_asked(struct replica *replica, node_id from, const struct message_fetch *question)
 {
@@ -16,6 +27,8 @@ void lend_asked(struct replica *replica, node_id from, const struct message_fetc
     if (replica->lending.jobs == LEND_JOBS_MAX || replica->stopping || mending->writing ||
         (replica->raft == NULL && mending->log == NULL))
         return;
+    if (asks_for_snapshot(replica, question))
+        snapshot_check_for_peer(replica);
     struct log_job *job = mem_zalloc(1, sizeof *job);
     job->type = LOG_JOB_LEND;
     job->mend = mending->log;
@@ -28,11 +41,11 @@ void lend_asked(struct replica *replica, node_id from, const struct message_fetc
     log_submit(replica, job);
 }
 
-/* A witness answers for the entries before its log by its snapshot, so that must not be known as damaged. */
+/* A witness answers for the entries before its log by its snapshot, so it must have found that whole just now. */
 static bool has_snapshot(const struct replica *replica)
 {
     const struct snapshots *snapshots = &replica->snapshots;
-    return snapshots->files_count > 0 &&
+    return snapshots->files_count > 0 && snapshot_check_is_recent(replica) &&
            (snapshots->files[0].index != snapshots->damaged || PLANTED_BUG(damaged_snapshot_stands_for_entries));
 }
 

@@ -10,7 +10,10 @@
 enum {
     SLICE_SECONDS = 2, /* a step reads the rate's bytes of so long: an idle node wakes seldom */
     SLICE_BYTES_MAX = 4 * 1024 * 1024,
-    FIRST_PARTS = 6 /* a new file was read back from the page cache alone, so its first pass comes early */
+    FIRST_PARTS = 6,      /* a new file was read back from the page cache alone, so its first pass comes early */
+    RECENT_ELECTIONS = 3, /* time-outs for which a check is recent; a peer asks again after one */
+    RETRY_ELECTIONS = 5,  /* time-outs before a damaged file is read again, */
+    RETRY_RESTS = 9       /* and so many times as long as the failed pass took */
 };
 
 static void drop_pass(struct checking *check)
@@ -19,30 +22,55 @@ static void drop_pass(struct checking *check)
     check->number++;
 }
 
+static uint64_t after_elections(const struct replica *replica, uint64_t count)
+{
+    return replica->now.boot_ms + count * replica->raft_options.election_timeout_ms;
+}
+
 void snapshot_check_anew(struct replica *replica)
 {
     struct checking *check = &replica->snapshots.check;
     if (!PLANTED_BUG(scrub_goes_on_in_another_file))
         drop_pass(check);
-    check->suspects = false;
+    check->suspects = check->failed = false;
+    check->trusted_until = after_elections(replica, RECENT_ELECTIONS);
     check->next_at = replica->now.boot_ms + replica->snapshots.policy.scrub_ms / FIRST_PARTS;
 }
 
 void snapshot_check_suspect(struct replica *replica, raft_index index)
 {
     struct snapshots *snapshots = &replica->snapshots;
-    if (snapshots->check.suspects || snapshots->files_count == 0 || snapshots->files[0].index != index)
+    if (snapshots->check.suspects || snapshots->check.failed || snapshots->files_count == 0 ||
+        snapshots->files[0].index != index)
         return;
     drop_pass(&snapshots->check); /* it may be past the damage */
     snapshots->check.suspects = true;
 }
 
+bool snapshot_check_is_recent(const struct replica *replica)
+{
+    return replica->now.boot_ms < replica->snapshots.check.trusted_until ||
+           PLANTED_BUG(witness_does_not_read_its_snapshot);
+}
+
+void snapshot_check_for_peer(struct replica *replica)
+{
+    struct snapshots *snapshots = &replica->snapshots;
+    if (snapshot_check_is_recent(replica))
+        snapshots->check.trusted_until = after_elections(replica, RECENT_ELECTIONS);
+    else if (snapshots->files_count > 0)
+        snapshot_check_suspect(replica, snapshots->files[0].index);
+}
+
 uint64_t snapshot_check_wake_at(const struct replica *replica)
 {
     const struct snapshots *snapshots = &replica->snapshots;
-    if (snapshots->files_count == 0 || snapshots->files[0].index == snapshots->damaged || snapshots->check.busy ||
-        replica->stopping)
+    if (snapshots->files_count == 0 || snapshots->check.busy || replica->stopping)
         return UINT64_MAX;
+    if (snapshots->files[0].index == snapshots->damaged)
+        return snapshots->check.failed && !PLANTED_BUG(one_failed_read_condemns_a_snapshot)
+                   ? snapshots->check.next_at
+                   : UINT64_MAX;
     if (snapshots->check.suspects)
         return 0;
     return snapshots->policy.scrub_rate != 0 && !PLANTED_BUG(snapshots_are_never_read_again)
@@ -70,6 +98,35 @@ void snapshot_check_turn(struct replica *replica)
     snapshot_submit(replica, job);
 }
 
+static void pass_failed(struct replica *replica, const struct snapshot_job *job)
+{
+    struct checking *check = &replica->snapshots.check;
+    if (!check->failed) {
+        LOG(LOG_ERROR, "snapshot", "%s; this node takes a new snapshot to replace the damaged one", job->why);
+        check->found++;
+    }
+    replica->snapshots.damaged = job->file.index;
+    check->failed = check->suspects = true;
+    check->trusted_until = 0;
+    check->next_at =
+        after_elections(replica, RETRY_ELECTIONS) + RETRY_RESTS * (replica->now.boot_ms - check->began_at);
+}
+
+static void pass_succeeded(struct replica *replica, const struct snapshot_job *job)
+{
+    struct checking *check = &replica->snapshots.check;
+    if (check->failed) {
+        LOG(LOG_WARN, "snapshot",
+            "the snapshot at entry %llu is whole at another read, and counts again: check the disk",
+            (unsigned long long)job->file.index);
+        replica->snapshots.damaged = 0;
+    }
+    if (check->suspects) /* a pass with pauses has read the first bytes long ago */
+        check->trusted_until = after_elections(replica, RECENT_ELECTIONS);
+    check->failed = check->suspects = false;
+    check->passes++;
+}
+
 void snapshot_check_done(struct replica *replica, struct snapshot_job *job)
 {
     struct snapshots *snapshots = &replica->snapshots;
@@ -80,17 +137,16 @@ void snapshot_check_done(struct replica *replica, struct snapshot_job *job)
         return;
     check->scrub = job->scrub;
     job->scrub.reader = NULL;
-    if (policy->scrub_rate != 0 && !PLANTED_BUG(scrub_ignores_its_rate))
+    if (policy->scrub_rate != 0 && !check->failed && !PLANTED_BUG(scrub_ignores_its_rate))
         check->next_at = replica->now.boot_ms + check->scrub.read * 1000 / policy->scrub_rate;
     if (check->scrub.reader != NULL)
         return;
-    check->suspects = false;
-    check->passes += job->status == STATUS_OK;
     if (check->next_at < check->began_at + policy->scrub_ms)
         check->next_at = check->began_at + policy->scrub_ms;
-    if (job->status != STATUS_CORRUPT && job->status != STATUS_NOT_FOUND)
-        return;
-    LOG(LOG_ERROR, "snapshot", "%s; this node takes a new snapshot to replace the damaged one", job->why);
-    snapshots->damaged = job->file.index;
-    check->found++;
+    if (job->status == STATUS_OK)
+        pass_succeeded(replica, job);
+    else if (job->status == STATUS_CORRUPT || job->status == STATUS_NOT_FOUND || check->failed)
+        pass_failed(replica, job);
+    else
+        check->suspects = false;
 }

@@ -108,6 +108,8 @@ struct checking {
     uint64_t number;             /* of the pass: a job of an earlier one is ignored when it comes back */
     bool busy;                   /* a CHECK job is out */
     bool suspects;               /* a reader found the file bad: the pass makes no pauses */
+    bool failed;                 /* the last pass has failed, so the file counts as damaged until one succeeds */
+    uint64_t trusted_until;      /* boot_ms up to which the file counts as just read */
     uint64_t began_at;           /* boot_ms when the pass began */
     uint64_t next_at;            /* boot_ms of the next step */
     uint64_t passes;             /* that found a file whole, in this life */
