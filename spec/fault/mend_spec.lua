@@ -221,6 +221,101 @@ describe('a damaged log', function()
     end
   end)
 
+  it('does not believe that it knows its end if its newest frame is in a wrong place, and keeps all that lies before', function()
+    local disk, short = new_disk(), disk_log.model()
+    local opened = ffi.new('struct storage *[1]')
+    assert(C.storage_open(disk, ffi.new('struct storage_options', { segment_bytes = 16 * BLOCK }), opened, core.buffer()) == C.STATUS_OK)
+    local storage = opened[0]
+    assert(C.storage_write(storage, ffi.new('struct storage_write', { vote = true, term = 1 })) == C.STATUS_OK)
+    for _ = 1, 9 do assert(disk_log.write(storage, short, { count = 1, term = 1 })) end
+    C.storage_close(storage)
+    local bytes = files.read(disk, names[1])
+    for block = 0, 5 do -- entry 7 goes there, and the file is zeroed after entry 5
+      local damaged = new_disk(disk)
+      files.put(damaged, names[1], block * BLOCK, bytes:sub(7 * BLOCK + 1, 8 * BLOCK))
+      files.put(damaged, names[1], 6 * BLOCK, ('\0'):rep(10 * BLOCK))
+      local mend = assert(open(damaged))
+      assert.is_false(C.mend_state(mend).end_known, block)
+      if block > 0 then assert.equal(block - 1, tonumber(C.mend_state(mend).whole)) end
+      C.mend_free(mend)
+    end
+  end)
+
+  -- -> a disk whose only file of the log is its first one, under another name, without its header and its next frame
+  local function with_old_file(name)
+    local disk, bytes = new_disk(whole), files.read(whole, names[1])
+    local next_frame = assert(bytes:find('\4\0\0\0' .. bytes:sub(17, 24), 1, true)) - 5
+    files.put(disk, names[1], next_frame, ('\0'):rep(BLOCK))
+    files.put(disk, names[1], 0, ('\0'):rep(BLOCK))
+    assert(disk.rename(disk, names[1], name) == C.STATUS_OK)
+    for i = 2, #names do files.remove(disk, names[i]) end
+    return disk
+  end
+
+  it('does not take the old frames of a reused file for its end', function()
+    local mend = assert(open(with_old_file('log-00000009'), disk_log.base_at(model, 20)))
+    assert.is_false(C.mend_state(mend).end_known)
+    C.mend_free(mend)
+  end)
+
+  it('gets no end from a free file when it is gone, at whichever step of the next start the power fails', function()
+    for step = 1, 100 do
+      local storage
+      for seed = 1, 4 do
+        local disk = with_old_file('log-free-00000001')
+        C.sim_disk_crash_at(disk, C.sim_disk_operations(disk) + step)
+        storage = disk_log.open(disk)
+        if storage then C.storage_close(storage) end
+        C.sim_disk_restart(disk, seed)
+        local mend = assert(open(disk))
+        assert.is_false(C.mend_state(mend).end_known, step)
+        C.mend_free(mend)
+      end
+      if storage then return end
+    end
+    error 'the start has no end'
+  end)
+
+  -- -> a disk whose entry 18 is damaged, and that has entry 5 only in the file `fetched`
+  local function with_fetched()
+    local disk = with_damaged(5, 18)
+    local mend, records, other = assert(open(disk)), core.buffer(), assert(open(whole))
+    assert(C.mend_lend(other, 5, 5, records) == C.STATUS_OK and C.mend_offer(mend, C.buffer_slice(records)) == C.STATUS_OK)
+    C.mend_free(other)
+    C.mend_free(mend)
+    return disk
+  end
+
+  it('lends what it has fetched, from the file and from memory', function()
+    local disk, lender_disk = with_damaged(5), with_damaged(2, 9)
+    local mend = assert(open(disk))
+    assert.is_true(borrow(mend, with_fetched()))
+    assert.equal(0, tonumber(C.mend_write(mend)))
+    C.mend_free(mend)
+    holds(disk, 0, LAST, 'from the file')
+    local lender, records = assert(open(lender_disk)), core.buffer()
+    borrow(lender, with_damaged(2))
+    disk = with_damaged(9)
+    mend = assert(open(disk))
+    assert(C.mend_lend(lender, 1, 9, records) == C.STATUS_OK and C.mend_offer(mend, C.buffer_slice(records)) == C.STATUS_OK)
+    assert.same({ 2, 0 }, { wanted(lender), wanted(mend) })
+    C.mend_free(lender)
+    C.mend_free(mend)
+  end)
+
+  it('is not mended if the disk fails any read, also of what was fetched', function()
+    local disk, mend = with_fetched(), nil
+    for read = 1, 30 do
+      C.sim_disk_fail_read(disk, read)
+      mend = open(disk)
+      if mend then
+        assert.equal(17, tonumber(C.mend_state(mend).whole), read)
+        C.mend_free(mend)
+      end
+    end
+    assert.truthy(mend)
+  end)
+
   it('is found by a scrub that reads each file once for a step, so that writes do not wait long', function()
     local disk, records, range = new_disk(whole), core.buffer(), ffi.new('struct storage_range')
     local storage = assert(disk_log.open(disk))

@@ -66,4 +66,11 @@ return {
   { 'new_snapshot_waits_for_who_needs_it', 'a leader replaces its damaged snapshot only once a voter that needs it has caught up', BOTH },
   { 'witness_does_not_read_its_snapshot', 'a node drops intact entries, and the snapshot of its witness has rotted unnoticed', BOTH },
   { 'one_failed_read_condemns_a_snapshot', 'a snapshot that cannot be replaced counts as damaged, though it is whole again', BOTH },
+  { 'misplaced_frame_ends_the_log', 'a frame that the disk has put in a wrong place says where the log ended', FILES },
+  { 'old_frames_end_the_log', 'the old frames of a reused file without a header say where the log ended', FILES },
+  { 'first_segment_reuses_a_file', 'the empty log in place of a lost one begins in a file with old frames', FILES },
+  { 'fetched_entries_are_not_lent', 'a node that mends keeps to itself what it has fetched, which may be the last copy', FILES },
+  { 'unread_fetched_entries_count_as_none', 'a failed read costs the entries that a node has fetched', FILES },
+  { 'unread_commit_note_counts_as_none', 'a failed read of the note of commits hides that the last frames are zeros', END },
+  { 'short_log_is_marked', 'a start writes a mark where a committed frame should be', END },
 }

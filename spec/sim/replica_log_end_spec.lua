@@ -66,6 +66,21 @@ describe('a zeroed end of a log', function()
     w:start(whole)
     has_all(w)
   end)
+
+  it('is noticed whichever read fails at the start, and the log stays as it is', function()
+    local w, short = zeroed(1, 200)
+    local name, at = files.find(disk(w, short), text(5))
+    files.put(disk(w, short), name, at - at % 4096 + 4096, ('\0'):rep(4096)) -- no mark is left after it
+    local before, started = files.read(disk(w, short), name), false
+    for read = 1, 30 do
+      C.sim_disk_fail_read(disk(w, short), read)
+      started = w:start(short)
+      assert.is_true(not started or w:status(short).mending, read)
+      C.sim_disk_fail_read(disk(w, short), 0)
+      w:crash(short)
+    end
+    assert.is_true(started and before == files.read(disk(w, short), name))
+  end)
 end)
 
 describe('a voter with a longer log', function()

@@ -453,9 +453,10 @@ struct walked {
 static enum status walk_directory(struct disk *disk, const struct log_visitor *visitor, struct walked *walked,
                                   struct buffer *why)
 {
-    struct replica_options node = {0};
+    struct identity identity;
+    struct committed_entry noted = {0};
     struct disk_file *file = NULL;
-    enum status status = identity_load(disk, &node.identity, why);
+    enum status status = identity_load(disk, &identity, why);
     if (status == STATUS_NOT_FOUND && disk->open(disk, IDENTITY_RESTORED, 0, &file) == STATUS_OK) {
         disk->close(disk, file);
         walked->unbegun = walked->restored = true;
@@ -465,17 +466,18 @@ static enum status walk_directory(struct disk *disk, const struct log_visitor *v
         buffer_append_text(why, "no node's data is here (no file identity)");
     if (status != STATUS_OK)
         return status;
-    const bool formed = node.identity.formation == FORMATION_FORMED;
-    if (formed && node.identity.owed.term == 0) /* before the scan: a running node goes on in both files */
-        committed_load(disk, &node);
-    walked->committed = node.committed_index;
-    status = log_scan(disk, visitor, &walked->end, why);
+    const bool formed = identity.formation == FORMATION_FORMED;
+    if (formed && identity.owed.term == 0) /* before the scan: a running node goes on in both files */
+        status = committed_load(disk, &noted);
+    walked->committed = noted.index;
+    if (status == STATUS_OK)
+        status = log_scan(disk, visitor, &walked->end, why);
     if (status != STATUS_OK)
         return status;
     if (walked->end.segment != 0)
         return storage_check_vote(disk, &walked->vote, why);
     walked->unbegun = !formed;
-    walked->restored = node.identity.restored != 0;
+    walked->restored = identity.restored != 0;
     if (!formed)
         return STATUS_OK;
     buffer_append_text(why, walked->end.headless ? "file log-00000001 is empty" : "file log-00000001 is missing");

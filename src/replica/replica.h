@@ -181,9 +181,6 @@ struct replica_options {
      * and an idle log soon notes how far it is committed. Real nodes set it. */
     bool distrusts_log_end;
     const struct replica_recovered *recovered;
-    /* The last entry that this node knew to be committed in an earlier life, and its term; 0: none */
-    raft_index committed_index;
-    raft_term committed_term;
     struct trace_sink trace;
 };
 

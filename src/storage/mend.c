@@ -282,6 +282,16 @@ static enum status read_term(struct disk *disk, raft_term *term, struct buffer *
     return STATUS_OK;
 }
 
+/* A file that the disk fails to read may hold the last copies, so it does not count as missing. */
+static enum status read_kept(struct disk *disk, struct buffer *kept)
+{
+    const enum status status = storage_get_file(disk, MEND_KEPT_FILE, kept);
+    if (status != STATUS_OK)
+        buffer_clear(kept);
+    const bool none = status == STATUS_NOT_FOUND || status == STATUS_CORRUPT;
+    return none || PLANTED_BUG(unread_fetched_entries_count_as_none) ? STATUS_OK : status;
+}
+
 /* A frame that looks torn, and is known to have been whole, has met damage that may have taken later frames. */
 static raft_index lowest_end(const struct salvage *salvage)
 {
@@ -307,8 +317,11 @@ enum status mend_open(struct disk *disk, const struct storage_options *options, 
     }
     if (lowest_end(&mend->salvage) < had)
         mend->salvage.end_known = false;
-    if (status == STATUS_OK && storage_get_file(disk, MEND_KEPT_FILE, &mend->kept) != STATUS_OK)
-        buffer_clear(&mend->kept);
+    /* A reused file that has yet to get its header looks like a log, but the snapshot is past its frames. */
+    if (mend->salvage.guessed && mend->salvage.end.index < snapshot->index && !PLANTED_BUG(old_frames_end_the_log))
+        mend->salvage.end_known = false;
+    if (status == STATUS_OK)
+        status = read_kept(disk, &mend->kept);
     mend->walk.wanted = mend->salvage.end.index;
     if (status == STATUS_OK)
         status = go_back(mend);
@@ -363,6 +376,26 @@ struct slice mend_configuration(const struct mend *mend, raft_index *index)
 
 /* --- reading and writing ------------------------------------------------------------------------------------------ */
 
+/* Appends the sequences of fetched records that end with an entry `last`, each about as long as a run at most. */
+static void lend_fetched(struct slice fetched, raft_index first, raft_index last, struct buffer *records)
+{
+    struct entry entry;
+    struct entry oldest;
+    raft_index next = 0;
+    size_t from = 0;
+    for (size_t at = 0; at < fetched.size && records->size < STORAGE_READ_BYTES_MAX; at += entry.size) {
+        if (entry_peek(slice_make(fetched.data + at, fetched.size - at), &entry) != STATUS_OK)
+            return;
+        from = entry.index == next && entry.index > first ? from : at;
+        next = entry.index + 1;
+        if (entry.index != last || first > last)
+            continue;
+        for (; at - from > SALVAGE_RUN_BYTES; from += oldest.size)
+            CHECK(entry_peek(slice_make(fetched.data + from, at - from), &oldest) == STATUS_OK);
+        buffer_append(records, fetched.data + from, at + entry.size - from);
+    }
+}
+
 enum status mend_lend(struct mend *mend, raft_index first, raft_index last, struct buffer *records)
 {
     struct salvage *salvage = &mend->salvage;
@@ -370,6 +403,12 @@ enum status mend_lend(struct mend *mend, raft_index first, raft_index last, stru
     for (size_t i = salvage->runs_count; status == STATUS_OK && records->size < STORAGE_READ_BYTES_MAX && i-- > 0;)
         if (salvage->runs[i].first <= last && last <= salvage->runs[i].last)
             status = salvage_read(salvage, &salvage->runs[i], first, last, records);
+    if (PLANTED_BUG(fetched_entries_are_not_lent))
+        return status;
+    for (size_t i = 0; i < mend->walk.pieces_count; i++)
+        if (mend->walk.pieces[i].first <= last && last <= mend->walk.pieces[i].last)
+            lend_fetched(buffer_slice(&mend->walk.pieces[i].fetched), first, last, records);
+    lend_fetched(buffer_slice(&mend->kept), first, last, records);
     return status;
 }
 

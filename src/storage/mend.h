@@ -65,8 +65,8 @@ enum status mend_cut_torn(struct mend *mend) MUST_USE;
 /* Removes the kept records. Call it when the log has opened. */
 void mend_forget(struct disk *disk);
 
-/* Appends intact records for another node: sequences that end with an entry `last`, and begin no earlier than `first`.
- * There may be several entries with that index. Returns OK, or the disk's error. */
+/* Appends intact records for another node, fetched ones too: sequences that end with an entry `last`, and begin no
+ * earlier than `first`. There may be several entries with that index. Returns OK, or the disk's error. */
 enum status mend_lend(struct mend *mend, raft_index first, raft_index last, struct buffer *records) MUST_USE;
 
 /* Gives up the wanted entry and all after it, until none is wanted. Returns OK, or the disk's error. */

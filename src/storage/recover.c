@@ -133,6 +133,10 @@ static enum status settle(struct storage *storage, const struct log_end *end)
     const bool resume = end->headless && end->next;
     const bool never_begun = end->headless && !end->next;
     enum status status = tail_find_free(&storage->tail);
+    /* Free files without a segment are left of a log that is gone. Their frames must not pass for those of this one. */
+    while (status == STATUS_OK && end->segment == 0 && storage->tail.free_count > 0 &&
+           !PLANTED_BUG(first_segment_reuses_a_file))
+        status = tail_drop_free(&storage->tail);
     storage->tail.number = end->number;
     storage->marked = end->marked;
     storage->tail.segment = (struct segment){0};
@@ -170,19 +174,23 @@ static void say_disk(const struct storage *storage, enum status status, struct b
         buffer_append(why, mend, sizeof mend - 1);
 }
 
-/* A committed frame that looks torn must not be overwritten: its intact records may be the last copies. */
+/* Nothing may be written to a log that ends before a committed entry. A frame there that looks torn may hold the last
+ * copies of its records, and a mark would take the place of a frame that the disk may give back. */
 static enum status check_end(const struct storage *storage, const struct log_end *end, raft_index committed,
                              struct buffer *why)
 {
     char name[DISK_NAME_MAX];
     char text[400];
-    if (end->dirty == 0 || storage->index.last.index >= committed || PLANTED_BUG(committed_frame_is_erased))
+    const bool blank = end->segment <= 1 && storage->index.last.index == 0;
+    if (storage->index.last.index >= committed || PLANTED_BUG(committed_frame_is_erased) ||
+        (end->dirty == 0 && (blank || PLANTED_BUG(short_log_is_marked))))
         return STATUS_OK;
     segment_name(name, end->segment);
     snprintf(text, sizeof text,
-             "file %s, offset %llu: the frame is invalid, and file committed says that the log had entry %llu; the "
+             "file %s, offset %llu: the frame is %s, and file committed says that the log had entry %llu; the "
              "log is damaged: start this node beside the other members, and it mends the log from them",
-             name, (unsigned long long)end->offset, (unsigned long long)committed);
+             name, (unsigned long long)end->offset, end->dirty > 0 ? "invalid" : "missing",
+             (unsigned long long)committed);
     buffer_append_text(why, text);
     return STATUS_CORRUPT;
 }

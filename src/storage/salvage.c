@@ -179,6 +179,30 @@ static uint64_t see_frames(struct survey *survey, uint64_t salt)
     return behind;
 }
 
+/* True if the newest frame is not where it was to be written: the frame before it leaves no room for the writes between
+ * them, or is no neighbour while older frames follow. *behind gets the offset behind all frames. */
+static bool is_misplaced(const struct salvage *salvage, uint64_t before, uint64_t salt, uint64_t *behind)
+{
+    struct frame frame;
+    uint64_t number = before;
+    bool found = false, fits = true, follows = true;
+    *behind = DISK_BLOCK_BYTES;
+    for (uint64_t offset = 0; offset < salvage->size; offset += DISK_BLOCK_BYTES) {
+        if (!frame_after(salvage, offset, before, &frame) || frame.salt != salt || !frame_makes_sense(&frame))
+            continue;
+        fits &= !found || follows;
+        if (frame.number == salvage->write_number) {
+            found = true;
+            follows = offset == *behind && frame.number == number + 1;
+            fits = offset >= *behind &&
+                   (number == before || frame.number - number - 1 <= (offset - *behind) / DISK_BLOCK_BYTES);
+        }
+        number = frame.number;
+        *behind = offset + frame_space(frame.bytes);
+    }
+    return !fits && !PLANTED_BUG(misplaced_frame_ends_the_log);
+}
+
 /* True if the file has a frame that is newer than `number`, with another salt than `salt`. NULL: with any. */
 static bool has_other_frames(const struct salvage *salvage, uint64_t number, const uint64_t *salt)
 {
@@ -259,6 +283,7 @@ static void see_file(struct survey *survey, bool adjacent)
     const bool header = salvage->size >= DISK_BLOCK_BYTES && segment_decode(salvage->bytes, &segment);
     survey->next = salvage->end_known = salvage->may_be_torn = false;
     survey->flawed = 0;
+    salvage->guessed = !header && !announced;
     if (header && (segment.number != salvage->loaded || segment.before < salvage->write_number ||
                    (announced && segment.salt != salt) || segment.base.index > RAFT_NUMBER_MAX)) {
         survey->foreign = true;
@@ -274,6 +299,7 @@ static void see_file(struct survey *survey, bool adjacent)
         return;
     }
     segment.salt = salt;
+    const uint64_t before = salvage->write_number;
     const uint64_t behind = see_frames(survey, salt);
     if (behind == 0 && !header) {
         salvage->end_known =
@@ -282,11 +308,13 @@ static void see_file(struct survey *survey, bool adjacent)
     }
     /* Zeros before the end of a short file prove nothing: frames may have been lost with the rest. Without a header, the
      * place of the next frame must be there. */
-    const uint64_t next_frame = behind > 0 ? behind : DISK_BLOCK_BYTES;
+    uint64_t behind_all = 0;
+    const bool misplaced = !segment.packed && is_misplaced(salvage, before, salt, &behind_all);
+    const uint64_t next_frame = misplaced ? behind_all : behind > 0 ? behind : DISK_BLOCK_BYTES;
     const bool whole = next_frame < salvage->size && (!header || salvage->size >= segment.bytes);
     salvage->end_known = (!survey->next || PLANTED_BUG(missing_last_segment_ends_the_log)) &&
                          (whole || PLANTED_BUG(short_segment_ends_the_log));
-    if (has_damaged_header(salvage, next_frame, &segment) ||
+    if (misplaced || has_damaged_header(salvage, next_frame, &segment) ||
         (segment.packed && !PLANTED_BUG(mended_log_ends_with_a_packed_segment)))
         salvage->end_known = false;
     if (salvage->end_known && survey->flawed != 0 && behind < salvage->size)

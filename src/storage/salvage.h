@@ -5,8 +5,8 @@
  *
  * The frame with the highest write number says where the log ended, also if its records are damaged. The end is unknown
  * if later frames may have gone without a trace: the last file is too short, is missing, is packed, or belongs to another
- * log. It is unknown, too, if a frame with a damaged header follows (storage/last_frame.h), or if garbage goes up to the
- * end of the last frame.
+ * log. It is unknown, too, if a frame with a damaged header follows (storage/last_frame.h), if garbage goes up to the
+ * end of the last frame, or if the disk has put that frame in a wrong place: nothing shows what followed the right one.
  */
 #ifndef STORAGE_SALVAGE_H
 #define STORAGE_SALVAGE_H
@@ -38,7 +38,8 @@ struct salvage {
     size_t flaws_count, flaws_capacity;
     struct storage_base end; /* the last entry of the log; if that is not known, the last one that is */
     bool end_known;
-    bool may_be_torn;                /* a crash can have left the last frame so: a sound log would cut it */
+    bool guessed;     /* neither a header nor a next frame says which frames of the last file count */
+    bool may_be_torn; /* a crash can have left the last frame so: a sound log would cut it */
     struct storage_base before_torn; /* then: the last entry before that frame */
     uint64_t newest;                 /* number of the last segment; 0: there is none */
     uint64_t write_number;           /* the highest */

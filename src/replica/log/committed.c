@@ -38,20 +38,19 @@ void committed_save(struct disk *disk, struct committed_entry last)
     buffer_close(&content);
 }
 
-void committed_load(struct disk *disk, struct replica_options *options)
+enum status committed_load(struct disk *disk, struct committed_entry *last)
 {
     struct buffer content = {0};
-    uint64_t index = 0;
-    uint64_t term = 0;
+    struct committed_entry noted = {0};
     uint32_t count = 0;
-    if (storage_get_file(disk, file_name, &content) == STATUS_OK &&
-        !PLANTED_BUG(restart_forgets_the_commit_index)) {
-        struct pack_reader reader = pack_reader_make(buffer_slice(&content));
-        if (pack_read_array(&reader, &count) == STATUS_OK && count == 2 &&
-            pack_read_u64(&reader, &index) == STATUS_OK && pack_read_u64(&reader, &term) == STATUS_OK && term > 0) {
-            options->committed_index = index;
-            options->committed_term = term;
-        }
-    }
+    const enum status status = storage_get_file(disk, file_name, &content);
+    struct pack_reader reader = pack_reader_make(buffer_slice(&content));
+    const bool whole = status == STATUS_OK && pack_read_array(&reader, &count) == STATUS_OK && count == 2 &&
+                       pack_read_u64(&reader, &noted.index) == STATUS_OK &&
+                       pack_read_u64(&reader, &noted.term) == STATUS_OK && noted.term > 0;
+    *last = whole && !PLANTED_BUG(restart_forgets_the_commit_index) ? noted : (struct committed_entry){0};
     buffer_close(&content);
+    if (status == STATUS_NOT_FOUND || status == STATUS_CORRUPT || PLANTED_BUG(unread_commit_note_counts_as_none))
+        return STATUS_OK;
+    return status;
 }

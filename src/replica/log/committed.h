@@ -12,7 +12,6 @@
 #include "storage/disk.h"
 
 struct replica;
-struct replica_options;
 
 struct committed_entry {
     raft_index index;
@@ -25,7 +24,8 @@ struct committed_entry committed_now(const struct replica *replica);
 /* Does nothing without such an entry. One thread at a time. */
 void committed_save(struct disk *disk, struct committed_entry last);
 
-/* Into the options of the next life; leaves them as they are if there is no whole file. */
-void committed_load(struct disk *disk, struct replica_options *options);
+/* Reads the note. *last is all zeros if the file is missing or damaged. Returns OK, or the error of a disk that fails to
+ * read it. */
+enum status committed_load(struct disk *disk, struct committed_entry *last) MUST_USE;
 
 #endif

@@ -15,6 +15,7 @@
 #define REPLICA_LOG_STARTUP_H
 
 #include "replica/jobs.h"
+#include "replica/log/committed.h"
 
 /* The end of a sentence that refuses a directory for its snapshot. */
 #define REPLICA_SNAPSHOT_ADVICE                                                                                    \
@@ -24,12 +25,13 @@
 enum { RECOVERED_FILES_MAX = 64, RECOVERED_DAMAGE_BYTES = 400 };
 
 struct replica_recovered {
-    struct machine *machine;      /* as the snapshot has it, or a new one; the caller's */
-    struct message_snapshot file; /* index 0: there is no snapshot */
-    uint64_t stamp_ms;            /* cluster time at the snapshot */
-    struct mend *mend;            /* not NULL: the log is damaged (replica/mend/open.h) */
-    char log_damage[300];         /* then: file, offset, and what is wrong there */
-    raft_index spoiled;           /* then: the index of the newest snapshot if that is damaged, too; else 0 */
+    struct machine *machine;          /* as the snapshot has it, or a new one; the caller's */
+    struct message_snapshot file;     /* index 0: there is no snapshot */
+    uint64_t stamp_ms;                /* cluster time at the snapshot */
+    struct mend *mend;                /* not NULL: the log is damaged (replica/mend/open.h) */
+    char log_damage[300];             /* then: file, offset, and what is wrong there */
+    raft_index spoiled;               /* then: the index of the newest snapshot if that is damaged, too; else 0 */
+    struct committed_entry committed; /* as an earlier life has noted it; mend_open_state reads that */
     uint64_t cluster_id;
     raft_index configuration_index;
     /* The payload of the entry that made the configuration there; empty: it was restored, and is

@@ -7,14 +7,15 @@
 #include "base/planted_bug.h"
 #include "replica/replica.h"
 
-/* Returns an entry that the log has had, by the note of log/committed.h; 0: none is known. A log that owes entries is
- * known to be shorter. */
-static raft_index noted_committed(const struct mend_start *start)
+/* Only the note shows that a log has lost its last frames. So a node does not start without one that may be there. */
+static enum status read_note(struct disk *disk, struct committed_entry *noted, struct buffer *why)
 {
-    struct replica_options noted = {0};
-    if (start->identity->owed.term == 0 && !PLANTED_BUG(log_may_end_before_its_commit_note))
-        committed_load(start->disk, &noted);
-    return noted.committed_index;
+    const enum status status = committed_load(disk, noted);
+    if (status != STATUS_OK) {
+        buffer_append_text(why, disk->error(disk));
+        buffer_append_text(why, ": repair the disk, and start again");
+    }
+    return status;
 }
 
 static raft_index newest_snapshot(struct disk *disk)
@@ -141,10 +142,15 @@ enum status mend_open_state(const struct mend_start *start, struct storage **sto
                             struct replica_recovered *recovered, struct buffer *why)
 {
     *storage = NULL;
-    const raft_index committed = noted_committed(start);
+    struct committed_entry noted;
+    enum status status = read_note(start->disk, &noted, why);
+    /* The log has had this entry. One that owes entries is known to be shorter. */
+    const raft_index committed =
+        start->identity->owed.term == 0 && !PLANTED_BUG(log_may_end_before_its_commit_note) ? noted.index : 0;
     struct storage_options options = *start->log;
     options.committed = committed;
-    enum status status = storage_open(start->disk, &options, storage, why);
+    if (status == STATUS_OK)
+        status = storage_open(start->disk, &options, storage, why);
     bool damaged = status == STATUS_CORRUPT;
     if (status == STATUS_OK && is_short(start, *storage, committed, why)) {
         status = STATUS_CORRUPT;
@@ -161,6 +167,7 @@ enum status mend_open_state(const struct mend_start *start, struct storage **sto
         damaged = status == STATUS_CORRUPT && misses_snapshot(start, *storage);
     }
     if (status == STATUS_OK) {
+        recovered->committed = noted;
         mend_forget(start->disk);
         return status;
     }

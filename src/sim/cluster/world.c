@@ -217,7 +217,6 @@ static void make_replica(struct world_node *node, const struct identity *identit
                                   .log_scrub_rate = node->world->log_scrub_rate,
                                   .distrusts_log_end = options->distrusts_log_end,
                                   .recovered = recovered};
-    committed_load(node->disk, &how);
     node->machine = recovered->machine;
     node->replica = replica_new(&how, &env, node->storage);
     node->boot_base = 5000 * (node->number + 1) + node->world->now;

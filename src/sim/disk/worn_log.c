@@ -5,9 +5,10 @@
 
 #include "base/memory.h"
 #include "replica/log/committed.h"
-#include "replica/replica.h"
 #include "sim/disk/directory.h"
+#include "storage/identity.h"
 #include "storage/log.h"
+#include "storage/mend.h"
 #include "storage/snapshot_file.h"
 
 enum { ZEROED_BLOCKS_MAX = 6, STRETCH_BYTES = 512, HEAD_BYTES = 64 };
@@ -126,19 +127,20 @@ static bool zero_tail(struct disk *disk, struct inode *inode)
 {
     static const uint8_t zeros[DISK_BLOCK_BYTES];
     const struct buffer *bytes = &inode->durable;
-    struct replica_options noted = {0};
+    struct committed_entry noted;
+    struct identity identity;
     struct buffer why = {0};
     struct segment segment;
     struct frame frame;
     uint64_t from = 0;
-    committed_load(disk, &noted);
-    const bool owes = identity_load(disk, &noted.identity, &why) != STATUS_OK || noted.identity.owed.term != 0;
+    const bool held = committed_load(disk, &noted) == STATUS_OK &&
+                      identity_load(disk, &identity, &why) == STATUS_OK && identity.owed.term == 0;
     buffer_close(&why);
-    if (owes || bytes->size < DISK_BLOCK_BYTES || !segment_decode(bytes->data, &segment))
+    if (!held || bytes->size < DISK_BLOCK_BYTES || !segment_decode(bytes->data, &segment))
         return false;
     for (uint64_t at = DISK_BLOCK_BYTES; at + DISK_BLOCK_BYTES <= bytes->size; at += DISK_BLOCK_BYTES)
         if (frame_decode(bytes->data + at, &frame) && frame.salt == segment.salt && frame.type == FRAME_ENTRIES &&
-            frame.first <= noted.committed_index && noted.committed_index <= frame.last)
+            frame.first <= noted.index && noted.index <= frame.last)
             from = at;
     for (uint64_t at = from; from != 0 && at + DISK_BLOCK_BYTES <= bytes->size; at += DISK_BLOCK_BYTES)
         set_bytes(inode, at, zeros, sizeof zeros);
@@ -244,20 +246,29 @@ bool worn_snapshot_strike(struct disk *disk, enum wear wear, struct prng *prng)
     return true;
 }
 
+static bool has_record(const uint8_t *bytes, size_t size, raft_index index, raft_term term)
+{
+    struct entry entry;
+    for (size_t at = 0; at < size; at += sizeof(uint64_t))
+        if (entry_decode(slice_make(bytes + at, size - at), &entry) == STATUS_OK && entry.index == index &&
+            entry.term == term)
+            return true;
+    return false;
+}
+
 bool worn_log_holds(struct disk *disk, raft_index index, raft_term term)
 {
     struct segment_numbers all = {0};
-    struct entry entry;
-    bool held = false;
+    struct buffer kept = {0};
+    bool held =
+        storage_get_file(disk, MEND_KEPT_FILE, &kept) == STATUS_OK && has_record(kept.data, kept.size, index, term);
     if (segment_list(disk, "log-", &all) != STATUS_OK)
         all.count = 0;
-    for (size_t i = 0; i < all.count; i++) {
+    for (size_t i = 0; i < all.count && !held; i++) {
         const struct buffer *bytes = &inode_of(disk, all.list[i])->now;
-        const size_t size = bytes->size - bytes->size % DISK_BLOCK_BYTES;
-        for (size_t at = 0; at < size && !held; at += sizeof(uint64_t))
-            held = entry_decode(slice_make(bytes->data + at, size - at), &entry) == STATUS_OK &&
-                   entry.index == index && entry.term == term;
+        held = has_record(bytes->data, bytes->size - bytes->size % DISK_BLOCK_BYTES, index, term);
     }
+    buffer_close(&kept);
     mem_free(all.list);
     return held;
 }

@@ -31,7 +31,7 @@ bool worn_snapshot_strike(struct disk *disk, enum wear wear, struct prng *prng);
 /* True if the newest frame has entries. */
 bool worn_log_is_unmarked(struct disk *disk);
 
-/* True if an intact record of this entry is anywhere in the segments. */
+/* True if an intact record of this entry is anywhere in the segments, or among the fetched ones that were kept. */
 bool worn_log_holds(struct disk *disk, raft_index index, raft_term term);
 
 #endif
