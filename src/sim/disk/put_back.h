@@ -12,7 +12,7 @@ struct directory *put_back_keep(struct disk *disk);
 void put_back_free(struct directory *kept);
 
 /* Gives every file the bytes that a sound disk would hold. First `kept`, unless it is NULL, takes the place of all
- * files of log and snapshots. */
+ * files of log and snapshots, but for segments in which its log has gone on. */
 void put_back_files(struct disk *disk, const struct directory *kept);
 
 #endif

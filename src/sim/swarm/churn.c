@@ -3,7 +3,7 @@
  *
  * This file plays the operator at odd times, from what the leader's node says of its members, and the supervisor of the
  * nodes that join, also in seeds with a policy that decides. It does nothing that a cluster cannot bear: a voter loses
- * its disk only if the others are a majority without it. Until that voter is replaced, no request needs it.
+ * its disk only if the others are a majority without it, and none lacks entries. Until that voter is replaced, no request needs it.
  */
 #include <stdio.h>
 #include <string.h>
@@ -283,13 +283,25 @@ static const struct member *pick_dead(const struct swarm *swarm, const struct me
     return NULL;
 }
 
+/* True if a node mends its log, or has made it shorter. Then it relies on a witness, and counts for no majority. */
+static bool some_lack_entries(struct swarm *swarm)
+{
+    bool lack = false;
+    for (uint32_t i = 0; i < swarm->field.nodes && swarm->wear_rarity != 0 && !lack; i++) {
+        struct replica_world_status status;
+        replica_world_status(swarm->world, i, &status);
+        lack = swarm->churn.slots[i].in && (status.up ? status.mending || status.owes : swarm_owes(swarm, i));
+    }
+    return lack;
+}
+
 /* The cluster is fine without this voter; or it never votes. */
 static bool may_lose(struct swarm *swarm, const struct members *members, bool pending, const struct member *member)
 {
     const size_t voters = count_voters(members);
     return !swarm->gentle && !pending && dead_of(swarm, members) == 0 &&
            swarm_now(swarm) >= swarm->churn.unsure_until &&
-           ((member->roles & MEMBER_VOTER) == 0 ? voters >= 2 : voters >= 3);
+           ((member->roles & MEMBER_VOTER) == 0 ? voters >= 2 : voters >= 3 && !some_lack_entries(swarm));
 }
 
 static void operate(struct swarm *swarm)

@@ -36,6 +36,16 @@ static bool has_begun(struct disk *disk)
     return loaded && identity.formation == FORMATION_FORMED && (!identity.joined || identity.begun);
 }
 
+bool swarm_owes(const struct swarm *swarm, uint32_t node)
+{
+    struct identity identity;
+    struct buffer why = {0};
+    struct disk *disk = replica_world_disk(swarm->world, node);
+    const bool loaded = !sim_disk_crashed(disk) && identity_load(disk, &identity, &why) == STATUS_OK;
+    buffer_close(&why);
+    return !loaded || identity.owed.term != 0;
+}
+
 /* True if a leader is there, and no node knows of damage. Else more of it soon destroys all copies. */
 static bool is_sound(const struct swarm *swarm)
 {
