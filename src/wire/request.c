@@ -9,6 +9,8 @@
 
 static const uint64_t seq_max = (uint64_t)1 << 53;
 
+static const struct request standard = {.timeout_ms = REQUEST_TIMEOUT_MS, .forward = true};
+
 static bool is(struct slice text, const char *word)
 {
     return slice_equal(text, slice_text(word));
@@ -196,17 +198,36 @@ static enum status find_end(struct slice bytes, struct pack_walk *walk, size_t *
     return status;
 }
 
+/* The short way, for a request that is whole and good: it is read once, and ends where the reading ends. Returns its
+ * size; 0: it is not so. */
+static size_t read_whole(struct slice bytes, struct request *request)
+{
+    struct pack_reader reader =
+        pack_reader_make(slice_make(bytes.data, bytes.size < REQUEST_BYTES_MAX ? bytes.size : REQUEST_BYTES_MAX));
+    uint32_t count = 0;
+    const char *why = NULL;
+    *request = standard;
+    const bool good =
+        read_head(&reader, request, &count) == NULL && read_rest(&reader, count, request, &why) == STATUS_OK;
+    return good ? (size_t)(reader.at - bytes.data) : 0;
+}
+
 enum status request_decode(struct slice bytes, struct pack_walk *walk, struct request *request, size_t *used,
                            const char **why, bool *answerable)
 {
     struct pack_walk own;
-    *request = (struct request){.timeout_ms = REQUEST_TIMEOUT_MS, .forward = true};
     *answerable = false;
     *why = NULL;
     if (walk == NULL || PLANTED_BUG(request_in_pieces_is_parsed_anew)) {
         walk = &own;
         pack_walk_begin(walk, true);
     }
+    *used = walk->passed == 0 ? read_whole(bytes, request) : 0;
+    if (*used > 0) {
+        *answerable = !request->notification;
+        return STATUS_OK;
+    }
+    *request = standard;
     enum status status = find_end(bytes, walk, used, why);
     if (status == STATUS_INCOMPLETE)
         return status;
