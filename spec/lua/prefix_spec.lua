@@ -1,4 +1,4 @@
--- What a prefix chooses of a map, by each method that takes one, against a plain list. The texts begin alike, and have the bytes that
+-- The rows that a prefix chooses, by each method that takes one, against a plain list. The texts begin alike, and have the bytes to which
 -- the code of a key gives a meaning (state/key.h).
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
