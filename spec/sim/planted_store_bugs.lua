@@ -23,7 +23,7 @@ return {
   { 'record_checksums_ignored_by_reads', 'records are read again without comparing their checksums', 'spec/sim/replica_trouble_spec.lua' },
   { 'segment_names_the_wrong_predecessor', 'a new segment is marked as following the wrong entry', 'seed 1' },
   { 'compaction_removes_a_needed_segment', 'compaction takes a segment with a wanted entry', 'seed 1' },
-  { 'log_reset_is_not_written', 'the log begins anew after a snapshot in memory, but not on the disk', 'seed 10' },
+  { 'log_reset_is_not_written', 'the log begins anew after a snapshot in memory, but not on the disk', 'seed 5' },
   { 'identity_save_counts_too_early', 'a save of the identity counts as done when an earlier one is', 'spec/sim/replica_lease_spec.lua' },
   { 'write_to_a_failed_log', 'a log goes on to be written after a write has failed', 'spec/fault/crash_at_every_step_spec.lua' },
   { 'deposed_leader_sends_replaced_entries', 'a deposed leader sends entries that took the place of its own, as if it led', 'seed 145' },

@@ -12,6 +12,11 @@
 
 enum { SCRUB_RATE = 400 * 1024 * 1024 /* a pass in 1.5 s */, KINDS = 16 };
 
+bool swarm_distrusts_log_end(const struct swarm *swarm)
+{
+    return swarm->options.wear != 0 || swarm->options.seed % 7 == 4 || swarm->options.seed % 7 == 6;
+}
+
 void swarm_wear_begin(struct swarm *swarm)
 {
     static const uint32_t rarities[] = {2, 4, 12};
