@@ -8,6 +8,7 @@ return {
   { 'add_to_a_write_that_was_begun', 'entries are added to a log write that the thread has begun', 'seed 4' },
   { 'offered_write_waits_for_ever', 'a log write that was offered to the thread, and not begun, is never written', 'seed 4' },
   { 'nobody_relieves_the_loop', 'a node stands still while io_submit sleeps', 'spec/live/log_appends_spec.lua' },
+  { 'follower_yields_without_end', 'a follower falls behind beside programs that keep the cores busy', 'spec/live/yield_spec.lua' },
   { 'short_append_counts_as_whole', 'a write of the loop counts as durable when a part of it is', 'spec/live/log_appends_spec.lua' },
   { 'failed_append_counts_as_written', 'a write of the loop counts as durable when it has failed', 'spec/live/log_appends_spec.lua' },
   { 'appends_leave_the_spare_unmade', 'while the loop writes, nobody prepares the next segment', 'spec/unit/storage_spec.lua' },

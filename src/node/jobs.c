@@ -1,4 +1,7 @@
 /* node/jobs.c - what each thread of a node does with its jobs, and who hears of their ends. */
+#include <sched.h>
+
+#include "base/planted_bug.h"
 #include "machine/brief.h"
 #include "node/metrics.h"
 #include "node/node_private.h"
@@ -24,9 +27,16 @@ static void log_job_done(void *owner, void *job)
     replica_log_done(node->replica, job, node_time());
 }
 
+/* A follower applies entries at the very moment when the leader answers them. If they share a core, the follower yields it.
+ * A low priority would starve the thread beside other programs, and cannot be raised again when the node leads. */
 static void run_machine_job(void *context, void *job)
 {
-    machine_job_run(job, ((struct node *)context)->machine);
+    const struct node *node = context;
+    const uint64_t until = ((const struct machine_job *)job)->yields_until;
+    while (until != 0 && (node_time().boot_ms < until || PLANTED_BUG(follower_yields_without_end)) &&
+           machine_job_run_part(job, node->machine))
+        (void)sched_yield();
+    machine_job_run(job, node->machine);
 }
 
 static bool run_machine_job_briefly(void *context, void *job)

@@ -310,6 +310,18 @@ static struct slice brief_records(struct slice records)
     return slice_make(records.data, size);
 }
 
+bool machine_job_run_part(struct machine_job *job, struct machine *machine)
+{
+    const struct slice left = records_left(job);
+    const struct slice part = brief_records(left);
+    if (part.size == 0 || part.size == left.size)
+        return false;
+    begin(job, machine);
+    (void)machine_apply(machine, part, job->want_results, &job->results);
+    job->records_done += part.size;
+    return true;
+}
+
 static bool apply_briefly(struct machine_job *job, struct machine *machine, uint64_t units)
 {
     const struct slice step = brief_records(records_left(job));

@@ -153,9 +153,10 @@ struct machine_job {
     struct chunk *pinned;
     struct buffer owned; /* records read back from disk, instead of a chunk */
     bool want_results;
-    size_t records_done; /* bytes of `records` that machine_job_run_briefly has applied */
-    raft_index applied;  /* set: the index applied last */
-    uint64_t work;       /* set: the instructions of these entries */
+    uint64_t yields_until; /* boot_ms until which others may have the core first; 0: a request may wait for these */
+    size_t records_done;   /* bytes of `records` that were applied before machine_job_run */
+    raft_index applied;    /* set: the index applied last */
+    uint64_t work;         /* set: the instructions of these entries */
     /* QUERY */
     struct machine_query_item *queries;
     size_t queries_count;
@@ -176,7 +177,7 @@ struct machine_job {
     struct machine *built;
     /* all: set by machine_job_run */
     struct machine_results results;
-    bool begun;                   /* machine_job_run_briefly has run */
+    bool begun;                   /* a part of it has run */
     bool steps_on;                /* it did a part of the job, and may do the next */
     struct machine_status status; /* at first, as far as machine_get_marks goes: as it was before the job */
     struct buffer live_hits;      /* numbers of live queries that have read what was changed since: uint32_t each */
@@ -267,6 +268,10 @@ void log_job_end(struct log_job *job, struct storage *storage, enum status writt
 
 /* Runs a job on the thread that owns the machine. */
 void machine_job_run(struct machine_job *job, struct machine *machine);
+
+/* On that thread, before machine_job_run: applies the next few entries of an APPLY. False: it has done nothing, and what is
+ * left is for machine_job_run. */
+bool machine_job_run_part(struct machine_job *job, struct machine *machine);
 
 /* Runs one step of a job on the node's loop, while that thread sleeps: as much as takes a moment (machine/brief.h). True:
  * the job is done. Else machine_job_run may do the rest; or, if job->steps_on, this may be called again first. */

@@ -10,6 +10,8 @@
 #include "replica/snapshot/take.h"
 #include "replica/state/divergence.h"
 
+enum { YIELD_MS = 10 }; /* a follower that has no request lets entries wait so long for a core */
+
 /* The machine takes entries: it is not parked, stays what it is, and has heard of every SKIP. */
 static bool may_apply(const struct replica *replica)
 {
@@ -20,6 +22,9 @@ static void submit_apply(struct replica *replica, struct machine_job *job, raft_
 {
     job->type = MACHINE_JOB_APPLY;
     job->want_results = replica->proposed_count > 0;
+    if (!replica_leads(replica) && replica->requests_count == 0)
+        job->yields_until =
+            (replica->apply_behind_since != 0 ? replica->apply_behind_since : replica->now.boot_ms) + YIELD_MS;
     job->results.reached = &replica->catching_up.reached;
     if (replica->apply_jobs == 0)
         atomic_store(&replica->catching_up.reached, replica->applied);
@@ -45,7 +50,7 @@ static void read_back(struct replica *replica, raft_index commit)
     log_submit(replica, job);
 }
 
-void apply_committed(struct replica *replica)
+static void submit_committed(struct replica *replica)
 {
     raft_index commit =
         PLANTED_BUG(apply_uncommitted_entries) ? replica->last_index : replica->effects.commit_index;
@@ -73,6 +78,15 @@ void apply_committed(struct replica *replica)
         job->records = chunk_records(chunk, replica->apply_next, last);
         submit_apply(replica, job, last);
     }
+}
+
+void apply_committed(struct replica *replica)
+{
+    submit_committed(replica);
+    if (replica->apply_next > replica->effects.commit_index)
+        replica->apply_behind_since = 0;
+    else if (replica->apply_behind_since == 0)
+        replica->apply_behind_since = replica->now.boot_ms;
 }
 
 /* A read for the machine came back. */

@@ -444,6 +444,8 @@ static void machine_done(struct world_node *node)
     node->machine_tries = false;
     node->machine_count--;
     memmove(node->machine_jobs, node->machine_jobs + 1, node->machine_count * sizeof *node->machine_jobs);
+    if (!done && job->yields_until != 0)
+        (void)machine_job_run_part(job, node->machine);
     if (!done)
         machine_job_run(job, node->machine);
     if (job->type == MACHINE_JOB_SWAP) {
