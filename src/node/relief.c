@@ -1,7 +1,7 @@
 /* node/relief.c - see node/relief.h.
  *
- * A timer wakes the thread. relief_leave sets it, unless it is set already. So a busy node pays one system call and one
- * wake-up for each `wait_us`, and a node at rest nothing.
+ * A timer of twice `wait_us` wakes the thread. relief_leave sets it anew if less than half of it is left. So a busy node pays
+ * one system call for each `wait_us`, and the thread wakes only when the calls end, or one of them does not.
  */
 #include "node/relief.h"
 
@@ -36,8 +36,7 @@ struct relief {
     pthread_mutex_t lock; /* for all below */
     pthread_cond_t changed;
     enum presence presence;
-    bool timer_set;
-    bool same_leave; /* the loop's thread has not been back since the timer was set */
+    uint64_t set_us; /* when the timer was set */
     bool stopping;
 };
 
@@ -45,7 +44,6 @@ static void set_timer(struct relief *relief, uint32_t us)
 {
     const struct itimerspec time = {.it_value = {.tv_sec = us / 1000000, .tv_nsec = us % 1000000 * 1000L}};
     CHECK_EQ(timerfd_settime(relief->timer, 0, &time, NULL), 0);
-    relief->timer_set = relief->same_leave = true;
 }
 
 static void wait_for_timer(const struct relief *relief)
@@ -76,10 +74,7 @@ static void *thread_main(void *argument)
     for (bool stopping = false; !stopping;) {
         wait_for_timer(relief);
         pthread_mutex_lock(&relief->lock);
-        relief->timer_set = false;
-        if (relief->presence == AWAY && !relief->same_leave)
-            set_timer(relief, relief->wait_us);
-        else if (relief->presence == AWAY && !PLANTED_BUG(nobody_relieves_the_loop))
+        if (relief->presence == AWAY && !PLANTED_BUG(nobody_relieves_the_loop))
             relieve(relief);
         stopping = relief->stopping;
         pthread_mutex_unlock(&relief->lock);
@@ -113,9 +108,11 @@ void relief_leave(struct relief *relief)
     pthread_mutex_lock(&relief->lock);
     CHECK_EQ(relief->presence, PRESENT);
     relief->presence = AWAY;
-    relief->same_leave = false;
-    if (!relief->timer_set)
-        set_timer(relief, relief->wait_us);
+    const uint64_t now_us = thread_clock_us(); /* under the lock, so the thread cannot have looked since */
+    if (now_us >= relief->set_us + relief->wait_us) {
+        relief->set_us = now_us;
+        set_timer(relief, 2 * relief->wait_us);
+    }
     pthread_mutex_unlock(&relief->lock);
 }
 

@@ -2,6 +2,7 @@
 #include "node/thread.h"
 
 #include <signal.h>
+#include <time.h>
 
 #include "base/check.h"
 
@@ -16,4 +17,11 @@ pthread_t thread_start(const char *name, void *(*run)(void *argument), void *arg
     pthread_sigmask(SIG_SETMASK, &old, NULL);
     (void)pthread_setname_np(thread, name);
     return thread;
+}
+
+uint64_t thread_clock_us(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
 }
