@@ -31,13 +31,20 @@ local function find_disk(self, dir)
   end
 end
 
+-- A tracepoint's common_pid is the thread. More than one thread of a node sends (src/node/relief.h).
+local function threads_filter(pid)
+  local terms = {}
+  for thread in measure.output(('ls /proc/%d/task'):format(pid)):gmatch '%d+' do terms[#terms + 1] = 'common_pid == ' .. thread end
+  return table.concat(terms, ' || ')
+end
+
 function disk_trace.begin(dir, pid)
   local self = setmetatable({ file = dir .. '/perf.data', log = dir .. '/perf.log' }, disk_trace)
   find_disk(self, dir)
   local words = { 'perf', 'record', '-a', '-k', 'monotonic', '-m', '8M', '--no-buildid', '--synth=no', '-o', self.file }
   local function add(...) for _, word in ipairs { ... } do words[#words + 1] = word end end
   for _, name in ipairs { 'issue', 'complete' } do add('-e', 'block:block_rq_' .. name, '--filter', ('dev == %d'):format(self.device)) end
-  for _, name in ipairs(SENDS) do add('-e', 'syscalls:sys_enter_' .. name, '--filter', 'common_pid == ' .. pid) end
+  for _, name in ipairs(SENDS) do add('-e', 'syscalls:sys_enter_' .. name, '--filter', threads_filter(pid)) end
   add('--', 'sh', '-c', 'touch "$0"; exec sleep 600', dir .. '/perf.runs')
   self.pid = assert(sys.spawn(words, self.log))
   measure.wait('perf begins', 60, function()
