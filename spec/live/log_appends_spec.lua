@@ -62,6 +62,11 @@ describe('the loop', function()
     p:says('query kv.get colour', 0, 'teal')
   end)
 
+  it('waits at a start for the port that a killed node still has', function()
+    start_odd(1, 'lingers')
+    assert.is_true(exists 'aio1.lingers')
+  end)
+
   it('leaves all writes to the thread where there is no AIO', function()
     start_odd(1, 'absent')
     p:says('call kv.set colour teal', 0)

@@ -5,6 +5,7 @@
  *   unsupported  io_submit refuses the file            short   its last block is not written
  *   sleeps       io_submit sleeps, and takes no        fails   it ends with EIO
  *                signal, until the word changes        hangs   it does not end until the word changes
+ *   lingers      the first calls of bind fail, as while the kernel ends the AIO of the killed process that had the port
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -17,6 +18,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 static struct iocb request;
@@ -50,6 +53,15 @@ static void *carry_out(void *unused)
     if (write(results[1], &result, sizeof result) != sizeof result || eventfd_write(write_of.resfd, 1) != 0)
         abort();
     return unused;
+}
+
+int bind(int fd, __CONST_SOCKADDR_ARG address, socklen_t size)
+{
+    static int calls;
+    if (!is("lingers") || ++calls > 3)
+        return (int)syscall(SYS_bind, fd, address, size);
+    errno = EADDRINUSE;
+    return -1;
 }
 
 int io_setup(int events, io_context_t *context)

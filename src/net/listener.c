@@ -18,7 +18,7 @@
 #include "base/trace.h"
 #include "net/lookup.h"
 
-enum { BACKLOG = 1024, ACCEPT_PER_TURN = 64 };
+enum { BACKLOG = 1024, ACCEPT_PER_TURN = 64, PORT_WAIT_MS = 500, PORT_STEP_MS = 5 };
 
 static const double DIAL_SECONDS = 1.0;
 static const double LOOKUP_POLL_SECONDS = 0.02;
@@ -169,6 +169,17 @@ static int open_socket(const struct addrinfo *at)
     return -1;
 }
 
+/* A node that was killed keeps its port for some 50 ms, while the kernel ends its AIO. */
+static int open_socket_soon(const struct addrinfo *at)
+{
+    int fd = open_socket(at);
+    for (int waited_ms = 0; fd < 0 && errno == EADDRINUSE && waited_ms < PORT_WAIT_MS; waited_ms += PORT_STEP_MS) {
+        (void)usleep(PORT_STEP_MS * 1000);
+        fd = open_socket(at);
+    }
+    return fd;
+}
+
 /* A name may have addresses that this machine does not support, like ::1 without IPv6. */
 static bool is_elsewhere(int error)
 {
@@ -198,9 +209,9 @@ enum status listener_open(struct net *net, const char *address, void (*accepted)
         say(why, address, gai_strerror(error), "");
         return STATUS_INVALID;
     }
-    int fd = open_socket(list);
+    int fd = open_socket_soon(list);
     for (const struct addrinfo *at = list->ai_next; at != NULL && fd < 0 && is_elsewhere(errno); at = at->ai_next)
-        fd = open_socket(at);
+        fd = open_socket_soon(at);
     int saved = errno;
     freeaddrinfo(list);
     if (fd < 0) {

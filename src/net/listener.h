@@ -26,7 +26,7 @@ bool address_is_loopback(const char *host);
 bool address_is_hidden_loopback(const char *host, char digits[NET_HOST_MAX]);
 
 /* Binds and listens. Calls `accepted` with the non-blocking socket of each new connection. Returns OK; or LOCKED
- * (another process has the port), IO or INVALID, with a sentence in `why`. */
+ * (another process has the port, also after half a second), IO or INVALID, with a sentence in `why`. */
 enum status listener_open(struct net *net, const char *address, void (*accepted)(void *context, int fd),
                           void *context, struct listener **listener, struct buffer *why) MUST_USE;
 
