@@ -111,6 +111,17 @@ describe('the loop', function()
     end)
   end
 
+  it('lets its clients go, and takes a second signal, if io_submit sleeps for longer than an ending node waits', function()
+    start_odd(1)
+    local name = 'sleeps' .. meet(1, 'sleeps')
+    P.sh('kill ' .. p.pids[1].pid)
+    p:wait('it gives up', function() return logs(1, 'did not finish in time') end)
+    p:wait('the client hears of it', function() return p:read(name .. '.said'):find 'the connection was closed' end)
+    P.sh('kill ' .. p.pids[1].pid)
+    p:wait('it ends', function() return exists 'n1.ended' end)
+    assert.is_true(logs(1, 'second signal'))
+  end)
+
   it('goes on leading while io_submit sleeps, and comes back afterwards', function()
     start_odd(3)
     local leader = tonumber(p:says('status --json', 0):match '"leader":(%d)')

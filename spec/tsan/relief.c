@@ -7,7 +7,7 @@
 #include "node/relief.c"
 #include "node/thread.c"
 
-enum { LEAVES = 1500, WAIT_US = 50, STAYS_AWAY = 10, GIVES_UP = 3 };
+enum { LEAVES = 1500, WAIT_US = 50, STAYS_AWAY = 10 };
 
 /* Belongs to whoever runs the loop, but for `relieved`. */
 struct context {
@@ -16,14 +16,12 @@ struct context {
     atomic_bool relieved;
 };
 
-static bool step(void *context)
+static void step(void *context)
 {
     struct context *ours = context;
     atomic_store_explicit(&ours->relieved, true, memory_order_relaxed);
-    if (++ours->steps % GIVES_UP == 0)
-        return false;
+    ours->steps++;
     ev_run(ours->loop, EVRUN_ONCE); /* only relief_return ends this */
-    return true;
 }
 
 int main(void)

@@ -144,17 +144,16 @@ static void take_events(struct node *node)
     ev_run(node->loop, EVRUN_ONCE);
 }
 
-/* Only the loop's own thread ends the node. While that sleeps in the kernel it takes no signal, so this one looks. */
-static bool relieve(void *context)
+/* One turn on the relief thread. Only the loop's own thread ends the node, so the turns go on after `ending`: they close the
+ * clients' connections, and take a second signal. */
+static void relieve(void *context)
 {
     struct node *node = context;
-    if (node->ending)
-        return false;
     work(node);
+    /* The kernel gives a signal to the loop's own thread, which cannot take it. So let in those that wait. */
     node_hold_signals(false);
     node_hold_signals(true);
     take_events(node);
-    return true;
 }
 
 static uint32_t relief_wait_us(const struct node_options *options)

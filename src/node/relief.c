@@ -27,14 +27,14 @@ enum presence {
 
 struct relief {
     struct ev_loop *loop;
-    bool (*step)(void *context);
+    void (*step)(void *context);
     void *context;
     uint32_t wait_us;
     int timer;
     ev_async back; /* ends the relief thread's wait in the loop */
     pthread_t thread;
     pthread_mutex_t lock; /* for all below */
-    pthread_cond_t changed;
+    pthread_cond_t handed_back;
     enum presence presence;
     uint64_t set_us; /* when the timer was set */
     bool stopping;
@@ -57,15 +57,13 @@ static void wait_for_timer(const struct relief *relief)
 static void relieve(struct relief *relief)
 {
     relief->presence = RELIEVED;
-    for (bool goes_on = true; goes_on && relief->presence == RELIEVED;) {
+    while (relief->presence == RELIEVED) {
         pthread_mutex_unlock(&relief->lock);
-        goes_on = relief->step(relief->context);
+        relief->step(relief->context);
         pthread_mutex_lock(&relief->lock);
     }
-    while (relief->presence == RELIEVED)
-        pthread_cond_wait(&relief->changed, &relief->lock);
     relief->presence = PRESENT;
-    pthread_cond_signal(&relief->changed);
+    pthread_cond_signal(&relief->handed_back);
 }
 
 static void *thread_main(void *argument)
@@ -89,14 +87,14 @@ static void on_back(struct ev_loop *loop, ev_async *watcher, int events)
     (void)events; /* the step ends, and that is all */
 }
 
-struct relief *relief_start(struct ev_loop *loop, uint32_t wait_us, bool (*step)(void *context), void *context)
+struct relief *relief_start(struct ev_loop *loop, uint32_t wait_us, void (*step)(void *context), void *context)
 {
     struct relief *relief = mem_zalloc(1, sizeof *relief);
     *relief = (struct relief){.loop = loop, .step = step, .context = context, .wait_us = wait_us};
     relief->timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
     CHECK(relief->timer >= 0 && wait_us > 0);
     CHECK_EQ(pthread_mutex_init(&relief->lock, NULL), 0);
-    CHECK_EQ(pthread_cond_init(&relief->changed, NULL), 0);
+    CHECK_EQ(pthread_cond_init(&relief->handed_back, NULL), 0);
     ev_async_init(&relief->back, on_back);
     ev_async_start(loop, &relief->back);
     relief->thread = thread_start("tidelock-relief", thread_main, relief);
@@ -121,12 +119,10 @@ bool relief_return(struct relief *relief)
     pthread_mutex_lock(&relief->lock);
     const bool relieved = relief->presence == RELIEVED;
     relief->presence = relieved ? WAITING : PRESENT;
-    if (relieved) {
+    if (relieved)
         ev_async_send(relief->loop, &relief->back);
-        pthread_cond_signal(&relief->changed);
-    }
     while (relief->presence != PRESENT)
-        pthread_cond_wait(&relief->changed, &relief->lock);
+        pthread_cond_wait(&relief->handed_back, &relief->lock);
     pthread_mutex_unlock(&relief->lock);
     return relieved;
 }
@@ -140,7 +136,7 @@ void relief_stop(struct relief *relief)
     CHECK_EQ(pthread_join(relief->thread, NULL), 0);
     ev_async_stop(relief->loop, &relief->back);
     close(relief->timer);
-    pthread_cond_destroy(&relief->changed);
+    pthread_cond_destroy(&relief->handed_back);
     pthread_mutex_destroy(&relief->lock);
     mem_free(relief);
 }

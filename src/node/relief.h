@@ -13,9 +13,8 @@ struct ev_loop;
 struct relief;
 
 /* Starts the thread. It takes over when the loop's thread has been away for `wait_us`, at most twice that. Then it calls
- * `step` again and again, which turns `loop` once. If `step` returns false, the loop stands still until its own thread is
- * back. */
-struct relief *relief_start(struct ev_loop *loop, uint32_t wait_us, bool (*step)(void *context), void *context);
+ * `step`, which turns `loop` once, until that thread is back. */
+struct relief *relief_start(struct ev_loop *loop, uint32_t wait_us, void (*step)(void *context), void *context);
 
 /* The loop's thread calls these two around the system call, and outside of ev_run. relief_return waits until the loop is
  * the caller's again. It returns true if the relief thread has run it meanwhile. */
