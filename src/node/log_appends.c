@@ -23,7 +23,7 @@
 #include "node/worker.h"
 #include "replica/jobs.h"
 
-enum { SUBMIT_US_MAX = 1000 }; /* if io_submit takes longer, the thread gets the next writes */
+enum { SUBMIT_US_MAX = 1000 }; /* if io_submit takes longer, the thread gets the next few writes */
 
 struct log_appends {
     struct ev_loop *loop;
@@ -60,14 +60,17 @@ static void leave_to_thread(struct log_appends *appends, int error)
     worker_return(appends->thread, false);
 }
 
-/* `result`: the bytes written, or minus an errno. */
-static void end_append(struct log_appends *appends, long result)
+/* Returns the errno of a write that has ended, or 0. `result`: the bytes written, or minus an errno. */
+static int error_of(const struct storage_append *append, long result)
+{
+    if (result < 0)
+        return (int)-result;
+    return (size_t)result == append->bytes.size || PLANTED_BUG(short_append_counts_as_whole) ? 0 : EAGAIN;
+}
+
+static void end_append(struct log_appends *appends, int error)
 {
     struct log_job *job = appends->job;
-    const bool is_short = result >= 0 && (size_t)result != appends->append.bytes.size;
-    const int error = result < 0                                               ? (int)-result
-                      : is_short && !PLANTED_BUG(short_append_counts_as_whole) ? EAGAIN
-                                                                               : 0;
     if (error == EAGAIN || error == EINTR || error == EINVAL || error == EOPNOTSUPP) {
         leave_to_thread(appends, error);
         return;
@@ -87,7 +90,7 @@ static void await_append(struct log_appends *appends)
     int got = 0;
     while ((got = io_getevents(appends->aio, 1, 1, &event, NULL)) != 1)
         CHECK_EQ(got, -EINTR);
-    end_append(appends, (long)event.res);
+    end_append(appends, error_of(&appends->append, (long)event.res));
 }
 
 /* The kernel rings after it has stored the result, so nothing waits here. */
@@ -121,20 +124,19 @@ struct log_appends *log_appends_new(struct ev_loop *loop, struct relief *relief,
 static bool submit(struct log_appends *appends, int fd)
 {
     const struct storage_append *append = &appends->append;
-    const uint64_t began_us = metrics_clock();
     struct iocb request;
     struct iocb *requests[] = {&request};
     io_prep_pwrite(&request, fd, (void *)append->bytes.data, append->bytes.size, (long long)append->offset);
     io_set_eventfd(&request, appends->bell.fd);
     request.aio_rw_flags = RWF_NOWAIT;
-    appends->began_us = began_us;
+    appends->began_us = metrics_clock();
     appends->quick = false;
     appends->submitting = true;
     relief_leave(appends->relief);
     const int result = io_submit(appends->aio, 1, requests);
     const bool relieved = relief_return(appends->relief);
     appends->submitting = false;
-    appends->quick = metrics_clock() - began_us <= SUBMIT_US_MAX;
+    appends->quick = metrics_clock() - appends->began_us <= SUBMIT_US_MAX;
     if (result != 1)
         leave_to_thread(appends, result < 0 ? -result : EAGAIN);
     return relieved;

@@ -1,10 +1,7 @@
 /* node/node.h - one real node: sockets, threads and clocks around a replica.
  *
- *     loop thread     libev: sockets, timers, the replica and its core
- *     log thread      storage: write, sync (node/worker.h)
- *     machine thread  Lua: apply, queries
- *     snapshot thread writes and reads snapshots, with a Lua state of its own (replica/snapshot/take.c)
- *     transfer thread sends and receives files of snapshots, piece by piece
+ * The loop (node/loop.c) has the sockets, the timers and the replica. Threads do what can take long: the log, Lua, snapshots
+ * (node/worker.h). src/README.md lists them, and says what each owns.
  *
  * Handlers only decode requests and collect them. Once a turn of the loop, replica_turn processes everything collected,
  * and then all sockets are written.

@@ -203,8 +203,8 @@ struct replica {
     /* the machine */
     struct gate gate;
     raft_index apply_next; /* the next entry that the machine will be given */
-    uint64_t
-        apply_behind_since; /* boot_ms since which committed entries wait to be given to the machine; 0: none do */
+    /* boot_ms since which committed entries wait to be given to the machine; 0: none do */
+    uint64_t apply_behind_since;
     raft_index applied;
     size_t apply_jobs; /* jobs of entries that are out */
     struct catching_up catching_up;
