@@ -70,6 +70,8 @@ function s.commands.twice(ctx)
 end
 function s.commands.note(ctx, text) ctx.db.rows:put('note', text) ctx.emit('notes', 'key', text) return text end
 function s.commands.catch(ctx) return s.commands.note(ctx, 'caught ' .. select(2, pcall(function() local row return row.x end)).message) end
+local function wrap(ctx, pattern, err) return s.commands.note(ctx, 'error="' .. err.message:match(pattern) .. '"') end
+function s.commands.wrap(ctx, pattern) return wrap(ctx, pattern, select(2, pcall(function() error 'no' end))) end
 ]]
 
 local function lamp(more)
@@ -146,6 +148,13 @@ describe('a shadow', function()
     local both = lamp [[function s.commands.catch(ctx)
       return s.commands.note(ctx, 'caught ' .. select(2, pcall(function() local other return other.x end)).message) end]]
     both:call 'catch'
+    assert.same({}, both.found)
+  end)
+
+  it('sees none in such a place if the service puts it in quotes, or cuts it out', function()
+    local both = lamp [[function s.commands.wrap(ctx, pattern) return wrap(ctx, pattern, select(2, pcall(function() error 'no' end))) end]]
+    both:call('wrap', '.*')
+    both:call('wrap', '^.-:%d+')
     assert.same({}, both.found)
   end)
 

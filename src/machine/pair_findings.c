@@ -68,22 +68,35 @@ static struct slice incidental_at(struct slice text, size_t at, bool message, bo
     return slice_make(text.data + at, end - at);
 }
 
+/* Returns the key in pair.caught of a place or a variable. A service may cut off the ": " behind a place. */
+static struct slice caught_key(struct slice words)
+{
+    const bool has_colon = words.size > 2 && begins_with(words, words.size - 2, ": ");
+    return slice_make(words.data, has_colon ? words.size - 2 : words.size);
+}
+
 void pair_note_caught(void *context, struct slice message)
 {
     struct pair *pair = context;
     const bool of_luajit = is_of_luajit(message);
     for (size_t at = 0; at < message.size && tree_rows(pair->caught) < CAUGHT_MAX; at++) {
-        const struct slice words = incidental_at(message, at, false, of_luajit);
-        if (words.size > 0 && words.size <= CAUGHT_BYTES_MAX)
-            (void)tree_put(pair->caught, words, slice_text(""));
+        const struct slice key = caught_key(incidental_at(message, at, false, of_luajit));
+        if (key.size > 0 && key.size <= CAUGHT_BYTES_MAX)
+            (void)tree_put(pair->caught, key, slice_text(""));
     }
     tree_commit(pair->caught);
 }
 
-static bool was_caught(const struct pair *pair, struct slice words)
+/* Returns how many bytes of `words` come before a place or variable that was caught; all if none was. A service may put a
+ * quote or the like right before a message, which then passes for a part of the file's name. */
+static size_t before_caught(const struct pair *pair, struct slice words)
 {
+    const struct slice key = caught_key(words);
     struct slice value;
-    return words.size <= CAUGHT_BYTES_MAX && tree_get(pair->caught, words, &value);
+    for (size_t at = key.size > CAUGHT_BYTES_MAX ? key.size - CAUGHT_BYTES_MAX : 0; at < key.size; at++)
+        if (tree_get(pair->caught, slice_make(key.data + at, key.size - at), &value))
+            return at;
+    return words.size;
 }
 
 /* Appends a text without its places and variables. Unless it is the `message` of an error, it keeps those that no caught
@@ -93,10 +106,13 @@ static void append_plain(const struct pair *pair, struct buffer *out, struct sli
     const bool of_luajit = is_of_luajit(text);
     for (size_t at = 0; at < text.size;) {
         const struct slice words = incidental_at(text, at, message, of_luajit);
-        if (words.size > 0 && (message || was_caught(pair, words)))
+        const size_t kept = message ? 0 : before_caught(pair, words);
+        if (kept < words.size) {
+            buffer_append(out, words.data, kept);
             at += words.size;
-        else
+        } else {
             buffer_append_byte(out, text.data[at++]);
+        }
     }
 }
 
