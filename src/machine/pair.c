@@ -157,16 +157,22 @@ static void add_cost(struct pair *pair, struct slice name, bool alike)
     }
 }
 
+/* Both are values, or both are errors. */
+static bool same_answer(const struct pair *pair, const struct pair_value answers[SIDES])
+{
+    const struct slice was = answers[REAL].bytes;
+    const struct slice with = answers[OTHER].bytes;
+    if (!pair->shadow)
+        return slice_equal(was, with);
+    return answers[REAL].failed ? pair_same_error(pair, was, with) : pair_same_value(pair, was, with);
+}
+
 static void judge_answer(struct pair *pair, const struct entry *entry)
 {
     const struct pair_value answers[SIDES] = {answer_of(&pair->sides[REAL]), answer_of(&pair->sides[OTHER])};
     const bool alike = answers[REAL].failed == answers[OTHER].failed;
-    const struct slice was = answers[REAL].bytes;
-    const struct slice with = answers[OTHER].bytes;
-    const bool same = !pair->shadow ? slice_equal(was, with)
-                                    : (answers[REAL].failed ? pair_same_error : pair_same_value)(pair, was, with);
     pair->counts.commands++;
-    if (!alike || !same)
+    if (!alike || !same_answer(pair, answers))
         (void)pair_find(pair, "answer", answers, 0);
     if (pair->shadow)
         add_cost(pair, name_of(entry), alike);

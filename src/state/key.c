@@ -158,11 +158,11 @@ void key_after_prefix(struct buffer *key)
     key->data[key->size - 1]++;
 }
 
+/* The new byte is above the type of any next element, and below the FF of a text that goes on. */
 void key_after_elements(struct buffer *key)
 {
     if (PLANTED_BUG(prefix_takes_in_longer_texts))
         key_after_prefix(key);
     else
-        buffer_append_byte(
-            key, KEY_TEXT + 1); /* above the type of any next element, below the FF of a text that goes on */
+        buffer_append_byte(key, KEY_TEXT + 1);
 }

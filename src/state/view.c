@@ -74,9 +74,9 @@ static void load_ahead(const struct path *path)
 {
     const struct node *leaf = path->nodes[path->depth - 1];
     const size_t from = path->at[path->depth - 1];
-    const size_t to = from + ROWS_AHEAD < leaf->count ? from + ROWS_AHEAD : leaf->count;
     if (from % ROWS_AHEAD != 0)
         return;
+    const size_t to = from + ROWS_AHEAD < leaf->count ? from + ROWS_AHEAD : leaf->count;
     for (size_t at = from; at < to; at++)
         touch(leaf->rows[at]);
     for (size_t at = from; at < to; at++)
