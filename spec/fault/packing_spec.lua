@@ -85,11 +85,14 @@ local function open_mend(disk)
   return mend[0]
 end
 
--- The offset of an entry's record in the first segment.
-local function offset_of(disk, index)
-  local key = ffi.string(ffi.new('uint64_t[3]', index, MODEL.history[index].term, MODEL.history[index].chain), 24)
-  return files.read(disk, FIRST):find(key .. ('\0'):rep(8) .. '\4', 1, true) - 9
+-- Bytes that only an entry's record has.
+local function key_of(model, index)
+  local at = model.history[index]
+  return ffi.string(ffi.new('uint64_t[4]', index, at.term, at.chain, 0), 32) .. '\4'
 end
+
+-- The offset of an entry's record in the first segment.
+local function offset_of(disk, index) return files.read(disk, FIRST):find(key_of(MODEL, index), 1, true) - 9 end
 
 describe('packing', function()
   it('makes sealed segments small, counts them so, and gives the large files to the log', function()
@@ -334,6 +337,27 @@ describe('a packed segment', function()
     local state = C.mend_state(mend)
     assert.same({ 10, 7, ('file %s, offset %d'):format(FIRST, at) }, { tonumber(state.wanted), tonumber(state.whole), ffi.string(state.place) })
     C.mend_free(mend)
+  end)
+
+  it('gets no cut entry back from its padded file, at whichever step of reusing that the power fails', function()
+    for operation = 1, 10 do
+      local disk, model = new_disk(), disk_log.model()
+      local storage = assert(disk_log.open(disk))
+      assert(C.storage_write(storage, ffi.new('struct storage_write', { vote = true, term = 2 })) == C.STATUS_OK)
+      assert(write_singles(storage, model, 15)) -- a segment takes 14 frames, so the cut is in the second one
+      assert(disk_log.write(storage, model, { cut = 7, count = 1, term = 2 }) and write_singles(storage, model, 11))
+      pack_all(storage)
+      assert.is_true(has(disk, 'log-free-00000001') and not has(disk, 'log-00000003'))
+      C.sim_disk_crash_at(disk, C.sim_disk_operations(disk) + operation)
+      C.storage_close(storage) -- its mark begins the third segment
+      C.sim_disk_restart(disk, operation)
+      files.flip(disk, files.find(disk, key_of(model, 11)))
+      local mend = open_mend(disk)
+      assert(C.mend_shorten(mend) == C.STATUS_OK and C.mend_write(mend) == C.STATUS_OK)
+      C.mend_free(mend)
+      model.last = 10
+      C.storage_close(reopens(disk, model, 'operation ' .. operation))
+    end
   end)
 
   it('shows that a frame is missing, though write numbers have gaps', function()

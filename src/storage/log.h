@@ -1,7 +1,7 @@
 /* storage/log.h - the log on disk: segments of frames of records. Private to storage/.
  *
  * The segments are files "log-XXXXXXXX", numbered without a gap. "log-spare" will be the next segment.
- * "log-free-XXXXXXXX" was the segment of that number; its entries are no longer needed, and it becomes log-spare when
+ * "log-free-XXXXXXXX" was the segment of that number, until compaction or packing freed it. It becomes log-spare when
  * one is needed.
  *
  * Segment, block 0:

@@ -317,7 +317,8 @@ enum status mend_open(struct disk *disk, const struct storage_options *options, 
     }
     if (lowest_end(&mend->salvage) < had)
         mend->salvage.end_known = false;
-    /* A reused file that has yet to get its header looks like a log, but the snapshot is past its frames. */
+    /* A reused file that has yet to get its header looks like a log, if its old next frame is lost. The snapshot is past
+     * the frames of one that compaction has freed. For one that packing has freed, only `had` tells. */
     if (mend->salvage.guessed && mend->salvage.end.index < snapshot->index && !PLANTED_BUG(old_frames_end_the_log))
         mend->salvage.end_known = false;
     if (status == STATUS_OK)

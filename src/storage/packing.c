@@ -202,7 +202,8 @@ static enum status take_frame(struct storage *storage, const char *name, struct 
     return STATUS_OK;
 }
 
-/* Passes the frames that lie whole in the next `size` bytes. If the first one does not, *needed gets its space. */
+/* Passes the frames that lie whole in the next `size` bytes. If the first one does not, *needed gets its space. `needed`
+ * may be NULL if only the header is read. */
 static enum status take_blocks(struct storage *storage, const char *name, struct pass *pass, size_t size,
                                size_t *needed)
 {

@@ -271,6 +271,25 @@ static void judge_newest(const struct survey *survey, const struct segment *segm
     salvage->before_torn = survey->before;
 }
 
+/* Notes that the records of the loaded file from `offset` on are left over. */
+static void leave_over(struct salvage *salvage, uint64_t offset)
+{
+    for (size_t i = salvage->runs_count; i-- > 0 && salvage->runs[i].segment == salvage->loaded;)
+        if (salvage->runs[i].from >= offset)
+            salvage->runs[i].stood = 0;
+}
+
+/* Sees a file that has neither a header nor a frame of its own. If it begins with an old frame, it was reused and never
+ * written. Its records may be those of a packed segment, and a later segment may have cut them. */
+static void see_unbegun(struct salvage *salvage, bool end_known)
+{
+    struct frame first;
+    salvage->end_known = end_known;
+    if (frame_after(salvage, DISK_BLOCK_BYTES, 0, &first) && first.number <= salvage->write_number &&
+        !PLANTED_BUG(padded_file_brings_cut_entries_back))
+        leave_over(salvage, 0);
+}
+
 /* Finds out where the log ended, if the loaded file is its last one. */
 static void see_file(struct survey *survey, bool adjacent)
 {
@@ -294,16 +313,16 @@ static void see_file(struct survey *survey, bool adjacent)
         salvage->end = segment.base;
         salvage->write_number = survey->end_number = segment.before;
     } else if (!announced && !guess_salt(salvage, &salt)) {
-        salvage->end_known =
-            ended_before && is_blank(salvage) && !has_other_frames(salvage, salvage->write_number, NULL);
+        see_unbegun(salvage,
+                    ended_before && is_blank(salvage) && !has_other_frames(salvage, salvage->write_number, NULL));
         return;
     }
     segment.salt = salt;
     const uint64_t before = salvage->write_number;
     const uint64_t behind = see_frames(survey, salt);
     if (behind == 0 && !header) {
-        salvage->end_known =
-            ended_before && is_blank(salvage) && !has_damaged_header(salvage, DISK_BLOCK_BYTES, &segment);
+        see_unbegun(salvage,
+                    ended_before && is_blank(salvage) && !has_damaged_header(salvage, DISK_BLOCK_BYTES, &segment));
         return;
     }
     /* Zeros before the end of a short file prove nothing: frames may have been lost with the rest. Without a header, the
@@ -319,9 +338,7 @@ static void see_file(struct survey *survey, bool adjacent)
         salvage->end_known = false;
     if (salvage->end_known && survey->flawed != 0 && behind < salvage->size)
         judge_newest(survey, &segment, behind);
-    for (size_t i = salvage->runs_count; i-- > 0 && salvage->runs[i].segment == salvage->loaded;)
-        if (salvage->runs[i].from >= next_frame)
-            salvage->runs[i].stood = 0;
+    leave_over(salvage, next_frame);
 }
 
 enum status salvage_open(struct disk *disk, struct salvage *salvage)

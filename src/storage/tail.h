@@ -1,5 +1,5 @@
 /* storage/tail.h - the end of the log: the segment that is written to, and the spare for the next one. The spare is a
- * new file filled with zeros, or a file that compaction freed.
+ * new file filled with zeros, or a file that compaction or packing freed.
  *
  * Private to storage/. storage/log.h describes how segments are made, and what a crash can leave.
  */
