@@ -4,10 +4,10 @@ local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local snapshot = require 'spec.support.snapshot'
 local snapshots = require 'spec.support.snapshots'
-local R = require 'spec.support.restored'
+local R, log_files = require 'spec.support.restored', require 'spec.support.log_files'
 local some = require('spec.support.seeds').some
 local ffi = core.ffi
-local C = core.load('base/trace.h', 'replica/log/startup.h', 'sim/disk/sim_disk.h')
+local C = core.load('base/trace.h', 'replica/log/committed.h', 'replica/log/startup.h', 'sim/disk/sim_disk.h')
 
 C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
 
@@ -221,6 +221,19 @@ describe('recover', function()
     local _, why, status = R.alone(disk)
     assert.equal('EXISTS', status)
     assert.truthy(why:find('files of an earlier recover are still here', 1, true), why)
+    disk.free(disk)
+  end)
+
+  it('goes on from a snapshot alone, also after it has looked at the directory once', function()
+    local disk = C.sim_disk_new(3)
+    local m = prepared(true)(disk)
+    C.committed_save(disk, ffi.new('struct committed_entry', m.index + 5, 3))
+    for _, name in ipairs { 'vote', 'log-00000001' } do log_files.remove(disk, name) end
+    local options = ffi.new('struct machine_options', { lua_bytes_max = 64 * 1024 * 1024 })
+    assert.equal(OK, tonumber(C.restore_foresee(disk, nil, options, 9, false, ffi.new 'struct snapshot_progress',
+      ffi.new 'struct restore_report', core.buffer())))
+    assert.equal(m.index, assert(R.alone(disk)).from)
+    assert.equal(m:digest(), start(disk, 'a snapshot alone'):digest())
     disk.free(disk)
   end)
 

@@ -174,6 +174,21 @@ static void say_disk(const struct storage *storage, enum status status, struct b
         buffer_append(why, mend, sizeof mend - 1);
 }
 
+/* True if the log was made in place of one that is gone: it is empty, or the vote was made with it. Recover resets
+ * such a log to the snapshot, and opens it again. */
+static bool is_made_anew(const struct storage *storage, const struct log_end *end)
+{
+    if (end->segment > 1 || storage->index.places_count > 0)
+        return false;
+    if (storage->index.last.index == 0)
+        return true;
+    struct storage_vote_report vote;
+    struct buffer why = {0};
+    const bool never_voted = storage_check_vote(storage->disk, &vote, &why) == STATUS_OK && vote.term == 0;
+    buffer_close(&why);
+    return never_voted && !PLANTED_BUG(recover_refuses_the_log_that_it_made);
+}
+
 /* Nothing may be written to a log that ends before a committed entry. A frame there that looks torn may hold the last
  * copies of its records, and a mark would take the place of a frame that the disk may give back. */
 static enum status check_end(const struct storage *storage, const struct log_end *end, raft_index committed,
@@ -181,9 +196,8 @@ static enum status check_end(const struct storage *storage, const struct log_end
 {
     char name[DISK_NAME_MAX];
     char text[400];
-    const bool blank = end->segment <= 1 && storage->index.last.index == 0;
     if (storage->index.last.index >= committed || PLANTED_BUG(committed_frame_is_erased) ||
-        (end->dirty == 0 && (blank || PLANTED_BUG(short_log_is_marked))))
+        (end->dirty == 0 && (is_made_anew(storage, end) || PLANTED_BUG(short_log_is_marked))))
         return STATUS_OK;
     segment_name(name, end->segment);
     snprintf(text, sizeof text,
