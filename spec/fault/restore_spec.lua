@@ -224,6 +224,18 @@ describe('recover', function()
     disk.free(disk)
   end)
 
+  it('skips what an operator has skipped, in a sound log and in a damaged one', function()
+    for _, damaged in ipairs { false, true } do
+      local disk = C.sim_disk_new(3)
+      local m = R.serve(disk, { counter = counter },
+        { { 'counter.add', 'a', 1 }, { 'counter.add', 'a', 20, skipped = true }, { 'counter.add', 'a', 300 } })
+      if damaged then log_files.flip(disk, 'log-00000001', 30) end
+      assert(R.alone(disk))
+      assert.equal(m:digest(), start(disk, 'skipped'):digest())
+      disk.free(disk)
+    end
+  end)
+
   it('goes on from a snapshot alone, also after it has looked at the directory once', function()
     local disk = C.sim_disk_new(3)
     local m = prepared(true)(disk)

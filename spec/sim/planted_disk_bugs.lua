@@ -41,6 +41,7 @@ return {
     'a transfer of a snapshot goes on behind chunks that never got to the disk', 'spec/fault/system_calls_spec.lua' },
   { 'recover_moves_files_before_its_plan', 'a recover moves files before its plan is durable', 'spec/fault/restore_spec.lua' },
   { 'recover_refuses_the_log_that_it_made', 'a recover from a snapshot alone fails at its second look', 'spec/fault/restore_spec.lua' },
+  { 'recover_overlooks_a_skip', 'a recover applies an entry that an operator has skipped', 'spec/fault/restore_spec.lua' },
   { 'full_disk_cannot_be_locked',
     'a data directory on a full disk cannot be locked, so its node does not start', 'spec/fault/system_calls_spec.lua' },
   { 'torn_write_counts_as_next_one', 'what is left of a torn write is taken for the next one', 'spec/fault/crash_at_every_step_spec.lua' },

@@ -56,7 +56,7 @@ function R.files(disk)
 end
 
 -- Makes `disk` the directory of node 1 of a cluster of three that has served: formed, `modules` mounted, then `commands`, each
--- { 'mount.name', args... }, in its log. -> a machine that applied the same
+-- { 'mount.name', args... }, in its log. An entry SKIP follows one with `skipped`. -> a machine that applied the same
 function R.serve(disk, modules, commands)
   local identity, why = ffi.new('struct identity[1]'), core.buffer()
   assert(tonumber(C.formation_identity(1, '1=h:1,2=h:2,3=h:3', 5, 11, identity, why)) == OK)
@@ -80,7 +80,11 @@ function R.serve(disk, modules, commands)
   end
   add(2, core.buffer_text(set))
   for _, bundle in ipairs(machine.bundles(modules)) do add(3, bundle) end
-  for _, c in ipairs(commands) do add(4, machine.pack(c[1]) .. machine.pack { n = #c - 1, unpack(c, 2) }) end
+  for _, c in ipairs(commands) do
+    assert(not c.skipped or m.C.machine_skip(m.m, m.index + 1))
+    add(4, machine.pack(c[1]) .. machine.pack { n = #c - 1, unpack(c, 2) })
+    if c.skipped then add(C.ENTRY_SKIP, machine.pack { n = 1, m.index }) end
+  end
   local options, storage = ffi.new('struct storage_options[1]'), ffi.new('struct storage *[1]')
   options[0].seed, options[0].segment_bytes = 3, 65536
   assert(tonumber(C.storage_open(disk, options, storage, why)) == OK, core.buffer_text(why))

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/planted_bug.h"
+#include "replica/log/notes.h"
 #include "replica/mend/open.h"
 #include "replica/restore/restore.h"
 #include "replica/restore/restore_private.h"
@@ -28,43 +29,79 @@ static enum status say_parked(const struct machine *machine, struct buffer *why)
     return STATUS_INVALID;
 }
 
-/* Applies the log behind the snapshot, to its end: also entries that were not known to be committed. */
-static enum status replay(struct storage *storage, struct machine *machine, raft_index after,
-                          struct restore_report *report, struct buffer *why)
+/* The entries behind the snapshot, of a sound log or a damaged one. */
+struct replaying {
+    struct storage *storage; /* NULL: the log is damaged */
+    const struct replica_recovered *recovered;
+    struct buffer *why;
+};
+
+static enum status note_skips(void *context, struct slice records)
 {
-    const raft_index last = storage_last_index(storage);
+    const struct replaying *replaying = context;
+    struct entry entry;
+    raft_index index = 0;
+    uint64_t part = 0;
+    for (size_t at = 0; entry_peek(slice_make(records.data + at, records.size - at), &entry) == STATUS_OK;
+         at += entry.size)
+        if (entry.kind == ENTRY_SKIP && skip_read(entry.payload, &index, &part) &&
+            !PLANTED_BUG(recover_overlooks_a_skip))
+            (void)machine_skip_part(replaying->recovered->machine, index,
+                                    part); /* too late: it parks at the SKIP */
+    return STATUS_OK;
+}
+
+static enum status apply_records(void *context, struct slice records)
+{
+    const struct replaying *replaying = context;
+    struct machine *machine = replaying->recovered->machine;
     struct machine_results results = {0};
+    struct machine_status status;
+    (void)machine_apply(machine, records, false, &results);
+    buffer_close(&results.events);
+    machine_get_status(machine, &status);
+    return status.parked_at != 0 ? say_parked(machine, replaying->why) : STATUS_OK;
+}
+
+/* Calls `each` with the records, in order, while it returns OK. */
+static enum status read_entries(struct replaying *replaying,
+                                enum status (*each)(void *context, struct slice records))
+{
+    struct storage *storage = replaying->storage;
+    if (storage == NULL)
+        return mend_read(replaying->recovered->mend, each, replaying);
+    const raft_index last = storage_last_index(storage);
     struct buffer records = {0};
     enum status status = STATUS_OK;
-    for (raft_index next = after + 1; status == STATUS_OK && next <= last;) {
-        raft_index got = 0;
+    for (raft_index got = replaying->recovered->file.index; status == STATUS_OK && got < last;) {
         buffer_clear(&records);
-        status = storage_read(storage, next, last, READ_BYTES, &records, &got);
+        status = storage_read(storage, got + 1, last, READ_BYTES, &records, &got);
         if (status != STATUS_OK)
-            restore_say(why, storage_why(storage));
-        else if (machine_apply(machine, buffer_slice(&records), false, &results) < got)
-            status = say_parked(machine, why);
-        next = got + 1;
+            restore_say(replaying->why, storage_why(storage));
+        else
+            status = each(replaying, buffer_slice(&records));
     }
-    report->from = last > after ? last : after;
-    report->replayed = last > after ? last - after : 0;
     buffer_close(&records);
     return status;
 }
 
-struct replaying {
-    struct machine *machine;
-    struct buffer *why;
-};
-
-static enum status replay_records(void *context, struct slice records)
+/* Applies the log to its end: also entries that were not known to be committed. The machine must hear of a SKIP before it
+ * gets the entry that the SKIP names, so the log is read twice. */
+static enum status apply_log(struct storage *storage, const struct replica_recovered *recovered, struct buffer *why)
 {
-    const struct replaying *replaying = context;
-    struct machine_results results = {0};
-    struct machine_status status;
-    (void)machine_apply(replaying->machine, records, false, &results);
-    machine_get_status(replaying->machine, &status);
-    return status.parked_at != 0 ? say_parked(replaying->machine, replaying->why) : STATUS_OK;
+    struct replaying replaying = {.storage = storage, .recovered = recovered, .why = why};
+    const enum status status = read_entries(&replaying, note_skips);
+    return status == STATUS_OK ? read_entries(&replaying, apply_records) : status;
+}
+
+static enum status replay(struct storage *storage, const struct replica_recovered *recovered,
+                          struct restore_report *report, struct buffer *why)
+{
+    const raft_index after = recovered->file.index;
+    const raft_index last = storage_last_index(storage);
+    report->from = last > after ? last : after;
+    report->replayed = report->from - after;
+    return apply_log(storage, recovered, why);
 }
 
 static enum status offer_choices(const struct replica_recovered *recovered, raft_index kept, struct buffer *why)
@@ -85,7 +122,6 @@ static enum status offer_choices(const struct replica_recovered *recovered, raft
 static enum status replay_damaged(struct disk *disk, const struct replica_recovered *recovered, bool drop,
                                   struct restore_report *report, struct buffer *why)
 {
-    struct replaying replaying = {.machine = recovered->machine, .why = why};
     const struct mend_state found = mend_state(recovered->mend);
     enum status status = mend_shorten(recovered->mend);
     const raft_index kept = mend_state(recovered->mend).last;
@@ -104,7 +140,7 @@ static enum status replay_damaged(struct disk *disk, const struct replica_recove
         return STATUS_NOT_FOUND;
     }
     if (status == STATUS_OK)
-        status = mend_read(recovered->mend, replay_records, &replaying);
+        status = apply_log(NULL, recovered, why);
     if (status != STATUS_OK && why->size == 0)
         restore_say(why, status == STATUS_CORRUPT ? "the log changes while it is read: repair the disk"
                                                   : disk->error(disk));
@@ -137,7 +173,7 @@ static enum status rebuild(struct disk *disk, const struct identity *identity,
         restore_say(why, "there is nothing to recover: this node's cluster never formed");
         status = STATUS_NOT_FOUND;
     } else {
-        status = replay(storage, recovered.machine, recovered.file.index, report, why);
+        status = replay(storage, &recovered, report, why);
     }
     if (storage != NULL)
         storage_close(storage);
