@@ -127,6 +127,8 @@ local function try(all, to, options, cli)
       call.print_error(options, err, cli)
       if is_unknown and not options.json then
         cli.say('tidelock: ', instead and instead:find '^did you mean' and instead
+          or options.machine and 'name a command or query of your service after the options, like: MOUNT.NAME key-{n} {value}'
+          or options['local'] and 'these nodes have the service kv: name one of its commands, or another service with --machine FILE'
           or 'name a command that this cluster has (tidelock call lists them), or measure nodes with kv: tidelock bench --local')
       end
       return call.exit_code(err)

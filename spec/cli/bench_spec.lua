@@ -107,6 +107,15 @@ describe('bench', function()
     assert(tonumber(said:match '\n%d+ requests a second: (%d+) in ') <= 50, said)
   end)
 
+  it('counts all the time of a rate, also that after the last answer', function()
+    assert.matches('\n[01] requests a second: [01] in 1.0 s', p:says('bench --rate 1 --seconds 1 --warmup 0', 0))
+  end)
+
+  it('asks for a request of the service that its own nodes have', function()
+    local _, said = p:run 'bench --local --nodes 1 --machine examples/bank.lua'
+    assert.matches('name a command or query of your service', said)
+  end)
+
   it('counts what a service refuses, and names different numbers in a request', function()
     local found = result_of(p, (select(2, p:run 'bench --fill bank.open {n}x 1000000 + bank.transfer {n}x {n}x 1 --keys 2 --seconds 1 --json')))
     assert(found.answered > 0 and found.failed == 0, found.codes) -- from one to the other, so both stay rich

@@ -404,7 +404,8 @@ void load_finish(struct load *load)
 const struct load_counts *load_get_counts(struct load *load)
 {
     const uint64_t now = now_ns();
-    const uint64_t until_ns = now < load->until_ns ? now : load->until_ns;
+    /* A run at a rate is over with its last answer. Its requests were those of all its time. */
+    const uint64_t until_ns = now < load->until_ns && !load->is_over ? now : load->until_ns;
     load->counts.seconds = until_ns > load->from_ns ? (double)(until_ns - load->from_ns) / 1e9 : 0;
     return &load->counts;
 }
