@@ -94,7 +94,7 @@ static void write_log(const struct replica *replica, struct buffer *out)
                     (double)replica->lending.scrubbed);
     if (!keeping->measured)
         return;
-    metrics_gauge(out, "tidelock_log_bytes", "Bytes of the log's files, when last measured.",
+    metrics_gauge(out, "tidelock_log_bytes", "Bytes of the log's files that hold entries, when last measured.",
                   (double)keeping->seen.held);
     metrics_gauge(out, "tidelock_log_room_bytes", "Bytes that the disk has left for the log, when last measured.",
                   (double)keeping->seen.room);
