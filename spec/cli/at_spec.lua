@@ -92,6 +92,12 @@ describe('tidelock at', function()
     p:says('at', 2, 'name a moment')
   end)
 
+  it('gives the first entry the time at which the cluster began', function()
+    local said = at('first', 'where; entry')
+    has(said, 'after entry 1, at 2')
+    assert.falsy(said:find '1970%-', said)
+  end)
+
   it('goes forward and back, and says what each entry did', function()
     local said = at(anna, 'forward; back; shop.total bob; go ' .. greedy .. '; forward; back 99999; go first; forward 2')
     has(said, ('entry %d: shop.order ["bob","mint",1]\n  answer  5\n  row     shop.orders bob: (no row) -> {"item":"mint",'):format(bob),

@@ -65,6 +65,12 @@ function replay:find(text)
   return index
 end
 
+-- Returns the cluster time of the state in ms. The entries that form a cluster have none: they get that of the first entry with one.
+function replay:time()
+  local now = self.m:status().now
+  return now > 0 and now or self.reach.first_ms
+end
+
 -- Holds the digest against the cluster's. -> the index at which they are equal; false: no node can say. If they differ, the line fails.
 function replay:verify()
   local verified, why = self:try('verify', self.m)

@@ -38,7 +38,8 @@ function travel.describe(entry, whole)
   if #writes > most then
     lines[#lines + 1] = ('  and %d more rows: `entry%s` lists them\n'):format(#writes - most, whole and ' --json' or '')
   end
-  if whole then lines[#lines + 1] = ('  time    %s\n  budget  %.0f spent\n'):format(show.time(entry.stamp), entry.spent) end
+  local time = entry.stamp > 0 and show.time(entry.stamp) or 'none: this entry forms the cluster'
+  if whole then lines[#lines + 1] = ('  time    %s\n  budget  %.0f spent\n'):format(time, entry.spent) end
   return table.concat(lines), { index = entry.index, term = entry.term, stamp = entry.stamp, kind = entry.kind, ok = entry.ok,
     what = log.describe(entry.kind, entry.payload), answer = show.packed(entry.answer), spent = entry.spent, writes = writes }
 end
@@ -83,7 +84,7 @@ local function where(console)
   local said = verified == replay.index and ', as ' .. there
     or verified and ('; after entry %.0f it was the same as %s'):format(verified, there) or ''
   console:print(('after entry %.0f, at %s\ndigest %s%s\nthe past reaches from entry %.0f to %.0f\n'):format(replay.index,
-    show.time(status.now), status.digest, said, replay.reach.first, replay.reach.last), { index = replay.index, stamp = status.now,
+    show.time(replay:time()), status.digest, said, replay.reach.first, replay.reach.last), { index = replay.index, stamp = replay:time(),
     digest = status.digest, verified = verified or nil, first = replay.reach.first, last = replay.reach.last, warning = warning })
 end
 
