@@ -120,7 +120,10 @@ end
 -- Says what is wrong. If that is damage, it adds how far the log was read, and where the manual says what to do.
 local function tell_wrong(found, dir, cli)
   cli.say('tidelock: ', found.wrong)
-  if found.before then cli.say(('the last entry before the damaged write is %.0f'):format(found.before)) end
+  if found.before then cli.say(('the last entry before the damage is %.0f'):format(found.before)) end
+  if found.before and found.wrong:find('header does not agree', 1, true) then
+    cli.say('entries behind a damaged header may be whole: tidelock status and tidelock recover count them, and may get further')
+  end
   local fetched = found.wrong:find('^file log%-') and io.open(dir .. '/fetched', 'rb')
   if fetched then
     fetched:close()

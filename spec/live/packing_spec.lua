@@ -5,7 +5,7 @@ describe('a node that gets one small command at a time', function()
   local p
   after_each(function() p:close() end)
 
-  it('packs a full file of its log, reads its past there, and starts from it', function()
+  it('packs a full file of its log, reads its past there, starts from it, and says how far a damaged copy is whole', function()
     local released = assert(select(2, P.sh 'ls build/released/*/tidelock'):match '%S+', 'the released version is not built: make released')
     p = P.new(1)
     local words = '--machine examples/kv.lua --cluster ' .. p.line
@@ -20,6 +20,15 @@ describe('a node that gets one small command at a time', function()
     p:ready()
     p:says('why kv.rows colour', 0, 'teal')
     p:stop(1)
+    local copy = p:path 'copy'
+    P.sh(('cp -r %s %s'):format(p:path 'n1', copy))
+    local offset = p:says('log cat --json ' .. copy, 0):match '{"index":108,[^\n]-"offset":(%d+)'
+    P.sh(('printf ?? | dd of=%s/log-00000001 bs=1 seek=%d conv=notrunc 2> /dev/null'):format(copy, offset + 20))
+    p:says('recover --force-new-cluster --data ' .. copy, 1, 'whole up to entry 107.')
+    p:says('log verify ' .. copy, 1, 'the last entry before the damage is 107\n')
+    assert.falsy(p:says('log cat ' .. copy, 1, '\n   107  term '):find '\n   108  term ')
+    P.sh(('printf ?? | dd of=%s/log-00000001 bs=1 seek=4100 conv=notrunc 2> /dev/null'):format(copy))
+    p:says('log verify ' .. copy, 1, 'entries behind a damaged header may be whole')
     p.binary = released
     p:start(1, 'n1', '--cluster ' .. p.line)
     p:wait('it ends', function() return P.sh('test -e ' .. p.pids[1].ended) == 0 end)

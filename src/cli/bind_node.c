@@ -492,8 +492,12 @@ static int node_walk_log(lua_State *L)
     struct buffer why = {0};
     struct walked walked = {0};
     struct walk walk = {.L = L};
-    const struct log_visitor visitor = {
-        .context = &walk, .file = walk_file, .segment = walk_segment, .frame = walk_frame, .record = walk_record};
+    const struct log_visitor visitor = {.context = &walk,
+                                        .file = walk_file,
+                                        .segment = walk_segment,
+                                        .frame = walk_frame,
+                                        .record = walk_record,
+                                        .up_to_damage = true};
     lua_settop(L, 3);
     enum status status = disk_posix_open(luaL_checkstring(L, 1), false, false, &walk.disk, &why);
     if (status == STATUS_OK) {

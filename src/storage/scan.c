@@ -182,6 +182,13 @@ static void end_at(struct scan *scan, uint64_t offset)
     end->torn = end->dirty > 0 && (header || !scan->segment.reused);
 }
 
+/* Passes the records of the frame at `offset` that end before `bad` to the visitor. A packed frame has thousands. */
+static void show_intact(struct scan *scan, uint64_t offset, struct frame frame, uint64_t bad)
+{
+    frame.bytes = (uint32_t)(bad - offset);
+    (void)scan_records(scan, offset, &frame, true, &bad);
+}
+
 static enum status scan_frames(struct scan *scan)
 {
     struct log_end *end = scan->end;
@@ -202,6 +209,8 @@ static enum status scan_frames(struct scan *scan)
                 continue;
             if (status == STATUS_OK)
                 end_at(scan, offset);
+            if (status == STATUS_CORRUPT && bad > offset && scan->visitor->up_to_damage)
+                show_intact(scan, offset, frame, bad);
             return status;
         }
         if (scan->visitor->frame != NULL &&
