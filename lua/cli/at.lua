@@ -30,14 +30,14 @@ function at.run(list, cli)
   if not known and moment ~= 'first' and moment ~= 'last' then cli.stop(2, wrong) end
   if options.data and options.to then cli.stop(2, '--data reads a directory, and --to asks nodes: give one of them') end
   local remote = not options.data and call.client(options, cli, options.timeout) or nil
-  local source, why, err = past.open { client = remote, data = options.data }
+  local source, why, err = past.open { client = remote, data = options.data, tell = call.noter(options, cli) }
   if not source then cli.stop(err and call.exit_code(err, true) or 1, why) end
   if remote then remote.notice = nil end
   local replay = require 'cli.console.replay'.new(source, remote)
   replay.console = console.new(replay, options)
   replay:go(replay:find(moment))
   return replay.console:run(('The state after entry %.0f, at %s. Nothing here changes the cluster.'):format(replay.index,
-    past.time_text(replay.m:status().now)))
+    past.time_text(replay:time())))
 end
 
 return at

@@ -113,6 +113,11 @@ function call.client(options, cli, timeout, to)
   return c
 end
 
+-- Returns a function that shows a sentence as a note; nil with --json.
+function call.noter(options, cli)
+  return not options.json and function(text) cli.say('note: ', text) end or nil
+end
+
 -- batch: the packed batch, if the request was one
 function call.print_error(options, err, cli, batch)
   if options.json then

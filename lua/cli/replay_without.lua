@@ -8,7 +8,7 @@ local without = {}
 local ASK_MS = 10000
 
 local function open(options, dir, cli)
-  local source, why, err = past.open(dir and { data = dir } or { client = call.client(options, cli, ASK_MS) })
+  local source, why, err = past.open(dir and { data = dir } or { client = call.client(options, cli, ASK_MS), tell = call.noter(options, cli) })
   if not source then cli.stop(err and call.exit_code(err, true) or 1, why) end
   -- Returns the results of a method of the source, or ends the command with its error.
   local function must(value, ...)

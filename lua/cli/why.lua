@@ -101,7 +101,7 @@ function why.run(options, words, cli)
   if wrong then cli.stop(2, '--before ', wrong) end
   local timeout = cli.number(options, 'timeout', 1, 600000) or 5000
   local client = not options.data and call.client(options, cli, timeout) or nil
-  local source, closed, err = past.open { client = client, data = options.data }
+  local source, closed, err = past.open { client = client, data = options.data, tell = call.noter(options, cli) }
   if not source then fail(options, cli, closed, err) end
   if client then client.notice = nil end -- a long search is no sign of trouble
   local reach, unknown = source:reach()

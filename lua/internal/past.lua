@@ -30,10 +30,11 @@ function methods:refresh()
   return true
 end
 
--- from: { client = a client of tidelock/client.lua, which stays the caller's } or { data = DIR }
+-- from: { client = a client of tidelock/client.lua, which stays the caller's, tell } or { data = DIR }. tell(sentence), if given, hears when
+-- the source goes on with another node.
 function past.open(from)
   local files, why
-  if from.data then files, why = native.directory(from.data) else files = node_files.new(from.client) end
+  if from.data then files, why = native.directory(from.data) else files = node_files.new(from.client, from.tell) end
   if not files then return nil, why end
   local self = setmetatable({ files = files }, methods)
   local ok, wrong = self:refresh()
@@ -46,6 +47,9 @@ function methods:close() self.files:close() end
 
 -- Returns the cluster's error behind the last failure; nil: it was not the cluster's.
 function methods:error() return self.files.error end
+
+-- True if the source has gone on with another node since the last refresh. That node may have other snapshots.
+function methods:has_moved() return self.node ~= nil and self.files:has_moved() end
 
 local function snapshot_head(self, index)
   local front, why = self.files:snapshot_front(index)

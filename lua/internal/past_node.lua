@@ -5,6 +5,7 @@ local past_node, methods = {}, {}
 methods.__index = methods
 
 local PIECE_BYTES, READY_MS = 1024 * 1024, 1000
+local ELSEWHERE = '; another node may have it$' -- a node ends with this if a file with entries is damaged or missing
 
 -- True if the client's node has all that was acknowledged. One whose disk is full is ready, too: the leader answers for it.
 local function is_current(client)
@@ -17,15 +18,16 @@ local function is_current(client)
   return list and select(2, wire.unpack(list)).last >= acknowledged
 end
 
--- Reads from the first of the client's nodes that is up to date; if none is, from the first that answers.
-function past_node.new(client)
+-- Reads from the first of the client's nodes that is up to date; if none is, from the first that answers. tell(sentence), if given, hears
+-- when it goes on with another node.
+function past_node.new(client, tell)
   local nodes = #client.list
   for _ = 1, nodes > 1 and nodes or 0 do
     if is_current(client) then break end
     client:close()
     client.at = client.at % nodes + 1
   end
-  return setmetatable({ client = client, inbox = native.inbox() }, methods)
+  return setmetatable({ client = client, inbox = native.inbox(), tell = tell, at = client.at }, methods)
 end
 
 function methods:close() self.ahead = nil end
@@ -55,12 +57,50 @@ local function answer_ahead(self, request)
   client.input = inbox:text()
 end
 
+-- Asks the client's other nodes for records, first those that are up to date. Committed entries are the same on all. The client stays with
+-- the node that has them. -> the packed records, the last index; nil: none has them
+local function ask_others(client, packed)
+  local first, nodes = client.at, #client.list
+  for _, any in ipairs { false, true } do
+    for step = 1, nodes - 1 do
+      client:close()
+      client.at = (first + step - 1) % nodes + 1
+      if any or is_current(client) then
+        local how, err, value, index = client:attempt('tidelock.past_log', packed, { timeout_ms = math.ceil(client.timeout) },
+          client.now() + client.timeout, { again = true, patience = READY_MS, leave_at = math.huge })
+        if how == 'answered' and not err and select(2, wire.unpack(value)) ~= '' then return value, index end
+      end
+    end
+  end
+  client:close()
+  client.at = first
+end
+
+-- Tells that the client has left a node, if it has. `lack`: the error of the node at `lacking`
+local function tell_move(self, lack, lacking)
+  local list, at = self.client.list, self.client.at
+  if self.tell and (lack or at ~= self.at) then
+    self.tell(('%s: %s; going on with %s'):format(list[lack and lacking or self.at].name,
+      lack and lack.message:gsub(ELSEWHERE, '') or 'it does not serve now', list[at].name))
+  end
+  self.at = at
+end
+
 -- -> the answer, its index; or nil, why
 local function ask(self, name, args)
-  local packed = wire.pack(args)
-  local value, err, index = self.client:raw(name, packed, {}, true)
-  self.error = err
-  if value then return select(2, wire.unpack(value)), index end
+  local client, packed = self.client, wire.pack(args)
+  local value, err, index = client:raw(name, packed, {}, true)
+  local lacks, asked = err and err.code == 'NOT_FOUND' and (err.message or ''):find(ELSEWHERE), client.at
+  if lacks then value, index = ask_others(client, packed) end
+  self.error = not value and err or nil
+  if value then
+    tell_move(self, err, asked)
+    return select(2, wire.unpack(value)), index
+  end
+  if lacks then
+    return nil, ('NOT_FOUND: %s%s (tidelock help rewind)'):format(err.message,
+      #client.list > 1 and ', but no other listed node gave it: start those that are down' or ': ask that one with --to')
+  end
   if err.code == 'UNKNOWN_COMMAND' then return nil, 'this node is of a version that does not tell its past: upgrade it, or use --data DIR' end
   return nil, err.code .. ': ' .. (err.message or '')
 end
@@ -83,6 +123,7 @@ function methods:list()
     local asked = client.at
     local list, why = ask(self, 'tidelock.past', {})
     if not list then return nil, why end
+    self.listed_at = client.at
     local same = how == 'answered' and client.at == asked
     if same and not err then return list end
     if same or try == 2 then
@@ -92,6 +133,9 @@ function methods:list()
     end
   end
 end
+
+-- True if the client has gone to another node since the last list.
+function methods:has_moved() return self.client.at ~= self.listed_at end
 
 -- Returns records from `from` on; '': there are none yet. `upto`: the caller will ask for all up to this index, and
 -- gives them to internal/native/past.lua alone.

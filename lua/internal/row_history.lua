@@ -13,6 +13,7 @@ local past, sys, wire = require 'internal.past', require 'tidelock.sys', require
 local row_history = {}
 
 local MANY = 1000 -- changes of the row in one piece of the log
+local NODES_MAX = 9 -- whose snapshots one search tries
 local COPIES_MAX = 3 -- at a time: a node serves four readers
 local LONG_ENTRIES, SMALL_BYTES = 20000, 32 * 1024 * 1024 -- a copy gets a stretch of at least so many, between snapshots of at most so many
 
@@ -182,21 +183,9 @@ local function ended(source, found, why)
   return found
 end
 
--- Calls tell(entry) for the last `limit` entries up to `upto` that changed the row; internal/native/changes.lua describes them.
--- row: { mount, map, keys }. connect(), if given, makes a new client of the cluster, for a copy of this process.
--- ahead(news), if given, hears what is known before the first entry is told, if that takes long. There are two kinds of news, in this order:
---   { rows, since }           the rows after `upto`, as changes.rows lists them; no entry after `since` has changed them
---   { entry, first, last }    `entry` made them so, and each later snapshot has them; only the entries `first` to `last` may have changed
---                             them and changed them back. No `entry`: the snapshots have them from `first` - 1 on
--- Returns what it has found, also if it fails, and then why:
---   count       entries that were told
---   first       all changes from this entry to `upto` were told
---   more        true: there are older changes, or entries that were not searched because of the limit
---   exists      the row is there after entry `upto`; maps: the names of all maps there; saw_map: the row's map has existed
---   verified    the newest index at which the replay's digest was held against the cluster's
---   reach       as source:reach() says, if the past has become shorter meanwhile
-function row_history.find(source, row, upto, limit, tell, connect, ahead)
-  local found, why = { count = 0, first = upto + 1, more = false }, nil
+-- Searches on before found.first, from the snapshots that the source knows. -> why it has failed; nil: it has not
+local function search_starts(source, found, row, upto, limit, tell, connect, ahead)
+  local why
   local starts = source.starts
   local run = { source = source, starts = starts, copies = {}, connect = connect, cores = connect and math.min(sys.cores(), COPIES_MAX) or 1 }
   for at, start in ipairs(starts) do
@@ -218,6 +207,30 @@ function row_history.find(source, row, upto, limit, tell, connect, ahead)
     end
   end
   for _, copy in pairs(run.copies) do end_copy(copy, false) end
+  return why
+end
+
+-- Calls tell(entry) for the last `limit` entries up to `upto` that changed the row; internal/native/changes.lua describes them.
+-- row: { mount, map, keys }. connect(), if given, makes a new client of the cluster, for a copy of this process.
+-- ahead(news), if given, hears what is known before the first entry is told, if that takes long. There are two kinds of news, in this order:
+--   { rows, since }           the rows after `upto`, as changes.rows lists them; no entry after `since` has changed them
+--   { entry, first, last }    `entry` made them so, and each later snapshot has them; only the entries `first` to `last` may have changed
+--                             them and changed them back. No `entry`: the snapshots have them from `first` - 1 on
+-- Returns what it has found, also if it fails, and then why:
+--   count       entries that were told
+--   first       all changes from this entry to `upto` were told
+--   more        true: there are older changes, or entries that were not searched because of the limit
+--   exists      the row is there after entry `upto`; maps: the names of all maps there; saw_map: the row's map has existed
+--   verified    the newest index at which the replay's digest was held against the cluster's
+--   reach       as source:reach() says, if the past has become shorter meanwhile
+function row_history.find(source, row, upto, limit, tell, connect, ahead)
+  local found, why = { count = 0, first = upto + 1, more = false }, nil
+  for _ = 1, NODES_MAX do
+    why = search_starts(source, found, row, upto, limit, tell, connect, ahead)
+    if not why or not source:has_moved() or not source:refresh() then break end
+    ahead = nil
+    if found.first - 1 <= source.starts[#source.starts].index then break end -- this node's past ends here
+  end
   return ended(source, found, why)
 end
 

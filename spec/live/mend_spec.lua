@@ -51,6 +51,33 @@ end
 local RELEASED = 'build/released/02f887f/tidelock'
 
 describe('real nodes with damaged logs', function()
+  it('mend what a reader of their past has found, and the reader goes on with another node', function()
+    form(P.BIN)
+    -- Sets a row, and has node 1 take a snapshot. -> the index of that entry
+    local function set(value)
+      local index = p:says('call --json kv.set key2 ' .. value, 0):match '"index":(%d+)'
+      p:says([[run -e "assert(require 'tidelock.client'.new():snapshot())"]], 0)
+      p:wait('node 1 has the snapshot', function()
+        return (tonumber(select(2, P.sh('ls ' .. p:path 'node1')):match '.*\nsnapshot%-(%x+)\n' or '0', 16)) >= tonumber(index)
+      end)
+      return index
+    end
+    local function read_damaged(round, command, status, text)
+      local index = set('round-' .. round)
+      p:stop(1)
+      p:start(1, 'node1', '--scrub-rate off') -- after a start, the entries of its snapshot are not in memory
+      p:ready()
+      spoil(1, 'round-' .. round)
+      P.sh(('rm -f %s/node[23]/past-snapshot-*'):format(p.dir)) -- so the others' snapshots differ from node 1's
+      p:says(command:format(index), status, text, ('note: 127.0.0.1:%d: '):format(p.ports[1]), '; going on with 127.0.0.1:')
+      has_mended(1, round)
+    end
+    read_damaged(1, 'at %s -e "kv.get key2"', 0, 'round-1')
+    read_damaged(2, 'log replay --without %s', 1, '1 row and 0 timers would differ')
+    set 'between'
+    read_damaged(3, 'why kv.rows key2', 0, '5 changes in entries 1 to ')
+  end)
+
   it('heal each other in directories of 0.1.0, and while they run; and say where an entry is lost on all', function()
     form(RELEASED)
     stop_all()

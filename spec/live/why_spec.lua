@@ -181,6 +181,21 @@ describe('the past of a node', function()
     p:says('why shop.stock a', 0, '1 change in entries ')
   end)
 
+  it('names a file of the log that is missing; the only voter checks that once, and goes on', function()
+    start()
+    p:says('call shop.put a 1', 0)
+    cut_log()
+    p:stop(1)
+    start()
+    assert(os.remove(p:path 'n/log-00000001'))
+    for _ = 1, 3 do
+      p:says('why shop.stock a', 1, 'file log-00000001 is missing, with entry 1; another node may have it: ask that one with --to')
+      p:wait('it warns', function() return p:read('n.log'):find 'this node is the only voter' end)
+    end
+    p:says('call shop.put a 2', 0)
+    assert.equal(1, select(2, p:read('n.log'):gsub('this node is the only voter', '')))
+  end)
+
   it('may lose its oldest files before or during a search, which then ends where the past begins', function()
     start '--snapshot-keep 0'
     for value = 1, 3 do

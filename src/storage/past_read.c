@@ -201,8 +201,11 @@ enum status past_read(struct past_reader *reader, struct disk *disk, struct past
         status =
             read_blocks(reader, disk, file, span->frames[0].offset, (size_t)(end - span->frames[0].offset), &got);
     }
-    if (status != STATUS_OK)
-        buffer_append_text(why, disk->error(disk));
+    if (status != STATUS_OK) {
+        snprintf(text, sizeof text, "file %s is missing, with entry %llu; another node may have it", span->file,
+                 (unsigned long long)span->first);
+        buffer_append_text(why, status == STATUS_NOT_FOUND ? text : disk->error(disk));
+    }
     if (file != NULL)
         disk->close(disk, file);
     if (status != STATUS_OK)

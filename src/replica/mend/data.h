@@ -39,6 +39,9 @@ struct lending {
     uint64_t scrub_next;  /* boot_ms of the next step; 0: not set yet */
     uint64_t scrub_began; /* boot_ms of this pass */
     uint64_t scrubbed;    /* passes */
+    raft_index suspect;   /* an entry that a reader of the past could not read; 0: none */
+    bool checks;          /* the job that is out reads such an entry, and is no step of a pass */
+    uint64_t check_next;  /* boot_ms before which no such job goes out */
     bool found;           /* damage was found, so the node starts again */
 };
 

@@ -13,6 +13,7 @@
 
 enum { STEP_BYTES = 64 * 1024 /* writes wait behind a step */, STEP_MS_LEAST = 10 };
 enum { PASS_PARTS = 10 /* passes take one part of the time at most, however long the log is */ };
+enum { CHECK_REST_MS = 1000, CHECK_REST_AFTER_DAMAGE_MS = 600 * 1000 /* the only voter goes on with the damage */ };
 
 void mend_start_again(struct replica *replica)
 {
@@ -64,9 +65,35 @@ static bool may_scrub(const struct replica *replica)
     return replica->lending.scrub_rate != 0 && !replica->lending.scrubs && !replica->stopping;
 }
 
+static bool may_check(const struct replica *replica)
+{
+    return replica->lending.suspect != 0 && !replica->lending.scrubs && !replica->stopping;
+}
+
 uint64_t mend_watch_wake_at(const struct replica *replica)
 {
-    return may_scrub(replica) ? replica->lending.scrub_next : UINT64_MAX;
+    const uint64_t step = may_scrub(replica) ? replica->lending.scrub_next : UINT64_MAX;
+    return may_check(replica) && replica->lending.check_next < step ? replica->lending.check_next : step;
+}
+
+static void read_back_from(struct replica *replica, raft_index last)
+{
+    struct log_job *job = mem_zalloc(1, sizeof *job);
+    job->type = LOG_JOB_LEND;
+    job->last = last;
+    job->bytes_max = STEP_BYTES;
+    replica->lending.scrubs = true;
+    log_submit(replica, job);
+}
+
+static void check_suspect(struct replica *replica)
+{
+    struct lending *lending = &replica->lending;
+    if (!may_check(replica) || replica->now.boot_ms < lending->check_next)
+        return;
+    lending->checks = true;
+    read_back_from(replica, lending->suspect);
+    lending->suspect = 0;
 }
 
 static void scrub(struct replica *replica)
@@ -80,18 +107,19 @@ static void scrub(struct replica *replica)
         lending->scrub_began = replica->now.boot_ms;
     if (lending->scrub_at == 0 || lending->scrub_at > replica->persisted_index)
         lending->scrub_at = replica->persisted_index;
-    struct log_job *job = mem_zalloc(1, sizeof *job);
-    job->type = LOG_JOB_LEND;
-    job->last = lending->scrub_at;
-    job->bytes_max = STEP_BYTES;
-    lending->scrubs = true;
-    log_submit(replica, job);
+    read_back_from(replica, lending->scrub_at);
 }
 
 void mend_scrubbed(struct replica *replica, const struct log_job *job)
 {
     struct lending *lending = &replica->lending;
     lending->scrubs = false;
+    if (lending->checks) {
+        lending->checks = false;
+        lending->check_next =
+            replica->now.boot_ms + (job->status == STATUS_OK ? CHECK_REST_MS : CHECK_REST_AFTER_DAMAGE_MS);
+        return;
+    }
     lending->scrub_next = replica->now.boot_ms + time_for(lending, job->range.bytes);
     const bool goes_on = job->status == STATUS_OK && job->range.first > 0; /* damage ends a pass */
     lending->scrub_at = goes_on && !PLANTED_BUG(scrub_reads_the_end_alone) ? job->range.first - 1 : 0;
@@ -114,5 +142,6 @@ void mend_watch_turn(struct replica *replica)
     }
     if (replica_leads(replica))
         replica->lending.led = replica->effects.term;
+    check_suspect(replica);
     scrub(replica);
 }

@@ -4,6 +4,10 @@
  * least SCRUB_PASS_BYTES, and the first one waits that long, because the start has read everything. After a pass the scrub
  * rests at least nine times as long as that took, so that a long log does not keep an idle node awake.
  *
+ * A reader of the past (replica/snapshot/past.c) proves no damage: its file may have been packed or reused under it. So it
+ * names the entry in lending.suspect, and the log thread reads that as a step of the scrub would, also if the scrub is
+ * off. At most one such read goes out in a second, of the entry that was named last.
+ *
  * A node that finds damage ends as if it was told to, and starts again within its process (env.again). The start mends
  * the log (replica/mend/fetch.h).
  *

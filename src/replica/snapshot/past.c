@@ -6,6 +6,7 @@
 #include "replica/snapshot/past.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/memory.h"
 #include "replica/log/log_writes.h"
@@ -179,6 +180,15 @@ static void ask_snapshot(struct replica *replica, struct pending *request, const
     snapshot_submit(replica, job);
 }
 
+/* Ends a request whose file could not be read. Nobody checks the files of the past; those of the log are checked. */
+static void fail_read(struct replica *replica, struct pending *request, const struct snapshot_job *job)
+{
+    const bool of_log = job->span != NULL && strncmp(job->span->file, "log-", 4) == 0;
+    if (of_log && (job->status == STATUS_CORRUPT || job->status == STATUS_NOT_FOUND))
+        replica->lending.suspect = job->span->first;
+    request_fail(replica, request, ERROR_NOT_FOUND, job->why);
+}
+
 void past_file_done(struct replica *replica, const struct snapshot_job *job)
 {
     struct pending *request = returned(replica, job->number);
@@ -189,7 +199,7 @@ void past_file_done(struct replica *replica, const struct snapshot_job *job)
     else if (job->span != NULL && request->read_id++ == 0) /* the log may have given the file back meanwhile */
         locate(replica, request, job->span->first, (size_t)job->size);
     else
-        request_fail(replica, request, ERROR_NOT_FOUND, job->why);
+        fail_read(replica, request, job);
 }
 
 static void ask_digest(struct replica *replica, struct pending *request, const uint64_t *numbers)
