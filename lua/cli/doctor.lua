@@ -52,15 +52,20 @@ end
 
 local checks = {}
 
-function checks.disk(_, m, say)
+function checks.disk(node, m, say)
   local count = m.tidelock_log_sync_duration_seconds_count or 0
   local mean = count > 0 and m.tidelock_log_sync_duration_seconds_sum / count * 1000 or 0
   if count >= 20 and mean > SYNC_MS then
     say(('its disk takes %.0f ms to make a write durable'):format(mean),
       'each write waits for that: give --data a local SSD, or move what else writes to this disk')
   end
-  if (m.tidelock_log_room_bytes or ROOM_BYTES) < ROOM_BYTES then
-    say(('its log has room for %s more'):format(bytes(m.tidelock_log_room_bytes)), 'make room on the disk of --data, or give it a larger one')
+  local volume = node.volume or { needed = 0, reserve = 0 } -- older nodes do not tell
+  local room = math.max(0, (m.tidelock_log_room_bytes or math.huge) - volume.reserve)
+  local advice = volume.needed > 0 and overview.room_advice(node) or 'make room on the disk of --data, or give it a larger one'
+  if overview.lacks_room(node) then
+    say('it takes no more entries: its disk has too little room for them and the next snapshot', advice)
+  elseif room < ROOM_BYTES then
+    say(('its log has room for %s more'):format(bytes(room)), advice)
   end
 end
 

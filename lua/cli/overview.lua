@@ -11,6 +11,14 @@ end
 -- True if the node takes no more entries, or will take none after the next write, for its disk is nearly full. (Older nodes tell only `full`.)
 function overview.lacks_room(node) return node.full or node.nearly_full or false end
 
+-- Says what to do about a node that lacks room.
+function overview.room_advice(node)
+  local volume = node.volume
+  if not volume or volume.needed == 0 then return 'free some space there' end
+  return ('the state has outgrown its volume of %.0f MiB; enlarge that to %.0f MiB or more')
+    :format(volume.bytes / 2^20, math.floor(volume.needed / 2^20) + 1)
+end
+
 -- Counts the voters, those that answer, and of these the ones that accept entries. A write needs a majority of the last group.
 local function count_voters(list)
   local voters, up, taking = 0, 0, 0
@@ -80,7 +88,7 @@ local function trouble_of(node, list)
   if (node.catching_up_to or 0) > 0 then
     return ('catches up: it has applied %.0f of %.0f entries'):format(node.caught_up_to, node.catching_up_to)
   end
-  if overview.lacks_room(node) then return 'has a disk that is nearly full', 'free some space there' end
+  if overview.lacks_room(node) then return 'has a disk that is nearly full', overview.room_advice(node) end
 end
 
 -- Returns the entry up to which a node's own log is whole; 0: it does not say, or has no state to recover.
@@ -169,6 +177,17 @@ local function why_no_writes(list, leader, confirmed)
   if taking * 2 <= voters then return ', and WRITES STOP: ' .. entries_taken(voters, taking) end
 end
 
+-- Explains why queries are not served either, while full disks stop the writes; nil: they are.
+local function why_no_queries(list, leader)
+  local stalled, full = false, false
+  for _, node in ipairs(list) do
+    stalled = stalled or node.id == leader and node.uncommitted_term
+    full = full or node.voter and overview.lacks_room(node)
+  end
+  return stalled and full and ('QUERIES AND BACKUPS STOP, too: node %.0f must first commit its log, and a majority has no room for that; '
+    .. 'make room on the full disks (tidelock help disks)'):format(leader) or nil
+end
+
 -- list: the result of status.gather. confirmed: true if a majority confirmed a read, in case the list left it open. -> { leader = its id, or 0,
 -- writes = true if they are served, missing = { { id, address, why } }, says = { the first line, more } }
 function overview.of(list, confirmed)
@@ -189,6 +208,7 @@ function overview.of(list, confirmed)
     return { leader = 0, writes = false, missing = missing, says = says }
   end
   local why = why_no_writes(list, leader, confirmed)
+  says[#says + 1] = why and why_no_queries(list, leader)
   table.insert(says, 1, ('node %.0f leads%s; %s'):format(leader, why or '', nodes_up(list, not why)))
   return { leader = leader, writes = not why, missing = missing, says = says }
 end

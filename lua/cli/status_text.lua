@@ -1,5 +1,5 @@
 -- cli/status_text.lua: formats the status of members as lines for people. Sends no requests.
-local clean, lacks_room = require 'internal.escape'.line, require 'cli.overview'.lacks_room
+local clean, overview = require 'internal.escape'.line, require 'cli.overview'
 
 local text = {}
 
@@ -15,7 +15,8 @@ local function note_of(node, others)
   if (node.damage or '') ~= '' then return '  DAMAGED LOG: ' .. node.damage end
   if node.why then return '  refused: ' .. node.why end
   if node.doubtful then return '  no majority confirms that it leads' end
-  return lacks_room(node) and '  DISK NEARLY FULL: takes no more entries; free some space there' or node.ending and '  ending' or ''
+  if overview.lacks_room(node) then return '  DISK NEARLY FULL: takes no more entries; ' .. overview.room_advice(node) end
+  return node.ending and '  ending' or ''
 end
 
 -- Adds a row for each member, then lines about snapshots and states.

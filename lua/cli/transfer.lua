@@ -31,7 +31,8 @@ local function explain(err, addresses, cli)
   local id = err.code == 'CONFLICT' and tonumber((err.message or ''):match '^node (%d+) did not take over')
   for _, node in ipairs(id and status.gather(addresses, STATUS_MS) or {}) do
     if node.id == id and not node.down and overview.lacks_room(node) then
-      cli.say(('tidelock: node %.0f (%s) has a disk that is nearly full, and takes no entries: free some space there'):format(id, node.address))
+      cli.say(('tidelock: node %.0f (%s) has a disk that is nearly full, and takes no entries: %s')
+        :format(id, node.address, overview.room_advice(node)))
     end
   end
 end

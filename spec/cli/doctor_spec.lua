@@ -34,6 +34,8 @@ for _, one in ipairs(doctor.find(nodes, said, own, sum)) do print(one.node, one.
       ['said[2].differs = said[2].differs - 1500'] = '2\tits clock is 1.5 s slow\n',
       ['said[1].metrics.tidelock_log_sync_duration_seconds_sum = 5'] = '1\tits disk takes 50 ms to make a write durable\n',
       ['said[3].metrics.tidelock_log_room_bytes = 2^20'] = '3\tits log has room for 1.0 MiB more\n',
+      ['nodes[3].volume = { needed = 0, reserve = 2^40 - 2^21 }'] = '3\tits log has room for 2.0 MiB more\n',
+      ['nodes[3].full = true'] = '3\tit takes no more entries: its disk has too little room for them and the next snapshot\n',
       ['said[1].metrics.process_open_fds = 19000'] = '1\tit has 19000 files open, and may open 20000\n',
       ['said[1].metrics.tidelock_clients_max = 300'] = '1\tit takes at most 300 clients, for it may open only 20000 files\n',
       ['said[1].metrics.process_resident_memory_bytes = 2^33.5'] = '1\tit uses 11.3 GiB of the 16.0 GiB that its machine has\n',

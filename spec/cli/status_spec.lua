@@ -84,6 +84,16 @@ describe('the first line of status', function()
       says { lost(1), node(2, { leader = 0, full = true }), down(3) }[1])
   end)
 
+  it('tells a state that has outgrown its volume, and queries that full disks stop', function()
+    local outgrown = { full = true, volume = { bytes = 48 * 2^20, needed = 89.5 * 2^20 } }
+    assert.equal('node 2 (h:2) has a disk that is nearly full: the state has outgrown its volume of 48 MiB; enlarge that to 90 MiB or more',
+      says { node(1), node(2, outgrown), node(3) }[2])
+    local new = node(1, { uncommitted_term = true })
+    assert.truthy(says { new, node(2, outgrown), node(3, outgrown) }[4]:find('^QUERIES AND BACKUPS STOP, too: node 1 must first commit'))
+    assert.is_nil(says { node(1), node(2, outgrown), node(3, outgrown) }[4])
+    assert.is_nil(says { new, node(2, outgrown), node(3) }[3]) -- it is about to commit
+  end)
+
   it('says that writes stop, and whom to start', function()
     local sum = overview.of { lost(1), down(2), down(3) }
     assert.equal('NOBODY LEADS: writes stop. 1 of 3 voters is up, and 2 are needed: start node 2 (h:2) or node 3 (h:3)', sum.says[1])

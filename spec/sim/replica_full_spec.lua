@@ -46,6 +46,101 @@ describe('a new leader', function()
   end)
 end)
 
+describe('a leader whose followers have full disks', function()
+  -- Fills the followers' volumes to the last byte, after so many writes. -> the world, the leader
+  local function filled(writes)
+    local w = world { segment_bytes = 256 * 1024 }
+    local leader = w:leader()
+    for _ = 1, writes do assert.is_true(w:call(leader, 'counter.add', 'x').ok) end
+    w:equal()
+    w:run(1100)
+    for i = 0, 2 do if i ~= leader then small(w, i, disk_bytes(w, i)) end end
+    w:call(leader, 'counter.add', 'x') -- a node that writes nothing does not look for room
+    w:run(2000)
+    return w, leader
+  end
+
+  -- Leaves a write in the leader's log alone, and has that node elected again: the others' logs are shorter.
+  local function restart_after(w, leader, text)
+    assert.equal('TIMEOUT', w:wait(w:ask(leader, { timeout = 2000 }, 'counter.note', text)).code)
+    local third = (leader + 2) % 3
+    w:isolate(third)
+    w:crash(leader)
+    w:start(leader)
+    w:until_true('it leads again', function() return w:leader() == leader end, 20000)
+    w:isolate(third, false)
+  end
+
+  local function all_up(w) for i = 0, 2 do assert.is_true(w:status(i).up, w:fatal(i)) end end
+
+  it('answers queries after a restart, though they refused its last write', function()
+    for writes = 1, 29, 14 do
+      local w, leader = filled(writes)
+      restart_after(w, leader, 'short')
+      assert.is_true(w:wait(w:ask(leader, { query = true, timeout = 5000 }, 'counter.value', 'x')).ok)
+      assert.is_true(w:query((leader + 1) % 3, 'counter.value', 'x').value >= writes)
+      all_up(w)
+    end
+  end)
+
+  it('does not end them by its elections', function()
+    local w, leader = filled(29)
+    w:isolate((leader + 2) % 3) -- the followers do not elect each other
+    for _ = 1, 20 do
+      w:isolate(leader)
+      w:until_true('nobody leads', function() return w:leader() == W.NOBODY end, 20000)
+      w:isolate(leader, false)
+      w:until_true('one leads', function() return w:leader() ~= W.NOBODY end, 20000)
+      w:run(1500)
+      all_up(w)
+    end
+    assert.is_true(w:status((leader + 1) % 3).last < w:status(leader).last)
+  end)
+
+  it('names them as the cause when it refuses a command', function()
+    local w, leader = filled(1)
+    for _ = 1, 2 do w:wait(w:ask(leader, { timeout = 3000 }, 'counter.add', 'x')) end
+    local reply = w:wait(w:ask(leader, { timeout = 1000 }, 'counter.add', 'x'))
+    assert.same({ 'BUSY', true }, { reply.code, reply.definite })
+    assert.truthy(reply.message:find("disks are nearly full", 1, true), reply.message)
+  end)
+
+  it('says why it serves nothing if their files cannot hold that write, and goes on when there is room', function()
+    local w, leader = filled(1)
+    restart_after(w, leader, ('x'):rep(400000))
+    w:run(2000)
+    for node = 0, 2 do
+      local reply = w:wait(w:ask(node, { query = true, timeout = 1000 }, 'counter.value', 'x'))
+      all_up(w)
+      assert.truthy(reply.message:find('committed nothing since its election', 1, true), reply.message)
+      reply = w:snapshot(node, 20000)
+      assert.same({ 'BUSY', true }, { reply.code, reply.definite })
+      assert.truthy(reply.message:find('make room there', 1, true), reply.message)
+    end
+    for i = 0, 2 do small(w, i, 0) end
+    w:until_true('it serves', function() return w:call(leader, 'counter.add', 'x').ok end, 10000)
+  end)
+end)
+
+describe('a state that outgrows its volume', function()
+  it('is named as the cause', function()
+    local function refusal(w)
+      for i = 1, 400 do
+        local reply = w:call(0, 'counter.keep', 'k' .. i, TEXT)
+        if not reply.ok then
+          w:run(3000)
+          reply = w:call(0, 'counter.keep', 'k' .. i, TEXT)
+          if not reply.ok then return reply.message end
+        end
+      end
+    end
+    local w = world({ nodes = 1, bundles = W.bundles { counter = room.service } }, 2 * room.MB)
+    assert.truthy(refusal(w):find('the state has outgrown its volume', 1, true))
+    small(w, 0, 8 * room.MB)
+    w:until_true('it takes writes again', function() return w:call(0, 'counter.add', 'x').ok end, 5000)
+  end)
+end)
+
 describe('a follower', function()
   -- The leader has restarted from a later snapshot, so it can confirm none of the follower's. Then the leader's makes room; also where only
   -- small entries would still fit.

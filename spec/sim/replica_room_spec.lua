@@ -144,6 +144,7 @@ describe('a small volume', function()
     w:isolate(node)
     small(w, node, disk_bytes(w, node) + 150000)
     w:until_true('it has taken a snapshot', function() return has_file(w, node, 'snapshot.new') end, 5000)
+    assert.is_true(w:call(w:leader(), 'counter.note', ('x'):rep(70000)).ok) -- more than the files of its log hold
     for _ = 1, 20 do assert.is_true(w:call(w:leader(), 'counter.add', 'x').ok) end
     for i = 0, 2 do if i ~= node then assert.is_true(w:snapshot(i).ok) end end
     for i = 0, 2 do if i ~= node then w:crash(i) end end

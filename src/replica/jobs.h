@@ -65,6 +65,10 @@ struct log_room {
     uint64_t reserve;     /* with less room than this the log takes nothing new */
     bool tight;           /* there is no room for one more snapshot: nothing is kept behind the newest */
     uint64_t held;        /* bytes of the log's segments */
+    uint64_t in_files;    /* bytes of entries that fit into those files, whatever others do to the volume */
+    uint64_t for_terms;   /* of these, what only the first entries of terms may take */
+    uint64_t volume;      /* bytes of the whole volume */
+    uint64_t others;      /* bytes of the volume that are neither free nor the log's; snapshots are among them */
     bool packs;           /* a segment is worth packing */
 };
 

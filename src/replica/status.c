@@ -161,6 +161,16 @@ static void pack_agreement(const struct replica *replica, struct buffer *out)
             pack_u64(out, replica->peers[i].member.id);
 }
 
+/* The volume of the data directory, in bytes; all 0 until it is measured. */
+static void pack_volume(const struct replica *replica, struct buffer *out)
+{
+    const struct log_room *seen = &replica->snapshots.keeping.seen;
+    pack_map(out, 3);
+    pack_field_u64(out, "bytes", seen->volume);
+    pack_field_u64(out, "needed", compact_volume_needed(replica)); /* not 0: the state has outgrown it */
+    pack_field_u64(out, "reserve", seen->reserve);                 /* that the log leaves to the next snapshot */
+}
+
 /* A lone voter's never ends. */
 static uint64_t lease_left(const struct replica *replica, const struct raft_status *raft)
 {
@@ -191,7 +201,7 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     char text[MEND_TEXT_BYTES];
     if (replica->raft != NULL)
         raft_get_status(replica->raft, &raft);
-    pack_map(out, 35);
+    pack_map(out, 37);
     pack_name(out, "agreed");
     pack_agreement(replica, out);
     pack_field_u64(out, "applied", replica->applied);
@@ -245,7 +255,11 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     pack_field_u64(out, "term", raft.current_term);
     pack_field_u64(out, "timers", replica->machine.timers);
     pack_field_u64(out, "timers_failed", replica->machine.timers_failed);
+    /* the leader has committed no entry of its term, so it answers no query */
+    pack_field_boolean(out, "uncommitted_term", compact_term_is_uncommitted(replica));
     pack_field_text(out, "version", slice_text(TIDELOCK_VERSION));
+    pack_name(out, "volume");
+    pack_volume(replica, out);
     /* for the leader's runtime: it stores and votes, and has nothing to mend */
     pack_field_boolean(out, "waits", waits_for_runtime(replica));
 }

@@ -137,8 +137,9 @@ static bool is_term_near(const struct replica *replica, raft_term term)
            PLANTED_BUG(one_message_uses_up_the_terms);
 }
 
-/* Keeps the entries of a message for which there is room, and always the first of the leader's term. Without that one
- * nothing is ever committed again (§5.4.2), and so no snapshot makes room. */
+/* Keeps the entries of a message for which there is room, and if it can the first of the leader's term. Without that one
+ * nothing is ever committed again (§5.4.2), so no query is answered, and no snapshot makes room. Entries of earlier terms
+ * come before it: they may use up the log's files. */
 static void keep_what_fits(const struct replica *replica, struct message *message)
 {
     struct raft_append_entries *append = &message->raft.append_entries;
@@ -148,8 +149,12 @@ static void keep_what_fits(const struct replica *replica, struct message *messag
     size_t size = 0;
     append->last_index = append->prev_log_index;
     while (entry_decode((struct slice){records.data + size, records.size - size}, &entry) == STATUS_OK) {
-        const bool first = size == 0 && begins && entry.term == message->raft.term;
-        if (!first &&
+        const bool first = size == 0 && begins && entry.term == message->raft.term &&
+                           compact_takes_term_start(replica, entry.size);
+        const bool needed = entry.term < message->raft.term &&
+                            compact_takes_earlier_terms(replica, size + entry.size) &&
+                            !PLANTED_BUG(full_node_refuses_earlier_terms);
+        if (!first && !needed &&
             (compact_is_full(replica, size + entry.size) || PLANTED_BUG(small_disk_refuses_a_whole_batch)))
             break;
         size += entry.size;

@@ -39,22 +39,39 @@ static bool comes_too_late(const struct replica *replica, const struct earlier_e
            !PLANTED_BUG(run_a_command_after_its_deadline);
 }
 
+/* The entries that wait are durable here, and have not been committed for an election time-out. */
+static bool majority_lags(const struct replica *replica, const struct earlier_end *since)
+{
+    return replica->effects.commit_index < since->index && since->index <= replica->persisted_index &&
+           replica->now.boot_ms >= since->at + replica->raft_options.election_timeout_ms;
+}
+
 static const char *why_refused(struct replica *replica, const struct pending *request)
 {
     const size_t cached = replica->cache.bytes_max;
     const size_t bytes_max = cached > BACKLOG_BYTES_LEAST ? cached : BACKLOG_BYTES_LEAST;
     const size_t batch = replica->batch_bytes.size;
     const struct earlier_end *since = unapplied_since(replica);
+    const bool is_full = compact_is_full(replica, batch);
     if ((replica->backlog_bytes + batch >= bytes_max ||
          replica->last_index - replica->persisted_index >= UNCOMMITTED_MAX) &&
         !PLANTED_BUG(unwritten_entries_have_no_bound))
         return "the leader's disk is behind: too much waits to be written; try again";
-    if (machine_is_behind(replica, since, bytes_max))
-        return "too much waits to be replicated and applied; try again";
-    if (comes_too_late(replica, since, request))
-        return "the commands before this one take longer than it can wait; try again";
-    if (compact_is_full(replica, batch))
+    if (is_full && compact_volume_needed(replica) != 0)
+        return "the leader's disk is nearly full, for the state has outgrown its volume: make the volumes larger "
+               "(tidelock status says how large); then try again";
+    if (is_full)
         return "the leader's disk is nearly full: free some space there, or make its volume larger; then try again";
+    const bool is_behind = machine_is_behind(replica, since, bytes_max);
+    const bool is_late = comes_too_late(replica, since, request);
+    if ((is_behind || is_late) && majority_lags(replica, since))
+        return "no majority has stored the commands before this one: the other nodes' disks are nearly full or "
+               "slow, "
+               "or those nodes are down; tidelock status says which, and what to do";
+    if (is_behind)
+        return "too much waits to be replicated and applied; try again";
+    if (is_late)
+        return "the commands before this one take longer than it can wait; try again";
     return NULL;
 }
 

@@ -20,6 +20,9 @@
  * Before its disk is full, a node stops taking entries. A leader then refuses commands; a follower answers as to a
  * heartbeat, so that the leader sends the entries again. The node resumes as soon as there is room, and never ends for
  * lack of it.
+ *
+ * A new leader answers no query until it has committed an entry of its term (thesis §6.4). So a full follower still takes
+ * that entry while its log can grow at all, and those before it while they fit into the files that the log has already.
  */
 #include "replica/log/compact.h"
 
@@ -41,6 +44,11 @@ enum {
     AGAIN_PARTS = 64,                  /* or such a part of what the log may take */
     PADDED_TIMES = 4,                  /* see `padded` of struct replica_snapshots */
     STRANDED_ELECTIONS = 5, /* time-outs for which a peer waits for a new snapshot before the leader hands over */
+    STALLED_ELECTIONS = 5,  /* time-outs after which a term without a committed entry counts as stalled */
+    STATE_TIMES = 5,        /* a volume should be so much larger than the state */
+    OVERHEAD_PARTS = 8,     /* a file system may keep such a part of its volume for itself */
+    TERM_STARTS_PARTS = 32, /* such a part of a segment is kept for the first entries of terms */
+    FRAMING_BLOCKS = 5,     /* that a write may take beyond its entries: padding, a cut, marks, a next frame */
     HAND_OVER_MS = 60 * 1000,
     AGAIN_MS = 1000 /* or so late, if anything was, or there is too little room: others use the volume, too */
 };
@@ -64,6 +72,15 @@ static void find_room(struct log_room *room, const struct storage_files *files, 
     room->held = files->held;
     room->room = free + files->idle > to_come ? free + files->idle - to_come : 0;
     room->reserve = next + room->snapshot_bytes / 4 + snapshot_reserve(volume);
+    const uint64_t known = free + files->held + files->idle + files->spare;
+    room->volume = volume;
+    room->others = volume > known ? volume - known : 0;
+    /* Once the log goes on in the spare, it makes another. That must not take the room of a snapshot that fits now. */
+    const bool costs_snapshot = room->room >= next && room->room < next + files->segment;
+    const uint64_t usable = most(files->left, to_come == 0 && !costs_snapshot ? files->spare : 0);
+    const uint64_t kept = (uint64_t)FRAMING_BLOCKS * DISK_BLOCK_BYTES;
+    room->in_files = usable > kept ? usable - kept : 0;
+    room->for_terms = files->segment / TERM_STARTS_PARTS + 2 * (uint64_t)DISK_BLOCK_BYTES;
 }
 
 /* Asks the volume for its space, after the past has given up what it may not take. `lists`: the files of the past are
@@ -150,6 +167,64 @@ bool compact_is_full(const struct replica *replica, uint64_t more)
     const uint64_t since = 2 * (keeping->written + replica->backlog_bytes + more);
     return keeping->measured && keeping->room.room < keeping->room.reserve + since &&
            !PLANTED_BUG(accept_entries_until_disk_is_full);
+}
+
+/* Only a measurement after the last write tells where the log ends in its file. A full node soon has one. */
+static bool fits_in_files(const struct replica *replica, uint64_t bytes)
+{
+    const struct keeping *keeping = &replica->snapshots.keeping;
+    const bool is_exact = !keeping->measuring && !keeping->failed && keeping->written == 0 &&
+                          replica->write_out == NULL && replica->queue_first == NULL;
+    return is_exact && bytes <= keeping->room.in_files;
+}
+
+bool compact_takes_earlier_terms(const struct replica *replica, uint64_t bytes)
+{
+    return fits_in_files(replica, bytes + replica->snapshots.keeping.room.for_terms) ||
+           PLANTED_BUG(earlier_terms_overfill_the_log);
+}
+
+bool compact_takes_term_start(const struct replica *replica, uint64_t bytes)
+{
+    return replica->snapshots.keeping.room.room > 0 || fits_in_files(replica, bytes) ||
+           PLANTED_BUG(elections_overfill_the_log);
+}
+
+uint64_t compact_volume_needed(const struct replica *replica)
+{
+    const struct log_room *seen = &replica->snapshots.keeping.seen;
+    const uint64_t needed = STATE_TIMES * seen->snapshot_bytes;
+    const uint64_t lacks = seen->reserve > seen->room ? seen->reserve - seen->room : 0;
+    uint64_t own = 0;
+    for (size_t i = 0; i < replica->snapshots.files_count; i++)
+        own += replica->snapshots.files[i].bytes;
+    if (replica->snapshots.take.state != TAKE_IDLE)
+        own += seen->snapshot_bytes;
+    return needed > seen->volume && seen->others < own + lacks + seen->volume / OVERHEAD_PARTS ? needed : 0;
+}
+
+bool compact_term_is_uncommitted(const struct replica *replica)
+{
+    const struct raft_effects *effects = &replica->effects;
+    return replica->raft != NULL && effects->leader != 0 &&
+           (replica_leads(replica) || replica->membering.told_commit <= effects->commit_index) &&
+           raft_term_at(replica->raft, effects->commit_index) < effects->term;
+}
+
+bool compact_term_is_stalled(struct replica *replica)
+{
+    struct keeping *keeping = &replica->snapshots.keeping;
+    const struct raft_effects *effects = &replica->effects;
+    const bool lags = replica->raft != NULL && effects->leader != 0 && compact_refuses(replica) &&
+                      raft_term_at(replica->raft, effects->commit_index) < effects->term;
+    if (!lags && !compact_term_is_uncommitted(replica))
+        return false;
+    if (keeping->stalled_term != effects->term) {
+        keeping->stalled_term = effects->term;
+        keeping->stalled_at = replica->now.boot_ms;
+    }
+    const uint64_t patience_ms = STALLED_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
+    return replica->now.boot_ms >= keeping->stalled_at + patience_ms;
 }
 
 bool compact_lacks_room(const struct replica *replica)
@@ -245,7 +320,13 @@ static void measured(struct replica *replica, const struct log_job *job)
     keeping->measured = true;
     keeping->room = job->room;
     keeping->seen = job->room;
-    if (is_full && !was_full)
+    if (is_full && !was_full && compact_volume_needed(replica) != 0)
+        LOG(LOG_ERROR, "log",
+            "the disk is nearly full, and this node takes no more entries: the state has outgrown the volume of "
+            "the "
+            "data directory; enlarge it to %llu MiB or more",
+            (unsigned long long)(compact_volume_needed(replica) >> 20) + 1);
+    else if (is_full && !was_full)
         LOG(LOG_ERROR, "log",
             "the disk is nearly full, and this node takes no more entries: free %llu MiB on the volume of the data "
             "directory, or make it larger",

@@ -14,7 +14,7 @@ struct replica;
  * wait to be used again if a snapshot needs their room. OK, IO. */
 enum status compact_measure(struct log_room *room, struct storage *storage, struct disk *disk) MUST_USE;
 
-/* Runs a LOG_JOB_LOOK: finds only `held`, `room` and `reserve`, and removes nothing but files of the past. OK, IO. */
+/* Runs a LOG_JOB_LOOK: finds only the sizes, and removes nothing but files of the past. OK, IO. */
 enum status compact_look(struct log_room *room, struct storage *storage, struct disk *disk) MUST_USE;
 
 /* After a LOOK job. */
@@ -37,6 +37,25 @@ bool compact_wants_snapshot(const struct replica *replica);
 
 /* The disk has no room for so many bytes of new entries. */
 bool compact_is_full(const struct replica *replica, uint64_t more);
+
+/* Whether a full node takes so many bytes of entries from before the leader's term: they fit into the files that its log
+ * has, and leave room for some elections. False also while that is not known. */
+bool compact_takes_earlier_terms(const struct replica *replica, uint64_t bytes);
+
+/* Whether a full node takes the first entry of a term, of so many bytes: it fits into those files, or the disk has room
+ * for another. */
+bool compact_takes_term_start(const struct replica *replica, uint64_t bytes);
+
+/* For people: the bytes that the volume should have, if the state has outgrown it, and removing other files would not
+ * help; else 0. */
+uint64_t compact_volume_needed(const struct replica *replica);
+
+/* There is a leader, and as far as this node knows, it has committed no entry of its term. It answers no query then. */
+bool compact_term_is_uncommitted(const struct replica *replica);
+
+/* That has lasted for some election time-outs since this was first asked; or this node has lacked the room to learn of
+ * such an entry for so long. */
+bool compact_term_is_stalled(struct replica *replica);
 
 /* For people: as compact_refuses, or others have filled the disk since this node last wrote. A node decides nothing by this:
  * it measures when it writes. */

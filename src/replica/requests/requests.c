@@ -9,6 +9,7 @@
 #include "replica/requests/requests.h"
 
 #include "base/planted_bug.h"
+#include "replica/log/compact.h"
 #include "replica/log/core_step.h"
 #include "replica/replica_private.h"
 #include "replica/requests/admin_requests.h"
@@ -158,6 +159,25 @@ static const char nothing_applied[] =
     "this node has applied nothing since it started: it needs a majority to learn how far its log is committed. "
     "Start the others; or, if they are lost for good, make this node a new cluster (tidelock help recover)";
 
+static const char term_uncommitted[] =
+    "the leader has committed nothing since its election, and answers no query until it has: a majority must store "
+    "its entries. If their disks are nearly full, make room there; see tidelock status";
+
+/* A client waits minutes for a snapshot, which does not even begin in a stalled term. */
+static void refuse_snapshots(struct replica *replica)
+{
+    if (!compact_term_is_stalled(replica) || PLANTED_BUG(snapshot_waits_in_a_stalled_term))
+        return;
+    for (uint32_t i = 0; i < replica->requests_capacity; i++) {
+        struct pending *request = &replica->requests[i];
+        if (request->state != REQUEST_FREE && request->snapshot && request->is_query)
+            request_fail(replica, request, ERROR_BUSY,
+                         "no snapshot was taken: this node knows of no commit since the leader's election, which "
+                         "needs a majority that stores entries. If disks are nearly full, make room there; see "
+                         "tidelock status");
+    }
+}
+
 void requests_scan(struct replica *replica)
 {
     if (replica->now.boot_ms < replica->next_scan || replica->requests_count == 0)
@@ -165,6 +185,7 @@ void requests_scan(struct replica *replica)
     replica->next_scan = replica->now.boot_ms + SCAN_MS;
     trim_waiting(replica);
     trim_reads(replica);
+    refuse_snapshots(replica);
     replica->route_again |= replica->waiting_count > 0; /* the event that it waits for may have come before it */
     for (uint32_t i = 0; i < replica->requests_capacity; i++) {
         struct pending *request = &replica->requests[i];
@@ -179,6 +200,8 @@ void requests_scan(struct replica *replica)
             request_fail(replica, request, ERROR_TIMEOUT,
                          "this node did not learn in time which entries are acknowledged: that needs a majority of "
                          "nodes; see tidelock status");
+        else if (request->is_query && !request->stale && compact_term_is_uncommitted(replica))
+            request_fail(replica, request, ERROR_TIMEOUT, term_uncommitted);
         else if (sent || request->is_query)
             request_fail(replica, request, ERROR_TIMEOUT, "no answer in time");
         else if (request->state == REQUEST_TRANSFER)

@@ -128,6 +128,8 @@ struct keeping {
     uint64_t measured_at;   /* boot_ms */
     uint64_t written;       /* bytes written to the log since it was measured */
     uint64_t answered_at;   /* boot_ms when entries were last refused for want of room */
+    raft_term stalled_term; /* the last term that was seen without a committed entry, */
+    uint64_t stalled_at;    /* and boot_ms when it was first seen so */
     uint64_t strands_since; /* boot_ms since which this parked leader lets a peer wait; 0: it does not */
     uint32_t steps_down;    /* for that reason, in this life */
     uint64_t handed_at;     /* boot_ms when leadership was last given up for want of room; 0: never */
