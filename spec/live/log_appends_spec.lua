@@ -8,9 +8,10 @@ local function exists(name) return P.sh('test -e ' .. p:path(name)) == 0 end
 local function logs(id, text) return p:read(('n%d.log'):format(id)):find(text, 1, true) ~= nil end
 local function start(id, words) p:start(id, 'n' .. id, ('--machine examples/kv.lua --cluster %s %s'):format(p.line, words or '')) end
 
-local function loop_writes(id)
-  return tonumber(select(2, P.sh(('curl -s 127.0.0.1:%d/metrics'):format(p.ports[id]))):match '\ntidelock_log_loop_writes_total (%d+)')
+local function counter(id, name)
+  return tonumber(select(2, P.sh(('curl -s 127.0.0.1:%d/metrics'):format(p.ports[id]))):match('\ntidelock_log_' .. name .. '_total (%d+)'))
 end
+local function loop_writes(id) return counter(id, 'loop_writes') end
 
 local function start_odd(nodes, word)
   p = P.new(nodes)
@@ -137,5 +138,51 @@ describe('the loop', function()
     end)
     for id = 1, 3 do p:stop(id, 'KILL') end
     p:says('log cat ' .. p:path('n' .. leader), 0, 'colour')
+  end)
+end)
+
+describe('a second write on a slow disk', function()
+  -- The disk has ended the write of the command 'second', and not that of the one before it. -> the name of that one
+  local function overtake()
+    start_odd(1, 'slow')
+    p:wait('the loop has seen the disk', function() return p:says('call kv.set colour teal', 0) and loop_writes(1) > 0 end)
+    local first = 'overtaken' .. meet(1, 'overtaken')
+    p:background('call kv.set second written-early --timeout 60000', 'second')
+    p:wait('it is on the disk', function() return P.sh('grep -q written-early ' .. p:path 'n1/log-00000001') == 0 end)
+    assert.equal(1, counter(1, 'overlapped_writes'))
+    p:says('query kv.get --read stale second', 5, 'NOT_FOUND')
+    assert.same({ '', '' }, { p:read(first .. '.said'), p:read 'second.said' })
+    return first
+  end
+
+  for word, how in pairs { slow = 'has ended', busy = 'is left to the thread' } do
+    it('is answered when the first ' .. how, function()
+      local first = overtake()
+      p:write('aio1', word)
+      answered(first)
+      answered 'second'
+      p:stop(1, 'KILL')
+      start(1)
+      p:ready()
+      p:says('query kv.get ' .. first, 0, 'teal')
+      p:says('query kv.get second', 0, 'written-early')
+    end)
+  end
+
+  it('goes with the first, if the node is killed before that is written', function()
+    overtake()
+    p:stop(1, 'KILL')
+    p:says('log verify ' .. p:path 'n1', 0)
+    start(1)
+    p:ready()
+    p:says('query kv.get colour', 0, 'teal')
+    p:says('query kv.get second', 5, 'NOT_FOUND')
+  end)
+
+  it('is not answered if the first fails', function()
+    overtake()
+    p:write('aio1', 'fails')
+    p:wait('it ends', function() return exists 'n1.ended' end)
+    assert.is_false(exists 'second.status' and p:read 'second.status' == '0\n')
   end)
 end)

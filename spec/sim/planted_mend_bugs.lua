@@ -1,12 +1,17 @@
 -- sim/planted_mend_bugs.lua: the planted bugs that show when a log is damaged and mended, and what finds each. See sim/planted_bugs.lua.
 local FILES, NODES, BOTH = 'spec/fault/mend_spec.lua', 'spec/sim/replica_mend_spec.lua', 'spec/sim/replica_disks_spec.lua'
 local LAST, END = 'spec/fault/last_frame_spec.lua', 'spec/sim/replica_log_end_spec.lua'
+local TWO = 'spec/fault/two_appends_spec.lua'
 
 return {
   { 'shorter_log_campaigns_first', 'after a start a node campaigns, though a linked voter has a longer log', END },
   { 'longer_log_is_awaited_for_ever', 'nobody campaigns while a voter with a longer log is linked and silent', END },
   { 'idle_log_is_noted_late', 'a node notes how far its idle log is committed only every few seconds', END },
   { 'last_frame_is_not_repaired', 'one wrong byte costs a last frame that no mark follows', LAST },
+  { 'second_write_says_the_first_is_durable', 'a crash between two appends that were out at once leaves a damaged log', TWO },
+  { 'any_next_frame_counts_as_second', 'a lost frame is cut as torn, though the next one began after it had ended', TWO },
+  { 'second_write_outlives_the_torn_first', 'an append stays in a reused file, behind the place of a torn one', TWO },
+  { 'damaged_log_waits_for_two_torn_writes', 'a damaged log waits for a torn append, because a second one follows it', TWO },
   { 'repaired_frame_is_not_written', 'a last frame is repaired in memory alone', LAST },
   { 'repair_by_crc_alone', 'a record is repaired to bytes that have its checksum, and not its chain', LAST },
   { 'damaged_last_frame_is_cut', 'a last frame whose sectors were all written is cut as torn', LAST },

@@ -28,10 +28,10 @@ local function stage(model)
 end
 
 -- Adds `count` entries to a history from `last` + 1 on; gives their records.
-local function extend(history, last, count, term, bytes)
+local function extend(history, last, count, term, bytes, letter)
   local records, entry = core.buffer(), ffi.new('struct entry[1]')
   for i = last + 1, last + count do
-    entry[0].index, entry[0].term, entry[0].kind, entry[0].payload = i, term, 4, core.slice(('p'):rep(bytes))
+    entry[0].index, entry[0].term, entry[0].kind, entry[0].payload = i, term, 4, core.slice((letter or 'p'):rep(bytes))
     C.entry_encode(records, entry, history[i - 1].chain)
     history[i] = { term = term, chain = entry[0].chain }
   end
@@ -77,6 +77,24 @@ function disk_log.write(storage, model, what)
   if what.reset then model.loose = nil end
   adopt(model, after, after.base_most, after.most)
   return true
+end
+
+-- Begins an append of `count` entries of `bytes`, beside the one given. Nil: the storage leaves it to disk_log.write. Else the append has
+-- `at` (a struct storage_append), `bytes`, `first` and `last`. `put()` writes it, and `finish(status)` ends it; both return a status.
+function disk_log.begin_append(disk, storage, model, count, bytes, beside)
+  local before = beside and beside.last or model.last
+  local records, at = extend(model.history, before, count, model.term, bytes, 'a'), ffi.new('struct storage_append[1]')
+  local part = ffi.new('struct slice[1]', { C.buffer_slice(records) })
+  local write = ffi.new('struct storage_write', { first = before + 1, last = before + count, records = part, records_count = 1 })
+  if not C.storage_begin_append(storage, write, beside and beside.at, at) then return nil end
+  local append = { at = at, bytes = ffi.string(at[0].bytes.data, at[0].bytes.size), first = before + 1, last = before + count }
+  function append.put() return disk.write_at(disk, at[0].file, at[0].offset, at[0].bytes.data, at[0].bytes.size) end
+  function append.finish(written)
+    local status = C.storage_end_append(storage, at, written)
+    if status == OK then model.last = append.last end
+    return status
+  end
+  return append
 end
 
 -- Gives back what lies at or below `index`. Gives the status; what a failure left is in the stages.

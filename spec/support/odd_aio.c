@@ -5,6 +5,8 @@
  *   unsupported  io_submit refuses the file            short   its last block is not written
  *   sleeps       io_submit sleeps, and takes no        fails   it ends with EIO
  *                signal, until the word changes        hangs   it does not end until the word changes
+ *   slow         a write takes 2 ms
+ *   overtaken    the next write waits until the word changes, and then meets that word; later ones do not wait
  *   lingers      the first calls of bind fail, as while the kernel ends the AIO of the killed process that had the port
  */
 #define _GNU_SOURCE
@@ -13,6 +15,7 @@
 #include <libaio.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,8 +25,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-static struct iocb request;
 static int results[2]; /* a pipe */
+static struct iocb *_Atomic held; /* the write that is overtaken */
 
 static bool is(const char *word)
 {
@@ -43,16 +46,24 @@ static void wait_while(const char *word)
         usleep(2000);
 }
 
-static void *carry_out(void *unused)
+static void *carry_out(void *argument)
 {
-    const struct io_iocb_common write_of = request.u.c;
+    struct iocb *request = argument;
+    const struct io_iocb_common write_of = request->u.c;
+    if (request == held)
+        wait_while("overtaken");
     wait_while("hangs");
+    if (is("slow"))
+        usleep(2000);
     const long result = is("busy")    ? -EAGAIN
                         : is("fails") ? -EIO
-                                      : pwrite(request.aio_fildes, write_of.buf, write_of.nbytes - (is("short") ? 4096 : 0), write_of.offset);
-    if (write(results[1], &result, sizeof result) != sizeof result || eventfd_write(write_of.resfd, 1) != 0)
+                                      : pwrite(request->aio_fildes, write_of.buf, write_of.nbytes - (is("short") ? 4096 : 0), write_of.offset);
+    const struct io_event event = {.data = request->data, .res = (unsigned long)result};
+    if (request != held)
+        free(request);
+    if (write(results[1], &event, sizeof event) != sizeof event || eventfd_write(write_of.resfd, 1) != 0)
         abort();
-    return unused;
+    return NULL;
 }
 
 int bind(int fd, __CONST_SOCKADDR_ARG address, socklen_t size)
@@ -68,8 +79,8 @@ int io_setup(int events, io_context_t *context)
 {
     if (is("absent"))
         return -ENOSYS;
-    *context = (io_context_t)&request;
-    return events == 1 ? pipe2(results, O_CLOEXEC) : -EINVAL;
+    *context = (io_context_t)results;
+    return events == 2 ? pipe2(results, O_CLOEXEC) : -EINVAL;
 }
 
 int io_submit(io_context_t context, long count, struct iocb *requests[])
@@ -78,13 +89,17 @@ int io_submit(io_context_t context, long count, struct iocb *requests[])
     sigset_t all, old;
     if (is("unsupported"))
         return -EOPNOTSUPP;
-    request = *requests[0];
+    struct iocb *request = malloc(sizeof *request);
+    *request = *requests[0];
+    if (held == NULL && is("overtaken"))
+        held = request;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &old);
     wait_while("sleeps");
-    if (pthread_create(&thread, NULL, carry_out, context) != 0)
+    if (pthread_create(&thread, NULL, carry_out, request) != 0)
         abort();
     pthread_detach(thread);
+    (void)context;
     pthread_sigmask(SIG_SETMASK, &old, NULL);
     return (int)count;
 }
@@ -92,7 +107,7 @@ int io_submit(io_context_t context, long count, struct iocb *requests[])
 int io_getevents(io_context_t context, long least, long most, struct io_event *events, struct timespec *timeout)
 {
     (void)context, (void)least, (void)most, (void)timeout;
-    return read(results[0], &events->res, sizeof events->res) > 0 ? 1 : -errno;
+    return read(results[0], events, sizeof *events) > 0 ? 1 : -errno;
 }
 
 int io_destroy(io_context_t context)

@@ -143,7 +143,7 @@ describe('the log', function()
     local random, path, chains, append, taken = core.random(3), directory(), {}, ffi.new('struct storage_append[1]'), 0
     local node = open(path)
     local function by_caller(storage, w)
-      if not C.storage_begin_append(storage, w, append) then
+      if not C.storage_begin_append(storage, w, nil, append) then
         local status = C.storage_write(storage, w)
         repeat until not C.storage_prepare(storage)
         return status
@@ -151,7 +151,7 @@ describe('the log', function()
       local at, spare, gives_up = append[0], C.storage_files(storage).spare, random(4) == 1
       local status = node.disk.write_at(node.disk, at.file, at.offset, at.bytes.data, gives_up and 4096 or at.bytes.size)
       if gives_up then return C.storage_write(storage, w) end
-      status, taken = C.storage_end_append(storage, status), taken + 1
+      status, taken = C.storage_end_append(storage, append, status), taken + 1
       C.storage_prepare(storage)
       assert.equal(spare, C.storage_files(storage).spare)
       return status

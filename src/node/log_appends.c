@@ -22,8 +22,23 @@
 #include "node/relief.h"
 #include "node/worker.h"
 #include "replica/jobs.h"
+#include "storage/overlap.h"
 
-enum { SUBMIT_US_MAX = 1000 }; /* if io_submit takes longer, the thread gets the next few writes */
+enum {
+    SUBMIT_US_MAX = 1000, /* if io_submit takes longer, the thread gets the next few writes */
+    OUT_MAX = 2
+};
+
+/* An append that the kernel has, or has had. */
+struct flight {
+    struct log_job *job;
+    struct storage_append append;
+    uint64_t began_us;
+    bool beside; /* it began while another was out */
+    bool quick;  /* io_submit has returned in time */
+    bool ended;
+    int error; /* then: an errno, or 0 */
+};
 
 struct log_appends {
     struct ev_loop *loop;
@@ -32,30 +47,41 @@ struct log_appends {
     struct storage *storage;
     struct disk *disk;
     io_context_t aio; /* NULL: there is none */
-    ev_io bell;       /* an eventfd, which the kernel rings when the write has ended */
+    ev_io bell;       /* an eventfd, which the kernel rings when a write has ended */
     bool refused;     /* the system or the file system cannot do it */
     bool submitting;  /* the loop's own thread is in io_submit */
-    uint64_t count;
-    /* The append that is out: */
-    struct log_job *job; /* NULL: none */
-    struct storage_append append;
-    uint64_t began_us;
-    bool quick; /* io_submit has returned in time */
+    struct log_appends_counts counts;
+    struct overlap overlap;
+    struct flight flights[OUT_MAX];
+    size_t oldest, out; /* of those: a place, a number */
 };
+
+static struct flight *flight_at(struct log_appends *appends, size_t age)
+{
+    return &appends->flights[(appends->oldest + age) % OUT_MAX];
+}
 
 static void note_refused(struct log_appends *appends, const char *call, int error)
 {
+    if (appends->refused)
+        return;
     appends->refused = true;
     LOG(LOG_DEBUG, "log", "a thread makes all writes of the log, because Linux AIO does not work here: %s: %s",
         call, strerror(error));
 }
 
-/* The disk has not failed, and the write is not done. The thread writes the same bytes to the same place. */
+/* True if the disk has not failed, and the write is not done. */
+static bool is_left_undone(int error)
+{
+    return error == EAGAIN || error == EINTR || error == EINVAL || error == EOPNOTSUPP;
+}
+
+/* The thread writes the same records to the same places. */
 static void leave_to_thread(struct log_appends *appends, int error)
 {
     if (error != EAGAIN && error != EINTR)
         note_refused(appends, "io_submit", error);
-    appends->job = NULL;
+    appends->out = 0;
     worker_note_trial(appends->thread, false);
     worker_return(appends->thread, false);
 }
@@ -68,39 +94,61 @@ static int error_of(const struct storage_append *append, long result)
     return (size_t)result == append->bytes.size || PLANTED_BUG(short_append_counts_as_whole) ? 0 : EAGAIN;
 }
 
-static void end_append(struct log_appends *appends, int error)
+static void end_oldest(struct log_appends *appends)
 {
-    struct log_job *job = appends->job;
-    if (error == EAGAIN || error == EINTR || error == EINVAL || error == EOPNOTSUPP) {
-        leave_to_thread(appends, error);
-        return;
-    }
-    log_job_end(job, appends->storage,
-                error == 0 ? STATUS_OK : disk_posix_write_failed(appends->disk, appends->append.file, error));
-    job->took_us = metrics_clock() - appends->began_us;
-    appends->count += error == 0;
-    appends->job = NULL;
-    worker_note_trial(appends->thread, appends->quick);
-    worker_return(appends->thread, true);
+    const struct flight *flight = flight_at(appends, 0);
+    const enum status written =
+        flight->error == 0 ? STATUS_OK : disk_posix_write_failed(appends->disk, flight->append.file, flight->error);
+    log_job_end(flight->job, appends->storage, &flight->append, written);
+    flight->job->took_us = metrics_clock() - flight->began_us;
+    overlap_note(&appends->overlap, flight->beside, flight->job->took_us);
+    appends->counts.all += flight->job->status == STATUS_OK;
+    appends->oldest = (appends->oldest + 1) % OUT_MAX;
+    worker_note_trial(appends->thread, flight->quick);
+    if (--appends->out > 0)
+        worker_finish(appends->thread);
+    else
+        worker_return(appends->thread, true);
 }
 
-static void await_append(struct log_appends *appends)
+/* Ends the appends in their order, whatever the disk's was. The thread gets none while the kernel has one. */
+static void end_those_ended(struct log_appends *appends)
+{
+    while (appends->out > 0) {
+        const struct flight *oldest = flight_at(appends, 0);
+        const bool newest_ended = flight_at(appends, appends->out - 1)->ended;
+        if (!oldest->ended && !(newest_ended && PLANTED_BUG(second_write_ends_the_first)))
+            return;
+        if (!is_left_undone(oldest->error))
+            end_oldest(appends);
+        else if (newest_ended)
+            leave_to_thread(appends, oldest->error);
+        else
+            return;
+    }
+}
+
+static void await_one(struct log_appends *appends)
 {
     struct io_event event;
     int got = 0;
     while ((got = io_getevents(appends->aio, 1, 1, &event, NULL)) != 1)
         CHECK_EQ(got, -EINTR);
-    end_append(appends, error_of(&appends->append, (long)event.res));
+    struct flight *flight = event.data;
+    flight->ended = true;
+    flight->error = error_of(&flight->append, (long)event.res);
+    end_those_ended(appends);
 }
 
-/* The kernel rings after it has stored the result, so nothing waits here. */
+/* The kernel rings after it has stored a result, so nothing waits here. */
 static void on_bell(struct ev_loop *loop, ev_io *watcher, int events)
 {
     eventfd_t rings = 0;
     (void)loop;
     (void)events;
     if (eventfd_read(watcher->fd, &rings) == 0)
-        await_append(watcher->data);
+        while (rings-- > 0)
+            await_one(watcher->data);
 }
 
 struct log_appends *log_appends_new(struct ev_loop *loop, struct relief *relief, struct worker *thread,
@@ -109,7 +157,7 @@ struct log_appends *log_appends_new(struct ev_loop *loop, struct relief *relief,
     struct log_appends *appends = mem_zalloc(1, sizeof *appends);
     *appends =
         (struct log_appends){.loop = loop, .relief = relief, .thread = thread, .storage = storage, .disk = disk};
-    const int result = io_setup(1, &appends->aio);
+    const int result = io_setup(OUT_MAX, &appends->aio);
     if (result != 0)
         note_refused(appends, "io_setup", -result);
     const int bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -121,53 +169,84 @@ struct log_appends *log_appends_new(struct ev_loop *loop, struct relief *relief,
 }
 
 /* Returns whether the relief thread has run the loop. Then the append may have ended already. */
-static bool submit(struct log_appends *appends, int fd)
+static bool submit(struct log_appends *appends, struct flight *flight, int fd)
 {
-    const struct storage_append *append = &appends->append;
+    const struct storage_append *append = &flight->append;
     struct iocb request;
     struct iocb *requests[] = {&request};
     io_prep_pwrite(&request, fd, (void *)append->bytes.data, append->bytes.size, (long long)append->offset);
     io_set_eventfd(&request, appends->bell.fd);
+    request.data = flight;
     request.aio_rw_flags = RWF_NOWAIT;
-    appends->began_us = metrics_clock();
-    appends->quick = false;
+    flight->began_us = metrics_clock();
+    appends->out++;
     appends->submitting = true;
     relief_leave(appends->relief);
     const int result = io_submit(appends->aio, 1, requests);
     const bool relieved = relief_return(appends->relief);
     appends->submitting = false;
-    appends->quick = metrics_clock() - appends->began_us <= SUBMIT_US_MAX;
-    if (result != 1)
-        leave_to_thread(appends, result < 0 ? -result : EAGAIN);
+    flight->quick = metrics_clock() - flight->began_us <= SUBMIT_US_MAX;
+    if (result == 1)
+        return relieved;
+    flight->ended = true;
+    flight->error = result == -EAGAIN || result == -EINTR || result == 0 ? EAGAIN : EOPNOTSUPP;
+    if (flight->error != EAGAIN)
+        note_refused(appends, "io_submit", -result);
+    end_those_ended(appends);
     return relieved;
+}
+
+/* Makes the job's frame, behind the appends that are out. Returns its file's descriptor; -1: it is the thread's job. */
+static int prepare(struct log_appends *appends, struct log_job *job)
+{
+    struct flight *flight = flight_at(appends, appends->out);
+    const struct storage_append *beside = appends->out > 0 ? &flight_at(appends, 0)->append : NULL;
+    *flight = (struct flight){.job = job, .beside = beside != NULL};
+    return log_job_begin(job, appends->storage, beside, &flight->append)
+               ? disk_posix_descriptor(flight->append.file)
+               : -1;
+}
+
+static bool begin_first(struct log_appends *appends)
+{
+    struct log_job *job = worker_borrow(appends->thread);
+    if (job == NULL)
+        return false;
+    const int fd = prepare(appends, job);
+    if (fd < 0)
+        worker_return(appends->thread, false);
+    return fd >= 0 && submit(appends, flight_at(appends, 0), fd);
+}
+
+static bool begin_second(struct log_appends *appends)
+{
+    struct log_job *job = overlap_pays(&appends->overlap) ? worker_offered(appends->thread) : NULL;
+    const int fd = job != NULL ? prepare(appends, job) : -1;
+    if (fd < 0)
+        return false;
+    worker_begin_offered(appends->thread);
+    appends->counts.overlapped++;
+    return submit(appends, flight_at(appends, 1), fd);
 }
 
 bool log_appends_begin(struct log_appends *appends)
 {
-    if (appends->refused || appends->submitting || appends->job != NULL)
+    if (appends->refused || appends->submitting)
         return false;
-    struct log_job *job = worker_borrow(appends->thread);
-    if (job == NULL)
-        return false;
-    const int fd =
-        log_job_begin(job, appends->storage, &appends->append) ? disk_posix_descriptor(appends->append.file) : -1;
-    if (fd < 0) {
-        worker_return(appends->thread, false);
-        return false;
-    }
-    appends->job = job;
-    return submit(appends, fd);
+    if (appends->out == 0 && begin_first(appends))
+        return true;
+    return appends->out == 1 && begin_second(appends);
 }
 
-uint64_t log_appends_count(const struct log_appends *appends)
+struct log_appends_counts log_appends_counts(const struct log_appends *appends)
 {
-    return appends->count;
+    return appends->counts;
 }
 
 void log_appends_free(struct log_appends *appends)
 {
-    if (appends->job != NULL)
-        await_append(appends);
+    while (appends->out > 0)
+        await_one(appends);
     ev_io_stop(appends->loop, &appends->bell);
     close(appends->bell.fd);
     if (appends->aio != NULL)

@@ -1,7 +1,8 @@
 /* node/log_appends.h - the loop writes small appends to the log itself, by Linux AIO. Private to node/.
  *
  * That saves waking the log thread, and being woken by it. The loop borrows the storage from the sleeping thread until the
- * disk has answered, so there is still one write at a time. The thread gets all that the kernel cannot begin at once.
+ * disk has answered. The thread gets all that the kernel cannot begin at once. Where that pays (storage/overlap.h), a second
+ * append begins while the first is out. The two end in their order.
  *
  * io_submit can sleep, in spite of RWF_NOWAIT: for the journal of ext4, or in a frozen file system. Another thread runs the
  * loop then (node/relief.h), so a disk delays no heartbeat.
@@ -24,14 +25,18 @@ struct worker;
 struct log_appends *log_appends_new(struct ev_loop *loop, struct relief *relief, struct worker *thread,
                                     struct storage *storage, struct disk *disk);
 
-/* Begins the thread's next job here, if that is a small append. It ends like any job of the thread. Call this outside of
+/* Begins the thread's next job here, if that is a small append; or the offered one, beside it. It ends like any job of the thread. Call this outside of
  * ev_run, and before worker_wake. Returns true if the relief thread has run the loop meanwhile. */
 bool log_appends_begin(struct log_appends *appends);
 
-/* Returns the number of appends that the loop has made durable. */
-uint64_t log_appends_count(const struct log_appends *appends);
+struct log_appends_counts {
+    uint64_t all;        /* appends that the loop has made durable */
+    uint64_t overlapped; /* appends that it has begun beside another */
+};
 
-/* Waits for the append that is out, and ends it. */
+struct log_appends_counts log_appends_counts(const struct log_appends *appends);
+
+/* Waits for the appends that are out, and ends them. */
 void log_appends_free(struct log_appends *appends);
 
 #endif

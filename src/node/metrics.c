@@ -311,7 +311,9 @@ void metrics_write(const struct node *node, struct buffer *out)
                  "Time to write entries or a vote, and make them durable.");
     metrics_histogram(out, "tidelock_log_sync_duration_seconds", NULL, &node->metrics->log_sync);
     metrics_counter(out, "tidelock_log_loop_writes_total", "Writes of the log that needed no thread.",
-                    (double)log_appends_count(node->appends));
+                    (double)log_appends_counts(node->appends).all);
+    metrics_counter(out, "tidelock_log_overlapped_writes_total", "Writes of the log that began beside another.",
+                    (double)log_appends_counts(node->appends).overlapped);
     write_requests(node->metrics, out);
     write_clients(node, out);
     write_keys(node, out);

@@ -72,15 +72,17 @@ static void run_write(struct log_job *job, struct storage *storage, struct disk 
         snprintf(job->why, sizeof job->why, "%s", storage_why(storage));
 }
 
-bool log_job_begin(const struct log_job *job, struct storage *storage, struct storage_append *append)
+bool log_job_begin(const struct log_job *job, struct storage *storage, const struct storage_append *beside,
+                   struct storage_append *append)
 {
     return job->type == LOG_JOB_WRITE && job->publish == 0 && storage != NULL &&
-           storage_begin_append(storage, &job->write, append);
+           storage_begin_append(storage, &job->write, beside, append);
 }
 
-void log_job_end(struct log_job *job, struct storage *storage, enum status written)
+void log_job_end(struct log_job *job, struct storage *storage, const struct storage_append *append,
+                 enum status written)
 {
-    job->status = storage_end_append(storage, written);
+    job->status = storage_end_append(storage, append, written);
     if (job->status != STATUS_OK)
         snprintf(job->why, sizeof job->why, "%s", storage_why(storage));
 }

@@ -267,8 +267,10 @@ void log_job_run(struct log_job *job, struct storage *storage, struct disk *disk
 
 /* These two are log_job_run for a job that is a single small write of the disk, which the caller makes between them. See
  * storage_begin_append. False: it is no such job. */
-bool log_job_begin(const struct log_job *job, struct storage *storage, struct storage_append *append);
-void log_job_end(struct log_job *job, struct storage *storage, enum status written);
+bool log_job_begin(const struct log_job *job, struct storage *storage, const struct storage_append *beside,
+                   struct storage_append *append);
+void log_job_end(struct log_job *job, struct storage *storage, const struct storage_append *append,
+                 enum status written);
 
 /* Runs a job on the thread that owns the machine. */
 void machine_job_run(struct machine_job *job, struct machine *machine);

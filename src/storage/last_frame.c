@@ -105,6 +105,27 @@ bool last_frame_lost_its_header(const struct last_frame *last)
            is_record(records, last->bytes.size - FRAME_HEADER_BYTES, last->chain);
 }
 
+static bool is_second(const struct last_frame *last, size_t at)
+{
+    struct frame frame;
+    return at + DISK_BLOCK_BYTES <= last->bytes.size && frame_decode(last->bytes.data + at, &frame) &&
+           frame.salt == last->segment->salt && frame.type == FRAME_ENTRIES && frame.number == last->number + 1 &&
+           (frame.synced == last->number - 1 || PLANTED_BUG(any_next_frame_counts_as_second));
+}
+
+size_t last_frame_find_second(const struct last_frame *last)
+{
+    struct frame first;
+    if (last->segment->packed)
+        return 0;
+    if (frame_decode(last->bytes.data, &first) && frame_follows(last->segment, &first, last->number - 1))
+        return is_second(last, (size_t)frame_space(first.bytes)) ? (size_t)frame_space(first.bytes) : 0;
+    for (size_t at = DISK_BLOCK_BYTES; at <= STORAGE_APPEND_BYTES_MAX; at += DISK_BLOCK_BYTES)
+        if (is_second(last, at))
+            return at;
+    return 0;
+}
+
 /* True if a crash can have left the invalid record at `at` of a frame with `size` bytes. */
 static bool may_be_torn(const uint8_t *bytes, size_t size, size_t at, bool reused)
 {

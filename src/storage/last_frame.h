@@ -1,4 +1,4 @@
-/* storage/last_frame.h - judges an invalid frame that no other follows. Private to storage/.
+/* storage/last_frame.h - judges an invalid frame that no later write proves. Private to storage/.
  *
  * If a crash has torn it, nobody has acknowledged it, and it must go: else a cluster could not start after a power
  * failure. If it was written and has rotted since, it may have been acknowledged, and must not go.
@@ -13,6 +13,9 @@
  *    if it has the segment's salt, which no older bytes have, or a record that follows the chain. In a new file, any
  *    sector was that is not all zeros.
  * 3. All else counts as torn, because a crash can leave the same bytes.
+ *
+ * A second append may have been out beside the frame. Its header names the write before both as the last synced one, so it
+ * does not show that the frame was ever whole. It was not acknowledged before the frame, and goes with a torn one.
  *
  * Only frames with records are judged. A mark promises nothing. A cut is acknowledged with the records after it, a reset
  * is made again from its snapshot, and the header of the next segment shows that a next frame is missing.
@@ -33,6 +36,9 @@ struct last_frame {
 
 /* With REPAIRED, *repaired is the frame's *space bytes as they were to be written, aligned; the caller frees them. */
 enum last_frame_verdict last_frame_judge(const struct last_frame *last, uint8_t **repaired, size_t *space);
+
+/* Returns the offset in `bytes` of the header of an append that began while this frame was out; 0: there is none. */
+size_t last_frame_find_second(const struct last_frame *last);
 
 /* True if a frame with records was written to this place, and its header is damaged. */
 bool last_frame_lost_its_header(const struct last_frame *last);

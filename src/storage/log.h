@@ -15,7 +15,7 @@
  * A cut frame drops the entries from `first` on; last, last term and chain describe the new end. A reset frame drops
  * every entry, and the log continues after last, last term, chain. A mark says that the log was idle, and ended with
  * last, last term. A next frame is the last one of a segment. It is written once the next segment's file exists, and
- * `first` is the salt of that segment.
+ * `first` is the salt of that segment. The last synced frame is the one before, or, if that was still being written, the one before that.
  *
  * A block with acknowledged bytes is written again only to repair it. Write numbers grow by one with each frame, over all
  * segments, so missing frames are detected. A frame with another salt, or with a lower number, is left over in a reused file: the
@@ -37,9 +37,10 @@
  * first (storage/past.h).
  *
  * Recovery reads all segments. The log ends where the next frame should be but is not valid. This must be in the last
- * segment, and no valid frame may follow. The place was never written, or a frame is torn: storage/last_frame.h tells
- * that from damage, and repairs single bytes. A torn frame is overwritten with zeros before anything else is written; in
- * a reused file, only its first block. Everything else is damage: the log does not open, and the error names file and
+ * segment, and no frame may follow that names it as synced. The place was never written, or a frame is torn:
+ * storage/last_frame.h tells that from damage, and repairs single bytes. A torn frame, and one that was written beside it,
+ * are overwritten with zeros before anything else is written; in a reused file, only up to the last of their headers.
+ * Everything else is damage: the log does not open, and the error names file and
  * offset (storage/mend.h mends it). A missing first segment is detected only by comparing the log with the snapshot
  * (storage_settle_snapshot).
  */

@@ -157,7 +157,8 @@ static void close_all(struct storage *storage)
     index_close(&storage->index);
     mem_free(storage->past.list);
     chains_close(&storage->chains);
-    mem_free(storage->frame);
+    mem_free(storage->frame.bytes);
+    mem_free(storage->beside.bytes);
     mem_free(storage);
 }
 

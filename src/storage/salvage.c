@@ -70,6 +70,13 @@ enum status salvage_read(struct salvage *salvage, const struct salvage_run *run,
 
 /* --- frames ------------------------------------------------------------------------------------------------------- */
 
+/* The log as of one write. */
+struct step {
+    uint64_t number;
+    uint64_t behind; /* the offset of the next frame; 0: this step is not known */
+    struct storage_base end;
+};
+
 /* The findings in the files so far, which the next one must fit. */
 struct survey {
     struct salvage *salvage;
@@ -79,6 +86,7 @@ struct survey {
     bool foreign;    /* a file contradicts those before it */
     uint64_t flawed; /* offset of the newest frame, if a record is invalid and `before` is known; else 0 */
     struct storage_base before; /* the last entry before that frame */
+    struct step steps[2];       /* before the newest frame of the file, and before the one before it */
 };
 
 static void add_flaw(struct salvage *salvage, raft_index index, uint64_t offset)
@@ -162,6 +170,9 @@ static uint64_t see_frames(struct survey *survey, uint64_t salt)
         if (frame.number > salvage->write_number) {
             survey->flawed = flawed && frame.number == survey->end_number + 1 ? offset : 0;
             survey->before = salvage->end;
+            survey->steps[1] = survey->steps[0];
+            survey->steps[0] =
+                (struct step){salvage->write_number, behind > 0 ? behind : DISK_BLOCK_BYTES, salvage->end};
         }
         if (frame.type == FRAME_CUT || frame.type == FRAME_RESET)
             see_cut(salvage, offset, frame.last);
@@ -248,6 +259,12 @@ static bool has_damaged_header(const struct salvage *salvage, uint64_t offset, c
     return last_frame_lost_its_header(&last);
 }
 
+/* A damaged mark at `behind` shows that the frames before it were whole. */
+static bool is_proven_whole(const struct salvage *salvage, uint64_t behind, uint64_t salt)
+{
+    return behind < salvage->size && last_frame_is_damaged_header(salvage->bytes + behind, salt);
+}
+
 /* Judges the newest frame, which has an invalid record and ends at `behind`. If damage has reached the end of its
  * padding, it may have gone on over later frames. */
 static void judge_newest(const struct survey *survey, const struct segment *segment, uint64_t behind)
@@ -265,10 +282,29 @@ static void judge_newest(const struct survey *survey, const struct segment *segm
     memcpy(&padding, salvage->bytes + behind - sizeof padding, sizeof padding);
     if (verdict == LAST_FRAME_DAMAGED && padding != 0 && !PLANTED_BUG(garbage_ends_with_the_last_frame))
         salvage->end_known = false;
-    /* A damaged mark shows that the frame was whole. */
-    salvage->may_be_torn =
-        verdict == LAST_FRAME_TORN && !last_frame_is_damaged_header(salvage->bytes + behind, segment->salt);
+    salvage->may_be_torn = verdict == LAST_FRAME_TORN && !is_proven_whole(salvage, behind, segment->salt);
     salvage->before_torn = survey->before;
+}
+
+/* If the newest frame was written beside the one before it, and that is torn, a sound log would cut both. */
+static void judge_overlap(const struct survey *survey, const struct segment *segment)
+{
+    struct salvage *salvage = survey->salvage;
+    const struct step *step = &survey->steps[survey->steps[0].number + 1 == salvage->write_number ? 1 : 0];
+    if (step->behind == 0 || step->behind >= salvage->size || step->number + 2 != salvage->write_number ||
+        PLANTED_BUG(damaged_log_waits_for_two_torn_writes))
+        return;
+    const struct last_frame first = {.segment = segment,
+                                     .number = step->number + 1,
+                                     .chain = step->end.chain,
+                                     .bytes = bytes_from(salvage, step->behind)};
+    uint8_t *repaired = NULL;
+    size_t space = 0;
+    if (last_frame_find_second(&first) > 0 && last_frame_judge(&first, &repaired, &space) == LAST_FRAME_TORN) {
+        salvage->may_be_torn = true;
+        salvage->before_torn = step->end;
+    }
+    mem_free(repaired);
 }
 
 /* Notes that the records of the loaded file from `offset` on are left over. */
@@ -302,6 +338,7 @@ static void see_file(struct survey *survey, bool adjacent)
     const bool header = salvage->size >= DISK_BLOCK_BYTES && segment_decode(salvage->bytes, &segment);
     survey->next = salvage->end_known = salvage->may_be_torn = false;
     survey->flawed = 0;
+    survey->steps[0] = (struct step){0};
     salvage->guessed = !header && !announced;
     if (header && (segment.number != salvage->loaded || segment.before < salvage->write_number ||
                    (announced && segment.salt != salt) || segment.base.index > RAFT_NUMBER_MAX)) {
@@ -338,6 +375,8 @@ static void see_file(struct survey *survey, bool adjacent)
         salvage->end_known = false;
     if (salvage->end_known && survey->flawed != 0 && behind < salvage->size)
         judge_newest(survey, &segment, behind);
+    if (salvage->end_known && behind > 0 && (header || ended_before) && !is_proven_whole(salvage, behind, salt))
+        judge_overlap(survey, &segment);
     leave_over(salvage, next_frame);
 }
 

@@ -39,8 +39,8 @@ struct salvage {
     struct storage_base end; /* the last entry of the log; if that is not known, the last one that is */
     bool end_known;
     bool guessed;     /* neither a header nor a next frame says which frames of the last file count */
-    bool may_be_torn; /* a crash can have left the last frame so: a sound log would cut it */
-    struct storage_base before_torn; /* then: the last entry before that frame */
+    bool may_be_torn; /* a crash can have left the last frame so, or the last two: a sound log would cut them */
+    struct storage_base before_torn; /* then: the last entry before those */
     uint64_t newest;                 /* number of the last segment; 0: there is none */
     uint64_t write_number;           /* the highest */
     struct buffer configuration;     /* payload of the last intact entry CONFIGURATION */

@@ -19,7 +19,8 @@ struct scan {
     size_t capacity;
     uint64_t size;
     struct segment segment;
-    uint64_t chain; /* of the last entry so far */
+    uint64_t chain;  /* of the last entry so far */
+    uint64_t second; /* offset of an append that began beside the invalid frame; 0: none */
     bool stopped;
     bool absurd; /* the last frame or record is whole, but has impossible values: this is damage, not a torn end */
 };
@@ -104,13 +105,14 @@ static bool is_next(const struct scan *scan, uint64_t offset, const struct frame
 
 /* True if a frame with a number above `number` exists at or after `offset`. Only frames with `salt` count. If `salt` is
  * NULL because it was lost, all count: old frames in a reused file have lower numbers. A damaged header with `salt`
- * counts after `offset`: it is of a later write than the one there. */
-static bool frames_follow(const struct scan *scan, uint64_t offset, uint64_t number, const uint64_t *salt)
+ * counts after `offset`: it is of a later write than the one there. The frame at `except` does not count; 0: none. */
+static bool frames_follow(const struct scan *scan, uint64_t offset, uint64_t number, const uint64_t *salt,
+                          uint64_t except)
 {
     struct frame frame;
     for (uint64_t at = offset; at + DISK_BLOCK_BYTES <= scan->size; at += DISK_BLOCK_BYTES) {
         if (frame_decode(scan->bytes + at, &frame) && (salt == NULL || frame.salt == *salt) &&
-            frame.number > number)
+            frame.number > number && (except == 0 || at != except))
             return true;
         if (at > offset && salt != NULL && last_frame_is_damaged_header(scan->bytes + at, *salt) &&
             !PLANTED_BUG(damaged_header_hides_a_lost_frame))
@@ -153,7 +155,9 @@ static enum status judge(struct scan *scan, uint64_t offset, uint64_t bad, const
         return damaged(scan, bad, what);
     if (PLANTED_BUG(damage_counts_as_end_of_log))
         return STATUS_OK;
-    if (frames_follow(scan, offset, last.number, &scan->segment.salt))
+    const size_t second = last_frame_find_second(&last);
+    scan->second = second > 0 ? offset + second : 0;
+    if (frames_follow(scan, offset, last.number, &scan->segment.salt, scan->second))
         return damaged(scan, bad, what);
     const enum last_frame_verdict verdict = last_frame_judge(&last, &frame, &space);
     if (verdict == LAST_FRAME_TORN)
@@ -177,9 +181,12 @@ static void end_at(struct scan *scan, uint64_t offset)
         scan->segment.reused || PLANTED_BUG(torn_write_counts_as_next_one) ? DISK_BLOCK_BYTES : scan->size - offset;
     if (past && end->dirty == DISK_BLOCK_BYTES)
         end->dirty = 0;
+    /* Its header must go, too. Else it would follow the next frame that is written here. */
+    if (scan->second > 0 && scan->segment.reused && !PLANTED_BUG(second_write_outlives_the_torn_first))
+        end->dirty = scan->second + DISK_BLOCK_BYTES - offset;
     while (end->dirty > 0 && log_is_zeros(scan->bytes + offset + end->dirty - DISK_BLOCK_BYTES, DISK_BLOCK_BYTES))
         end->dirty -= DISK_BLOCK_BYTES;
-    end->torn = end->dirty > 0 && (header || !scan->segment.reused);
+    end->torn = end->dirty > 0 && (header || !scan->segment.reused || scan->second > 0);
 }
 
 /* Passes the records of the frame at `offset` that end before `bad` to the visitor. A packed frame has thousands. */
@@ -290,7 +297,7 @@ static bool is_headless(const struct scan *scan, uint64_t number)
     if (!end->next && scan->size >= 2 * DISK_BLOCK_BYTES && frame_decode(scan->bytes + DISK_BLOCK_BYTES, &first) &&
         first.number <= end->number && !PLANTED_BUG(old_records_count_as_frames))
         return true;
-    return !frames_follow(scan, 0, end->number, end->next ? &end->next_salt : NULL);
+    return !frames_follow(scan, 0, end->number, end->next ? &end->next_salt : NULL, 0);
 }
 
 static enum status scan_segment(struct scan *scan, uint64_t number, bool last_segment)

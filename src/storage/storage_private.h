@@ -8,6 +8,11 @@
 #include "storage/tail.h"
 #include "storage/vote_file.h"
 
+struct frame_room {
+    uint8_t *bytes; /* aligned */
+    size_t capacity;
+};
+
 struct storage {
     struct disk *disk;
     struct storage_progress *progress; /* while the storage is being opened; may be NULL */
@@ -21,10 +26,9 @@ struct storage {
     bool marked;
     bool torn;
     bool failed;
-    bool kept;      /* a segment was freed, but the directory sync after it failed */
-    uint8_t *frame; /* aligned; the frame that is being made */
-    size_t frame_capacity;
-    struct frame appending; /* its header, after storage_begin_append */
+    bool kept;                /* a segment was freed, but the directory sync after it failed */
+    struct frame_room frame;  /* for the frame that is being made */
+    struct frame_room beside; /* has the older one while two appends are out */
     char why[640];
     enum status failure; /* the status that all writes return after the log has failed */
     char last_words[640];

@@ -185,6 +185,13 @@ void checker_written(struct invariant_checker *checker, uint32_t number, const s
     seen->wrote_snapshot = job->publish;
 }
 
+void checker_written_beside(struct invariant_checker *checker, uint32_t number, const struct log_job *job)
+{
+    checker_written(checker, number, job);
+    if (job->status != STATUS_OK)
+        checker->seen[number].wrote_last = job->write.last;
+}
+
 /* --- lives --------------------------------------------------------------------------------------------------------------------- */
 
 static raft_term recovered_term(const struct raft_run *runs, size_t count, raft_index index)

@@ -37,6 +37,8 @@ void checker_ended(struct invariant_checker *checker, uint32_t node);
 /* A job is handed to the log; then it was run, or the disk broke under it. */
 void checker_submitted(struct invariant_checker *checker, uint32_t node, const struct log_job *job);
 void checker_written(struct invariant_checker *checker, uint32_t node, const struct log_job *job);
+/* After an append that the disk got beside the job before it: it may be there, though both have failed. */
+void checker_written_beside(struct invariant_checker *checker, uint32_t node, const struct log_job *job);
 
 /* A message of the core leaves a node. */
 void checker_sent(struct invariant_checker *checker, uint32_t node, const struct raft_message *message);

@@ -45,16 +45,38 @@ bool world_env_log_back(void *context)
     return waits;
 }
 
-/* A real node writes small appends from its loop. It gives up some that it has begun, and its thread writes those. */
-static void run_log_job(struct world_node *node, struct log_job *job)
+/* The disk gets both appends in one write, so that a crash can leave any sectors of either. False: `next` is no append. */
+static bool write_both(struct world_node *node, struct log_job *job, const struct storage_append *first,
+                       struct log_job *next)
+{
+    struct storage_append second;
+    if (!log_job_begin(next, node->storage, first, &second))
+        return false;
+    struct buffer both = {0};
+    buffer_append(&both, first->bytes.data, first->bytes.size);
+    buffer_append(&both, second.bytes.data, second.bytes.size);
+    CHECK_EQ(first->offset + first->bytes.size, second.offset);
+    const enum status status = node->disk->write_at(node->disk, first->file, first->offset, both.data, both.size);
+    buffer_close(&both);
+    log_job_end(job, node->storage, first, status);
+    log_job_end(next, node->storage, &second, status);
+    return true;
+}
+
+/* A real node writes small appends from its loop, and some with the offered one, `next`, beside them. It gives up some that
+ * it has begun, and its thread writes those. Returns whether `next` has run, too. */
+static bool run_log_job(struct world_node *node, struct log_job *job, struct log_job *next)
 {
     struct storage_append append;
-    if (log_job_begin(job, node->storage, &append) && job->number % 4 != 0)
-        log_job_end(
-            job, node->storage,
-            node->disk->write_at(node->disk, append.file, append.offset, append.bytes.data, append.bytes.size));
-    else
+    if (!log_job_begin(job, node->storage, NULL, &append) || job->number % 4 == 0) {
         log_job_run(job, node->storage, node->disk);
+        return false;
+    }
+    if (next != NULL && job->number % 4 != 1 && write_both(node, job, &append, next))
+        return true;
+    log_job_end(job, node->storage, &append,
+                node->disk->write_at(node->disk, append.file, append.offset, append.bytes.data, append.bytes.size));
+    return false;
 }
 
 /* If a pause ends early, later events may overtake those that it put off: then a job is run when it is due. */
@@ -63,14 +85,19 @@ static void log_run(struct world_node *node)
     if (node->log_ran == node->log_count)
         return;
     struct log_job *job = node->log_jobs[node->log_ran++];
-    run_log_job(node, job);
+    struct log_job *next = node->log_ran == node->log_count ? node->log_next : NULL;
+    const bool both = run_log_job(node, job, next);
     checker_written(node->world->checker, node->number, job);
     world_trace_log_job(node, job, true);
-    if (node->log_ran == node->log_count && node->log_next != NULL) {
-        job = node->log_next;
-        node->log_next = NULL;
-        world_env_log(node, job);
-    }
+    if (next == NULL)
+        return;
+    node->log_next = NULL;
+    world_env_log(node, next);
+    if (!both)
+        return;
+    node->log_ran++;
+    checker_written_beside(node->world->checker, node->number, next);
+    world_trace_log_job(node, next, true);
 }
 
 static void log_done(struct world_node *node)
