@@ -35,6 +35,7 @@ return {
   { 'starting_node_looks_dead', 'a node answers nobody while it reads its log', 'spec/live/start_spec.lua' },
   { 'ending_node_counts_as_up', 'the status of a node does not say that it is about to end', 'spec/live/status_spec.lua' },
   { 'starting_member_is_reported_as_back', 'a member is reported to be back while it still reads its log', 'spec/live/start_spec.lua' },
+  { 'every_command_allocates', 'a node uses no job a second time', 'spec/live/allocations_spec.lua' },
   { 'node_at_rest_keeps_freed_memory', 'a node keeps the memory that a load has left free', 'spec/live/rest_spec.lua' },
   { 'signal_kills_a_starting_node', 'a signal ends a node that reads its log without a word', 'spec/live/start_spec.lua', places = 2 },
   { 'unusual_request_id_gets_no_answer', 'a request whose id is no whole number gets no answer', 'spec/unit/wire_spec.lua' },

@@ -2,15 +2,18 @@
 local core = require 'spec.support.core'
 local C, ffi = core.load('replica/shared/log_cache.h'), core.ffi
 
+local bytes = ffi.gc(ffi.new('struct buffer'), C.buffer_close)
+
+-- -> a slice, valid until the next call
 local function records(first, last)
-  local bytes = ffi.new('struct buffer')
+  C.buffer_clear(bytes)
   for index = first, last do
     local entry = ffi.new('struct entry')
     entry.index, entry.term, entry.kind = index, 1, C.ENTRY_COMMAND
     entry.payload = C.slice_make(ffi.cast('const uint8_t *', 'payload'), 7)
     C.entry_encode(bytes, entry, 0)
   end
-  return bytes
+  return C.buffer_slice(bytes)
 end
 
 local function new(bytes_max)
@@ -63,6 +66,28 @@ describe('the cache', function()
     for index = 1, 300000 do C.cache_append(cache, records(index, index), index, index) end
     assert.is_true(C.cache_find(cache, 300000 - most) == nil)
     for index = 300001 - most, 300000 do assert(C.cache_find(cache, index).first == index) end
+  end)
+
+  it('leaves a chunk that is held as it is, while the others come and go', function()
+    local random, cache, last, held = core.random(5), new(size * 40), 0, {}
+    local function check(one)
+      local slice = C.chunk_records(one.chunk, one.chunk.first, one.chunk.last)
+      assert.equal(one.bytes, ffi.string(slice.data, slice.size))
+      C.chunk_release(one.chunk)
+    end
+    for _ = 1, 2000 do
+      local to = last + (random(20) == 1 and random(100) or random(4)) -- some are larger than a slab
+      local slice = records(last + 1, to)
+      local chunk, place = C.cache_append(cache, slice, last + 1, to), random(200)
+      last = to
+      if place <= 10 then
+        if held[place] then check(held[place]) end
+        C.chunk_hold(chunk)
+        held[place] = { chunk = chunk, bytes = ffi.string(slice.data, slice.size) }
+      end
+    end
+    C.cache_close(cache)
+    for place = 1, 10 do check(held[place]) end
   end)
 
   it('forgets what the log has given back, but for the last chunk', function()

@@ -5,17 +5,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-
-#if defined(__SANITIZE_ADDRESS__)
-#define POOL_PASSES true
-#elif defined(__has_feature)
-#if __has_feature(address_sanitizer)
-#define POOL_PASSES true
-#endif
-#endif
-#ifndef POOL_PASSES
-#define POOL_PASSES false
-#endif
+#include "base/sanitizer.h"
 
 enum {
     SMALL_SLABS = 32, /* the first slabs of a pool; all later ones are huge pages */
@@ -82,7 +72,7 @@ void *pool_alloc(struct pool *pool, size_t size)
     CHECK(size > 0);
     void **list = lined_list(pool, size);
     const bool lined = list != NULL;
-    if (POOL_PASSES || (!lined && size > POOL_SMALL_MAX))
+    if (ADDRESS_SANITIZER || (!lined && size > POOL_SMALL_MAX))
         return mem_alloc(size);
     if (!lined) {
         size = small_bytes(pool, size);
@@ -100,7 +90,7 @@ void pool_free(struct pool *pool, void *block, size_t size)
 {
     CHECK(size > 0);
     void **list = lined_list(pool, size);
-    if (POOL_PASSES || (list == NULL && size > POOL_SMALL_MAX)) {
+    if (ADDRESS_SANITIZER || (list == NULL && size > POOL_SMALL_MAX)) {
         mem_free(block);
         return;
     }

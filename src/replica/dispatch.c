@@ -23,6 +23,7 @@
 #include "replica/requests/reads.h"
 #include "replica/requests/requests.h"
 #include "replica/shared/digests.h"
+#include "replica/shared/job_memory.h"
 #include "replica/snapshot/backup.h"
 #include "replica/snapshot/check.h"
 #include "replica/snapshot/files.h"
@@ -151,7 +152,7 @@ void replica_log_done(struct replica *replica, struct log_job *job, struct repli
         formation_progress(replica);
         break;
     }
-    log_job_free(job);
+    job_memory_log_done(replica, job);
 }
 
 /* --- of the machine ------------------------------------------------------------------------------------------------------------- */
@@ -211,7 +212,7 @@ void replica_machine_done(struct replica *replica, struct machine_job *job, stru
     if (job->type != MACHINE_JOB_APPLY && job->type != MACHINE_JOB_QUERY) {
         done_aside(replica, job);
         take_parking(replica);
-        machine_job_free(job);
+        job_memory_machine_done(replica, job);
         return;
     }
     if (job->type == MACHINE_JOB_APPLY) {
@@ -232,7 +233,7 @@ void replica_machine_done(struct replica *replica, struct machine_job *job, stru
         reads_answered(replica, job);
     }
     take_parking(replica);
-    machine_job_free(job);
+    job_memory_machine_done(replica, job);
 }
 
 /* --- of files and views ---------------------------------------------------------------------------------------------------------- */

@@ -80,12 +80,15 @@ struct log_job {
     /* WRITE */
     uint64_t number; /* raft's write number */
     struct storage_write write;
-    struct slice *parts; /* write.records_count of them, each of the chunk at its place in `pinned` */
-    struct chunk **pinned;
-    size_t parts_capacity;
     size_t bytes;       /* of the parts */
     raft_index publish; /* not 0: first publishes the received snapshot, of this index */
     uint64_t took_us;   /* set on a real node: how long the job ran */
+    /* MARK */
+    struct committed_entry committed; /* to be noted; none: that was so lately */
+    /* A WRITE or MARK that is used again is cleared up to here. It keeps these lists, and sets no field behind them */
+    struct slice *parts; /* write.records_count of them, each of the chunk at its place in `pinned` */
+    struct chunk **pinned;
+    size_t parts_capacity;
     /* READ */
     node_id for_peer; /* 0: for the machine */
     uint32_t epoch;
@@ -101,8 +104,6 @@ struct log_job {
     bool drop_bundles; /* they are entries now */
     bool drop_moved;   /* the log has the members' new addresses (moved.c) */
     struct buffer bundles;
-    /* MARK */
-    struct committed_entry committed; /* to be noted; none: that was so lately */
     /* COMPACT, PACK */
     bool more; /* set: not all of it was done yet */
     /* MEASURE, LOOK; PACK leaves its `reserve` free */
@@ -163,7 +164,7 @@ struct machine_job {
     uint64_t work;         /* set: the instructions of these entries */
     /* QUERY */
     struct machine_query_item *queries;
-    size_t queries_count;
+    size_t queries_count, queries_capacity;
     size_t reached; /* set: the first so many were looked at; those that are not `later` have answers, in order */
     struct buffer bytes;
     uint64_t number;         /* SHARE: the replica's, to know whom it is for; ROT, LIVE_READ */

@@ -192,8 +192,9 @@ struct replica {
     uint64_t idle_since;    /* boot_ms of the last write that a mark follows */
     bool distrusts_log_end; /* as in the options */
     size_t log_jobs;        /* jobs of the log that are out */
-    struct outbox outbox;   /* until the end of the turn */
-    struct outbox held;     /* until a write is durable */
+    struct spares spare_log_jobs;
+    struct outbox outbox; /* until the end of the turn */
+    struct outbox held;   /* until a write is durable */
     struct buffer frame;
     struct raft_run *runs; /* the terms of the message being taken */
     size_t runs_capacity;
@@ -202,6 +203,7 @@ struct replica {
 
     /* the machine */
     struct gate gate;
+    struct spares spare_machine_jobs;
     raft_index apply_next; /* the next entry that the machine will be given */
     /* boot_ms since which committed entries wait to be given to the machine; 0: none do */
     uint64_t apply_behind_since;

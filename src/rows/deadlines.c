@@ -179,13 +179,11 @@ bool deadline_first_of_all(struct tree *tree, struct deadline *due)
 
 uint64_t deadline_count(const struct tree *tree, enum deadline_kind kind)
 {
-    struct buffer lo = {0};
-    struct buffer hi = {0};
+    uint8_t bytes[2][32]; /* each job of the machine asks, so the bounds are not allocated */
+    struct buffer lo = {.data = bytes[0], .capacity = sizeof bytes[0]};
+    struct buffer hi = {.data = bytes[1], .capacity = sizeof bytes[1]};
     due_bounds(&lo, &hi, kind, DEADLINE_NEVER);
-    uint64_t count = tree_count(tree, buffer_slice(&lo), buffer_slice(&hi));
-    buffer_close(&lo);
-    buffer_close(&hi);
-    return count;
+    return tree_count(tree, buffer_slice(&lo), buffer_slice(&hi));
 }
 
 void deadline_each(struct tree *tree, enum deadline_kind kind,

@@ -58,8 +58,20 @@ struct tree_cursor *row_cursor(struct tree *tree, uint32_t number, struct slice 
     return cursor;
 }
 
+/* Counts all rows of a number. Each job of the machine asks, so it allocates nothing. */
+static uint64_t count_all(const struct tree *tree, uint32_t number)
+{
+    uint8_t bytes[2][ROW_NUMBER_BYTES];
+    struct buffer lo = {.data = bytes[0], .capacity = sizeof bytes[0]};
+    struct buffer hi = {.data = bytes[1], .capacity = sizeof bytes[1]};
+    row_bounds(number, &lo, &hi);
+    return tree_count(tree, buffer_slice(&lo), buffer_slice(&hi));
+}
+
 uint64_t row_count(const struct tree *tree, uint32_t number, struct slice first)
 {
+    if (first.data == NULL)
+        return count_all(tree, number);
     struct buffer lo = {0};
     struct buffer hi = {0};
     bounds_below(number, first, &lo, &hi);
@@ -134,15 +146,16 @@ void host_key_numbered(struct buffer *key, enum host_kind kind, struct slice fir
 
 uint64_t host_counter(const struct tree *tree, const char *name)
 {
-    struct buffer key = {0};
+    uint8_t bytes[64]; /* each job of the machine asks, so the key is not allocated */
+    struct buffer key = {.data = bytes, .capacity = sizeof bytes};
     struct slice value;
     uint64_t number = 0;
+    CHECK(ROW_NUMBER_BYTES + 2 * strlen(name) + 2 <= sizeof bytes);
     host_key(&key, HOST_COUNTERS, slice_text(name), slice_make(NULL, 0));
     if (tree_get(tree, buffer_slice(&key), &value)) {
         struct pack_reader reader = pack_reader_make(value);
         CHECK(pack_read_u64(&reader, &number) == STATUS_OK);
     }
-    buffer_close(&key);
     return number;
 }
 

@@ -14,6 +14,7 @@
 #include "replica/replica_private.h"
 #include "replica/shared/clock.h"
 #include "replica/shared/configurations.h"
+#include "replica/shared/job_memory.h"
 #include "replica/shared/recorder.h"
 
 void log_submit(struct replica *replica, struct log_job *job)
@@ -87,8 +88,7 @@ static struct log_job *open_job(struct replica *replica, bool cut)
     if (job != NULL && !cut && job->bytes < LOG_JOB_BYTES_MAX && !PLANTED_BUG(queued_writes_are_not_joined) &&
         !(PLANTED_BUG(compact_before_the_core_knows) && job->write.records_count == 64))
         return job;
-    job = mem_zalloc(1, sizeof *job);
-    job->type = LOG_JOB_WRITE;
+    job = job_memory_log(replica, LOG_JOB_WRITE);
     if (replica->queue_last != NULL)
         replica->queue_last->next = job;
     else
@@ -97,22 +97,36 @@ static struct log_job *open_job(struct replica *replica, bool cut)
     return job;
 }
 
+/* Gives the job the youngest chunk of the cache, and notes what its entries say. */
 static void add_records(struct replica *replica, struct log_job *job, raft_index first, raft_index last)
 {
     struct chunk *chunk = cache_find(&replica->cache, first);
     CHECK(chunk != NULL);
     CHECK_EQ(chunk->first, first);
     CHECK_EQ(chunk->last, last);
-    for (raft_index index = first; index <= last; index++) {
-        struct entry entry;
-        CHECK(entry_peek(chunk_records(chunk, index, index), &entry) == STATUS_OK);
-        chains_put(&replica->chains, index, entry.chain);
+    struct entry entry = {0};
+    for (struct slice rest = buffer_slice(&chunk->bytes); rest.size > 0;
+         rest.data += entry.size, rest.size -= entry.size) {
+        CHECK(entry_peek(rest, &entry) == STATUS_OK);
+        chains_put(&replica->chains, entry.index, entry.chain);
+        clock_seen(replica, entry.stamp_ms);
+        log_note(replica, &entry);
     }
+    replica->last_index = last;
+    replica->last_chain = entry.chain;
     if (job->write.records_count == 0)
         job->write.first = first;
     job->write.last = last;
     log_job_add(job, chunk, chunk_records(chunk, first, last));
     replica->backlog_bytes += job->parts[job->write.records_count - 1].size;
+}
+
+/* Puts an entry that this node makes into the cache. */
+static void make_record(struct replica *replica, struct entry *entry)
+{
+    struct chunk *chunk = cache_begin(&replica->cache, entry->index, entry->index, entry_size(entry->payload.size));
+    entry_encode(&chunk->bytes, entry, replica->last_chain);
+    cache_end(&replica->cache, chunk);
 }
 
 static void make_noop(struct replica *replica, const struct raft_write *write)
@@ -121,26 +135,20 @@ static void make_noop(struct replica *replica, const struct raft_write *write)
     clock_lead(replica);
     struct entry entry = {
         .index = write->first, .term = write->append_term, .stamp_ms = clock_stamp(replica), .kind = ENTRY_NOOP};
-    struct buffer records = {0};
-    entry_encode(&records, &entry, replica->last_chain);
-    replica->last_chain = entry.chain;
-    (void)cache_append(&replica->cache, &records, write->first, write->last);
+    make_record(replica, &entry);
 }
 
 /* A configuration that the core appends: the core's fields, and the known attributes of the members. */
 static void make_configuration(struct replica *replica, const struct raft_write *write)
 {
     struct buffer payload = {0};
-    struct buffer records = {0};
     members_compose(replica, write->first, &payload);
     struct entry entry = {.index = write->first,
                           .term = write->append_term,
                           .stamp_ms = clock_stamp(replica),
                           .kind = ENTRY_CONFIGURATION,
                           .payload = buffer_slice(&payload)};
-    entry_encode(&records, &entry, replica->last_chain);
-    replica->last_chain = entry.chain;
-    log_note(replica, cache_append(&replica->cache, &records, write->first, write->last));
+    make_record(replica, &entry);
     buffer_close(&payload);
 }
 
@@ -148,23 +156,13 @@ static void make_configuration(struct replica *replica, const struct raft_write 
 static void take_records(struct replica *replica, const struct raft_write *write, const struct message *message)
 {
     struct slice rest = message->records;
-    struct buffer records = {0};
     struct entry entry;
-    while (rest.size > 0) {
+    for (;; rest.data += entry.size, rest.size -= entry.size) {
         CHECK(entry_peek(rest, &entry) == STATUS_OK);
-        if (entry.index >= write->first) {
-            buffer_append(&records, rest.data, rest.size);
+        if (entry.index >= write->first)
             break;
-        }
-        rest.data += entry.size;
-        rest.size -= entry.size;
     }
-    for (; rest.size > 0; rest.data += entry.size, rest.size -= entry.size) {
-        CHECK(entry_peek(rest, &entry) == STATUS_OK);
-        clock_seen(replica, entry.stamp_ms);
-    }
-    replica->last_chain = entry.chain;
-    log_note(replica, cache_append(&replica->cache, &records, write->first, write->last));
+    (void)cache_append(&replica->cache, rest, write->first, write->last);
 }
 
 /* A snapshot takes its place in the log (§7): its file counts from this write on. Reset: nothing of the log fits it. */
@@ -224,7 +222,6 @@ void log_take_effects(struct replica *replica, const struct raft_write *write, c
         requests_encode_batch(replica, write);
     else
         take_records(replica, write, message);
-    replica->last_index = write->last;
     add_records(replica, job, write->first, write->last);
 }
 
@@ -235,15 +232,11 @@ void log_write_formation(struct replica *replica)
                           .stamp_ms = replica->stamp,
                           .kind = ENTRY_CONFIGURATION,
                           .payload = buffer_slice(&replica->set)};
-    struct buffer records = {0};
-    entry_encode(&records, &entry, replica->last_chain);
-    log_note(replica, cache_append(&replica->cache, &records, entry.index, entry.index));
+    make_record(replica, &entry);
     struct log_job *job = open_job(replica, false);
     job->write.vote = true;
     job->write.term = entry.term;
     add_records(replica, job, entry.index, entry.index);
-    replica->last_index = entry.index;
-    replica->last_chain = entry.chain;
     replica->formation_writing = true;
     log_submit_write(replica);
 }

@@ -1,13 +1,13 @@
 /* replica/log/maintain.c - see replica/log/maintain.h. */
 #include "replica/log/maintain.h"
 
-#include "base/memory.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
 #include "replica/log/send_entries.h"
 #include "replica/replica_private.h"
+#include "replica/shared/job_memory.h"
 #include "replica/shared/questions.h"
 
 enum {
@@ -37,8 +37,7 @@ static void mark(struct replica *replica)
     const bool note = note_is_due(replica);
     if (replica->write_out != NULL || replica->marking || !(written || note))
         return;
-    struct log_job *job = mem_zalloc(1, sizeof *job);
-    job->type = LOG_JOB_MARK;
+    struct log_job *job = job_memory_log(replica, LOG_JOB_MARK);
     replica->marking = true;
     if (written) {
         replica->idle_since = replica->written_at;
@@ -78,7 +77,8 @@ size_t replica_rest(struct replica *replica)
         past_reader_free(replica->snapshots.past.reader);
         replica->snapshots.past.reader = NULL;
     }
-    return before - replica->cache.bytes;
+    job_memory_free_spares(replica);
+    return before - replica->cache.bytes + cache_free_spares(&replica->cache);
 }
 
 void log_maintain(struct replica *replica)

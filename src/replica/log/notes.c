@@ -35,14 +35,12 @@ void skip_cut(struct replica *replica, raft_index from)
         replica->skips_count--;
 }
 
-void log_note(struct replica *replica, const struct chunk *chunk)
+void log_note(struct replica *replica, const struct entry *entry)
 {
-    struct entry entry;
-    for (raft_index index = chunk->first; index <= chunk->last; index++) {
-        CHECK(entry_peek(chunk_records(chunk, index, index), &entry) == STATUS_OK);
-        note_skip(replica, &entry);
-        members_note(replica, &entry);
-    }
+    if (entry->kind == ENTRY_SKIP)
+        note_skip(replica, entry);
+    else if (entry->kind == ENTRY_CONFIGURATION)
+        members_note(replica, entry);
 }
 
 void log_restore_notes(struct replica *replica, struct storage *storage)

@@ -5,10 +5,10 @@
 
 #include "replica/replica.h"
 
-struct chunk;
+struct entry;
 
-/* Notes those among records that have entered the log. */
-void log_note(struct replica *replica, const struct chunk *chunk);
+/* Notes an entry that has entered the log, if it is one of those. */
+void log_note(struct replica *replica, const struct entry *entry);
 /* Notes those that the log has after `applied`, before the replica starts. */
 void log_restore_notes(struct replica *replica, struct storage *storage);
 /* Forgets the SKIPs from `from` on: the log was cut there. For configurations see members_cut. */

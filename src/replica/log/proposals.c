@@ -3,7 +3,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "replica/log/notes.h"
 #include "replica/replica_private.h"
 #include "replica/shared/clock.h"
 #include "replica/shared/request_table.h"
@@ -59,9 +58,9 @@ void requests_propose(struct replica *replica, struct pending *request)
 void requests_encode_batch(struct replica *replica, const struct raft_write *write)
 {
     CHECK_EQ(write->last - write->first + 1, replica->batch_count);
-    struct buffer records = {0};
     uint64_t stamp = clock_stamp(replica);
-    buffer_reserve(&records, replica->batch_bytes.size + replica->batch_count * (ENTRY_HEADER_BYTES + 8));
+    struct chunk *chunk = cache_begin(&replica->cache, write->first, write->last,
+                                      replica->batch_bytes.size + replica->batch_count * (ENTRY_HEADER_BYTES + 7));
     for (size_t i = 0; i < replica->batch_count; i++) {
         const struct proposal *proposal = &replica->batch[i];
         struct entry entry = {.index = write->first + i,
@@ -69,7 +68,7 @@ void requests_encode_batch(struct replica *replica, const struct raft_write *wri
                               .stamp_ms = stamp,
                               .kind = proposal->kind,
                               .payload = slice_make(replica->batch_bytes.data + proposal->offset, proposal->size)};
-        entry_encode(&records, &entry, replica->last_chain);
+        entry_encode(&chunk->bytes, &entry, replica->last_chain);
         replica->last_chain = entry.chain;
         if (proposal->kind == ENTRY_MIGRATE) {
             replica->migrate_index = entry.index;
@@ -91,5 +90,5 @@ void requests_encode_batch(struct replica *replica, const struct raft_write *wri
         if (request != NULL)
             request_has_entry(replica, request, entry.index, entry.term);
     }
-    log_note(replica, cache_append(&replica->cache, &records, write->first, write->last));
+    cache_end(&replica->cache, chunk);
 }

@@ -13,6 +13,7 @@
 #include "replica/requests/follower_read.h"
 #include "replica/requests/forward.h"
 #include "replica/shared/clock.h"
+#include "replica/shared/job_memory.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "replica/snapshot/take.h"
@@ -21,6 +22,7 @@
 
 static void add_query(struct machine_job *job, uint64_t token, const struct pending *request, uint64_t now_ms)
 {
+    MEM_RESERVE(job->queries, job->queries_capacity, job->queries_count + 1);
     struct machine_query_item *item = &job->queries[job->queries_count++];
     *item = (struct machine_query_item){.request = token,
                                         .now_ms = now_ms,
@@ -94,12 +96,8 @@ void reads_turn(struct replica *replica)
             ready_answer(replica, request);
             continue;
         }
-        if (job == NULL) {
-            job = mem_zalloc(1, sizeof *job);
-            job->type = MACHINE_JOB_QUERY;
-            size_t left = replica->reads_count - i;
-            job->queries = mem_alloc((left < QUERIES_MAX ? left : QUERIES_MAX) * sizeof *job->queries);
-        }
+        if (job == NULL)
+            job = job_memory_machine(replica, MACHINE_JOB_QUERY);
         add_query(job, wait->token, request,
                   request->stale                                                       ? 0
                   : wait->now_ms != 0 && !PLANTED_BUG(repeated_query_forgets_its_time) ? wait->now_ms

@@ -1,7 +1,23 @@
-/* replica/shared/job_memory.c - a job holds the chunks of the log that it needs, until it is freed. See
- * replica/jobs.h. */
+/* replica/shared/job_memory.c - a job holds the chunks of the log that it needs, until it is done. See
+ * replica/shared/job_memory.h and replica/jobs.h. */
+#include "replica/shared/job_memory.h"
+
 #include "base/memory.h"
 #include "replica/replica_private.h"
+
+/* A job with larger lists and buffers is freed. */
+enum { SPARE_PARTS_MAX = 4096, SPARE_BYTES_MAX = 2 * ANSWERS_BYTES_MAX };
+
+/* --- of the log --------------------------------------------------------------------------------------------------- */
+
+struct log_job *job_memory_log(struct replica *replica, enum log_job_type type)
+{
+    struct log_job *job = spares_take(&replica->spare_log_jobs);
+    if (job == NULL)
+        job = mem_zalloc(1, sizeof *job);
+    job->type = type;
+    return job;
+}
 
 void log_job_add(struct log_job *job, struct chunk *chunk, struct slice records)
 {
@@ -18,10 +34,15 @@ void log_job_add(struct log_job *job, struct chunk *chunk, struct slice records)
     job->write.records_count++;
 }
 
-void log_job_free(struct log_job *job)
+static void unpin(struct log_job *job)
 {
     for (size_t i = 0; i < job->write.records_count; i++)
         chunk_release(job->pinned[i]);
+}
+
+void log_job_free(struct log_job *job)
+{
+    unpin(job);
     mem_free(job->parts);
     mem_free(job->pinned);
     buffer_close(&job->records);
@@ -30,27 +51,102 @@ void log_job_free(struct log_job *job)
     mem_free(job);
 }
 
-void machine_job_free(struct machine_job *job)
+void job_memory_log_done(struct replica *replica, struct log_job *job)
+{
+    const bool often = job->type == LOG_JOB_WRITE || job->type == LOG_JOB_MARK;
+    if (!often || job->parts_capacity > SPARE_PARTS_MAX || !spares_keep(&replica->spare_log_jobs, job)) {
+        log_job_free(job);
+        return;
+    }
+    unpin(job);
+    memset(job, 0, offsetof(struct log_job, parts));
+}
+
+/* --- of the machine ----------------------------------------------------------------------------------------------- */
+
+struct machine_job *job_memory_machine(struct replica *replica, enum machine_job_type type)
+{
+    struct machine_job *job = spares_take(&replica->spare_machine_jobs);
+    if (job == NULL)
+        job = mem_zalloc(1, sizeof *job);
+    job->type = type;
+    return job;
+}
+
+/* Frees what a spare job does not keep. */
+static void strip(struct machine_job *job)
 {
     if (job->pinned != NULL)
         chunk_release(job->pinned);
     buffer_close(&job->owned);
     buffer_close(&job->thaw);
-    buffer_close(&job->bytes);
-    buffer_close(&job->results.bytes);
-    buffer_close(&job->results.events);
     buffer_close(&job->catalog);
     buffer_close(&job->info);
     buffer_close(&job->access);
     buffer_close(&job->membership);
     buffer_close(&job->live_hits);
     read_notes_close(&job->notes);
-    mem_free(job->results.list);
-    mem_free(job->queries);
     if (job->built != NULL)
         machine_free(job->built);
+}
+
+void machine_job_free(struct machine_job *job)
+{
+    strip(job);
+    buffer_close(&job->bytes);
+    buffer_close(&job->results.bytes);
+    buffer_close(&job->results.events);
+    mem_free(job->results.list);
+    mem_free(job->queries);
     mem_free(job);
 }
+
+static struct buffer emptied(struct buffer buffer)
+{
+    buffer_clear(&buffer);
+    return buffer;
+}
+
+void job_memory_machine_done(struct replica *replica, struct machine_job *job)
+{
+    const struct machine_results results = job->results;
+    const size_t bytes = job->bytes.capacity + results.bytes.capacity + results.events.capacity +
+                         results.capacity * sizeof *results.list;
+    const bool often =
+        job->type == MACHINE_JOB_APPLY || job->type == MACHINE_JOB_QUERY || job->type == MACHINE_JOB_LOOK;
+    if (!often || bytes > SPARE_BYTES_MAX || !spares_keep(&replica->spare_machine_jobs, job)) {
+        machine_job_free(job);
+        return;
+    }
+    strip(job);
+    *job = (struct machine_job){.queries = job->queries,
+                                .queries_capacity = job->queries_capacity,
+                                .bytes = emptied(job->bytes),
+                                .results = {.list = results.list,
+                                            .capacity = results.capacity,
+                                            .bytes = emptied(results.bytes),
+                                            .events = emptied(results.events)}};
+}
+
+void job_memory_free_spares(struct replica *replica)
+{
+    for (struct log_job *job = NULL; (job = spares_take(&replica->spare_log_jobs)) != NULL;)
+        log_job_free(job);
+    for (struct machine_job *job = NULL; (job = spares_take(&replica->spare_machine_jobs)) != NULL;)
+        machine_job_free(job);
+}
+
+void job_memory_close(struct replica *replica)
+{
+    while (replica->queue_first != NULL) {
+        struct log_job *next = replica->queue_first->next;
+        log_job_free(replica->queue_first);
+        replica->queue_first = next;
+    }
+    job_memory_free_spares(replica);
+}
+
+/* --- of files and views ------------------------------------------------------------------------------------------- */
 
 void snapshot_job_free(struct snapshot_job *job)
 {

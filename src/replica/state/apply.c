@@ -6,6 +6,7 @@
 #include "replica/log/log_writes.h"
 #include "replica/log/skip.h"
 #include "replica/replica_private.h"
+#include "replica/shared/job_memory.h"
 #include "replica/shared/questions.h"
 #include "replica/snapshot/take.h"
 #include "replica/state/divergence.h"
@@ -20,7 +21,6 @@ static bool may_apply(const struct replica *replica)
 
 static void submit_apply(struct replica *replica, struct machine_job *job, raft_index last)
 {
-    job->type = MACHINE_JOB_APPLY;
     job->want_results = replica->proposed_count > 0;
     if (!replica_leads(replica) && replica->requests_count == 0)
         job->yields_until =
@@ -72,7 +72,7 @@ static void submit_committed(struct replica *replica)
             last = replica->apply_next + APPLY_ENTRIES_MAX - 1;
         while (last > replica->apply_next && chunk_records(chunk, replica->apply_next, last).size > APPLY_BYTES_MAX)
             last = replica->apply_next + (last - replica->apply_next) / 2;
-        struct machine_job *job = mem_zalloc(1, sizeof *job);
+        struct machine_job *job = job_memory_machine(replica, MACHINE_JOB_APPLY);
         chunk_hold(chunk);
         job->pinned = chunk;
         job->records = chunk_records(chunk, replica->apply_next, last);
@@ -96,7 +96,7 @@ void apply_read_back(struct replica *replica, struct log_job *done)
     if (done->first != replica->apply_next || !may_apply(replica) || done->got > diverge_limit(replica) ||
         done->got > skip_limit(replica))
         return; /* entries that are still wanted are read again */
-    struct machine_job *job = mem_zalloc(1, sizeof *job);
+    struct machine_job *job = job_memory_machine(replica, MACHINE_JOB_APPLY);
     job->owned = done->records;
     done->records = (struct buffer){0};
     job->records = buffer_slice(&job->owned);

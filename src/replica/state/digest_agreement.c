@@ -18,12 +18,12 @@
 
 #include <stdio.h>
 
-#include "base/memory.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/core_step.h"
 #include "replica/replica_private.h"
 #include "replica/shared/digests.h"
+#include "replica/shared/job_memory.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/snapshot/take.h"
@@ -55,8 +55,7 @@ static void look(struct replica *replica)
     const struct digest_slot *slot = is_open(replica, &digests->named) ? &digests->named : &digests->asked;
     if (digests->looking || !is_open(replica, slot))
         return;
-    struct machine_job *job = mem_zalloc(1, sizeof *job);
-    job->type = MACHINE_JOB_LOOK;
+    struct machine_job *job = job_memory_machine(replica, MACHINE_JOB_LOOK);
     job->index = slot->index;
     digests->looking = true;
     gate_give(replica, job);
@@ -327,10 +326,12 @@ void digest_turn(struct replica *replica)
         if (replica->now.boot_ms >= replica->digests.none_since + replica->raft_options.election_timeout_ms)
             none_agrees(replica, replica->digests.none);
     } else if (replica_leads(replica) && replica->applied > 0) {
+        const raft_index settled = is_agreed(replica) ? replica->digests.named.index : 0;
         tell_wanting(replica);
         name(replica);
         count(replica);
-        if (is_agreed(replica)) { /* nothing may happen for long: the next one now */
+        if (is_agreed(replica) &&
+            replica->digests.named.index != settled) { /* nothing may happen for long: the next one now */
             tell_wanting(replica);
             name(replica);
             count(replica);

@@ -1,0 +1,37 @@
+-- Real nodes whose calls of malloc are counted (support/counted_malloc.c).
+local ffi = require 'ffi'
+local P = require 'spec.support.processes'
+
+-- Three clients, one at each node, have one request out each. So a turn, a write or a job serves three requests at most, and one
+-- allocation for each of those is more than the bound. The bound leaves room for connections, work by the clock, and Lua's collector.
+local REQUESTS = 1500
+local BOUND = REQUESTS / 5
+
+describe('a node in the steady state', function()
+  it('allocates nothing for a command or a query', function()
+    local p = P.new(3)
+    finally(function() p:close() end)
+    p.times = '--heartbeat 100 --election 5000'
+    assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/counted_malloc.c'):format(p:path 'counted.so'))))
+    for id = 1, 3 do
+      p.binary = ('LD_PRELOAD=%s ALLOCATIONS=%s %s'):format(p:path 'counted.so', p:write('count' .. id, ('\0'):rep(8)), P.BIN)
+      p:start(id, 'n' .. id, '--machine examples/kv.lua --cluster ' .. p.line)
+    end
+    p.binary = P.BIN
+    p:ready()
+    local function count(id)
+      local number = ffi.new 'uint64_t[1]'
+      ffi.copy(number, p:read('count' .. id), 8)
+      return tonumber(number[0])
+    end
+    p:says(('bench kv.set key-{n} {value} --each --keys %d'):format(REQUESTS), 0)
+    for _, request in ipairs { 'kv.set key-{n} {value}', 'kv.get key-{n}' } do
+      local before = { count(1), count(2), count(3) }
+      p:says(('bench %s --each --keys %d --clients 3 --pipeline 1 --spread'):format(request, REQUESTS), 0)
+      for id = 1, 3 do
+        local calls = count(id) - before[id]
+        assert.is_true(before[id] > 0 and calls < BOUND, ('%s: node %d allocated %d times'):format(request, id, calls))
+      end
+    end
+  end)
+end)
