@@ -226,10 +226,9 @@ void door_take_clients(struct node *node)
     node->clients = clients_new(node->net, &owner);
 }
 
-void door_turn(struct node *node)
+void door_turn(struct node *node, uint64_t now_ms)
 {
     const uint64_t version = replica_access_version(node->replica);
-    const uint64_t now_ms = node_time().boot_ms;
     if (version == 0 || (version == node->door.tokens_version && now_ms < node->door.tokens_due))
         return;
     node->door.tokens_version = version;

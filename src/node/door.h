@@ -26,8 +26,8 @@ struct door {
 /* Raises the limit of open files as far as the node may use it, and computes how many clients it allows. */
 void door_open(struct door *door);
 
-/* Once a turn: ends the connections of clients whose token is no longer valid. */
-void door_turn(struct node *node);
+/* Once a turn: ends the connections of clients whose token is no longer valid. `now_ms`: of the boot clock. */
+void door_turn(struct node *node, uint64_t now_ms);
 
 /* Takes an accepted socket; `context`: the node. */
 void door_accepted(void *context, int fd);

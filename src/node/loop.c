@@ -55,10 +55,13 @@ static void arm_wake(struct node *node)
 {
     const bool more = node->watches.more || clients_can_resume(node->clients) || node->signals_pending;
     uint64_t at = more ? 0 : replica_wake_at(node->replica);
-    uint64_t now = node_time().boot_ms;
+    if (ev_is_active(&node->wake) && at == node->wake_at)
+        return;
+    node->wake_at = at;
     ev_timer_stop(node->loop, &node->wake);
     if (at == UINT64_MAX)
         return;
+    const uint64_t now = node_time().boot_ms;
     double wait = at > now ? (double)(at - now) / 1000.0 : 0.0;
     ev_now_update(node->loop);
     ev_timer_set(&node->wake, wait, 0.);
@@ -89,50 +92,68 @@ static void on_look(struct ev_loop *loop, ev_timer *watcher, int events)
     rest_look(&node->rest, node->replica, LOOK_SECONDS, threads, THREADS);
 }
 
-/* Processes everything collected so far, then writes all sockets, then the log, then wakes the threads that have something
- * to do, but for the machine's. So followers write at the same time as this node (thesis 10.2.1). */
+/* Processes everything collected so far. */
 static void take_turn(struct node *node)
 {
     struct worker *threads[THREADS];
     list_threads(node, threads);
-    do {
-        for (size_t i = 0; i < THREADS; i++)
-            worker_collect(threads[i]);
-        metrics_time_passes(node->metrics);
-        clients_resume(node->clients);
-        door_turn(node);
-        service_manager_turn(&node->service_manager, node->replica, node_time());
-        first_token_turn(&node->first_token, node->replica, node_time());
-        replica_turn(node->replica, node_time());
-        peers_follow(node);
-        watch_turn(node);
+    for (size_t i = 0; i < THREADS; i++)
+        worker_collect(threads[i]);
+    metrics_time_passes(node->metrics);
+    clients_resume(node->clients);
+    const struct replica_time now = node_time(); /* behind those above, which read the clocks themselves */
+    door_turn(node, now.boot_ms);
+    service_manager_turn(&node->service_manager, node->replica, now);
+    first_token_turn(&node->first_token, node->replica, now);
+    replica_turn(node->replica, now);
+    peers_follow(node);
+    watch_turn(node);
+}
+
+/* Writes all sockets, then the log, then wakes the threads that have something to do, but for the machine's. So followers
+ * write at the same time as this node (thesis 10.2.1). */
+static void hand_out(struct node *node)
+{
+    struct worker *threads[THREADS];
+    net_flush(node->net);
+    while (log_appends_begin(node->appends)) { /* the relief thread may have left work */
+        take_turn(node);
         net_flush(node->net);
-    } while (log_appends_begin(node->appends)); /* the relief thread may have left work */
+    }
+    list_threads(node, threads);
     for (size_t i = 0; i < THREADS; i++)
         if (threads[i] != node->machine_thread)
             worker_wake(threads[i]);
 }
 
-/* Runs the machine's jobs here, for as long as they are short and the turn has time. Returns whether one was done. */
+/* Runs the machine's jobs here, for as long as they are short and the turn has time. Returns whether one was done: then a
+ * turn has followed the last one. */
 static bool run_brief_jobs(struct node *node)
 {
     bool any = false;
+    bool turned = true;
+    if (worker_out(node->machine_thread) == 0)
+        return false;
     node->brief_until_us = metrics_clock() + BRIEF_TURN_US;
     while (worker_run_here(node->machine_thread)) {
         any = true;
+        turned = worker_out(node->machine_thread) == 0;
+        if (turned)
+            take_turn(node); /* it may have more */
         if (metrics_clock() >= node->brief_until_us)
             break;
-        if (worker_out(node->machine_thread) == 0)
-            replica_turn(node->replica, node_time()); /* it may have more */
     }
+    if (!turned)
+        take_turn(node);
     return any;
 }
 
 static void work(struct node *node)
 {
     take_turn(node);
+    hand_out(node);
     if (run_brief_jobs(node))
-        take_turn(node); /* a client gets the answers of all these jobs by one system call */
+        hand_out(node); /* a client gets the answers of all these jobs by one system call */
     worker_wake(node->machine_thread);
 }
 

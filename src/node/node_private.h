@@ -94,7 +94,8 @@ struct node {
     struct node_peer peers[REPLICA_PEERS_MAX]; /* id 0: a free place; peers keep their places */
     uint64_t peers_version;
     ev_timer wake;
-    ev_timer look; /* at the room on the disk, and whether the node rests */
+    uint64_t wake_at; /* boot_ms for which `wake` is set, while it is active */
+    ev_timer look;    /* at the room on the disk, and whether the node rests */
     struct rest rest;
     ev_signal terminate;
     ev_signal interrupt;

@@ -16,13 +16,6 @@ static uint32_t load32(const uint8_t *at)
     return value;
 }
 
-static uint64_t load64(const uint8_t *at)
-{
-    uint64_t value;
-    memcpy(&value, at, 8);
-    return value;
-}
-
 static void store32(uint8_t *at, uint32_t value)
 {
     memcpy(at, &value, 4);
@@ -33,10 +26,8 @@ static void store64(uint8_t *at, uint64_t value)
     memcpy(at, &value, 8);
 }
 
-size_t entry_size(size_t payload_bytes)
-{
-    return (ENTRY_HEADER_BYTES + payload_bytes + 7) & ~(size_t)7;
-}
+extern inline size_t entry_size(size_t payload_bytes);
+extern inline enum status entry_peek(struct slice bytes, struct entry *entry);
 
 void entry_encode(struct buffer *out, struct entry *entry, uint64_t previous_chain)
 {
@@ -62,28 +53,6 @@ void entry_encode(struct buffer *out, struct entry *entry, uint64_t previous_cha
     store64(at + 24, entry->chain);
     store32(at, crc32c(0, at + 4, size - 4));
     out->size += size;
-}
-
-enum status entry_peek(struct slice bytes, struct entry *entry)
-{
-    if (bytes.size < ENTRY_HEADER_BYTES)
-        return STATUS_INCOMPLETE;
-    const uint8_t *at = bytes.data;
-    uint32_t size = load32(at + 4);
-    uint32_t payload = load32(at + 44);
-    if (size > ENTRY_BYTES_MAX || payload > ENTRY_BYTES_MAX || size != entry_size(payload))
-        return STATUS_CORRUPT;
-    if (bytes.size < size)
-        return STATUS_INCOMPLETE;
-    entry->index = load64(at + 8);
-    entry->term = load64(at + 16);
-    entry->chain = load64(at + 24);
-    entry->stamp_ms = load64(at + 32);
-    entry->kind = at[40];
-    entry->flags = at[41];
-    entry->size = size;
-    entry->payload = slice_make(at + ENTRY_HEADER_BYTES, payload);
-    return STATUS_OK;
 }
 
 enum status entry_decode(struct slice bytes, struct entry *entry)

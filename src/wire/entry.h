@@ -59,7 +59,10 @@ struct entry {
 };
 
 /* Returns the bytes of a record with this payload, padding included. */
-size_t entry_size(size_t payload_bytes);
+inline size_t entry_size(size_t payload_bytes)
+{
+    return (ENTRY_HEADER_BYTES + payload_bytes + 7) & ~(size_t)7;
+}
 
 /* Appends the record. Ignores entry->size and entry->chain, and sets them. */
 void entry_encode(struct buffer *out, struct entry *entry, uint64_t previous_chain);
@@ -68,8 +71,31 @@ void entry_encode(struct buffer *out, struct entry *entry, uint64_t previous_cha
  * is whole, but its index, term or stamp is above RAFT_NUMBER_MAX. */
 enum status entry_decode(struct slice bytes, struct entry *entry) MUST_USE;
 
-/* Works like entry_decode, but skips the crc: for records that this process has already checked. */
-enum status entry_peek(struct slice bytes, struct entry *entry) MUST_USE;
+/* Works like entry_decode, but skips the crc: for records that this process has already checked. Inline, because most
+ * callers pass over many records and want one or two fields. */
+MUST_USE inline enum status entry_peek(struct slice bytes, struct entry *entry)
+{
+    uint32_t size;
+    uint32_t payload;
+    if (bytes.size < ENTRY_HEADER_BYTES)
+        return STATUS_INCOMPLETE;
+    const uint8_t *at = bytes.data;
+    memcpy(&size, at + 4, 4);
+    memcpy(&payload, at + 44, 4);
+    if (size > ENTRY_BYTES_MAX || payload > ENTRY_BYTES_MAX || size != entry_size(payload))
+        return STATUS_CORRUPT;
+    if (bytes.size < size)
+        return STATUS_INCOMPLETE;
+    memcpy(&entry->index, at + 8, 8);
+    memcpy(&entry->term, at + 16, 8);
+    memcpy(&entry->chain, at + 24, 8);
+    memcpy(&entry->stamp_ms, at + 32, 8);
+    entry->kind = at[40];
+    entry->flags = at[41];
+    entry->size = size;
+    entry->payload = slice_make(at + ENTRY_HEADER_BYTES, payload);
+    return STATUS_OK;
+}
 
 /* Returns the chain that `record` must have after `previous_chain`. If it differs from entry->chain, the record is not
  * the successor. */

@@ -459,8 +459,27 @@ enum status pack_read_map(struct pack_reader *reader, uint32_t *count)
     return status;
 }
 
+/* The short way for the forms that our own packer writes: the messages of members are little else. */
+static inline bool read_unsigned(struct pack_reader *reader, uint64_t *value)
+{
+    uint64_t word;
+    if (reader->at < reader->end && *reader->at < 0x80) {
+        *value = *reader->at++;
+        return true;
+    }
+    if (reader->end - reader->at <= (ptrdiff_t)sizeof word || *reader->at < 0xCC || *reader->at > 0xCF)
+        return false;
+    const unsigned size = 1U << (*reader->at - 0xCC);
+    memcpy(&word, reader->at + 1, sizeof word);
+    *value = __builtin_bswap64(word) >> (64 - 8 * size); /* wire/entry.c asserts a little-endian machine */
+    reader->at += 1 + size;
+    return true;
+}
+
 enum status pack_read_u64(struct pack_reader *reader, uint64_t *value)
 {
+    if (read_unsigned(reader, value))
+        return STATUS_OK;
     struct pack_item item;
     struct pack_reader at = *reader;
     enum status status = read_typed(&at, PACK_INT, PACK_UINT, &item);

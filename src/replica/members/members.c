@@ -359,7 +359,7 @@ void members_turn(struct replica *replica)
     struct membering *all = &replica->membering;
     if (replica_leads(replica))
         all->led_at = replica->now.boot_ms;
-    if (members_has_self(replica))
+    if (all->returns && members_has_self(replica))
         all->returns = false;
     if (!is_removed(replica))
         all->removed_at = 0;

@@ -155,7 +155,9 @@ static bool have_arrived(const struct replica *replica)
 void moved_turn(struct replica *replica)
 {
     struct membering *all = &replica->membering;
-    if (all->moved_count > 0 && members_now(replica) != NULL && have_arrived(replica)) {
+    if (all->moved_count == 0)
+        return;
+    if (members_now(replica) != NULL && have_arrived(replica)) {
         all->moved_count = 0;
         all->moved_ended = true;
         log_submit_identity(replica, false);

@@ -7,16 +7,9 @@
 #include "replica/shared/peers.h"
 #include "script/language/runtime.h"
 
-bool replica_leads(const struct replica *replica)
-{
-    return replica->raft != NULL && replica->effects.role == RAFT_LEADER;
-}
-
-bool replica_is_parked(const struct replica *replica)
-{
-    return replica->machine.parked_at != 0 || replica->diverging.state != DIVERGE_NONE ||
-           runtime_differs(replica) != NULL;
-}
+extern inline bool replica_leads(const struct replica *replica);
+extern inline const char *runtime_differs(const struct replica *replica);
+extern inline bool replica_is_parked(const struct replica *replica);
 
 const char *replica_parked(const struct replica *replica, raft_index *index)
 {
@@ -24,11 +17,6 @@ const char *replica_parked(const struct replica *replica, raft_index *index)
     const bool diverges = replica->diverging.state != DIVERGE_NONE;
     *index = machine ? replica->machine.parked_at : diverges ? replica->diverging.index : replica->applied + 1;
     return machine ? replica->machine.parked_why : diverges ? replica->diverging.why : runtime_differs(replica);
-}
-
-const char *runtime_differs(const struct replica *replica)
-{
-    return replica->running.why[0] != 0 ? replica->running.why : NULL;
 }
 
 uint64_t runtime_told(const struct replica *replica)

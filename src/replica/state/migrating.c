@@ -19,15 +19,16 @@ static bool is_of_it(const struct replica *replica, struct slice name)
 {
     const char *mount = replica->machine.migrating_mount;
     const size_t size = strlen(mount);
-    return replica->machine.migrating && name.size > size && memcmp(name.data, mount, size) == 0 &&
-           name.data[size] == '.';
+    return name.size > size && memcmp(name.data, mount, size) == 0 && name.data[size] == '.';
 }
 
 bool migrating_has(const struct replica *replica, const struct pending *request)
 {
     struct pack_reader reader = pack_reader_make(request_args(request));
     uint32_t count = 0;
-    if (!replica->machine.migrating || !request->batch)
+    if (!replica->machine.migrating)
+        return false;
+    if (!request->batch)
         return is_of_it(replica, request_name(request));
     if (pack_read_array(&reader, &count) != STATUS_OK)
         return false; /* which the machine says */

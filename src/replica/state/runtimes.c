@@ -92,7 +92,7 @@ static bool may_raise(const struct replica *replica)
 {
     const struct running *running = &replica->running;
     return replica_leads(replica) && !replica_is_parked(replica) && !replica->stopping &&
-           !leadership_transfer_goes_on(replica) && replica->machine.runtime < running->newest &&
+           replica->machine.runtime < running->newest && !leadership_transfer_goes_on(replica) &&
            raft_term_at(replica->raft, replica->applied) == replica->effects.term &&
            (running->proposed_in != replica->effects.term || replica->applied >= running->proposed);
 }
