@@ -2,15 +2,18 @@
 #include "base/checksum.h"
 
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/checksum_avx2.h"
 #include "base/memory.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
 enum { POLYNOMIAL = (int)0x82F63B78 }; /* Castagnoli, reflected */
+enum { LANE_BYTES = 256, AVX2_BYTES_LEAST = 512 };
 
 typedef uint32_t (*crc_function)(uint32_t crc, const uint8_t *at, size_t size);
 
@@ -48,16 +51,39 @@ static uint32_t crc_table(uint32_t crc, const uint8_t *at, size_t size)
 }
 
 #if defined(__x86_64__)
+/* For each byte of a crc: its part of the crc after LANE_BYTES of zeros. */
+static uint32_t lane_table[4][256];
+
+static uint64_t load_word(const uint8_t *at)
+{
+    uint64_t word;
+    memcpy(&word, at, 8);
+    return word;
+}
+
+static uint32_t pass_lane(uint64_t crc)
+{
+    return lane_table[0][crc & 0xFF] ^ lane_table[1][(crc >> 8) & 0xFF] ^ lane_table[2][(crc >> 16) & 0xFF] ^
+           lane_table[3][(crc >> 24) & 0xFF];
+}
+
+/* The instruction takes three cycles, and one can begin in each. So three lanes run side by side. A crc is linear: that of
+ * two parts is the first one's, carried over zeros, xor the second one's. */
 __attribute__((target("sse4.2"))) static uint32_t crc_hardware(uint32_t crc, const uint8_t *at, size_t size)
 {
     uint64_t wide = crc;
-    while (size >= 8) {
-        uint64_t word;
-        memcpy(&word, at, 8);
-        wide = __builtin_ia32_crc32di(wide, word);
-        at += 8;
-        size -= 8;
+    for (; size >= 3 * LANE_BYTES; at += 3 * LANE_BYTES, size -= 3 * LANE_BYTES) {
+        uint64_t second = 0;
+        uint64_t third = 0;
+        for (size_t i = 0; i < LANE_BYTES; i += 8) {
+            wide = __builtin_ia32_crc32di(wide, load_word(at + i));
+            second = __builtin_ia32_crc32di(second, load_word(at + LANE_BYTES + i));
+            third = __builtin_ia32_crc32di(third, load_word(at + 2 * LANE_BYTES + i));
+        }
+        wide = pass_lane(pass_lane(wide) ^ second) ^ third;
     }
+    for (; size >= 8; at += 8, size -= 8)
+        wide = __builtin_ia32_crc32di(wide, load_word(at));
     crc = (uint32_t)wide;
     for (; size > 0; size--)
         crc = __builtin_ia32_crc32qi(crc, *at++);
@@ -66,7 +92,12 @@ __attribute__((target("sse4.2"))) static uint32_t crc_hardware(uint32_t crc, con
 
 static crc_function best_way(void)
 {
-    return __builtin_cpu_supports("sse4.2") ? crc_hardware : crc_table;
+    static const uint8_t zeros[LANE_BYTES];
+    if (!__builtin_cpu_supports("sse4.2"))
+        return crc_table;
+    for (uint32_t i = 0; i < 4 * 256; i++)
+        lane_table[i / 256][i % 256] = crc_hardware(i % 256 << (i / 256 * 8), zeros, sizeof zeros);
+    return crc_hardware;
 }
 #else
 static crc_function best_way(void)
@@ -101,13 +132,49 @@ uint32_t crc32c_software(uint32_t crc, const void *data, size_t size)
     return ~crc_table(~crc, data, size);
 }
 
+#if defined(__x86_64__)
+static bool takes_avx2(size_t size)
+{
+    return size >= AVX2_BYTES_LEAST && __builtin_cpu_supports("avx2");
+}
+#endif
+
+static void add_to(XXH3_state_t *state, const void *data, size_t size)
+{
+#if defined(__x86_64__)
+    if (takes_avx2(size)) {
+        avx2_hash_add(state, data, size);
+        return;
+    }
+#endif
+    (void)XXH3_128bits_update(state, data, size);
+}
+
+uint64_t hash64_joined(const void *front, size_t front_size, const void *rest, size_t rest_size)
+{
+    XXH3_state_t state;
+    XXH3_INITSTATE(&state);
+    (void)XXH3_64bits_reset(&state);
+    add_to(&state, front, front_size);
+    add_to(&state, rest, rest_size);
+    return XXH3_64bits_digest(&state);
+}
+
 uint64_t hash64(const void *data, size_t size)
 {
+#if defined(__x86_64__)
+    if (takes_avx2(size))
+        return avx2_hash64(data, size);
+#endif
     return XXH3_64bits(data, size);
 }
 
 struct hash128 hash128(const void *data, size_t size, uint64_t seed)
 {
+#if defined(__x86_64__)
+    if (takes_avx2(size))
+        return avx2_hash128(data, size, seed);
+#endif
     XXH128_hash_t hash = XXH3_128bits_withSeed(data, size, seed);
     return (struct hash128){.lo = hash.low64, .hi = hash.high64};
 }
@@ -142,7 +209,7 @@ void hasher_reset(struct hasher *hasher, uint64_t seed)
 
 void hasher_add(struct hasher *hasher, const void *data, size_t size)
 {
-    (void)XXH3_128bits_update(&hasher->state, data, size);
+    add_to(&hasher->state, data, size);
 }
 
 uint64_t hasher_sum64(const struct hasher *hasher)

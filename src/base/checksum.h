@@ -1,6 +1,7 @@
 /* base/checksum.h - CRC32C (Castagnoli) for damage, XXH3 for chains and digests.
  *
- * CRC32C uses the CPU's instruction if there is one (decided once, at first use). The result is the same without it.
+ * CRC32C uses the CPU's instruction if there is one (decided once, at first use), and XXH3 uses AVX2. The results
+ * are the same without them.
  */
 #ifndef BASE_CHECKSUM_H
 #define BASE_CHECKSUM_H
@@ -21,6 +22,9 @@ uint32_t crc32c_software(uint32_t crc, const void *data, size_t size);
 
 /* XXH3, 64 bits, seed 0. */
 uint64_t hash64(const void *data, size_t size);
+
+/* Returns hash64 of the two parts, one after the other. For less than 1 KiB, a copy and hash64 are faster. */
+uint64_t hash64_joined(const void *front, size_t front_size, const void *rest, size_t rest_size);
 
 /* XXH3, 128 bits, with a seed. */
 struct hash128 hash128(const void *data, size_t size, uint64_t seed);

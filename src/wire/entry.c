@@ -77,17 +77,14 @@ uint64_t entry_chain(struct slice record, uint64_t previous_chain)
 {
     CHECK(record.size >= ENTRY_HEADER_BYTES);
     /* The hash covers the record with the previous chain in the chain field. It is made from a copy, because the
-     * record's bytes may be shared. */
-    uint8_t small[1024];
-    struct buffer large = {0};
-    uint8_t *copy = small;
-    if (record.size > sizeof small)
-        copy = buffer_reserve(&large, record.size);
-    memcpy(copy, record.data, record.size);
+     * record's bytes may be shared. Of a large record, only the header is copied. */
+    uint8_t copy[1024];
+    const size_t copied = record.size <= sizeof copy ? record.size : ENTRY_HEADER_BYTES;
+    memcpy(copy, record.data, copied);
     store64(copy + 24, previous_chain);
-    uint64_t chain = hash64(copy + 8, record.size - 8);
-    buffer_close(&large);
-    return chain;
+    if (copied == record.size)
+        return hash64(copy + 8, copied - 8);
+    return hash64_joined(copy + 8, copied - 8, record.data + copied, record.size - copied);
 }
 
 bool entry_follow(struct entry_run *run, struct slice records, raft_index upto)
