@@ -169,7 +169,8 @@ static int open_socket(const struct addrinfo *at)
     return -1;
 }
 
-/* A node that was killed keeps its port for some 50 ms, while the kernel ends its AIO. */
+/* A node that was killed keeps its port for some 50 ms, while the kernel ends its AIO. If it had the same data directory, the
+ * wait for the lock has outlasted it (storage/lock_file.h). */
 static int open_socket_soon(const struct addrinfo *at)
 {
     int fd = open_socket(at);

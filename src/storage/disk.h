@@ -68,7 +68,7 @@ struct disk {
 /* Opens a real directory and takes its lock; the file LOCK names the holder. `create`: makes the directory if it does
  * not exist; its parent must exist. The name is durable on return. If such a new directory contains only the lock when
  * the disk is freed, it is removed. Returns OK, NOT_FOUND, LOCKED or IO. On failure, `why` gets a whole sentence that
- * says what to do. It waits half a second for the lock. `lock` false: only for reading. */
+ * says what to do. It waits for the lock as storage/lock_file.h says. `lock` false: only for reading. */
 enum status disk_posix_open(const char *path, bool create, bool lock, struct disk **disk,
                             struct buffer *why) MUST_USE;
 
