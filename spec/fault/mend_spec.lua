@@ -332,6 +332,29 @@ describe('a damaged log', function()
     C.storage_close(storage)
   end)
 
+  it('is found by a replay, which reads whole frames, and each file once for a step', function()
+    local disk, single, got = new_disk(whole), core.buffer(), ffi.new('raft_index[1]')
+    local storage = assert(disk_log.open(disk))
+    local function replay(first, last, bytes)
+      local records, ends = core.buffer(), {}
+      while first <= last do
+        local status = tonumber(C.storage_read_frames(storage, first, last, bytes, records, got))
+        if status ~= 0 then return status end
+        first, ends[#ends + 1] = tonumber(got[0]) + 1, tonumber(got[0])
+      end
+      return ends, core.buffer_text(records)
+    end
+    assert(C.storage_read(storage, 2, LAST - 1, 1e6, single, got) == C.STATUS_OK)
+    assert.same({ { 3, 7, 8, 11, 15, 20, 21 }, core.buffer_text(single) }, { replay(2, LAST - 1, 1) })
+    C.sim_disk_fail_read(disk, #names + 1)
+    assert.same({ { 21 }, core.buffer_text(single) }, { replay(2, LAST - 1, 2 ^ 20) })
+    C.sim_disk_fail_read(disk, 0)
+    local name, at = place_of(8)
+    files.flip(disk, name, at + 50)
+    assert.equal(CORRUPT, replay(1, LAST, 2 ^ 20))
+    C.storage_close(storage)
+  end)
+
   it('is not mended without its vote', function()
     local disk = with_damaged(5)
     files.remove(disk, 'vote')

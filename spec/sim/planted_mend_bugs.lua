@@ -54,6 +54,7 @@ return {
   { 'log_without_end_keeps_nothing', 'a node that waits with a lost end keeps nothing of what it has fetched', NODES },
   { 'cut_at_damage_ends_the_node', 'a node ends when a cut of its log meets a damaged entry', NODES },
   { 'scrub_reads_frame_by_frame', 'a write waits for one read for each frame of a step of the scrub', FILES },
+  { 'replay_reads_frame_by_frame', 'a start reads the entries that it applies by one read for each frame', FILES },
   { 'signal_kills_between_two_lives', 'a signal kills a node that starts again within its process', 'spec/live/mend_spec.lua' },
   { 'owing_node_runs_at_any_address', 'a copy of a directory whose log owes entries runs at any address', 'spec/live/mend_spec.lua' },
   { 'only_voter_gives_up_its_state', 'the only voter starts again when its scrub finds damage, and so loses its state', NODES },

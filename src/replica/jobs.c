@@ -109,7 +109,10 @@ void log_job_run(struct log_job *job, struct storage *storage, struct disk *disk
         job->status = storage_compact(storage, job->last, compact_segments(storage), &job->more);
         break;
     case LOG_JOB_READ:
-        job->status = storage_read(storage, job->first, job->last, job->bytes_max, &job->records, &job->got);
+        job->status =
+            job->for_peer != 0
+                ? storage_read(storage, job->first, job->last, job->bytes_max, &job->records, &job->got)
+                : storage_read_frames(storage, job->first, job->last, job->bytes_max, &job->records, &job->got);
         break;
     case LOG_JOB_MARK:
         committed_save(disk, job->committed);

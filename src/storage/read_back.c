@@ -1,6 +1,24 @@
-/* storage/read_back.c - reads a log from an entry backward, for a node that mends its own, and for the scrub. See
- * storage/storage.h. */
+/* storage/read_back.c - reads a log by whole frames: forward for applying, and backward for a node that mends its own and for
+ * the scrub. See storage/storage.h. */
+#include "base/check.h"
+#include "base/planted_bug.h"
 #include "storage/storage_private.h"
+
+enum status storage_read_frames(struct storage *storage, raft_index first, raft_index last, uint64_t bytes_max,
+                                struct buffer *records, raft_index *got)
+{
+    const struct log_index *index = &storage->index;
+    CHECK(first <= last && last <= index->last.index);
+    if (first <= index_base(index).index || PLANTED_BUG(replay_reads_frame_by_frame))
+        return storage_read(storage, first, last, bytes_max, records, got);
+    size_t at = index_find(index, first);
+    uint64_t bytes = frame_space(index->places[at].bytes);
+    while (index->places[at].last < last && bytes + frame_space(index->places[at + 1].bytes) <= bytes_max)
+        bytes += frame_space(index->places[++at].bytes);
+    *got = index->places[at].last < last ? index->places[at].last : last;
+    (void)buffer_reserve(records, (size_t)bytes);
+    return storage_read_all(storage, first, *got, records);
+}
 
 enum status storage_read_back(struct storage *storage, raft_index first, raft_index last, uint64_t bytes_max,
                               struct buffer *records, struct storage_range *got)
