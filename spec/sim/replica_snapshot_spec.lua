@@ -209,7 +209,7 @@ describe('taking snapshots', function()
     end
   end)
 
-  it('at rest, by a quarter of those bytes', function()
+  it('at rest, by a quarter of those bytes and an eighth of the last snapshot', function()
     local w = world { segment_bytes = 1024 * 1024, snapshots = { bytes = 400000, rest_ms = 2000 } }
     local function put(first, last)
       for i = first, last do
@@ -228,13 +228,16 @@ describe('taking snapshots', function()
     w:run(2500)
     taken(1)
     for i = 0, 2 do assert.equal(w:status(i).applied, w:status(i).snapshot) end
-    put(21, 100)
+    put(21, 200)
     w:run(10000)
-    assert.is_true(take(w, 0).bytes > 1000000)
+    assert.is_true(take(w, 0).bytes > 2000000)
     local before = tonumber(w:status(0).taken)
-    put(101, 115) -- more than a quarter of the setting, and less than one of the snapshot
+    put(201, 215) -- more than a quarter of the setting, and less than an eighth of the snapshot
     w:run(10000)
     assert.equal(before, tonumber(w:status(0).taken))
+    put(216, 228)
+    w:run(10000)
+    assert.equal(before + 1, tonumber(w:status(0).taken))
   end)
 
   it('waits when it fails, keeps the log, and serves on (bug 80)', function()

@@ -23,11 +23,12 @@
 
 enum {
     RETRY_MS = 1000,
-    RETRIES_DOUBLED = 8,  /* then it stays at 256 seconds */
-    LATE_ELECTIONS = 10,  /* time-outs for which a full disk waits for a majority's digest */
-    STRETCH_PARTS = 500,  /* of a threshold, in thousandths, at most */
-    REST_PARTS = 4,       /* at rest, this part of the threshold in bytes is enough */
-    PAST_TIMES = 4,       /* the log has so many times the bytes of a snapshot that is taken for the past */
+    RETRIES_DOUBLED = 8, /* then it stays at 256 seconds */
+    LATE_ELECTIONS = 10, /* time-outs for which a full disk waits for a majority's digest */
+    STRETCH_PARTS = 500, /* of a threshold, in thousandths, at most */
+    REST_PARTS = 4,      /* at rest, this part of the threshold in bytes is enough */
+    REST_FILE_PARTS = 8, /* and this part of the last snapshot: so much log makes a start take half as long again */
+    PAST_TIMES = 4,      /* the log has so many times the bytes of a snapshot that is taken for the past */
     DIGESTS_RECENT = 4096 /* as machine/machine.h says of machine_digest_at */
 };
 
@@ -134,8 +135,9 @@ static uint64_t rest_at(const struct replica *replica)
     if (policy->rest_ms == 0 || policy->bytes == 0 || replica->applied != replica->last_index ||
         replica->applied != snapshots->take.rests_at || PLANTED_BUG(node_at_rest_takes_no_snapshot))
         return UINT64_MAX;
-    const uint64_t bytes = log_bytes_since(replica) * REST_PARTS;
-    if (bytes < policy->bytes || (snapshots->files_count > 0 && bytes < snapshots->files[0].bytes))
+    const uint64_t bytes = log_bytes_since(replica);
+    if (bytes * REST_PARTS < policy->bytes ||
+        (snapshots->files_count > 0 && bytes * REST_FILE_PARTS < snapshots->files[0].bytes))
         return UINT64_MAX;
     return snapshots->take.rests_since + stretched(replica, policy->rest_ms);
 }
