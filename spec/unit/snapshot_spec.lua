@@ -209,6 +209,22 @@ describe('a snapshot', function()
     end)
   end)
 
+  it('claims no more memory than its file has bytes, whatever its head says', function()
+    local function peak_kib() return tonumber(file('/proc/self/status'):match 'VmPeak:%s*(%d+)') end
+    snapshot.with_disk(function(disk)
+      local head, packed = head_of(machine.new {}), core.buffer()
+      local writer, seal = ffi.new('struct snapshot_writer *[1]'), ffi.new('struct snapshot_seal[1]')
+      head.bytes = 2 ^ 31
+      C.snapshot_head_pack(head, packed)
+      assert.equal(0, tonumber(C.snapshot_writer_open(disk, 'a', core.slice(core.buffer_text(packed)), 0, false, writer)))
+      assert.equal(0, tonumber(C.snapshot_writer_seal(writer[0], seal)))
+      C.snapshot_writer_close(writer[0])
+      local before = peak_kib()
+      assert.is_nil((snapshot.build(disk, 'a')))
+      assert.is_true(peak_kib() < before + 2 ^ 20)
+    end)
+  end)
+
   it('takes the place of a machine', function()
     snapshot.with_disk(function(disk)
       local m, old = new(), new()

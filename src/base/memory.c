@@ -19,6 +19,7 @@ enum { MAPPED_BYTES = 32 * 1024 * 1024, KEPT_BYTES = 64 * 1024 * 1024 };
 
 /* A step stays below MAPPED_BYTES, so it comes from the heap. Two fill one of malloc's heaps of 64 MiB. */
 enum { RUN_BEGINS_BYTES = 4 * 1024 * 1024, RUN_STEP_BYTES = MAPPED_BYTES - 64 * 1024 };
+enum { CLAIM_STEP_BYTES = 8 * 1024 * 1024, CLAIM_BYTES_LEAST = 64 * 1024 * 1024 };
 
 extern inline void *mem_reserve(void *list, size_t *capacity, size_t count, size_t size);
 
@@ -121,21 +122,45 @@ void mem_prefer_huge(void *block, size_t size)
         (void)madvise((uint8_t *)block + before, (size - before) / MEM_HUGE_BYTES * MEM_HUGE_BYTES, MADV_HUGEPAGE);
 }
 
-void mem_run_next(struct mem_run *run, size_t size)
+/* A step must not come early. If glibc begins another heap while 64 KiB of the last one are free, it gives that up again,
+ * and takes the block from the main thread's heap. */
+void mem_run_reach(struct mem_run *run, size_t bytes)
 {
-    run->bytes += size + sizeof(size_t); /* the allocator's own head */
-    if (run->bytes < (run->anchor == NULL ? RUN_BEGINS_BYTES : RUN_STEP_BYTES))
+    if (bytes < RUN_BEGINS_BYTES || bytes < run->until)
         return;
     mem_run_close(run);
     void *step = mem_alloc(RUN_STEP_BYTES);
     mem_prefer_huge(step, RUN_STEP_BYTES);
-    run->anchor = mem_realloc(step, 1);
+    *run = (struct mem_run){.until = bytes + RUN_STEP_BYTES, .anchor = mem_realloc(step, 1)};
 }
 
 void mem_run_close(struct mem_run *run)
 {
     mem_free(run->anchor);
     *run = (struct mem_run){0};
+}
+
+struct mem_claim mem_claim(size_t bytes, const _Atomic bool *cancel)
+{
+    bytes -= bytes % CLAIM_STEP_BYTES;
+    if (bytes < CLAIM_BYTES_LEAST)
+        return (struct mem_claim){0};
+    uint8_t *pages = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (pages == MAP_FAILED)
+        return (struct mem_claim){0};
+    mem_prefer_huge(pages, bytes);
+    for (size_t at = 0; at < bytes && !atomic_load(cancel); at += MEM_HUGE_BYTES)
+        ((volatile uint8_t *)pages)[at] = 0;
+    return (struct mem_claim){.pages = pages, .bytes = bytes};
+}
+
+void mem_claim_keep(struct mem_claim *claim, size_t bytes)
+{
+    if (bytes >= claim->bytes)
+        return;
+    const size_t kept = bytes - bytes % CLAIM_STEP_BYTES;
+    mem_pages_free(claim->pages + kept, claim->bytes - kept);
+    claim->bytes = kept;
 }
 
 void mem_keep_freed(void)

@@ -6,6 +6,7 @@
 #ifndef BASE_MEMORY_H
 #define BASE_MEMORY_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 /* Allocates `size` bytes, not cleared. size 0 gives a pointer that mem_free takes. The caller owns it. */
@@ -54,17 +55,33 @@ void *mem_huge_page(void);
 /* Asks the system to use huge pages for the untouched parts of a block of several MiB. */
 void mem_prefer_huge(void *block, size_t size);
 
-/* A long run of calls of mem_alloc by one thread, for blocks that stay. By itself the allocator grows a thread's heap by a
- * system call and a page fault for every 4 KiB. For a run it grows in large steps, by huge pages. So an allocation may
- * wait for milliseconds. A zeroed struct is a run that begins. */
+/* Blocks from mem_alloc that stay, and grow to many MiB. By itself the allocator grows a thread's heap by a system call
+ * and a page fault for every 4 KiB. For a run it grows in large steps, by huge pages. So an allocation may wait for
+ * milliseconds. A zeroed struct is a run that begins, and so is a closed one. */
 struct mem_run {
-    size_t bytes; /* since the last step */
+    size_t until; /* the last step has room until the blocks have so many bytes */
     void *anchor; /* the first bytes of the last step: they keep the allocator from giving the rest back */
 };
 
-/* Call it before each allocation of the run. */
-void mem_run_next(struct mem_run *run, size_t size);
+/* Call it before allocations, with the bytes of the run's blocks so far. Makes a step in the calling thread's heap, if the
+ * last one is used up. */
+void mem_run_reach(struct mem_run *run, size_t bytes);
 void mem_run_close(struct mem_run *run);
+
+/* Pages that are held for allocations to come. A virtual machine may give its free pages back to its host within a second,
+ * and then pays fifty times as much for each. So a node that starts again claims those of its last life at once, and
+ * releases them as its state grows: the system hands out first what was freed last. Without huge pages a claim holds next
+ * to nothing, and costs as little. A zeroed struct holds nothing. */
+struct mem_claim {
+    unsigned char *pages;
+    size_t bytes;
+};
+
+/* Claims up to `bytes`; nothing if they are few, or the system refuses. Stops when *cancel is set. */
+struct mem_claim mem_claim(size_t bytes, const _Atomic bool *cancel);
+
+/* Releases pages until at most `bytes` are held; 0: all. */
+void mem_claim_keep(struct mem_claim *claim, size_t bytes);
 
 /* Has the allocator keep freed memory for the next large block. By itself it gives more than 128 KiB back to the system,
  * and a service that builds a long text spends a third of its time on fresh pages. Of the whole process: calling it again

@@ -10,7 +10,8 @@
 enum {
     SMALL_SLABS = 32, /* the first slabs of a pool; all later ones are huge pages */
     SMALL_SLAB_BYTES = 64 * 1024,
-    LOW_BYTES = 64 * 1024 /* a slab with less room needs a successor soon */
+    HEAD_BYTES = sizeof(size_t), /* that the general allocator adds to a block, at least */
+    LOW_BYTES = 64 * 1024        /* a slab with less room needs a successor soon */
 };
 
 /* The first bytes of a slab or free block hold the pointer to the next one. */
@@ -72,8 +73,10 @@ void *pool_alloc(struct pool *pool, size_t size)
     CHECK(size > 0);
     void **list = lined_list(pool, size);
     const bool lined = list != NULL;
-    if (ADDRESS_SANITIZER || (!lined && size > POOL_SMALL_MAX))
+    if (ADDRESS_SANITIZER || (!lined && size > POOL_SMALL_MAX)) {
+        pool->large_bytes += size + HEAD_BYTES;
         return mem_alloc(size);
+    }
     if (!lined) {
         size = small_bytes(pool, size);
         list = &pool->lists[size / POOL_STEP - 1];
@@ -91,6 +94,7 @@ void pool_free(struct pool *pool, void *block, size_t size)
     CHECK(size > 0);
     void **list = lined_list(pool, size);
     if (ADDRESS_SANITIZER || (list == NULL && size > POOL_SMALL_MAX)) {
+        pool->large_bytes -= size + HEAD_BYTES;
         mem_free(block);
         return;
     }
@@ -107,6 +111,7 @@ bool pool_needs_page(const struct pool *pool)
 
 void pool_prepare(struct pool *pool)
 {
+    mem_run_reach(&pool->large_run, pool->large_bytes);
     if (!pool_needs_page(pool))
         return;
     pool->spare = mem_huge_page();
@@ -115,6 +120,7 @@ void pool_prepare(struct pool *pool)
 
 void pool_close(struct pool *pool)
 {
+    mem_run_close(&pool->large_run);
     mem_pages_free(pool->spare, MEM_HUGE_BYTES);
     while (pool->slabs != NULL) {
         void *next = next_of(pool->slabs);

@@ -13,6 +13,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/memory.h"
+
 enum {
     POOL_STEP = 4,
     POOL_SMALL_MAX = 512,
@@ -34,6 +36,8 @@ struct pool {
     size_t lined_sizes[POOL_LINED_SIZES];
     void *lined_lists[POOL_LINED_SIZES];
     void *lists[POOL_LISTS]; /* freed blocks of (i + 1) * POOL_STEP bytes */
+    size_t large_bytes;      /* of the blocks that came from base/memory.h, with the allocator's heads */
+    struct mem_run large_run;
 };
 
 /* Allocates `size` > 0 bytes, not cleared. They are aligned to 8 bytes; in a tight pool to 4, unless the size is lined. */
@@ -45,7 +49,8 @@ void pool_free(struct pool *pool, void *block, size_t size);
 /* True if the pool will soon need a huge page. The system may take milliseconds to give one. */
 bool pool_needs_page(const struct pool *pool);
 
-/* Gets that page at once, if one is needed. So a thread that may wait can spare another one the wait. */
+/* Gets that page at once, if one is needed. So a thread that may wait can spare another one the wait. If the large blocks
+ * grow, it also prepares the calling thread's heap for more of them (mem_run_reach). */
 void pool_prepare(struct pool *pool);
 
 /* Frees all slabs, and with them every small or lined block. The caller must have freed other blocks one by one. */

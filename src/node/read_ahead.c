@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/trace.h"
+#include "node/file_stream.h"
 #include "node/thread.h"
 
 static void *thread_main(void *argument)
@@ -11,13 +12,15 @@ static void *thread_main(void *argument)
     struct read_ahead *ahead = argument;
     struct snapshot_built *built = &ahead->built;
     struct buffer ignored = {0};
+    struct disk *disk = file_stream_disk(ahead->disk);
     char name[DISK_NAME_MAX];
     snapshot_name(name, ahead->index);
     LOG(LOG_INFO, "snapshot", "this node reads its snapshot, file %s", name);
-    if (snapshot_build(ahead->disk, name, ahead->options, ahead->progress, &built->machine, &built->head,
+    if (snapshot_build(disk, name, ahead->options, ahead->progress, &built->machine, &built->head,
                        &built->configuration, &ignored) == STATUS_OK)
         built->index = ahead->index;
     buffer_close(&ignored);
+    disk->free(disk);
     mem_give_back_own();
     return NULL;
 }

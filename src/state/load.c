@@ -13,7 +13,6 @@ struct tree_load {
     /* The least key of the next leaf's range; NULL: there is no next leaf. */
     const struct row *leaf_end;
     uint64_t version; /* the tree's version for which both are valid; 0: none */
-    struct mem_run large_rows;
 };
 
 struct tree_load *tree_load_new(struct tree *tree)
@@ -25,7 +24,7 @@ struct tree_load *tree_load_new(struct tree *tree)
 
 void tree_load_free(struct tree_load *load)
 {
-    mem_run_close(&load->large_rows);
+    mem_run_close(&load->tree->pool.large_run); /* another thread may go on, with another heap */
     mem_free(load);
 }
 
@@ -82,7 +81,7 @@ bool tree_load_put(struct tree_load *load, struct slice key, struct slice value)
     const size_t bytes = sizeof(struct row) + key.size + value.size;
     CHECK_EQ(tree->changes_count, 0);
     if (bytes > POOL_SMALL_MAX)
-        mem_run_next(&load->large_rows, bytes);
+        mem_run_reach(&tree->pool.large_run, tree->pool.large_bytes);
     if (comes_next(load, key)) {
         put_next(load, row_new(&tree->pool, key, value, tree->epoch));
         return false;

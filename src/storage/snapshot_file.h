@@ -101,6 +101,9 @@ void snapshot_reader_close(struct snapshot_reader *reader);
 /* Returns the head, borrowed until the reader is closed. */
 struct slice snapshot_reader_head(const struct snapshot_reader *reader);
 
+/* Returns the size of the file, as it was when it was opened. */
+uint64_t snapshot_reader_file_bytes(const struct snapshot_reader *reader);
+
 /* Gives the next chunk, unpacked, after checking its hash. The bytes are borrowed until the next call. OK with *end
  * true: the footer agrees with everything before it. CORRUPT or IO: see snapshot_reader_why. */
 enum status snapshot_reader_next(struct snapshot_reader *reader, uint32_t *section, struct slice *bytes,

@@ -155,6 +155,11 @@ struct slice snapshot_reader_head(const struct snapshot_reader *reader)
     return buffer_slice(&reader->head);
 }
 
+uint64_t snapshot_reader_file_bytes(const struct snapshot_reader *reader)
+{
+    return reader->file_bytes;
+}
+
 const char *snapshot_reader_why(const struct snapshot_reader *reader)
 {
     return reader->why;

@@ -1,6 +1,7 @@
 /* machine/snapshot/build.c - builds a whole new machine from a file. The host's rows come first, because the modules
  * and the numbers of their maps are among them, then the service's, row by row. See machine/snapshot/snapshot.h. */
 #include "base/check.h"
+#include "base/memory.h"
 #include "base/planted_bug.h"
 #include "machine/apply/refused.h"
 #include "machine/apply/run_entry.h"
@@ -21,8 +22,10 @@ struct building {
     struct machine *machine;
     struct tree_load *load; /* of the machine's tree */
     struct row_source source;
-    uint64_t expiring; /* rows of services with a deadline */
-    bool unnumbered;   /* a module has a map without a number */
+    struct mem_claim claim; /* for the rows to come */
+    uint64_t claimed;       /* its bytes at first */
+    uint64_t expiring;      /* rows of services with a deadline */
+    bool unnumbered;        /* a module has a map without a number */
 };
 
 static enum status put_row(void *context, struct slice key, struct slice value, struct buffer *why)
@@ -30,6 +33,10 @@ static enum status put_row(void *context, struct slice key, struct slice value, 
     struct building *building = context;
     struct tree *tree = building->machine->tree;
     struct slice rest = value;
+    if (building->claim.bytes > 0 && !PLANTED_BUG(claimed_memory_stays_beside_the_rows)) {
+        const uint64_t bytes = tree_bytes(tree) + key.size + value.size;
+        mem_claim_keep(&building->claim, bytes < building->claimed ? (size_t)(building->claimed - bytes) : 0);
+    }
     building->expiring += row_number(key) >= USER_MAPS_FIRST && deadline_split(&rest) != DEADLINE_NEVER;
     if (tree_load_put(building->load, key, value)) {
         snapshot_say(why, "a row is put twice: ");
@@ -179,6 +186,17 @@ static enum status check_state(const struct building *building)
     return STATUS_INVALID;
 }
 
+/* The head may lie, so the size of the file is a bound. */
+static void claim_memory(struct building *building)
+{
+    const struct row_source *source = &building->source;
+    const uint64_t most =
+        PLANTED_BUG(head_of_a_snapshot_claims_any_memory) ? UINT64_MAX : snapshot_reader_file_bytes(source->reader);
+    building->claim =
+        mem_claim((size_t)(source->head.bytes < most ? source->head.bytes : most), &source->progress->cancel);
+    building->claimed = building->claim.bytes;
+}
+
 static enum status build(struct building *building, const struct machine_options *options, struct disk *disk,
                          const char *name)
 {
@@ -191,6 +209,7 @@ static enum status build(struct building *building, const struct machine_options
         return STATUS_UNSUPPORTED;
     }
     atomic_store(&source->progress->rows, source->head.rows);
+    claim_memory(building);
     status = row_source_host(source);
     if (status == STATUS_OK && source->lossy && !PLANTED_BUG(build_from_a_lossy_export)) {
         snapshot_say(source->why,
@@ -226,6 +245,7 @@ enum status snapshot_build(struct disk *disk, const char *name, const struct mac
     building.load = tree_load_new(building.machine->tree);
     enum status status = build(&building, options, disk, name);
     tree_load_free(building.load);
+    mem_claim_keep(&building.claim, 0);
     *machine = NULL;
     if (status == STATUS_OK) {
         const struct snapshot_head *found = &building.source.head;
