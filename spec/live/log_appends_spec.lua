@@ -8,14 +8,14 @@ local function exists(name) return P.sh('test -e ' .. p:path(name)) == 0 end
 local function logs(id, text) return p:read(('n%d.log'):format(id)):find(text, 1, true) ~= nil end
 local function start(id, words) p:start(id, 'n' .. id, ('--machine examples/kv.lua --cluster %s %s'):format(p.line, words or '')) end
 
-local function counter(id, name)
-  return tonumber(select(2, P.sh(('curl -s 127.0.0.1:%d/metrics'):format(p.ports[id]))):match('\ntidelock_log_' .. name .. '_total (%d+)'))
+local function metric(id, name)
+  return tonumber(select(2, P.sh(('curl -s 127.0.0.1:%d/metrics'):format(p.ports[id]))):match('\ntidelock_' .. name .. ' (%d+)'))
 end
-local function loop_writes(id) return counter(id, 'loop_writes') end
+local function loop_writes(id) return metric(id, 'log_loop_writes_total') end
 
-local function start_odd(nodes, word)
+local function start_odd(nodes, word, election_ms)
   p = P.new(nodes)
-  if nodes > 1 then p.times = '--heartbeat 20 --election 5000' end
+  p.times = '--heartbeat 20 --election ' .. (election_ms or (nodes > 1 and 5000 or 150))
   assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -pthread -o %s spec/support/odd_aio.c'):format(p:path 'odd_aio.so'))))
   for id = 1, nodes do
     p:write('aio' .. id, word or '')
@@ -26,9 +26,10 @@ local function start_odd(nodes, word)
   p:ready()
 end
 
--- Sends commands until one has met the word at node `id`. Until then the log thread may be awake, and write them. -> how many
-local function meet(id, word)
-  local sent = 0
+-- Sends commands until one has met the word at node `id`. Until then the log thread may be awake, and write them. -> the last number
+local function meet(id, word, sent)
+  sent = sent or 0
+  os.remove(p:path(('aio%d.%s'):format(id, word)))
   p:write('aio' .. id, word)
   p:wait('a write meets: ' .. word, function()
     sent = sent + 1
@@ -142,47 +143,60 @@ describe('the loop', function()
 end)
 
 describe('a second write on a slow disk', function()
-  -- The disk has ended the write of the command 'second', and not that of the one before it. -> the name of that one
-  local function overtake()
-    start_odd(1, 'slow')
-    p:wait('the loop has seen the disk', function() return p:says('call kv.set colour teal', 0) and loop_writes(1) > 0 end)
-    local first = 'overtaken' .. meet(1, 'overtaken')
-    p:background('call kv.set second written-early --timeout 60000', 'second')
-    p:wait('it is on the disk', function() return P.sh('grep -q written-early ' .. p:path 'n1/log-00000001') == 0 end)
-    assert.equal(1, counter(1, 'overlapped_writes'))
-    p:says('query kv.get --read stale second', 5, 'NOT_FOUND')
-    assert.same({ '', '' }, { p:read(first .. '.said'), p:read 'second.said' })
-    return first
+  -- A held write reads the word all the time, so the file must never be empty.
+  local function say(word)
+    p:write('word', word)
+    assert(os.rename(p:path 'word', p:path 'aio1'))
   end
 
-  for word, how in pairs { slow = 'has ended', busy = 'is left to the thread' } do
-    it('is answered when the first ' .. how, function()
-      local first = overtake()
-      p:write('aio1', word)
-      answered(first)
-      answered 'second'
+  -- The disk has ended the write of one command, and not that of the one before it. -> the names of both
+  -- Now and then another job of the log comes between the two, which then go one after the other.
+  local function overtake()
+    local sent, first, second = 0, nil, nil
+    start_odd(1, 'slow', 60000) -- a leader steps down if its disk hangs for that long
+    p:wait('a write begins beside another', function()
+      say 'slow'
+      local before = loop_writes(1)
+      p:wait('the loop has met the disk', function() return p:says('call kv.set colour teal', 0) and loop_writes(1) > before end)
+      sent = meet(1, 'overtaken', sent)
+      first, second = 'overtaken' .. sent, 'second' .. sent
+      local last = metric(1, 'last_index')
+      p:background(('call kv.set %s teal --timeout 60000'):format(second), second)
+      p:wait('it is proposed', function() return metric(1, 'last_index') > last end)
+      return metric(1, 'log_overlapped_writes_total') > 0
+    end)
+    p:wait('it is on the disk', function() return P.sh(('grep -q %s %s'):format(second, p:path 'n1/log-00000001')) == 0 end)
+    p:says('query kv.get --read stale ' .. second, 5, 'NOT_FOUND')
+    assert.same({ '', '' }, { p:read(first .. '.said'), p:read(second .. '.said') })
+    return first, second
+  end
+
+  for _, case in ipairs { { 'slow', 'has ended' }, { 'busy', 'is left to the thread' } } do
+    it('is answered when the first ' .. case[2], function()
+      local names = { overtake() }
+      say(case[1])
+      for _, name in ipairs(names) do answered(name) end
       p:stop(1, 'KILL')
       start(1)
       p:ready()
-      p:says('query kv.get ' .. first, 0, 'teal')
-      p:says('query kv.get second', 0, 'written-early')
+      for _, name in ipairs(names) do p:says('query kv.get ' .. name, 0, 'teal') end
     end)
   end
 
   it('goes with the first, if the node is killed before that is written', function()
-    overtake()
+    local _, second = overtake()
     p:stop(1, 'KILL')
     p:says('log verify ' .. p:path 'n1', 0)
     start(1)
     p:ready()
     p:says('query kv.get colour', 0, 'teal')
-    p:says('query kv.get second', 5, 'NOT_FOUND')
+    p:says('query kv.get ' .. second, 5, 'NOT_FOUND')
   end)
 
   it('is not answered if the first fails', function()
-    overtake()
-    p:write('aio1', 'fails')
+    local _, second = overtake()
+    say 'fails'
     p:wait('it ends', function() return exists 'n1.ended' end)
-    assert.is_false(exists 'second.status' and p:read 'second.status' == '0\n')
+    assert.is_false(exists(second .. '.status') and p:read(second .. '.status') == '0\n')
   end)
 end)

@@ -50,8 +50,10 @@ static void *carry_out(void *argument)
 {
     struct iocb *request = argument;
     const struct io_iocb_common write_of = request->u.c;
-    if (request == held)
+    if (request == held) {
         wait_while("overtaken");
+        held = NULL;
+    }
     wait_while("hangs");
     if (is("slow"))
         usleep(2000);
@@ -59,8 +61,7 @@ static void *carry_out(void *argument)
                         : is("fails") ? -EIO
                                       : pwrite(request->aio_fildes, write_of.buf, write_of.nbytes - (is("short") ? 4096 : 0), write_of.offset);
     const struct io_event event = {.data = request->data, .res = (unsigned long)result};
-    if (request != held)
-        free(request);
+    free(request);
     if (write(results[1], &event, sizeof event) != sizeof event || eventfd_write(write_of.resfd, 1) != 0)
         abort();
     return NULL;
