@@ -2,6 +2,7 @@
 -- do with little room.
 local W = require 'spec.support.replicas'
 local room = require 'spec.support.room'
+local S = require 'spec.support.spoiled'
 local seeds = require 'spec.support.seeds'
 local C = W.C
 local world, disk_bytes, small, has_file = room.world, room.disk_bytes, room.small, room.has_file
@@ -48,8 +49,8 @@ end)
 
 describe('a leader whose followers have full disks', function()
   -- Fills the followers' volumes to the last byte, after so many writes. -> the world, the leader
-  local function filled(writes)
-    local w = world { segment_bytes = 256 * 1024 }
+  local function filled(writes, segment_bytes)
+    local w = world { segment_bytes = segment_bytes or 256 * 1024 }
     local leader = w:leader()
     for _ = 1, writes do assert.is_true(w:call(leader, 'counter.add', 'x').ok) end
     w:equal()
@@ -62,11 +63,25 @@ describe('a leader whose followers have full disks', function()
 
   -- Leaves a write in the leader's log alone, and has that node elected again: the others' logs are shorter.
   local function restart_after(w, leader, text)
-    assert.equal('TIMEOUT', w:wait(w:ask(leader, { timeout = 2000 }, 'counter.note', text)).code)
-    local third = (leader + 2) % 3
-    w:isolate(third)
+    local third, last = (leader + 2) % 3, w:status(leader).last
+    for i = 0, 2 do small(w, i, 0) end
+    w:run(6000) -- nodes have noted by then what is committed
+    w:isolate(leader)
+    w:run(10)
+    w:ask(leader, {}, 'counter.note', text)
+    w:run(20)
     w:crash(leader)
+    for i = 0, 2 do
+      if i ~= leader then
+        small(w, i, disk_bytes(w, i))
+        w:crash(i) -- a node that starts looks for room
+        w:start(i)
+      end
+    end
+    w:isolate(leader, false)
+    w:isolate(third)
     w:start(leader)
+    assert.is_true(w:status(leader).last > last)
     w:until_true('it leads again', function() return w:leader() == leader end, 20000)
     w:isolate(third, false)
   end
@@ -84,7 +99,7 @@ describe('a leader whose followers have full disks', function()
   end)
 
   it('does not end them by its elections', function()
-    local w, leader = filled(29)
+    local w, leader = filled(1, 64 * 1024)
     w:isolate((leader + 2) % 3) -- the followers do not elect each other
     for _ = 1, 20 do
       w:isolate(leader)
@@ -97,12 +112,42 @@ describe('a leader whose followers have full disks', function()
     assert.is_true(w:status((leader + 1) % 3).last < w:status(leader).last)
   end)
 
-  it('names them as the cause when it refuses a command', function()
+  it('commits what it has accepted, refuses the rest as definite, and goes on when one has room', function()
+    for _, down in ipairs { false, true } do
+      local w = world { segment_bytes = 256 * 1024 }
+      local leader, asked, done = w:leader(), {}, 0
+      local one, other = (leader + 1) % 3, (leader + 2) % 3
+      w:equal()
+      if down then w:crash(other) end
+      w:run(1100)
+      for _, node in ipairs { one, other } do small(w, node, disk_bytes(w, node)) end
+      for i = 1, 40 do
+        asked[i] = w:ask(i % 2 == 0 and leader or one, {}, 'counter.add', 'x')
+        w:run(i % 5 == 0 and 300 or 1)
+      end
+      for _, number in ipairs(asked) do
+        local reply = w:wait(number)
+        if reply.ok then done = done + 1 else
+          assert.same({ 'BUSY', true }, { reply.code, reply.definite })
+          assert.truthy(reply.message:find(('the disk of node %d'):format((down and one or math.min(one, other)) + 1), 1, true), reply.message)
+        end
+      end
+      assert.is_true(done > 1 and done < 30, done)
+      small(w, one, 0)
+      w:run(1500)
+      assert.equal(done + 1, w:call(leader, 'counter.add', 'x').value)
+    end
+  end)
+
+  it('keeps leadership when its own disk is full, too, and hands it to the first that has room', function()
     local w, leader = filled(1)
-    for _ = 1, 2 do w:wait(w:ask(leader, { timeout = 3000 }, 'counter.add', 'x')) end
-    local reply = w:wait(w:ask(leader, { timeout = 1000 }, 'counter.add', 'x'))
-    assert.same({ 'BUSY', true }, { reply.code, reply.definite })
-    assert.truthy(reply.message:find("disks are nearly full", 1, true), reply.message)
+    local term, last = w:status(leader).term, math.max((leader + 1) % 3, (leader + 2) % 3)
+    small(w, leader, disk_bytes(w, leader))
+    w:change(leader, { { op = 'add', id = 9, address = 'h:7309' } }) -- a node that writes nothing does not look for room
+    w:run(5000)
+    assert.equal(term, w:status(leader).term)
+    small(w, last, 0)
+    w:until_true('that one leads', function() return w:leader() == last end, 2000)
   end)
 
   it('says why it serves nothing if their files cannot hold that write, and goes on when there is room', function()
@@ -119,6 +164,29 @@ describe('a leader whose followers have full disks', function()
     end
     for i = 0, 2 do small(w, i, 0) end
     w:until_true('it serves', function() return w:call(leader, 'counter.add', 'x').ok end, 10000)
+  end)
+end)
+
+describe('a node whose disk is full', function()
+  it('does not end however often it is elected, and serves again when there is room', function()
+    for _, nodes in ipairs { 1, 3 } do
+      local w = world { nodes = nodes }
+      assert.is_true(w:call(w:leader(), 'counter.add', 'x').ok)
+      assert.is_true(nodes == 1 or w:change(w:leader(), { { op = 'add', id = 9, address = 'h:7309' } }).ok) -- leaders write observations
+      w:run(6000) -- nodes have noted by then what is committed
+      for node = 0, nodes - 1 do small(w, node, disk_bytes(w, node)) end
+      for _ = 1, 30 do
+        local node = w:leader() % nodes
+        S.stop(w, node)
+        w:start(node)
+        w:run(1500)
+        for i = 0, nodes - 1 do assert.is_true(w:status(i).up, w:fatal(i)) end
+      end
+      assert.equal(W.NOBODY, w:leader())
+      assert.equal(1, w:wait(w:ask(0, { query = true, stale = true }, 'counter.value', 'x')).value)
+      for node = 0, nodes - 1 do small(w, node, 0) end
+      w:until_true('it serves', function() return w:call(0, 'counter.add', 'x').ok end, 5000)
+    end
   end)
 end)
 

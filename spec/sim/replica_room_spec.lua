@@ -167,13 +167,14 @@ describe('a small volume', function()
       local function write(times) for _ = 1, times do w:ask(leader, { timeout = 90000 }, 'counter.add', 'x') w:run(20) end end
       C.replica_world_hang_machine(w.world, leader, 20000)
       write(5)
-      if lacks == 0 then w:crash(third) end
       small(w, full, disk_bytes(w, full) + 150000)
       w:run(2000)
+      if lacks == 0 then w:isolate(third) end
+      w:ask(leader, { timeout = 90000 }, 'counter.note', ('x'):rep(70000)) -- more than the files of its log hold
       write(40)
       assert.is_true(w:status(full).last < w:status(leader).last)
       assert.equal(lacks == 1, w:status(full).last < w:status(leader).commit)
-      if lacks == 1 then w:crash(third) end
+      w:crash(third)
       w:run(20000)
       w:until_true('writes go on', function() return w:call(leader, 'counter.add', 'x').ok end, 20000)
     end

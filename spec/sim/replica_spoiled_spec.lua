@@ -158,6 +158,31 @@ describe('a node whose newest snapshot is damaged at its start', function()
     S.heals(w, one)
   end)
 
+  -- Too few nodes have a state to agree on a new snapshot. The leader has the highest priority, and takes leadership back in the end.
+  it('gets the snapshot of a follower, if the leader has none and cannot make one', function()
+    for _, nodes in ipairs { 4, 6 } do
+      local w = require('spec.support.replicas').new { nodes = nodes, segment_bytes = 48 * 1024, snapshots = { chunk_bytes = 512, rate = 500 } }
+      C.replica_world_priority(w.world, 0, 50)
+      w:start_all()
+      w:ready()
+      w:until_true('the first node leads', function() return w:leader() == 0 end)
+      S.add(w, 12, true)
+      w:equal()
+      local lost, lender = 1, nodes / 2 + 1
+      S.take(w, lost, lender)
+      for node = 2, nodes - 1 do if node ~= lender and (nodes == 4 or node ~= 2) then w:crash(node) end end
+      S.stop(w, lost)
+      restart(w, lost, 'body')
+      S.add(w, 1)
+      assert.is_true(w:status(lost).parked)
+      local term = w:status(0).term
+      w:until_true('it has a state', function() return not w:status(lost).parked end)
+      assert.same({ lender, tonumber(term) + 1 }, { w:leader(), tonumber(w:status(lender).term) })
+      S.heals(w, lost)
+      w:until_true('the first node leads again', function() return w:leader() == 0 end)
+    end
+  end)
+
   it('keeps the file while no node has a state, and all heal when one file is put back', function()
     local w, index, bytes = S.world()
     for node = 0, 2 do w:crash(node) end

@@ -20,8 +20,11 @@ local function disk(w, node) return C.replica_world_disk(w.world, node) end
 -- The disk of a node, for the functions of sim_disk.
 room.disk = disk
 
--- How many bytes are on the disk of a node.
-function room.disk_bytes(w, node) return tonumber(C.replica_world_disk_bytes(w.world, node)) end
+-- How many bytes are on the disk of a node. The next file of its log does not count: a node reckons with that, made or not.
+function room.disk_bytes(w, node)
+  local spare = room.has_file(w, node, 'log-spare') and #require('spec.support.log_files').read(disk(w, node), 'log-spare') or 0
+  return tonumber(C.replica_world_disk_bytes(w.world, node)) - spare
+end
 
 -- Gives the volume of a node another size, in bytes; 0: it has no bound.
 function room.small(w, node, bytes) C.sim_disk_set_size(disk(w, node), bytes) end

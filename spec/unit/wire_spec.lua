@@ -155,6 +155,20 @@ describe('a peer frame', function()
     assert.is_true(short < long)
   end)
 
+  it('tells of disks behind the fields that older versions know', function()
+    for _, full in ipairs { false, true } do
+      local got = there_and_back(function(m)
+        m.type, m.raft.type, m.raft.from, m.raft.to = 3, C.RAFT_APPEND_RESPONSE, 1, 2
+        m.disk.full, m.disk.snapshot = full, full and 0 or 9
+      end)
+      assert.same({ full, full and 0 or 9 }, { got.disk.full, tonumber(got.disk.snapshot) })
+      local append = there_and_back(function(m)
+        m.type, m.raft.type, m.raft.from, m.raft.to, m.closing = 3, C.RAFT_APPEND_ENTRIES, 1, 2, full
+      end)
+      assert.same({ full, 0 }, { append.closing, tonumber(append.prev_chain) })
+    end
+  end)
+
   it('offers a snapshot, asks for it, and brings it piece by piece', function()
     local offer = there_and_back(function(m)
       m.type, m.raft.type, m.raft.from, m.raft.to = 3, C.RAFT_INSTALL_SNAPSHOT, 1, 2

@@ -46,7 +46,7 @@ bool membership_has(const struct raft_configuration *configuration, node_id id)
 bool membership_may_campaign(const struct raft *raft)
 {
     size_t count = raft->configurations_count;
-    if (raft->owed_term != 0 && !PLANTED_BUG(campaign_with_a_shortened_log))
+    if (raft->log_full || (raft->owed_term != 0 && !PLANTED_BUG(campaign_with_a_shortened_log)))
         return false;
     return raft_is_voter(raft) || (count > 1 && raft->configuration.id > raft->commit_index &&
                                    !PLANTED_BUG(leaving_voter_stops_campaigning) &&

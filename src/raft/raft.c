@@ -368,6 +368,17 @@ static void step_down(struct raft *raft, const char *why)
     election_become_follower(raft, raft->current_term, 0);
 }
 
+static void note_log_full(struct raft *raft, bool full)
+{
+    raft->log_full = full;
+    if (raft->role == RAFT_LEADER)
+        return;
+    if (full)
+        step_down(raft, "the log is full");
+    else /* the old deadline has long passed, perhaps at several servers */
+        election_reset_deadline(raft);
+}
+
 void raft_step(struct raft *raft, const struct raft_event *event, struct raft_effects *effects)
 {
     begin(raft, event->now, effects);
@@ -408,6 +419,9 @@ void raft_step(struct raft *raft, const struct raft_event *event, struct raft_ef
         raft->delay_campaign = event->delay_campaign.on;
         if (raft->role != RAFT_LEADER)
             election_reset_deadline(raft);
+        break;
+    case RAFT_EVENT_LOG_FULL:
+        note_log_full(raft, event->log_full.on);
         break;
     case RAFT_EVENT_STANDING:
         standing_set(raft, event->standing.id, event->standing.standing);

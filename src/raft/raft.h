@@ -111,7 +111,8 @@ enum raft_event_type {
     RAFT_EVENT_LEASES, /* another options.lease_drift_ms from now on; 0: no more promises, and none is relied on */
     RAFT_EVENT_STANDING, /* whether this server, or a peer, can lead: it holds until the next, over terms */
     RAFT_EVENT_PEER_LOG, /* a peer says where its log ends (options.longest_first) */
-    RAFT_EVENT_COMMITTED /* a member knows entries as committed: a new leader need not wait for one of its own term */
+    RAFT_EVENT_COMMITTED, /* a member knows entries as committed: a new leader need not wait for one of its own term */
+    RAFT_EVENT_LOG_FULL /* set or clear: the log has no room for a leader's first entry, so do not campaign */
 };
 
 struct raft_event {
@@ -162,6 +163,9 @@ struct raft_event {
         struct {
             bool on;
         } delay_campaign;
+        struct {
+            bool on; /* a candidate gives up; a leader leads on */
+        } log_full;
         struct {
             node_id id;
             enum raft_standing standing;

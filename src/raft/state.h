@@ -96,6 +96,7 @@ struct raft {
     raft_time leader_contact; /* heard from a leader last; 0: never */
     raft_term led_term;       /* the last that is known to have had a leader; at a start: the one it begins in */
     bool delay_campaign;
+    bool log_full;                   /* RAFT_EVENT_LOG_FULL */
     bool just_started;               /* since its start it has heard no leader, given no vote, and not campaigned */
     bool takes_over;                 /* as candidate: its leader told it to campaign */
     uint32_t priorities_waited;      /* election time-outs in the deadline that are for others to come first */

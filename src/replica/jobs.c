@@ -30,6 +30,9 @@ static void run_identity(struct log_job *job, struct disk *disk)
         job->status = storage_put_file(disk, REPLICA_BUNDLES_FILE, buffer_slice(&job->bundles));
     if (job->status == STATUS_OK)
         job->status = identity_save(disk, &job->identity);
+    /* A crash may undo the removal of the bundles, so a start on a full disk may come here. The identity has no news then. */
+    if (job->status == STATUS_NO_SPACE && job->drop_bundles && !job->drop_moved)
+        job->status = STATUS_OK;
     if (job->status == STATUS_OK && job->drop_bundles)
         drop(job, disk, REPLICA_BUNDLES_FILE);
     if (job->status == STATUS_OK && job->drop_moved)

@@ -52,6 +52,7 @@ struct peer {
     bool stranger;                 /* it says that it is a member in a newer configuration than this node knows */
     bool dialled;                  /* a link to it is wanted */
     bool parked;                   /* it said so last */
+    struct message_disk disk;      /* as it said last to this leader (log/peer_disks.h) */
     uint64_t lost_until;           /* boot_ms until which it counts as a node without a state, for it said so */
     uint64_t spared_until; /* boot_ms until which it may be parked, because this leader let it take another state */
     /* before it may park, a snapshot must come about that includes this entry; 0: it has not asked */

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "base/planted_bug.h"
+#include "wire/fields.h"
 #include "wire/pack.h"
 
 static uint32_t load32(const uint8_t *at)
@@ -88,7 +89,16 @@ static void encode_snapshot(struct buffer *out, const struct message_snapshot *f
  * with it even if all are 0. */
 static uint32_t append_fields(const struct message *message)
 {
+    if (message->closing)
+        return DIGESTS_FIELDS + 2;
     return message->prev_chain != 0 ? DIGESTS_FIELDS + 1 : digest_history_fields(&message->digests);
+}
+
+/* Counts the fields that follow the first ones of an answer to AppendEntries. */
+static uint32_t response_fields(const struct message *message)
+{
+    const bool tells_disk = message->disk.snapshot != 0 || message->disk.full;
+    return tells_disk ? DIGESTS_FIELDS + 2 : digest_history_fields(&message->digests);
 }
 
 static void encode_raft_head(struct buffer *out, uint32_t count, const struct message *message)
@@ -128,11 +138,13 @@ static void encode_raft(struct buffer *out, const struct message *message)
         pack_u64(out, raft->append_entries.epoch);
         if (append_fields(message) > 0)
             encode_digests(out, &message->digests);
-        if (message->prev_chain != 0)
+        if (append_fields(message) > DIGESTS_FIELDS)
             pack_u64(out, message->prev_chain);
+        if (message->closing)
+            pack_boolean(out, true);
         break;
     case RAFT_APPEND_RESPONSE:
-        encode_raft_head(out, 8 + digest_history_fields(&message->digests), message);
+        encode_raft_head(out, 8 + response_fields(message), message);
         pack_boolean(out, raft->append_response.success);
         pack_u64(out, raft->append_response.match_index);
         pack_u64(out, raft->append_response.reject_index);
@@ -141,8 +153,12 @@ static void encode_raft(struct buffer *out, const struct message *message)
         pack_u64(out, raft->append_response.round);
         pack_u64(out, raft->append_response.epoch);
         pack_u64(out, raft->append_response.vote_wait_ms);
-        if (digest_history_fields(&message->digests) > 0)
+        if (response_fields(message) > 0)
             encode_digests(out, &message->digests);
+        if (response_fields(message) > DIGESTS_FIELDS) {
+            pack_u64(out, message->disk.snapshot);
+            pack_boolean(out, message->disk.full);
+        }
         break;
     case RAFT_INSTALL_SNAPSHOT:
         encode_raft_head(out, 3 + SNAPSHOT_FIELDS, message);
@@ -276,76 +292,6 @@ void message_encode(struct buffer *out, const struct message *message, size_t re
 
 /* --- bodies in ----------------------------------------------------------------------------------------------------- */
 
-/* Reads the fields of a body one after another. After the first failure, all later reads fail. */
-struct fields {
-    struct pack_reader reader;
-    uint32_t left;
-    bool bad;
-};
-
-static struct fields fields_of(struct slice body)
-{
-    struct fields fields = {.reader = pack_reader_make(body)};
-    fields.bad = pack_read_array(&fields.reader, &fields.left) != STATUS_OK;
-    return fields;
-}
-
-static bool next_field(struct fields *fields)
-{
-    if (fields->bad || fields->left == 0) {
-        fields->bad = true;
-        return false;
-    }
-    fields->left--;
-    return true;
-}
-
-static uint64_t field_u64(struct fields *fields, uint64_t max)
-{
-    uint64_t value = 0;
-    if (next_field(fields) && (pack_read_u64(&fields->reader, &value) != STATUS_OK || value > max))
-        fields->bad = true;
-    return value;
-}
-
-/* Reads an index, term, round, time or count. A value above RAFT_NUMBER_MAX is invalid. */
-static uint64_t field_number(struct fields *fields)
-{
-    return field_u64(fields, PLANTED_BUG(message_numbers_have_no_bound) ? UINT64_MAX : RAFT_NUMBER_MAX);
-}
-
-static bool field_boolean(struct fields *fields)
-{
-    bool value = false;
-    if (next_field(fields) && pack_read_boolean(&fields->reader, &value) != STATUS_OK)
-        fields->bad = true;
-    return value;
-}
-
-static struct slice field_text(struct fields *fields, size_t max)
-{
-    struct slice value = {0};
-    if (next_field(fields) && (pack_read_text(&fields->reader, &value) != STATUS_OK || value.size > max))
-        fields->bad = true;
-    return value;
-}
-
-static struct slice field_value(struct fields *fields)
-{
-    struct slice value = {0};
-    if (next_field(fields) && pack_skip(&fields->reader, PACK_DEPTH_MAX, &value) != STATUS_OK)
-        fields->bad = true;
-    return value;
-}
-
-static struct hash128 field_hash(struct fields *fields)
-{
-    struct hash128 hash = {0};
-    hash.hi = field_u64(fields, UINT64_MAX);
-    hash.lo = field_u64(fields, UINT64_MAX);
-    return hash;
-}
-
 static void decode_hello(struct fields *fields, struct message_hello *hello)
 {
     hello->protocol_min = (uint32_t)field_u64(fields, UINT32_MAX);
@@ -452,6 +398,7 @@ static void decode_raft(struct fields *fields, struct message *message)
         decode_append(fields, &raft->append_entries);
         decode_digests(fields, &message->digests);
         message->prev_chain = fields->left > 0 ? field_u64(fields, UINT64_MAX) : 0;
+        message->closing = fields->left > 0 && field_boolean(fields);
         break;
     case RAFT_APPEND_RESPONSE:
         raft->append_response.success = field_boolean(fields);
@@ -463,6 +410,8 @@ static void decode_raft(struct fields *fields, struct message *message)
         raft->append_response.epoch = (uint32_t)field_u64(fields, UINT32_MAX);
         raft->append_response.vote_wait_ms = (uint32_t)field_u64(fields, UINT32_MAX);
         decode_digests(fields, &message->digests);
+        message->disk.snapshot = fields->left > 0 ? field_number(fields) : 0;
+        message->disk.full = fields->left > 0 && field_boolean(fields);
         break;
     case RAFT_INSTALL_SNAPSHOT:
         decode_install(fields, message);
@@ -590,6 +539,8 @@ enum status message_decode(struct slice bytes, struct message *message, size_t *
     message->wall_ms = 0;
     message->digests = (struct message_digests){0};
     message->prev_chain = 0;
+    message->closing = false;
+    message->disk = (struct message_disk){0};
     message->snapshot = (struct message_snapshot){0};
     if (!decode_body(slice_make(at + MESSAGE_HEADER_BYTES, body), message))
         return STATUS_INVALID;

@@ -105,6 +105,12 @@ struct message_digests {
     bool none;
 };
 
+/* A follower's word about its disk, in each answer to AppendEntries. Older versions send none. */
+struct message_disk {
+    raft_index snapshot; /* of the file that it could send if it led; 0: none */
+    bool full;           /* it has no room for new entries */
+};
+
 /* Identifies a snapshot's file. Two files are the same if `hash` and `head_hash` are equal. */
 struct message_snapshot {
     raft_index index; /* 0: none */
@@ -221,6 +227,10 @@ struct message {
     struct message_digests digests; /* in AppendEntries and its answer */
     /* In AppendEntries: the chain of the entry at prev_log_index; 0: not known, or an older version. */
     uint64_t prev_chain;
+    /* In AppendEntries: no majority has room, so the leader refuses commands. It needs a full follower for these last
+     * entries. */
+    bool closing;
+    struct message_disk disk;         /* in the answer to AppendEntries */
     struct message_snapshot snapshot; /* in INSTALL_SNAPSHOT: the file that is offered */
     /* In AppendEntries and FETCH: whole records, which the receiver checks. In a piece: its bytes. */
     struct slice records;

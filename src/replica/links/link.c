@@ -16,6 +16,7 @@
 #include "replica/log/compact.h"
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
+#include "replica/log/peer_disks.h"
 #include "replica/members/members.h"
 #include "replica/mend/fetch.h"
 #include "replica/mend/lend.h"
@@ -139,8 +140,8 @@ static bool is_term_near(const struct replica *replica, raft_term term)
 
 /* Keeps the entries of a message for which there is room, and if it can the first of the leader's term. Without that one
  * nothing is ever committed again (§5.4.2), so no query is answered, and no snapshot makes room. Entries of earlier terms
- * come before it: they may use up the log's files. */
-static void keep_what_fits(const struct replica *replica, struct message *message)
+ * come before it: they may use up the log's files. So may the last ones of a leader that refuses commands. */
+static void keep_what_fits(struct replica *replica, struct message *message)
 {
     struct raft_append_entries *append = &message->raft.append_entries;
     const struct slice records = message->records;
@@ -151,9 +152,10 @@ static void keep_what_fits(const struct replica *replica, struct message *messag
     while (entry_decode((struct slice){records.data + size, records.size - size}, &entry) == STATUS_OK) {
         const bool first = size == 0 && begins && entry.term == message->raft.term &&
                            compact_takes_term_start(replica, entry.size);
-        const bool needed = entry.term < message->raft.term &&
-                            compact_takes_earlier_terms(replica, size + entry.size) &&
-                            !PLANTED_BUG(full_node_refuses_earlier_terms);
+        const bool earlier = entry.term < message->raft.term && !PLANTED_BUG(full_node_refuses_earlier_terms);
+        const bool needed = (earlier || message->closing) && compact_takes_needed(replica, size + entry.size);
+        if (size == 0)
+            replica->snapshots.keeping.lacked = entry.size;
         if (!first && !needed &&
             (compact_is_full(replica, size + entry.size) || PLANTED_BUG(small_disk_refuses_a_whole_batch)))
             break;
@@ -183,6 +185,8 @@ static bool take_raft(struct replica *replica, struct link *link, const struct m
         bare = *message; /* the leader sends the others again */
         keep_what_fits(replica, &bare);
         message = &bare;
+    } else if (message->records.size > 0) {
+        replica->snapshots.keeping.lacked = 0;
     }
     if (message->raft.type == RAFT_APPEND_ENTRIES && !check_records(replica, message, &event))
         return false;
@@ -209,6 +213,7 @@ static bool take_raft(struct replica *replica, struct link *link, const struct m
             message->raft.append_entries.leader_commit > replica->membering.told_commit)
             replica->membering.told_commit = message->raft.append_entries.leader_commit;
         digest_heard(replica, peer, message);
+        peer_disks_heard(replica, peer, message);
     }
     if ((message->raft.type == RAFT_APPEND_ENTRIES || message->raft.type == RAFT_INSTALL_SNAPSHOT) &&
         message->raft.term == replica->effects.term)

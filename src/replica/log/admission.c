@@ -1,8 +1,11 @@
 /* replica/log/admission.c - see replica/log/admission.h. */
 #include "replica/log/admission.h"
 
+#include <stdio.h>
+
 #include "base/planted_bug.h"
 #include "replica/log/compact.h"
+#include "replica/log/peer_disks.h"
 #include "replica/replica_private.h"
 #include "replica/shared/request_table.h"
 
@@ -77,9 +80,25 @@ static const char *why_refused(struct replica *replica, const struct pending *re
 
 bool log_takes(struct replica *replica, struct pending *request)
 {
-    const char *why = why_refused(replica, request);
+    char text[200];
+    const node_id full = compact_is_full(replica, 0) ? 0 : peer_disks_block_writes(replica);
+    if (full != 0)
+        snprintf(text, sizeof text,
+                 "the disk of node %llu is nearly full, and no majority can store a command: make room there "
+                 "(tidelock status says how); then try again",
+                 (unsigned long long)full);
+    const char *why = full != 0 ? text : why_refused(replica, request);
     if (why == NULL)
         return true;
     request_fail(replica, request, ERROR_BUSY, why);
+    return false;
+}
+
+bool log_takes_urgent(struct replica *replica, struct pending *request)
+{
+    if (compact_log_can_grow(replica, request_args(request).size))
+        return true;
+    request_fail(replica, request, ERROR_BUSY,
+                 "the leader's disk is full: free some space there, or make its volume larger; then try again");
     return false;
 }

@@ -23,6 +23,8 @@
  *
  * A new leader answers no query until it has committed an entry of its term (thesis §6.4). So a full follower still takes
  * that entry while its log can grow at all, and those before it while they fit into the files that the log has already.
+ * It takes the last entries of a leader that refuses commands in the same way (replica/log/peer_disks.h). A node does not
+ * campaign while its log cannot grow by the first entry of a term.
  */
 #include "replica/log/compact.h"
 
@@ -34,7 +36,6 @@
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
-#include "replica/shared/digests.h"
 #include "replica/shared/questions.h"
 #include "storage/packing.h"
 
@@ -43,13 +44,11 @@ enum {
     AGAIN_BYTES_MAX = 8 * 1024 * 1024, /* measured again when so much was written, */
     AGAIN_PARTS = 64,                  /* or such a part of what the log may take */
     PADDED_TIMES = 4,                  /* see `padded` of struct replica_snapshots */
-    STRANDED_ELECTIONS = 5, /* time-outs for which a peer waits for a new snapshot before the leader hands over */
     STALLED_ELECTIONS = 5,  /* time-outs after which a term without a committed entry counts as stalled */
     STATE_TIMES = 5,        /* a volume should be so much larger than the state */
     OVERHEAD_PARTS = 8,     /* a file system may keep such a part of its volume for itself */
     TERM_STARTS_PARTS = 32, /* such a part of a segment is kept for the first entries of terms */
     FRAMING_BLOCKS = 5,     /* that a write may take beyond its entries: padding, a cut, marks, a next frame */
-    HAND_OVER_MS = 60 * 1000,
     AGAIN_MS = 1000 /* or so late, if anything was, or there is too little room: others use the volume, too */
 };
 
@@ -178,7 +177,7 @@ static bool fits_in_files(const struct replica *replica, uint64_t bytes)
     return is_exact && bytes <= keeping->room.in_files;
 }
 
-bool compact_takes_earlier_terms(const struct replica *replica, uint64_t bytes)
+bool compact_takes_needed(const struct replica *replica, uint64_t bytes)
 {
     return fits_in_files(replica, bytes + replica->snapshots.keeping.room.for_terms) ||
            PLANTED_BUG(earlier_terms_overfill_the_log);
@@ -188,6 +187,13 @@ bool compact_takes_term_start(const struct replica *replica, uint64_t bytes)
 {
     return replica->snapshots.keeping.room.room > 0 || fits_in_files(replica, bytes) ||
            PLANTED_BUG(elections_overfill_the_log);
+}
+
+bool compact_log_can_grow(const struct replica *replica, uint64_t bytes)
+{
+    const struct keeping *keeping = &replica->snapshots.keeping;
+    const uint64_t since = keeping->written + replica->backlog_bytes + replica->batch_bytes.size;
+    return !keeping->measured || keeping->room.room > 0 || since + bytes < keeping->room.in_files;
 }
 
 uint64_t compact_volume_needed(const struct replica *replica)
@@ -266,7 +272,7 @@ static bool is_old(const struct replica *replica)
     if (keeping->failed)
         return late;
     const bool refused = keeping->answered_at != 0 && keeping->answered_at >= keeping->measured_at;
-    const bool full = refused || compact_is_full(replica, 0);
+    const bool full = refused || compact_is_full(replica, keeping->lacked);
     return !keeping->measured || keeping->shrunk || keeping->written >= room->again ||
            room->snapshot != newest(replica)->index || room->yields != yields(replica) ||
            (late && (room->tight || full || keeping->written > 0)) || (full && keeping->written > 0);
@@ -306,6 +312,21 @@ static void measure(struct replica *replica)
     log_submit(replica, job);
 }
 
+/* A leader must write the first entry of its term, and would end if it could not. */
+static void tell_core(struct replica *replica)
+{
+    struct keeping *keeping = &replica->snapshots.keeping;
+    const bool full = !compact_log_can_grow(replica, 0) && !PLANTED_BUG(full_log_campaigns);
+    if (full == keeping->log_full)
+        return;
+    keeping->log_full = full;
+    if (full)
+        LOG(LOG_WARN, "log",
+            "the log has no room for another file, so this node does not campaign until there is room");
+    struct raft_event event = {.type = RAFT_EVENT_LOG_FULL, .log_full = {.on = full}};
+    replica_step(replica, &event);
+}
+
 static void measured(struct replica *replica, const struct log_job *job)
 {
     struct keeping *keeping = &replica->snapshots.keeping;
@@ -320,6 +341,9 @@ static void measured(struct replica *replica, const struct log_job *job)
     keeping->measured = true;
     keeping->room = job->room;
     keeping->seen = job->room;
+    if (!compact_is_full(replica, keeping->lacked))
+        keeping->lacked = 0;
+    tell_core(replica); /* at once: the vote of a lone voter may be durable before the next turn */
     if (is_full && !was_full && compact_volume_needed(replica) != 0)
         LOG(LOG_ERROR, "log",
             "the disk is nearly full, and this node takes no more entries: the state has outgrown the volume of "
@@ -370,7 +394,8 @@ void compact_looked(struct replica *replica, const struct log_job *job)
 bool compact_looks_full(const struct replica *replica)
 {
     const struct log_room *seen = &replica->snapshots.keeping.seen;
-    return compact_refuses(replica) || seen->room < seen->reserve;
+    return compact_refuses(replica) || compact_is_full(replica, replica->snapshots.keeping.lacked) ||
+           seen->room < seen->reserve;
 }
 
 bool compact_wants_snapshot(const struct replica *replica)
@@ -444,92 +469,12 @@ static bool is_durable(const struct replica *replica, raft_index index)
     return index <= status.durable_index || PLANTED_BUG(compact_before_the_core_knows);
 }
 
-static bool handed_over_lately(const struct replica *replica)
-{
-    const struct keeping *keeping = &replica->snapshots.keeping;
-    return keeping->handed_at != 0 && replica->now.boot_ms < keeping->handed_at + HAND_OVER_MS;
-}
-
-bool compact_gave_way(const struct replica *replica)
-{
-    return compact_lacks_room(replica) && handed_over_lately(replica) &&
-           !PLANTED_BUG(full_node_takes_leadership_back);
-}
-
-/* True if leadership could go to another member now. */
-static bool has_successor(const struct replica *replica)
-{
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const node_id id = replica->peers[i].member.id;
-        if (id != 0 && id != replica->identity.id && raft_why_no_transfer(replica->raft, id) == NULL &&
-            replica->peers[i].unsaid_since == 0 && !PLANTED_BUG(parked_leader_waits_for_a_commit))
-            return true;
-    }
-    return false;
-}
-
-/* True if a peer needs this leader's damaged snapshot, and no new one comes: it has long waited for an agreed digest, or
- * this node is parked and a voter could take over. Another leader may have a whole file, or a longer log. */
-static bool strands_a_peer(const struct replica *replica)
-{
-    const struct taking *take = &replica->snapshots.take;
-    const uint64_t patience_ms = STRANDED_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
-    const bool waits = take->state == TAKE_WAITING && replica->now.boot_ms >= take->wanted_at + patience_ms;
-    if (!(waits || (replica_is_parked(replica) && has_successor(replica))) ||
-        PLANTED_BUG(leader_with_a_damaged_snapshot_leads_on))
-        return false;
-    for (size_t i = 0; i < replica->peers_count; i++)
-        if (digest_is_stranded(replica, &replica->peers[i]))
-            return true;
-    return false;
-}
-
-enum { STEPS_DOWN_DOUBLED = 8 };
-
-/* Nobody takes over from a parked leader while the others are parked, too. But the log of such a voter may still have
- * the entries that the stranded peer lacks. So this leader lets them elect anew, and waits twice as long each time. */
-static void let_another_try(struct replica *replica)
-{
-    struct keeping *keeping = &replica->snapshots.keeping;
-    bool stranded = false;
-    bool parked = false;
-    for (size_t i = 0; replica_is_parked(replica) && replica_leads(replica) && i < replica->peers_count; i++) {
-        stranded |= digest_is_stranded(replica, &replica->peers[i]);
-        parked |= replica->peers[i].parked;
-    }
-    if (!stranded || !parked || PLANTED_BUG(parked_leader_lets_no_other_try))
-        keeping->strands_since = 0;
-    else if (keeping->strands_since == 0)
-        keeping->strands_since = replica->now.boot_ms;
-    const uint64_t patience_ms = (uint64_t)replica->raft_options.election_timeout_ms << keeping->steps_down;
-    if (keeping->strands_since == 0 || replica->now.boot_ms < keeping->strands_since + patience_ms)
-        return;
-    keeping->steps_down += keeping->steps_down < STEPS_DOWN_DOUBLED;
-    struct raft_event event = {.type = RAFT_EVENT_STEP_DOWN, .step_down = {.why = "a peer lacks what it has cut"}};
-    replica_step(replica, &event);
-}
-
-/* A leader without room would refuse commands, and one that strands a peer cannot bring it up to date. Another may do
- * better. If none does, that costs an entry a minute. */
-static void hand_over(struct replica *replica)
-{
-    struct keeping *keeping = &replica->snapshots.keeping;
-    if (!replica_leads(replica) || replica->stopping || handed_over_lately(replica) ||
-        !(compact_lacks_room(replica) || strands_a_peer(replica)))
-        return;
-    keeping->handed_at = replica->now.boot_ms;
-    struct raft_event event = {.type = RAFT_EVENT_TRANSFER, .transfer = {.to = 0}};
-    replica_step(replica, &event);
-}
-
 /* First tells the core, so that no follower asks for entries that are about to go. Then the log gives them back, a
  * little at a time. */
 void compact_turn(struct replica *replica)
 {
     struct snapshots *snapshots = &replica->snapshots;
     measure(replica);
-    hand_over(replica);
-    let_another_try(replica);
     const raft_index index = wanted_no_more(replica);
     if (snapshots->leftovers && !snapshots->compacting && !replica->stopping) {
         snapshots->leftovers = false;
@@ -548,6 +493,7 @@ void compact_turn(struct replica *replica)
 void compact_installed(struct replica *replica, raft_index index)
 {
     struct snapshots *snapshots = &replica->snapshots;
+    snapshots->keeping.lacked = 0;
     if (index <= snapshots->compacted)
         return;
     snapshots->compacted = index;

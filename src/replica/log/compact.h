@@ -38,13 +38,16 @@ bool compact_wants_snapshot(const struct replica *replica);
 /* The disk has no room for so many bytes of new entries. */
 bool compact_is_full(const struct replica *replica, uint64_t more);
 
-/* Whether a full node takes so many bytes of entries from before the leader's term: they fit into the files that its log
- * has, and leave room for some elections. False also while that is not known. */
-bool compact_takes_earlier_terms(const struct replica *replica, uint64_t bytes);
+/* Whether a full node takes so many bytes of entries that the leader cannot do without: they fit into the files that
+ * its log has, and leave room for some elections. False also while that is not known. */
+bool compact_takes_needed(const struct replica *replica, uint64_t bytes);
 
 /* Whether a full node takes the first entry of a term, of so many bytes: it fits into those files, or the disk has room
  * for another. */
 bool compact_takes_term_start(const struct replica *replica, uint64_t bytes);
+
+/* Whether a leader may write an entry of so many bytes that even a full node needs: a full log ends the node. */
+bool compact_log_can_grow(const struct replica *replica, uint64_t bytes);
 
 /* For people: the bytes that the volume should have, if the state has outgrown it, and removing other files would not
  * help; else 0. */
@@ -63,9 +66,6 @@ bool compact_looks_full(const struct replica *replica);
 
 /* The disk was nearly full when it was measured last. */
 bool compact_lacks_room(const struct replica *replica);
-/* Whether this node lacks room, and gave up leadership for that lately. Then it does not lead again when it is told
- * to. */
-bool compact_gave_way(const struct replica *replica);
 
 /* Whether this node takes no entries for want of room, or has lately refused one that is larger than the room. */
 bool compact_refuses(const struct replica *replica);

@@ -5,6 +5,7 @@
 #include "base/planted_bug.h"
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
+#include "replica/log/peer_disks.h"
 #include "replica/replica_private.h"
 #include "replica/shared/digests.h"
 #include "replica/shared/peers.h"
@@ -20,6 +21,7 @@ bool log_send_raft(struct replica *replica, struct message *message, const struc
     if (peer == NULL)
         return false;
     digest_attach(replica, peer, message);
+    peer_disks_attach(replica, message);
     if (message->raft.type == RAFT_APPEND_ENTRIES && !PLANTED_BUG(append_does_not_name_its_predecessor))
         (void)log_find_chain(replica, append->prev_log_index, append->prev_log_term, &message->prev_chain);
     return link_send_message(replica, message->raft.to, message, records, count);

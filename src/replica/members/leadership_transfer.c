@@ -18,6 +18,7 @@
 #include "base/planted_bug.h"
 #include "replica/log/compact.h"
 #include "replica/log/core_step.h"
+#include "replica/members/give_way.h"
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
@@ -72,14 +73,14 @@ static enum raft_standing standing_of(struct replica *replica, const struct peer
                                                   peer->runtime_newest < replica->machine.runtime);
     if (waits) /* and then it says that it is parked */
         return is_common(replica, peer->fingerprint, peer->runtime_newest) ? RAFT_LAST_CHOICE : RAFT_UNABLE;
-    return peer->parked ? RAFT_UNABLE : RAFT_ABLE;
+    return peer->parked ? RAFT_UNABLE : give_way_would_follow(replica, peer) ? RAFT_LAST_CHOICE : RAFT_ABLE;
 }
 
 static enum raft_standing own_standing(struct replica *replica)
 {
     if (replica->stopping && !PLANTED_BUG(ending_node_takes_leadership))
         return RAFT_UNABLE; /* it refuses all commands */
-    if (!replica_is_parked(replica) && compact_gave_way(replica))
+    if (!replica_is_parked(replica) && give_way_has_yielded(replica))
         return RAFT_UNABLE; /* the leader does not know, and may prefer it */
     if (!replica_is_parked(replica))
         return compact_lacks_room(replica) ? RAFT_LAST_CHOICE : RAFT_ABLE; /* it would refuse commands */
@@ -101,6 +102,7 @@ void leadership_transfer_turn(struct replica *replica)
     for (size_t i = 0; i < replica->peers_count; i++)
         if (replica->peers[i].roles != 0 && replica->peers[i].member.id != replica->identity.id)
             tell(replica, replica->peers[i].member.id, standing_of(replica, &replica->peers[i]));
+    give_way_turn(replica);
 }
 
 /* --- by request --------------------------------------------------------------------------------------------------------------- */

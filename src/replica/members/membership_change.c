@@ -15,6 +15,7 @@
 #include "base/memory.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
+#include "replica/log/compact.h"
 #include "replica/log/core_step.h"
 #include "replica/log/proposals.h"
 #include "replica/replica_private.h"
@@ -192,6 +193,8 @@ static void change(struct replica *replica)
     struct raft_configuration goal;
     if (now == NULL || now->id != all->expected)
         return; /* it is under way, or the next one that is applied ends this */
+    if (!compact_log_can_grow(replica, 0))
+        return; /* it waits for room */
     if (!keeps_a_state(replica, all->goal)) {
         again_later(replica, "all voters that would remain are parked, or do not answer");
         return;

@@ -8,6 +8,8 @@
 #include "replica/members/observations.h"
 
 #include "base/planted_bug.h"
+#include "replica/log/compact.h"
+#include "replica/log/peer_disks.h"
 #include "replica/log/proposals.h"
 #include "replica/replica_private.h"
 #include "replica/shared/clock.h"
@@ -150,6 +152,9 @@ void observations_turn(struct replica *replica)
     const struct members *members = members_now(replica);
     if (!all->wanted && replica->changing.decision == 0 && !has_learner(members))
         return;
+    if (!compact_log_can_grow(replica, 0) ||
+        (replica->changing.decision == 0 && peer_disks_block_writes(replica) != 0))
+        return; /* the last room in the logs is for elections */
     all->look_at = now + replica->raft_options.heartbeat_ms;
     const uint64_t due = replica->machine.review_due_ms;
     const uint64_t stamp = clock_look(replica);

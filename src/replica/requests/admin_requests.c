@@ -14,6 +14,7 @@
 #include "machine/code/deploy.h"
 #include "machine/membership/membership.h"
 #include "replica/log/compact.h"
+#include "replica/log/peer_disks.h"
 #include "replica/log/proposals.h"
 #include "replica/log/skip.h"
 #include "replica/members/joining.h"
@@ -365,7 +366,7 @@ void admin_requests_turn(struct replica *replica)
     replica->due_at = UINT64_MAX;
     if (!replica_leads(replica) || replica->machine.parked_at != 0 || replica->stopping)
         return;
-    if (compact_is_full(replica, 0)) { /* due timers wait for room */
+    if (compact_is_full(replica, 0) || peer_disks_block_writes(replica) != 0) { /* due timers wait for room */
         replica->due_at = replica->now.boot_ms + replica->raft_options.election_timeout_ms;
         return;
     }

@@ -105,10 +105,11 @@ static void serve_host(struct replica *replica, struct pending *request)
     }
     if (request->host->refuse != NULL && request->host->refuse(replica, request))
         return;
+    const bool urgent = request->host->kind == ENTRY_MEMBERSHIP || request->host->kind == ENTRY_SKIP;
+    if (!(urgent ? log_takes_urgent(replica, request) : log_takes(replica, request)))
+        return;
     if (request->host->kind == ENTRY_MEMBERSHIP)
         observations_before_request(replica);
-    else if (request->host->kind != ENTRY_SKIP && !log_takes(replica, request))
-        return; /* those two may be what helps */
     struct buffer payload = {0};
     const char *why = request->host->encode(request_args(request), &payload);
     if (why == NULL && request->host->kind == ENTRY_SESSION)

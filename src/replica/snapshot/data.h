@@ -25,7 +25,9 @@ struct send {
     bool dialling;                /* a link for the pieces is being made */
     bool failed;                  /* the file could not be read, and that was logged */
     struct link *bulk;
-    bool rebuild; /* the follower lacks no entries: it wants the state (state/rebuild.c) */
+    bool rebuild;        /* the follower lacks no entries: it wants the state (state/rebuild.c) */
+    raft_index need;     /* it has asked for a snapshot that includes this entry, */
+    uint64_t need_until; /* and counts as waiting for one until this boot_ms */
 };
 
 enum take_state {
@@ -118,21 +120,23 @@ struct checking {
 
 /* How much of the disk the log may take (log/compact.c). */
 struct keeping {
-    struct log_room room;   /* as the log thread last measured it */
-    struct log_room seen;   /* for status and metrics: the same, or what a later LOOK job has found */
-    bool looking;           /* a LOOK job is out */
-    bool measured;          /* `room` is known */
-    bool measuring;         /* a MEASURE job is out */
-    bool failed;            /* the last MEASURE job failed; the next one waits a while */
-    bool shrunk;            /* a segment was packed since */
-    uint64_t measured_at;   /* boot_ms */
-    uint64_t written;       /* bytes written to the log since it was measured */
-    uint64_t answered_at;   /* boot_ms when entries were last refused for want of room */
+    struct log_room room; /* as the log thread last measured it */
+    struct log_room seen; /* for status and metrics: the same, or what a later LOOK job has found */
+    bool looking;         /* a LOOK job is out */
+    bool measured;        /* `room` is known */
+    bool measuring;       /* a MEASURE job is out */
+    bool failed;          /* the last MEASURE job failed; the next one waits a while */
+    bool shrunk;          /* a segment was packed since */
+    uint64_t measured_at; /* boot_ms */
+    uint64_t written;     /* bytes written to the log since it was measured */
+    uint64_t answered_at; /* boot_ms when entries were last refused for want of room */
+    uint64_t lacked;      /* bytes of the entry that there was no room for; 0: none, or the log has gone on since */
+    bool log_full;        /* the core was told so, and does not campaign */
     raft_term stalled_term; /* the last term that was seen without a committed entry, */
     uint64_t stalled_at;    /* and boot_ms when it was first seen so */
     uint64_t strands_since; /* boot_ms since which this parked leader lets a peer wait; 0: it does not */
     uint32_t steps_down;    /* for that reason, in this life */
-    uint64_t handed_at;     /* boot_ms when leadership was last given up for want of room; 0: never */
+    uint64_t handed_at;     /* boot_ms when leadership was last given up (members/give_way.h); 0: never */
 };
 
 /* Packing the log (replica/log/pack_log.h). */

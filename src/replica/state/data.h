@@ -115,6 +115,7 @@ struct rebuilding {
     bool borrows;     /* its state is right: the leader's snapshot shall make room on a full disk */
     bool handed_over; /* it led, and has tried to let another node lead first */
     uint64_t ask_at;
+    raft_term asked_in;     /* the term in which it last asked for a snapshot */
     uint64_t borrows_until; /* if nothing has come until then, it tries a snapshot of its own again */
 };
 

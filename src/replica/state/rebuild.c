@@ -2,7 +2,8 @@
  * is full.
  *
  * Its log may lack nothing, so the core would take no snapshot. The node asks for one itself, until it is offered one
- * that includes all that it has applied. If the leader has none, it takes one. It is fetched and built like any other
+ * that includes all that it has applied. If the leader has none, it takes one, or hands over to a voter that has one
+ * (replica/members/give_way.h). It is fetched and built like any other
  * (replica/snapshot/receive.c). Then it replaces the state alone, and the entries after it are applied from this node's
  * log. The file does not count here: a restart begins from the own snapshot, which a majority agreed on.
  *
@@ -314,8 +315,10 @@ void rebuild_turn(struct replica *replica)
         end_wish(replica);
     if (!compact_refuses(replica) || replica_leads(replica) || borrows_in_vain(replica))
         end_borrowing(replica);
-    if (!may_ask(replica) || replica->now.boot_ms < rebuild->ask_at)
+    /* A new leader is to hear of it before it hands over by priority. */
+    if (!may_ask(replica) || (replica->now.boot_ms < rebuild->ask_at && rebuild->asked_in == replica->effects.term))
         return;
+    rebuild->asked_in = replica->effects.term;
     rebuild->ask_at = replica->now.boot_ms + ASK_MS;
     if (!rebuild->on)
         borrow(replica);
@@ -329,6 +332,8 @@ static void offer(struct replica *replica, struct peer *peer, raft_index need)
         return;
     if (need <= replica->restored_at && !PLANTED_BUG(rebuild_from_a_snapshot_without_members))
         need = replica->restored_at + 1; /* one that says who the members are */
+    peer->send.need = need;
+    peer->send.need_until = replica->now.boot_ms + 4 * ASK_MS;
     if (!has_snapshot(replica, need)) {
         if (replica->applied >= need && snapshots->take.asked_for < need)
             replica->snapshots.take.asked_for = need;

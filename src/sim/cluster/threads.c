@@ -79,6 +79,16 @@ static bool run_log_job(struct world_node *node, struct log_job *job, struct log
     return false;
 }
 
+/* The thread makes the next file of the log while it is idle. Now and then the next job comes between two steps. */
+static void prepare(struct world_node *node, const struct log_job *last)
+{
+    if (node->storage == NULL || node->log_ran < node->log_count || last->status != STATUS_OK)
+        return;
+    while (storage_prepare(node->storage) && last->number % 4 != 1)
+        continue;
+    node->dying |= sim_disk_crashed(node->disk);
+}
+
 /* If a pause ends early, later events may overtake those that it put off: then a job is run when it is due. */
 static void log_run(struct world_node *node)
 {
@@ -89,15 +99,16 @@ static void log_run(struct world_node *node)
     const bool both = run_log_job(node, job, next);
     checker_written(node->world->checker, node->number, job);
     world_trace_log_job(node, job, true);
-    if (next == NULL)
-        return;
-    node->log_next = NULL;
-    world_env_log(node, next);
-    if (!both)
-        return;
-    node->log_ran++;
-    checker_written_beside(node->world->checker, node->number, next);
-    world_trace_log_job(node, next, true);
+    if (next != NULL) {
+        node->log_next = NULL;
+        world_env_log(node, next);
+    }
+    if (both) {
+        node->log_ran++;
+        checker_written_beside(node->world->checker, node->number, next);
+        world_trace_log_job(node, next, true);
+    }
+    prepare(node, job);
 }
 
 static void log_done(struct world_node *node)

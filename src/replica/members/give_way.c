@@ -1,0 +1,146 @@
+/* replica/members/give_way.c - see replica/members/give_way.h. */
+#include "replica/members/give_way.h"
+
+#include "base/planted_bug.h"
+#include "replica/log/compact.h"
+#include "replica/log/core_step.h"
+#include "replica/log/peer_disks.h"
+#include "replica/replica_private.h"
+#include "replica/shared/digests.h"
+#include "replica/shared/questions.h"
+
+enum {
+    STRANDED_ELECTIONS = 5, /* time-outs for which a peer waits for a new snapshot before the leader hands over */
+    STEPS_DOWN_DOUBLED = 8,
+    HAND_OVER_MS = 60 * 1000
+};
+
+static bool handed_over_lately(const struct replica *replica)
+{
+    const struct keeping *keeping = &replica->snapshots.keeping;
+    return keeping->handed_at != 0 && replica->now.boot_ms < keeping->handed_at + HAND_OVER_MS;
+}
+
+bool give_way_has_yielded(const struct replica *replica)
+{
+    return compact_lacks_room(replica) && handed_over_lately(replica) &&
+           !PLANTED_BUG(full_node_takes_leadership_back);
+}
+
+/* Returns the entry that a snapshot must include for the parked members that ask for one; 0: none asks. */
+static raft_index snapshot_needed(const struct replica *replica)
+{
+    raft_index need = 0;
+    for (size_t i = 0; i < replica->peers_count; i++) {
+        const struct peer *peer = &replica->peers[i];
+        if (peer->parked && replica->now.boot_ms < peer->send.need_until && (need == 0 || peer->send.need < need))
+            need = peer->send.need;
+    }
+    return need;
+}
+
+bool give_way_would_follow(const struct replica *replica, const struct peer *peer)
+{
+    return peer_disks_is_full(peer) ||
+           (peer->disk.snapshot < snapshot_needed(replica) && !PLANTED_BUG(priority_ends_a_rebuild));
+}
+
+static bool may_succeed(const struct replica *replica, const struct peer *peer)
+{
+    const node_id id = peer->member.id;
+    return id != 0 && id != replica->identity.id && raft_why_no_transfer(replica->raft, id) == NULL &&
+           peer->unsaid_since == 0;
+}
+
+/* True if leadership could go to another member now. `with_room`: to one that is not full. */
+static bool has_successor(const struct replica *replica, bool with_room)
+{
+    for (size_t i = 0; i < replica->peers_count; i++)
+        if (may_succeed(replica, &replica->peers[i]) && !(with_room && peer_disks_is_full(&replica->peers[i])))
+            return true;
+    return false;
+}
+
+/* True if this leader's next snapshot has long waited for an agreed digest. */
+static bool snapshot_is_overdue(const struct replica *replica)
+{
+    const struct taking *take = &replica->snapshots.take;
+    const uint64_t patience_ms = STRANDED_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
+    return take->state == TAKE_WAITING && replica->now.boot_ms >= take->wanted_at + patience_ms;
+}
+
+/* Returns a voter that has the snapshot for a parked member, if this leader has none and fails to make one; else 0. */
+static node_id find_lender(const struct replica *replica)
+{
+    const struct snapshots *snapshots = &replica->snapshots;
+    const bool fails = snapshots->take.state == TAKE_IDLE && snapshots->take.failures > 0;
+    const raft_index need = fails || snapshot_is_overdue(replica) ? snapshot_needed(replica) : 0;
+    const raft_index own = snapshots->files_count > 0 ? snapshots->files[0].index : 0;
+    if (need == 0 || (own >= need && own != snapshots->damaged) || PLANTED_BUG(leader_without_a_snapshot_leads_on))
+        return 0;
+    for (size_t i = 0; i < replica->peers_count; i++) {
+        const struct peer *peer = &replica->peers[i];
+        if (peer->disk.snapshot >= need && may_succeed(replica, peer) && !peer_disks_is_full(peer))
+            return peer->member.id;
+    }
+    return 0;
+}
+
+/* True if a peer needs this leader's damaged snapshot, and no new one comes: it has long waited for an agreed digest, or
+ * this node is parked and a voter could take over. Another leader may have a whole file, or a longer log. */
+static bool strands_a_peer(const struct replica *replica)
+{
+    const bool is_stuck = replica_is_parked(replica) && has_successor(replica, false) &&
+                          !PLANTED_BUG(parked_leader_waits_for_a_commit);
+    if (!(snapshot_is_overdue(replica) || is_stuck) || PLANTED_BUG(leader_with_a_damaged_snapshot_leads_on))
+        return false;
+    for (size_t i = 0; i < replica->peers_count; i++)
+        if (digest_is_stranded(replica, &replica->peers[i]))
+            return true;
+    return false;
+}
+
+/* Nobody takes over from a parked leader while the others are parked, too. But the log of such a voter may still have
+ * the entries that the stranded peer lacks. So this leader lets them elect anew, and waits twice as long each time. */
+static void let_another_try(struct replica *replica)
+{
+    struct keeping *keeping = &replica->snapshots.keeping;
+    bool stranded = false;
+    bool parked = false;
+    for (size_t i = 0; replica_is_parked(replica) && replica_leads(replica) && i < replica->peers_count; i++) {
+        stranded |= digest_is_stranded(replica, &replica->peers[i]);
+        parked |= replica->peers[i].parked;
+    }
+    if (!stranded || !parked || PLANTED_BUG(parked_leader_lets_no_other_try))
+        keeping->strands_since = 0;
+    else if (keeping->strands_since == 0)
+        keeping->strands_since = replica->now.boot_ms;
+    const uint64_t patience_ms = (uint64_t)replica->raft_options.election_timeout_ms << keeping->steps_down;
+    if (keeping->strands_since == 0 || replica->now.boot_ms < keeping->strands_since + patience_ms)
+        return;
+    keeping->steps_down += keeping->steps_down < STEPS_DOWN_DOUBLED;
+    struct raft_event event = {.type = RAFT_EVENT_STEP_DOWN, .step_down = {.why = "a peer lacks what it has cut"}};
+    replica_step(replica, &event);
+}
+
+/* A leader without room would refuse commands, and one that strands a peer cannot bring it up to date. Another may do
+ * better. If none does, that costs an entry a minute. */
+static void hand_over(struct replica *replica)
+{
+    if (!replica_leads(replica) || replica->stopping || handed_over_lately(replica))
+        return;
+    const node_id lender = find_lender(replica);
+    const bool is_full =
+        compact_lacks_room(replica) && has_successor(replica, !PLANTED_BUG(full_nodes_take_turns_to_lead));
+    if (lender == 0 && !is_full && !strands_a_peer(replica))
+        return;
+    replica->snapshots.keeping.handed_at = replica->now.boot_ms;
+    struct raft_event event = {.type = RAFT_EVENT_TRANSFER, .transfer = {.to = lender}};
+    replica_step(replica, &event);
+}
+
+void give_way_turn(struct replica *replica)
+{
+    hand_over(replica);
+    let_another_try(replica);
+}
