@@ -7,6 +7,8 @@ return {
   { 'full_log_waits_for_more_entries', 'a full log gets no snapshot that would shorten it', 'spec/sim/replica_room_spec.lua' },
   { 'log_takes_the_room_of_a_first_snapshot',
     'the log takes the room that a state needs for its first snapshot', 'spec/sim/replica_room_spec.lua' },
+  { 'spare_keeps_the_room_of_a_snapshot',
+    'the next file of the log keeps out the snapshot that would make room', 'spec/sim/replica_room_spec.lua' },
   { 'accept_entries_until_disk_is_full', 'a node accepts entries until its disk is full', 'spec/sim/replica_room_spec.lua' },
   { 'kept_entries_fill_the_disk',
     'entries that are kept behind a snapshot stay though the disk needs their room', 'spec/sim/replica_room_spec.lua' },

@@ -48,6 +48,14 @@ describe('a small volume', function()
     assert.is_true(w:status(0).taken >= 3)
   end)
 
+  it('gives up the next file of its log for a snapshot that makes room', function()
+    local w = world { nodes = 1, segment_bytes = 256 * 1024 }
+    repeat assert.is_true(w:call(0, 'counter.note', ('x'):rep(20000)).ok) until has_file(w, 0, 'log-00000004') and has_file(w, 0, 'log-spare')
+    small(w, 0, disk_bytes(w, 0) + 256 * 1024 + 1000)
+    w:until_true('it has a snapshot', function() return w:status(0).taken > 0 end, 5000)
+    w:until_true('it takes writes again', function() return w:call(0, 'counter.add', 'x').ok end, 5000)
+  end)
+
   it('that was full takes writes as soon as the log has given room back', function()
     local w = world({ nodes = 1, snapshot_ms_max = 400 }, 3 * MB)
     local text, base, refused, cut_at, waits = ('x'):rep(20000), w:status(0).base, false, nil, {}

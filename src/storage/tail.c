@@ -21,13 +21,18 @@ static void free_name(char name[DISK_NAME_MAX], uint64_t number)
     snprintf(name, DISK_NAME_MAX, "%s%08llx", free_prefix, (unsigned long long)number);
 }
 
-/* Removes a spare that could not be written. On a full disk, this frees its space. */
-static enum status give_spare_up(struct tail *tail, enum status status)
+void tail_drop_spare(struct tail *tail)
 {
     tail->disk->close(tail->disk, tail->spare);
     tail->spare = NULL;
     tail->spare_failed = true;
     (void)tail->disk->remove(tail->disk, spare_name); /* if this fails, the next spare overwrites the file */
+}
+
+/* Removes a spare that could not be written. On a full disk, this frees its space. */
+static enum status give_spare_up(struct tail *tail, enum status status)
+{
+    tail_drop_spare(tail);
     return status;
 }
 

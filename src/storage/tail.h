@@ -38,6 +38,9 @@ enum status tail_zero(struct disk *disk, struct disk_file *file, uint64_t offset
  * which frees its disk space. */
 enum status tail_prepare(struct tail *tail, uint64_t bytes, bool *more) MUST_USE;
 
+/* Removes the spare, and sets spare_failed. There must be one. */
+void tail_drop_spare(struct tail *tail);
+
 /* Extends the spare to a whole segment, with room for a frame of `need` bytes. */
 enum status tail_finish_spare(struct tail *tail, uint64_t need) MUST_USE;
 

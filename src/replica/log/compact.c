@@ -112,6 +112,17 @@ enum status compact_look(struct log_room *room, struct storage *storage, struct 
     return status;
 }
 
+/* True if a snapshot would shorten the log, and fits only without the log's next file. */
+static bool spare_keeps_snapshot_out(const struct log_room *room, const struct storage *storage, uint64_t free,
+                                     uint64_t next)
+{
+    const struct storage_files files = storage_files(storage);
+    const uint64_t room_now = free + files.idle;
+    if (files.spare == 0 || PLANTED_BUG(spare_keeps_the_room_of_a_snapshot))
+        return false;
+    return room->yields || (room->snapshot < files.ended && room_now < next && room_now + files.spare >= next);
+}
+
 enum status compact_measure(struct log_room *room, struct storage *storage, struct disk *disk)
 {
     uint64_t free = 0;
@@ -119,8 +130,13 @@ enum status compact_measure(struct log_room *room, struct storage *storage, stru
     enum status status = find_space(room, storage, disk, false, &free, &volume);
     if (status != STATUS_OK)
         return status;
-    const struct storage_files files = storage_files(storage);
     const uint64_t next = room->snapshot_bytes + snapshot_reserve(volume);
+    if (spare_keeps_snapshot_out(room, storage, free, next)) {
+        storage_give_spare_back(storage);
+        if ((status = disk->space(disk, &free, &volume)) != STATUS_OK)
+            return status;
+    }
+    const struct storage_files files = storage_files(storage);
     const uint64_t all = free + files.held + files.idle + files.spare + storage_past_bytes(storage, false);
     const uint64_t share = most(all > next ? all - next : 0, all / 8);
     const uint64_t keep = least(room->keep_bytes != 0 ? room->keep_bytes : UINT64_MAX, share / 4);

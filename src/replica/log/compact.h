@@ -11,7 +11,7 @@
 struct replica;
 
 /* Runs a LOG_JOB_MEASURE: asks the volume and the log for their sizes, and divides the room. Removes log files that
- * wait to be used again if a snapshot needs their room. OK, IO. */
+ * wait to be used if a snapshot needs their room. OK, IO. */
 enum status compact_measure(struct log_room *room, struct storage *storage, struct disk *disk) MUST_USE;
 
 /* Runs a LOG_JOB_LOOK: finds only the sizes, and removes nothing but files of the past. OK, IO. */
