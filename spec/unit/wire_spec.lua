@@ -47,6 +47,30 @@ describe('packing', function()
     for size = 0, #bytes - 1 do assert.equal(INCOMPLETE, check(bytes:sub(1, size))) end
   end)
 
+  it('finds a byte that is no UTF-8 wherever it stands in a text', function()
+    for size = 1, 75 do
+      assert.is_true(C.pack_is_utf8(core.slice(('x'):rep(size))))
+      for at = 1, size do assert.is_false(C.pack_is_utf8(core.slice(('x'):rep(at - 1) .. '\128' .. ('x'):rep(size - at)))) end
+    end
+  end)
+
+  it('skips as far as a walk goes, whatever the first byte and wherever the bytes end', function()
+    local walk, reader = ffi.new('struct pack_walk'), ffi.new('struct pack_reader')
+    for first = 0, 255 do
+      for _, list in ipairs { '', '\146' } do
+        local bytes = list .. string.char(first) .. ('\2'):rep(34)
+        for size = 0, #bytes do
+          local slice = C.slice_make(bytes, size)
+          C.pack_walk_begin(walk, false)
+          reader.at, reader['end'] = slice.data, slice.data + size
+          local walked, skipped = C.pack_walk_on(walk, slice, 1), C.pack_skip(reader, 1, nil)
+          local after = slice.data + (walked == OK and walk.passed or 0)
+          if walked ~= skipped or reader.at ~= after then error(('%q'):format(bytes:sub(1, size))) end
+        end
+      end
+    end
+  end)
+
   it('believes no count, no depth, no ext type', function()
     assert.equal(INCOMPLETE, check('\221\255\255\255\255'))
     assert.equal(INCOMPLETE, check('\223\127\255\255\255'))

@@ -67,18 +67,44 @@ void pack_number(struct buffer *out, double value)
     raw_pack_double(out, value);
 }
 
-bool pack_is_utf8(struct slice text)
+static inline uint64_t load_word(const uint8_t *at)
+{
+    uint64_t word;
+    memcpy(&word, at, sizeof word);
+    return word;
+}
+
+/* Whether no byte of a word is above 0x7F. */
+static inline bool is_ascii(uint64_t word)
+{
+    return (word & UINT64_C(0x8080808080808080)) == 0;
+}
+
+/* All bits that are set in some byte of a text, each somewhere in a word. */
+static inline uint64_t bits_of(struct slice text)
+{
+    uint64_t bits = 0;
+    if (text.size < 8) {
+        for (size_t i = 0; i < text.size; i++)
+            bits |= text.data[i];
+        return bits;
+    }
+    size_t i = 0;
+    for (; i + 32 <= text.size; i += 32)
+        bits |= load_word(text.data + i) | load_word(text.data + i + 8) | load_word(text.data + i + 16) |
+                load_word(text.data + i + 24);
+    for (; i + 8 < text.size; i += 8)
+        bits |= load_word(text.data + i);
+    return bits | load_word(text.data + text.size - 8);
+}
+
+static __attribute__((noinline)) bool has_whole_characters(struct slice text)
 {
     const uint8_t *at = text.data;
     const uint8_t *end = text.data + text.size;
     while (at < end) {
-        while (end - at >= 8) { /* plain ASCII, eight bytes at a time */
-            uint64_t word;
-            memcpy(&word, at, 8);
-            if ((word & 0x8080808080808080u) != 0)
-                break;
+        while (end - at >= 8 && is_ascii(load_word(at)))
             at += 8;
-        }
         while (at < end && *at < 0x80)
             at++;
         if (at == end)
@@ -91,6 +117,11 @@ bool pack_is_utf8(struct slice text)
     return true;
 }
 
+bool pack_is_utf8(struct slice text)
+{
+    return is_ascii(bits_of(text)) || has_whole_characters(text);
+}
+
 void pack_text_head(struct buffer *out, size_t size, bool is_utf8)
 {
     CHECK(size <= UINT32_MAX);
@@ -100,7 +131,7 @@ void pack_text_head(struct buffer *out, size_t size, bool is_utf8)
         raw_pack_bin(out, size);
 }
 
-void pack_text(struct buffer *out, struct slice text)
+__attribute__((flatten)) void pack_text(struct buffer *out, struct slice text)
 {
     pack_text_head(out, text.size, pack_is_utf8(text));
     buffer_append(out, text.data, text.size);
@@ -151,12 +182,14 @@ void pack_map(struct buffer *out, uint32_t count)
 extern inline struct pack_reader pack_reader_make(struct slice bytes);
 extern inline struct slice pack_rest(const struct pack_reader *reader);
 
-static uint64_t big_endian(const uint8_t *at, size_t size)
+/* `size`: 1, 2, 4 or 8. */
+static inline uint64_t big_endian(const uint8_t *at, size_t size)
 {
-    uint64_t value = 0;
-    for (size_t i = 0; i < size; i++)
-        value = value << 8 | at[i];
-    return value;
+    if (size == 8)
+        return __builtin_bswap64(load_word(at));
+    if (size == 4)
+        return (uint32_t)at[0] << 24 | (uint32_t)at[1] << 16 | (uint32_t)at[2] << 8 | at[3];
+    return size == 2 ? (uint32_t)at[0] << 8 | at[1] : at[0];
 }
 
 static void set_natural(struct pack_item *item, uint64_t value)
@@ -299,13 +332,17 @@ static __attribute__((noinline)) enum status read_other(struct pack_reader *read
     return STATUS_OK;
 }
 
-/* As pack_read. Each reader below has its own copy, so that a common item costs no call. */
+/* Each reader below has its own copy, so that a common item costs no call. */
 static inline __attribute__((always_inline)) enum status read_item(struct pack_reader *reader,
                                                                    struct pack_item *item)
 {
     if (reader->at >= reader->end)
         return STATUS_INCOMPLETE;
     uint8_t type = *reader->at;
+    if (type >= 0xA0 && type < 0xC0)
+        return take_bytes(reader, reader->at + 1, type & 0x1F, PACK_STR, item);
+    if (type >= 0x90 && type < 0xA0)
+        return take_head(reader, reader->at + 1, type & 0x0F, PACK_ARRAY, item);
     if (type < 0x80 || type >= 0xE0) {
         item->type = PACK_INT;
         item->integer = type < 0x80 ? type : (int64_t)type - 256;
@@ -314,16 +351,9 @@ static inline __attribute__((always_inline)) enum status read_item(struct pack_r
     }
     if (type < 0x90)
         return take_head(reader, reader->at + 1, type & 0x0F, PACK_MAP, item);
-    if (type < 0xA0)
-        return take_head(reader, reader->at + 1, type & 0x0F, PACK_ARRAY, item);
-    if (type < 0xC0)
-        return take_bytes(reader, reader->at + 1, type & 0x1F, PACK_STR, item);
     if (type == 0xD9 && reader->end - reader->at >= 2)
         return take_bytes(reader, reader->at + 2, reader->at[1], PACK_STR, item);
-    struct pack_reader after = *reader;
-    const enum status status = read_other(&after, item);
-    reader->at = after.at;
-    return status;
+    return read_other(reader, item);
 }
 
 enum status pack_read(struct pack_reader *reader, struct pack_item *item)
@@ -387,35 +417,56 @@ enum status pack_walk_on(struct pack_walk *walk, struct slice bytes, uint32_t de
     return status;
 }
 
-/* Passes so many items. False: one of them has parts, or cannot be read. */
-static bool pass_flat(struct pack_reader *reader, uint32_t count)
+/* Returns the bytes of the value at `at`, if it has no parts and its first two bytes tell them; else 0. */
+static inline size_t short_size(const uint8_t *at, const uint8_t *end)
 {
-    struct pack_item item;
-    for (; count > 0; count--)
-        if (read_item(reader, &item) != STATUS_OK || item.type == PACK_ARRAY || item.type == PACK_MAP)
-            return false;
-    return true;
+    const uint8_t type = *at;
+    if (type >= 0xA0 && type < 0xC0)
+        return 1u + (type & 0x1F);
+    if (type < 0x80 || type >= 0xE0 || type == 0xC0 || type == 0xC2 || type == 0xC3)
+        return 1;
+    if (type == 0xD9 || type == 0xC4)
+        return end - at >= 2 ? 2u + at[1] : 0;
+    return type >= 0xCA && type <= 0xD3 ? 1 + head_size(type) : 0;
+}
+
+/* Returns the end of the value at `at`, if it is such a one or a short list of them, as the arguments of most calls; else
+ * NULL. */
+static inline const uint8_t *pass_short(const uint8_t *at, const uint8_t *end, bool may_be_list)
+{
+    unsigned count = 1;
+    if (may_be_list && at < end && (*at & 0xF0) == 0x90)
+        count = *at++ & 0x0F;
+    for (; count > 0; count--) {
+        const size_t size = at < end ? short_size(at, end) : 0;
+        if (size == 0 || size > (size_t)(end - at))
+            return NULL;
+        at += size;
+    }
+    return at;
+}
+
+static inline enum status pass_to(struct pack_reader *reader, const uint8_t *after, struct slice *value)
+{
+    if (value != NULL)
+        *value = slice_make(reader->at, (size_t)(after - reader->at));
+    reader->at = after;
+    return STATUS_OK;
+}
+
+static __attribute__((noinline)) enum status pass_any(struct pack_reader *reader, uint32_t depth_max,
+                                                      struct slice *value)
+{
+    struct pack_walk walk;
+    pack_walk_begin(&walk, false);
+    const enum status status = pack_walk_on(&walk, pack_rest(reader), depth_max);
+    return status == STATUS_OK ? pass_to(reader, reader->at + walk.passed, value) : status;
 }
 
 enum status pack_skip(struct pack_reader *reader, uint32_t depth_max, struct slice *value)
 {
-    struct pack_reader after = *reader;
-    struct pack_item item;
-    enum status status = read_item(&after, &item);
-    const bool has_parts = status == STATUS_OK && (item.type == PACK_ARRAY || item.type == PACK_MAP);
-    /* Most lists are flat, as the arguments of a call. */
-    if (has_parts && !(item.type == PACK_ARRAY && depth_max > 0 && pass_flat(&after, item.count))) {
-        struct pack_walk walk;
-        pack_walk_begin(&walk, false);
-        status = pack_walk_on(&walk, pack_rest(reader), depth_max);
-        after.at = reader->at + walk.passed;
-    }
-    if (status != STATUS_OK)
-        return status;
-    if (value != NULL)
-        *value = slice_make(reader->at, (size_t)(after.at - reader->at));
-    reader->at = after.at;
-    return STATUS_OK;
+    const uint8_t *after = pass_short(reader->at, reader->end, depth_max > 0);
+    return after != NULL ? pass_to(reader, after, value) : pass_any(reader, depth_max, value);
 }
 
 enum status pack_check(struct slice bytes)
@@ -431,14 +482,12 @@ enum status pack_check(struct slice bytes)
 static inline __attribute__((always_inline)) enum status read_typed(struct pack_reader *reader, enum pack_type type,
                                                                     enum pack_type other, struct pack_item *item)
 {
-    struct pack_reader at = *reader;
-    enum status status = read_item(&at, item);
-    if (status != STATUS_OK)
+    const uint8_t *const before = reader->at;
+    const enum status status = read_item(reader, item);
+    if (status != STATUS_OK || item->type == type || item->type == other)
         return status;
-    if (item->type != type && item->type != other)
-        return STATUS_INVALID;
-    reader->at = at.at;
-    return STATUS_OK;
+    reader->at = before;
+    return STATUS_INVALID;
 }
 
 enum status pack_read_array(struct pack_reader *reader, uint32_t *count)
@@ -481,14 +530,15 @@ enum status pack_read_u64(struct pack_reader *reader, uint64_t *value)
     if (read_unsigned(reader, value))
         return STATUS_OK;
     struct pack_item item;
-    struct pack_reader at = *reader;
-    enum status status = read_typed(&at, PACK_INT, PACK_UINT, &item);
+    const uint8_t *const before = reader->at;
+    enum status status = read_typed(reader, PACK_INT, PACK_UINT, &item);
     if (status != STATUS_OK)
         return status;
-    if (item.type == PACK_INT && item.integer < 0)
+    if (item.type == PACK_INT && item.integer < 0) {
+        reader->at = before;
         return STATUS_INVALID;
+    }
     *value = item.type == PACK_INT ? (uint64_t)item.integer : item.natural;
-    reader->at = at.at;
     return STATUS_OK;
 }
 
