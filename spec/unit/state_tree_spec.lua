@@ -426,6 +426,16 @@ describe('a key', function()
   local elements = { true, false, 0, -1, 1, 1.5, -1e300, 1e300, 2^53, -2^53, 5e-324, -5e-324, '', '\0', '\0\0', '\0\255',
     'a', 'a\0', 'a\0b', 'ab', 'b', '\255', 'a\1' }
 
+  it('marks a zero wherever it stands in a text', function()
+    for size = 1, 26 do
+      for at = 0, size do
+        local text = ('\1\128\255'):rep(size):sub(1, size)
+        if at > 0 then text = text:sub(1, at - 1) .. '\0' .. text:sub(at + 1) end
+        assert.equal('\4' .. text:gsub('%z', '\0\255') .. '\0', encode { text })
+      end
+    end
+  end)
+
   it('sorts as its values do', function()
     local random = core.random(7)
     for _ = 1, 20000 do

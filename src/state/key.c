@@ -24,33 +24,51 @@ void key_append_number(struct buffer *key, double value)
     bits = (bits >> 63) != 0 ? ~bits : bits | (uint64_t)1 << 63;
     uint8_t *at = buffer_reserve(key, 9);
     at[0] = KEY_NUMBER;
-    for (int i = 0; i < 8; i++)
-        at[1 + i] = (uint8_t)(bits >> (56 - 8 * i));
+    bits = __builtin_bswap64(bits);
+    memcpy(at + 1, &bits, 8);
     key->size += 9;
 }
 
-void key_append_text_prefix(struct buffer *key, struct slice text)
+/* Copies eight bytes. Returns 0 if none of them is zero. */
+static inline uint64_t copy_word(uint8_t *to, const uint8_t *from)
 {
-    uint8_t *at = buffer_reserve(key, 1 + 2 * text.size);
-    size_t size = 0;
-    at[size++] = KEY_TEXT;
-    if (text.size > 0 && memchr(text.data, 0, text.size) == NULL) {
-        memcpy(at + size, text.data, text.size);
-        key->size += size + text.size;
-        return;
+    uint64_t word;
+    memcpy(&word, from, 8);
+    memcpy(to, &word, 8);
+    return (word - UINT64_C(0x0101010101010101)) & ~word & UINT64_C(0x8080808080808080);
+}
+
+/* Writes a text with FF behind each zero, and returns its end. Most have no zero: these go in words. */
+static inline uint8_t *write_text(uint8_t *to, struct slice text)
+{
+    if (text.size >= 8) {
+        uint64_t zeros = copy_word(to + text.size - 8, text.data + text.size - 8);
+        for (size_t i = 0; i + 8 < text.size; i += 8)
+            zeros |= copy_word(to + i, text.data + i);
+        if (zeros == 0)
+            return to + text.size;
     }
     for (size_t i = 0; i < text.size; i++) {
-        at[size++] = text.data[i];
+        *to++ = text.data[i];
         if (text.data[i] == 0)
-            at[size++] = 0xFF;
+            *to++ = 0xFF;
     }
-    key->size += size;
+    return to;
 }
 
 void key_append_text(struct buffer *key, struct slice text)
 {
-    key_append_text_prefix(key, text);
-    buffer_append_byte(key, 0);
+    uint8_t *at = buffer_reserve(key, 2 + 2 * text.size);
+    *at++ = KEY_TEXT;
+    at = write_text(at, text);
+    *at++ = 0;
+    key->size = (size_t)(at - key->data);
+}
+
+void key_append_text_prefix(struct buffer *key, struct slice text)
+{
+    key_append_text(key, text);
+    key->size--;
 }
 
 static enum status read_number(struct slice *rest, double *number)

@@ -91,22 +91,30 @@ struct hash128 tree_digest(const struct tree *tree)
 
 /* --- reading ---------------------------------------------------------------------------------------------------------- */
 
-/* Returns the leaf where a key is or would be, without waiting for its bytes. */
-static const struct node *find_leaf(const struct tree *tree, struct slice key)
+/* Returns the leaf where a key is or would be, without waiting for its bytes. Fills `way` above the leaf. */
+static const struct node *find_leaf(const struct tree *tree, struct slice key, struct way *way)
 {
     const struct node *node = tree->root;
+    CHECK(tree->height < PATH_MAX_DEPTH);
     for (unsigned height = tree->height; height > 0; height--) {
-        node = node->children[node_child(node, key)];
+        way->at[height] = node_child(node, key);
+        node = node->children[way->at[height]];
         node_prefetch(node, height == 1);
     }
     return node;
 }
 
-static struct row_place find_in(const struct node *leaf, struct slice key)
+/* Ends a way in its leaf. */
+static struct row_place find_in(const struct node *leaf, struct slice key, struct way *way)
 {
     bool equal = false;
-    const size_t at = node_search(leaf, key, &equal);
-    return (struct row_place){equal ? leaf : NULL, at};
+    way->at[0] = node_search(leaf, key, &equal);
+    return (struct row_place){equal ? leaf : NULL, way->at[0]};
+}
+
+static struct row_place find_way(const struct tree *tree, struct slice key, struct way *way)
+{
+    return find_in(find_leaf(tree, key, way), key, way);
 }
 
 static void note_place(const struct tree *tree, struct row_place place)
@@ -139,7 +147,8 @@ static struct row *find(const struct tree *tree, struct slice key)
 {
     struct row_place place = find_recent(tree, key);
     if (place.leaf == NULL) {
-        place = find_in(find_leaf(tree, key), key);
+        struct way way;
+        place = find_way(tree, key, &way);
         if (place.leaf == NULL)
             return NULL;
         note_place(tree, place);
@@ -302,15 +311,13 @@ static void move_rows(struct tree *tree, struct node *node, size_t left, size_t 
     set_first(tree, node, left + 1);
 }
 
-/* Makes room for `key` in a full leaf, a child of `node`, if a leaf nearby can take rows. Splits alone would leave a third
- * to half of the leaves' places empty. The leaves between the two pass the rows on. The full leaf gives as many rows as it
- * can, so keys that come in order leave full leaves behind. It gives only rows from one side of `key`, so `key` still
- * belongs in it. */
-static void share_rows(struct tree *tree, struct node *node, size_t child, struct slice key)
+/* Makes room for a key at `at` in a full leaf, a child of `node`, if a leaf nearby can take rows. Splits alone would leave a
+ * third to half of the leaves' places empty. The leaves between the two pass the rows on. The full leaf gives as many rows as
+ * it can, so keys that come in order leave full leaves behind. It gives only rows from one side of the key, so the key still
+ * belongs in it. Returns the key's place afterwards. */
+static size_t share_rows(struct tree *tree, struct node *node, size_t child, size_t at)
 {
     const uint64_t *counts = node_counts(node);
-    bool equal = false;
-    const size_t at = node_search(node->children[child], key, &equal);
     size_t left_max = at > 0 ? at - 1 : 0;
     size_t right_max = NODE_MAX - at;
     for (size_t far = 1; far <= NODE_SHARE_FAR; far++) {
@@ -321,33 +328,31 @@ static void share_rows(struct tree *tree, struct node *node, size_t child, struc
             for (; far > 0; far--)
                 move_rows(tree, node, leftwards ? child - far : child + far - 1, leftwards ? to_left : to_right,
                           leftwards);
-            return;
+            return leftwards ? at - to_left : at;
         }
         /* A leaf that passes rows on keeps one of its own. */
         left_max = child >= far ? least(left_max, counts[child - far] - 1) : 0;
         right_max = child + far < node->count ? least(right_max, counts[child + far] - 1) : 0;
     }
+    return at;
 }
 
-/* Inserts `row`, whose key is new. Returns the node that replaces `node`. *right gets a new node that follows it, or
- * NULL. */
-static struct node *insert(struct tree *tree, struct node *node, struct row *row, struct node **right)
+/* Inserts `row`, whose key is new. `step` is this node's in the way to the key. Returns the node that replaces `node`. *right
+ * gets a new node that follows it, or NULL. */
+static struct node *insert(struct tree *tree, struct node *node, size_t *step, struct row *row, struct node **right)
 {
     node = own(tree, node);
     *right = NULL;
     if (node->leaf) {
-        bool equal = false;
-        size_t at = node_search(node, row_key(row), &equal);
-        CHECK(!equal);
-        struct node *to = make_place(tree, node, &at, right);
-        node_set(to, at, row);
+        struct node *to = make_place(tree, node, step, right);
+        node_set(to, *step, row);
         return node;
     }
-    size_t child = node_child(node, row_key(row));
+    const size_t child = *step--;
     struct node *sibling = NULL;
     if (node->children[child]->leaf && node->children[child]->count == NODE_MAX)
-        share_rows(tree, node, child, row_key(row));
-    node->children[child] = insert(tree, node->children[child], row, &sibling);
+        *step = share_rows(tree, node, child, *step);
+    node->children[child] = insert(tree, node->children[child], step, row, &sibling);
     node_counts(node)[child]++;
     if (sibling == NULL)
         return node;
@@ -365,10 +370,10 @@ static struct node *insert(struct tree *tree, struct node *node, struct row *row
     return node;
 }
 
-static void insert_row(struct tree *tree, struct row *row)
+static void insert_row(struct tree *tree, struct way *way, struct row *row)
 {
     struct node *right = NULL;
-    struct node *left = insert(tree, tree->root, row, &right);
+    struct node *left = insert(tree, tree->root, &way->at[tree->height], row, &right);
     tree->root = left;
     if (right == NULL)
         return;
@@ -416,30 +421,31 @@ static void tidy_child(struct tree *tree, struct node *node, size_t at)
     close_gap(node, left + 1);
 }
 
-/* Removes the row with `key`, which exists, and returns it in *out. */
-static struct node *take_out(struct tree *tree, struct node *node, struct slice key, struct row **out)
+/* Removes the row at the end of a way. `step` is this node's. Returns the node that replaces `node`. */
+static struct node *take_out(struct tree *tree, struct node *node, const size_t *step)
 {
     node = own(tree, node);
     if (node->leaf) {
-        bool equal = false;
-        size_t at = node_search(node, key, &equal);
-        CHECK(equal);
-        *out = node->rows[at];
-        close_gap(node, at);
+        close_gap(node, *step);
         return node;
     }
-    size_t child = node_child(node, key);
-    node->children[child] = take_out(tree, node->children[child], key, out);
+    const size_t child = *step;
+    node->children[child] = take_out(tree, node->children[child], step - 1);
     node_counts(node)[child]--;
     if (node->children[child]->count < NODE_MIN)
         tidy_child(tree, node, child);
     return node;
 }
 
+/* Removes the row with this key, and returns it; NULL: there is none. */
 static struct row *take_out_row(struct tree *tree, struct slice key)
 {
-    struct row *out = NULL;
-    tree->root = take_out(tree, tree->root, key, &out);
+    struct way way;
+    const struct row_place place = find_way(tree, key, &way);
+    if (place.leaf == NULL)
+        return NULL;
+    struct row *out = place.leaf->rows[place.at];
+    tree->root = take_out(tree, tree->root, &way.at[tree->height]);
     while (!tree->root->leaf && tree->root->count <= 1) {
         struct node *old = tree->root;
         tree->root = old->count == 1 ? old->children[0] : node_new(&tree->pool, true, tree->epoch);
@@ -452,21 +458,17 @@ static struct row *take_out_row(struct tree *tree, struct slice key)
 /* Replaces the row that has the same key as `row`. Copies the nodes on the way if views may see them. */
 static struct row *replace_row(struct tree *tree, struct row *row)
 {
-    struct node **link = &tree->root;
-    for (;;) {
-        *link = own(tree, *link);
-        struct node *node = *link;
-        if (!node->leaf) {
-            link = &node->children[node_child(node, row_key(row))];
-            continue;
-        }
-        bool equal = false;
-        size_t at = node_search(node, row_key(row), &equal);
-        CHECK(equal);
-        struct row *old = node->rows[at];
-        node->rows[at] = row;
-        return old;
+    struct node *node = tree->root = own(tree, tree->root);
+    while (!node->leaf) {
+        struct node **link = &node->children[node_child(node, row_key(row))];
+        node = *link = own(tree, *link);
     }
+    bool equal = false;
+    const size_t at = node_search(node, row_key(row), &equal);
+    CHECK(equal);
+    struct row *old = node->rows[at];
+    node->rows[at] = row;
+    return old;
 }
 
 /* --- changing: put, delete, undo --------------------------------------------------------------------------------------- */
@@ -488,17 +490,18 @@ static bool give_old(const struct row *before, struct slice *old)
 
 bool tree_replace(struct tree *tree, struct slice key, struct slice value, struct slice *old)
 {
+    struct way way;
     struct row_place place = find_recent(tree, key);
-    const struct node *leaf = place.leaf == NULL ? find_leaf(tree, key) : NULL;
+    const struct node *leaf = place.leaf == NULL ? find_leaf(tree, key, &way) : NULL;
     const size_t guess = leaf != NULL ? node_guess(leaf, key) : 0;
     if (leaf != NULL && guess < leaf->count)
         row_prefetch(leaf->rows[guess]); /* loads while the new row is made */
     struct row *row = row_new(&tree->pool, key, value, tree->epoch);
     if (leaf != NULL)
-        place = find_in(leaf, key);
+        place = find_in(leaf, key, &way);
     struct row *before = NULL;
     if (place.leaf == NULL) {
-        insert_row(tree, row);
+        insert_row(tree, &way, row);
         tree->version++;
     } else if (!tree_seen_by_a_view(tree, place.leaf->born)) {
         before = place.leaf->rows[place.at];
@@ -522,9 +525,9 @@ bool tree_put(struct tree *tree, struct slice key, struct slice value)
 
 bool tree_remove(struct tree *tree, struct slice key, struct slice *old)
 {
-    if (find(tree, key) == NULL)
-        return false;
     struct row *before = take_out_row(tree, key);
+    if (before == NULL)
+        return false;
     tree->version++;
     tree_account(tree, before, false);
     remember(tree, before, NULL);
@@ -565,7 +568,9 @@ void tree_rollback(struct tree *tree, tree_mark mark)
     while (tree->changes_count > mark) {
         struct change *change = &tree->changes[--tree->changes_count];
         if (change->after == NULL) {
-            insert_row(tree, change->before);
+            struct way way;
+            CHECK(find_way(tree, row_key(change->before), &way).leaf == NULL);
+            insert_row(tree, &way, change->before);
         } else if (change->before == NULL) {
             struct row *out = take_out_row(tree, row_key(change->after));
             CHECK(out == change->after);

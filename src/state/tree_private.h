@@ -82,7 +82,7 @@ static inline bool tree_is_user_row(const struct tree *tree, const struct row *r
 }
 
 /* Adds a row to the digest and the counts, or takes it out of them. */
-static inline void tree_account(struct tree *tree, const struct row *row, bool in)
+__attribute__((always_inline)) static inline void tree_account(struct tree *tree, const struct row *row, bool in)
 {
     uint64_t bytes = row_key(row).size + row_value(row).size;
     unsigned __int128 sum = (unsigned __int128)tree->digest.hi << 64 | tree->digest.lo;
@@ -120,6 +120,12 @@ struct path {
     const struct node *nodes[PATH_MAX_DEPTH];
     uint16_t at[PATH_MAX_DEPTH];
     int depth; /* nodes in the path; 0: off the end */
+};
+
+/* The way to a key, so that a change need not search again: at[0] is its place in the leaf, at[h] the child of the node h
+ * levels above. */
+struct way {
+    size_t at[PATH_MAX_DEPTH];
 };
 
 /* Finds the first row with key >= `key` (or > with `after`); an empty key: the first of all. */
