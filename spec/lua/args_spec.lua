@@ -81,6 +81,16 @@ describe('arguments with bounds, lists and maps', function()
     assert.equal("argument 'tags': must be text", select(2, texts:call('m.c', 'a', { 'b' })).message)
   end)
 
+  it('give a default as if it had come as text', function()
+    for word, value in pairs { ['n:int=-7'] = -7, ['n:int=1e3'] = 1000, ['n:int=4294967296'] = 2 ^ 32, ['n:ms=2s'] = 2000,
+      ['n:number=0.5'] = 0.5, ['n=12'] = '12', ['n:any=12'] = '12', ['n:chars=ä'] = 'ä', ['n:bool=true'] = true, ['n:json=12'] = 12 } do
+      local m = machine.new { m = module('first ' .. word) }
+      assert.same({ 'a', value }, m:call('m.c', 'a'))
+    end
+    local m = machine.new { m = module 'first t:ms' }
+    assert.matches("argument 't': must be a time", select(2, m:call('m.c', 'a', -1)).message)
+  end)
+
   it('come by name behind a list, and not behind a map', function()
     local m = machine.new { m = module '[tags[]] [size:int]' }
     assert.same({ { 'a' }, 1 }, m:call('m.c', { tags = { 'a' }, size = 1 }))

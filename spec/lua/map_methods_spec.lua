@@ -166,6 +166,15 @@ describe('the examples of the manual', function()
   end)
 end)
 
+describe('a method', function()
+  it('takes only a map of its own type', function()
+    for _, first in ipairs { '', 'nil', '1', "'a'", '{}', 'ctx', 'ctx.db.items' } do
+      assert.equal('SCRIPT_ERROR: call get of a map with a colon: map:get(...), not map.get(...)',
+        error_of(new(('local found = ctx.db.rows.get(%s)'):format(first)):call 'm.go'))
+    end
+  end)
+end)
+
 describe('the rules of version 0.1.0', function()
   it('have none of these', function()
     for _, name in ipairs { 'list', 'sum', 'need', 'insert', 'patch' } do
@@ -174,5 +183,13 @@ describe('the rules of version 0.1.0', function()
       assert.equal(("SCRIPT_ERROR: a map has no method '%s'; there are get has put del take add update clear len first last pairs range")
         :format(name), error_of(m:call 'm.go'))
     end
+  end)
+
+  it('end with the entry that raises the runtime', function()
+    local m = machine.new { runtime = 1, m = [[return { name = 'm', version = 1, state = { rows = 'map' },
+      commands = { go = function(ctx) return ctx.db.rows:insert('a', 1) end } }]] }
+    assert.matches("a map has no method 'insert'", error_of(m:call 'm.go'))
+    assert.is_true(m:entry(14, machine.pack(2)))
+    assert.equal('a', m:call 'm.go')
   end)
 end)

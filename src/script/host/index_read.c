@@ -150,7 +150,7 @@ int map_one(lua_State *L)
     if (missing && !PLANTED_BUG(missing_key_finds_the_first_row)) /* of an argument that a client has left out */
         map_refuse(L, &use, "the key is nil; one('%s') gives the first row of all", index->declared.name);
     (void)map_choose(L, &use, index, 3, &vm->key, &vm->value);
-    map_charge(L, 0);
+    map_charge(L, vm, 0);
     budget_charge(L, MAP_CHARGE_ROW + MAP_CHARGE_SEEK);
     if (slice_compare(buffer_slice(&vm->key), buffer_slice(&vm->value)) >= 0)
         return 0;
@@ -161,7 +161,7 @@ int map_one(lua_State *L)
     budget_charge(L, passed * MAP_CHARGE_ROW);
     if (!found)
         return 0;
-    map_charge(L, key.size + value.size);
+    map_charge(L, vm, key.size + value.size);
     map_push_key(L, key, use.map->head_size);
     upgrade_push_value(L, key, value);
     if (vm->test_hooks != NULL)

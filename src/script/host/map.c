@@ -28,11 +28,11 @@ static int map_get(lua_State *L)
     uint64_t deadline_ms = 0;
     struct slice key = map_key(L, &use, "the key", 2);
     if (!rows_get(&use.vm->rows, key, &value, &deadline_ms)) {
-        map_charge(L, 0);
+        map_charge(L, use.vm, 0);
         lua_pushnil(L);
         return 1;
     }
-    map_charge(L, value.size);
+    map_charge(L, use.vm, value.size);
     upgrade_push_value(L, key, value);
     if (use.vm->test_hooks != NULL)
         use.vm->test_hooks->give_copy(L, buffer_slice(&use.vm->key), use.map->name);
@@ -44,7 +44,7 @@ static int map_has(lua_State *L)
     struct use use = map_use(L, "has", READS, 1);
     struct slice value;
     uint64_t deadline_ms = 0;
-    map_charge(L, 0);
+    map_charge(L, use.vm, 0);
     lua_pushboolean(L, rows_get(&use.vm->rows, map_key(L, &use, "the key", 2), &value, &deadline_ms));
     return 1;
 }
@@ -55,7 +55,8 @@ void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadli
     buffer_clear(&vm->value);
     if (deadline_ms != DEADLINE_NEVER)
         deadline_append_prefix(&vm->value, deadline_ms);
-    upgrade_append_mark(vm, &vm->value);
+    if (upgrade_is_on(vm))
+        upgrade_append_mark(vm, &vm->value);
     size_t start = vm->value.size;
     if (vm->test_hooks != NULL)
         vm->test_hooks->note_use(L, at);
@@ -67,7 +68,7 @@ void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadli
         map_refuse(L, use, "a list that begins with the text '\\1v' is the host's own mark");
     if (size > row_bytes)
         fail(L, "TOO_LARGE", "%s:%s: a row of %zu bytes", use->map->name, use->method, size);
-    map_charge(L, vm->key.size + vm->value.size);
+    map_charge(L, vm, vm->key.size + vm->value.size);
 }
 
 /* Removes the row under `key`, with what waits for it and its places in indexes, which *cost grows by. True if it was
@@ -145,7 +146,7 @@ static int map_put(lua_State *L)
 static int map_del(lua_State *L)
 {
     struct use use = map_use(L, "del", WRITES, 1);
-    map_charge(L, 0);
+    map_charge(L, use.vm, 0);
     budget_charge_more(L, MAP_CHARGE_WRITE);
     lua_pushboolean(L, remove_one(L, &use, map_key(L, &use, "the key", 2)));
     return 1;
@@ -158,11 +159,11 @@ static int map_take(lua_State *L)
     uint64_t deadline_ms = 0;
     struct slice key = map_key(L, &use, "the key", 2);
     if (!rows_get(&use.vm->rows, key, &value, &deadline_ms)) {
-        map_charge(L, 0);
+        map_charge(L, use.vm, 0);
         lua_pushnil(L);
         return 1;
     }
-    map_charge(L, value.size);
+    map_charge(L, use.vm, value.size);
     budget_charge_more(L, MAP_CHARGE_WRITE);
     upgrade_push_value(L, key, value);
     (void)remove_one(L, &use, map_key(L, &use, "the key", 2)); /* the scratch may have been used */
@@ -261,7 +262,7 @@ static int one_end(lua_State *L, const char *method, bool reverse)
     rows_close(&cursor); /* the row stays where it is in the tree */
     budget_charge(L, passed * MAP_CHARGE_ROW);
     budget_charge_more(L, MAP_CHARGE_SEEK);
-    map_charge(L, found ? key.size + value.size : 0);
+    map_charge(L, vm, found ? key.size + value.size : 0);
     if (!found) {
         lua_pushnil(L);
         return 1;

@@ -3,6 +3,7 @@
 #ifndef SCRIPT_HOST_MAP_H
 #define SCRIPT_HOST_MAP_H
 
+#include "rows/deadlines.h"
 #include "rows/host_rows.h"
 #include "script/host/vm_private.h"
 
@@ -45,10 +46,13 @@ struct use map_use(lua_State *L, const char *method, bool writes, int arguments_
 struct vm_mount *map_mount(const struct vm *vm, const struct map *map);
 
 /* Raises "kv.lua:12: rows:put: ..." (lua_pushfstring's formats). Does not return. */
-int map_refuse(lua_State *L, const struct use *use, const char *format, ...);
+__attribute__((cold, noreturn)) int map_refuse(lua_State *L, const struct use *use, const char *format, ...);
 
 /* Charges for one row of `bytes`. */
-void map_charge(lua_State *L, size_t bytes);
+static inline void map_charge(lua_State *L, struct vm *vm, size_t bytes)
+{
+    vm_charge(L, vm, MAP_CHARGE_ROW + bytes / MAP_CHARGE_BYTES);
+}
 
 /* Encodes the key at `at` behind the map's number, into the vm's scratch; `what` is its name in errors. */
 struct slice map_key(lua_State *L, const struct use *use, const char *what, int at);
@@ -78,8 +82,14 @@ void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadli
  * deadline is the same, its row stays as it is. */
 void map_put_value(lua_State *L, const struct use *use, int at, uint64_t deadline_ms, bool in_place);
 
+/* The part of map_read_deadline for a method that was given options. */
+uint64_t map_deadline_of_options(lua_State *L, const struct use *use, int at);
+
 /* The deadline that the options at `at` ask for: { ttl = ms } or { expires = time }; DEADLINE_NEVER: no such option. */
-uint64_t map_read_deadline(lua_State *L, const struct use *use, int at);
+static inline uint64_t map_read_deadline(lua_State *L, const struct use *use, int at)
+{
+    return lua_isnoneornil(L, at) ? DEADLINE_NEVER : map_deadline_of_options(L, use, at);
+}
 
 /* Raises if the options at `at` have another name than these; `all`: the same in words. */
 void map_check_options(lua_State *L, const struct use *use, int at, const char *const *names, const char *all);

@@ -61,7 +61,7 @@ static void push_row(lua_State *L, const struct use *use, int code, int message,
     const struct slice key = map_key(L, use, "the key", 2);
     if (!rows_get(&use->vm->rows, key, &value, deadline_ms))
         (void)refuse_key(L, use, false, code, message);
-    map_charge(L, value.size);
+    map_charge(L, use->vm, value.size);
     upgrade_push_value(L, key, value);
 }
 
@@ -91,7 +91,7 @@ int map_insert(lua_State *L)
     if (lua_isnil(L, 3))
         map_refuse(L, &use, "the value must not be nil");
     const uint64_t deadline_ms = map_read_deadline(L, &use, 4);
-    map_charge(L, 0);
+    map_charge(L, use.vm, 0);
     if (rows_get(&use.vm->rows, map_key(L, &use, "the key", 2), &value, &old_ms) &&
         !PLANTED_BUG(insert_replaces_a_row))
         (void)refuse_key(L, &use, true, 0, 0);

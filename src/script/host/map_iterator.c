@@ -104,7 +104,7 @@ static bool take_any(lua_State *L, struct map_loop *loop, uint64_t *deadline_ms)
         return false;
     loop->left--;
     if (vm->filter == NULL || !PLANTED_BUG(rows_that_where_passes_are_free))
-        map_charge(L, key.size + value.size);
+        map_charge(L, vm, key.size + value.size);
     if (vm->took_row != NULL)
         vm->took_row(L, key);
     map_push_key(L, key, loop->map->head_size);
@@ -246,7 +246,7 @@ struct map_loop *map_open_loop(lua_State *L, const struct use *use, struct buffe
             loop->next->previous = loop;
         vm->loops = loop;
     }
-    map_charge(L, 0);
+    map_charge(L, vm, 0);
     budget_charge_more(L, CHARGE_OPEN);
     return loop;
 }

@@ -13,8 +13,8 @@
 /* --- encoding --------------------------------------------------------------------------------------------------------- */
 
 /* `type`: of the value at `at`. */
-static void append_element(lua_State *L, const struct use *use, const char *what, int at, int type,
-                           struct buffer *key, bool open_text)
+static inline void append_element(lua_State *L, const struct use *use, const char *what, int at, int type,
+                                  struct buffer *key, bool open_text)
 {
     struct slice text;
     double number = 0;
@@ -46,12 +46,13 @@ static void append_element(lua_State *L, const struct use *use, const char *what
 static void begin_key(struct buffer *key, const struct map *map)
 {
     buffer_clear(key);
-    buffer_append(key, map->head, map->head_size);
+    memcpy(buffer_reserve(key, sizeof map->head), map->head, sizeof map->head); /* a fixed size needs no call */
+    key->size = map->head_size;
 }
 
 /* A list with holes is refused: its length would depend on how it was made. Returns how many elements it has. */
-static int append_list(lua_State *L, const struct use *use, const char *what, int at, struct buffer *key,
-                       bool open_text)
+static __attribute__((noinline)) int append_list(lua_State *L, const struct use *use, const char *what, int at,
+                                                 struct buffer *key, bool open_text)
 {
     int count = 0;
     slots_fit(L, at);
@@ -82,7 +83,7 @@ int map_append_key(lua_State *L, const struct use *use, const char *what, int at
     return 1;
 }
 
-struct slice map_key(lua_State *L, const struct use *use, const char *what, int at)
+__attribute__((flatten)) struct slice map_key(lua_State *L, const struct use *use, const char *what, int at)
 {
     struct vm *vm = use->vm;
     begin_key(&vm->key, use->map);

@@ -51,10 +51,8 @@ static bool has_option(lua_State *L, int at, const char *name)
     return has;
 }
 
-uint64_t map_read_deadline(lua_State *L, const struct use *use, int at)
+uint64_t map_deadline_of_options(lua_State *L, const struct use *use, int at)
 {
-    if (lua_isnoneornil(L, at))
-        return DEADLINE_NEVER;
     if (use->vm->policy)
         map_refuse(L, use, "the memory of a policy keeps its rows until they are deleted: there is no ttl");
     /* A loop gave `expires`. */
@@ -67,7 +65,7 @@ uint64_t map_read_deadline(lua_State *L, const struct use *use, int at)
             map_refuse(L, use, "the option expires must be a time after ctx.now, in whole milliseconds, got %s",
                        lua_tostring(L, -1));
         lua_pop(L, 1);
-        map_charge(L, 32 * MAP_CHARGE_ROW);
+        map_charge(L, use->vm, 32 * MAP_CHARGE_ROW);
         return (uint64_t)time_ms;
     }
     double ms = map_only_option(L, use, at, "ttl");
@@ -76,7 +74,7 @@ uint64_t map_read_deadline(lua_State *L, const struct use *use, int at)
         map_refuse(L, use, "the option ttl must be a whole number of milliseconds from 1, got %s",
                    lua_tostring(L, -1));
     lua_pop(L, 1);
-    map_charge(L, 16 * MAP_CHARGE_ROW); /* the rows that wait for it */
+    map_charge(L, use->vm, 16 * MAP_CHARGE_ROW); /* the rows that wait for it */
     budget_charge_more(L, 16 * MAP_CHARGE_ROW);
     return (uint64_t)deadline_ms;
 }

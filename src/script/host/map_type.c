@@ -19,15 +19,9 @@ static int refuse_method(lua_State *L, const char *more)
         lua_type(L, 2) == LUA_TSTRING ? lua_tostring(L, 2) : luaL_typename(L, 2), more);
 }
 
-/* Of a map without indexes. The upvalue has the methods that add_later gave it. */
+/* Of a map without indexes. */
 static int map_no_method(lua_State *L)
 {
-    if (runtime_version(L) >= 2 && lua_type(L, 2) == LUA_TSTRING) {
-        lua_pushvalue(L, 2);
-        lua_rawget(L, lua_upvalueindex(1));
-        if (!lua_isnil(L, -1))
-            return 1;
-    }
     static const char *const of_indexes[] = {"by", "count", "one"};
     for (size_t i = 0; i < 3 && runtime_version(L) >= 2; i++)
         if (lua_type(L, 2) == LUA_TSTRING && strcmp(lua_tostring(L, 2), of_indexes[i]) == 0)
@@ -61,18 +55,35 @@ static void extend(lua_State *L, const char *type, const luaL_Reg *methods)
     lua_pop(L, 2);
 }
 
-/* Has maps without indexes find these where they lack a method: by the rules of 0.1.0 they do. */
-static void add_later(lua_State *L, const luaL_Reg *methods)
+/* Keeps the methods that maps without indexes have so far for the rules of 0.1.0, and gives them a copy to be extended. */
+static void keep_first_methods(lua_State *L)
 {
+    struct vm *vm = vm_of(L);
     luaL_getmetatable(L, MAP_TYPE);
     lua_newtable(L);
-    add_methods(L, methods);
     lua_getfield(L, -2, "__index");
+    for (lua_pushnil(L); lua_next(L, -2) != 0; lua_rawset(L, -5)) {
+        lua_pushvalue(L, -2);
+        lua_insert(L, -2);
+    }
     lua_getmetatable(L, -1);
-    lua_pushvalue(L, -3);
-    lua_pushcclosure(L, map_no_method, 1);
+    lua_setmetatable(L, -3);
+    vm->map_methods_refs[false] = luaL_ref(L, LUA_REGISTRYINDEX);
+    lua_pushvalue(L, -1);
+    vm->map_methods_refs[true] = luaL_ref(L, LUA_REGISTRYINDEX);
     lua_setfield(L, -2, "__index");
-    lua_pop(L, 4);
+    vm->map_type_ref = luaL_ref(L, LUA_REGISTRYINDEX);
+    vm->maps_have_later = true;
+}
+
+/* Nothing is allocated: the metatable has the name, and LuaJIT keeps it. */
+void map_offer_methods(struct vm *vm, bool later)
+{
+    vm->maps_have_later = later;
+    lua_rawgeti(vm->L, LUA_REGISTRYINDEX, vm->map_type_ref);
+    lua_rawgeti(vm->L, LUA_REGISTRYINDEX, vm->map_methods_refs[later]);
+    lua_setfield(vm->L, -2, "__index");
+    lua_pop(vm->L, 1);
 }
 
 void map_setup(lua_State *L)
@@ -84,7 +95,8 @@ void map_setup(lua_State *L)
     static const luaL_Reg of_indexes[] = {{"by", map_by}, {"count", map_count}, {"one", map_one}, {NULL, NULL}};
     map_make_type(L, MAP_TYPE, map_methods, map_no_method);
     extend(L, MAP_TYPE, first);
-    add_later(L, later);
+    keep_first_methods(L);
+    extend(L, MAP_TYPE, later);
     map_make_type(L, INDEXED_TYPE, map_methods, indexed_no_method);
     extend(L, INDEXED_TYPE, first);
     extend(L, INDEXED_TYPE, later);

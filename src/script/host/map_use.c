@@ -1,9 +1,9 @@
-/* script/host/map_use.c - how each method of a map begins, what it is charged, and how it refuses. See
- * script/host/map.h. */
+/* script/host/map_use.c - how each method of a map begins, and how it refuses. See script/host/map.h. */
 #include "script/host/map.h"
 
 #include <stdarg.h>
 
+#include "base/check.h"
 #include "base/planted_bug.h"
 
 int map_refuse(lua_State *L, const struct use *use, const char *format, ...)
@@ -15,7 +15,8 @@ int map_refuse(lua_State *L, const struct use *use, const char *format, ...)
     lua_pushvfstring(L, format, list);
     va_end(list);
     lua_concat(L, 3);
-    return lua_error(L);
+    lua_error(L);
+    UNREACHABLE();
 }
 
 struct vm_mount *map_mount(const struct vm *vm, const struct map *map)
@@ -31,11 +32,9 @@ struct vm_mount *map_mount(const struct vm *vm, const struct map *map)
 
 struct use map_use(lua_State *L, const char *method, bool writes, int arguments_max)
 {
-    struct use use = {.vm = vm_of(L), .map = lua_touserdata(L, 1), .method = method};
-    bool good = use.map != NULL && lua_getmetatable(L, 1) && lua_rawequal(L, -1, lua_upvalueindex(1));
-    if (!good)
+    struct use use = {.vm = vm_of(L), .map = stack_self(L), .method = method};
+    if (use.map == NULL)
         luaL_error(L, "call %s of a map with a colon: map:%s(...), not map.%s(...)", method, method, method);
-    lua_pop(L, 1);
     if (!use.vm->running || use.vm->calls_open == 0)
         map_refuse(L, &use,
                    use.vm->policy               ? "a map is used outside of observe, review and admit"
@@ -57,9 +56,4 @@ struct use map_use(lua_State *L, const char *method, bool writes, int arguments_
                    lua_gettop(L) - 1);
     vm_charge_more(L, use.vm, MAP_CHARGE_USE);
     return use;
-}
-
-void map_charge(lua_State *L, size_t bytes)
-{
-    vm_charge(L, vm_of(L), MAP_CHARGE_ROW + bytes / MAP_CHARGE_BYTES);
 }

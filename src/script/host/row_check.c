@@ -25,7 +25,7 @@ static bool fits(lua_State *L, const struct row_schema *schema, size_t from, int
     vm->work.steps += steps;
     budget_charge(L, PLANTED_BUG(checking_rows_is_free) ? 0 : steps + (good ? 0 : CHARGE_REFUSAL));
     if (good && mended) {
-        map_charge(L, vm->value.size);
+        map_charge(L, vm, vm->value.size);
         value_push_row(L, slice_make(vm->value.data + from, vm->value.size - from));
         lua_replace(L, at);
     }

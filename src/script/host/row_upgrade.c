@@ -1,8 +1,6 @@
 /* script/host/row_upgrade.c - see script/host/row_upgrade.h. */
 #include "script/host/row_upgrade.h"
 
-#include <string.h>
-
 #include "base/check.h"
 #include "base/planted_bug.h"
 #include "script/host/map.h"
@@ -10,23 +8,11 @@
 #include "script/language/value.h"
 #include "wire/pack.h"
 
-static const uint8_t mark[] = {0x93, 0xA2, 0x01, 'v'};
-
-bool upgrade_is_on(const struct vm *vm)
-{
-    return vm->rows_of != NULL && vm->rows_of->upgrade_base > 0;
-}
-
-bool upgrade_is_mark(struct slice value)
-{
-    return value.size > sizeof mark && memcmp(value.data, mark, sizeof mark) == 0;
-}
-
 void upgrade_append_mark(const struct vm *vm, struct buffer *value)
 {
-    if (!upgrade_is_on(vm) || PLANTED_BUG(rows_do_not_tell_their_version))
+    if (PLANTED_BUG(rows_do_not_tell_their_version))
         return;
-    buffer_append(value, mark, sizeof mark);
+    buffer_append(value, UPGRADE_MARK, UPGRADE_MARK_BYTES);
     pack_u64(value, (uint64_t)vm->rows_of->version);
 }
 
@@ -35,7 +21,8 @@ static uint64_t take_mark(const struct vm_mount *mount, struct slice *value)
 {
     if (!upgrade_is_mark(*value))
         return mount->upgrade_base;
-    struct pack_reader reader = pack_reader_make(slice_make(value->data + sizeof mark, value->size - sizeof mark));
+    struct pack_reader reader =
+        pack_reader_make(slice_make(value->data + UPGRADE_MARK_BYTES, value->size - UPGRADE_MARK_BYTES));
     uint64_t version = 0;
     CHECK(pack_read_u64(&reader, &version) == STATUS_OK);
     *value = pack_rest(&reader);
@@ -67,13 +54,8 @@ static const char *map_name(const struct vm *vm, struct slice key, const struct 
     return "?";
 }
 
-void upgrade_push_value(lua_State *L, struct slice key, struct slice value)
+void upgrade_push_marked(lua_State *L, struct vm *vm, struct slice key, struct slice value)
 {
-    struct vm *vm = vm_of(L);
-    if (!upgrade_is_on(vm)) {
-        value_push_row(L, value);
-        return;
-    }
     struct vm_mount *const mount = vm->rows_of;
     uint64_t version = take_mark(mount, &value);
     if (version >= (uint64_t)mount->version) {

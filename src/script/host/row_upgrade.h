@@ -14,21 +14,42 @@
 #define SCRIPT_HOST_ROW_UPGRADE_H
 
 #include "script/host/vm_private.h"
+#include "script/language/value.h"
+
+#define UPGRADE_MARK "\x93\xA2\x01v"
+
+enum { UPGRADE_MARK_BYTES = sizeof UPGRADE_MARK - 1 };
 
 /* Whether the mount of the call in progress has rows of several versions. */
-bool upgrade_is_on(const struct vm *vm);
+static inline bool upgrade_is_on(const struct vm *vm)
+{
+    return vm->rows_of != NULL && vm->rows_of->upgrade_base > 0;
+}
+
+/* The part of upgrade_push_value for a mount with rows of several versions. */
+void upgrade_push_marked(lua_State *L, struct vm *vm, struct slice key, struct slice value);
 
 /* Pushes a row's value as the module in force sees it: as value_push_row, but for rows of older versions [-0, +1]. */
-void upgrade_push_value(lua_State *L, struct slice key, struct slice value);
+static inline void upgrade_push_value(lua_State *L, struct slice key, struct slice value)
+{
+    struct vm *vm = vm_of(L);
+    if (upgrade_is_on(vm))
+        upgrade_push_marked(L, vm, key, value);
+    else
+        value_push_row(L, value);
+}
 
-/* Appends the mark for what is written now, if there are rows of several versions. */
+/* Appends the mark for what is written now. Call it if upgrade_is_on. */
 void upgrade_append_mark(const struct vm *vm, struct buffer *value);
 
 /* Takes the mark off a value of a row in this mount. True: the row is of an older version than the module's. */
 bool upgrade_take_mark(const struct vm_mount *mount, struct slice *value);
 
 /* Whether a value of a service begins as marked ones do: it may not. */
-bool upgrade_is_mark(struct slice value);
+static inline bool upgrade_is_mark(struct slice value)
+{
+    return value.size > UPGRADE_MARK_BYTES && memcmp(value.data, UPGRADE_MARK, UPGRADE_MARK_BYTES) == 0;
+}
 
 /* The mount's map that a row with this key is of; NULL: it is of none of them. */
 const struct vm_map *vm_map_of_row(const struct vm_mount *mount, struct slice key);

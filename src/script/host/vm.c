@@ -143,6 +143,7 @@ static int call_protected(lua_State *L);
 static int setup(lua_State *L)
 {
     struct vm *vm = vm_of(L);
+    CHECK(stack_is_known(L));
     value_setup(L);
     fail_setup(L);
     slots_setup(L);
@@ -233,6 +234,8 @@ void vm_begin(struct vm *vm, const struct vm_entry *entry, const struct vm_limit
     vm->running = true;
     vm->gave_large = false;
     vm->serial++;
+    if (vm->maps_have_later != (vm->runtime >= 2))
+        map_offer_methods(vm, vm->runtime >= 2);
     heavy_begin(vm);
     budget_begin(vm->L, &vm->budget, (int64_t)limits->budget, (uint32_t)limits->depth);
     if (vm->lent > 0 && vm->lent < limits->budget)
@@ -484,41 +487,6 @@ enum vm_outcome vm_run(struct vm *vm, struct vm_mount *mount, int ref, struct bu
     return run(vm, &calling);
 }
 
-enum vm_outcome vm_init(struct vm *vm, struct slice name, struct buffer *result)
-{
-    static const uint8_t no_args[1] = {0x90};
-    struct vm_mount *mount = vm_mount_find(vm, name);
-    CHECK(mount != NULL);
-    return vm_run_hook(vm, mount, mount->init_ref, slice_make(no_args, 1), result);
-}
-
-enum vm_outcome vm_fire(struct vm *vm, struct slice mount_name, struct slice name, struct slice args,
-                        struct buffer *result)
-{
-    struct vm_mount *mount = vm_mount_find(vm, mount_name);
-    const struct vm_timer *timer = mount != NULL ? vm_timer_find(mount, name) : NULL;
-    if (timer == NULL) {
-        error_pack(result, ERROR_SCRIPT_ERROR, "the module has no such timer any more");
-        return VM_REFUSED;
-    }
-    return vm_run_hook(vm, mount, timer->ref, args, result);
-}
-
-enum vm_outcome vm_fire_schedule(struct vm *vm, struct slice mount_name, struct slice name, uint64_t due_ms,
-                                 struct buffer *result)
-{
-    const struct vm_mount *mount = vm_mount_find(vm, mount_name);
-    const struct vm_timer *timer = mount != NULL ? vm_timer_find(mount, name) : NULL;
-    const bool takes_due = timer != NULL && timer->takes_due;
-    struct buffer args = {0};
-    pack_array(&args, takes_due);
-    if (takes_due)
-        pack_u64(&args, due_ms);
-    enum vm_outcome outcome = vm_fire(vm, mount_name, name, buffer_slice(&args), result);
-    buffer_close(&args);
-    return outcome;
-}
-
 static struct vm_mount *find_mount_of(const struct vm *vm, struct slice key)
 {
     struct vm_mount *mount = vm->mounts;
@@ -584,17 +552,5 @@ enum vm_outcome vm_expire_old(struct vm *vm, struct slice name, const char *map,
     enum vm_outcome outcome = call_expire(vm, mount, map, key, value, result);
     vm->old_maps = NULL;
     vm->old_maps_count = 0;
-    return outcome;
-}
-
-enum vm_outcome vm_session_end(struct vm *vm, struct slice name, struct slice session, struct buffer *result)
-{
-    struct vm_mount *mount = vm_mount_find(vm, name);
-    struct buffer args = {0};
-    CHECK(mount != NULL);
-    pack_array(&args, 1);
-    pack_text(&args, session);
-    enum vm_outcome outcome = vm_run_hook(vm, mount, mount->on_session_end_ref, buffer_slice(&args), result);
-    buffer_close(&args);
     return outcome;
 }

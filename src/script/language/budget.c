@@ -6,6 +6,7 @@
 #include <lauxlib.h>
 #include <lua.h>
 
+#include "base/check.h"
 #include "base/planted_bug.h"
 #include "script/language/place.h"
 #include "script/language/slots.h"
@@ -40,10 +41,11 @@ const char *budget_text(const struct budget *budget)
     }
 }
 
-static void raise(lua_State *L, const struct budget *budget)
+static __attribute__((noreturn)) void raise(lua_State *L, const struct budget *budget)
 {
     lua_pushfstring(L, "%s%s", budget->where, budget_text(budget));
     lua_error(L);
+    UNREACHABLE();
 }
 
 static void on_count(lua_State *L, lua_Debug *debug);

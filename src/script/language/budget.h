@@ -62,7 +62,7 @@ void budget_charge(struct lua_State *L, uint64_t units);
 void budget_charge_more(struct lua_State *L, uint64_t units);
 
 /* Raises what a charge raises that does not fit. */
-__attribute__((cold)) void budget_refuse(struct lua_State *L, struct budget *budget);
+__attribute__((cold, noreturn)) void budget_refuse(struct lua_State *L, struct budget *budget);
 
 /* Charge for one step that C takes for a service, as script/language/sample.h does for instructions. One charges a call
  * of the function at `function` with its first argument behind it, the other a read of the table at `at`. */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/planted_bug.h"
 #include "script/language/length.h"
 #include "script/language/place.h"
@@ -82,7 +83,8 @@ int fail(lua_State *L, const char *code, const char *format, ...)
     lua_pushstring(L, text);
     lua_concat(L, 2);
     lua_setfield(L, -2, "message");
-    return lua_error(L);
+    lua_error(L);
+    UNREACHABLE();
 }
 
 /* A called function that has no name is '?' to LuaJIT, as after a tail call: puts `name` in its place [-0, +0]. */

@@ -13,7 +13,8 @@ struct vm;
 struct luaL_Reg;
 
 /* Raises {code, message}, the message with its place. For codes that are the host's; luaL_error is for SCRIPT_ERROR. */
-int fail(struct lua_State *L, const char *code, const char *format, ...) __attribute__((format(printf, 3, 4)));
+__attribute__((cold, noreturn, format(printf, 3, 4))) int fail(struct lua_State *L, const char *code,
+                                                               const char *format, ...);
 
 /* Message handlers [-1, +1]: fail_handle of pcall, fail_handle_last of a whole call. The latter also says what is wrong
  * with an error's table. An error that must never become a result, such as the end of the native stack, sets the

@@ -115,23 +115,47 @@ static int by_bytes(const void *left, const void *right)
     return slice_compare(*(const struct slice *)left, *(const struct slice *)right);
 }
 
-static bool pack_pairs(struct packer *packer, int at, int depth, uint32_t count)
+/* Sorts a few keys in place, and more by the library. */
+static void sort_keys(struct slice *keys, uint32_t count)
 {
-    lua_State *L = packer->L;
-    struct slice few[MAP_KEYS_INLINE];
-    struct slice *keys = count <= MAP_KEYS_INLINE ? few : mem_alloc(count * sizeof *keys);
+    if (count > MAP_KEYS_INLINE) {
+        qsort(keys, count, sizeof *keys, by_bytes);
+        return;
+    }
+    for (uint32_t i = 1; i < count; i++) {
+        const struct slice key = keys[i];
+        uint32_t at = i;
+        for (; at > 0 && slice_compare(keys[at - 1], key) > 0; at--)
+            keys[at] = keys[at - 1];
+        keys[at] = key;
+    }
+}
+
+/* Returns all keys of the table at `at`, which are texts. The caller frees the list. */
+static struct slice *list_keys(lua_State *L, int at, uint32_t count)
+{
+    struct slice *keys = mem_alloc(count * sizeof *keys);
     uint32_t filled = 0;
     for (lua_pushnil(L); lua_next(L, at) != 0; lua_pop(L, 1)) {
         CHECK(filled < count);
         keys[filled].data = (const uint8_t *)lua_tolstring(L, -2, &keys[filled].size);
         filled++;
     }
-    qsort(keys, filled, sizeof *keys, by_bytes);
-    for (uint32_t left = filled / KEYS_SORTED; left > 0 && !PLANTED_BUG(sorting_large_maps_is_free); left /= 2)
-        packer->sorting += filled;
-    pack_map(packer->out, filled);
+    CHECK_EQ(filled, count);
+    return keys;
+}
+
+/* `few`: the first MAP_KEYS_INLINE keys of the table. */
+static bool pack_pairs(struct packer *packer, int at, int depth, struct slice *few, uint32_t count)
+{
+    lua_State *L = packer->L;
+    struct slice *keys = count <= MAP_KEYS_INLINE ? few : list_keys(L, at, count);
+    sort_keys(keys, count);
+    for (uint32_t left = count / KEYS_SORTED; left > 0 && !PLANTED_BUG(sorting_large_maps_is_free); left /= 2)
+        packer->sorting += count;
+    pack_map(packer->out, count);
     bool good = keep(packer);
-    for (uint32_t i = 0; i < filled && good; i++) {
+    for (uint32_t i = 0; i < count && good; i++) {
         packer->items++;
         good = pack_string(packer, keys[i]);
         lua_pushlstring(L, (const char *)keys[i].data, keys[i].size);
@@ -160,11 +184,14 @@ static bool pack_table(struct packer *packer, int at, int depth)
         slots_fit(L, at);
     uint32_t count = 0;
     uint32_t texts = 0;
+    struct slice few[MAP_KEYS_INLINE];
     double highest = 0;
     bool numbers = true;
     for (lua_pushnil(L); lua_next(L, at) != 0; lua_pop(L, 1)) {
         count++;
         if (lua_type(L, -2) == LUA_TSTRING) {
+            if (texts < MAP_KEYS_INLINE)
+                few[texts].data = (const uint8_t *)lua_tolstring(L, -2, &few[texts].size);
             texts++;
         } else if (lua_type(L, -2) == LUA_TNUMBER) {
             double key = lua_tonumber(L, -2);
@@ -180,7 +207,7 @@ static bool pack_table(struct packer *packer, int at, int depth)
         return keep(packer);
     }
     if (texts == count)
-        return pack_pairs(packer, at, depth, count);
+        return pack_pairs(packer, at, depth, few, count);
     if (texts > 0 || !numbers)
         return refuse(packer, "keys must be 1..n, or all text");
     if (highest != (double)count)
@@ -284,18 +311,15 @@ static bool pack_simple(lua_State *L, int at, struct buffer *out, size_t most)
     }
 }
 
-const char *value_pack_within(lua_State *L, int at, struct buffer *out, size_t most, size_t *size)
+static bool is_charged(const struct vm *vm)
 {
-    struct vm *vm = vm_of(L);
-    const bool charged = vm->runtime >= 2 && !PLANTED_BUG(packing_values_is_free);
-    const size_t start = out->size;
-    if (pack_simple(L, at, out, most)) {
-        *size = out->size - start;
-        vm->work.steps++;
-        if (charged)
-            vm_charge(L, vm, 1);
-        return NULL;
-    }
+    return vm->runtime >= 2 && !PLANTED_BUG(packing_values_is_free);
+}
+
+static __attribute__((noinline)) const char *pack_charged(lua_State *L, struct vm *vm, int at, struct buffer *out,
+                                                          size_t most, size_t *size)
+{
+    const bool charged = is_charged(vm);
     const int64_t left = vm->running ? vm->budget.left : INT64_MAX;
     const int64_t kept = vm->running ? vm->budget.kept : 0;
     uint64_t items = charged && left > 0 ? (uint64_t)(left > kept ? left - kept : 0) : UINT64_MAX;
@@ -304,6 +328,19 @@ const char *value_pack_within(lua_State *L, int at, struct buffer *out, size_t m
     if (charged)
         budget_charge_more(L, items + items / 4 + (*size > most ? most / BYTES_A_UNIT : 0));
     return why;
+}
+
+const char *value_pack_within(lua_State *L, int at, struct buffer *out, size_t most, size_t *size)
+{
+    struct vm *vm = vm_of(L);
+    const size_t start = out->size;
+    if (!pack_simple(L, at, out, most))
+        return pack_charged(L, vm, at, out, most, size);
+    *size = out->size - start;
+    vm->work.steps++;
+    if (is_charged(vm))
+        vm_charge(L, vm, 1);
+    return NULL;
 }
 
 const char *value_pack_free(lua_State *L, int at, struct buffer *out, size_t most, size_t *size)
@@ -455,5 +492,6 @@ void value_push_row(lua_State *L, struct slice value)
     struct pushing pushing = {.reader = pack_reader_make(value)};
     CHECK(push_next(L, &pushing));
     heavy_note(L, pushing.longest);
-    budget_charge_more(L, pushing.items / ITEMS_PUSHED);
+    if (pushing.items >= ITEMS_PUSHED)
+        budget_charge_more(L, pushing.items / ITEMS_PUSHED);
 }

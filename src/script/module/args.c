@@ -80,6 +80,22 @@ static const char *check_default(const struct arg *arg, char why[TYPE_WHY_BYTES]
     return wrong != NULL ? wrong : type_holds_number(&arg->type, number, why) ? NULL : why;
 }
 
+/* Converts a good default once, so that no call has to. A long number stays as it is: each call is charged for it. */
+static struct pack_item convert_default(const struct arg *arg)
+{
+    struct pack_item item;
+    struct pack_reader reader = pack_reader_make(buffer_slice(&arg->standard));
+    const enum type_kind kind = arg->type.kind;
+    double number = 0;
+    CHECK(pack_read(&reader, &item) == STATUS_OK);
+    if (kind == TYPE_TEXT || kind == TYPE_ANY)
+        return item;
+    if (item.bytes.size < ARG_LONG_NUMBER && (kind == TYPE_INT || kind == TYPE_MS) &&
+        (kind == TYPE_INT ? convert_int(&item, &number) : convert_ms(&item, &number)) == NULL)
+        return (struct pack_item){.type = PACK_INT, .integer = (int64_t)number};
+    return (struct pack_item){.type = PACK_NIL};
+}
+
 /* Where a word stands among the others. */
 static const char *check_place(const struct args *args, const struct arg *arg)
 {
@@ -156,6 +172,8 @@ static bool parse_word(struct arg *arg, struct slice word, bool plain, struct bu
         snprintf(what, sizeof what, "the default %s", wrong);
         return say(why, word, what);
     }
+    if (arg->has_default)
+        arg->converted = convert_default(arg);
     return true;
 }
 

@@ -7,8 +7,9 @@
 
 #include "script/module/args.h"
 #include "script/module/type.h"
+#include "wire/pack.h"
 
-enum { ARG_NAME_BYTES = 48 };
+enum { ARG_NAME_BYTES = 48, ARG_LONG_NUMBER = 64 /* bytes from which a call is charged for reading one */ };
 
 struct arg {
     char name[ARG_NAME_BYTES];
@@ -17,6 +18,8 @@ struct arg {
     bool rest;
     bool has_default;
     struct buffer standard; /* the default, MessagePack text or number */
+    struct pack_item
+        converted; /* the default as a text or a whole number, if it is a short one of these; else nil */
 };
 
 struct args {

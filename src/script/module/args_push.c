@@ -13,12 +13,13 @@
 #include "script/language/budget.h"
 #include "script/language/heavy.h"
 #include "script/language/runtime.h"
+#include "script/language/stack.h"
 #include "script/language/value.h"
 #include "script/module/args_private.h"
 #include "wire/json_read.h"
 #include "wire/scalar.h"
 
-enum { WHY_BYTES = 256, LONG_NUMBER = 64, DIGITS_A_UNIT = 16, TEXT_BYTES_A_UNIT = 16 };
+enum { WHY_BYTES = 256, DIGITS_A_UNIT = 16, TEXT_BYTES_A_UNIT = 16 };
 
 static bool wrong(char *why, const struct arg *arg, const char *what)
 {
@@ -104,7 +105,7 @@ static bool push_json(lua_State *L, const struct arg *arg, struct slice text, ch
 static void charge_digits(lua_State *L, const struct pack_item *item)
 {
     const bool text = item->type == PACK_STR || item->type == PACK_BIN;
-    if (text && item->bytes.size >= LONG_NUMBER && !PLANTED_BUG(converting_long_arguments_is_free))
+    if (text && item->bytes.size >= ARG_LONG_NUMBER && !PLANTED_BUG(converting_long_arguments_is_free))
         budget_charge_more(L, item->bytes.size / DIGITS_A_UNIT);
 }
 
@@ -423,45 +424,71 @@ static bool push_given(lua_State *L, const struct args *args, size_t at, const s
     return true;
 }
 
-/* Whether a value goes to Lua as it is, for nothing: a short text or a whole number, where its type wants that. */
-static bool is_plain(const struct arg *arg, const struct pack_item *item)
+/* Pushes a value that goes to Lua as it is, for nothing: a short text or a whole number, where its type wants that. False:
+ * it is no such value. */
+static inline bool push_as_it_is(lua_State *L, const struct type *type, const struct pack_item *item)
 {
-    char said[TYPE_WHY_BYTES];
-    const enum type_kind kind = arg->type.kind;
-    if (arg->type.list)
-        return false;
-    if (item->type == PACK_STR || item->type == PACK_BIN)
-        return item->bytes.size < HEAVY_TEXT &&
-               (kind == TYPE_ANY || (kind == TYPE_TEXT && type_holds_text(&arg->type, item->bytes, said)));
+    const enum type_kind kind = type->kind;
+    if (item->type == PACK_STR || item->type == PACK_BIN) {
+        const struct slice text = item->bytes;
+        if (text.size >= HEAVY_TEXT ||
+            (kind != TYPE_ANY && (kind != TYPE_TEXT || !type_range_has(&type->range, (double)text.size))))
+            return false;
+        lua_pushlstring(L, (const char *)text.data, text.size);
+        return true;
+    }
     if (item->type != PACK_INT || item->integer < INT32_MIN || item->integer > INT32_MAX)
         return false;
-    return kind == TYPE_ANY || ((kind == TYPE_INT || kind == TYPE_NUMBER) &&
-                                type_holds_number(&arg->type, (double)item->integer, said));
+    const double number = (double)item->integer;
+    const bool counts = kind == TYPE_INT || kind == TYPE_NUMBER || (kind == TYPE_MS && number >= 0);
+    if (kind != TYPE_ANY && !(counts && type_range_has(&type->range, number)))
+        return false;
+    lua_pushnumber(L, number);
+    return true;
 }
 
-/* The short way, for most calls: plain values by place, and nil for the others. False: the call is not so, and nothing
- * was pushed. */
-static bool push_plain(lua_State *L, const struct args *args, struct pack_reader reader, size_t count)
+/* The short way, for most calls: plain values by place, and for the others their plain default, or nil. False: the call is
+ * not so, and nothing is left on the stack. */
+static inline bool push_plain(lua_State *L, const struct args *args, struct pack_reader reader, size_t count)
 {
-    struct pack_item items[ARGS_MAX];
     if (count > args->count)
         return false;
     for (size_t i = 0; i < args->count; i++) {
         const struct arg *arg = &args->list[i];
-        const bool plain = i < count ? pack_read(&reader, &items[i]) == STATUS_OK && is_plain(arg, &items[i])
-                                     : arg->optional && !arg->has_default;
-        if (!plain || arg->rest)
-            return false;
-    }
-    for (size_t i = 0; i < args->count; i++) {
-        if (i >= count)
+        struct pack_item item;
+        bool plain = !arg->rest;
+        if (i < count)
+            plain = plain && !arg->type.list && pack_read(&reader, &item) == STATUS_OK &&
+                    push_as_it_is(L, &arg->type, &item);
+        else if (arg->has_default)
+            plain = push_as_it_is(L, &arg->type, &arg->converted);
+        else if (plain && arg->optional)
             lua_pushnil(L);
-        else if (items[i].type == PACK_INT)
-            lua_pushnumber(L, (double)items[i].integer);
         else
-            lua_pushlstring(L, (const char *)items[i].bytes.data, items[i].bytes.size);
+            plain = false;
+        if (!plain) {
+            lua_pop(L, (int)i);
+            return false;
+        }
     }
     return true;
+}
+
+/* The long way, for any call. Returns as args_push. */
+static __attribute__((noinline)) int push_converted(lua_State *L, const struct args *args,
+                                                    struct pack_reader *reader, uint32_t count, char *why)
+{
+    struct given given;
+    if (!read_given(args, reader, count, &given, why))
+        return -1;
+    int top = lua_gettop(L);
+    for (size_t i = 0; i < args->count; i++) {
+        if (!push_given(L, args, i, &given, why)) {
+            lua_settop(L, top);
+            return -1;
+        }
+    }
+    return lua_gettop(L) - top;
 }
 
 int args_push(lua_State *L, const struct args *args, struct slice list, char *why)
@@ -480,17 +507,5 @@ int args_push(lua_State *L, const struct args *args, struct slice list, char *wh
         }
         return push_raw(L, &reader, count, why);
     }
-    if (push_plain(L, args, reader, count))
-        return (int)args->count;
-    struct given given;
-    if (!read_given(args, &reader, count, &given, why))
-        return -1;
-    int top = lua_gettop(L);
-    for (size_t i = 0; i < args->count; i++) {
-        if (!push_given(L, args, i, &given, why)) {
-            lua_settop(L, top);
-            return -1;
-        }
-    }
-    return lua_gettop(L) - top;
+    return push_plain(L, args, reader, count) ? (int)args->count : push_converted(L, args, &reader, count, why);
 }

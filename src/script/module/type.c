@@ -133,7 +133,7 @@ static bool holds(const struct type_range *range, double value, const char *unit
     char least[32];
     char most[32];
     char got[32];
-    if ((value >= range->least && value <= range->most) || PLANTED_BUG(bounds_are_not_kept))
+    if (type_range_has(range, value) || PLANTED_BUG(bounds_are_not_kept))
         return true;
     write_number(range->least, least);
     write_number(range->most, most);

@@ -52,6 +52,11 @@ bool type_find_kind(struct slice name, bool plain, enum type_kind *kind);
  * of a field of a row. NULL, or what is wrong. */
 const char *type_parse(struct slice text, enum type_kind standard, bool of_row, struct type *type);
 
+static inline bool type_range_has(const struct type_range *range, double value)
+{
+    return value >= range->least && value <= range->most;
+}
+
 /* Whether a number is within the bounds of the type; whether a text is one of the type `text` or `chars`; and the elements of
  * a list. If not, `why` gets a part of a sentence: "must be from 1 to 100, got 0". */
 bool type_holds_number(const struct type *type, double value, char why[TYPE_WHY_BYTES]);

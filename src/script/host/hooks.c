@@ -1,0 +1,53 @@
+/* script/host/hooks.c - calls what a module has beside commands and queries: init, timers, on_session_end. See
+ * script/host/vm.h. */
+#include "base/check.h"
+#include "script/host/vm_private.h"
+#include "wire/error.h"
+#include "wire/pack.h"
+
+enum vm_outcome vm_init(struct vm *vm, struct slice name, struct buffer *result)
+{
+    static const uint8_t no_args[1] = {0x90};
+    struct vm_mount *mount = vm_mount_find(vm, name);
+    CHECK(mount != NULL);
+    return vm_run_hook(vm, mount, mount->init_ref, slice_make(no_args, 1), result);
+}
+
+enum vm_outcome vm_fire(struct vm *vm, struct slice mount_name, struct slice name, struct slice args,
+                        struct buffer *result)
+{
+    struct vm_mount *mount = vm_mount_find(vm, mount_name);
+    const struct vm_timer *timer = mount != NULL ? vm_timer_find(mount, name) : NULL;
+    if (timer == NULL) {
+        error_pack(result, ERROR_SCRIPT_ERROR, "the module has no such timer any more");
+        return VM_REFUSED;
+    }
+    return vm_run_hook(vm, mount, timer->ref, args, result);
+}
+
+enum vm_outcome vm_fire_schedule(struct vm *vm, struct slice mount_name, struct slice name, uint64_t due_ms,
+                                 struct buffer *result)
+{
+    const struct vm_mount *mount = vm_mount_find(vm, mount_name);
+    const struct vm_timer *timer = mount != NULL ? vm_timer_find(mount, name) : NULL;
+    const bool takes_due = timer != NULL && timer->takes_due;
+    struct buffer args = {0};
+    pack_array(&args, takes_due);
+    if (takes_due)
+        pack_u64(&args, due_ms);
+    enum vm_outcome outcome = vm_fire(vm, mount_name, name, buffer_slice(&args), result);
+    buffer_close(&args);
+    return outcome;
+}
+
+enum vm_outcome vm_session_end(struct vm *vm, struct slice name, struct slice session, struct buffer *result)
+{
+    struct vm_mount *mount = vm_mount_find(vm, name);
+    struct buffer args = {0};
+    CHECK(mount != NULL);
+    pack_array(&args, 1);
+    pack_text(&args, session);
+    enum vm_outcome outcome = vm_run_hook(vm, mount, mount->on_session_end_ref, buffer_slice(&args), result);
+    buffer_close(&args);
+    return outcome;
+}

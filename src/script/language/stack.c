@@ -1,0 +1,37 @@
+/* script/language/stack.c - see script/language/stack.h. A name in parentheses is LuaJIT's own function. */
+#include "script/language/stack.h"
+
+/* Gets a userdata whose metatable is the upvalue, adds a value of each other type, and returns whether all look as expected. */
+static int compare(lua_State *L)
+{
+    lua_pushnil(L);
+    lua_pushboolean(L, 0);
+    lua_pushboolean(L, 1);
+    lua_pushlightuserdata(L, L);
+    lua_pushliteral(L, "text");
+    lua_pushthread(L);
+    lua_pushcfunction(L, compare);
+    lua_newtable(L);
+    lua_pushinteger(L, -1);
+    lua_pushnumber(L, 0.5);
+    const int top = (lua_gettop)(L);
+    bool same = stack_get_top(L) == top;
+    for (int at = -top; same && at <= top + 1; at++)
+        same = at == 0 || stack_type(L, at) == (lua_type)(L, at);
+    lua_pushboolean(L, same && stack_self(L) == lua_touserdata(L, 1));
+    return 1;
+}
+
+bool stack_is_known(lua_State *L)
+{
+    lua_newtable(L);
+    lua_pushvalue(L, -1);
+    lua_pushcclosure(L, compare, 1);
+    (void)lua_newuserdata(L, 1);
+    lua_pushvalue(L, -3);
+    lua_setmetatable(L, -2);
+    lua_call(L, 1, 1);
+    const bool known = lua_toboolean(L, -1) != 0;
+    (lua_settop)(L, -3);
+    return known;
+}
