@@ -169,6 +169,18 @@ uint64_t hash64(const void *data, size_t size)
     return XXH3_64bits(data, size);
 }
 
+__attribute__((flatten)) uint64_t hash64_of_two(uint64_t first, uint64_t second)
+{
+    const uint64_t words[] = {first, second};
+    return XXH3_64bits(words, sizeof words);
+}
+
+__attribute__((flatten)) uint64_t hash64_of_three(uint64_t first, uint64_t second, uint64_t third)
+{
+    const uint64_t words[] = {first, second, third};
+    return XXH3_64bits(words, sizeof words);
+}
+
 struct hash128 hash128(const void *data, size_t size, uint64_t seed)
 {
 #if defined(__x86_64__)

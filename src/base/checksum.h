@@ -26,6 +26,10 @@ uint64_t hash64(const void *data, size_t size);
 /* Returns hash64 of the two parts, one after the other. For less than 1 KiB, a copy and hash64 are faster. */
 uint64_t hash64_joined(const void *front, size_t front_size, const void *rest, size_t rest_size);
 
+/* hash64 of two and of three words. These need not look at a size. */
+uint64_t hash64_of_two(uint64_t first, uint64_t second);
+uint64_t hash64_of_three(uint64_t first, uint64_t second, uint64_t third);
+
 /* XXH3, 128 bits, with a seed. */
 struct hash128 hash128(const void *data, size_t size, uint64_t seed);
 

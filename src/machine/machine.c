@@ -254,7 +254,7 @@ static enum vm_outcome attempt(struct machine *machine, const struct entry *entr
         session_grant(machine);
         membership_new_term(machine);
     }
-    *skipped = skip_is_next(machine, entry->index);
+    *skipped = machine->skips_count > 0 && skip_is_next(machine, entry->index);
     enum vm_outcome outcome = machine->changes == NULL ? apply_payload(machine, entry, *skipped, &machine->result)
                                                        : apply_watched(machine, entry, *skipped);
     if (outcome != VM_PARK && waiting_follow(machine, entry) == VM_OK)
@@ -282,7 +282,8 @@ static void keep_entry(struct machine *machine, const struct entry *entry, enum 
         changes_end(machine, entry);
     if (machine->entry_ends != NULL)
         machine->entry_ends(machine->part_context);
-    lookahead_learn(&machine->lookahead, machine->tree, entry);
+    if (entry->index % LOOKAHEAD_EVERY == 0)
+        lookahead_learn(&machine->lookahead, machine->tree, entry);
     tree_commit(machine->tree);
     machine->applied = entry->index;
     machine->term = entry->term;

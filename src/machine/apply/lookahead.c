@@ -71,7 +71,7 @@ void lookahead_add(struct lookahead *ahead, struct slice name, struct slice args
     ahead->firsts[++ahead->calls] = key;
 }
 
-static void load(struct lookahead *ahead, const struct tree *tree)
+static __attribute__((noinline)) void load(struct lookahead *ahead, const struct tree *tree)
 {
     struct slice keys[LOOKAHEAD_CALLS * LOOKAHEAD_ARGUMENTS];
     const size_t count = ahead->firsts[ahead->calls];
@@ -93,7 +93,8 @@ void lookahead_begin_call(struct lookahead *ahead, const struct tree *tree)
         ahead->begun = ahead->calls = 0;
 }
 
-void lookahead_step(struct lookahead *ahead, const struct tree *tree, struct slice records)
+/* Adds the calls of the first records, as many as there is room for. */
+static __attribute__((noinline, flatten)) void add_records(struct lookahead *ahead, struct slice records)
 {
     struct entry entry;
     while (lookahead_has_room(ahead) && entry_peek(records, &entry) == STATUS_OK) {
@@ -103,6 +104,12 @@ void lookahead_step(struct lookahead *ahead, const struct tree *tree, struct sli
         lookahead_add(ahead, name, args);
         records = slice_make(records.data + entry.size, records.size - entry.size);
     }
+}
+
+void lookahead_step(struct lookahead *ahead, const struct tree *tree, struct slice records)
+{
+    if (lookahead_has_room(ahead))
+        add_records(ahead, records);
     lookahead_begin_call(ahead, tree);
 }
 
@@ -148,8 +155,7 @@ void lookahead_learn(struct lookahead *ahead, const struct tree *tree, const str
     struct slice keys[CHANGES_EXAMINED];
     struct slice before;
     size_t count = 0;
-    if (entry->index % LOOKAHEAD_EVERY != 0 || tree_rows(tree) < LOOKAHEAD_ROWS ||
-        !read_command(entry, &name, &args))
+    if (tree_rows(tree) < LOOKAHEAD_ROWS || !read_command(entry, &name, &args))
         return;
     for (; count < tree_savepoint(tree) && count < CHANGES_EXAMINED; count++)
         (void)tree_change(tree, count, &keys[count], &before);

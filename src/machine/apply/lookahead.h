@@ -59,7 +59,7 @@ void lookahead_step(struct lookahead *ahead, const struct tree *tree, struct sli
 void lookahead_learn_query(struct lookahead *ahead, const struct tree *tree, struct slice name, struct slice args,
                            struct slice key);
 
-/* Call it when an entry was applied, while the tree's undo list still has its changes. */
+/* Call it for each LOOKAHEAD_EVERY-th entry that was applied, while the tree's undo list still has its changes. */
 void lookahead_learn(struct lookahead *ahead, const struct tree *tree, const struct entry *entry);
 
 /* Frees what the lookahead holds. */

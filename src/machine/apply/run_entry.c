@@ -19,8 +19,7 @@
 
 uint64_t machine_seed(uint64_t cluster_id, raft_index index)
 {
-    const uint64_t parts[2] = {cluster_id, index};
-    return hash64(parts, sizeof parts);
+    return hash64_of_two(cluster_id, index);
 }
 
 void machine_begin(struct machine *machine, const struct entry *entry, uint64_t part,
@@ -33,20 +32,16 @@ void machine_begin(struct machine *machine, const struct entry *entry, uint64_t 
                              .session = ticket != NULL ? ticket->session : (struct slice){0},
                              .user = ticket != NULL ? ticket->user : (struct slice){0}};
     facts.seed += PLANTED_BUG(random_numbers_differ_between_nodes) ? (uint64_t)(uintptr_t)machine : 0;
-    if (part > 0) {
-        const uint64_t parts[2] = {facts.seed, part};
-        facts.seed = hash64(parts, sizeof parts);
-    }
+    if (part > 0)
+        facts.seed = hash64_of_two(facts.seed, part);
     vm_begin(machine->vm, &facts, &machine->limits);
 }
 
 /* --- commands --------------------------------------------------------------------------------------------------------- */
 
-enum vm_outcome machine_call(struct machine *machine, struct slice name, struct slice args, struct buffer *result)
+static __attribute__((noinline)) enum vm_outcome refuse_name(struct machine *machine, struct slice name,
+                                                             enum vm_kind kind, struct buffer *result)
 {
-    enum vm_kind kind = vm_find(machine->vm, name);
-    if (kind == VM_COMMAND || kind == VM_RAW)
-        return vm_call(machine->vm, name, args, false, result);
     if (refused_pack_error(machine, name, result))
         return VM_REFUSED;
     char text[200];
@@ -54,6 +49,13 @@ enum vm_outcome machine_call(struct machine *machine, struct slice name, struct 
              (int)(name.size < 120 ? name.size : 120), (const char *)name.data);
     error_pack(result, ERROR_UNKNOWN_COMMAND, text);
     return VM_REFUSED;
+}
+
+enum vm_outcome machine_call(struct machine *machine, struct slice name, struct slice args, struct buffer *result)
+{
+    const enum vm_kind kind = vm_find(machine->vm, name);
+    return kind == VM_COMMAND || kind == VM_RAW ? vm_call(machine->vm, name, args, false, result)
+                                                : refuse_name(machine, name, kind, result);
 }
 
 enum vm_outcome machine_refuse(struct buffer *result, enum error_code code, const char *text)
@@ -171,8 +173,8 @@ enum vm_outcome machine_run_part(struct machine *machine, const char *what, mach
 
 void machine_hash_answer(struct machine *machine, enum vm_outcome outcome, struct slice answer)
 {
-    const uint64_t parts[3] = {machine->results_hash, (uint64_t)outcome, hash64(answer.data, answer.size)};
-    machine->results_hash = hash64(parts, sizeof parts);
+    machine->results_hash =
+        hash64_of_three(machine->results_hash, (uint64_t)outcome, hash64(answer.data, answer.size));
 }
 
 struct hash128 machine_digest_now(const struct machine *machine)

@@ -86,8 +86,6 @@ bool skip_is_next(struct machine *machine, raft_index index)
     struct buffer key = {0};
     struct buffer value = {0};
     bool whole = false;
-    if (machine->skips_count == 0)
-        return false;
     pack_boolean(&value, true);
     for (size_t i = 0; i < machine->skips_count; i++) {
         const struct machine_skip *skip = &machine->skips[i];
