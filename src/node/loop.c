@@ -10,7 +10,8 @@
 #include "node/relief.h"
 
 enum { THREADS = 4 + REPLICA_READERS };
-enum { LOOK_SECONDS = 3 };
+/* A look waits up to LOOK_LATE_SECONDS for a turn that comes anyway, as that of a heartbeat. */
+enum { LOOK_SECONDS = 3, LOOK_LATE_SECONDS = 1 };
 /* The relief thread takes the loop over after this part of a heartbeat, but within these bounds. */
 enum { RELIEF_HEARTBEAT_PARTS = 20, RELIEF_US_LEAST = 500, RELIEF_US_MAX = 5000 };
 
@@ -81,15 +82,20 @@ static void list_threads(const struct node *node, struct worker *threads[THREADS
     CHECK_EQ(count, THREADS);
 }
 
-static void on_look(struct ev_loop *loop, ev_timer *watcher, int events)
+static void look(struct node *node)
 {
-    struct node *node = watcher->data;
     struct worker *threads[THREADS];
-    (void)loop;
-    (void)events;
+    ev_timer_again(node->loop, &node->look);
     replica_look_at_room(node->replica);
     list_threads(node, threads);
     rest_look(&node->rest, node->replica, LOOK_SECONDS, threads, THREADS);
+}
+
+static void on_look(struct ev_loop *loop, ev_timer *watcher, int events)
+{
+    (void)loop;
+    (void)events;
+    look(watcher->data);
 }
 
 /* Processes everything collected so far. */
@@ -163,6 +169,8 @@ static void take_events(struct node *node)
     metrics_time_passes(node->metrics);
     arm_wake(node);
     ev_run(node->loop, EVRUN_ONCE);
+    if (ev_timer_remaining(node->loop, &node->look) <= LOOK_LATE_SECONDS)
+        look(node);
 }
 
 /* One turn on the relief thread. Only the loop's own thread ends the node, so the turns go on after `ending`: they close the
@@ -195,9 +203,9 @@ void loop_start(struct node *node)
     node->relief = relief_start(node->loop, relief_wait_us(node->options), relieve, node);
     node->appends = log_appends_new(node->loop, node->relief, node->log_thread, node->storage, node->disk);
     ev_init(&node->wake, on_wake);
-    ev_timer_init(&node->look, on_look, LOOK_SECONDS, LOOK_SECONDS);
+    ev_timer_init(&node->look, on_look, 0., LOOK_SECONDS + LOOK_LATE_SECONDS);
     node->look.data = node;
-    ev_timer_start(node->loop, &node->look);
+    ev_timer_again(node->loop, &node->look);
 }
 
 void loop_run(struct node *node)

@@ -160,7 +160,9 @@ void service_manager_turn(struct service_manager *manager, struct replica *repli
         .name = slice_text("tidelock.ready"), .args = slice_make(&no_arguments, 1), .timeout_ms = ANSWER_MS};
     if (manager->socket < 0 || manager->stopping)
         return;
-    tell_role(manager, replica);
+    if (!manager->ready || now.boot_ms != manager->looked_at) /* a busy node has many turns in a millisecond */
+        tell_role(manager, replica);
+    manager->looked_at = now.boot_ms;
     if (manager->ready || manager->asking)
         return;
     manager->asking = true;

@@ -35,6 +35,7 @@ struct service_manager {
     bool stopping;
     bool said_lost;          /* a log line has reported that the socket does not take anything */
     ev_tstamp next_progress; /* when to tell again how far the log is applied */
+    uint64_t looked_at;      /* boot_ms of the last turn */
     char status[200];
 };
 

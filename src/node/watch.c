@@ -207,9 +207,9 @@ static void end_all_parked(struct node *node)
 void watch_turn(struct node *node)
 {
     struct watches *watches = &node->watches;
-    uint64_t version = events_version(replica_events(node->replica));
     if (watches->list == NULL)
         return;
+    const uint64_t version = events_version(replica_events(node->replica));
     if (replica_parked_at(node->replica) != 0) {
         end_all_parked(node);
         return;

@@ -13,7 +13,8 @@
 #include "replica/state/long_query.h"
 
 enum {
-    SLICES_A_SECOND = 4,
+    SLICE_SECONDS = 2, /* a slice has the rate's bytes of so long: each wakes three threads */
+    RETRY_MS = 250,
     SLICE_BYTES_MAX = 4 * 1024 * 1024,
     SLICE_BYTES_MIN = 16 * 1024,
     PASS_MS = 10000 /* between the beginnings of two passes, at least */
@@ -21,7 +22,7 @@ enum {
 
 static uint64_t slice_bytes(const struct replica *replica)
 {
-    uint64_t bytes = replica->scrubbing.rate / SLICES_A_SECOND;
+    uint64_t bytes = replica->scrubbing.rate * SLICE_SECONDS;
     return bytes < SLICE_BYTES_MIN ? SLICE_BYTES_MIN : bytes < SLICE_BYTES_MAX ? bytes : SLICE_BYTES_MAX;
 }
 
@@ -64,7 +65,7 @@ void scrub_shared(struct replica *replica, struct machine_job *shared)
         if (frozen != NULL)
             long_query_give_back(replica, frozen);
         scrub->busy = false;
-        scrub->next_at = replica->now.boot_ms + 1000 / SLICES_A_SECOND;
+        scrub->next_at = replica->now.boot_ms + RETRY_MS;
         return;
     }
     struct view_job *job = mem_zalloc(1, sizeof *job);
