@@ -1,5 +1,6 @@
 -- cli/log.lua: reads a node's log.
 local escape, node, wire = require 'internal.escape', require 'tidelock.node', require 'tidelock.wire'
+local log_walk = require 'internal.log_walk'
 
 local log = {}
 
@@ -33,8 +34,8 @@ function log.line(text) return escape.line(log.cut(text)) end
 function log.packed_json(packed) return escape.json(wire.pack_json(packed)) end
 function log.json(value) return log.packed_json(wire.pack(value)) end
 
--- Reads all files once, and prints the entries if `what` is 'cat'. -> { wrong: a sentence, before: the last entry before damage in the
--- log, torn: the place of a last write that is not whole, lines: of the report }
+-- Reads all files, and prints the entries if `what` is 'cat'. -> { wrong: a sentence, torn: the place of a last write that is not whole,
+-- lines: of the report }
 local function walk(dir, what, options)
   local records, frames, ends = 0, 0, nil
   local function record(file, offset, index, term, stamp, kind, payload)
@@ -59,7 +60,10 @@ local function walk(dir, what, options)
       return true
     end
     frames = frames + 1
-    if kind == 'cut' then
+    if kind == 'gone' then
+      local text = ('the node has given back entries %.0f to %.0f meanwhile'):format(first, last)
+      if options.json then require 'cli.cli'.say('note: ', text) else tell('gone: %s', text) end
+    elseif kind == 'cut' then
       tell('cut: entries from %.0f on were dropped, the log ended at %.0f', first, last)
       base, ends = math.min(base, last), first - 1
     elseif kind == 'reset' then
@@ -68,13 +72,21 @@ local function walk(dir, what, options)
     end
     return true
   end
-  local ok, walked = node.walk_log(dir, record, frame)
-  if not ok then return { wrong = walked, before = walked:find('^file log%-') and ends } end
+  local ok, walked
+  if what == 'cat' then
+    ok, walked = log_walk.run(dir, function(_, ...) return record(...) end, frame)
+  else
+    ok, walked = node.walk_log(dir, record, frame)
+  end
+  if not ok then return { wrong = walked } end
   if (ends or 0) < walked.committed then
     return { wrong = ('%s: the log ends with entry %.0f, and file committed says that it had entry %.0f')
       :format(walked.place, ends or 0, walked.committed) }
   end
   local snapshots, why = node.snapshots(dir)
+  if what == 'cat' and snapshots and snapshots[#snapshots] and snapshots[#snapshots].damaged then -- a running node may have just removed it
+    snapshots, why = node.snapshots(dir)
+  end
   if not snapshots then return { wrong = why } end
   for _, snapshot in ipairs(snapshots) do
     tell('snapshot: %s holds what entries up to %.0f made, %.0f bytes%s', snapshot.file, snapshot.index, snapshot.bytes,
@@ -96,13 +108,11 @@ local function walk(dir, what, options)
   return { wrong = wrong, torn = walked.torn and walked.place, lines = lines }
 end
 
-local WALKS_MAX = 20
-
 -- A running node writes and removes files while they are read, and that can look like damage. Damage stays where it is: so a finding
 -- counts when the next walk has the same one. -> { wrong } or { report }
 local function verify(dir)
   local before = {}
-  for _ = 1, WALKS_MAX do
+  for _ = 1, log_walk.WALKS_MAX do
     local found = walk(dir, 'verify', {})
     if found.wrong and found.wrong == before.wrong then return found end
     if not found.wrong and (not found.torn or before.torn) then
@@ -117,18 +127,18 @@ local function verify(dir)
   return { wrong = 'the files change faster than they can be read, so nothing was verified: try again under less load, or stop the node' }
 end
 
--- Says what is wrong. If that is damage, it adds how far the log was read, and where the manual says what to do.
+-- Says how far a damaged log is whole, as status and recover count: behind damaged headers, too, and with the snapshot and the file fetched.
+local function tell_whole(dir, cli)
+  local newest = (node.snapshots(dir) or {})[1]
+  local upto, last = node.whole_up_to(dir, newest and not newest.damaged and newest.index or 0)
+  if not upto then return end
+  cli.say(('the log is whole up to entry %.0f'):format(upto), last > upto and (', and has had entries up to %.0f'):format(last) or '')
+end
+
+-- Says what is wrong. If that is damage, it adds how far the log is whole, and where the manual says what to do.
 local function tell_wrong(found, dir, cli)
   cli.say('tidelock: ', found.wrong)
-  if found.before then cli.say(('the last entry before the damage is %.0f'):format(found.before)) end
-  if found.before and found.wrong:find('header does not agree', 1, true) then
-    cli.say('entries behind a damaged header may be whole: tidelock status and tidelock recover count them, and may get further')
-  end
-  local fetched = found.wrong:find('^file log%-') and io.open(dir .. '/fetched', 'rb')
-  if fetched then
-    fetched:close()
-    cli.say('file fetched holds entries from other nodes: tidelock status and tidelock recover count them, and may get further')
-  end
+  if found.wrong:find('^file log%-') then tell_whole(dir, cli) end
   if found.wrong:find('this node cannot know', 1, true) then
     cli.say('a node does not start with this, and cannot heal it: tidelock members replace brings in a new one (tidelock help disks)')
   elseif found.wrong:find('^file ') or found.wrong:find('^the log begins') then

@@ -1,19 +1,22 @@
--- cli/replay.lua: `log replay`: applies a stopped node's log again, once with its own code and once with other code.
+-- cli/replay.lua: `log replay`: applies a node's log again, once with its own code and once with other code.
 --
 -- The log is read twice, because a cut can drop earlier entries: only at the end it is known which entries are valid. The last entries may
 -- never have been committed; this node cannot tell.
 local node, wire, machine, deploy, log = require 'tidelock.node', require 'tidelock.wire', require 'internal.native.machine',
   require 'internal.deploy', require 'cli.log'
 local escape, findings, pair = require 'internal.escape', require 'cli.findings', require 'internal.native.pair'
+local log_walk = require 'internal.log_walk'
 
 local replay = {}
 
--- Returns the number of the valid record for each index, and the targets of all SKIP entries: the index of an entry, and perhaps a part of it.
+-- Names a record in a way that lasts while a running node packs and removes files.
+local function place_of(number, file) return tonumber(file:sub(5), 16) * 2 ^ 22 + number end
+
+-- Returns the place of the valid record for each index, and the targets of all SKIP entries: the index of an entry, and perhaps a part of it.
 local function survey(dir, cli)
-  local count, last, counts, skips = 0, 0, {}, {}
-  local function record(_, _, index, _, _, kind, payload)
-    count = count + 1
-    counts[index], last = count, index
+  local last, places, skips = 0, {}, {}
+  local function record(number, file, _, index, _, _, kind, payload)
+    places[index], last = place_of(number, file), index
     if kind == 'skip' then
       local ok, list = wire.unpack(payload)
       skips[index] = ok and list or nil
@@ -22,16 +25,16 @@ local function survey(dir, cli)
   end
   local function frame(_, _, kind, first, end_index)
     if kind == 'cut' then
-      for index = first, last do counts[index], skips[index] = nil, nil end
+      for index = first, last do places[index], skips[index] = nil, nil end
       last = math.min(last, end_index)
     elseif kind == 'reset' then
-      counts, skips, last = {}, {}, end_index
+      places, skips, last = {}, {}, end_index
     end
     return true
   end
-  local ok, why = node.walk_log(dir, record, frame)
+  local ok, why = log_walk.run(dir, record, frame)
   if not ok then cli.stop(1, why) end
-  return counts, skips, last
+  return places, skips, last
 end
 
 -- Returns a machine with the newest snapshot, or an empty one, and the index that it has applied.
@@ -91,11 +94,16 @@ local function show_decision(options, m, index)
 end
 
 -- Calls each(index, kind, payload, record) with the valid entries after `applied`, until it returns why the replay cannot go on.
-local function walk(dir, counts, applied, cli, each)
-  local count, stopped = 0, nil
-  local ok, wrong = node.walk_log(dir, function(_, _, index, _, _, kind, payload, record)
-    count = count + 1
-    if counts[index] == count and index > applied then stopped = each(index, kind, payload, record) end
+local function walk(dir, places, applied, cli, each)
+  local stopped
+  local ok, wrong = log_walk.run(dir, function(number, file, _, index, _, _, kind, payload, record)
+    if places[index] ~= place_of(number, file) or index <= applied then return true end
+    if index > applied + 1 then
+      stopped = ('entries %.0f to %.0f are not here; if the node runs, it has given them back meanwhile: try again')
+        :format(applied + 1, index - 1)
+    else
+      stopped, applied = each(index, kind, payload, record), index
+    end
     return not stopped
   end, function() return true end)
   if not ok then cli.stop(1, wrong) end
@@ -109,10 +117,10 @@ local function note_skips(m, skips, applied)
 end
 
 local function replay_alone(options, dir, cli)
-  local counts, skips, last = survey(dir, cli)
+  local places, skips, last = survey(dir, cli)
   local m, applied = begin(dir, cli)
   note_skips(m, skips, applied)
-  walk(dir, counts, applied, cli, function(index, kind, payload, record)
+  walk(dir, places, applied, cli, function(index, kind, payload, record)
     local good, answer = m:apply_record(record)
     if good == nil and answer then return ('entry %.0f parks a node: %s'):format(index, answer) end
     show(options, index, kind, payload, good, answer)
@@ -125,7 +133,7 @@ end
 local function replay_with(options, dir, cli)
   local other, why = deploy.build(options.with)
   if not other then cli.stop(1, cli.lines(why)) end
-  local counts, skips = survey(dir, cli)
+  local places, skips = survey(dir, cli)
   local m, applied = begin(dir, cli)
   local both, with, changed = pair.new(m, { bundle = other.bundle }), begin(dir, cli), 0
   note_skips(m, skips, applied)
@@ -144,11 +152,11 @@ local function replay_with(options, dir, cli)
   end
   local refused = apply(applied, nil, nil, '')
   if refused then cli.stop(1, refused) end
-  walk(dir, counts, applied, cli, apply)
+  walk(dir, places, applied, cli, apply)
   if not both:has_code() then cli.stop(5, 'no mount ', other.mount, ' ever was in this log') end
   local rows, timers = findings.print_states(both, options.json, 'with', cli)
   if rows + timers > 0 then cli.say(('in the end, %s and %s would differ'):format(cli.count(rows, 'row'), cli.count(timers, 'timer'))) end
-  cli.say(('%d of %d commands would have had another answer with %s'):format(changed, both:counts().commands, other.path))
+  cli.say(('%d of %d commands would have had another answer with %s'):format(changed, both:places().commands, other.path))
   both:close()
   return changed > 0 and 1 or 0
 end

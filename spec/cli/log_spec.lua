@@ -79,6 +79,47 @@ describe('log cat', function()
     local _, lines = said:gsub('\n', '')
     assert.equal(45, lines)
   end)
+
+  -- Runs `log WHAT` on a copy. After five records of walk number `walk`, a shell command changes the files there. Another does so after
+  -- that walk. A walk that is `cut` fails there, as if its file had been reused under it. -> status, what was said
+  local function disturbed(what, walk, during, after, cut)
+    local file = assert(io.open(dir .. '/disturb.lua', 'w'))
+    file:write(([[local node, dir, walks = require 'tidelock.node', %q, 0
+      local walk_log = node.walk_log
+      function node.walk_log(path, record, frame)
+        walks = walks + 1
+        if walks ~= %d then return walk_log(path, record, frame) end
+        local records, cut = 0, %s
+        local ok, walked = walk_log(path, function(...)
+          records = records + 1
+          if records == 6 then os.execute('cd ' .. dir .. ' && ' .. %q) end
+          return not (cut and records == 6) and record(...)
+        end, frame)
+        os.execute('cd ' .. dir .. ' && ' .. %q)
+        if cut then return nil, 'file log-00000001, offset 0: it is damaged' end
+        return ok, walked
+      end
+      local cli = require 'cli.cli'
+      function cli.stop(status, why) print(why) os.exit(status) end
+      os.exit(require 'cli.log'.run({}, { %q, dir }, cli))]]):format(dir .. '/copy', walk, cut or false, during, after, what))
+    file:close()
+    return sh(('rm -rf D/copy && cp -r D/whole D/copy && timeout 600 %s run D/disturb.lua 2>&1'):gsub('D', dir):format(BIN))
+  end
+
+  it('prints each entry once though a running node reuses a file under it, and so does replay', function()
+    for what, walk in pairs { cat = 1, replay = 2 } do
+      assert.same({ log(what .. ' DIR') },
+        { disturbed(what, walk, 'mv log-00000002 packed && echo other > log-00000002', 'mv packed log-00000002') })
+    end
+  end)
+
+  it('says which entries a running node has given back meanwhile; replay ends there', function()
+    local _, said = disturbed('cat', 1, 'rm log-00000001', 'true', true)
+    assert.matches('\n     5 [^\n]+\n +gone: the node has given back entries 6 to (%d+) meanwhile\n.*\n    45 ', said)
+    local status, replayed = disturbed('replay', 2, 'rm log-00000001', 'true', true)
+    assert.equal(1, status, replayed)
+    assert.matches('entries 6 to %d+ are not here', replayed)
+  end)
 end)
 
 describe('log verify', function()
@@ -93,6 +134,13 @@ describe('log verify', function()
     says('verify DIR', flip('vote', 20), 1, 'file vote, offset 0')
     says('verify DIR', flip('vote', 4096), 1, 'file vote, offset 4096')
     says('verify DIR', flip('identity', 10), 1, 'file identity is damaged')
+  end)
+
+  it('goes on behind a damaged header, and counts as recover does', function()
+    local record = place('colour')
+    local header = flip('log-00000001', 4096 + 16)
+    says('verify DIR', header, 1, 'the log is whole up to entry 45\n')
+    says('verify DIR', header .. ' && ' .. flip('log-00000002', record), 1, 'the log is whole up to entry 44, and has had entries up to 45\n')
   end)
 
   -- After an idle moment that is a mark, which promises nothing.
@@ -115,10 +163,6 @@ describe('log verify', function()
       assert.matches(text .. '.*members replace', said)
       assert.falsy(said:find('keep this directory') or said:find('heals most'), said)
     end
-  end)
-
-  it('says that recover gets further with the file fetched', function()
-    says('verify DIR', 'touch fetched && ' .. flip('log-00000002', place('colour')), 1, 'file fetched holds entries')
   end)
 
   it('takes a directory that recover has made for whole, unless its snapshot is gone', function()

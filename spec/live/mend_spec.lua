@@ -99,7 +99,7 @@ describe('real nodes with damaged logs', function()
     assert.same({ whole[1], whole[1] }, { whole[2], whole[3] }) -- node 3 has fetched value-2
     assert.matches('recover --data DIR --force-new-cluster on node 1, whose log is whole furthest', status, 1, true)
     stop_all()
-    p:says('log verify ' .. p:path 'node3', 1, 'the last entry before the damage is ', 'tidelock help disks')
+    p:says('log verify ' .. p:path 'node3', 1, ('the log is whole up to entry %d, '):format(whole[3]), 'tidelock help disks')
     p:says('recover --force-new-cluster --drop-damaged --data ' .. p:path 'node3', 0, ('DROPS ENTRIES %d to '):format(whole[3] + 1),
       ('as of entry %d of'):format(whole[3]))
     local recover = 'recover --force-new-cluster --yes --data ' .. p:path 'node1'

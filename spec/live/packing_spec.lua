@@ -25,10 +25,10 @@ describe('a node that gets one small command at a time', function()
     local offset = p:says('log cat --json ' .. copy, 0):match '{"index":108,[^\n]-"offset":(%d+)'
     P.sh(('printf ?? | dd of=%s/log-00000001 bs=1 seek=%d conv=notrunc 2> /dev/null'):format(copy, offset + 20))
     p:says('recover --force-new-cluster --data ' .. copy, 1, 'whole up to entry 107.')
-    p:says('log verify ' .. copy, 1, 'the last entry before the damage is 107\n')
+    p:says('log verify ' .. copy, 1, 'the log is whole up to entry 107, ')
     assert.falsy(p:says('log cat ' .. copy, 1, '\n   107  term '):find '\n   108  term ')
     P.sh(('printf ?? | dd of=%s/log-00000001 bs=1 seek=4100 conv=notrunc 2> /dev/null'):format(copy))
-    p:says('log verify ' .. copy, 1, 'entries behind a damaged header may be whole')
+    p:says('log verify ' .. copy, 1, "a frame's header", 'the log is whole up to entry 107, ')
     p.binary = released
     p:start(1, 'n1', '--cluster ' .. p.line)
     p:wait('it ends', function() return P.sh('test -e ' .. p.pids[1].ended) == 0 end)

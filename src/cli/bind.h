@@ -44,6 +44,9 @@ int bind_pages(struct lua_State *L);
 /* Runs a node, builds and checks bundles, reads a data directory. */
 int bind_node(struct lua_State *L);
 
+/* Adds the functions that read a data directory to the table on top, which bind_node made [-0, +0]. */
+void bind_directory(struct lua_State *L);
+
 /* Files of snapshots: reads and converts them, and makes data directories of them. */
 int bind_files(struct lua_State *L);
 

@@ -1,4 +1,4 @@
-/* cli/bind_node.c - tidelock.node: runs a node, builds bundles, reads a data directory. See cli/bind.h. */
+/* cli/bind_node.c - tidelock.node: runs a node, and builds bundles. See cli/bind.h. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,9 +15,7 @@
 #include "cli/bind.h"
 #include "machine/code/deploy.h"
 #include "node/node.h"
-#include "replica/log/committed.h"
 #include "script/extension/bundle_build.h"
-#include "storage/log.h"
 #include "storage/snapshot_file.h"
 #include "storage/storage.h"
 #include "wire/message.h"
@@ -364,232 +362,15 @@ static int node_end_join(lua_State *L)
     return 1;
 }
 
-/* --- a stopped node's log ------------------------------------------------------------------------------------------------------------ */
-
-struct walk {
-    lua_State *L;
-    struct disk *disk;
-    bool last_file; /* of those that were there when the walk began */
-    uint64_t segment;
-};
-
-static void walk_file(void *context, size_t done, size_t files)
-{
-    ((struct walk *)context)->last_file = done + 1 == files;
-}
-
-/* Whether a running node has begun another segment since the walk began. */
-static bool has_grown(const struct walk *walk)
-{
-    char name[DISK_NAME_MAX];
-    struct disk_file *file = NULL;
-    segment_name(name, walk->segment + 1);
-    if (!walk->last_file || walk->disk->open(walk->disk, name, 0, &file) != STATUS_OK)
-        return false;
-    walk->disk->close(walk->disk, file);
-    return true;
-}
-
-static bool call_lua(lua_State *L, int arguments)
-{
-    lua_call(L, arguments, 1);
-    bool go_on = lua_toboolean(L, -1) != 0;
-    lua_pop(L, 1);
-    return go_on;
-}
-
-static bool walk_frame(void *context, const char *file, uint64_t offset, const struct frame *frame)
-{
-    lua_State *L = ((struct walk *)context)->L;
-    static const char *const types[] = {"?", "entries", "cut", "mark", "next", "reset"};
-    lua_pushvalue(L, 3);
-    lua_pushstring(L, file);
-    lua_pushnumber(L, (double)offset);
-    lua_pushstring(L, types[frame->type]);
-    lua_pushnumber(L, (double)frame->first);
-    lua_pushnumber(L, (double)frame->last);
-    return call_lua(L, 5) && !(frame->type == FRAME_NEXT && has_grown(context));
-}
-
-/* Shows a segment as a frame of kind "segment", with the entry that its first one follows. */
-static bool walk_segment(void *context, const char *file, const struct segment *segment)
-{
-    lua_State *L = ((struct walk *)context)->L;
-    ((struct walk *)context)->segment = segment->number;
-    lua_pushvalue(L, 3);
-    lua_pushstring(L, file);
-    lua_pushnumber(L, 0);
-    lua_pushstring(L, "segment");
-    lua_pushnumber(L, (double)segment->base.index + 1);
-    lua_pushnumber(L, (double)segment->base.index);
-    return call_lua(L, 5);
-}
-
-static bool walk_record(void *context, const char *file, uint64_t offset, const struct entry *entry,
-                        struct slice bytes)
-{
-    lua_State *L = ((struct walk *)context)->L;
-    lua_pushvalue(L, 2);
-    lua_pushstring(L, file);
-    lua_pushnumber(L, (double)offset);
-    lua_pushnumber(L, (double)entry->index);
-    lua_pushnumber(L, (double)entry->term);
-    lua_pushnumber(L, (double)entry->stamp_ms);
-    lua_pushstring(L, entry_kind_name(entry->kind));
-    lua_pushlstring(L, (const char *)entry->payload.data, entry->payload.size);
-    lua_pushlstring(L, (const char *)bytes.data, bytes.size);
-    return call_lua(L, 8);
-}
-
-/* The findings of a walk, beside entries and frames. */
-struct walked {
-    struct log_end end;
-    struct storage_vote_report vote;
-    raft_index committed; /* the log must reach this entry */
-    bool unbegun;         /* the first start has yet to make log and vote */
-    bool restored;        /* it will begin with a snapshot */
-};
-
-static enum status walk_directory(struct disk *disk, const struct log_visitor *visitor, struct walked *walked,
-                                  struct buffer *why)
-{
-    struct identity identity;
-    struct committed_entry noted = {0};
-    struct disk_file *file = NULL;
-    enum status status = identity_load(disk, &identity, why);
-    if (status == STATUS_NOT_FOUND && disk->open(disk, IDENTITY_RESTORED, 0, &file) == STATUS_OK) {
-        disk->close(disk, file);
-        walked->unbegun = walked->restored = true;
-        return STATUS_OK;
-    }
-    if (status == STATUS_NOT_FOUND)
-        buffer_append_text(why, "no node's data is here (no file identity)");
-    if (status != STATUS_OK)
-        return status;
-    const bool formed = identity.formation == FORMATION_FORMED;
-    if (formed && identity.owed.term == 0) /* before the scan: a running node goes on in both files */
-        status = committed_load(disk, &noted);
-    walked->committed = noted.index;
-    if (status == STATUS_OK)
-        status = log_scan(disk, visitor, &walked->end, why);
-    if (status != STATUS_OK)
-        return status;
-    if (walked->end.segment != 0)
-        return storage_check_vote(disk, &walked->vote, why);
-    walked->unbegun = !formed;
-    walked->restored = identity.restored != 0;
-    if (!formed)
-        return STATUS_OK;
-    buffer_append_text(why, walked->end.headless ? "file log-00000001 is empty" : "file log-00000001 is missing");
-    buffer_append_text(why, ": this directory was part of a cluster, and its whole log is gone");
-    return STATUS_CORRUPT;
-}
-
-/* walk_log(dir, record function, frame function) -> true, {place: "file F, offset N" where the log ends, torn, term,
- * voted, committed, unbegun, restored} (struct walked); or nil, why. The functions return true to continue. */
-static int node_walk_log(lua_State *L)
-{
-    struct buffer why = {0};
-    struct walked walked = {0};
-    struct walk walk = {.L = L};
-    const struct log_visitor visitor = {.context = &walk,
-                                        .file = walk_file,
-                                        .segment = walk_segment,
-                                        .frame = walk_frame,
-                                        .record = walk_record,
-                                        .up_to_damage = true};
-    lua_settop(L, 3);
-    enum status status = disk_posix_open(luaL_checkstring(L, 1), false, false, &walk.disk, &why);
-    if (status == STATUS_OK) {
-        status = walk_directory(walk.disk, &visitor, &walked, &why);
-        if (status != STATUS_OK && why.size == 0)
-            buffer_append_text(&why, walk.disk->error(walk.disk));
-        walk.disk->free(walk.disk);
-    }
-    if (status != STATUS_OK) {
-        lua_pushnil(L);
-        lua_pushlstring(L, (const char *)why.data, why.size);
-        buffer_close(&why);
-        return 2;
-    }
-    char file[DISK_NAME_MAX];
-    segment_name(file, walked.end.segment);
-    lua_pushboolean(L, 1);
-    lua_newtable(L);
-    lua_pushfstring(L, "file %s, offset %f", file, (lua_Number)walked.end.offset);
-    lua_setfield(L, -2, "place");
-    lua_pushnumber(L, (double)walked.vote.term);
-    lua_setfield(L, -2, "term");
-    lua_pushnumber(L, (double)walked.vote.voted_for);
-    lua_setfield(L, -2, "voted");
-    lua_pushnumber(L, (double)walked.committed);
-    lua_setfield(L, -2, "committed");
-    lua_pushboolean(L, walked.end.torn);
-    lua_setfield(L, -2, "torn");
-    lua_pushboolean(L, walked.unbegun);
-    lua_setfield(L, -2, "unbegun");
-    lua_pushboolean(L, walked.restored);
-    lua_setfield(L, -2, "restored");
-    return 2;
-}
-
-static void push_snapshot(lua_State *L, struct disk *disk, raft_index index)
-{
-    char name[DISK_NAME_MAX];
-    struct snapshot_scrub scrub = {0};
-    struct buffer why = {0};
-    snapshot_name(name, index);
-    enum status status = snapshot_scrub(disk, name, UINT64_MAX, &scrub, &why);
-    const struct snapshot_seal seal = scrub.seal;
-    lua_newtable(L);
-    lua_pushstring(L, name);
-    lua_setfield(L, -2, "file");
-    lua_pushnumber(L, (double)index);
-    lua_setfield(L, -2, "index");
-    lua_pushnumber(L, (double)seal.chunks);
-    lua_setfield(L, -2, "chunks");
-    lua_pushnumber(L, (double)seal.file_bytes);
-    lua_setfield(L, -2, "bytes");
-    lua_pushlstring(L, (const char *)why.data, why.size);
-    lua_setfield(L, -2, status == STATUS_OK ? "whole" : "damaged");
-    buffer_close(&why);
-}
-
-/* snapshots(dir) -> the published files, newest first, each read to its end: {file, index, chunks, bytes, whole or
- * damaged: a sentence}; or nil, why */
-static int node_snapshots(lua_State *L)
-{
-    struct disk *disk = NULL;
-    struct buffer why = {0};
-    raft_index indexes[64];
-    size_t count = 0;
-    enum status status = disk_posix_open(luaL_checkstring(L, 1), false, false, &disk, &why);
-    if (status == STATUS_OK)
-        status = snapshot_list(disk, indexes, sizeof indexes / sizeof *indexes, &count);
-    if (status != STATUS_OK)
-        lua_pushnil(L);
-    else
-        lua_newtable(L);
-    for (size_t i = 0; status == STATUS_OK && i < count; i++) {
-        push_snapshot(L, disk, indexes[i]);
-        lua_rawseti(L, -2, (int)i + 1);
-    }
-    lua_pushlstring(L, (const char *)why.data, why.size);
-    buffer_close(&why);
-    if (disk != NULL)
-        disk->free(disk);
-    return 2;
-}
-
 int bind_node(lua_State *L)
 {
-    static const luaL_Reg functions[] = {{"bundle", node_bundle},       {"describe", node_describe},
-                                         {"hash", node_hash},           {"plain", node_plain},
-                                         {"run", node_start},           {"walk_log", node_walk_log},
-                                         {"snapshots", node_snapshots}, {"join_begin", node_begin_join},
-                                         {"join_end", node_end_join},   {NULL, NULL}};
+    static const luaL_Reg functions[] = {{"bundle", node_bundle},     {"describe", node_describe},
+                                         {"hash", node_hash},         {"plain", node_plain},
+                                         {"run", node_start},         {"join_begin", node_begin_join},
+                                         {"join_end", node_end_join}, {NULL, NULL}};
     lua_newtable(L);
     luaL_register(L, NULL, functions);
+    bind_directory(L);
     lua_pushstring(L, TIDELOCK_VERSION);
     lua_setfield(L, -2, "version");
     return 1;

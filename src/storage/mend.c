@@ -298,6 +298,28 @@ static raft_index lowest_end(const struct salvage *salvage)
     return salvage->may_be_torn ? salvage->before_torn.index : salvage->end.index;
 }
 
+/* Goes back from the end of the salvaged log, as far as its own and the kept records lead. */
+static enum status find_pieces(struct mend *mend)
+{
+    enum status status = read_kept(mend->salvage.disk, &mend->kept);
+    mend->walk.wanted = mend->salvage.end.index;
+    if (status == STATUS_OK)
+        status = go_back(mend);
+    return status == STATUS_OK ? survey(mend) : status;
+}
+
+enum status mend_look(struct disk *disk, const struct storage_base *snapshot, struct mend_state *state)
+{
+    struct mend *mend = mem_zalloc(1, sizeof *mend);
+    mend->snapshot = *snapshot;
+    enum status status = salvage_open(disk, &mend->salvage);
+    if (status == STATUS_OK)
+        status = find_pieces(mend);
+    *state = mend_state(mend);
+    mend_free(mend);
+    return status;
+}
+
 enum status mend_open(struct disk *disk, const struct storage_options *options, const struct storage_base *snapshot,
                       raft_index had, struct mend **opened, struct buffer *why)
 {
@@ -317,17 +339,12 @@ enum status mend_open(struct disk *disk, const struct storage_options *options, 
     }
     if (lowest_end(&mend->salvage) < had)
         mend->salvage.end_known = false;
-    /* A reused file that has yet to get its header looks like a log, if its old next frame is lost. The snapshot is past
-     * the frames of one that compaction has freed. For one that packing has freed, only `had` tells. */
+    /* A file that version 0.1.0 has reused, and that has yet to get its header, looks like a log if its old next frame is
+     * lost. Compaction has freed it, so the snapshot is past its frames. */
     if (mend->salvage.guessed && mend->salvage.end.index < snapshot->index && !PLANTED_BUG(old_frames_end_the_log))
         mend->salvage.end_known = false;
     if (status == STATUS_OK)
-        status = read_kept(disk, &mend->kept);
-    mend->walk.wanted = mend->salvage.end.index;
-    if (status == STATUS_OK)
-        status = go_back(mend);
-    if (status == STATUS_OK)
-        status = survey(mend);
+        status = find_pieces(mend);
     if (status == STATUS_OK)
         *opened = mend;
     else

@@ -51,6 +51,10 @@ void mend_free(struct mend *mend);
 
 struct mend_state mend_state(const struct mend *mend);
 
+/* Finds out how far the log is whole, as mend_open would, and changes nothing. Of `state`, `term` is 0, and `end_known` may
+ * be true where other files show a longer log. Returns OK, or the disk's error. */
+enum status mend_look(struct disk *disk, const struct storage_base *snapshot, struct mend_state *state) MUST_USE;
+
 /* Returns the payload of the last intact entry CONFIGURATION, borrowed from `mend`; empty: there is none. */
 struct slice mend_configuration(const struct mend *mend, raft_index *index);
 
