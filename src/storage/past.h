@@ -19,6 +19,7 @@
 enum {
     PAST_FILES_MAX = 16384,
     PAST_SNAPSHOTS_MAX = 1024,
+    PAST_READS_MAX = 4, /* tries: one may fail when the file is packed, when it joins the past, and when it goes */
     PAST_SPAN_FRAMES = 1024 /* of one read; together at most STORAGE_READ_BYTES_MAX, unless one is larger */
 };
 

@@ -7,7 +7,7 @@
 #include "storage/snapshot_file.h"
 #include "wire/pack.h"
 
-enum { SCAN_BYTES = 1024 * 1024, SURVEY_SNAPSHOTS = 16, SCANNED_FILES = 4 };
+enum { SCAN_BYTES = 1024 * 1024, SURVEY_SNAPSHOTS = 16, SCANNED_FILES = 4, SCANS_MAX = 20 };
 
 struct scanned {
     char file[DISK_NAME_MAX]; /* of the past; "": none */
@@ -248,8 +248,14 @@ static enum status check_rest(struct past_reader *reader, struct disk *disk, str
     return STATUS_OK;
 }
 
-/* CORRUPT: frames follow the place where the scan has ended. */
-static enum status scan_log(struct past_reader *reader, struct disk *disk)
+/* Where a scan has ended. */
+struct scan_end {
+    uint64_t segment, number;
+    bool in_last_file;
+};
+
+/* CORRUPT: frames follow the place where the scan has ended, or a file has become another segment. */
+static enum status scan_log(struct past_reader *reader, struct disk *disk, struct scan_end *end)
 {
     struct segment_numbers numbers = {0};
     char name[DISK_NAME_MAX];
@@ -264,8 +270,16 @@ static enum status scan_log(struct past_reader *reader, struct disk *disk)
         status = disk->open(disk, name, DISK_DIRECT, &file);
         if (status != STATUS_OK)
             break;
-        if (!ended)
+        if (!ended) {
             status = scan_file(reader, disk, file, &reader->log, &goes_on);
+            *end = (struct scan_end){numbers.list[i], reader->number, i + 1 == numbers.count};
+        }
+        if (status == STATUS_OK && i == 0 && reader->log.segments_count > 0 &&
+            reader->log.oldest != numbers.list[0]) {
+            index_close(&reader->log);
+            *end = (struct scan_end){.segment = numbers.list[0]};
+            status = STATUS_CORRUPT;
+        }
         if (status == STATUS_OK && !goes_on)
             status = check_rest(reader, disk, file, ended ? 0 : reader->end);
         ended = !goes_on;
@@ -275,14 +289,24 @@ static enum status scan_log(struct past_reader *reader, struct disk *disk)
     return status;
 }
 
-/* A node that runs gives files back, and writes behind the scan. So the log is damaged only if two scans end at the same frame. */
+/* A node that runs packs, reuses and removes files, and writes behind the scan. So the log is damaged only if two scans in a
+ * row end at the same frame. INCOMPLETE: all scans were disturbed. */
 static enum status survey_log(struct past_reader *reader, struct disk *disk)
 {
-    enum status status = scan_log(reader, disk);
-    const uint64_t number = reader->number;
-    if (status == STATUS_CORRUPT || status == STATUS_NOT_FOUND)
-        status = scan_log(reader, disk);
-    return status == STATUS_CORRUPT && reader->number != number ? STATUS_OK : status;
+    struct scan_end before = {0};
+    for (int i = 0; i < SCANS_MAX; i++) {
+        struct scan_end end = {0};
+        const enum status status = scan_log(reader, disk, &end);
+        if (status != STATUS_CORRUPT && status != STATUS_NOT_FOUND)
+            return status;
+        const bool same_file = status == STATUS_CORRUPT && end.segment == before.segment;
+        if (same_file && end.number == before.number)
+            return status;
+        if (same_file && end.number > before.number && end.in_last_file)
+            return STATUS_OK; /* the log grows there */
+        before = status == STATUS_CORRUPT ? end : (struct scan_end){0};
+    }
+    return STATUS_INCOMPLETE;
 }
 
 enum status past_reader_survey(struct past_reader *reader, struct disk *disk, struct buffer *out,
@@ -293,8 +317,12 @@ enum status past_reader_survey(struct past_reader *reader, struct disk *disk, st
     char name[DISK_NAME_MAX];
     size_t published = 0;
     enum status status = survey_log(reader, disk);
-    if (status ==
-        STATUS_CORRUPT) { /* the frames that are missing may have changed a row, or cut the entries before them */
+    if (status == STATUS_INCOMPLETE) {
+        buffer_append_text(why, "the files change faster than they can be read: ask the node, or stop it");
+        return STATUS_IO;
+    }
+    /* The frames that are missing may have changed a row, or cut the entries before them. */
+    if (status == STATUS_CORRUPT) {
         char text[120];
         snprintf(text, sizeof text, "the log is damaged after entry %llu: ask another node",
                  (unsigned long long)reader->log.last.index);
@@ -326,19 +354,35 @@ enum status past_reader_survey(struct past_reader *reader, struct disk *disk, st
     return STATUS_OK;
 }
 
+/* Finds entries in the files of the past, because a running node has given their segment back since the survey. */
+static bool locate_in_past(struct past_reader *reader, struct disk *disk, raft_index first, size_t bytes,
+                           struct past_span *span)
+{
+    const struct log_index no_log = {0};
+    if (past_files_locate(&reader->files, &no_log, first, reader->log.last.index, bytes, span))
+        return true;
+    reader->files.listed = false;
+    past_files_list(&reader->files, disk);
+    return past_files_locate(&reader->files, &no_log, first, reader->log.last.index, bytes, span);
+}
+
 enum status past_reader_records(struct past_reader *reader, struct disk *disk, raft_index first, size_t bytes,
                                 struct buffer *records, struct buffer *why)
 {
     struct past_span span;
     raft_index last = 0;
     const size_t said = why->size;
-    if (!past_files_locate(&reader->files, &reader->log, first, reader->log.last.index, bytes, &span)) {
-        buffer_append_text(why, "that entry is no longer here");
-        return STATUS_NOT_FOUND;
+    bool found = past_files_locate(&reader->files, &reader->log, first, reader->log.last.index, bytes, &span);
+    /* A running node may have packed the segment and reused the file that was open here, then given it back, then removed it. */
+    for (int reads = 1; found; reads++) {
+        const bool of_log = strncmp(span.file, "log-", 4) == 0;
+        const enum status status = past_read(reader, disk, &span, bytes, records, &last, why);
+        if ((status != STATUS_CORRUPT && status != STATUS_NOT_FOUND) || reads == PAST_READS_MAX)
+            return status;
+        why->size = said;
+        if (status == STATUS_NOT_FOUND)
+            found = of_log && locate_in_past(reader, disk, first, bytes, &span);
     }
-    const enum status status = past_read(reader, disk, &span, bytes, records, &last, why);
-    if (status != STATUS_CORRUPT)
-        return status;
-    why->size = said; /* a running node may have packed the segment, and reused the file that was open here */
-    return past_read(reader, disk, &span, bytes, records, &last, why);
+    buffer_append_text(why, "that entry is no longer here");
+    return STATUS_NOT_FOUND;
 }

@@ -196,7 +196,7 @@ void past_file_done(struct replica *replica, const struct snapshot_job *job)
         return;
     if (job->status == STATUS_OK)
         answer(replica, request, job->file.index, buffer_slice(&job->bytes), false);
-    else if (job->span != NULL && request->read_id++ == 0) /* the log may have given the file back meanwhile */
+    else if (job->span != NULL && ++request->read_id < PAST_READS_MAX)
         locate(replica, request, job->span->first, (size_t)job->size);
     else
         fail_read(replica, request, job);
