@@ -294,6 +294,72 @@ describe('packing', function()
   end)
 end)
 
+describe('a reader of the directory of a running node', function()
+  local function new_reader() return ffi.gc(C.past_reader_new(), C.past_reader_free) end
+
+  -- Surveys a disk. Around each open, happen(name, open) lets the node go on. -> the status, the map of the survey
+  local function survey(disk, happen)
+    local open, inside, out = disk.open, false, core.buffer()
+    local hook = ffi.cast(ffi.typeof(open), function(_, name, flags, file)
+      if inside then return open(disk, name, flags, file) end
+      inside = true
+      local status = happen(ffi.string(name), function() return open(disk, name, flags, file) end)
+      inside = false
+      return status
+    end)
+    disk.open = hook
+    local status = tonumber(C.past_reader_survey(new_reader(), disk, out, core.buffer()))
+    disk.open = open
+    hook:free()
+    return status, status == OK and require('spec.support.machine').unpack(core.buffer_text(out))
+  end
+  jit.off(survey)
+
+  it('finds the whole log though files are packed and reused under it', function()
+    for scans = 1, 2 do -- that are disturbed, each in another file
+      local disk, storage, model = opened(padded)
+      local scan = 0
+      local status, found = survey(disk, function(name, open)
+        local opening = open()
+        scan = scan + (name == FIRST and 1 or 0)
+        if scan <= scans and name == ('log-%08x'):format(scan) then assert(pack(storage) == OK and write_singles(storage, model, 14)) end
+        return opening
+      end)
+      assert.same({ OK, 0, model.last }, { status, found.base, found.last })
+      C.storage_close(storage)
+    end
+  end)
+
+  it('finds the rest of the log though files are given back under it', function()
+    local disk, storage, model = opened(padded)
+    local due, more = 1, ffi.new 'bool[1]'
+    local status, found = survey(disk, function(name, open)
+      if due <= 2 and name == ('log-%08x'):format(due) then
+        due = due + 1
+        assert(C.storage_compact(storage, model.last, 1, more) == C.STATUS_OK)
+      end
+      return open()
+    end)
+    assert.equal(OK, status)
+    assert.same({ tonumber(C.storage_base(storage).index), model.last }, { found.base, found.last })
+    C.storage_close(storage)
+  end)
+
+  it('follows entries into the past, and says when they are gone', function()
+    for _, keeps in ipairs { true, false } do
+      local disk, storage, model = opened(padded)
+      local reader, records, why = new_reader(), core.buffer(), core.buffer()
+      assert(C.past_reader_survey(reader, disk, core.buffer(), why) == C.STATUS_OK)
+      C.storage_keep_past(storage, keeps)
+      assert.equal(OK, (disk_log.compact(storage, model, model.last)))
+      assert.equal(keeps and OK or tonumber(C.STATUS_NOT_FOUND), tonumber(C.past_reader_records(reader, disk, 7, 1, records, why)))
+      assert.equal(keeps and '' or 'that entry is no longer here', core.buffer_text(why))
+      assert.equal(keeps, core.buffer_text(records):find(key_of(MODEL, 7), 1, true) ~= nil)
+      C.storage_close(storage)
+    end
+  end)
+end)
+
 describe('a packed segment', function()
   local function refused(disk)
     local storage, status, why = disk_log.open(disk)
@@ -358,6 +424,31 @@ describe('a packed segment', function()
       model.last = 10
       C.storage_close(reopens(disk, model, 'operation ' .. operation))
     end
+  end)
+
+  -- Four faults: the power fails while the file is reused, its old next frame is lost, so are all other files, and no file committed tells.
+  it('does not end its log with the old frames of its padded file', function()
+    local unbegun = 0
+    for operation = 1, 12 do
+      local disk, model = new_disk(), disk_log.model()
+      local storage = assert(disk_log.open(disk))
+      assert(C.storage_write(storage, ffi.new('struct storage_write', { vote = true, term = 2 })) == C.STATUS_OK)
+      assert(write_singles(storage, model, 28)) -- a segment takes 14 frames
+      pack_all(storage)
+      C.sim_disk_crash_at(disk, C.sim_disk_operations(disk) + operation)
+      C.storage_close(storage) -- its mark begins the third segment
+      C.sim_disk_restart(disk, operation)
+      if has(disk, 'log-00000003') and files.read(disk, 'log-00000003'):sub(5, 8) ~= 'SEG2' then
+        unbegun = unbegun + 1
+        files.put(disk, 'log-00000003', 15 * BLOCK, ('\0'):rep(BLOCK))
+        for _, name in ipairs { FIRST, 'log-00000002' } do files.remove(disk, name) end
+        local mend = open_mend(disk)
+        local state = C.mend_state(mend)
+        assert.same({ false, 0 }, { state.end_known, tonumber(state.whole) })
+        C.mend_free(mend)
+      end
+    end
+    assert.is_true(unbegun > 0)
   end)
 
   it('shows that a frame is missing, though write numbers have gaps', function()

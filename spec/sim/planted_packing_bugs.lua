@@ -18,6 +18,7 @@ return {
   { 'packed_segment_ends_the_log', 'a packed segment whose last frame is lost counts as the end of the log', FILES },
   { 'mended_log_ends_with_a_packed_segment', 'a node that mends believes that its log ended in a packed segment', FILES },
   { 'padded_file_brings_cut_entries_back', 'a shortened log ends with cut entries that a reused file still has', FILES },
+  { 'reused_file_keeps_its_first_frame', 'the old frames of a file that packing has freed say where the log ended', FILES },
   { 'packed_configuration_lies_behind_other_entries', 'a damaged entry in a packed segment hides the members from its node', FILES },
   { 'only_the_first_flaw_of_a_frame_is_named', 'a node does not say where the second damaged entry of a frame is', FILES },
   { 'past_is_read_at_offsets_from_before_packing', 'a client gets an error, or cut entries, from a segment that was just packed', FILES },

@@ -20,7 +20,7 @@
  * A block with acknowledged bytes is written again only to repair it. Write numbers grow by one with each frame, over all
  * segments, so missing frames are detected. A frame with another salt, or with a lower number, is left over in a reused file: the
  * log ends before it. To make a segment, the node takes a file of zeros, or a free file whose block 0 it overwrites
- * with zeros. It renames the file, syncs the directory, writes a next frame to the previous segment, and writes the new
+ * with zeros, and block 1 with a next frame of write number 0. It renames the file, syncs the directory, writes a next frame to the previous segment, and writes the new
  * header; each step is durable before the next. So a crash leaves at most one segment without a header, the last one.
  * It holds nothing: it gets its header if there is a next frame for it, otherwise it is removed. A missing segment, or
  * one shorter than its header says, is detected.
@@ -52,6 +52,7 @@
 #include "wire/entry.h"
 
 enum { FRAME_HEADER_BYTES = 72, FRAME_BYTES_MAX = 4 * 1024 * 1024 };
+enum { FRAME_NUMBER_VOID = 0 }; /* of the frame that a reused file begins with, until the log writes there */
 enum frame_type { FRAME_ENTRIES = 1, FRAME_CUT = 2, FRAME_MARK = 3, FRAME_NEXT = 4, FRAME_RESET = 5 };
 
 struct frame {

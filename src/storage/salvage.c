@@ -321,8 +321,8 @@ static void see_unbegun(struct salvage *salvage, bool end_known)
 {
     struct frame first;
     salvage->end_known = end_known;
-    if (frame_after(salvage, DISK_BLOCK_BYTES, 0, &first) && first.number <= salvage->write_number &&
-        !PLANTED_BUG(padded_file_brings_cut_entries_back))
+    if (salvage->size >= 2 * DISK_BLOCK_BYTES && frame_decode(salvage->bytes + DISK_BLOCK_BYTES, &first) &&
+        first.number <= salvage->write_number && !PLANTED_BUG(padded_file_brings_cut_entries_back))
         leave_over(salvage, 0);
 }
 

@@ -36,8 +36,22 @@ static enum status give_spare_up(struct tail *tail, enum status status)
     return status;
 }
 
-/* Turns a free file into the spare. Its old frames have another salt and lower numbers, so they are recognized. Its old
- * header must be overwritten. */
+/* Overwrites the header of a free file with zeros, and its first frame with one that begins no log. Should all other files
+ * be lost, the old frames could otherwise pass for those of a last segment whose header is damaged. */
+static enum status blank(struct disk *disk, struct disk_file *file)
+{
+    const struct frame void_frame = {.type = FRAME_NEXT, .number = FRAME_NUMBER_VOID, .bytes = FRAME_HEADER_BYTES};
+    const size_t size = 2 * DISK_BLOCK_BYTES;
+    uint8_t *blocks = mem_alloc_aligned(DISK_BLOCK_BYTES, size);
+    memset(blocks, 0, size);
+    frame_encode(blocks + DISK_BLOCK_BYTES, &void_frame);
+    const enum status status = disk->write_at(
+        disk, file, 0, blocks, PLANTED_BUG(reused_file_keeps_its_first_frame) ? DISK_BLOCK_BYTES : size);
+    mem_free(blocks);
+    return status;
+}
+
+/* Turns a free file into the spare. Its old frames have another salt and lower numbers, so they are recognized. */
 static enum status reuse(struct tail *tail)
 {
     struct disk *disk = tail->disk;
@@ -52,7 +66,7 @@ static enum status reuse(struct tail *tail)
         return status;
     status = disk->size(disk, tail->spare, &bytes);
     if (status == STATUS_OK && !PLANTED_BUG(reused_file_keeps_its_old_header))
-        status = tail_zero(disk, tail->spare, 0, DISK_BLOCK_BYTES);
+        status = blank(disk, tail->spare);
     if (status != STATUS_OK)
         return give_spare_up(tail, status);
     tail->spare_bytes = bytes - bytes % DISK_BLOCK_BYTES;
