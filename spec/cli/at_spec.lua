@@ -98,6 +98,10 @@ describe('tidelock at', function()
     assert.falsy(said:find '1970%-', said)
   end)
 
+  it('says that no service exists yet at the first entry', function()
+    has(at('first', 'break shop.lua:10'), 'no service exists yet at this entry: go forward')
+  end)
+
   it('goes forward and back, and says what each entry did', function()
     local said = at(anna, 'forward; back; shop.total bob; go ' .. greedy .. '; forward; back 99999; go first; forward 2')
     has(said, ('entry %d: shop.order ["bob","mint",1]\n  answer  5\n  row     shop.orders bob: (no row) -> {"item":"mint",'):format(bob),

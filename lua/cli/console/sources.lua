@@ -23,6 +23,7 @@ function sources.need(console, word, preferred)
   for _, name in ipairs { word, word .. '.lua', word:match '[^/]*$', (word:gsub('/', '.')) } do
     if files[name] then return name, files[name] end
   end
+  if not next(files) then cli.stop(5, 'no service exists yet at this entry: go forward, past the entry that brings its code') end
   cli.stop(5, 'no service has a file ', word, ' at this entry; there are: ', table.concat(sorted(files), ' '))
 end
 
