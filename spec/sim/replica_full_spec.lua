@@ -61,11 +61,12 @@ describe('a leader whose followers have full disks', function()
     return w, leader
   end
 
-  -- Leaves a write in the leader's log alone, and has that node elected again: the others' logs are shorter.
-  local function restart_after(w, leader, text)
+  -- Leaves a write in the leader's log alone, and has that node elected again: the others' logs are shorter. After 5 seconds of rest, nodes have
+  -- noted what is committed.
+  local function restart_after(w, leader, text, rest_ms)
     local third, last = (leader + 2) % 3, w:status(leader).last
     for i = 0, 2 do small(w, i, 0) end
-    w:run(6000) -- nodes have noted by then what is committed
+    w:run(rest_ms or 6000)
     w:isolate(leader)
     w:run(10)
     w:ask(leader, {}, 'counter.note', text)
@@ -148,6 +149,13 @@ describe('a leader whose followers have full disks', function()
     assert.equal(term, w:status(leader).term)
     small(w, last, 0)
     w:until_true('that one leads', function() return w:leader() == last end, 2000)
+  end)
+
+  it('says why it serves nothing, also if it has yet to apply the code of its service', function()
+    local w, leader = filled(1)
+    restart_after(w, leader, ('x'):rep(400000), 1500)
+    assert.equal(1, tonumber(w:status(leader).applied))
+    assert.matches('committed nothing since its election', w:query(leader, 'counter.value', 'x').message, 1, true)
   end)
 
   it('says why it serves nothing if their files cannot hold that write, and goes on when there is room', function()

@@ -219,6 +219,8 @@ void requests_scan(struct replica *replica)
         else if (replica_is_parked(replica))
             request_fail(replica, request, ERROR_PARKED,
                          "this node is parked (see tidelock status), and no other was found in time");
+        else if (!request->stale && compact_term_is_uncommitted(replica)) /* it has waited for the service's code */
+            request_fail(replica, request, ERROR_NO_LEADER, term_uncommitted);
         else
             request_fail(replica, request, ERROR_NO_LEADER,
                          request->stale && replica->raft != NULL ? nothing_applied : "no leader was found in time");
