@@ -156,7 +156,7 @@ local function replay_with(options, dir, cli)
   if not both:has_code() then cli.stop(5, 'no mount ', other.mount, ' ever was in this log') end
   local rows, timers = findings.print_states(both, options.json, 'with', cli)
   if rows + timers > 0 then cli.say(('in the end, %s and %s would differ'):format(cli.count(rows, 'row'), cli.count(timers, 'timer'))) end
-  cli.say(('%d of %d commands would have had another answer with %s'):format(changed, both:places().commands, other.path))
+  cli.say(('%d of %d commands would have had another answer with %s'):format(changed, both:counts().commands, other.path))
   both:close()
   return changed > 0 and 1 or 0
 end

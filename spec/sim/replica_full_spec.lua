@@ -61,8 +61,8 @@ describe('a leader whose followers have full disks', function()
     return w, leader
   end
 
-  -- Leaves a write in the leader's log alone, and has that node elected again: the others' logs are shorter. After 5 seconds of rest, nodes have
-  -- noted what is committed.
+  -- Leaves a write in the leader's log alone, and has that node elected again: the others' logs are shorter. After 5 seconds of rest,
+  -- nodes have noted what is committed.
   local function restart_after(w, leader, text, rest_ms)
     local third, last = (leader + 2) % 3, w:status(leader).last
     for i = 0, 2 do small(w, i, 0) end
