@@ -193,6 +193,21 @@ describe('a second write on a slow disk', function()
     p:says('query kv.get ' .. second, 5, 'NOT_FOUND')
   end)
 
+  it('does not begin if io_submit has slept for the first', function()
+    start_odd(1, 'slow', 60000)
+    p:wait('the loop has met the disk', function() return p:says('call kv.set colour teal', 0) and loop_writes(1) > 0 end)
+    local first = 'sleeps' .. meet(1, 'sleeps')
+    local last, overlapped = metric(1, 'last_index'), metric(1, 'log_overlapped_writes_total')
+    p:background('call kv.set second teal --timeout 60000', 'second')
+    p:wait('it is proposed', function() return metric(1, 'last_index') > last end)
+    say 'hangs'
+    p:wait('io_submit has returned', function() return exists 'aio1.hangs' end)
+    p:says('query kv.get --read stale second', 5, 'NOT_FOUND')
+    assert.equal(overlapped, metric(1, 'log_overlapped_writes_total'))
+    say 'slow'
+    for _, name in ipairs { first, 'second' } do answered(name) end
+  end)
+
   it('is not answered if the first fails', function()
     local _, second = overtake()
     say 'fails'

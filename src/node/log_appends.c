@@ -218,9 +218,12 @@ static bool begin_first(struct log_appends *appends)
     return fd >= 0 && submit(appends, flight_at(appends, 0), fd);
 }
 
+/* After a slow io_submit the thread must get its turn. It gets none while each append begins beside the one before. */
 static bool begin_second(struct log_appends *appends)
 {
-    struct log_job *job = overlap_pays(&appends->overlap) ? worker_offered(appends->thread) : NULL;
+    if (!flight_at(appends, 0)->quick || !overlap_pays(&appends->overlap))
+        return false;
+    struct log_job *job = worker_offered(appends->thread);
     const int fd = job != NULL ? prepare(appends, job) : -1;
     if (fd < 0)
         return false;

@@ -25,8 +25,9 @@ struct worker;
 struct log_appends *log_appends_new(struct ev_loop *loop, struct relief *relief, struct worker *thread,
                                     struct storage *storage, struct disk *disk);
 
-/* Begins the thread's next job here, if that is a small append; or the offered one, beside it. It ends like any job of the thread. Call this outside of
- * ev_run, and before worker_wake. Returns true if the relief thread has run the loop meanwhile. */
+/* Begins the thread's next job here, if that is a small append; or the offered one, beside it. It ends like any job
+ * of the thread. Call this outside of ev_run, and before worker_wake. Returns true if the relief thread has run the loop
+ * meanwhile. */
 bool log_appends_begin(struct log_appends *appends);
 
 struct log_appends_counts {

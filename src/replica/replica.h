@@ -75,8 +75,8 @@ struct replica_env {
      * Never refuses: the replica bounds how many are out. */
     void (*log)(void *context, struct log_job *job);
     /* Offers the thread of the log the next write, which it begins by itself when it has done the jobs that it has,
-     * or beside the last of them; they come back in their order. At most one is offered. log_back takes it back; false: it was begun, and comes back as the others do. Both may be
-     * NULL. */
+     * or beside the last of them; they come back in their order. At most one is offered. log_back takes it back;
+     * false: it was begun, and comes back as the others do. Both may be NULL. */
     void (*log_next)(void *context, struct log_job *job);
     bool (*log_back)(void *context);
     void (*apply)(void *context, struct machine_job *job);

@@ -2,7 +2,8 @@
  *
  * Records that arrive while a write is in progress form the next one. It is offered to the log thread, so that the disk
  * does not wait for the loop between two writes. The node may also begin it beside the first; they end in their order.
- * Until it is begun, it is taken back for more records. A cut begins a write of its own, so that it is durable before anything is appended after it.
+ * Until it is begun, it is taken back for more records. A cut begins a write of its own, so that it is durable before
+ * anything is appended after it.
  */
 #include "replica/log/log_writes.h"
 
