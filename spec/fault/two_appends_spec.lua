@@ -2,7 +2,7 @@
 local core = require 'spec.support.core'
 local disk_log, files = require 'spec.support.disk_log', require 'spec.support.log_files'
 local ffi = core.ffi
-local C = core.load('base/trace.h', 'storage/mend.h', 'storage/overlap.h')
+local C = core.load('base/trace.h', 'storage/mend.h', 'storage/overlap.h', 'storage/past.h')
 
 C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
 
@@ -74,6 +74,13 @@ local function state_of(disk, had)
   return state, last
 end
 
+-- Returns the error of a reader of the directory's past; '': there is none.
+local function surveyed(disk)
+  local why = core.buffer()
+  C.past_reader_survey(ffi.gc(C.past_reader_new(), C.past_reader_free), disk, core.buffer(), why)
+  return core.buffer_text(why)
+end
+
 describe('two appends at once', function()
   for _, reused in ipairs { false, true } do
     local where = reused and ', in a reused file' or ', in a new file'
@@ -85,6 +92,21 @@ describe('two appends at once', function()
           assert.equal(first < 7 and 0 or second < 7 and 1 or 2, kept(log, crashed(log, first, second)), first .. ' ' .. second)
         end
       end
+    end)
+
+    it('leave a log that opens if the second has stopped within its header' .. where, function()
+      local log = prepared(reused, 2)
+      for stop = 1, HEADER do
+        local disk = crashed(log, stop % 2 == 0 and 5 or 0)
+        files.put(disk, log.name, log[2].offset, log[2].bytes:sub(1, stop) .. ZEROS:sub(stop + 1))
+        assert.equal(0, kept(log, disk), stop)
+      end
+    end)
+
+    it('leave a past that can be read if only the second was written' .. where, function()
+      local log = prepared(reused, 3)
+      assert.equal('', surveyed(crashed(log, 0, 7)))
+      assert.matches('the log is damaged after entry ' .. log.before, surveyed(crashed(log, 0, 7, 7)))
     end)
 
     it('are cut as in a sound log if the log has other damage, too' .. where, function()
@@ -134,6 +156,8 @@ describe('two appends at once', function()
       local disk = crashed(log, 7, 7, 7) -- the first began alone, so it proves the frame before it
       files.put(disk, log.name, log[1].offset - BLOCK, ZEROS)
       files.put(disk, log.name, log[2].offset, ZEROS .. ZEROS)
+      assert.equal('damaged', kept(log, disk))
+      files.put(disk, log.name, log[1].offset + 40, ZEROS:sub(41)) -- so does the beginning of its header
       assert.equal('damaged', kept(log, disk))
     end)
   end

@@ -7,7 +7,9 @@
 #include "base/memory.h"
 #include "base/planted_bug.h"
 
-enum { SECTOR_BYTES = 512, CRC_BYTES = 4, SALT_AT = 8, SIZE_AT = 4, KIND_AT = 40, PAYLOAD_SIZE_AT = 44 };
+enum { SECTOR_BYTES = 512, CRC_BYTES = 4 };
+enum { SALT_AT = 8, FRAME_BYTES_AT = 32 };                /* in a frame's header */
+enum { SIZE_AT = 4, KIND_AT = 40, PAYLOAD_SIZE_AT = 44 }; /* in a record */
 
 static uint32_t load32(const uint8_t *at)
 {
@@ -105,12 +107,28 @@ bool last_frame_lost_its_header(const struct last_frame *last)
            is_record(records, last->bytes.size - FRAME_HEADER_BYTES, last->chain);
 }
 
+/* True if the block begins as the header of a second append does, and its write has stopped within that. */
+static bool is_stopped_second(const struct last_frame *last, const uint8_t *block)
+{
+    const struct frame second = {
+        .type = FRAME_ENTRIES, .salt = last->segment->salt, .number = last->number + 1, .synced = last->number - 1};
+    uint8_t known[FRAME_HEADER_BYTES]; /* from its crc to FRAME_BYTES_AT */
+    frame_encode(known, &second);
+    size_t same = CRC_BYTES;
+    while (same < FRAME_BYTES_AT && block[same] == known[same])
+        same++;
+    const size_t stop = same < FRAME_BYTES_AT ? same : FRAME_HEADER_BYTES;
+    return last_frame_is_damaged_header(block, second.salt) && log_is_zeros(block + stop, SECTOR_BYTES - stop);
+}
+
 static bool is_second(const struct last_frame *last, size_t at)
 {
     struct frame frame;
-    return at + DISK_BLOCK_BYTES <= last->bytes.size && frame_decode(last->bytes.data + at, &frame) &&
-           frame.salt == last->segment->salt && frame.type == FRAME_ENTRIES && frame.number == last->number + 1 &&
-           (frame.synced == last->number - 1 || PLANTED_BUG(any_next_frame_counts_as_second));
+    if (at + DISK_BLOCK_BYTES > last->bytes.size)
+        return false;
+    if (!frame_decode(last->bytes.data + at, &frame))
+        return is_stopped_second(last, last->bytes.data + at);
+    return frame.salt == last->segment->salt && frame_began_beside(&frame, last->number);
 }
 
 size_t last_frame_find_second(const struct last_frame *last)

@@ -15,7 +15,8 @@
  * A cut frame drops the entries from `first` on; last, last term and chain describe the new end. A reset frame drops
  * every entry, and the log continues after last, last term, chain. A mark says that the log was idle, and ended with
  * last, last term. A next frame is the last one of a segment. It is written once the next segment's file exists, and
- * `first` is the salt of that segment. The last synced frame is the one before, or, if that was still being written, the one before that.
+ * `first` is the salt of that segment. The last synced frame is the one before. If that was still being written, it is
+ * the one before that.
  *
  * A block with acknowledged bytes is written again only to repair it. Write numbers grow by one with each frame, over all
  * segments, so missing frames are detected. A frame with another salt, or with a lower number, is left over in a reused file: the
@@ -40,9 +41,8 @@
  * segment, and no frame may follow that names it as synced. The place was never written, or a frame is torn:
  * storage/last_frame.h tells that from damage, and repairs single bytes. A torn frame, and one that was written beside it,
  * are overwritten with zeros before anything else is written; in a reused file, only up to the last of their headers.
- * Everything else is damage: the log does not open, and the error names file and
- * offset (storage/mend.h mends it). A missing first segment is detected only by comparing the log with the snapshot
- * (storage_settle_snapshot).
+ * Everything else is damage: the log does not open, and the error names file and offset (storage/mend.h mends it). A
+ * missing first segment is detected only by comparing the log with the snapshot (storage_settle_snapshot).
  */
 #ifndef STORAGE_LOG_H
 #define STORAGE_LOG_H
@@ -127,6 +127,8 @@ void frame_encode(uint8_t header[FRAME_HEADER_BYTES], const struct frame *frame)
 bool frame_decode(const uint8_t *at, struct frame *frame);
 /* True if the indexes and the term in a decoded header are possible. */
 bool frame_makes_sense(const struct frame *frame);
+/* True if the frame is an append that began while the write with this number was out. It does not prove that write. */
+bool frame_began_beside(const struct frame *frame, uint64_t number);
 /* True if the frame is of this segment, and comes right after the one with the write number `number`. */
 bool frame_follows(const struct segment *segment, const struct frame *frame, uint64_t number);
 /* Returns the bytes that a frame takes on disk. */

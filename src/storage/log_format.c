@@ -103,6 +103,12 @@ bool frame_makes_sense(const struct frame *frame)
                 : frame->count > 0 && frame->first > 0 && frame->last - frame->first == (uint64_t)frame->count - 1);
 }
 
+bool frame_began_beside(const struct frame *frame, uint64_t number)
+{
+    return frame->type == FRAME_ENTRIES && frame->number == number + 1 &&
+           (frame->synced == number - 1 || PLANTED_BUG(any_next_frame_counts_as_second));
+}
+
 bool frame_follows(const struct segment *segment, const struct frame *frame, uint64_t number)
 {
     if (frame->salt != segment->salt)

@@ -232,7 +232,8 @@ enum status past_read_snapshot(struct disk *disk, raft_index index, uint64_t off
 
 /* --- a directory ----------------------------------------------------------------------------------------------------------- */
 
-/* Returns CORRUPT if a file has a frame from `offset` on that was written after those that the scan has passed. */
+/* Returns CORRUPT if a file has a frame from `offset` on that was written after those that the scan has passed.
+ * An append that began beside the missing one does not count: the disk may have written it first. */
 static enum status check_rest(struct past_reader *reader, struct disk *disk, struct disk_file *file,
                               uint64_t offset)
 {
@@ -242,7 +243,8 @@ static enum status check_rest(struct past_reader *reader, struct disk *disk, str
         if (status != STATUS_OK)
             return status;
         for (size_t at = 0; at + DISK_BLOCK_BYTES <= got; at += DISK_BLOCK_BYTES)
-            if (frame_decode(reader->blocks + at, &frame) && frame.number > reader->number)
+            if (frame_decode(reader->blocks + at, &frame) && frame.number > reader->number &&
+                !frame_began_beside(&frame, reader->number + 1))
                 return STATUS_CORRUPT;
     }
     return STATUS_OK;

@@ -111,8 +111,10 @@ static bool frames_follow(const struct scan *scan, uint64_t offset, uint64_t num
 {
     struct frame frame;
     for (uint64_t at = offset; at + DISK_BLOCK_BYTES <= scan->size; at += DISK_BLOCK_BYTES) {
+        if (except != 0 && at == except)
+            continue;
         if (frame_decode(scan->bytes + at, &frame) && (salt == NULL || frame.salt == *salt) &&
-            frame.number > number && (except == 0 || at != except))
+            frame.number > number)
             return true;
         if (at > offset && salt != NULL && last_frame_is_damaged_header(scan->bytes + at, *salt) &&
             !PLANTED_BUG(damaged_header_hides_a_lost_frame))
