@@ -47,7 +47,7 @@ return {
   { 'second_full_disk_delays_the_handover',
     'a leader whose disk is nearly full for the second time waits a minute until it hands over', 'spec/sim/replica_full_spec.lua' },
   { 'full_node_takes_leadership_back',
-    'a node that handed over because its disk is nearly full leads again when it is told to', 'spec/sim/replica_room_spec.lua' },
+    'a node that handed over because its disk is nearly full leads again when it is told to', 'spec/sim/replica_full_spec.lua' },
   { 'unapplied_entries_have_no_bound',
     'a leader accepts commands without bound while its machine is behind', 'spec/sim/replica_slow_spec.lua' },
   { 'cached_chunks_have_no_bound',

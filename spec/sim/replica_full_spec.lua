@@ -18,6 +18,8 @@ describe('a leader whose disk is nearly full', function()
       small(w, node, disk_bytes(w, node) + 70000)
       assert.is_true(w:call(node, 'counter.add', 'x').ok) -- a node that writes nothing does not look for room
       w:until_true('another leads', function() return w:leader() ~= node and w:leader() ~= W.NOBODY end, 5000)
+      w:equal()
+      assert.is_false(w:call(w:leader(), 'tidelock.transfer', node + 1).ok)
       small(w, node, 0)
       w:run(2000) -- it notices that
       assert.is_true(w:call(w:leader(), 'tidelock.transfer', node + 1).ok)
@@ -120,11 +122,11 @@ describe('a leader whose followers have full disks', function()
       local one, other = (leader + 1) % 3, (leader + 2) % 3
       w:equal()
       if down then w:crash(other) end
-      w:run(1100)
+      w:run(2200)
       for _, node in ipairs { one, other } do small(w, node, disk_bytes(w, node)) end
       for i = 1, 40 do
         asked[i] = w:ask(i % 2 == 0 and leader or one, {}, 'counter.add', 'x')
-        w:run(i % 5 == 0 and 300 or 1)
+        w:run(2)
       end
       for _, number in ipairs(asked) do
         local reply = w:wait(number)

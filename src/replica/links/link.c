@@ -146,6 +146,7 @@ static void keep_what_fits(struct replica *replica, struct message *message)
     struct raft_append_entries *append = &message->raft.append_entries;
     const struct slice records = message->records;
     const bool begins = append->prev_log_term < message->raft.term && !PLANTED_BUG(full_node_refuses_a_term_start);
+    const bool closing = message->closing && append->prev_log_term == message->raft.term;
     struct entry entry;
     size_t size = 0;
     append->last_index = append->prev_log_index;
@@ -153,7 +154,7 @@ static void keep_what_fits(struct replica *replica, struct message *message)
         const bool first = size == 0 && begins && entry.term == message->raft.term &&
                            compact_takes_term_start(replica, entry.size);
         const bool earlier = entry.term < message->raft.term && !PLANTED_BUG(full_node_refuses_earlier_terms);
-        const bool needed = (earlier || message->closing) && compact_takes_needed(replica, size + entry.size);
+        const bool needed = (earlier || closing) && compact_takes_needed(replica, size + entry.size);
         if (size == 0)
             replica->snapshots.keeping.lacked = entry.size;
         if (!first && !needed &&
