@@ -41,6 +41,21 @@ describe('a node whose log begins after its snapshot', function()
     end
   end)
 
+  it('leads no more without a state, if the only voter with one is about to stop voting', function()
+    local w, leader, leaving, lagging = noted()
+    w:crash(lagging)
+    S.add(w, 30)
+    S.take(w, leader)
+    assert.is_true(w:change(leader, { { op = 'demote', id = leaving + 1 } }, { force = true }).ok)
+    w:run(8) -- the joint configuration is in force, and not undone yet
+    for _, node in ipairs { leader, leaving } do w:crash(node) end
+    S.spoil(w, leader, 'body')
+    for _, node in ipairs { leader, lagging } do w:start(node) end
+    w:until_true('it leads', function() return w:leader() == leader end)
+    w:start(leaving)
+    all_heal(w)
+  end)
+
   it('keeps its log while no node has a snapshot, and all heal when one is put back', function()
     local w = noted()
     local index, bytes

@@ -100,18 +100,20 @@ static bool strands_a_peer(const struct replica *replica)
     return false;
 }
 
-/* Nobody takes over from a parked leader while the others are parked, too. But the log of such a voter may still have
- * the entries that the stranded peer lacks. So this leader lets them elect anew, and waits twice as long each time. */
+/* Nobody takes over from a parked leader while the others are parked, too, or are about to stop voting. But such a voter
+ * may still have what the stranded peer lacks. So this leader lets them elect anew, and waits twice as long each time. */
 static void let_another_try(struct replica *replica)
 {
     struct keeping *keeping = &replica->snapshots.keeping;
     bool stranded = false;
-    bool parked = false;
+    bool untried = false;
     for (size_t i = 0; replica_is_parked(replica) && replica_leads(replica) && i < replica->peers_count; i++) {
         stranded |= digest_is_stranded(replica, &replica->peers[i]);
-        parked |= replica->peers[i].parked;
+        const bool leaves = (replica->peers[i].roles & (MEMBER_VOTER | MEMBER_OLD_VOTER)) == MEMBER_OLD_VOTER &&
+                            replica->peers[i].member.id != replica->identity.id;
+        untried |= replica->peers[i].parked || (leaves && !PLANTED_BUG(parked_leader_lets_no_old_voter_try));
     }
-    if (!stranded || !parked || PLANTED_BUG(parked_leader_lets_no_other_try))
+    if (!stranded || !untried || PLANTED_BUG(parked_leader_lets_no_other_try))
         keeping->strands_since = 0;
     else if (keeping->strands_since == 0)
         keeping->strands_since = replica->now.boot_ms;
