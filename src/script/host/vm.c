@@ -143,7 +143,7 @@ static int call_protected(lua_State *L);
 static int setup(lua_State *L)
 {
     struct vm *vm = vm_of(L);
-    CHECK(stack_is_known(L));
+    stack_check_layout(L);
     value_setup(L);
     fail_setup(L);
     slots_setup(L);

@@ -1,6 +1,10 @@
 /* script/language/stack.c - see script/language/stack.h. A name in parentheses is LuaJIT's own function. */
 #include "script/language/stack.h"
 
+#include <stdio.h>
+#include <sysexits.h>
+#include <unistd.h>
+
 /* Gets a userdata whose metatable is the upvalue, adds a value of each other type, and returns whether all look as expected. */
 static int compare(lua_State *L)
 {
@@ -22,7 +26,7 @@ static int compare(lua_State *L)
     return 1;
 }
 
-bool stack_is_known(lua_State *L)
+void stack_check_layout(lua_State *L)
 {
     lua_newtable(L);
     lua_pushvalue(L, -1);
@@ -33,5 +37,11 @@ bool stack_is_known(lua_State *L)
     lua_call(L, 1, 1);
     const bool known = lua_toboolean(L, -1) != 0;
     (lua_settop)(L, -3);
-    return known;
+    if (known)
+        return;
+    fputs("tidelock: this LuaJIT has a memory layout that tidelock does not know: build tidelock with LuaJIT 2.1 "
+          "and GC64, "
+          "as Debian 12 has it\n",
+          stderr);
+    _exit(EX_CONFIG);
 }

@@ -3,7 +3,7 @@
  * One command calls lua_type, lua_gettop and lua_settop dozens of times, and LuaJIT is a library that the compiler cannot
  * inline. So a file that includes this header gets the forms below under those names, also through lua_isnil, lua_pop and
  * their kin. They answer as LuaJIT does, and leave the rare cases to it. Depends on how LuaJIT lays out a state and its
- * values, which stack_is_known proves. Private to script/.
+ * values, which stack_check_layout proves. Private to script/.
  */
 #ifndef SCRIPT_LANGUAGE_STACK_H
 #define SCRIPT_LANGUAGE_STACK_H
@@ -100,8 +100,9 @@ static inline void *stack_self(lua_State *L)
     return self->metatable == stack_object(function->upvalues[0]) ? self->bytes : NULL;
 }
 
-/* Whether the functions above answer as this LuaJIT does [-0, +0]. Raises if memory runs out. */
-bool stack_is_known(lua_State *L);
+/* Ends the process with one line and exit code 78, unless the functions above answer as this LuaJIT does [-0, +0]. Raises if
+ * memory runs out. */
+void stack_check_layout(lua_State *L);
 
 #define lua_gettop(L)     stack_get_top(L)
 #define lua_settop(L, at) stack_set_top(L, at)
