@@ -151,11 +151,12 @@ local command = {
   summary = "look into a node's log",
   usage = [[
 tidelock log cat DIR       its entries, one a line, and the snapshots beside it
-tidelock log verify DIR    every checksum and number, of the snapshots too; exit 1 with file and offset if something is damaged.
-                           The node may run meanwhile
+tidelock log verify DIR    every checksum and number, of the snapshots too; exit 1 with file and offset if something is damaged
 tidelock log replay DIR    applies the entries after the newest snapshot again, and prints their answers
 tidelock log replay [DIR] --without INDEX
                            says what would differ if that command had never come; without DIR, it reads the running cluster's log
+
+The node of DIR may run meanwhile.
 
   tidelock log replay data1 --with kv=examples/kv_v2.lua
   tidelock log replay --without 4711

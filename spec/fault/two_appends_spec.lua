@@ -6,7 +6,7 @@ local C = core.load('base/trace.h', 'storage/mend.h', 'storage/overlap.h', 'stor
 
 C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
 
-local BLOCK, SECTOR, HEADER, OK = 4096, 512, 72, C.STATUS_OK
+local BLOCK, SECTOR, HEADER, OK, IO = 4096, 512, 72, C.STATUS_OK, tonumber(C.STATUS_IO)
 local ZEROS = ('\0'):rep(BLOCK)
 
 local function new_disk(from)
@@ -186,7 +186,7 @@ describe('two appends at once', function()
     local storage = assert(disk_log.open(disk))
     local first = assert(disk_log.begin_append(disk, storage, model, 1, 20))
     local second = assert(disk_log.begin_append(disk, storage, model, 1, 20, first))
-    assert.same({ 11, 11 }, { tonumber(first.finish(C.STATUS_IO)), tonumber(second.finish(second.put())) })
+    assert.same({ IO, IO }, { tonumber(first.finish(IO)), tonumber(second.finish(second.put())) })
     C.storage_close(storage)
     storage = assert(disk_log.open(disk))
     assert.same({ 0, true }, { tonumber(C.storage_last_index(storage)), C.storage_was_torn(storage) })

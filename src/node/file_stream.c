@@ -28,8 +28,8 @@ struct stream {
     uint64_t wanted; /* the caller is done with the blocks before this one */
     uint64_t ready;  /* the thread is done with those before this one */
     bool ends;
-    struct slot
-        slots[SLOTS]; /* of the blocks from `wanted` to before `ready`: the caller's; the others are the thread's */
+    /* The slots of the blocks from `wanted` to before `ready` are the caller's. The others are the thread's. */
+    struct slot slots[SLOTS];
 };
 
 static struct stream *stream_of(struct disk *disk)

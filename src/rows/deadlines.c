@@ -179,7 +179,8 @@ bool deadline_first_of_all(struct tree *tree, struct deadline *due)
 
 uint64_t deadline_count(const struct tree *tree, enum deadline_kind kind)
 {
-    uint8_t bytes[2][32]; /* each job of the machine asks, so the bounds are not allocated */
+    /* Each job of the machine asks, so the bounds are not allocated. They must fit: these buffers cannot grow. */
+    uint8_t bytes[2][32];
     struct buffer lo = {.data = bytes[0], .capacity = sizeof bytes[0]};
     struct buffer hi = {.data = bytes[1], .capacity = sizeof bytes[1]};
     due_bounds(&lo, &hi, kind, DEADLINE_NEVER);

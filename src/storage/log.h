@@ -21,10 +21,10 @@
  * A block with acknowledged bytes is written again only to repair it. Write numbers grow by one with each frame, over all
  * segments, so missing frames are detected. A frame with another salt, or with a lower number, is left over in a reused file: the
  * log ends before it. To make a segment, the node takes a file of zeros, or a free file whose block 0 it overwrites
- * with zeros, and block 1 with a next frame of write number 0. It renames the file, syncs the directory, writes a next frame to the previous segment, and writes the new
- * header; each step is durable before the next. So a crash leaves at most one segment without a header, the last one.
- * It holds nothing: it gets its header if there is a next frame for it, otherwise it is removed. A missing segment, or
- * one shorter than its header says, is detected.
+ * with zeros, and block 1 with a next frame of write number 0. It renames the file, syncs the directory, writes a next
+ * frame to the previous segment, and writes the new header; each step is durable before the next. So a crash leaves at
+ * most one segment without a header, the last one. It holds nothing: it gets its header if there is a next frame for it,
+ * otherwise it is removed. A missing segment, or one shorter than its header says, is detected.
  *
  * A sealed segment may be replaced by a packed one (storage/packing.h), with the same number, salt, base and records. It
  * has no marks, and neighbouring frames of entries are merged, up to 64 KiB. Each frame has the highest write number of

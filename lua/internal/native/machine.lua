@@ -50,7 +50,7 @@ local function build(disk, name, options, why)
   return machine.wrap(made[0], options)
 end
 
--- Returns an empty machine; or one from the snapshot at `index` in a stopped node's directory; or nil, why.
+-- Returns an empty machine; or one from the snapshot at `index` in a node's directory; or nil, why.
 function machine.open(directory, index)
   C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
   if not directory then return machine.make {} end

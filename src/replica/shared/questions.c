@@ -21,10 +21,9 @@ const char *replica_parked(const struct replica *replica, raft_index *index)
 
 uint64_t runtime_told(const struct replica *replica)
 {
-    const uint64_t parts[2] = {replica->fingerprint, replica->machine.runtime};
     return replica->machine.runtime <= RUNTIME_FIRST || PLANTED_BUG(old_versions_miss_new_rules)
                ? replica->fingerprint
-               : hash64(parts, sizeof parts);
+               : hash64_of_two(replica->fingerprint, replica->machine.runtime);
 }
 
 bool apply_code_ready(const struct replica *replica)

@@ -312,7 +312,7 @@ static const struct raft_peer_status *find_status(const struct raft_status *stat
 void snapshot_send_turn(struct replica *replica)
 {
     struct raft_status status;
-    status.id = 0; /* it is large, and seldom needed */
+    status.id = 0; /* not fetched yet; to clear all of it would cost each turn */
     for (size_t i = 0; i < replica->peers_count; i++) {
         struct peer *peer = &replica->peers[i];
         if (peer->send.pin == 0 && peer->send.file.index == 0)

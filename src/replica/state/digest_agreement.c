@@ -330,8 +330,8 @@ void digest_turn(struct replica *replica)
         tell_wanting(replica);
         name(replica);
         count(replica);
-        if (is_agreed(replica) &&
-            replica->digests.named.index != settled) { /* nothing may happen for long: the next one now */
+        /* This turn has brought the agreement. No other may come for long, so name the next index now. */
+        if (is_agreed(replica) && replica->digests.named.index != settled) {
             tell_wanting(replica);
             name(replica);
             count(replica);

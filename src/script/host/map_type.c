@@ -19,7 +19,7 @@ static int refuse_method(lua_State *L, const char *more)
         lua_type(L, 2) == LUA_TSTRING ? lua_tostring(L, 2) : luaL_typename(L, 2), more);
 }
 
-/* Of a map without indexes. */
+/* Refuses a name that a map without indexes does not have. */
 static int map_no_method(lua_State *L)
 {
     static const char *const of_indexes[] = {"by", "count", "one"};
@@ -62,12 +62,14 @@ static void keep_first_methods(lua_State *L)
     luaL_getmetatable(L, MAP_TYPE);
     lua_newtable(L);
     lua_getfield(L, -2, "__index");
-    for (lua_pushnil(L); lua_next(L, -2) != 0; lua_rawset(L, -5)) {
-        lua_pushvalue(L, -2);
+    const int first = lua_gettop(L);
+    const int copy = first - 1;
+    for (lua_pushnil(L); lua_next(L, first) != 0; lua_rawset(L, copy)) {
+        lua_pushvalue(L, -2); /* lua_next needs the key, too */
         lua_insert(L, -2);
     }
-    lua_getmetatable(L, -1);
-    lua_setmetatable(L, -3);
+    lua_getmetatable(L, first);
+    lua_setmetatable(L, copy);
     vm->map_methods_refs[false] = luaL_ref(L, LUA_REGISTRYINDEX);
     lua_pushvalue(L, -1);
     vm->map_methods_refs[true] = luaL_ref(L, LUA_REGISTRYINDEX);

@@ -17,9 +17,9 @@ struct arg {
     bool optional;
     bool rest;
     bool has_default;
-    struct buffer standard; /* the default, MessagePack text or number */
-    struct pack_item
-        converted; /* the default as a text or a whole number, if it is a short one of these; else nil */
+    struct buffer standard; /* the default as it is written, a MessagePack text */
+    /* The default as the type wants it: a text within `standard`, or a whole number. Nil: each call converts it. */
+    struct pack_item converted;
 };
 
 struct args {
