@@ -27,3 +27,22 @@ describe('a list that grows', function()
     assert.equal(134, status)
   end)
 end)
+
+describe('a claim of pages', function()
+  local MIB = 2 ^ 20
+
+  it('holds no more than it is told to keep', function()
+    local claim = ffi.new('struct mem_claim', C.mem_claim(100 * MIB, ffi.new 'bool[1]'))
+    assert.is_true(claim.bytes > 30 * MIB and claim.bytes <= 100 * MIB)
+    C.mem_claim_keep(claim, 30 * MIB)
+    assert.is_true(claim.bytes > 0 and claim.bytes <= 30 * MIB)
+    claim.pages[claim.bytes - 1] = 1
+    C.mem_claim_keep(claim, 0)
+    assert.equal(0, tonumber(claim.bytes))
+  end)
+
+  it('holds nothing for a small state, or if the system refuses', function()
+    assert.equal(0, tonumber(C.mem_claim(10 * MIB, ffi.new 'bool[1]').bytes))
+    assert.equal(0, tonumber(C.mem_claim(2 ^ 60, ffi.new 'bool[1]').bytes))
+  end)
+end)
