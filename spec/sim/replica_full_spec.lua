@@ -1,6 +1,7 @@
 -- Whole nodes whose disks are nearly full while leadership changes: the cluster serves on. sim/replica_room_spec.lua has the rest of what nodes
 -- do with little room.
 local W = require 'spec.support.replicas'
+local core = require 'spec.support.core'
 local room = require 'spec.support.room'
 local S = require 'spec.support.spoiled'
 local seeds = require 'spec.support.seeds'
@@ -46,6 +47,27 @@ describe('a new leader', function()
     w:isolate(full, false)
     w:start(new)
     w:until_true('it serves', function() return w:leader() == new and w:call(new, 'counter.add', 'x').ok end, 20000)
+  end)
+
+  it('does not call its disk full because of a large entry that it has refused as a follower', function()
+    local w = world()
+    local old = w:leader()
+    local function says_full(node)
+      local out = core.buffer()
+      C.replica_world_pack_status(w.world, node, out)
+      return core.buffer_text(out):find('nearly_full\xC3', 1, true) ~= nil
+    end
+    w:equal()
+    for i = 0, 2 do if i ~= old then small(w, i, disk_bytes(w, i) + 700000) end end
+    assert.is_true(w:call(old, 'counter.add', 'x').ok) -- a node that writes nothing does not look for room
+    w:run(2000)
+    w:ask(old, {}, 'counter.note', ('x'):rep(400000))
+    w:run(500)
+    assert.is_true(says_full((old + 1) % 3) and says_full((old + 2) % 3))
+    w:crash(old)
+    w:until_true('it serves', function() return w:call((old + 1) % 3, 'counter.add', 'x').ok end, 20000)
+    w:run(3000)
+    assert.is_false(says_full(w:leader()))
   end)
 end)
 

@@ -490,6 +490,8 @@ static bool is_durable(const struct replica *replica, raft_index index)
 void compact_turn(struct replica *replica)
 {
     struct snapshots *snapshots = &replica->snapshots;
+    if (replica_leads(replica) && !PLANTED_BUG(leader_lacks_room_for_a_dropped_entry))
+        snapshots->keeping.lacked = 0; /* nobody will send that entry again */
     measure(replica);
     const raft_index index = wanted_no_more(replica);
     if (snapshots->leftovers && !snapshots->compacting && !replica->stopping) {

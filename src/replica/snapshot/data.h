@@ -130,7 +130,7 @@ struct keeping {
     uint64_t measured_at; /* boot_ms */
     uint64_t written;     /* bytes written to the log since it was measured */
     uint64_t answered_at; /* boot_ms when entries were last refused for want of room */
-    uint64_t lacked;      /* bytes of the entry that there was no room for; 0: none, or the log has gone on since */
+    uint64_t lacked;      /* bytes of the entry that there was no room for; 0: none, or a later one has fit since */
     bool log_full;        /* the core was told so, and does not campaign */
     raft_term stalled_term; /* the last term that was seen without a committed entry, */
     uint64_t stalled_at;    /* and boot_ms when it was first seen so */
