@@ -39,6 +39,8 @@ return {
     'commands end as unknown that a leader accepted before it heard of full followers', 'spec/sim/replica_full_spec.lua' },
   { 'leader_lacks_room_for_a_dropped_entry',
     'a leader calls its disk full because of a large entry that it has refused as a follower', 'spec/sim/replica_full_spec.lua' },
+  { 'large_entry_makes_no_room',
+    'a follower that lacks room for a large entry takes no snapshot, and stays full', 'spec/sim/replica_full_spec.lua' },
   { 'full_nodes_take_turns_to_lead', 'a full leader hands over to a node that is full, too', 'spec/sim/replica_full_spec.lua' },
   { 'snapshot_waits_in_a_stalled_term',
     'a request for a snapshot waits for minutes for a leader that can commit nothing', 'spec/sim/replica_full_spec.lua' },

@@ -164,6 +164,19 @@ describe('a leader whose followers have full disks', function()
     end
   end)
 
+  it('goes on after a large command, for which they make room by a snapshot', function()
+    local w = world { segment_bytes = room.MB }
+    local leader = w:leader()
+    for _ = 1, 4 do assert.is_true(w:call(leader, 'counter.note', ('x'):rep(300000)).ok) end
+    w:equal()
+    for i = 0, 2 do if i ~= leader then small(w, i, disk_bytes(w, i) + room.MB + 1100000) end end
+    assert.is_true(w:call(leader, 'counter.add', 'x').ok) -- a node that writes nothing does not look for room
+    w:run(2000)
+    assert.is_true(w:call(leader, 'counter.note', ('x'):rep(400000)).ok)
+    w:run(5000)
+    assert.is_true(w:call(leader, 'counter.add', 'x').ok)
+  end)
+
   it('keeps leadership when its own disk is full, too, and hands it to the first that has room', function()
     local w, leader = filled(1)
     local term, last = w:status(leader).term, math.max((leader + 1) % 3, (leader + 2) % 3)

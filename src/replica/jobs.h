@@ -49,6 +49,7 @@ struct log_room {
     raft_index snapshot;     /* the newest that counts; 0: none */
     uint64_t snapshot_bytes; /* what the next one will take */
     uint64_t keep_bytes;     /* of the policy, behind a snapshot; 0: no bound */
+    uint64_t lacked;         /* bytes of a leader's entry that found no room; 0: none */
     bool yields;             /* a leader's snapshot found no room: the log takes no more than it must */
     bool tends_past;         /* as the policy says */
     uint64_t past_bytes;     /* that the past may take, if the disk has room */

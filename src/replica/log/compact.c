@@ -15,8 +15,8 @@
  * The past (storage/past.h) counts as free space for that share. It may take a quarter of what would be free without
  * it, beyond the next snapshot and two segments. So it shrinks as the disk fills, and is gone before room is scarce.
  *
- * If there is no room for one more snapshot, or a leader's found none, the log keeps no entries behind the newest one,
- * and a snapshot is due as soon as it gives a file of the log back.
+ * If there is no room for one more snapshot, or a leader's snapshot or entry found none, the log keeps no entries behind
+ * the newest one, and a snapshot is due as soon as it gives a file of the log back.
  * Before its disk is full, a node stops taking entries. A leader then refuses commands; a follower answers as to a
  * heartbeat, so that the leader sends the entries again. The node resumes as soon as there is room, and never ends for
  * lack of it.
@@ -145,7 +145,8 @@ enum status compact_measure(struct log_room *room, struct storage *storage, stru
     room->after = storage_bytes_after(storage, room->snapshot);
     room->packs = storage_wants_packing(storage);
     room->again = least(AGAIN_BYTES_MAX, share / AGAIN_PARTS);
-    room->tight = room->room < room->reserve + share / 16 || room->yields;
+    const uint64_t lacked = PLANTED_BUG(large_entry_makes_no_room) ? 0 : 2 * room->lacked; /* as compact_is_full */
+    room->tight = room->room < room->reserve + most(share / 16, lacked) || room->yields;
     room->due = room->tight ? least(share / 4, 2 * files.segment) : share / 4;
     room->gives = room->tight && room->snapshot < files.ended ? files.ended : 0;
     room->keep_from = storage_index_within(storage, room->after + (room->tight ? 0 : keep));
@@ -309,6 +310,7 @@ static struct log_room ask_room(const struct replica *replica)
     return (struct log_room){.snapshot = newest(replica)->index,
                              .snapshot_bytes = next_bytes(replica),
                              .keep_bytes = policy->keep_bytes,
+                             .lacked = replica->snapshots.keeping.lacked,
                              .yields = yields(replica),
                              .tends_past = policy->tends_past,
                              .past_bytes = replica->snapshots.take.no_room ? 0 : past};
