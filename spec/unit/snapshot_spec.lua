@@ -36,9 +36,13 @@ local function new(modules)
   return m
 end
 
+local configurations = {} -- the heads borrow these: a frozen state takes its own with it
+
 local function head_of(m)
   local frozen = snapshot.freeze(m)
   local head = ffi.new('struct snapshot_head', C.machine_frozen_head(frozen)[0])
+  configurations[#configurations + 1] = ffi.string(head.configuration.data, head.configuration.size)
+  head.configuration = core.slice(configurations[#configurations])
   snapshot.thaw(m, frozen)
   return head
 end
