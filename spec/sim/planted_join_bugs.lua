@@ -10,7 +10,7 @@ return {
   { 'form_from_different_backups',
     'a cluster forms of directories that were restored from different files', 'spec/sim/replica_restore_spec.lua' },
   { 'removed_node_goes_on', 'a node whose log says that it was removed does not end', 'spec/sim/replica_removed_spec.lua' },
-  { 'refuse_a_leader_that_joined_meanwhile', 'a node refuses a leader that joined while the node was down', 'seed 8' },
+  { 'refuse_a_leader_that_joined_meanwhile', 'a node refuses a leader that joined while the node was down', 'seed 10' },
   { 'offer_a_snapshot_without_members',
     'a node that joins a restored cluster is offered a snapshot that does not say who the members are', 'spec/sim/replica_restore_spec.lua' },
   { 'copy_takes_address_of_live_node', 'a copy of a data directory takes the address of a node that is heard', 'spec/lua/membership_spec.lua' },

@@ -11,7 +11,7 @@ return {
   { 'live_query_repeats_its_answer', 'a follower is told an answer that it has', 'spec/sim/replica_live_spec.lua' },
   { 'live_query_tells_who_left', 'a client that has left is still told answers', 'spec/sim/replica_live_spec.lua' },
   { 'live_query_goes_back', 'a follower is told an older answer than the one that it has', 'spec/sim/replica_live_spec.lua' },
-  { 'live_query_forgets_a_slow_client', 'a follower that reads slowly is never told what it missed', 'seed 64' },
+  { 'live_query_forgets_a_slow_client', 'a follower that reads slowly is never told what it missed', 'seed 4' },
   { 'failed_timer_runs_all_live_queries', 'each failure of a timer makes all live queries run again', 'spec/sim/replica_live_spec.lua' },
   { 'migration_step_runs_all_live_queries', 'each step of a migration makes all live queries run again', 'spec/sim/replica_live_spec.lua' },
   { 'index_step_runs_all_live_queries', 'each step that builds indexes makes all live queries run again', 'spec/sim/replica_live_spec.lua' },

@@ -6,7 +6,7 @@ return {
   { 'snapshot_keeps_conflicting_entries',
     'a snapshot keeps the entries after it, though the log conflicts', 'spec/scenario/scenario_spec.lua' },
   { 'compaction_forgets_the_last_term', 'after a compaction, the log does not know the term of the entry before its first', 'seed 1' },
-  { 'snapshot_is_durable_before_its_write', 'the core counts a snapshot as durable before its write is done', 'seed 12' },
+  { 'snapshot_is_durable_before_its_write', 'the core counts a snapshot as durable before its write is done', 'seed 5' },
   { 'snapshot_leaves_the_commit_index', 'a snapshot that is installed does not move the commit index', 'seed 1' },
   { 'send_entries_below_the_log_base', 'a leader sends entries that its log no longer has, in place of a snapshot', 'seed 1' },
   { 'lost_snapshot_offer_is_not_repeated', 'an offer of a snapshot that was lost is not made again', 'seed 1' },
