@@ -105,6 +105,10 @@ local function walk(dir, what, options)
     wrong = 'tidelock restore or recover made this directory, and its snapshot is gone: put the file snapshot-* back, or restore again'
   end
   if #snapshots > 0 then lines[2] = ('%d snapshots, all whole; the newest holds what entries up to %.0f made'):format(#snapshots, newest) end
+  if walked.bad_note then
+    lines[#lines + 1] = 'file committed is damaged, so nothing shows whether the log has lost its last writes; '
+      .. 'a node starts without that file, and writes it anew'
+  end
   return { wrong = wrong, torn = walked.torn and walked.place, lines = lines }
 end
 

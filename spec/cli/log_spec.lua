@@ -150,6 +150,11 @@ describe('log verify', function()
     says('verify DIR', flip('log-00000002', frame + 16), 0, ('file log-00000002, offset %d: the last write is not whole'):format(frame))
   end)
 
+  it('says that the file committed is damaged, which is no damage of the log', function()
+    says('verify DIR', 'echo junk > committed', 0, 'file committed is damaged, so nothing shows whether the log has lost its last writes')
+    assert.is_nil(select(2, log('verify DIR', 'rm committed')):find('damaged', 1, true))
+  end)
+
   it('finds a zeroed end by the file committed', function()
     local frame = math.floor(place('colour') / 4096)
     says('verify DIR', ('dd if=/dev/zero of=log-00000002 bs=4096 seek=%d count=9 conv=notrunc status=none'):format(frame), 1,

@@ -90,6 +90,7 @@ struct walked {
     struct log_end end;
     struct storage_vote_report vote;
     raft_index committed; /* the log must reach this entry */
+    bool bad_note;        /* the file `committed` is damaged */
     bool unbegun;         /* the first start has yet to make log and vote */
     bool restored;        /* it will begin with a snapshot */
 };
@@ -114,6 +115,7 @@ static enum status walk_directory(struct disk *disk, const struct log_visitor *v
     if (formed && identity.owed.term == 0) /* before the scan: a running node goes on in both files */
         status = committed_load(disk, &noted);
     walked->committed = noted.index;
+    walked->bad_note = noted.term == 0 && committed_is_damaged(disk);
     if (status == STATUS_OK)
         status = log_scan(disk, visitor, &walked->end, why);
     if (status != STATUS_OK)
@@ -130,7 +132,7 @@ static enum status walk_directory(struct disk *disk, const struct log_visitor *v
 }
 
 /* walk_log(dir, record function, frame function) -> true, {place: "file F, offset N" where the log ends, torn, term,
- * voted, committed, unbegun, restored} (struct walked); or nil, why. The functions return true to continue. */
+ * voted, committed, bad_note, unbegun, restored} (struct walked); or nil, why. The functions return true to continue. */
 static int node_walk_log(lua_State *L)
 {
     struct buffer why = {0};
@@ -168,6 +170,8 @@ static int node_walk_log(lua_State *L)
     lua_setfield(L, -2, "voted");
     lua_pushnumber(L, (double)walked.committed);
     lua_setfield(L, -2, "committed");
+    lua_pushboolean(L, walked.bad_note);
+    lua_setfield(L, -2, "bad_note");
     lua_pushboolean(L, walked.end.torn);
     lua_setfield(L, -2, "torn");
     lua_pushboolean(L, walked.unbegun);

@@ -54,3 +54,11 @@ enum status committed_load(struct disk *disk, struct committed_entry *last)
         return STATUS_OK;
     return status;
 }
+
+bool committed_is_damaged(struct disk *disk)
+{
+    struct buffer content = {0};
+    const enum status status = storage_get_file(disk, file_name, &content);
+    buffer_close(&content);
+    return status == STATUS_CORRUPT;
+}

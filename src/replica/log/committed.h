@@ -28,4 +28,7 @@ void committed_save(struct disk *disk, struct committed_entry last);
  * read it. */
 enum status committed_load(struct disk *disk, struct committed_entry *last) MUST_USE;
 
+/* True if the file is there, and fails its checksum. */
+bool committed_is_damaged(struct disk *disk);
+
 #endif
