@@ -14,6 +14,7 @@ local function refused(w, node, hash, name, args)
   local request, refusal = core.ffi.new('struct request[1]'), core.ffi.new('struct replica_refusal[1]')
   request[0].name, request[0].args = core.slice(name), core.slice(args)
   if C.replica_admits(replica, caller, request, refusal) then return nil end
+  w.refused_why = core.ffi.string(refusal[0].why)
   return tonumber(refusal[0].code), token and C.replica_knows_token(replica, token)
 end
 
@@ -67,6 +68,7 @@ describe('a node that has lost its state', function()
     w:until_true('it follows', function() return w:status(node).leader ~= 0 end)
     assert.same({ tonumber(C.ERROR_NO_LEADER), true }, { refused(w, node, HASH, 'counter.value', W.pack { 'x' }) })
     assert.equal(tonumber(C.ERROR_NO_LEADER), (refused(w, node, nil, 'counter.add', W.pack { 'x' })))
+    assert.truthy(w.refused_why:find('this node is parked: its snapshot is damaged', 1, true), w.refused_why)
     assert.is_nil(refused(w, node, nil, 'tidelock.status', W.pack {}))
   end)
 end)

@@ -186,8 +186,10 @@ static bool refuse_for_now(const struct replica *replica, struct replica_refusal
     refusal->code = ERROR_NO_LEADER;
     (void)snprintf(
         refusal->why, sizeof refusal->why, "%s",
-        replica->mending.log != NULL
-            ? MEND_ASK_ANOTHER
+        replica->mending.log != NULL ? MEND_ASK_ANOTHER
+        : replica->rebuilding.lost
+            ? "this node is parked: its snapshot is damaged, and it waits for the state of another node: ask "
+              "another, or see tidelock status"
             : "this node does not know yet who may do this, as it has not caught up with a leader: try again, or "
               "ask another");
     return false;
