@@ -1,8 +1,9 @@
 -- Whole nodes with little room: small volumes, and what is kept on them. A node bounds all that it keeps for others, and never ends of it.
+local core = require 'spec.support.core'
 local W = require 'spec.support.replicas'
 local room = require 'spec.support.room'
 local seeds = require 'spec.support.seeds'
-local C = W.C
+local C = core.load('replica/replica.h', 'sim/cluster/world_private.h')
 local MB, DEFAULTS, service, world = room.MB, room.DEFAULTS, room.service, room.world
 local disk, disk_bytes, small, has_file = room.disk, room.disk_bytes, room.small, room.has_file
 
@@ -46,6 +47,26 @@ describe('a small volume', function()
       end
     end
     assert.is_true(w:status(0).taken >= 3)
+  end)
+
+  it('no longer tells of a snapshot that found no room, once there is room', function()
+    local w = world { nodes = 1 }
+    local function failure()
+      local status = core.ffi.new 'struct replica_snapshot_status'
+      C.replica_get_snapshots(w.world.nodes[0].replica, status)
+      return core.ffi.string(status.why)
+    end
+    assert.is_true(w:call(0, 'counter.add', 'x').ok)
+    w:run(500)
+    small(w, 0, disk_bytes(w, 0) + 100)
+    assert.is_false(w:snapshot(0).ok)
+    C.replica_look_at_room(w.world.nodes[0].replica)
+    w:run(500)
+    assert.not_equal('', failure())
+    small(w, 0, 0)
+    C.replica_look_at_room(w.world.nodes[0].replica)
+    w:run(500)
+    assert.equal('', failure())
   end)
 
   it('gives up the next file of its log for a snapshot that makes room', function()

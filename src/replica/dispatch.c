@@ -90,6 +90,8 @@ static bool log_done_aside(struct replica *replica, struct log_job *job)
     default:
         return false;
     }
+    if ((job->type == LOG_JOB_MEASURE || job->type == LOG_JOB_LOOK) && job->status == STATUS_OK)
+        snapshot_take_review_failure(replica);
     snapshot_trim_past(replica, &job->room);
     return true;
 }

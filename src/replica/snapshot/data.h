@@ -126,7 +126,7 @@ struct keeping {
     bool measured;        /* `room` is known */
     bool measuring;       /* a MEASURE job is out */
     bool failed;          /* the last MEASURE job failed; the next one waits a while */
-    bool shrunk;          /* a segment was packed since */
+    bool shrunk;          /* a segment was packed, removed or put back since */
     uint64_t measured_at; /* boot_ms */
     uint64_t written;     /* bytes written to the log since it was measured */
     uint64_t answered_at; /* boot_ms when entries were last refused for want of room */
@@ -177,7 +177,8 @@ struct snapshots {
     size_t reads_out;     /* of them, for followers */
     uint64_t send_at;     /* with a rate: when the next piece may go (boot_ms * 1000) */
     uint64_t taken, failed, sent, received, fetched;
-    char why[SNAPSHOT_WHY_BYTES]; /* of the last failure; empty: the last one succeeded */
+    char why[SNAPSHOT_WHY_BYTES]; /* of the last failure; empty: the last one succeeded, or its cause has passed */
+    raft_index why_fetched;       /* that failure was of the leader's snapshot at this entry; 0: it was not */
 };
 
 #endif

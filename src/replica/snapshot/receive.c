@@ -62,6 +62,7 @@ static void fail(struct replica *replica, const char *why)
     receive->not_before = replica->now.boot_ms + wait + prng_below(&replica->prng, wait / 4 + 1);
     receive->state = RECEIVE_IDLE;
     snapshots->failed++;
+    snapshots->why_fetched = receive->file.index;
     snprintf(snapshots->why, sizeof snapshots->why, "%s", why);
     LOG(LOG_ERROR, "snapshot", "the snapshot at entry %llu was not installed: %s; nothing was changed",
         (unsigned long long)receive->file.index, why);

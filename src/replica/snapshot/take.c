@@ -228,9 +228,23 @@ static void fail(struct replica *replica, enum error_code code, const char *why)
     take->state = TAKE_IDLE;
     take->asked_for = 0;
     snapshots->failed++;
+    snapshots->why_fetched = 0;
     snprintf(snapshots->why, sizeof snapshots->why, "%s", why);
     LOG(LOG_WARN, "snapshot", "no snapshot was taken: %s; the log is kept", why);
     end_requests(replica, code, snapshots->why);
+}
+
+void snapshot_take_review_failure(struct replica *replica)
+{
+    struct snapshots *snapshots = &replica->snapshots;
+    const struct log_room *seen = &snapshots->keeping.seen;
+    if (snapshots->why[0] == 0 || replica_is_parked(replica) || replica->rebuilding.lost)
+        return;
+    /* If one is due, the next attempt tells. */
+    const bool has_room =
+        snapshots->take.no_room && seen->room >= seen->reserve && !(may_take(replica) && is_due(replica));
+    if (snapshots->why_fetched != 0 ? replica->applied >= snapshots->why_fetched : has_room)
+        snapshots->why[0] = 0;
 }
 
 /* Given up without blame: another state is about to be here, or the node ends. */

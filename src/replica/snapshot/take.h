@@ -17,6 +17,9 @@ bool snapshot_take_before_apply(struct replica *replica, raft_index commit, raft
 void snapshot_take_asked(struct replica *replica, struct pending *request);
 /* Makes a snapshot due until one includes the entry `index`, or an attempt fails. */
 void snapshot_take_want(struct replica *replica, raft_index index);
+/* Call this when the disk was looked at. Forgets why the last snapshot failed, if it lacked room that is there again, or was
+ * the leader's and is needed no more. */
+void snapshot_take_review_failure(struct replica *replica);
 /* Gives up the snapshot that is being taken. */
 void snapshot_take_drop(struct replica *replica);
 /* Whether a full disk waits in vain for a majority to say the digest of its snapshot, which would make room. */
