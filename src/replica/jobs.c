@@ -16,6 +16,7 @@
 #include "replica/mend/mend_jobs.h"
 #include "replica/replica.h"
 #include "replica/shared/log_cache.h"
+#include "storage/removed.h"
 
 static void drop(struct log_job *job, struct disk *disk, const char *name)
 {
@@ -102,7 +103,7 @@ static void run_past(struct log_job *job, struct storage *storage)
     job->status = done ? STATUS_OK : STATUS_NOT_FOUND;
 }
 
-void log_job_run(struct log_job *job, struct storage *storage, struct disk *disk)
+static void run_log_job(struct log_job *job, struct storage *storage, struct disk *disk)
 {
     switch (job->type) {
     case LOG_JOB_WRITE:
@@ -151,6 +152,16 @@ void log_job_run(struct log_job *job, struct storage *storage, struct disk *disk
     }
     if (job->status != STATUS_OK)
         snprintf(job->why, sizeof job->why, "%s", storage_why(storage));
+}
+
+void log_job_run(struct log_job *job, struct storage *storage, struct disk *disk)
+{
+    run_log_job(job, storage, disk);
+    const bool reads = job->type == LOG_JOB_READ || job->type == LOG_JOB_LEND || job->type == LOG_JOB_PACK;
+    const bool looks = job->type == LOG_JOB_LOOK && job->status == STATUS_OK;
+    job->removed = 0;
+    if (storage != NULL && (looks || (reads && job->status == STATUS_NOT_FOUND)))
+        job->removed = storage_removed_up_to(storage);
 }
 
 static struct slice query_name(const struct machine_job *job, const struct machine_query_item *item)

@@ -26,7 +26,7 @@ enum log_job_type {
     LOG_JOB_MARK,     /* nothing was written for a while */
     LOG_JOB_COMPACT,  /* entries up to `last` are wanted no more */
     LOG_JOB_MEASURE,  /* how much of the volume the log takes, and may take */
-    LOG_JOB_LOOK,     /* only the room that is left: for people, who ask also while nothing is written */
+    LOG_JOB_LOOK,     /* the room that is left, and files that are gone: also while nothing is written */
     LOG_JOB_PACK,     /* one step of packing a segment; with identity.packs, saves the identity instead */
     LOG_JOB_LEND,     /* reads from `last` backward: for a peer that mends its log, or for the scrub */
     LOG_JOB_OFFER,    /* gives a peer's records to the damaged log */
@@ -71,6 +71,7 @@ struct log_room {
     uint64_t volume;      /* bytes of the whole volume */
     uint64_t others;      /* bytes of the volume that are neither free nor the log's; snapshots are among them */
     bool packs;           /* a segment is worth packing */
+    bool unnamed;         /* as in struct storage_files; then the log has no room at all */
 };
 
 struct log_job {
@@ -78,6 +79,7 @@ struct log_job {
     enum status status;   /* set by log_job_run */
     struct log_job *next; /* in the replica's queue */
     char why[640];        /* the sentence, if not OK */
+    raft_index removed;   /* LOOK, and a job that misses a file: as storage_removed_up_to returns it */
     /* WRITE */
     uint64_t number; /* raft's write number */
     struct storage_write write;

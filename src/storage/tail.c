@@ -138,6 +138,7 @@ static enum status begin_segment(struct tail *tail, struct disk_file *file, cons
     if (tail->file != NULL)
         tail->disk->close(tail->disk, tail->file);
     tail->file = file;
+    tail->unnamed = false;
     tail->segment = *segment;
     tail->offset = DISK_BLOCK_BYTES;
     uint8_t *block = mem_alloc_aligned(DISK_BLOCK_BYTES, DISK_BLOCK_BYTES);
@@ -228,6 +229,45 @@ enum status tail_find_free(struct tail *tail)
     return status;
 }
 
+/* The files of a tail that a listing has shown. */
+struct present {
+    const struct tail *tail;
+    char segment[DISK_NAME_MAX];
+    bool has_segment, has_spare, has_free[TAIL_FREE_FOUND_MAX];
+};
+
+static void note_present(void *context, const char *name)
+{
+    struct present *present = context;
+    char other[DISK_NAME_MAX];
+    present->has_segment |= strcmp(name, present->segment) == 0;
+    present->has_spare |= strcmp(name, spare_name) == 0;
+    if (strncmp(name, free_prefix, sizeof free_prefix - 1) != 0)
+        return;
+    for (size_t i = 0; i < present->tail->free_count; i++) {
+        free_name(other, present->tail->free[i]);
+        present->has_free[i] |= strcmp(name, other) == 0;
+    }
+}
+
+void tail_find_removed(struct tail *tail)
+{
+    struct present present = {.tail = tail};
+    size_t kept = 0;
+    segment_name(present.segment, tail->segment.number);
+    if (tail->disk->list(tail->disk, note_present, &present) != STATUS_OK)
+        return;
+    tail->unnamed |= !present.has_segment;
+    if (tail->spare != NULL && !present.has_spare) {
+        tail_drop_spare(tail);
+        tail->spare_failed = false;
+    }
+    for (size_t i = 0; i < tail->free_count; i++)
+        if (present.has_free[i])
+            tail->free[kept++] = tail->free[i];
+    tail->free_count = kept;
+}
+
 /* If the removal fails, the next start tries again. */
 enum status tail_drop_free(struct tail *tail)
 {
@@ -247,6 +287,8 @@ enum status tail_give_back(struct tail *tail, uint64_t number, uint64_t bytes, b
     bool keep = tail->free_count < TAIL_FREE_MAX && bytes == tail->segment_bytes &&
                 disk->rename(disk, name, other) == STATUS_OK;
     enum status status = keep ? STATUS_OK : disk->remove(disk, name);
+    if (status == STATUS_NOT_FOUND) /* somebody else has removed it */
+        status = STATUS_OK;
     *gone = status == STATUS_OK;
     tail->renamed = keep ? number : 0;
     if (status == STATUS_OK && !PLANTED_BUG(segment_removal_is_not_synced))

@@ -18,6 +18,7 @@ struct tail {
     struct prng prng;       /* for salts */
     uint64_t segment_bytes; /* size of a new segment, unless a frame needs more */
     struct disk_file *file; /* the last segment; NULL: none yet */
+    bool unnamed;           /* somebody has removed it, and no copy has its name for good (storage/removed.h) */
     struct segment segment;
     uint64_t offset; /* where the next frame goes */
     uint64_t number; /* write number of the last frame */
@@ -54,6 +55,9 @@ enum status tail_resume(struct tail *tail, const struct log_end *end, const stru
 
 /* At a start: finds the free files. */
 enum status tail_find_free(struct tail *tail) MUST_USE;
+
+/* Lists the directory. Sets `unnamed` if the last segment is not there, and forgets a spare or free files that are not. */
+void tail_find_removed(struct tail *tail);
 
 /* Removes one of the free files. There must be one. */
 enum status tail_drop_free(struct tail *tail) MUST_USE;

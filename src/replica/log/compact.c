@@ -38,6 +38,7 @@
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
 #include "storage/packing.h"
+#include "storage/removed.h"
 
 enum {
     LAG_BYTES_LEAST = 64 * 1024 * 1024,
@@ -80,6 +81,9 @@ static void find_room(struct log_room *room, const struct storage_files *files, 
     const uint64_t kept = (uint64_t)FRAMING_BLOCKS * DISK_BLOCK_BYTES;
     room->in_files = usable > kept ? usable - kept : 0;
     room->for_terms = files->segment / TERM_STARTS_PARTS + 2 * (uint64_t)DISK_BLOCK_BYTES;
+    room->unnamed = files->unnamed;
+    if (files->unnamed) /* no start would find what is written */
+        room->room = room->in_files = 0;
 }
 
 /* Asks the volume for its space, after the past has given up what it may not take. `lists`: the files of the past are
@@ -106,6 +110,8 @@ enum status compact_look(struct log_room *room, struct storage *storage, struct 
     uint64_t free = 0;
     uint64_t volume = 0;
     const enum status status = find_space(room, storage, disk, true, &free, &volume);
+    if (status == STATUS_OK)
+        storage_put_back(storage);
     const struct storage_files files = storage_files(storage);
     if (status == STATUS_OK)
         find_room(room, &files, free, volume, room->snapshot_bytes + snapshot_reserve(volume));
@@ -398,8 +404,10 @@ void compact_looked(struct replica *replica, const struct log_job *job)
 {
     struct keeping *keeping = &replica->snapshots.keeping;
     keeping->looking = false;
-    if (job->status == STATUS_OK)
+    if (job->status == STATUS_OK) {
         keeping->seen = job->room;
+        keeping->shrunk |= job->room.unnamed != keeping->room.unnamed;
+    }
     if (job->status != STATUS_NOT_FOUND)
         return;
     char why[sizeof job->why + 160];
@@ -464,6 +472,7 @@ static raft_index wanted_no_more(const struct replica *replica)
     index = keep_for_followers(replica, index);
     if (!PLANTED_BUG(slow_follower_holds_the_log))
         index = most(index, room->lag_from);
+    index = most(index, replica->lending.removed);
     return PLANTED_BUG(keep_no_entries_behind_a_snapshot) ? snapshot : least(index, snapshot);
 }
 

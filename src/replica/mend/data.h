@@ -42,6 +42,8 @@ struct lending {
     raft_index suspect;   /* an entry that a reader of the past could not read; 0: none */
     bool checks;          /* the job that is out reads such an entry, and is no step of a pass */
     uint64_t check_next;  /* boot_ms before which no such job goes out */
+    raft_index removed;   /* somebody has removed files of the log with entries up to here; 0: none */
+    uint64_t again_by;    /* boot_ms until which a new start waits for a snapshot of those; 0: none waits */
     bool found;           /* damage was found, so the node starts again */
 };
 

@@ -14,6 +14,7 @@
 enum { STEP_BYTES = 64 * 1024 /* writes wait behind a step */, STEP_MS_LEAST = 10 };
 enum { PASS_PARTS = 10 /* passes take one part of the time at most, however long the log is */ };
 enum { CHECK_REST_MS = 1000, CHECK_REST_AFTER_DAMAGE_MS = 600 * 1000 /* the only voter goes on with the damage */ };
+enum { COVER_MS = 60 * 1000 /* a new start waits so long for the snapshot that covers removed files */ };
 
 void mend_start_again(struct replica *replica)
 {
@@ -31,6 +32,34 @@ static bool is_only_voter(const struct replica *replica)
     return members.voters_count == 1 && members.old_voters_count == 0 && members.voters[0] == replica->identity.id;
 }
 
+static bool covers_removed(const struct replica *replica)
+{
+    return replica->snapshots.files_count > 0 && replica->snapshots.files[0].index >= replica->lending.removed;
+}
+
+void mend_cover_removed(struct replica *replica, raft_index up_to)
+{
+    if (up_to > replica->lending.removed) {
+        LOG(LOG_WARN, "log",
+            "files of the log with entries up to %llu were removed while this node ran; it keeps its state by a "
+            "snapshot",
+            (unsigned long long)up_to);
+        replica->lending.removed = up_to;
+    }
+    snapshot_take_want(replica, up_to);
+}
+
+/* True if the job has missed a removed file, and the node goes on for now: its state may be the last copy. */
+static bool outlives_removal(struct replica *replica, const struct log_job *job, bool scrubs)
+{
+    if (job->removed == 0 || (job->type == LOG_JOB_READ && job->for_peer == 0)) /* the state lacks those entries */
+        return false;
+    mend_cover_removed(replica, job->removed);
+    if (!scrubs && replica->lending.again_by == 0)
+        replica->lending.again_by = replica->now.boot_ms + COVER_MS;
+    return true;
+}
+
 bool mend_found_damage(struct replica *replica, const struct log_job *job)
 {
     const bool packs = job->type == LOG_JOB_PACK && !PLANTED_BUG(packing_keeps_damage_to_itself);
@@ -39,6 +68,8 @@ bool mend_found_damage(struct replica *replica, const struct log_job *job)
     if (!((reads || cuts) && job->status == STATUS_CORRUPT) && !(reads && job->status == STATUS_NOT_FOUND))
         return false;
     const bool scrubs = packs || (job->type == LOG_JOB_LEND && job->for_peer == 0);
+    if (outlives_removal(replica, job, scrubs))
+        return true;
     if (scrubs && is_only_voter(replica) && !PLANTED_BUG(only_voter_gives_up_its_state)) {
         LOG(LOG_WARN, "log", "%s; this node is the only voter, so it keeps its state by a snapshot: check the disk",
             job->why);
@@ -142,6 +173,13 @@ void mend_watch_turn(struct replica *replica)
     }
     if (replica_leads(replica))
         replica->lending.led = replica->effects.term;
+    const uint64_t again_by = replica->lending.again_by;
+    if (again_by != 0 && !replica->stopping && (covers_removed(replica) || replica->now.boot_ms >= again_by)) {
+        LOG(LOG_WARN, "log",
+            "a peer has asked for entries whose file was removed; this node starts again, to mend its log");
+        replica->lending.found = true;
+        mend_start_again(replica);
+    }
     check_suspect(replica);
     scrub(replica);
 }

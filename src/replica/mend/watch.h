@@ -13,6 +13,9 @@
  *
  * The state of a cluster's only voter may be the last copy of a damaged entry's effect. So such a node goes on when its
  * scrub or the packing of a segment finds damage, and takes a snapshot. Then no start needs that entry.
+ *
+ * Somebody may remove sealed files of the log, and on all nodes at once. So every node goes on then, takes a snapshot, and
+ * compacts its log past them. If it has failed to read them for a peer, it starts again, but waits for that snapshot first.
  */
 #ifndef REPLICA_MEND_WATCH_H
 #define REPLICA_MEND_WATCH_H
@@ -30,6 +33,9 @@ void mend_scrubbed(struct replica *replica, const struct log_job *job);
 
 /* True if a job of the log has failed because it has read damage. Then the node has reacted to it. */
 bool mend_found_damage(struct replica *replica, const struct log_job *job);
+
+/* Files with entries up to `up_to` are gone (storage/removed.h): makes a snapshot of them due. 0: does nothing. */
+void mend_cover_removed(struct replica *replica, raft_index up_to);
 
 void mend_start_again(struct replica *replica);
 

@@ -1,0 +1,85 @@
+-- Somebody removes files of the log under whole nodes that run.
+local W = require 'spec.support.replicas'
+local files, room = require 'spec.support.log_files', require 'spec.support.room'
+local C, disk = require('spec.support.core').load('replica/replica.h', 'sim/cluster/world_private.h'), room.disk
+
+local function add(w, count)
+  for _ = 1, count do assert.is_true(w:call(w:leader(), 'counter.add', 'x').ok) end
+end
+
+-- As a real node does every 3 seconds.
+local function look(w, node)
+  assert.is_true(w:status(node).up, w:fatal(node))
+  C.replica_look_at_room(w.world.nodes[node].replica)
+  w:run(500)
+end
+
+local function value_after_a_crash(w)
+  for node = 0, w.nodes - 1 do w:crash(node) end
+  w:start_all()
+  w:ready()
+  return w:query(w:leader(), 'counter.value', 'x').value
+end
+
+local function world(nodes) return room.world { nodes = nodes, bundles = W.bundles { counter = room.service } } end
+
+describe('nodes lose nothing', function()
+  local cases = { ['the last file'] = { -1, -1 }, ['the first file'] = { 1, 1 },
+    ['a file between others'] = { 2, 2 }, ['all files'] = { 1, -1 } }
+  for what, range in pairs(cases) do
+    it(('when each loses %s of its log'):format(what), function()
+      for nodes = 1, 3, 2 do
+        local w = world(nodes)
+        add(w, 50)
+        for node = 0, nodes - 1 do
+          local names = files.segments(disk(w, node))
+          assert.is_true(#names >= 3)
+          for i = range[1] % (#names + 1), range[2] % (#names + 1) do files.remove(disk(w, node), names[i]) end
+        end
+        add(w, 1)
+        for node = 0, nodes - 1 do look(w, node) end
+        add(w, 2)
+        assert.equal(53, value_after_a_crash(w))
+      end
+    end)
+  end
+
+  it('when a follower that was down asks for entries of removed files', function()
+    local w = world(3)
+    local down = (w:leader() + 1) % 3
+    w:crash(down)
+    add(w, 50)
+    for node = 0, 2 do
+      if node ~= down then
+        w:crash(node)
+        w:start(node) -- so it has no entries in its cache
+      end
+    end
+    w:ready()
+    w:run(500)
+    for node = 0, 2 do
+      if node ~= down then files.remove(disk(w, node), 'log-00000002') end
+    end
+    w:start(down)
+    w:run(3000)
+    for node = 0, 2 do look(w, node) end
+    assert.equal(50, value_after_a_crash(w))
+  end)
+end)
+
+describe('a node without room to put the last file of its log back', function()
+  it('takes no writes until there is room', function()
+    local w = world(1)
+    add(w, 2)
+    files.remove(disk(w, 0), files.segments(disk(w, 0))[1])
+    room.small(w, 0, room.disk_bytes(w, 0) + 8192)
+    look(w, 0)
+    assert.is_false(w:call(0, 'counter.add', 'x').ok)
+    room.small(w, 0, 0)
+    w:run(2000)
+    assert.is_false(w:call(0, 'counter.add', 'x').ok) -- the file has no name yet
+    look(w, 0)
+    add(w, 1)
+    assert.equal(3, value_after_a_crash(w))
+  end)
+end)
