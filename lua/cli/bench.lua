@@ -22,16 +22,17 @@ tidelock bench [MOUNT.NAME ARG... [+ MOUNT.NAME ARG...]]
   tidelock bench --fill bank.open {n}x 1000 + bank.transfer {n}x {n}x 1
 
 In an argument, {n} stands for a number that is drawn for each request, and {value} for a text. A word {n} is a number, key-{n} is a text like
-key-17. If a request has {n} twice, the numbers differ. Arguments are given by their place, and are written as for tidelock call.
+key-17. If a request has {n} twice, the numbers differ; with --each and in the fill, they are the same. Arguments are given by their place,
+and are written as for tidelock call.
 
   --clients N       connections (16)
   --pipeline N      requests that each of them has out (16); with --rate, at most so many (1024)
-  --rate N          send N requests a second, whatever is answered. A latency then begins when its request was due
+  --rate N          send N requests a second, also in the fill, whatever is answered. A latency then begins when its request was due
   --reads PERCENT   how many of the requests are the second one (50; kv.get: 0)
   --read LEVEL      of all queries: linearizable (default), lease or stale
   --size BYTES      of {value} (64)
   --keys N          {n} is drawn from 1 to N (100000)
-  --zipf S          number k comes in proportion to 1 / k^S, so a few come often. Without it, all come alike
+  --zipf S          number k comes in proportion to 1 / k^S, so a few come often; S is at most 10. Without it, all come alike
   --fill            first send the first request once for each number, in order; then measure the second one
   --each            send one request for each number, in order, and end
   --seconds N       how long it measures (10)
@@ -47,7 +48,8 @@ key-17. If a request has {n} twice, the numbers differ. Arguments are given by t
 Without --rate, each client sends its next request when an earlier one is answered. If a node stands still, few requests then wait, and the
 percentiles hardly show it: --rate does. At a terminal, it prints a line each second. Ctrl-C ends it, and prints what it has measured.
 
-exit codes: 0 requests were answered well; else that of the first error, as for tidelock call]=],
+exit codes: 0 at least one request was answered well, though others may have failed; 3 no node answers, at the start or at the end;
+130 Ctrl-C. If all requests failed, the code is that of the first error, as for tidelock call]=],
   options = { clients = 'value', pipeline = 'value', rate = 'value', reads = 'value', read = 'value', size = 'value', keys = 'value',
     zipf = 'value', fill = 'flag', each = 'flag', seconds = 'value', warmup = 'value', spread = 'flag', to = 'value', ['local'] = 'flag',
     machine = 'many', nodes = 'value', peers = 'flag', json = 'flag' },
@@ -58,7 +60,9 @@ exit codes: 0 requests were answered well; else that of the first error, as for 
 -- Returns the options of tidelock.load, but for the requests.
 local function read_shape(options, cli)
   local zipf = options.zipf and tonumber(options.zipf)
-  if options.zipf and not (zipf and zipf > 0 and zipf <= 10) then cli.stop(2, '--zipf ', options.zipf, ': wants a number, like 1.5') end
+  if options.zipf and not (zipf and zipf > 0 and zipf <= 10) then
+    cli.stop(2, '--zipf ', options.zipf, ': wants a number above 0 and at most 10, like 1.5')
+  end
   local shape = { connections = cli.number(options, 'clients', 1, 4096) or 16, rate = cli.number(options, 'rate', 1, 1e6) or 0,
     numbers = cli.number(options, 'keys', 1, 1e12) or 100000, zipf = zipf or 0, each = options.each,
     seconds = cli.number(options, 'seconds', 1, 86400) or 10, warm_seconds = cli.number(options, 'warmup', 0, 3600) or 1 }
@@ -90,6 +94,7 @@ local function read_requests(options, words, shape, size, cli)
   end
   if not words[1] then lists = { { 'kv.set', ROW, '{value}' }, options.reads and { 'kv.get', ROW } } end
   if #lists > 2 then cli.stop(2, 'there can be two requests, with a + between them') end
+  if options.each and options.reads then cli.stop(2, '--each sends one request, and goes without --reads') end
   if options.reads and not lists[2] then cli.stop(2, '--reads wants a second request after a +, like: + kv.get key-{n}') end
   if options.each and (lists[2] or options.fill) then cli.stop(2, '--each goes with one request, and without --fill') end
   if options.fill and (options.reads or not lists[2]) then
@@ -102,6 +107,10 @@ local function read_requests(options, words, shape, size, cli)
   for i, list in ipairs(lists) do
     local one, why = requests.of(list, { size = size }, cli)
     all[i] = one or cli.stop(2, why)
+    local _, numbers = table.concat(list, ' ', 2):gsub('{n}', '')
+    if numbers > shape.numbers and not options.each and not (options.fill and i == 1) then
+      cli.stop(2, ('%s has {n} %d times, and these numbers differ: give --keys %d or more'):format(one.name, numbers, numbers))
+    end
   end
   return all
 end
@@ -182,10 +191,12 @@ end
 
 -- Sends the first request once for each number.
 local function fill(shape, all, to, options, cli)
-  if not options.json then cli.say(('%s for each of %s numbers first'):format(all[1].name, cli.thousands(shape.numbers))) end
+  local pace = shape.rate > 0 and (', %s a second: that takes %s s'):format(cli.thousands(shape.rate),
+    cli.thousands(math.ceil(shape.numbers / shape.rate))) or ''
+  if not options.json then cli.say(('%s for each of %s numbers first%s'):format(all[1].name, cli.thousands(shape.numbers), pace)) end
   local how = {}
   for name, value in pairs(shape) do how[name] = value end
-  how.each, how.rate = true, 0
+  how.each = true
   if how.connections * how.depth < FILL_CLIENTS * FILL_OUT then how.connections, how.depth = FILL_CLIENTS, FILL_OUT end
   local running = run_load(how, { all[1] }, to, options, cli)
   local err = running:counts().errors[1]
@@ -218,7 +229,12 @@ local function measure(options, words, to, cli)
   if options.fill then table.remove(all, 1) end
   if sys.interrupted() then return 130 end
   local running, found = run_load(shape, all, to, options, cli)
-  return print_result(running, found, shape, all, options, cli)
+  local status = print_result(running, found, shape, all, options, cli)
+  if not sys.interrupted() and (running:missing() > 0 or running:counts().errors[1]) then
+    local left, _, why = nodes.find(to, LOOK_MS)
+    if not left[1] then cli.stop(3, 'no node answers at the end of the run: ', why or to) end
+  end
+  return status
 end
 
 -- --- beside peers ------------------------------------------------------------------------------------------------------------------------

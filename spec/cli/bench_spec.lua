@@ -4,7 +4,7 @@ local P = require 'spec.support.processes'
 
 -- Answers every request as a leader would, but the 20th kv.set. arg: a port; `stall`: it takes 0.6 s; `hang_up`: its connection is closed;
 -- `mute`: neither it nor later ones have an answer. `interrupt`: after the first kv.set, whoever asks for its status is interrupted; the
--- process id is in the file arg[3]
+-- process id is in the file arg[3]. `die`: the server ends
 local SERVER = [[
   local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
   local door, mistake, clients, requests = assert(sys.listen(tonumber(arg[1]))), arg[2], {}, 0
@@ -15,6 +15,7 @@ local SERVER = [[
     if requests == 20 then
       requests = 21
       if mistake == 'hang_up' then return false end
+      if mistake == 'die' then os.exit(0) end
       sys.sleep(0.6)
     end
     client:send('\148\1' .. wire.pack(request[2]) .. '\192' .. wire.pack { role = 'leader', term = 1 }) -- [1, id, nil, {...}]
@@ -111,6 +112,18 @@ describe('bench', function()
     assert.matches('\n[01] requests a second: [01] in 1.0 s', p:says('bench --rate 1 --seconds 1 --warmup 0', 0))
   end)
 
+  it('names different numbers under a steep law, too', function()
+    p:says('bench --zipf 10 --keys 2 --rate 50 --seconds 1 --warmup 0 kv.set steep-{n}-{n} 0', 0)
+    assert.falsy(p:says('query kv.list steep- 9', 0, 'steep-1-2'):find 'steep%-1%-1')
+  end)
+
+  it('fills no faster than its rate', function()
+    local function now() return tonumber((select(2, P.sh 'date +%s.%N'))) end
+    local began = now()
+    p:says('bench --fill kv.set slow-{n} {n} + kv.get slow-{n} --keys 11 --rate 10 --seconds 1 --warmup 0', 0, 'first, 10 a second')
+    assert.is_true(now() - began >= 1.9) -- the last of the fill is due after 1 s, the last of the run after 0.9 s
+  end)
+
   it('asks for a request of the service that its own nodes have', function()
     local _, said = p:run 'bench --local --nodes 1 --machine examples/bank.lua'
     assert.matches('name a command or query of your service', said)
@@ -139,6 +152,9 @@ describe('bench', function()
     p:says('bench --each --seconds 5', 2, '--each sends each number once')
     p:says('bench --read stale', 2, '--read is about queries')
     p:says('bench --zipf x', 2, '--zipf x: wants a number')
+    p:says('bench --zipf 1000', 2, '--zipf 1000: wants a number above 0 and at most 10')
+    p:says('bench --each --keys 20 --reads 50', 2, '--each sends one request, and goes without --reads')
+    p:says('bench --keys 1 --seconds 1 kv.set k{n} {n}', 2, 'kv.set has {n} 2 times, and these numbers differ: give --keys 2 or more')
     p:says('bench --clients 4096 --pipeline 8192', 2, 'do not fit')
     p:says('bench --nodes 3', 2, '--machine and --nodes go with --local')
     p:says('bench --to 127.0.0.1:1', 3, 'Connection refused', 'tidelock bench --local')
@@ -237,6 +253,11 @@ describe('bench', function()
       local found = measure('mute', '--rate 100 --seconds 1 --clients 1 --pipeline 1')
       assert.truthy(found.codes:find '^TIMEOUT=1 UNSENT=%d+$', found.codes)
       assert.equal(100, found.rows + found.failed)
+    end)
+
+    it('that ends half-way prints what it has measured, and ends with 3', function()
+      p:says('bench --warmup 0 --rate 100 --seconds 1 --clients 1 --pipeline 1 --to 127.0.0.1:' .. serve 'die', 3, ' requests a second: ',
+        'failed: UNSENT: no node could be reached', 'tidelock: no node answers at the end of the run')
     end)
 
     it('that hangs up connects again, and counts the requests that it lost', function()

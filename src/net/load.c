@@ -333,9 +333,11 @@ static void give_up(struct load *load)
     const uint64_t all = due_before(load, load->until_ns);
     const uint64_t warm = due_before(load, load->from_ns);
     const uint64_t from = load->made > warm ? load->made : warm;
+    const char *why = load_missing(load) == load->options.connections
+                          ? "no node could be reached"
+                          : "too many earlier requests had no answer yet";
     if (all > from)
-        count_error(load, slice_text("UNSENT"), slice_text("too many earlier requests had no answer yet"),
-                    all - from);
+        count_error(load, slice_text("UNSENT"), slice_text(why), all - from);
 }
 
 /* Returns whether the run is over: all requests are sent, and answered or too late. */

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "wire/pack.h"
 
-enum { DRAWS = 32 }; /* of a number, until it differs from the others of its request */
+enum { DRAWS = 32 }; /* of a number, to differ from the others of its request; then the next free one is taken */
 
 void load_source_begin(struct load_source *source, uint64_t most, double zipf)
 {
@@ -37,6 +37,9 @@ static uint64_t draw_another(struct load_source *source, const uint64_t *earlier
     uint64_t number = draw(source);
     for (int i = 1; i < DRAWS && is_among(number, earlier, count); i++)
         number = draw(source);
+    while (count < source->most &&
+           is_among(number, earlier, count)) /* a steep law gives the same one nearly always */
+        number = number % source->most + 1;
     return number;
 }
 
