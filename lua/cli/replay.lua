@@ -29,11 +29,17 @@ local function survey(dir, cli)
       last = math.min(last, end_index)
     elseif kind == 'reset' then
       places, skips, last = {}, {}, end_index
+    elseif kind == 'segment' then
+      last = end_index
     end
     return true
   end
-  local ok, why = log_walk.run(dir, record, frame)
-  if not ok then cli.stop(1, why) end
+  local ok, walked = log_walk.run(dir, record, frame)
+  if not ok then cli.stop(1, walked) end
+  if last < walked.committed then
+    cli.stop(1, ('%s: the log ends with entry %.0f, and file committed says that it had entry %.0f')
+      :format(walked.place, last, walked.committed))
+  end
   return places, skips, last
 end
 

@@ -192,6 +192,48 @@ describe('log verify', function()
   end)
 end)
 
+describe('a log that has lost its end', function()
+  local READERS = { 'why kv.rows colour --data DIR', 'at last --data DIR -e kv.count', 'log replay DIR --without 5' }
+
+  -- Runs each command on one changed copy. All must end with 1, and say `text`.
+  local function refused(change, text, commands)
+    log('verify', change) -- only makes the copy
+    for _, words in ipairs(commands or READERS) do
+      local status, said = sh(('timeout 600 %s %s 2>&1'):format(BIN, (words:gsub('DIR', dir .. '/copy'))))
+      assert.equal(1, status, words .. '\n' .. said)
+      assert.matches(text, said)
+    end
+  end
+
+  it('is refused if its last file is cut, empty or missing, also without the file committed', function()
+    local frame = place('colour') - place('colour') % 4096
+    refused('rm committed && truncate -s ' .. frame .. ' log-00000002', 'the log is damaged after entry 44: ask another node')
+    refused('rm committed && : > log-00000002', 'the log is damaged after entry %d+')
+    refused('rm committed log-00000002', 'the log is damaged after entry %d+')
+  end)
+
+  it('is refused if its end is zeroed', function()
+    refused(('dd if=/dev/zero of=log-00000002 bs=4096 seek=%d count=9 conv=notrunc status=none'):format(place('colour') / 4096),
+      'the log ends with entry 44, and file committed says that it had entry 45',
+      { 'log cat DIR', 'log replay DIR', 'log replay DIR --with examples/kv.lua', unpack(READERS) })
+  end)
+
+  it('is printed up to the cut', function()
+    local status, said = log('cat DIR', ('truncate -s %d log-00000002'):format(place('colour')))
+    assert.equal(1, status, said)
+    assert.matches('\n    44  term', said)
+    assert.matches('the file is shorter than its header says', said)
+  end)
+
+  it('is told from a directory that has no log yet, or is not a node\'s', function()
+    refused('rm log-0*', 'its whole log is gone')
+    refused('rm log-00000002 && : > log-00000001', 'file log%-00000001 is empty')
+    refused(('(cd "$OLDPWD" && %s recover --force-new-cluster --yes --data %s/copy 2>&1)'):format(BIN, dir),
+      'restore or recover made this directory, and it has no log yet: start its node')
+    refused('rm -r ./*', "no log is here: name a node's directory")
+  end)
+end)
+
 describe('what walks a log', function()
   it('gives each frame its kind', function()
     local status, said = sh(([[%s run -e 'local kinds = {}

@@ -76,6 +76,15 @@ describe('tidelock why', function()
     p:says('log replay --without 5 --without 7' .. to, 2, '--without once')
   end)
 
+  it('warns if a directory has a snapshot that is newer than its log', function()
+    start()
+    P.sh(('cp -r %s %s'):format(p:path 'n', p:path 'old'))
+    lua "c:call('kv.set', 'a', 1) assert(c:snapshot())"
+    P.sh(('cp %s/snapshot-* %s'):format(p:path 'n', p:path 'old'))
+    p:says('why kv.rows a --data ' .. p:path 'old', 5, 'a snapshot beside it has later entries')
+    p:says('at last -e where --data ' .. p:path 'old', 0, 'a snapshot beside it has later entries')
+  end)
+
   it('says that the time of a row ran out, though a timer of the same entry removed it', function()
     local said = p:says('run ' .. p:write('late.lua', [[
       for _, expires in ipairs { 1000, 1001 } do

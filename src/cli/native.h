@@ -12,6 +12,7 @@
 #include "machine/rehearsal.h"
 #include "machine/snapshot/snapshot.h"
 #include "node/node.h"
+#include "replica/log/committed.h"
 #include "replica/restore/restore.h"
 #include "script/language/runtime.h"
 #include "script/testing/debugger.h"

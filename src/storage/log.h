@@ -83,7 +83,8 @@ struct log_visitor {
     void *context;
     /* The node will continue this log. So each file is synced before it is read, and a last frame may be repaired. */
     bool relied_on;
-    bool up_to_damage; /* `record` also gets the intact records of a damaged frame, up to its first damaged one */
+    bool
+        up_to_damage; /* `record` also gets the records of a damaged frame or a cut file, up to the first damaged one */
     void (*file)(void *context, size_t done, size_t files); /* called before each file */
     bool (*segment)(void *context, const char *file, const struct segment *segment);
     bool (*frame)(void *context, const char *file, uint64_t offset, const struct frame *frame);

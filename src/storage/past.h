@@ -82,7 +82,8 @@ enum status past_read_snapshot(struct disk *disk, raft_index index, uint64_t off
 
 /* For a directory whose log this process has not opened; it changes nothing there. Finds the frames of the log, as far
  * as they are whole, and appends the map {base, last, snapshots} of tidelock.past. The last entries may never have been
- * committed. Returns OK; or NOT_FOUND, CORRUPT or IO, with a sentence in `why`. */
+ * committed. A zeroed end looks like one that was never written: the caller holds `last` against the file committed.
+ * Returns OK; or NOT_FOUND, CORRUPT or IO, with a sentence in `why`. */
 enum status past_reader_survey(struct past_reader *reader, struct disk *disk, struct buffer *out,
                                struct buffer *why) MUST_USE;
 

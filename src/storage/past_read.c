@@ -22,6 +22,7 @@ struct past_reader {
     struct past_files files;
     uint64_t number; /* write number of the last frame that a scan has passed */
     uint64_t end;    /* the offset after it in the file that was scanned last */
+    uint64_t bytes;  /* of that file, as its header says; 0: it has none */
     uint8_t *blocks; /* aligned */
     size_t capacity;
 };
@@ -85,13 +86,14 @@ static enum status scan_file(struct past_reader *reader, struct disk *disk, stru
     uint64_t window = 0;
     size_t got = 0;
     enum status status = read_blocks(reader, disk, file, 0, SCAN_BYTES, &got);
-    reader->end = 0;
+    reader->end = reader->bytes = 0;
     if (status != STATUS_OK || got < DISK_BLOCK_BYTES || !segment_decode(reader->blocks, &segment) ||
         segment.base.index > RAFT_NUMBER_MAX ||
         (index->segments_count > 0 && segment.number != index->oldest + index->segments_count))
         return status;
     index_add_segment(index, &segment);
     reader->number = segment.before;
+    reader->bytes = segment.bytes;
     for (reader->end = DISK_BLOCK_BYTES; !*goes_on; reader->end += frame_space(frame.bytes)) {
         if (reader->end + DISK_BLOCK_BYTES > window + got) {
             window = reader->end;
@@ -250,13 +252,35 @@ static enum status check_rest(struct past_reader *reader, struct disk *disk, str
     return STATUS_OK;
 }
 
+/* Returns CORRUPT if the file that was scanned last is shorter than its header says, or is a later segment without room
+ * for a header. A file has its size before it gets its name. */
+static enum status check_size(const struct past_reader *reader, struct disk *disk, struct disk_file *file)
+{
+    uint64_t size = 0;
+    const enum status status = disk->size(disk, file, &size);
+    const bool is_cut = size < reader->bytes || (size < DISK_BLOCK_BYTES && reader->log.segments_count > 0);
+    return status == STATUS_OK && is_cut ? STATUS_CORRUPT : status;
+}
+
+/* Returns CORRUPT if the segment that a next frame names is missing. A running node may have made it since the listing. */
+static enum status check_next(struct disk *disk, uint64_t number)
+{
+    char name[DISK_NAME_MAX];
+    struct disk_file *file = NULL;
+    segment_name(name, number);
+    const enum status status = disk->open(disk, name, 0, &file);
+    if (status == STATUS_OK)
+        disk->close(disk, file);
+    return status == STATUS_NOT_FOUND ? STATUS_CORRUPT : status;
+}
+
 /* Where a scan has ended. */
 struct scan_end {
     uint64_t segment, number;
     bool in_last_file;
 };
 
-/* CORRUPT: frames follow the place where the scan has ended, or a file has become another segment. */
+/* CORRUPT: frames follow the place where the scan has ended, a file is cut or missing, or it has become another segment. */
 static enum status scan_log(struct past_reader *reader, struct disk *disk, struct scan_end *end)
 {
     struct segment_numbers numbers = {0};
@@ -276,6 +300,10 @@ static enum status scan_log(struct past_reader *reader, struct disk *disk, struc
             status = scan_file(reader, disk, file, &reader->log, &goes_on);
             *end = (struct scan_end){numbers.list[i], reader->number, i + 1 == numbers.count};
         }
+        if (status == STATUS_OK && !ended)
+            status = check_size(reader, disk, file);
+        if (status == STATUS_OK && goes_on && end->in_last_file)
+            status = check_next(disk, numbers.list[i] + 1);
         if (status == STATUS_OK && i == 0 && reader->log.segments_count > 0 &&
             reader->log.oldest != numbers.list[0]) {
             index_close(&reader->log);

@@ -304,6 +304,7 @@ static bool is_headless(const struct scan *scan, uint64_t number)
 
 static enum status scan_segment(struct scan *scan, uint64_t number, bool last_segment)
 {
+    static const char cut_text[] = "the file is shorter than its header says";
     struct log_end *end = scan->end;
     enum status status =
         read_into(scan->disk, number, scan->visitor->relied_on, &scan->bytes, &scan->capacity, &scan->size);
@@ -324,8 +325,9 @@ static enum status scan_segment(struct scan *scan, uint64_t number, bool last_se
         end->number = scan->segment.before; /* earlier segments were compacted away */
     if (scan->segment.before != end->number)
         return damaged(scan, 0, "frames are missing before this segment");
-    if (scan->size < scan->segment.bytes)
-        return damaged(scan, scan->size, "the file is shorter than its header says");
+    const bool is_cut = scan->size < scan->segment.bytes;
+    if (is_cut && !scan->visitor->up_to_damage)
+        return damaged(scan, scan->size, cut_text);
     end->next = false;
     if (scan->visitor->segment != NULL &&
         !scan->visitor->segment(scan->visitor->context, scan->file, &scan->segment))
@@ -333,7 +335,12 @@ static enum status scan_segment(struct scan *scan, uint64_t number, bool last_se
     end->segment = number;
     end->last = scan->segment;
     scan->chain = scan->segment.base.chain;
-    return scan_frames(scan);
+    const size_t said = scan->why->size;
+    status = scan_frames(scan);
+    if (!is_cut)
+        return status;
+    scan->why->size = said;
+    return damaged(scan, scan->size, cut_text);
 }
 
 enum status log_scan(struct disk *disk, const struct log_visitor *visitor, struct log_end *end, struct buffer *why)

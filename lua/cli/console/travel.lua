@@ -80,7 +80,7 @@ local function where(console)
   end
   local status, verified = replay.m:status(), replay:verify()
   local warning = replay.source.warning
-  local there = warning and ('on node %.0f'):format(replay.source.node) or 'in the cluster'
+  local there = warning and replay.source.node and ('on node %.0f'):format(replay.source.node) or 'in the cluster'
   local said = verified == replay.index and ', as ' .. there
     or verified and ('; after entry %.0f it was the same as %s'):format(verified, there) or ''
   console:print(('after entry %.0f, at %s\ndigest %s%s\nthe past reaches from entry %.0f to %.0f\n'):format(replay.index,

@@ -139,15 +139,38 @@ function directory:close()
   self.reader, self.disk = nil, nil
 end
 
--- Reads the directory once: what a running node writes later is not seen.
+-- Says why a directory has no log. Returns nil if no node has been there.
+local function why_no_log(path)
+  local function go_on() return true end
+  local ok, walked = require 'tidelock.node'.walk_log(path, go_on, go_on)
+  if not ok then return not walked:find "^no node's data" and walked or nil end
+  return walked.restored and 'tidelock restore or recover made this directory, and it has no log yet: start its node, then ask again'
+    or "this node has no log yet: it begins one when its cluster forms"
+end
+
+-- Reads the directory once: what a running node writes later is not seen. Refuses a log that has lost its end.
 function directory:list()
   if self.listed then return self.listed end
   local out, why = native.buffer(), native.buffer()
   self.reader = self.reader or C.past_reader_new()
-  if C.past_reader_survey(self.reader, self.disk, out, why) ~= C.STATUS_OK then return nil, self.path .. ': ' .. native.text(why) end
-  self.listed = select(2, wire.unpack(native.text(out)))
-  self.searched = self.listed.last
-  return self.listed
+  local noted = ffi.new 'struct committed_entry' -- before the survey: a running node goes on in both files
+  if C.committed_load(self.disk, noted) ~= C.STATUS_OK then return nil, self.path .. ': ' .. ffi.string(self.disk.error(self.disk)) end
+  local status = C.past_reader_survey(self.reader, self.disk, out, why)
+  if status ~= C.STATUS_OK then
+    return nil, self.path .. ': ' .. (status == C.STATUS_NOT_FOUND and why_no_log(self.path) or native.text(why))
+  end
+  local list = select(2, wire.unpack(native.text(out)))
+  if list.last < noted.index then
+    return nil, ('%s: the log ends with entry %.0f, and file committed says that it had entry %.0f: ask another node')
+      :format(self.path, list.last, tonumber(noted.index))
+  end
+  for _, snapshot in ipairs(list.snapshots) do -- no damage: the node may have got it from its leader, or taken it since the survey
+    if snapshot[1] > list.last then
+      list.warning = ('the log here ends with entry %.0f, and a snapshot beside it has later entries'):format(list.last)
+    end
+  end
+  self.listed, self.searched = list, list.last
+  return list
 end
 
 function directory:records(from, bytes)
