@@ -27,6 +27,7 @@ return {
     'spec/sim/replica_gate_spec.lua', places = 2 },
   { 'rebuild_outlives_its_cause', 'a node is rebuilt though it is no longer parked', 'spec/sim/replica_gate_spec.lua' },
   { 'skip_an_applied_entry', 'an entry is skipped that the leader has applied', 'spec/sim/replica_gate_spec.lua' },
+  { 'skip_an_entry_of_a_newer_version', 'an older version skips an entry that a newer one has applied', 'spec/sim/replica_runtime_spec.lua' },
   { 'skip_an_entry_applied_elsewhere', 'an entry is skipped that another node has applied', 'spec/sim/replica_gate_spec.lua' },
   { 'parked_leader_stays', 'a parked node that was elected leads for ever', 'spec/scenario/scenario_spec.lua' },
   { 'rebuild_without_a_spare_majority',

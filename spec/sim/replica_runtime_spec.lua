@@ -176,6 +176,21 @@ describe('the rules that the state is computed by', function()
     assert.is_false(w:status(old).parked)
   end)
 
+  it('cannot be skipped by an older version that comes back on all nodes', function()
+    local w = old_cluster { nodes = 1 }
+    upgrade(w, 0)
+    w:until_true('the next rules hold', function() return all(w, 2) end)
+    assert.equal(1, w:call(0, 'counter.add', 'a').value)
+    upgrade(w, 0, 1)
+    w:until_true('it waits', function() return w:status(0).parked_at ~= 0 end)
+    local skip = w:wait(w:ask(0, { timeout = 20000 }, 'tidelock.skip', tonumber(w:status(0).parked_at)))
+    assert.equal('CONFLICT', skip.code)
+    assert.truthy(skip.message:find('start the nodes with that version', 1, true))
+    upgrade(w, 0)
+    w:ready()
+    assert.equal(2, w:call(0, 'counter.add', 'a').value)
+  end)
+
   it('stay as they are while a learner, or a member that nobody has heard, may not know others', function()
     local w = old_cluster { nodes = 4, founders = 3 }
     know(w, 3, 1)

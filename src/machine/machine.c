@@ -189,6 +189,7 @@ static enum vm_outcome apply_payload(struct machine *machine, const struct entry
     case ENTRY_MEMBERSHIP:
         return membership_request(machine, entry, result);
     default:
+        machine->too_old_at = entry->index;
         snprintf(machine->parked_why, sizeof machine->parked_why, "an entry of a newer kind, %s",
                  entry_kind_name(entry->kind));
         return VM_PARK;
@@ -418,6 +419,7 @@ void machine_get_status(const struct machine *machine, struct machine_status *st
     status->runtime = machine->limits.runtime;
     status->review_due_ms = membership_review_due(machine);
     status->parked_part = machine->parked_at != 0 ? machine->parked_part : 0;
+    status->parked_too_old = machine->parked_at != 0 && machine->parked_at == machine->too_old_at;
     memcpy(status->parked_why, machine->parked_why, sizeof status->parked_why);
 }
 

@@ -83,6 +83,7 @@ struct machine_status {
     uint64_t review_due_ms;
     raft_index parked_at; /* 0: not parked */
     uint64_t parked_part; /* of an entry DUE; 0: of the whole entry */
+    bool parked_too_old;  /* the entry needs a newer version of tidelock */
     char parked_why[256];
 };
 

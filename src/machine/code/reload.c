@@ -83,6 +83,7 @@ enum vm_outcome machine_raise_runtime(struct machine *machine, struct slice payl
     struct pack_reader reader = pack_reader_make(payload);
     uint64_t number = 0;
     if (pack_read_u64(&reader, &number) != STATUS_OK || number > machine->runtime_newest) {
+        machine->too_old_at = machine->entry->index;
         snprintf(machine->parked_why, sizeof machine->parked_why,
                  "from here on a newer version of tidelock is needed (runtime %llu; this one knows %llu)",
                  (unsigned long long)number, (unsigned long long)machine->runtime_newest);

@@ -139,6 +139,10 @@ static bool refuse(struct replica *replica, struct pending *request)
         request_fail(replica, request, ERROR_CONFLICT,
                      "this entry was applied, and may have been acknowledged: only an entry that no node can apply "
                      "can be skipped; tidelock status says why nodes are parked, and what to do");
+    } else if (replica->machine.parked_too_old && !PLANTED_BUG(skip_an_entry_of_a_newer_version)) {
+        request_fail(replica, request, ERROR_CONFLICT,
+                     "a newer version of tidelock wrote this entry, and may have applied it and those after it: "
+                     "start the nodes with that version");
     } else if (skip_is_too_early(replica)) {
         replica->skip_asked = true;
         request_wait(replica, request);
