@@ -72,6 +72,8 @@ return {
   { 'nodes_without_members_refuse_each_other', 'a node that knows no members does not lend to another such node', BOTH },
   { 'parked_leader_waits_for_a_commit', 'a leader without a state leads on while a majority needs its damaged snapshot', BOTH },
   { 'parked_leader_lets_no_other_try', 'all wait, though another parked voter has the entries that the only state lacks', BOTH },
+  { 'leader_with_a_state_lets_no_parked_voter_try', 'all wait, though a parked voter has the entries that lagging voters lack', BOTH },
+  { 'leader_that_gave_way_campaigns_first', 'a leader steps down for a parked voter, and is elected again before it', BOTH },
   { 'parked_leader_lets_no_old_voter_try', 'all wait, though a voter that is about to stop voting has a state', BOTH },
   { 'learner_is_a_witness', 'all voters drop entries on the word of a learner, which nobody can elect', BOTH },
   { 'new_snapshot_waits_for_who_needs_it', 'a leader replaces its damaged snapshot only once a voter that needs it has caught up', BOTH },

@@ -285,6 +285,24 @@ describe('a damaged snapshot of a running node', function()
     w:until_true('it has caught up', function() return w:status(lagging).applied >= applied end)
   end)
 
+  it('makes a leader give way to a voter without a state, whose log has what the lagging voters lack', function()
+    local w = S.world { nodes = 5 }
+    local leader = w:leader()
+    local lost, down, one, other = (leader + 1) % 5, (leader + 2) % 5, (leader + 3) % 5, (leader + 4) % 5
+    for _, node in ipairs { one, other } do w:crash(node) end
+    S.add(w, 25, true)
+    S.take(w, leader)
+    S.add(w, 1)
+    for _, node in ipairs { lost, down, leader } do w:crash(node) end -- the leader forgets the digests that were agreed
+    w:start(leader)
+    for _, node in ipairs { leader, lost } do S.spoil(w, node, 'body') end
+    for _, node in ipairs { lost, one, other } do w:start(node) end
+    w:until_true('the one that has cut leads', function() return w:status(leader).role == C.RAFT_LEADER end)
+    w:until_true('the parked one leads', function() return w:status(lost).role == C.RAFT_LEADER end)
+    assert.is_true(w:status(lost).parked)
+    for _, node in ipairs { lost, leader, one, other } do S.heals(w, node) end
+  end)
+
   it('is replaced, though the others have started from snapshots after the one that it began', function()
     local w = S.world(nil, { scrub_rate = 100000, scrub_ms = 600, keep = 1000 })
     local leader = w:leader()

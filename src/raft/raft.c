@@ -360,12 +360,13 @@ static void receive(struct raft *raft, const struct raft_event *event)
     }
 }
 
-static void step_down(struct raft *raft, const char *why)
+static void step_down(struct raft *raft, const char *why, uint32_t rest)
 {
     if (raft->role == RAFT_FOLLOWER)
         return;
     RAFT_TRACE(raft, "%s -> step down", why);
     election_become_follower(raft, raft->current_term, 0);
+    raft->election_deadline += (raft_time)rest * raft->options.election_timeout_ms;
 }
 
 static void note_log_full(struct raft *raft, bool full)
@@ -374,7 +375,7 @@ static void note_log_full(struct raft *raft, bool full)
     if (raft->role == RAFT_LEADER)
         return;
     if (full)
-        step_down(raft, "the log is full");
+        step_down(raft, "the log is full", 0);
     else /* the old deadline has long passed, perhaps at several servers */
         election_reset_deadline(raft);
 }
@@ -413,7 +414,7 @@ void raft_step(struct raft *raft, const struct raft_event *event, struct raft_ef
                           (struct log_tip){event->peer_log.term, event->peer_log.index});
         break;
     case RAFT_EVENT_STEP_DOWN:
-        step_down(raft, event->step_down.why);
+        step_down(raft, event->step_down.why, event->step_down.rest);
         break;
     case RAFT_EVENT_DELAY_CAMPAIGN:
         raft->delay_campaign = event->delay_campaign.on;

@@ -159,6 +159,7 @@ struct raft_event {
         } peer_log;
         struct {
             const char *why; /* one word or two, for the trace */
+            uint32_t rest; /* election timeouts by which it puts off its next campaign, unless another is elected */
         } step_down;
         struct {
             bool on;

@@ -7,11 +7,14 @@
 #include "replica/log/peer_disks.h"
 #include "replica/replica_private.h"
 #include "replica/shared/digests.h"
+#include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 
 enum {
     STRANDED_ELECTIONS = 5, /* time-outs for which a peer waits for a new snapshot before the leader hands over */
     STEPS_DOWN_DOUBLED = 8,
+    REST_ELECTIONS =
+        12, /* time-outs: a parked voter campaigns within five, and one more for each higher priority */
     HAND_OVER_MS = 60 * 1000
 };
 
@@ -100,20 +103,37 @@ static bool strands_a_peer(const struct replica *replica)
     return false;
 }
 
-/* Nobody takes over from a parked leader while the others are parked, too, or are about to stop voting. But such a voter
- * may still have what the stranded peer lacks. So this leader lets them elect anew, and waits twice as long each time. */
+/* True if a peer is stranded, and a voter that cannot be handed leadership may have the entries that it lacks. That is one
+ * that is parked, or beside a parked leader one that is about to stop voting. A leader with a state first tries the
+ * quicker ways: a new snapshot, and a successor. */
+static bool another_may_help(const struct replica *replica)
+{
+    const bool parked = replica_is_parked(replica);
+    bool stranded = false;
+    bool untried = false;
+    if (!replica_leads(replica) || (!parked && (!snapshot_is_overdue(replica) || has_successor(replica, false) ||
+                                                PLANTED_BUG(leader_with_a_state_lets_no_parked_voter_try))))
+        return false;
+    for (size_t i = 0; i < replica->peers_count; i++) {
+        const struct peer *peer = &replica->peers[i];
+        const bool is_stranded = digest_is_stranded(replica, peer);
+        const bool leaves = (peer->roles & (MEMBER_VOTER | MEMBER_OLD_VOTER)) == MEMBER_OLD_VOTER &&
+                            peer->member.id != replica->identity.id;
+        stranded |= is_stranded;
+        if (parked)
+            untried |= peer->parked || (leaves && !PLANTED_BUG(parked_leader_lets_no_old_voter_try));
+        else
+            untried |= peer->parked && !is_stranded && members_votes(peer) && peer->out != NULL;
+    }
+    return stranded && untried && !PLANTED_BUG(parked_leader_lets_no_other_try);
+}
+
+/* Lets the others elect anew, and waits twice as long each time. A leader with a state would campaign before any parked
+ * voter, so it rests. */
 static void let_another_try(struct replica *replica)
 {
     struct keeping *keeping = &replica->snapshots.keeping;
-    bool stranded = false;
-    bool untried = false;
-    for (size_t i = 0; replica_is_parked(replica) && replica_leads(replica) && i < replica->peers_count; i++) {
-        stranded |= digest_is_stranded(replica, &replica->peers[i]);
-        const bool leaves = (replica->peers[i].roles & (MEMBER_VOTER | MEMBER_OLD_VOTER)) == MEMBER_OLD_VOTER &&
-                            replica->peers[i].member.id != replica->identity.id;
-        untried |= replica->peers[i].parked || (leaves && !PLANTED_BUG(parked_leader_lets_no_old_voter_try));
-    }
-    if (!stranded || !untried || PLANTED_BUG(parked_leader_lets_no_other_try))
+    if (!another_may_help(replica))
         keeping->strands_since = 0;
     else if (keeping->strands_since == 0)
         keeping->strands_since = replica->now.boot_ms;
@@ -122,6 +142,8 @@ static void let_another_try(struct replica *replica)
         return;
     keeping->steps_down += keeping->steps_down < STEPS_DOWN_DOUBLED;
     struct raft_event event = {.type = RAFT_EVENT_STEP_DOWN, .step_down = {.why = "a peer lacks what it has cut"}};
+    if (!replica_is_parked(replica) && !PLANTED_BUG(leader_that_gave_way_campaigns_first))
+        event.step_down.rest = REST_ELECTIONS;
     replica_step(replica, &event);
 }
 

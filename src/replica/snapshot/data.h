@@ -134,7 +134,7 @@ struct keeping {
     bool log_full;        /* the core was told so, and does not campaign */
     raft_term stalled_term; /* the last term that was seen without a committed entry, */
     uint64_t stalled_at;    /* and boot_ms when it was first seen so */
-    uint64_t strands_since; /* boot_ms since which this parked leader lets a peer wait; 0: it does not */
+    uint64_t strands_since; /* boot_ms since which this leader lets a peer wait; 0: it does not */
     uint32_t steps_down;    /* for that reason, in this life */
     uint64_t handed_at;     /* boot_ms when leadership was last given up (members/give_way.h); 0: never */
 };
