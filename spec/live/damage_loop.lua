@@ -116,8 +116,23 @@ local function is_whole(node)
   return status == true or status == 0
 end
 
+-- -> the entries to spare, as a set: where several nodes are down, those that not all of them have. They may have no other copy.
+local function only_copies(down)
+  local common = math.huge
+  for _, node in ipairs(#down > 1 and down or {}) do
+    local last = 0
+    for _, path in ipairs(files(node, 'log-0')) do
+      local frames = frames_of(read(path))
+      for k = 1, #frames do last = frames[k].last > 0 and frames[k].last or last end
+    end
+    common = math.min(common, last)
+  end
+  return setmetatable({}, { __index = function(_, index) return index > common end })
+end
+
 local function damage_some()
-  local down, struck, before = take_down(math.max(1, math.random(5) - 2)), {}, done
+  local down, before = take_down(math.max(1, math.random(5) - 2)), done
+  local struck = only_copies(down)
   for _, node in ipairs(down) do
     local alone = #down == 1
     if #down < 3 and math.random(3) == 1 then
