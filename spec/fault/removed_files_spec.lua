@@ -86,6 +86,23 @@ describe('the last file of a log that was removed', function()
     assert.is_true(failed >= 4)
   end)
 
+  it('is put back again if it was only moved away, and is moved back over the copy', function()
+    for between = 0, 1 do
+      local disk, storage, model = written(2)
+      assert.is_true(disk.rename(disk, FIRST, 'aside') == C.STATUS_OK)
+      C.storage_put_back(storage)
+      write(storage, model, between)
+      local before = C.sim_disk_operations(disk)
+      C.storage_put_back(storage)
+      assert.is_true(C.sim_disk_operations(disk) - before < steps()) -- no second copy
+      assert.is_true(disk.rename(disk, 'aside', FIRST) == C.STATUS_OK and disk.sync_directory(disk) == C.STATUS_OK)
+      write(storage, model, 1)
+      C.storage_put_back(storage)
+      write(storage, model, 1)
+      survives(disk, storage, model, 1)
+    end
+  end)
+
   it('is put back when the log goes on in a spare that was removed, too', function()
     local disk, storage, model = written(5)
     while C.storage_prepare(storage) do end

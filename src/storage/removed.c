@@ -42,6 +42,7 @@ static enum status copy_back(struct storage *storage, const char *name)
     if (status == STATUS_OK) { /* from here on a start may find the copy, so it takes the writes */
         disk->close(disk, storage->tail.file);
         storage->tail.file = copy;
+        storage->tail.copied = storage->tail.offset;
         copy = NULL;
         status = disk->sync_directory(disk);
     }
@@ -55,6 +56,26 @@ static enum status copy_back(struct storage *storage, const char *name)
     return status;
 }
 
+/* True if the file of this name lacks the first frame that the copy has taken. Then somebody had only moved the segment
+ * away, and has moved it back over the copy. */
+static bool is_replaced(const struct tail *tail, const char *name)
+{
+    struct disk *disk = tail->disk;
+    struct disk_file *file = NULL;
+    struct frame frame;
+    size_t got = 0;
+    const bool is_written = tail->copied != 0 && tail->offset > tail->copied;
+    if (!is_written || disk->open(disk, name, DISK_DIRECT, &file) != STATUS_OK)
+        return false;
+    uint8_t *block = mem_alloc_aligned(DISK_BLOCK_BYTES, DISK_BLOCK_BYTES);
+    const enum status status = disk->read_at(disk, file, tail->copied, block, DISK_BLOCK_BYTES, &got);
+    const bool is_there =
+        got == DISK_BLOCK_BYTES && frame_decode(block, &frame) && frame.salt == tail->segment.salt;
+    mem_free(block);
+    disk->close(disk, file);
+    return status == STATUS_OK && !is_there;
+}
+
 void storage_put_back(struct storage *storage)
 {
     struct tail *tail = &storage->tail;
@@ -62,10 +83,10 @@ void storage_put_back(struct storage *storage)
     const bool failed_before = tail->unnamed;
     if (storage->failed)
         return;
-    tail_find_removed(tail);
-    if (!tail->unnamed)
-        return;
     segment_name(name, tail->segment.number);
+    tail_find_removed(tail);
+    if (!tail->unnamed && !is_replaced(tail, name))
+        return;
     tail->unnamed = copy_back(storage, name) != STATUS_OK;
     if (!tail->unnamed)
         LOG(LOG_WARN, "log", "file %s was removed while this node wrote to it; the node has put it back", name);

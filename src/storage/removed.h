@@ -2,10 +2,11 @@
  *
  * The last segment is open, so it still takes writes, which no start would find. The storage copies it back under its name.
  * The copy has the name PACKING_FILE until it is durable, so a crash leaves all of the segment or none of it.
+ * If the segment was only moved away, somebody may move it back over the copy. That counts as a removal of the copy.
  * A sealed segment is not open, so its entries are gone. The caller covers them with a snapshot, and compacts the log.
  * The spare and the free files hold nothing, and are forgotten.
  *
- * Both functions list the directory. If no file is gone, they do nothing else with the disk.
+ * Both functions list the directory. If no file was ever gone, they do nothing else with the disk.
  */
 #ifndef STORAGE_REMOVED_H
 #define STORAGE_REMOVED_H

@@ -139,6 +139,7 @@ static enum status begin_segment(struct tail *tail, struct disk_file *file, cons
         tail->disk->close(tail->disk, tail->file);
     tail->file = file;
     tail->unnamed = false;
+    tail->copied = 0;
     tail->segment = *segment;
     tail->offset = DISK_BLOCK_BYTES;
     uint8_t *block = mem_alloc_aligned(DISK_BLOCK_BYTES, DISK_BLOCK_BYTES);

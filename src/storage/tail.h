@@ -19,6 +19,7 @@ struct tail {
     uint64_t segment_bytes; /* size of a new segment, unless a frame needs more */
     struct disk_file *file; /* the last segment; NULL: none yet */
     bool unnamed;           /* somebody has removed it, and no copy has its name for good (storage/removed.h) */
+    uint64_t copied;        /* where its frames ended when it was last copied back; 0: it never was */
     struct segment segment;
     uint64_t offset; /* where the next frame goes */
     uint64_t number; /* write number of the last frame */
