@@ -103,6 +103,23 @@ describe('the last file of a log that was removed', function()
     end
   end)
 
+  it('is not put back into a directory that was emptied', function()
+    local sh = require('spec.support.processes').sh
+    local path, opened = select(2, sh 'mktemp -d'):match '%S+', core.ffi.new 'struct disk *[1]'
+    assert.is_true(C.disk_posix_open(path, false, true, opened, core.buffer()) == C.STATUS_OK)
+    local disk = opened[0]
+    local storage = assert(disk_log.open(disk))
+    finally(function()
+      C.storage_close(storage)
+      disk.free(disk)
+      sh('rm -r ' .. path)
+    end)
+    write(storage, disk_log.model(), 1)
+    sh(('rm %s/*'):format(path))
+    C.storage_put_back(storage)
+    assert.same({}, files.segments(disk))
+  end)
+
   it('is put back when the log goes on in a spare that was removed, too', function()
     local disk, storage, model = written(5)
     while C.storage_prepare(storage) do end

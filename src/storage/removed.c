@@ -76,6 +76,14 @@ static bool is_replaced(const struct tail *tail, const char *name)
     return status == STATUS_OK && !is_there;
 }
 
+/* A lone segment in an emptied directory would only keep a new node from starting there. */
+static bool directory_is_removed(struct disk *disk)
+{
+    uint64_t free = 0;
+    uint64_t volume = 0;
+    return disk->space(disk, &free, &volume) == STATUS_NOT_FOUND;
+}
+
 void storage_put_back(struct storage *storage)
 {
     struct tail *tail = &storage->tail;
@@ -85,7 +93,7 @@ void storage_put_back(struct storage *storage)
         return;
     segment_name(name, tail->segment.number);
     tail_find_removed(tail);
-    if (!tail->unnamed && !is_replaced(tail, name))
+    if ((!tail->unnamed && !is_replaced(tail, name)) || directory_is_removed(storage->disk))
         return;
     tail->unnamed = copy_back(storage, name) != STATUS_OK;
     if (!tail->unnamed)

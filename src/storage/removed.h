@@ -14,7 +14,8 @@
 #include "storage/storage.h"
 
 /* Copies the last segment back if it is gone, and logs that. No append may be out. If the copy fails,
- * storage_files().unnamed is true until a later call succeeds, or the next segment begins. */
+ * storage_files().unnamed is true until a later call succeeds, or the next segment begins. If the whole
+ * directory was removed or emptied, it copies nothing. */
 void storage_put_back(struct storage *storage);
 
 /* Returns the entry up to which the log must be compacted to be rid of all sealed segments that are gone. 0: none is gone,
