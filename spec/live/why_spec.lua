@@ -196,7 +196,8 @@ describe('the past of a node', function()
     cut_log()
     p:stop(1)
     start()
-    assert(os.remove(p:path 'n/log-00000001'))
+    -- The name stays. Else the node notices that within seconds, and its past begins behind the file.
+    assert.equal(0, (P.sh('ln -sfn nowhere ' .. p:path 'n/log-00000001')))
     for _ = 1, 3 do
       p:says('why shop.stock a', 1, 'file log-00000001 is missing, with entry 1; another node may have it: ask that one with --to')
       p:wait('it warns', function() return p:read('n.log'):find 'this node is the only voter' end)
