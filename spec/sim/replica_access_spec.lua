@@ -1,7 +1,7 @@
 -- Tokens between nodes (replica/requests/access.c): the leader decides about what others forward.
 local core = require 'spec.support.core'
 local W = require 'spec.support.replicas'
-local C = core.load('replica/replica.h', 'replica/requests/access.h', 'machine/code/deploy.h', 'sim/cluster/world_private.h')
+local C = core.load('replica/replica.h', 'machine/code/deploy.h', 'sim/cluster/world_private.h')
 
 local HASH = ('ab'):rep(32)
 
@@ -50,6 +50,46 @@ describe('a follower', function()
     assert.equal('the token anna was revoked, or has ended', value().message)
     assert.is_true(w:wait(w:ask(follower, {}, 'counter.value', 'x'), 2000).ok)
   end)
+end)
+
+describe('a right that the leader has taken away', function()
+  local token = core.ffi.new('uint8_t[32]', ('\171'):rep(32))
+  local CLIENTS = {
+    { 'a token', row = 'anna', hash = HASH, caller = { closed = true, token = token }, says = 'the token anna was revoked' },
+    { 'no token, in a cluster with a key', row = 'anonymous', hash = '', caller = { closed = true }, says = 'this needs a token' },
+    { 'no token, in a cluster without a key', row = 'anonymous', hash = '', caller = {}, says = 'this needs a token',
+      left = { '', { other = 'read' }, 0 } },
+  }
+  local REQUESTS = { { 'counter.add', 'x' }, { 'counter.value', 'x' }, { 'tidelock.live', 'counter.value', { 'x' } },
+    { 'tidelock.batch', { 'counter.add', { 'x' } } }, { 'tidelock.limits', 'quota', 0 }, { 'tidelock.members_change', {} } }
+
+  -- Both followers admit all requests, because they have not heard that the change is committed.
+  local function is_refused(client, leader_dies)
+    local w = W.formed {}
+    local leader = w:leader()
+    assert.is_true(w:call(leader, 'tidelock.tokens', client.row, client.hash, { ['*'] = 'admin' }, 0).ok)
+    w:run(1000)
+    local how = { caller = core.ffi.new('struct replica_caller', client.caller), timeout = 20000 }
+    assert.equal(1, w:wait(w:ask((leader + 1) % 3, how, 'counter.add', 'x')).value)
+    assert.is_true(w:call(leader, 'tidelock.tokens', client.row, unpack(client.left or {})).ok)
+    if leader_dies then w:crash(leader) end
+    if leader_dies then w:until_true('it is missed', function() return w:status((leader + 1) % 3).leader ~= leader + 1 end) end
+    local asked = {}
+    for step = 1, 2 do
+      for _, request in ipairs(REQUESTS) do asked[#asked + 1] = { request[1], w:ask((leader + step) % 3, how, unpack(request)) } end
+    end
+    for _, one in ipairs(asked) do
+      local reply = w:wait(one[2], 21000)
+      assert.equal('DENIED', reply.code, one[1])
+      assert.truthy(reply.message:find(client.says, 1, true), reply.message)
+    end
+    assert.equal(1, w:query((leader + 1) % 3, 'counter.value', 'x').value)
+  end
+
+  for _, client in ipairs(CLIENTS) do
+    it('is gone at a follower that is behind, for a client with ' .. client[1], function() is_refused(client, false) end)
+    it('is gone at the next leader, for a client with ' .. client[1], function() is_refused(client, true) end)
+  end
 end)
 
 describe('a node that has lost its state', function()
@@ -124,17 +164,21 @@ describe('a node that has just started', function()
       assert.is_true(code == nil or known == (code ~= tonumber(C.ERROR_DENIED)))
       return code
     end
-    local function forwards(user)
-      local request, why = core.ffi.new('struct request[1]'), core.ffi.new('char[400]')
-      request[0].name, request[0].args, request[0].user = core.slice 'counter.value', core.slice(W.pack { 'x' }), core.slice(user)
-      return C.access_admits_forwarded(w.world.nodes[follower].replica, request, false, why, 400)
-    end
     assert.equal(tonumber(C.ERROR_NO_LEADER), add(HASH))
-    assert.is_true(forwards 'anna')
     w:isolate(follower, false)
     w:until_true('the token is known', function() return not add(HASH) end)
     assert.equal(tonumber(C.ERROR_DENIED), add(HASH:gsub('a', 'c')))
-    assert.is_false(forwards 'ben')
+  end)
+
+  it('does not refuse, as a new leader, a token that it has yet to apply', function()
+    local w = W.formed {}
+    local leader = w:leader()
+    assert.is_true(w:call(leader, 'tidelock.tokens', 'anna', HASH, { counter = 'write' }, 0).ok)
+    w:crash(leader)
+    w:until_true('it is missed', function() return w:status((leader + 1) % 3).leader ~= leader + 1 end)
+    local asked = {}
+    for step = 1, 2 do asked[step] = w:ask((leader + step) % 3, { user = 'anna', timeout = 20000 }, 'counter.add', 'x') end
+    for step = 1, 2 do assert.is_true(w:wait(asked[step], 21000).ok) end
   end)
 end)
 

@@ -174,6 +174,9 @@ function W:ask(node, how, name, ...)
   r.query_only, r.dry_run = how.query or false, how.dry_run or false
   r.sender = how.sender or 0
   if how.user then r.user = core.slice(how.user) end
+  if how.caller then -- a struct replica_caller, whom the node must admit by the tokens that it has applied
+    assert(C.replica_admits(self.world.nodes[node].replica, how.caller, request, ffi.new 'struct replica_refusal'), 'not admitted')
+  end
   if how.session then r.session, r.seq, r.done_below = core.slice(how.session), how.seq, how.done_below or 0 end
   return C.replica_world_ask(self.world, node, request)
 end

@@ -25,7 +25,7 @@ struct client {
     bool refused;   /* its first request is refused */
     bool has_token;
     uint8_t token[CLIENT_TOKEN_BYTES]; /* its SHA-256 */
-    uint32_t changes;                  /* how often it has shown another token than before, or none */
+    uint32_t changes;                  /* how often its rights may have changed */
     const char *why;                   /* why it is closed after its last answer */
     struct client *next;
     struct client *previous;
@@ -286,9 +286,6 @@ static struct call *find_call(struct clients *clients, uint64_t number)
     return call;
 }
 
-/* A client may follow something by the token that it showed before. With another one it begins anew, on a new connection. */
-static const char follows_by_another[] = "shows another token than the one by which it follows something";
-
 bool client_authenticate(struct client *client, struct slice token)
 {
     _Static_assert((int)CLIENT_TOKEN_BYTES == (int)SHA256_BYTES, "the token's SHA-256");
@@ -307,8 +304,9 @@ bool client_authenticate(struct client *client, struct slice token)
     client->has_token = shows;
     memcpy(client->token, hash, sizeof hash);
     client->changes++;
+    /* It may follow something by the token that it showed before. With another one it begins anew, on a new connection. */
     if (client->listened && owner->gone(owner->context, client) && !PLANTED_BUG(followers_keep_an_earlier_token))
-        client_stop(client, follows_by_another);
+        client_stop(client, "shows another token than the one by which it follows something");
     return true;
 }
 
@@ -321,11 +319,8 @@ bool clients_authenticate(struct clients *clients, uint64_t number, struct slice
 /* Requests that were taken from the client before are still answered. */
 static void dismiss(struct client *client, const char *why)
 {
-    const struct clients_owner *owner = &client->clients->owner;
     if (PLANTED_BUG(requests_end_with_their_token))
         connection_close(client->connection, why);
-    if (client->listened)
-        (void)owner->gone(owner->context, client);
     client_stop(client, why);
 }
 
@@ -339,10 +334,14 @@ void clients_check_tokens(struct clients *clients)
 
 void clients_end_anonymous(struct clients *clients)
 {
-    for (struct client *client = clients->list; client != NULL; client = client->next)
-        if (client->listened && !client->has_token && client->connection != NULL &&
-            !connection_is_proven(client->connection))
+    for (struct client *client = clients->list; client != NULL; client = client->next) {
+        if (client->has_token || client->connection == NULL || connection_is_proven(client->connection))
+            continue;
+        if (!PLANTED_BUG(live_query_begins_after_its_right_has_ended))
+            client->changes++; /* it may wait for the first answer of a live query */
+        if (client->listened)
             dismiss(client, "clients without a token may do something else now");
+    }
 }
 
 void clients_reply(struct clients *clients, uint64_t number, const struct client_answer *answer)
@@ -377,10 +376,10 @@ struct client *clients_listen(struct clients *clients, uint64_t number, uint64_t
     const struct call *call = find_call(clients, number);
     struct client *client = call->client;
     *id = call->own.id;
-    if (client->connection == NULL)
+    if (client->connection == NULL || client->stopped)
         return NULL;
     if (call->changes != client->changes && !PLANTED_BUG(followers_keep_an_earlier_token)) {
-        client_stop(client, follows_by_another);
+        client_stop(client, "its rights have changed since it asked to follow something");
         return NULL;
     }
     client->listened = true;
@@ -425,6 +424,9 @@ void client_end(struct client *client, const char *why)
 
 void client_stop(struct client *client, const char *why)
 {
+    const struct clients_owner *owner = &client->clients->owner;
+    if (client->listened && !PLANTED_BUG(stopped_client_follows_on))
+        (void)owner->gone(owner->context, client);
     client->finished = client->stopped = true;
     client->why = why;
     connection_pause(client->connection, true);

@@ -93,7 +93,7 @@ struct clients_owner {
      * `optional` gets the names of the arguments that the command or query can do without, for protocols that have words
      * alone: "2 nx! ttl" says that the third is nx, a flag, and the fourth ttl. It is valid until the next turn. */
     bool (*is_query)(void *context, struct slice name, struct slice *optional);
-    /* A client that clients_listen returned may be told nothing more: its connection has ended, or it shows another token.
+    /* A client that clients_listen returned may be told nothing more: its connection ends, or it shows another token.
      * Returns whether it still followed something. */
     bool (*gone)(void *context, struct client *client);
     void *context;
@@ -119,7 +119,7 @@ void clients_reply(struct clients *clients, uint64_t call, const struct client_a
 void clients_refuse(struct clients *clients, uint64_t call, struct slice error);
 
 /* Returns the client of a call in progress, for notifications, and the request's id for them. The client stays valid after
- * its last call, until `gone`. NULL: its connection has ended, or ends because it has shown another token since. */
+ * its last call, until `gone`. NULL: its connection has ended or ends, as it does when its rights have changed since the call began. */
 struct client *clients_listen(struct clients *clients, uint64_t call, uint64_t *id);
 
 /* Reads again from paused clients whose load has fallen. Call it once a turn. */
@@ -192,7 +192,7 @@ bool client_is_query(const struct client *client, struct slice name, struct slic
 bool client_allows_origin(const struct client *client, struct slice origin);
 
 /* Reads nothing more from the client, and closes its connection after the answers to earlier requests: it ends by its own
- * wish, or the start of its next request is unknown. */
+ * wish, or the start of its next request is unknown. It gets no more notifications. */
 void client_stop(struct client *client, const char *why);
 
 /* Call it in `take`, and return 0: takes nothing more until all requests of the client have ended. For protocols where a

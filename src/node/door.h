@@ -26,7 +26,7 @@ struct door {
 /* Raises the limit of open files as far as the node may use it, and computes how many clients it allows. */
 void door_open(struct door *door);
 
-/* Once a turn: ends the connections of clients whose token is no longer valid. `now_ms`: of the boot clock. */
+/* Once a turn, and after each job of the machine: ends the connections of clients whose token is no longer valid. `now_ms`: of the boot clock. */
 void door_turn(struct node *node, uint64_t now_ms);
 
 /* Takes an accepted socket; `context`: the node. */

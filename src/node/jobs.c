@@ -55,9 +55,11 @@ static bool idle_machine(void *context)
 
 static void machine_job_done(void *owner, void *job)
 {
-    const struct node *node = owner;
+    struct node *node = owner;
     metrics_time_passes(node->metrics);
-    replica_machine_done(node->replica, job, node_time());
+    const struct replica_time now = node_time();
+    replica_machine_done(node->replica, job, now);
+    door_turn(node, now.boot_ms); /* the next job may bring an answer that a revoked client must not get */
 }
 
 static void run_snapshot_job(void *context, void *job)

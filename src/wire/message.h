@@ -179,9 +179,12 @@ struct message_read {
 enum forward_flags {
     FORWARD_QUERY_ONLY = 1, /* refuse commands */
     FORWARD_BATCH = 2,
-    FORWARD_DRY_RUN = 4, /* run the command, then undo it */
-    FORWARD_LEASE = 8,   /* a lease is enough for the query */
-    FORWARD_BY_NAME = 16 /* the only argument is a map of all by name */
+    FORWARD_DRY_RUN = 4,  /* run the command, then undo it */
+    FORWARD_LEASE = 8,    /* a lease is enough for the query */
+    FORWARD_BY_NAME = 16, /* the only argument is a map of all by name */
+    /* enum request_anonymous (wire/request.h). An older version neither sends nor reads these two. */
+    FORWARD_ANONYMOUS_OPEN = 32,
+    FORWARD_ANONYMOUS_CLOSED = 64
 };
 
 struct message_forward {

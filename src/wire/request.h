@@ -36,6 +36,13 @@ enum {
 
 enum request_read { READ_LINEARIZABLE, READ_LEASE, READ_STALE };
 
+/* The rights of a client without token or key, while the cluster has no row "anonymous". */
+enum request_anonymous {
+    REQUEST_NOT_ANONYMOUS,   /* it has shown one of them, or the request is the node's own */
+    REQUEST_ANONYMOUS_OPEN,  /* everything */
+    REQUEST_ANONYMOUS_CLOSED /* nothing */
+};
+
 struct request {
     uint64_t id;
     /* Not empty: the request is refused because of its id. These are the packed bytes of the id, borrowed. The answer
@@ -47,6 +54,7 @@ struct request {
     uint32_t args_count;
     uint32_t timeout_ms;
     enum request_read read;
+    enum request_anonymous anonymous;
     bool has_options; /* the answer includes the index */
     bool forward;     /* default true */
     bool query_only;

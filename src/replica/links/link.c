@@ -21,7 +21,6 @@
 #include "replica/mend/fetch.h"
 #include "replica/mend/lend.h"
 #include "replica/replica_private.h"
-#include "replica/requests/access.h"
 #include "replica/requests/follower_read.h"
 #include "replica/requests/forward.h"
 #include "replica/requests/order.h"
@@ -236,12 +235,11 @@ static bool take_forward(struct replica *replica, struct link *link, const struc
                               .read = (forward->flags & FORWARD_LEASE) != 0 ? READ_LEASE : READ_LINEARIZABLE};
     if (!request_read_ticket(forward->ticket, &request))
         return false;
-    const bool batch = (forward->flags & FORWARD_BATCH) != 0;
-    char why[ERROR_TEXT_BYTES];
-    uint64_t token = request_add(replica, forward->id, link->peer, &request, batch);
-    if (token != 0 && !access_admits_forwarded(replica, &request, batch, why, sizeof why))
-        request_fail(replica, request_of(replica, token), ERROR_DENIED, why);
-    else if (token != 0)
+    request.anonymous = (forward->flags & FORWARD_ANONYMOUS_CLOSED) != 0 ? REQUEST_ANONYMOUS_CLOSED
+                        : (forward->flags & FORWARD_ANONYMOUS_OPEN) != 0 ? REQUEST_ANONYMOUS_OPEN
+                                                                         : REQUEST_NOT_ANONYMOUS;
+    uint64_t token = request_add(replica, forward->id, link->peer, &request, (forward->flags & FORWARD_BATCH) != 0);
+    if (token != 0)
         order_begin(replica, token);
     return true;
 }

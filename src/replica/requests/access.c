@@ -1,8 +1,8 @@
 /* replica/requests/access.c - which requests a client may make. See replica_admits in replica/replica.h.
  *
  * The node that a client asks decides by the tokens that it has applied. The leader decides again about a forwarded
- * request, so that a revoked token ends also where a node is behind. A query that such a node answers itself is decided
- * about again when the node has caught up.
+ * request, so that a revoked right ends also where a node is behind. A query that such a node answers itself is decided
+ * about again when the node has caught up. A new leader catches up before it takes a change from a client without the key.
  */
 #include "replica/requests/access.h"
 
@@ -229,6 +229,7 @@ bool replica_admits(const struct replica *replica, const struct replica_caller *
     const uint64_t now_ms = present(replica);
     const struct access_user *user = NULL;
     request->user = (struct slice){0};
+    request->anonymous = REQUEST_NOT_ANONYMOUS;
     refusal->code = ERROR_DENIED;
     if (caller->proven)
         return true;
@@ -241,6 +242,7 @@ bool replica_admits(const struct replica *replica, const struct replica_caller *
         }
         request->user = user != NULL ? access_name(user) : (struct slice){0};
     } else {
+        request->anonymous = caller->closed ? REQUEST_ANONYMOUS_CLOSED : REQUEST_ANONYMOUS_OPEN;
         user = access_by_name(replica->access, slice_text(ACCESS_ANONYMOUS), now_ms);
         if (user == NULL && !caller->closed)
             return admits_without_row(replica, request) || refuse_for_now(replica, refusal);
@@ -250,25 +252,51 @@ bool replica_admits(const struct replica *replica, const struct replica_caller *
            (user == NULL && is_behind(replica) && refuse_for_now(replica, refusal));
 }
 
-bool access_admits_forwarded(const struct replica *replica, const struct request *request, bool batch, char *why,
-                             size_t size)
+/* Returns the request as its client made it, as far as rights depend on it. */
+static struct request as_asked(const struct pending *pending)
 {
-    if (request->user.size == 0 || is_behind(replica) || PLANTED_BUG(leader_trusts_a_node_that_is_behind))
-        return true; /* the node that it came from has looked, and a new leader may know less */
-    const struct access_user *user = access_by_name(replica->access, request->user, present(replica));
-    if (user != NULL)
-        return may(replica, user, request, batch, why, size);
-    (void)snprintf(why, size, "the token %.*s was revoked, or has ended", (int)request->user.size,
-                   (const char *)request->user.data);
+    struct request request = {.name = request_name(pending),
+                              .args = request_args(pending),
+                              .query_only = pending->query_only,
+                              .anonymous = pending->anonymous};
+    (void)request_read_ticket(request_ticket(pending), &request); /* request_add has packed it */
+    return request;
+}
+
+static bool may_still(const struct replica *replica, const struct pending *pending, char *why, size_t size)
+{
+    const struct request request = as_asked(pending);
+    if (request.user.size == 0 && request.anonymous == REQUEST_NOT_ANONYMOUS)
+        return true;
+    const struct access_user *user = access_by_name(
+        replica->access, request.user.size > 0 ? request.user : slice_text(ACCESS_ANONYMOUS), present(replica));
+    if (user != NULL || request.anonymous == REQUEST_ANONYMOUS_CLOSED)
+        return may(replica, user, &request, pending->batch, why, size);
+    if (request.anonymous == REQUEST_ANONYMOUS_OPEN)
+        return true;
+    (void)snprintf(why, size, "the token %.*s was revoked, or has ended", (int)request.user.size,
+                   (const char *)request.user.data);
     return false;
 }
 
-bool access_admits_still(const struct replica *replica, const struct pending *query, char *why, size_t size)
+bool access_admits_still(struct replica *replica, struct pending *request)
 {
-    if (query->access_version == replica->access_version || PLANTED_BUG(waiting_query_keeps_a_revoked_token))
+    char why[ERROR_TEXT_BYTES];
+    if (request->access_version == replica->access_version)
         return true;
-    struct request again = {
-        .name = request_name(query), .args = request_args(query), .query_only = query->query_only};
-    return !request_read_ticket(request_ticket(query), &again) ||
-           access_admits_forwarded(replica, &again, query->batch, why, size);
+    request->access_version = replica->access_version;
+    if (may_still(replica, request, why, sizeof why))
+        return true;
+    request_fail(replica, request, ERROR_DENIED, why);
+    return false;
+}
+
+bool access_is_undecided(const struct replica *replica, const struct pending *request)
+{
+    if (!is_behind(replica) || PLANTED_BUG(new_leader_keeps_a_revoked_token))
+        return false;
+    /* A cluster with neither key nor tokens guards nothing, so its failover does not wait for this. */
+    if (request->anonymous == REQUEST_ANONYMOUS_OPEN)
+        return access_count(replica->access) > 0;
+    return request->anonymous == REQUEST_ANONYMOUS_CLOSED || as_asked(request).user.size > 0;
 }

@@ -6,11 +6,10 @@
 
 struct pending;
 
-/* Whether the user of a request that another node forwarded may still make it. If not, `why` gets a sentence. */
-bool access_admits_forwarded(const struct replica *replica, const struct request *request, bool batch, char *why,
-                             size_t size);
+/* Decides again about a request that was forwarded, or that has waited while tokens changed. False: it has ended with DENIED. */
+bool access_admits_still(struct replica *replica, struct pending *request);
 
-/* Whether the user of a query may still make it, after tokens have changed while it waited. */
-bool access_admits_still(const struct replica *replica, const struct pending *query, char *why, size_t size);
+/* True if this node cannot decide about the request yet: its log may have changes of tokens that it has not applied. */
+bool access_is_undecided(const struct replica *replica, const struct pending *request);
 
 #endif

@@ -41,6 +41,8 @@ struct admin_request {
         struct buffer *payload); /* makes the payload of the entry; returns why it cannot, or NULL */
 };
 
+#define ACCESS_UNSEEN UINT64_MAX
+
 /* A request in progress (shared/request_table.h). */
 struct pending {
     enum request_state state;
@@ -74,11 +76,13 @@ struct pending {
     uint64_t doubtful_until;
     /* Its row in the table of requests to the host; NULL: the service has to know it */
     const struct admin_request *host;
-    uint32_t live;           /* it is for the live query of this number; 0: for none */
-    uint64_t known;          /* the hash of the answer that the new follower of a live query has; 0: none */
-    raft_index live_since;   /* the index of that answer */
-    uint64_t access_version; /* of the tokens by which it was admitted: replica->access_version */
-    struct buffer bytes;     /* its name, arguments and ticket; empty once it has an entry */
+    uint32_t live;         /* it is for the live query of this number; 0: for none */
+    uint64_t known;        /* the hash of the answer that the new follower of a live query has; 0: none */
+    raft_index live_since; /* the index of that answer */
+    /* replica->access_version, when this node admitted it; ACCESS_UNSEEN: only the node that forwarded it has */
+    uint64_t access_version;
+    enum request_anonymous anonymous;
+    struct buffer bytes; /* its name, arguments and ticket; empty once it has an entry */
     uint32_t name_size;
     uint32_t args_size;
     uint32_t ticket_size;

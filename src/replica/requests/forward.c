@@ -55,7 +55,9 @@ void forward_request(struct replica *replica, struct pending *request, node_id l
         .timeout_ms = (uint32_t)left,
         .flags = (request->query_only ? FORWARD_QUERY_ONLY : 0u) | (request->batch ? FORWARD_BATCH : 0u) |
                  (request->dry_run ? FORWARD_DRY_RUN : 0u) | (request->lease ? FORWARD_LEASE : 0u) |
-                 (request->by_name ? FORWARD_BY_NAME : 0u),
+                 (request->by_name ? FORWARD_BY_NAME : 0u) |
+                 (request->anonymous == REQUEST_ANONYMOUS_OPEN ? FORWARD_ANONYMOUS_OPEN : 0u) |
+                 (request->anonymous == REQUEST_ANONYMOUS_CLOSED ? FORWARD_ANONYMOUS_CLOSED : 0u),
         .name = request_name(request),
         .args = request_args(request),
         .ticket = request_ticket(request)};

@@ -70,7 +70,6 @@ void reads_turn(struct replica *replica)
         return;
     struct machine_job *job = NULL;
     size_t kept = 0;
-    char why[ERROR_TEXT_BYTES];
     uint64_t now_ms = replica_leads(replica) ? clock_tell(replica) : 0;
     for (size_t i = 0; i < replica->reads_count; i++) {
         struct read_wait *wait = &replica->reads[i];
@@ -84,10 +83,8 @@ void reads_turn(struct replica *replica)
             replica->reads[kept++] = *wait;
             continue;
         }
-        if (!access_admits_still(replica, request, why, sizeof why)) {
-            request_fail(replica, request, ERROR_DENIED, why);
+        if (!PLANTED_BUG(waiting_query_keeps_a_revoked_token) && !access_admits_still(replica, request))
             continue;
-        }
         if (request->snapshot) {
             snapshot_take_asked(replica, request);
             continue;

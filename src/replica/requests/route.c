@@ -15,6 +15,7 @@
 #include "replica/log/skip.h"
 #include "replica/members/observations.h"
 #include "replica/replica_private.h"
+#include "replica/requests/access.h"
 #include "replica/requests/admin_requests.h"
 #include "replica/requests/follower_read.h"
 #include "replica/requests/forward.h"
@@ -40,6 +41,15 @@ static void read(struct replica *replica, struct pending *request)
     }
 }
 
+/* False: the request waits until this leader knows whether its client may make it. */
+static bool is_decided(struct replica *replica, struct pending *request)
+{
+    const bool undecided = !replica_is_parked(replica) && access_is_undecided(replica, request);
+    if (undecided)
+        request_wait(replica, request);
+    return !undecided;
+}
+
 /* A command: for the log, or to be tried. */
 static void serve_command(struct replica *replica, struct pending *request)
 {
@@ -48,7 +58,7 @@ static void serve_command(struct replica *replica, struct pending *request)
         read(replica, request);
     } else if (route_leads_no_more(replica)) {
         request_wait(replica, request);
-    } else if (!migrating_refuse(replica, request) && log_takes(replica, request)) {
+    } else if (!migrating_refuse(replica, request) && log_takes(replica, request) && is_decided(replica, request)) {
         requests_propose(replica, request);
     }
 }
@@ -96,7 +106,8 @@ static void serve_host(struct replica *replica, struct pending *request)
         return;
     }
     if (request->host->act != NULL) {
-        request->host->act(replica, request);
+        if (is_decided(replica, request))
+            request->host->act(replica, request);
         return;
     }
     if (route_leads_no_more(replica)) {
@@ -106,7 +117,8 @@ static void serve_host(struct replica *replica, struct pending *request)
     if (request->host->refuse != NULL && request->host->refuse(replica, request))
         return;
     const bool urgent = request->host->kind == ENTRY_MEMBERSHIP || request->host->kind == ENTRY_SKIP;
-    if (!(urgent ? log_takes_urgent(replica, request) : log_takes(replica, request)))
+    if (!(urgent ? log_takes_urgent(replica, request) : log_takes(replica, request)) ||
+        !is_decided(replica, request))
         return;
     if (request->host->kind == ENTRY_MEMBERSHIP)
         observations_before_request(replica);
@@ -128,6 +140,8 @@ static void serve(struct replica *replica, struct pending *request)
         request_fail(replica, request, ERROR_PARKED, "this node is parked (see tidelock status); ask another");
         return;
     }
+    if (!access_is_undecided(replica, request) && !access_admits_still(replica, request))
+        return;
     if (request->host != NULL) {
         serve_host(replica, request);
         return;
