@@ -157,6 +157,19 @@ describe('real nodes with damaged logs', function()
     p:says('recover --force-new-cluster --drop-damaged --data ' .. p:path 'node1', 0, 'THIS LOG HAS LOST ENTRIES')
   end)
 
+  it('answer from the directory for what is there while they owe entries, and warn', function()
+    form(P.BIN)
+    p:stop(1)
+    p:says('call kv.set key1 later', 0)
+    p:says('query kv.get key1 --to 127.0.0.1:' .. p.ports[2], 0, 'later')
+    stop_all()
+    p:write('node1/committed', p:read 'node2/committed')
+    local why, at = 'why kv.rows key1 --data ' .. p:path 'node1', "at last -e 'kv.get key1' --data " .. p:path 'node1'
+    p:says(why, 1, 'file committed says that it had entry')
+    owe(1)
+    for _, words in ipairs { why, at } do p:says(words, 0, 'value-1', 'this node may have lost later entries') end
+  end)
+
   it('take signals that come while they start again within their process', function()
     form(P.BIN)
     stop_all()

@@ -148,19 +148,25 @@ local function why_no_log(path)
     or "this node has no log yet: it begins one when its cluster forms"
 end
 
--- Reads the directory once: what a running node writes later is not seen. Refuses a log that has lost its end.
+-- True if the node has mended its log by making it shorter, and a leader has yet to send the rest.
+local function owes_entries(disk)
+  local identity = ffi.new 'struct identity'
+  return C.identity_load(disk, identity, native.buffer()) == C.STATUS_OK and identity.owed.term ~= 0
+end
+
+-- Reads the directory once: what a running node writes later is not seen. Refuses a log that has lost its end, unless its node knows that.
 function directory:list()
   if self.listed then return self.listed end
   local out, why = native.buffer(), native.buffer()
   self.reader = self.reader or C.past_reader_new()
-  local noted = ffi.new 'struct committed_entry' -- before the survey: a running node goes on in both files
+  local owes, noted = owes_entries(self.disk), ffi.new 'struct committed_entry' -- before the survey: a running node goes on in all files
   if C.committed_load(self.disk, noted) ~= C.STATUS_OK then return nil, self.path .. ': ' .. ffi.string(self.disk.error(self.disk)) end
   local status = C.past_reader_survey(self.reader, self.disk, out, why)
   if status ~= C.STATUS_OK then
     return nil, self.path .. ': ' .. (status == C.STATUS_NOT_FOUND and why_no_log(self.path) or native.text(why))
   end
   local list = select(2, wire.unpack(native.text(out)))
-  if list.last < noted.index then
+  if list.last < noted.index and not owes then
     return nil, ('%s: the log ends with entry %.0f, and file committed says that it had entry %.0f: ask another node')
       :format(self.path, list.last, tonumber(noted.index))
   end
@@ -168,6 +174,9 @@ function directory:list()
     if snapshot[1] > list.last then
       list.warning = ('the log here ends with entry %.0f, and a snapshot beside it has later entries'):format(list.last)
     end
+  end
+  if owes then
+    list.warning = ('the log here ends with entry %.0f, and this node may have lost later entries: ask another node'):format(list.last)
   end
   self.listed, self.searched = list, list.last
   return list
