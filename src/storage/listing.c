@@ -17,24 +17,36 @@ static int by_name(const void *left, const void *right)
     return strcmp(*(const char *const *)left, *(const char *const *)right);
 }
 
-/* True if this process writes its own log to the file. */
-static bool is_own_output(int directory, const char *name)
+/* The files that this process writes its own log to. */
+struct outputs {
+    struct stat files[2];
+    size_t count;
+};
+
+static struct outputs find_outputs(void)
+{
+    struct outputs outputs = {0};
+    for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO; fd++)
+        outputs.count += fstat(fd, &outputs.files[outputs.count]) == 0;
+    return outputs;
+}
+
+static bool is_own_output(const struct outputs *outputs, int directory, const char *name)
 {
     struct stat file;
-    struct stat output;
     if (fstatat(directory, name, &file, 0) != 0)
         return false;
-    for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO; fd++)
-        if (fstat(fd, &output) == 0 && output.st_dev == file.st_dev && output.st_ino == file.st_ino)
+    for (size_t i = 0; i < outputs->count; i++)
+        if (outputs->files[i].st_dev == file.st_dev && outputs->files[i].st_ino == file.st_ino)
             return true;
     return false;
 }
 
 /* True for files that belong to the data directory. lost+found belongs to the file system. */
-static bool is_ours(int directory, const char *name)
+static bool is_ours(const struct outputs *outputs, int directory, const char *name)
 {
     return name[0] != '.' && strlen(name) < DISK_NAME_MAX && strcmp(name, "lost+found") != 0 &&
-           !is_own_output(directory, name);
+           !is_own_output(outputs, directory, name);
 }
 
 bool listing_read(int of, void (*each)(void *context, const char *name), void *context)
@@ -48,6 +60,7 @@ bool listing_read(int of, void (*each)(void *context, const char *name), void *c
         errno = error;
         return false;
     }
+    const struct outputs outputs = find_outputs();
     char **names = NULL;
     size_t count = 0;
     int error = 0;
@@ -58,7 +71,7 @@ bool listing_read(int of, void (*each)(void *context, const char *name), void *c
             error = errno;
         if (entry == NULL)
             break;
-        if (!is_ours(fd, entry->d_name))
+        if (!is_ours(&outputs, fd, entry->d_name))
             continue;
         names = mem_realloc(names, (count + 1) * sizeof *names);
         names[count] = mem_alloc(DISK_NAME_MAX);
