@@ -33,6 +33,12 @@ local function last_line(id, text)
   return line
 end
 
+-- -> the exit status
+local function stop(id)
+  p:stop(id)
+  return tonumber(p:read(('n%d.ended'):format(id)))
+end
+
 after_each(function() p:close() end)
 
 describe('a damaged snapshot', function()
@@ -122,6 +128,41 @@ describe('a node whose log is removed', function()
     p:says('query kv.get colour', 0, 'teal')
     p:says('query kv.get shape', 0, 'round')
   end)
+
+  it('puts the last file back over an older copy', function()
+    p = P.new(1)
+    start(1)
+    p:ready()
+    P.sh(('cd %s && cp n1/log-00000001 older'):format(p.dir))
+    p:says('call kv.set colour teal', 0)
+    P.sh(('cd %s && mv older n1/log-00000001'):format(p.dir))
+    p:says('call kv.set shape round', 0)
+    assert.equal(0, stop(1))
+    assert.is_true(is_whole(1))
+    start(1)
+    p:ready()
+    p:says('query kv.get colour', 0, 'teal')
+    p:says('query kv.get shape', 0, 'round')
+  end)
+
+  it('exits with 1 if it stops, and cannot put the last file back', function()
+    p = P.new(1)
+    start(1)
+    p:ready()
+    P.sh(('cd %s && mkdir log-packing && rm log-00000001'):format(p:path 'n1')) -- the copy needs that name
+    assert.equal(1, stop(1))
+    assert.matches('file log%-00000001 was removed[^\n]* cannot be put back[^\n]*\n$', p:read 'n1.log')
+  end)
+
+  it('exits with 1 if it stops before a snapshot has the entries of an earlier file', function()
+    p = P.new(1)
+    start(1)
+    p:ready()
+    p:says('bench kv.set one {value} --each --keys 200 --size 100000 --clients 1 --pipeline 4', 0) -- more than a file of the log
+    P.sh(('cd %s && mkdir snapshot.new && rm log-00000001'):format(p:path 'n1')) -- a snapshot needs that name
+    assert.equal(1, stop(1))
+    assert.matches('no snapshot has them[^\n]*\n$', p:read 'n1.log')
+  end)
 end)
 
 describe('a file system that counts no links', function()
@@ -153,8 +194,19 @@ describe('a node ends with one clear line', function()
     p = P.new(1)
     start(1)
     p:ready()
+    p:says('call kv.set colour teal', 0) -- so the node has saved its identity
     P.sh(('rm -f %s/*'):format(p:path 'n1'))
     last_line(1, 'was removed while this node ran')
+  end)
+
+  it('when its files are removed, and it is stopped before it has noticed that', function()
+    p = P.new(1)
+    start(1)
+    p:ready()
+    p:says('call kv.set colour teal', 0) -- so the node has saved its identity
+    P.sh(('rm -f %s/*'):format(p:path 'n1'))
+    assert.equal(78, stop(1))
+    assert.matches('was removed[^\n]* let the node join anew[^\n]*\n$', p:read 'n1.log')
   end)
 
   it('when its directory is removed, and does not start on a file system that is read-only', function()

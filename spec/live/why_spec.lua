@@ -190,16 +190,15 @@ describe('the past of a node', function()
     p:says('why shop.stock a', 0, '1 change in entries ')
   end)
 
-  it('names a file of the log that is missing; the only voter checks that once, and goes on', function()
+  it('names a file of the log that is emptied; the only voter checks that once, and goes on', function()
     start()
     p:says('call shop.put a 1', 0)
     cut_log()
     p:stop(1)
     start()
-    -- The name stays. Else the node notices that within seconds, and its past begins behind the file.
-    assert.equal(0, (P.sh('ln -sfn nowhere ' .. p:path 'n/log-00000001')))
+    p:write('n/log-00000001', '') -- in place: a node notices a removal within seconds, and then its past begins behind the file
     for _ = 1, 3 do
-      p:says('why shop.stock a', 1, 'file log-00000001 is missing, with entry 1; another node may have it: ask that one with --to')
+      p:says('why shop.stock a', 1, 'file log-00000001', 'another node may have it: ask that one with --to')
       p:wait('it warns', function() return p:read('n.log'):find 'this node is the only voter' end)
     end
     p:says('call shop.put a 2', 0)

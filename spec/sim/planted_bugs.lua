@@ -5,7 +5,7 @@
 -- begins with its name, where the Makefile looks for it. Each subject has a file of its own beside this one.
 local subjects = {
   'brief', 'client', 'cost', 'deploy', 'disk', 'door', 'index', 'join', 'key', 'live', 'map', 'member', 'mend', 'packing', 'page', 'raft',
-  'recorder', 'request', 'room', 'row', 'schedule', 'service', 'snapshot', 'state', 'store', 'tester',
+  'recorder', 'removed', 'request', 'room', 'row', 'schedule', 'service', 'snapshot', 'state', 'store', 'tester',
 }
 
 local rows = {}

@@ -1,4 +1,4 @@
--- Somebody removes files of the log under whole nodes that run.
+-- Somebody removes or replaces files of the log under whole nodes that run.
 local W = require 'spec.support.replicas'
 local files, room = require 'spec.support.log_files', require 'spec.support.room'
 local C, disk = require('spec.support.core').load('replica/replica.h', 'sim/cluster/world_private.h'), room.disk
@@ -44,6 +44,20 @@ describe('nodes lose nothing', function()
     end)
   end
 
+  it('when older copies take the place of the last file and an earlier one', function()
+    local w, older = world(1), {}
+    for _ = 1, 50 do
+      add(w, 1)
+      local last = table.remove(files.segments(disk(w, 0)))
+      older[last] = older[last] or files.read(disk(w, 0), last)
+    end
+    add(w, 1)
+    for name, bytes in pairs(older) do files.swap(disk(w, 0), name, bytes) end
+    look(w, 0)
+    add(w, 2)
+    assert.equal(53, value_after_a_crash(w))
+  end)
+
   it('when a follower that was down asks for entries of removed files', function()
     local w = world(3)
     local down = (w:leader() + 1) % 3
@@ -64,6 +78,23 @@ describe('nodes lose nothing', function()
     w:run(3000)
     for node = 0, 2 do look(w, node) end
     assert.equal(50, value_after_a_crash(w))
+  end)
+end)
+
+describe('a look at rest', function()
+  it('does not list the directory, which may have thousands of files of the past', function()
+    local w, listings = world(1), 0
+    add(w, 50)
+    look(w, 0)
+    local one = disk(w, 0)
+    local list = one.list
+    one.list = function(...)
+      listings = listings + 1
+      return list(...)
+    end
+    look(w, 0)
+    one.list = list
+    assert.equal(0, listings)
   end)
 end)
 

@@ -49,6 +49,15 @@ function files.remove(disk, name)
   assert(disk.remove(disk, name) == C.STATUS_OK and disk.sync_directory(disk) == C.STATUS_OK)
 end
 
+-- Gives the name to a new file with these bytes, as rsync does.
+function files.swap(disk, name, bytes)
+  local file = ffi.new('struct disk_file *[1]')
+  assert(disk.open(disk, 'swapped', C.DISK_CREATE, file) == C.STATUS_OK)
+  disk.close(disk, file[0])
+  files.put(disk, 'swapped', 0, bytes)
+  assert(disk.rename(disk, 'swapped', name) == C.STATUS_OK and disk.sync_directory(disk) == C.STATUS_OK)
+end
+
 -- Finds the first place of a text. -> file, offset
 function files.find(disk, text)
   for _, name in ipairs(files.segments(disk)) do

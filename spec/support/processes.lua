@@ -65,13 +65,14 @@ function P:read(name)
 end
 
 -- Starts node `id` on directory `name`, with more words for `tidelock start`, by `self.binary` (this build's). `self.times`: how soon nodes
--- look for another leader. A shell waits for the node's end and leaves a file then: only who waits for a process knows that all of it is gone.
+-- look for another leader. A shell waits for the node's end and leaves its exit status in NAME.ended: only who waits for a process
+-- knows that all of it is gone.
 function P:start(id, name, words)
   local pid, ended = self:path(name .. '.pid'), self:path(name .. '.ended')
   os.remove(pid)
   os.remove(ended)
   io.open(self:path(name .. '.log'), 'a'):close() -- there before anybody reads it
-  sh(('(%s start --id %d --data %s --listen 127.0.0.1:%d %s %s 2>> %s & echo $! > %s; wait $!; touch %s) '
+  sh(('(%s start --id %d --data %s --listen 127.0.0.1:%d %s %s 2>> %s & echo $! > %s; wait $!; echo $? > %s) '
     .. '> /dev/null 2>&1 & while ! test -s %s; do sleep 0.01; done'):format(self.binary, id, self:path(name), self.ports[id], self.times,
     words or '', self:path(name .. '.log'), pid, ended, pid))
   self.pids[id] = { pid = tonumber(self:read(name .. '.pid')), ended = ended }

@@ -159,8 +159,9 @@ void log_job_run(struct log_job *job, struct storage *storage, struct disk *disk
     run_log_job(job, storage, disk);
     const bool reads = job->type == LOG_JOB_READ || job->type == LOG_JOB_LEND || job->type == LOG_JOB_PACK;
     const bool looks = job->type == LOG_JOB_LOOK && job->status == STATUS_OK;
+    const bool misses = reads && (job->status == STATUS_NOT_FOUND || job->status == STATUS_CORRUPT);
     job->removed = 0;
-    if (storage != NULL && (looks || (reads && job->status == STATUS_NOT_FOUND)))
+    if (storage != NULL && (looks || misses))
         job->removed = storage_removed_up_to(storage);
 }
 

@@ -79,7 +79,7 @@ struct log_job {
     enum status status;   /* set by log_job_run */
     struct log_job *next; /* in the replica's queue */
     char why[640];        /* the sentence, if not OK */
-    raft_index removed;   /* LOOK, and a job that misses a file: as storage_removed_up_to returns it */
+    raft_index removed;   /* LOOK, and a job that misses entries: as storage_removed_up_to returns it */
     /* WRITE */
     uint64_t number; /* raft's write number */
     struct storage_write write;

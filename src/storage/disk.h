@@ -49,6 +49,10 @@ struct disk {
     /* Gives each of two closed files the other's name, atomically. UNSUPPORTED: the file system cannot do that. */
     enum status (*exchange)(struct disk *disk, const char *one, const char *other);
     enum status (*remove)(struct disk *disk, const char *name);
+    /* Give the id of an open file, or of the file that has a name. No two files have the same id at one time, and a rename
+     * keeps it. Once a removed file is closed, a new one may get its id. Both return OK or IO; the second also NOT_FOUND. */
+    enum status (*id_of_file)(struct disk *disk, struct disk_file *file, uint64_t *id);
+    enum status (*id_of_name)(struct disk *disk, const char *name, uint64_t *id);
     /* Calls `each` for every file name, in byte order. If the directory cannot be read completely, makes no calls. */
     enum status (*list)(struct disk *disk, void (*each)(void *context, const char *name), void *context);
     /* Makes all creations, renames and removals durable. */
@@ -64,6 +68,9 @@ struct disk {
     /* Releases the lock and all memory. No file may be open. */
     void (*free)(struct disk *disk);
 };
+
+/* Returns OK if the name leads to this open file; EXISTS: it leads to another; NOT_FOUND: to none; IO: that is not known. */
+enum status disk_has_name(struct disk *disk, struct disk_file *file, const char *name) MUST_USE;
 
 /* Opens a real directory and takes its lock; the file LOCK names the holder. `create`: makes the directory if it does
  * not exist; its parent must exist. The name is durable on return. If such a new directory contains only the lock when

@@ -72,3 +72,15 @@ enum status storage_get_file(struct disk *disk, const char *name, struct buffer 
     buffer_consume(content, FILE_HEADER_BYTES);
     return STATUS_OK;
 }
+
+enum status disk_has_name(struct disk *disk, struct disk_file *file, const char *name)
+{
+    uint64_t named = 0;
+    uint64_t own = 0;
+    const enum status status = disk->id_of_name(disk, name, &named);
+    if (status != STATUS_OK)
+        return status;
+    if (disk->id_of_file(disk, file, &own) != STATUS_OK)
+        return STATUS_IO;
+    return own == named || PLANTED_BUG(any_file_under_the_name_will_do) ? STATUS_OK : STATUS_EXISTS;
+}

@@ -118,6 +118,9 @@ struct segment_numbers {
 /* Finds the files whose names are `prefix` and a number: "log-" for the segments. Returns OK or IO. */
 enum status segment_list(struct disk *disk, const char *prefix, struct segment_numbers *numbers) MUST_USE;
 
+/* Gives the id of the file that has a segment's name, or 0. Returns OK, NOT_FOUND or IO. */
+enum status segment_file_id(struct disk *disk, uint64_t number, uint64_t *id);
+
 /* Reads the whole blocks of a segment, after a sync if `sync`. The caller frees *bytes, also after an error. */
 enum status segment_read(struct disk *disk, uint64_t number, bool sync, uint8_t **bytes, uint64_t *size) MUST_USE;
 

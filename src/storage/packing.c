@@ -351,6 +351,9 @@ static enum status replace(struct storage *storage, struct packing *packing)
     LOG(LOG_DEBUG, "log", "file %s is packed: %llu bytes for %llu", packing->name,
         (unsigned long long)packing->written, (unsigned long long)packing->source.segment.bytes);
     index_pack(&storage->index, packing->number, packing->written, packing->moved, packing->moved_count);
+    struct held_segment *held = &storage->index.segments[packing->number - storage->index.oldest];
+    if (!PLANTED_BUG(packed_segment_counts_as_replaced))
+        (void)segment_file_id(disk, packing->number, &held->file_id);
     return PLANTED_BUG(padded_file_is_freed_before_the_exchange_is_durable)
                ? STATUS_OK
                : tell_disk(storage, disk->sync_directory(disk));

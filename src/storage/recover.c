@@ -271,6 +271,8 @@ enum status storage_open(struct disk *disk, const struct storage_options *option
         close_all(storage);
         return status;
     }
+    for (size_t i = 0; i < storage->index.segments_count; i++)
+        (void)segment_file_id(disk, storage->index.oldest + i, &storage->index.segments[i].file_id);
     storage->progress = NULL;
     *opened = storage;
     return STATUS_OK;

@@ -4,120 +4,219 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "storage/packing.h"
+#include "storage/snapshot_file.h"
 #include "storage/storage_private.h"
 
-enum { COPY_BYTES = 1024 * 1024 };
+enum { COPY_BYTES = 1024 * 1024, REASON_BYTES = 320 };
 
-/* Copies the last segment, and zeros for the part that is not written yet. */
-static enum status copy_segment(struct tail *tail, struct disk_file *copy)
+/* A direct file that the storage keeps open. */
+struct held_file {
+    char name[DISK_NAME_MAX];
+    struct disk_file **file;
+    bool *unnamed;
+    uint64_t written; /* the bytes that count; a copy has zeros after them */
+    uint64_t bytes;
+    char reason[REASON_BYTES]; /* why it could not be put back */
+};
+
+static struct held_file last_segment(struct tail *tail)
 {
-    struct disk *disk = tail->disk;
+    struct held_file held = {
+        .file = &tail->file, .unnamed = &tail->unnamed, .written = tail->offset, .bytes = tail->segment.bytes};
+    segment_name(held.name, tail->segment.number);
+    return held;
+}
+
+static struct held_file vote_file(struct vote_file *vote)
+{
+    return (struct held_file){.name = VOTE_FILE,
+                              .file = &vote->file,
+                              .unnamed = &vote->unnamed,
+                              .written = VOTE_FILE_BYTES,
+                              .bytes = VOTE_FILE_BYTES};
+}
+
+/* --- putting an open file back ------------------------------------------------------------------------------------ */
+
+static enum status note_reason(struct disk *disk, struct held_file *held, enum status status)
+{
+    if (status != STATUS_OK)
+        snprintf(held->reason, sizeof held->reason, "%s",
+                 status == STATUS_CORRUPT ? "the file was cut short" : disk->error(disk));
+    return status;
+}
+
+static enum status copy_bytes(struct disk *disk, const struct held_file *held, struct disk_file *copy)
+{
     uint8_t *blocks = mem_alloc_aligned(DISK_BLOCK_BYTES, COPY_BYTES);
     enum status status = STATUS_OK;
-    for (uint64_t at = 0; status == STATUS_OK && at < tail->offset; at += COPY_BYTES) {
-        const size_t size = tail->offset - at < COPY_BYTES ? (size_t)(tail->offset - at) : COPY_BYTES;
+    for (uint64_t at = 0; status == STATUS_OK && at < held->written; at += COPY_BYTES) {
+        const size_t size = held->written - at < COPY_BYTES ? (size_t)(held->written - at) : COPY_BYTES;
         size_t got = 0;
-        status = disk->read_at(disk, tail->file, at, blocks, size, &got);
+        status = disk->read_at(disk, *held->file, at, blocks, size, &got);
         if (status == STATUS_OK)
             status = got == size ? disk->write_at(disk, copy, at, blocks, size) : STATUS_CORRUPT;
     }
     mem_free(blocks);
-    return status == STATUS_OK ? tail_zero(disk, copy, tail->offset, tail->segment.bytes - tail->offset) : status;
+    return status == STATUS_OK ? tail_zero(disk, copy, held->written, held->bytes - held->written) : status;
 }
 
-/* On failure, storage->why has the reason. */
-static enum status copy_back(struct storage *storage, const char *name)
+/* On success the copy has the name, and is the open file: a start may find it, though the directory is not synced yet. */
+static enum status copy_back(struct storage *storage, struct held_file *held)
 {
     struct disk *disk = storage->disk;
     struct disk_file *copy = NULL;
+    const unsigned direct = PLANTED_BUG(copy_of_a_removed_file_is_not_durable) ? 0 : DISK_DIRECT;
     (void)storage_end_packing(storage);
     (void)disk->remove(disk, PACKING_FILE);
-    enum status status = disk->open(disk, PACKING_FILE, DISK_CREATE | DISK_EXCLUSIVE | DISK_DIRECT, &copy);
-    if (status == STATUS_OK)
-        status = copy_segment(&storage->tail, copy);
-    if (status == STATUS_OK)
-        status = disk->rename(disk, PACKING_FILE, name);
-    if (status == STATUS_OK) { /* from here on a start may find the copy, so it takes the writes */
-        disk->close(disk, storage->tail.file);
-        storage->tail.file = copy;
-        storage->tail.copied = storage->tail.offset;
-        copy = NULL;
-        status = disk->sync_directory(disk);
-    }
+    enum status status = disk->open(disk, PACKING_FILE, DISK_CREATE | DISK_EXCLUSIVE | direct, &copy);
     if (status != STATUS_OK)
-        snprintf(storage->why, sizeof storage->why, "%s",
-                 status == STATUS_CORRUPT ? "the file was cut short" : disk->error(disk));
-    if (copy != NULL) {
+        return note_reason(disk, held, status);
+    status = copy_bytes(disk, held, copy);
+    if (status == STATUS_OK)
+        status = disk->rename(disk, PACKING_FILE, held->name);
+    if (note_reason(disk, held, status) != STATUS_OK) {
         disk->close(disk, copy);
         (void)disk->remove(disk, PACKING_FILE);
+        return status;
     }
+    disk->close(disk, *held->file);
+    *held->file = copy;
+    return STATUS_OK;
+}
+
+/* `found`: what disk_has_name has said of the file. */
+static enum status give_name(struct storage *storage, struct held_file *held, enum status found)
+{
+    struct disk *disk = storage->disk;
+    char aside[DISK_NAME_MAX];
+    snprintf(aside, sizeof aside, "%.32s.replaced", held->name);
+    enum status status = found == STATUS_OK ? STATUS_OK : copy_back(storage, held);
+    if (status != STATUS_OK && found == STATUS_EXISTS && !PLANTED_BUG(older_copy_keeps_the_name) &&
+        disk->rename(disk, held->name, aside) == STATUS_OK)
+        (void)disk->sync_directory(disk);
+    if (status == STATUS_OK && !PLANTED_BUG(name_of_a_copy_is_not_synced))
+        status = note_reason(disk, held, disk->sync_directory(disk));
+    if (status == STATUS_OK)
+        (void)disk->remove(disk, aside);
     return status;
 }
 
-/* True if the file of this name lacks the first frame that the copy has taken. Then somebody had only moved the segment
- * away, and has moved it back over the copy. */
-static bool is_replaced(const struct tail *tail, const char *name)
-{
-    struct disk *disk = tail->disk;
-    struct disk_file *file = NULL;
-    struct frame frame;
-    size_t got = 0;
-    const bool is_written = tail->copied != 0 && tail->offset > tail->copied;
-    if (!is_written || disk->open(disk, name, DISK_DIRECT, &file) != STATUS_OK)
-        return false;
-    uint8_t *block = mem_alloc_aligned(DISK_BLOCK_BYTES, DISK_BLOCK_BYTES);
-    const enum status status = disk->read_at(disk, file, tail->copied, block, DISK_BLOCK_BYTES, &got);
-    const bool is_there =
-        got == DISK_BLOCK_BYTES && frame_decode(block, &frame) && frame.salt == tail->segment.salt;
-    mem_free(block);
-    disk->close(disk, file);
-    return status == STATUS_OK && !is_there;
-}
-
-/* A lone segment in an emptied directory would only keep a new node from starting there. */
+/* A lone file in an emptied directory would only keep a new node from starting there. */
 static bool directory_is_removed(struct disk *disk)
 {
     uint64_t free = 0;
     uint64_t volume = 0;
-    return disk->space(disk, &free, &volume) == STATUS_NOT_FOUND;
+    return disk->space(disk, &free, &volume) == STATUS_NOT_FOUND && !PLANTED_BUG(emptied_directory_gets_a_log_file);
+}
+
+/* Returns OK unless the file is known to lack its name, and could not get it back. A removed directory is the caller's
+ * to notice (replica/log/compact.h). */
+static enum status put_back(struct storage *storage, struct held_file *held)
+{
+    const enum status found = disk_has_name(storage->disk, *held->file, held->name);
+    const bool is_gone = found == STATUS_NOT_FOUND || found == STATUS_EXISTS;
+    if ((!is_gone && !*held->unnamed) || directory_is_removed(storage->disk))
+        return STATUS_OK;
+    const enum status status = give_name(storage, held, found);
+    *held->unnamed = status != STATUS_OK && !PLANTED_BUG(file_without_a_name_takes_entries);
+    if (status == STATUS_OK)
+        LOG(LOG_WARN, "log", "file %s was %s while this node wrote to it; the node has put it back", held->name,
+            found == STATUS_EXISTS ? "replaced" : "removed");
+    return status;
+}
+
+static void tell_failure(const struct held_file *held, char *text, size_t size)
+{
+    snprintf(text, size,
+             "file %.32s was removed or replaced while this node wrote to it, and cannot be put back: %.320s",
+             held->name, held->reason);
+}
+
+static void put_back_or_warn(struct storage *storage, struct held_file held)
+{
+    char text[sizeof storage->why];
+    const bool failed_before = *held.unnamed;
+    if (put_back(storage, &held) == STATUS_OK || failed_before)
+        return;
+    tell_failure(&held, text, sizeof text);
+    LOG(LOG_ERROR, "log",
+        "%s; the node takes no entries until it can: make room, and do not stop the node, which holds the file",
+        text);
 }
 
 void storage_put_back(struct storage *storage)
 {
-    struct tail *tail = &storage->tail;
-    char name[DISK_NAME_MAX];
-    const bool failed_before = tail->unnamed;
-    if (storage->failed)
+    struct disk *disk = storage->disk;
+    struct held_segment *last = &storage->index.segments[storage->index.segments_count - 1];
+    if (storage->failed && PLANTED_BUG(failed_log_gives_its_removed_file_up))
         return;
-    segment_name(name, tail->segment.number);
-    tail_find_removed(tail);
-    if ((!tail->unnamed && !is_replaced(tail, name)) || directory_is_removed(storage->disk))
-        return;
-    tail->unnamed = copy_back(storage, name) != STATUS_OK;
-    if (!tail->unnamed)
-        LOG(LOG_WARN, "log", "file %s was removed while this node wrote to it; the node has put it back", name);
-    else if (!failed_before)
-        LOG(LOG_ERROR, "log",
-            "file %s was removed while this node wrote to it, and cannot be put back: %s; the node takes no "
-            "entries "
-            "until it can: make room, and do not stop the node, which holds the file",
-            name, storage->why);
+    tail_forget_removed(&storage->tail);
+    if (!PLANTED_BUG(look_overlooks_the_vote))
+        put_back_or_warn(storage, vote_file(&storage->vote));
+    put_back_or_warn(storage, last_segment(&storage->tail));
+    if (disk->id_of_file(disk, storage->tail.file, &last->file_id) != STATUS_OK)
+        last->file_id = 0;
+}
+
+enum status storage_put_vote_back(struct storage *storage)
+{
+    struct held_file held = vote_file(&storage->vote);
+    const enum status status = PLANTED_BUG(vote_goes_into_a_replaced_file) ? STATUS_OK : put_back(storage, &held);
+    if (status == STATUS_OK)
+        return status;
+    tell_failure(&held, storage->why, sizeof storage->why);
+    return status == STATUS_NO_SPACE ? status : STATUS_IO; /* the others would mean damage of the log */
+}
+
+/* --- sealed segments ---------------------------------------------------------------------------------------------- */
+
+static bool segment_is_gone(const struct storage *storage, size_t at)
+{
+    const uint64_t known = storage->index.segments[at].file_id;
+    uint64_t id = 0;
+    const enum status status = segment_file_id(storage->disk, storage->index.oldest + at, &id);
+    return status == STATUS_NOT_FOUND ||
+           (status == STATUS_OK && known != 0 && id != known && !PLANTED_BUG(replaced_segment_goes_unnoticed));
 }
 
 raft_index storage_removed_up_to(struct storage *storage)
 {
     const struct log_index *index = &storage->index;
-    struct segment_numbers there = {0};
-    raft_index up_to = 0;
-    const bool listed = segment_list(storage->disk, "log-", &there) == STATUS_OK;
-    for (size_t i = 0, at = 0; listed && i + 1 < index->segments_count; i++) {
-        while (at < there.count && there.list[at] < index->oldest + i)
-            at++;
-        if (at == there.count || there.list[at] != index->oldest + i)
-            up_to = index->segments[i + 1].base.index > 0 ? index->segments[i + 1].base.index : 1;
+    for (size_t next = index->segments_count - 1; next > 0; next--)
+        if (segment_is_gone(storage, next - 1))
+            return index->segments[next].base.index > 0 ? index->segments[next].base.index : 1;
+    return 0;
+}
+
+/* --- the end ------------------------------------------------------------------------------------------------------ */
+
+static bool snapshot_has(struct disk *disk, raft_index index)
+{
+    raft_index newest = 0;
+    size_t count = 0;
+    return snapshot_list(disk, &newest, 1, &count) == STATUS_OK && count > 0 && newest >= index;
+}
+
+enum status storage_put_back_at_end(struct storage *storage, struct buffer *why)
+{
+    struct held_file held[] = {vote_file(&storage->vote), last_segment(&storage->tail)};
+    char text[sizeof storage->why] = "";
+    if (directory_is_removed(storage->disk)) {
+        buffer_append_text(why, storage->disk->error(storage->disk));
+        return STATUS_NOT_FOUND;
     }
-    mem_free(there.list);
-    return up_to;
+    const raft_index removed = storage_removed_up_to(storage);
+    if (removed != 0 && !snapshot_has(storage->disk, removed) && !PLANTED_BUG(node_ends_well_without_earlier_files))
+        snprintf(text, sizeof text,
+                 "files of the log with entries up to %llu were removed or replaced, and no snapshot has them",
+                 (unsigned long long)removed);
+    for (size_t i = 0; i < sizeof held / sizeof *held; i++)
+        if (put_back(storage, &held[i]) != STATUS_OK && !PLANTED_BUG(node_ends_well_without_its_last_file))
+            tell_failure(&held[i], text, sizeof text);
+    buffer_append_text(why, text);
+    return text[0] == 0 ? STATUS_OK : STATUS_CORRUPT;
 }

@@ -1,25 +1,30 @@
-/* storage/removed.h - files of an open log that somebody has removed from the directory.
+/* storage/removed.h - files of an open storage that somebody has removed, or has replaced by another under the same name.
  *
- * The last segment is open, so it still takes writes, which no start would find. The storage copies it back under its name.
- * The copy has the name PACKING_FILE until it is durable, so a crash leaves all of the segment or none of it.
- * If the segment was only moved away, somebody may move it back over the copy. That counts as a removal of the copy.
+ * The last segment and the vote are open, so they still take writes, which no start would find. The storage copies such a file
+ * back under its name. The copy has the name PACKING_FILE until it is durable, so a crash leaves all of it or none of it.
+ * If the copy fails, another file under the name gets the suffix ".replaced": a start could not tell that it is older.
  * A sealed segment is not open, so its entries are gone. The caller covers them with a snapshot, and compacts the log.
  * The spare and the free files hold nothing, and are forgotten.
  *
- * Both functions list the directory. If no file was ever gone, they do nothing else with the disk.
+ * Files are told apart by their ids (storage/disk.h), so one that is overwritten in place counts as damaged, not as replaced.
+ * If no file is gone, these functions only ask for the id of each. They do not list the directory, which holds the past, too.
  */
 #ifndef STORAGE_REMOVED_H
 #define STORAGE_REMOVED_H
 
 #include "storage/storage.h"
 
-/* Copies the last segment back if it is gone, and logs that. No append may be out. If the copy fails,
- * storage_files().unnamed is true until a later call succeeds, or the next segment begins. If the whole
- * directory was removed or emptied, it copies nothing. */
+/* Copies the last segment and the vote back if they are gone, and logs that. No append may be out. If a copy fails,
+ * storage_files().unnamed is true until a later call succeeds; for a segment, at most until the next one begins. If the whole
+ * directory was removed or emptied, it copies nothing. The storage calls this itself before it seals a segment. */
 void storage_put_back(struct storage *storage);
 
-/* Returns the entry up to which the log must be compacted to be rid of all sealed segments that are gone. 0: none is gone,
- * or the directory cannot be read. */
+/* Returns the entry up to which the log must be compacted to be rid of all sealed segments that are gone. 0: none is known
+ * to be gone. */
 raft_index storage_removed_up_to(struct storage *storage);
+
+/* Call this before storage_close: it is the last chance to put files back. Returns OK; or, with a sentence in `why`, CORRUPT: the
+ * next start will miss a file that it needs; NOT_FOUND: the whole directory was removed or emptied. */
+enum status storage_put_back_at_end(struct storage *storage, struct buffer *why) MUST_USE;
 
 #endif

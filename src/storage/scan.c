@@ -51,6 +51,14 @@ enum status segment_list(struct disk *disk, const char *prefix, struct segment_n
     return disk->list(disk, note_name, &listing);
 }
 
+enum status segment_file_id(struct disk *disk, uint64_t number, uint64_t *id)
+{
+    char name[DISK_NAME_MAX];
+    segment_name(name, number);
+    *id = 0;
+    return disk->id_of_name(disk, name, id);
+}
+
 static enum status damaged(struct scan *scan, uint64_t offset, const char *what)
 {
     char line[512];

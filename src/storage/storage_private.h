@@ -50,6 +50,9 @@ bool storage_keep_segment(struct storage *storage);
 /* Gives up the packing of a segment, and removes its file. False: none was being packed. */
 bool storage_end_packing(struct storage *storage);
 
+/* Copies the file of the vote back if it is gone. Returns OK; or NO_SPACE or IO, with a sentence in storage->why. */
+enum status storage_put_vote_back(struct storage *storage) MUST_USE;
+
 /* Works like tail_finish_spare. If the disk is full, ends packing, removes the files of the past, and tries again. */
 enum status storage_finish_spare(struct storage *storage, uint64_t need) MUST_USE;
 

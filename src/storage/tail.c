@@ -139,7 +139,6 @@ static enum status begin_segment(struct tail *tail, struct disk_file *file, cons
         tail->disk->close(tail->disk, tail->file);
     tail->file = file;
     tail->unnamed = false;
-    tail->copied = 0;
     tail->segment = *segment;
     tail->offset = DISK_BLOCK_BYTES;
     uint8_t *block = mem_alloc_aligned(DISK_BLOCK_BYTES, DISK_BLOCK_BYTES);
@@ -230,42 +229,22 @@ enum status tail_find_free(struct tail *tail)
     return status;
 }
 
-/* The files of a tail that a listing has shown. */
-struct present {
-    const struct tail *tail;
-    char segment[DISK_NAME_MAX];
-    bool has_segment, has_spare, has_free[TAIL_FREE_FOUND_MAX];
-};
-
-static void note_present(void *context, const char *name)
+void tail_forget_removed(struct tail *tail)
 {
-    struct present *present = context;
-    char other[DISK_NAME_MAX];
-    present->has_segment |= strcmp(name, present->segment) == 0;
-    present->has_spare |= strcmp(name, spare_name) == 0;
-    if (strncmp(name, free_prefix, sizeof free_prefix - 1) != 0)
-        return;
-    for (size_t i = 0; i < present->tail->free_count; i++) {
-        free_name(other, present->tail->free[i]);
-        present->has_free[i] |= strcmp(name, other) == 0;
-    }
-}
-
-void tail_find_removed(struct tail *tail)
-{
-    struct present present = {.tail = tail};
-    size_t kept = 0;
-    segment_name(present.segment, tail->segment.number);
-    if (tail->disk->list(tail->disk, note_present, &present) != STATUS_OK)
-        return;
-    tail->unnamed |= !present.has_segment;
-    if (tail->spare != NULL && !present.has_spare) {
+    struct disk *disk = tail->disk;
+    const enum status spare = tail->spare != NULL ? disk_has_name(disk, tail->spare, spare_name) : STATUS_OK;
+    if (spare == STATUS_NOT_FOUND || spare == STATUS_EXISTS) {
         tail_drop_spare(tail);
         tail->spare_failed = false;
     }
-    for (size_t i = 0; i < tail->free_count; i++)
-        if (present.has_free[i])
+    size_t kept = 0;
+    for (size_t i = 0; i < tail->free_count; i++) {
+        char name[DISK_NAME_MAX];
+        uint64_t id = 0;
+        free_name(name, tail->free[i]);
+        if (disk->id_of_name(disk, name, &id) != STATUS_NOT_FOUND)
             tail->free[kept++] = tail->free[i];
+    }
     tail->free_count = kept;
 }
 

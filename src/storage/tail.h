@@ -19,7 +19,6 @@ struct tail {
     uint64_t segment_bytes; /* size of a new segment, unless a frame needs more */
     struct disk_file *file; /* the last segment; NULL: none yet */
     bool unnamed;           /* somebody has removed it, and no copy has its name for good (storage/removed.h) */
-    uint64_t copied;        /* where its frames ended when it was last copied back; 0: it never was */
     struct segment segment;
     uint64_t offset; /* where the next frame goes */
     uint64_t number; /* write number of the last frame */
@@ -57,8 +56,8 @@ enum status tail_resume(struct tail *tail, const struct log_end *end, const stru
 /* At a start: finds the free files. */
 enum status tail_find_free(struct tail *tail) MUST_USE;
 
-/* Lists the directory. Sets `unnamed` if the last segment is not there, and forgets a spare or free files that are not. */
-void tail_find_removed(struct tail *tail);
+/* Forgets a spare or free files that somebody has removed, and removes a file that has replaced the spare. */
+void tail_forget_removed(struct tail *tail);
 
 /* Removes one of the free files. There must be one. */
 enum status tail_drop_free(struct tail *tail) MUST_USE;

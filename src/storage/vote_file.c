@@ -10,9 +10,9 @@
 #include "base/trace.h"
 #include "storage/storage.h"
 
-enum { VOTE_MAGIC = 0x31565454, VOTE_BYTES = 40, SLOTS = 2 };
+enum { VOTE_MAGIC = 0x31565454, VOTE_BYTES = 40, SLOTS = VOTE_FILE_BYTES / DISK_BLOCK_BYTES };
 
-static const char file_name[] = "vote";
+static const char file_name[] = VOTE_FILE;
 
 static void fill(uint8_t *block, uint64_t counter, raft_term term, node_id voted_for)
 {

@@ -14,8 +14,12 @@
 #include "raft/types.h"
 #include "storage/disk.h"
 
+#define VOTE_FILE "vote"
+enum { VOTE_FILE_BYTES = 2 * DISK_BLOCK_BYTES };
+
 struct vote_file {
     struct disk_file *file;
+    bool unnamed;   /* somebody has removed it, and no copy has its name for good (storage/removed.h) */
     uint8_t *block; /* aligned */
     uint64_t counter;
     raft_term term;

@@ -14,7 +14,7 @@ struct replica;
  * wait to be used if a snapshot needs their room. OK, IO. */
 enum status compact_measure(struct log_room *room, struct storage *storage, struct disk *disk) MUST_USE;
 
-/* Runs a LOG_JOB_LOOK: finds the sizes, and puts a last segment back that was removed. It removes nothing but files of the
+/* Runs a LOG_JOB_LOOK: finds the sizes, and puts open files back that were removed. It removes nothing but files of the
  * past. OK, IO; NOT_FOUND: the directory was removed. */
 enum status compact_look(struct log_room *room, struct storage *storage, struct disk *disk) MUST_USE;
 

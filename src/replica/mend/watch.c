@@ -41,15 +41,16 @@ void mend_cover_removed(struct replica *replica, raft_index up_to)
 {
     if (up_to > replica->lending.removed) {
         LOG(LOG_WARN, "log",
-            "files of the log with entries up to %llu were removed while this node ran; it keeps its state by a "
-            "snapshot",
+            "files of the log with entries up to %llu were removed or replaced while this node ran; it keeps its "
+            "state by a snapshot",
             (unsigned long long)up_to);
         replica->lending.removed = up_to;
     }
     snapshot_take_want(replica, up_to);
 }
 
-/* True if the job has missed a removed file, and the node goes on for now: its state may be the last copy. */
+/* True if the job has missed a removed file, and the node goes on until a snapshot has its state, which may be the
+ * last copy. */
 static bool outlives_removal(struct replica *replica, const struct log_job *job, bool scrubs)
 {
     if (job->removed == 0 || (job->type == LOG_JOB_READ && job->for_peer == 0)) /* the state lacks those entries */

@@ -6,6 +6,13 @@
 
 #include "base/memory.h"
 
+struct inode *inode_new(struct sim_names *names)
+{
+    struct inode *inode = mem_zalloc(1, sizeof *inode);
+    inode->id = ++names->last_id;
+    return inode;
+}
+
 void inode_release(struct inode *inode)
 {
     if (--inode->references > 0)

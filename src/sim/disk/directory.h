@@ -12,6 +12,7 @@
 enum { SECTOR = 512 };
 
 struct inode {
+    uint64_t id;
     struct buffer durable;
     struct buffer now;
     struct buffer given_up; /* a byte a sector, not 0: its sync failed, and no later one brings it to the disk */
@@ -54,10 +55,14 @@ struct sim_names {
     struct change *changes; /* what lies between the two, in order */
     size_t changes_count;
     size_t changes_capacity;
+    uint64_t last_id; /* of an inode */
 };
 
 /* The names of a disk that sim_disk_new has made. */
 struct sim_names *sim_disk_names(struct disk *disk);
+
+/* Makes an empty file without a reference. */
+struct inode *inode_new(struct sim_names *names);
 
 /* Gives a reference up. */
 void inode_release(struct inode *inode);

@@ -246,7 +246,7 @@ static enum status sim_open(struct disk *disk, const char *text, unsigned flags,
         enum status status = sim_disk->full ? no_space(sim_disk, text) : begin(disk, text, &torn);
         if (status != STATUS_OK)
             return status;
-        struct inode *inode = mem_zalloc(1, sizeof *inode);
+        struct inode *inode = inode_new(&sim_disk->names);
         directory_set(&sim_disk->names.now, text, inode);
         names_note(&sim_disk->names, NAME_MADE, text, text, inode);
         if (torn)
@@ -416,6 +416,19 @@ static enum status sim_remove(struct disk *disk, const char *text)
     return status == STATUS_OK && torn ? STATUS_IO : status;
 }
 
+static enum status sim_id_of_file(struct disk *disk, struct disk_file *file, uint64_t *id)
+{
+    *id = file->inode->id;
+    return sim(disk)->crashed ? STATUS_IO : STATUS_OK;
+}
+
+static enum status sim_id_of_name(struct disk *disk, const char *text, uint64_t *id)
+{
+    const struct name *name = directory_find(&sim(disk)->names.now, text);
+    *id = name != NULL ? name->inode->id : 0;
+    return sim(disk)->crashed ? STATUS_IO : name != NULL ? STATUS_OK : STATUS_NOT_FOUND;
+}
+
 static enum status sim_list(struct disk *disk, void (*each)(void *context, const char *name), void *context)
 {
     const struct directory *now = &sim(disk)->names.now;
@@ -482,6 +495,8 @@ struct disk *sim_disk_new(uint64_t seed)
                                .rename = sim_rename,
                                .exchange = sim_exchange,
                                .remove = sim_remove,
+                               .id_of_file = sim_id_of_file,
+                               .id_of_name = sim_id_of_name,
                                .list = sim_list,
                                .sync_directory = sim_sync_directory,
                                .room = sim_room,
@@ -564,36 +579,4 @@ void sim_disk_restart(struct disk *disk, uint64_t seed)
     settle_wrecks(sim_disk);
     sim_disk->crashed = sim_disk->failed = false;
     sim_disk_calm(disk);
-}
-
-void sim_disk_wipe(struct disk *disk)
-{
-    directory_close(&sim(disk)->names.now);
-    directory_close(&sim(disk)->names.durable);
-    names_forget(&sim(disk)->names);
-}
-
-/* A file of its own with the durable bytes of `from`. */
-static void copy_inode(struct sim_disk *to, const char *text, const struct inode *from)
-{
-    struct inode *made = mem_zalloc(1, sizeof *made);
-    buffer_append(&made->durable, from->durable.data, from->durable.size);
-    buffer_append(&made->now, from->durable.data, from->durable.size);
-    directory_set(&to->names.now, text, made);
-    directory_set(&to->names.durable, text, made);
-}
-
-void sim_disk_copy(struct disk *to, const struct disk *from)
-{
-    const struct directory *names = &sim(from)->names.durable;
-    sim_disk_wipe(to);
-    for (size_t i = 0; i < names->count; i++)
-        copy_inode(sim(to), names->names[i].text, names->names[i].inode);
-}
-
-void sim_disk_copy_file(struct disk *to, const struct disk *from, const char *text)
-{
-    const struct name *name = directory_find(&sim(from)->names.durable, text);
-    CHECK(name != NULL);
-    copy_inode(sim(to), text, name->inode);
 }

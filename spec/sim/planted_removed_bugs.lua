@@ -1,0 +1,20 @@
+-- sim/planted_removed_bugs.lua: the planted bugs that show when somebody removes or replaces files of a running node, and what finds each. See
+-- sim/planted_bugs.lua.
+local FILES, NODES, LIVE = 'spec/fault/removed_files_spec.lua', 'spec/sim/replica_lost_files_spec.lua', 'spec/live/disks_spec.lua'
+
+return {
+  { 'any_file_under_the_name_will_do', 'a node goes on writing to a file whose name another file has taken', FILES },
+  { 'copy_of_a_removed_file_is_not_durable', 'the copy of a removed file gets the name before its bytes are durable', FILES },
+  { 'name_of_a_copy_is_not_synced', 'a file that was put back takes entries before its name is durable', FILES },
+  { 'older_copy_keeps_the_name', 'a start trusts an older copy of a file that could not be put back', FILES },
+  { 'emptied_directory_gets_a_log_file', 'a node puts a file of its log back into a directory that was emptied', FILES },
+  { 'file_without_a_name_takes_entries', 'a node acknowledges entries in a file that it could not put back', NODES },
+  { 'failed_log_gives_its_removed_file_up', 'a log that has found damage closes a removed file without a copy', FILES },
+  { 'removed_segment_is_sealed', 'the log goes on in its next file, and closes a removed one without a copy', FILES },
+  { 'replaced_segment_goes_unnoticed', 'a node does not notice that another file has the name of a sealed segment', NODES },
+  { 'packed_segment_counts_as_replaced', 'a node takes a segment that it has packed for one that somebody replaced', FILES },
+  { 'look_overlooks_the_vote', 'a node does not notice that the file vote was removed', FILES },
+  { 'vote_goes_into_a_replaced_file', 'a node writes its vote to a file that no start finds', FILES },
+  { 'node_ends_well_without_its_last_file', 'a node exits with 0 though it could not put a removed file back', LIVE },
+  { 'node_ends_well_without_earlier_files', 'a node exits with 0 though no snapshot has the entries of a removed file', LIVE },
+}
