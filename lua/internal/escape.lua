@@ -53,7 +53,8 @@ local function all_hex(bytes) return (bytes:gsub('.', hex)) end
 ---@return string
 function escape.lua(text)
   local line = escape.line((text:gsub("[\\']", '\\%0')))
-  return "'" .. line:gsub('[\226\239]..', all_hex):gsub('\194[\160\173]', all_hex):gsub('\216\156', all_hex) .. "'"
+  line = line:gsub('[\226\239]..', all_hex):gsub('\194[\160\173]', all_hex):gsub('\216\156', all_hex)
+  return "'" .. line:gsub('\243\160..', all_hex) .. "'" -- U+E0000 to U+E0FFF: tags, and selectors of variants
 end
 
 -- JSON may hold the control characters U+0080 to U+009F as they are. Returns the same value without them.

@@ -26,6 +26,17 @@ describe('text of others', function()
     assert.equal('a\n\tb\\x1b[0m ü', escape.lines('a\n\tb\27[0m ü'))
   end)
 
+  it('is a Lua string that shows its invisible characters', function()
+    for text, wanted in pairs {
+      ["it's ü 𝄞"] = [['it\'s ü 𝄞']],
+      ['a\226\128\174b'] = [['a\xe2\x80\xaeb']], -- U+202E turns text round
+      ['a\243\160\128\128\243\160\129\129\243\160\135\175b'] = [['a\xf3\xa0\x80\x80\xf3\xa0\x81\x81\xf3\xa0\x87\xafb']], -- tags, U+E01EF
+    } do
+      assert.equal(wanted, escape.lua(text))
+      assert.equal(text, loadstring('return ' .. wanted)())
+    end
+  end)
+
   it('is the inside of a JSON string, too', function()
     assert.equal([[a\"b\\c\u000a\u001b\u009b \\xe9 ü]], with(C.escape_json, 'a"b\\c\n\27\194\155 \233 ü'))
   end)
