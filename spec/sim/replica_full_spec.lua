@@ -165,16 +165,72 @@ describe('a leader whose followers have full disks', function()
   end)
 
   it('goes on after a large command, for which they make room by a snapshot', function()
+    local w = world() -- the command fits into no file that their logs have
+    local leader = w:leader()
+    for _ = 1, 10 do assert.is_true(w:call(leader, 'counter.note', TEXT).ok) end
+    w:equal()
+    for i = 0, 2 do if i ~= leader then small(w, i, disk_bytes(w, i) + 850000) end end
+    assert.is_true(w:call(leader, 'counter.add', 'x').ok) -- a node that writes nothing does not look for room
+    w:run(2000)
+    assert.is_true(w:wait(w:ask(leader, { timeout = 5000 }, 'counter.note', ('x'):rep(400000))).ok)
+    w:run(5000)
+    assert.is_true(w:call(leader, 'counter.add', 'x').ok)
+  end)
+
+  -- They have no room for a second one, but they lack none.
+  it('goes on with small commands after a large one that they took into their files', function()
     local w = world { segment_bytes = room.MB }
     local leader = w:leader()
-    for _ = 1, 4 do assert.is_true(w:call(leader, 'counter.note', ('x'):rep(300000)).ok) end
     w:equal()
-    for i = 0, 2 do if i ~= leader then small(w, i, disk_bytes(w, i) + room.MB + 1100000) end end
+    for i = 0, 2 do if i ~= leader then small(w, i, disk_bytes(w, i) + room.MB + 700000) end end
     assert.is_true(w:call(leader, 'counter.add', 'x').ok) -- a node that writes nothing does not look for room
     w:run(2000)
     assert.is_true(w:call(leader, 'counter.note', ('x'):rep(400000)).ok)
-    w:run(5000)
-    assert.is_true(w:call(leader, 'counter.add', 'x').ok)
+    w:until_true('it takes a small command', function() return w:call(leader, 'counter.add', 'x').ok end, 5000)
+  end)
+
+  it('goes on with small commands after a large one that they have, and get again because their answers were lost', function()
+    local w = world()
+    local leader = w:leader()
+    w:equal()
+    for i = 0, 2 do if i ~= leader then small(w, i, disk_bytes(w, i) + 1200000) end end
+    assert.is_true(w:call(leader, 'counter.add', 'x').ok) -- a node that writes nothing does not look for room
+    w:run(2000)
+    for i = 0, 2 do if i ~= leader then w:cut(i, leader) end end
+    w:ask(leader, {}, 'counter.note', ('x'):rep(400000))
+    w:run(40)
+    for i = 0, 2 do assert.equal(tonumber(w:status(leader).commit) + 1, tonumber(w:status(i).last)) end
+    for i = 0, 2 do
+      if i ~= leader then
+        small(w, i, disk_bytes(w, i) + 300000)
+        C.replica_world_break(w.world, leader, i)
+        w:cut(i, leader, false)
+      end
+    end
+    w:run(1000)
+    w:until_true('it takes a small command', function() return w:call(leader, 'counter.add', 'x').ok end, 5000)
+  end)
+
+  it('goes on with small commands after a large one that a former leader sends late', function()
+    local w = world()
+    local old = w:leader()
+    w:equal()
+    for i = 0, 2 do if i ~= old then small(w, i, disk_bytes(w, i) + 700000) end end
+    assert.is_true(w:call(old, 'counter.add', 'x').ok) -- a node that writes nothing does not look for room
+    w:run(2000)
+    for i = 0, 2 do if i ~= old then C.replica_world_stall(w.world, old, i, true) end end
+    for _, text in ipairs { 'short', ('x'):rep(400000) } do -- the large one comes after all that the next leader writes
+      w:ask(old, {}, 'counter.note', text)
+      w:run(10)
+    end
+    C.replica_world_pause(w.world, old, 60000)
+    w:until_true('another leads', function() return w:leader() ~= old and w:leader() ~= W.NOBODY end)
+    w:run(500)
+    for i = 0, 2 do if i ~= old then C.replica_world_stall(w.world, old, i, false) end end
+    w:run(1000)
+    w:crash(old)
+    w:run(100)
+    w:until_true('it takes a small command', function() return w:call(w:leader(), 'counter.add', 'x').ok end, 5000)
   end)
 
   it('keeps leadership when its own disk is full, too, and hands it to the first that has room', function()

@@ -137,6 +137,18 @@ static bool is_term_near(const struct replica *replica, raft_term term)
            PLANTED_BUG(one_message_uses_up_the_terms);
 }
 
+/* Notes that an entry found no room, if this node needs it to go on. The node then says that it is full. A leader without a
+ * majority refuses commands for that, so no later entry would come and clear the note. */
+static void note_lacked(struct replica *replica, raft_term leader_term, const struct entry *entry)
+{
+    const bool is_outdated = leader_term < replica->effects.term && !PLANTED_BUG(former_leader_makes_a_node_full);
+    const bool has = (entry->index <= replica->effects.commit_index ||
+                      raft_term_at(replica->raft, entry->index) == entry->term) &&
+                     !PLANTED_BUG(repeated_entry_makes_a_node_full);
+    if (!is_outdated && !has)
+        replica->snapshots.keeping.lacked = entry->size;
+}
+
 /* Keeps the entries of a message for which there is room, and if it can the first of the leader's term. Without that one
  * nothing is ever committed again (§5.4.2), so no query is answered, and no snapshot makes room. Entries of earlier terms
  * come before it: they may use up the log's files. So may the last ones of a leader that refuses commands. */
@@ -154,11 +166,12 @@ static void keep_what_fits(struct replica *replica, struct message *message)
                            compact_takes_term_start(replica, entry.size);
         const bool earlier = entry.term < message->raft.term && !PLANTED_BUG(full_node_refuses_earlier_terms);
         const bool needed = (earlier || closing) && compact_takes_needed(replica, size + entry.size);
-        if (size == 0)
-            replica->snapshots.keeping.lacked = entry.size;
         if (!first && !needed &&
-            (compact_is_full(replica, size + entry.size) || PLANTED_BUG(small_disk_refuses_a_whole_batch)))
+            (compact_is_full(replica, size + entry.size) || PLANTED_BUG(small_disk_refuses_a_whole_batch))) {
+            note_lacked(replica, message->raft.term, &entry);
             break;
+        }
+        replica->snapshots.keeping.lacked = PLANTED_BUG(taken_entry_makes_a_node_full) ? entry.size : 0;
         size += entry.size;
         append->last_index++;
     }
