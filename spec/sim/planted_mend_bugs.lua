@@ -74,6 +74,7 @@ return {
   { 'parked_leader_lets_no_other_try', 'all wait, though another parked voter has the entries that the only state lacks', BOTH },
   { 'leader_with_a_state_lets_no_parked_voter_try', 'all wait, though a parked voter has the entries that lagging voters lack', BOTH },
   { 'leader_that_gave_way_campaigns_first', 'a leader steps down for a parked voter, and is elected again before it', BOTH },
+  { 'leader_steps_down_for_a_learner', 'writes pause for an election, because a learner needs a damaged snapshot', BOTH },
   { 'parked_leader_lets_no_old_voter_try', 'all wait, though a voter that is about to stop voting has a state', BOTH },
   { 'learner_is_a_witness', 'all voters drop entries on the word of a learner, which nobody can elect', BOTH },
   { 'new_snapshot_waits_for_who_needs_it', 'a leader replaces its damaged snapshot only once a voter that needs it has caught up', BOTH },

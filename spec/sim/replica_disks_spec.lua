@@ -303,6 +303,32 @@ describe('a damaged snapshot of a running node', function()
     for _, node in ipairs { lost, leader, one, other } do S.heals(w, node) end
   end)
 
+  -- The leader and a voter without a state are the majority. No new snapshot counts, for the third voter is down.
+  it('makes no leader step down for a learner that needs it', function()
+    local w = S.world { nodes = 4, founders = 3 }
+    local leader = w:leader()
+    local lost, down, learner = (leader + 1) % 3, (leader + 2) % 3, 3
+    assert.is_true(w:change(leader, { { op = 'add', id = 4, address = 'h:7303' } }).ok)
+    assert.is_true(w:join(learner, leader).ok)
+    w:equal()
+    w:crash(learner)
+    S.add(w, 25, true)
+    S.take(w, leader)
+    S.add(w, 1)
+    for _, node in ipairs { lost, down, leader } do w:crash(node) end -- the leader forgets the digests that were agreed
+    w:start(leader)
+    for _, node in ipairs { leader, lost } do S.spoil(w, node, 'body') end
+    for _, node in ipairs { lost, learner } do w:start(node) end
+    w:until_true('the one that has cut leads', function() return w:status(leader).role == C.RAFT_LEADER end)
+    local term = w:status(leader).term
+    w:run(120000)
+    assert.equal(tonumber(term), tonumber(w:status(leader).term))
+    assert.is_true(w:status(lost).parked and w:status(learner).last < w:status(leader).base)
+    S.add(w, 1)
+    w:start(down)
+    for _, node in ipairs { lost, leader, learner } do S.heals(w, node) end
+  end)
+
   it('is replaced, though the others have started from snapshots after the one that it began', function()
     local w = S.world(nil, { scrub_rate = 100000, scrub_ms = 600, keep = 1000 })
     local leader = w:leader()

@@ -103,9 +103,9 @@ static bool strands_a_peer(const struct replica *replica)
     return false;
 }
 
-/* True if a peer is stranded, and a voter that cannot be handed leadership may have the entries that it lacks. That is one
+/* True if a voter is stranded, and a voter that cannot be handed leadership may have the entries that it lacks. That is one
  * that is parked, or beside a parked leader one that is about to stop voting. A leader with a state first tries the
- * quicker ways: a new snapshot, and a successor. */
+ * quicker ways: a new snapshot, and a successor. A learner is not worth the time without a leader. */
 static bool another_may_help(const struct replica *replica)
 {
     const bool parked = replica_is_parked(replica);
@@ -119,7 +119,7 @@ static bool another_may_help(const struct replica *replica)
         const bool is_stranded = digest_is_stranded(replica, peer);
         const bool leaves = (peer->roles & (MEMBER_VOTER | MEMBER_OLD_VOTER)) == MEMBER_OLD_VOTER &&
                             peer->member.id != replica->identity.id;
-        stranded |= is_stranded;
+        stranded |= is_stranded && (members_votes(peer) || PLANTED_BUG(leader_steps_down_for_a_learner));
         if (parked)
             untried |= peer->parked || (leaves && !PLANTED_BUG(parked_leader_lets_no_old_voter_try));
         else
