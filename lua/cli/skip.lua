@@ -14,6 +14,8 @@ If the leader is parked at the entry, too, you can skip it: every node then refu
 due together, only the one that parks is skipped. The client that sent the entry was told that its outcome is unknown; once skipped, it
 certainly has no effect. A node that did apply the entry parks at the skip: use tidelock rebuild.
 
+A skip is refused while the leader has less memory than a member has had: the entry may have been acknowledged (tidelock help consistency).
+
   --to H:P,...    nodes to ask (or TIDELOCK_TO)
   --timeout MS    give up after this long (5000)
   --json          {"ok":value,"index":n} or {"error":{...}}]],

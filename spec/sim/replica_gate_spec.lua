@@ -220,6 +220,7 @@ describe('a skip', function()
     w:until_true('it leads', function() return w:status(old).role == W.LEADER end, 200000)
     local skip = w:wait(w:ask(old, { timeout = 3000 }, 'tidelock.skip', at))
     assert.equal('CONFLICT', skip.code)
+    assert.matches('is not parked, so it has applied this entry', skip.message, 1, true)
     w.C.replica_world_drift(w.world, third, 0)
     w:crash(old)
     w.C.replica_world_memory(w.world, old, 64 * 1024 * 1024)
@@ -227,5 +228,86 @@ describe('a skip', function()
     w:until_true('somebody leads', function() return w:leader() ~= W.NOBODY end)
     w:equal()
     assert.equal(1, w:query(w:leader(), 'many.get', 'x').value)
+  end)
+end)
+
+describe('a skip at nodes with less memory than before', function()
+  local LESS, MORE = 16 * 1024 * 1024, 64 * 1024 * 1024
+
+  local function restart(w, bytes, ...)
+    for _, node in ipairs { ... } do
+      w:crash(node)
+      w.C.replica_world_memory(w.world, node, bytes)
+    end
+    for _, node in ipairs { ... } do w:start(node) end
+  end
+
+  -- Waits until all nodes that run are parked, and one leads. -> the reply to a skip there
+  local function skip(w)
+    w:until_true('a parked node leads', function()
+      for i = 0, w.nodes - 1 do if w:status(i).up and not w:status(i).parked then return false end end
+      return w:leader() ~= W.NOBODY
+    end, 200000)
+    return w:wait(w:ask(w:leader(), { timeout = 5000 }, 'tidelock.skip', tonumber(w:status(w:leader()).parked_at)))
+  end
+
+  local function refuses(w)
+    local reply = skip(w)
+    assert.same({ 'CONFLICT', true }, { reply.code, reply.definite })
+    assert.matches('TIDELOCK_LUA_BYTES_MAX=' .. MORE, reply.message, 1, true)
+  end
+
+  local function has_eaten(w)
+    assert.equal(1, w:wait(w:ask(0, { query = true, timeout = 9000 }, 'many.get', 'x')).value)
+  end
+
+  it('is refused for a write that was acknowledged just before a crash, however often the node starts', function()
+    local w = formed { nodes = 1 }
+    assert.is_true(w:call(0, 'many.eat', 'x').ok)
+    for _ = 1, 2 do
+      restart(w, LESS, 0)
+      refuses(w)
+    end
+    restart(w, MORE, 0)
+    has_eaten(w)
+  end)
+
+  it('is refused by a leader that never applied the entry, while the node that did is down, and when that has less, too', function()
+    local w = formed {}
+    local old = w:leader()
+    local one, other = (old + 1) % 3, (old + 2) % 3
+    for _, node in ipairs { one, other } do
+      restart(w, LESS, node)
+      w:run(1000)
+    end
+    assert.is_true(w:call(old, 'many.eat', 'x').ok)
+    w:crash(old)
+    refuses(w)
+    restart(w, LESS, 0, 1, 2)
+    w.C.replica_world_drift(w.world, old, -990000) -- it will not campaign for long
+    refuses(w)
+    assert.not_equal(old, w:leader())
+    restart(w, MORE, 0, 1, 2)
+    has_eaten(w)
+  end)
+
+  it('is accepted once they have that memory again, and park all the same', function()
+    local w = formed {}
+    w:call(w:leader(), 'many.poison')
+    restart(w, LESS, 0, 1, 2)
+    refuses(w)
+    restart(w, MORE, 0, 1, 2)
+    assert.is_true(skip(w).ok)
+  end)
+
+  it('is accepted for an entry that came after they had applied their logs with less', function()
+    for _, again in ipairs { false, true } do
+      local w = formed {}
+      restart(w, LESS, 0, 1, 2)
+      w:run(2000)
+      w:call(w:leader(), 'many.eat', 'x')
+      if again then restart(w, LESS, 0, 1, 2) end
+      assert.is_true(skip(w).ok)
+    end
   end)
 end)

@@ -197,6 +197,9 @@ const char *machine_timer_failure(const struct machine *machine);
 /* The newest rules that a machine with these options knows. */
 uint64_t machine_runtime_newest(const struct machine_options *options);
 
+/* The memory that such a machine gives to Lua. */
+size_t machine_lua_bytes(const struct machine_options *options);
+
 /* The fingerprint of this runtime: LuaJIT build, sandbox version, number format. */
 uint64_t machine_fingerprint(void);
 

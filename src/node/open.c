@@ -355,7 +355,9 @@ static int open_identity(struct node *node, const struct node_options *options, 
                         "--join HOST:PORT");
     if (exit_code != NODE_EXIT_OK)
         return exit_code;
-    status = identity_begin_life(node->disk, identity, node_time().wall_ms, node_random());
+    const struct machine_options machine = {.lua_bytes_max = options->lua_bytes_max};
+    status =
+        identity_begin_life(node->disk, identity, node_time().wall_ms, node_random(), machine_lua_bytes(&machine));
     if (status != STATUS_OK && status != STATUS_NO_SPACE)
         return node_refuse(node, NODE_EXIT_FAILED, node->disk->error(node->disk));
     status = storage_get_file(node->disk, REPLICA_BUNDLES_FILE, bundles);

@@ -72,6 +72,7 @@ struct peer {
     bool heard;                       /* its HELLO has come */
     uint64_t fingerprint;             /* of its runtime; 0: not heard yet */
     uint64_t runtime, runtime_newest; /* as its HELLO said */
+    uint64_t lua_bytes;               /* as its HELLO said */
     bool ending;                      /* it was told to end, and will not lead */
     int64_t wall_offset;              /* its wall clock less this node's boot clock, in ms, when it last spoke */
     bool wall_known;

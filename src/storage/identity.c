@@ -1,7 +1,7 @@
 /* storage/identity.c - see storage/identity.h. The file's content is a MessagePack list:
  *
  *   [version 1, id, incarnation, cluster id, formation, line hash, code hash, [[id, incarnation, address], ...], restored, lease,
- *    joined, begun, lives (wire/lives.h), owed term, owed index, mended, packs]
+ *    joined, begun, lives (wire/lives.h), owed term, owed index, mended, packs, Lua's bytes]
  *
  * Files of older versions lack the last fields. The version is 2 where version 0.1.0 of tidelock must not start: while
  * something is owed, because it would vote without regard to that; and with `packs`, because it would call the log damaged.
@@ -17,7 +17,7 @@
 #include "wire/members.h"
 #include "wire/pack.h"
 
-enum { IDENTITY_VERSION = 1, IDENTITY_VERSION_NEWER = 2, IDENTITY_FIELDS_MIN = 8, IDENTITY_FIELDS = 17 };
+enum { IDENTITY_VERSION = 1, IDENTITY_VERSION_NEWER = 2, IDENTITY_FIELDS_MIN = 8, IDENTITY_FIELDS = 18 };
 
 static const char file_name[] = "identity";
 
@@ -50,6 +50,7 @@ static enum status save_as(struct disk *disk, const char *name, const struct ide
     pack_u64(&out, identity->owed.index);
     pack_u64(&out, identity->mended);
     pack_boolean(&out, identity->packs);
+    pack_u64(&out, identity->lua_bytes);
     enum status status = storage_put_file(disk, name, buffer_slice(&out));
     buffer_close(&out);
     return status;
@@ -60,10 +61,13 @@ enum status identity_save(struct disk *disk, const struct identity *identity)
     return save_as(disk, file_name, identity);
 }
 
-enum status identity_begin_life(struct disk *disk, struct identity *identity, uint64_t wall_ms, uint64_t random)
+enum status identity_begin_life(struct disk *disk, struct identity *identity, uint64_t wall_ms, uint64_t random,
+                                uint64_t lua_bytes)
 {
     const struct lives before = identity->lives;
     lives_begin(&identity->lives, wall_ms, random);
+    if (lua_bytes > identity->lua_bytes || PLANTED_BUG(start_forgets_that_it_had_more_memory))
+        identity->lua_bytes = lua_bytes;
     enum status status = identity_save(disk, identity);
     if (status != STATUS_OK)
         identity->lives = before; /* later starts may not find this start, so peers must not hear of it */
@@ -110,7 +114,8 @@ static bool read_fields(struct pack_reader *reader, uint32_t fields, struct iden
            (fields <= IDENTITY_FIELDS_MIN + 5 || (pack_read_u64(reader, &identity->owed.term) == STATUS_OK &&
                                                   pack_read_u64(reader, &identity->owed.index) == STATUS_OK &&
                                                   pack_read_u64(reader, &identity->mended) == STATUS_OK)) &&
-           (fields <= IDENTITY_FIELDS_MIN + 8 || pack_read_boolean(reader, &identity->packs) == STATUS_OK);
+           (fields <= IDENTITY_FIELDS_MIN + 8 || pack_read_boolean(reader, &identity->packs) == STATUS_OK) &&
+           (fields <= IDENTITY_FIELDS_MIN + 9 || pack_read_u64(reader, &identity->lua_bytes) == STATUS_OK);
 }
 
 static void say(struct buffer *why, const char *text)

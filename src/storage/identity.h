@@ -43,7 +43,8 @@ struct identity {
     struct identity_owed owed; /* until the log is that far again (replica/mend/fetch.h) */
     uint64_t mended;           /* how often the log was mended */
     bool packs;                /* the log may have packed segments (replica/log/pack_log.h) */
-    size_t members_count;      /* members of the --cluster line; with all incarnations once the set is pinned */
+    uint64_t lua_bytes;   /* the most memory with which the node may have applied its log (replica/log/skip.c) */
+    size_t members_count; /* members of the --cluster line; with all incarnations once the set is pinned */
     struct identity_member members[RAFT_MEMBERS_MAX];
 };
 
@@ -65,10 +66,10 @@ enum status identity_check_place(struct disk *disk, struct buffer *why) MUST_USE
 /* Writes the identity. It is durable on return. */
 enum status identity_save(struct disk *disk, const struct identity *identity) MUST_USE;
 
-/* Records a start of this directory, with a random number. It is durable on return; call this before the node sends
- * anything. After an error, `identity` is unchanged. */
-enum status identity_begin_life(struct disk *disk, struct identity *identity, uint64_t wall_ms,
-                                uint64_t random) MUST_USE;
+/* Records a start of this directory, with a random number, and the memory that the node gives to Lua. It is durable on
+ * return; call this before the node sends anything. After an error, the starts in `identity` are unchanged. */
+enum status identity_begin_life(struct disk *disk, struct identity *identity, uint64_t wall_ms, uint64_t random,
+                                uint64_t lua_bytes) MUST_USE;
 
 /* Writes the identity as IDENTITY_NEXT. A rename makes it the identity later. */
 enum status identity_save_next(struct disk *disk, const struct identity *identity) MUST_USE;

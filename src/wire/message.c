@@ -20,7 +20,7 @@ static uint32_t load32(const uint8_t *at)
 
 static void encode_hello(struct buffer *out, const struct message_hello *hello)
 {
-    pack_array(out, hello->last_term != 0 ? 29 : 28);
+    pack_array(out, 30);
     pack_u64(out, hello->protocol_min);
     pack_u64(out, hello->protocol_max);
     pack_u64(out, hello->cluster_id);
@@ -49,8 +49,8 @@ static void encode_hello(struct buffer *out, const struct message_hello *hello)
     pack_boolean(out, hello->ending);
     pack_boolean(out, hello->ended);
     pack_boolean(out, hello->mends);
-    if (hello->last_term != 0)
-        pack_u64(out, hello->last_term);
+    pack_u64(out, hello->last_term);
+    pack_u64(out, hello->lua_bytes);
 }
 
 static void encode_hash(struct buffer *out, struct hash128 hash)
@@ -326,6 +326,7 @@ static void decode_hello(struct fields *fields, struct message_hello *hello)
     hello->ended = fields->left > 0 && field_boolean(fields);
     hello->mends = fields->left > 0 && field_boolean(fields);
     hello->last_term = fields->left > 0 ? field_number(fields) : 0;
+    hello->lua_bytes = fields->left > 0 ? field_u64(fields, UINT64_MAX) : 0;
     if (hello->from == 0 || hello->to == 0 || hello->protocol_min > hello->protocol_max)
         fields->bad = true;
 }

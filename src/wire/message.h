@@ -92,6 +92,7 @@ struct message_hello {
     bool mends; /* the sender knows FETCH */
     /* The term of the entry `last_index`. 0: the sender will not campaign with that log, or does not send it. */
     raft_term last_term;
+    uint64_t lua_bytes; /* as in the sender's identity (storage/identity.h); 0: an older version */
 };
 
 /* State digests to compare, sent with AppendEntries and its answer (replica/state/digest_agreement.c). If all fields

@@ -15,13 +15,17 @@ uint64_t machine_runtime_newest(const struct machine_options *options)
     return options->runtime_newest > 0 ? options->runtime_newest : RUNTIME_NEWEST;
 }
 
+size_t machine_lua_bytes(const struct machine_options *options)
+{
+    return options->lua_bytes_max > 0 ? options->lua_bytes_max : machine_lua_bytes_default;
+}
+
 struct machine *machine_new_empty(const struct machine_options *options)
 {
     struct machine *machine = mem_zalloc(1, sizeof *machine);
     machine->tree = tree_new();
     tree_set_first_user_map(machine->tree, USER_MAPS_FIRST);
-    machine->vm =
-        vm_new(machine->tree, options->lua_bytes_max > 0 ? options->lua_bytes_max : machine_lua_bytes_default);
+    machine->vm = vm_new(machine->tree, machine_lua_bytes(options));
     vm_set_instruments(machine->vm, options->instruments);
     machine->membership = membership_new();
     machine->invariants = options->invariants;

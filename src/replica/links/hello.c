@@ -384,6 +384,7 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
     peer->runtime_newest = hello->runtime_newest;
     peer->ending = hello->ending;
     peer->mends = hello->mends;
+    peer->lua_bytes = hello->lua_bytes;
     if (link->outgoing)
         peer->complaint[0] = 0; /* both agree: the next complaint is new */
     if (hello->formation >= peer->formation) {

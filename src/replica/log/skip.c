@@ -5,6 +5,10 @@
  * hears of it once it is committed, and before the entry that it names is applied. So a node that was down meanwhile
  * skips that entry, too. Until a SKIP is committed or cut, the entry that it names waits: a node that has started with
  * more memory could apply it, and may know of fewer commits than before.
+ *
+ * A start applies old entries again. With less memory, a node may park at one that was acknowledged. No file says in time
+ * how far a node has applied. So its identity keeps the most memory that it has had, until it has applied its whole log
+ * with less, and its HELLO says that. A leader accepts a skip only if it has parked with as much as any member says.
  */
 #include "replica/log/skip.h"
 
@@ -13,12 +17,15 @@
 #include "base/memory.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
+#include "replica/log/compact.h"
 #include "replica/log/core_step.h"
+#include "replica/log/log_writes.h"
 #include "replica/log/notes.h"
 #include "replica/log/proposals.h"
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
+#include "replica/shared/say_hello.h"
 #include "wire/pack.h"
 
 bool skip_read_request(struct slice args, raft_index *index)
@@ -32,9 +39,22 @@ static bool is_due(const struct replica *replica, const struct skip *skip)
     return !skip->told && skip->at <= replica->effects.commit_index;
 }
 
+static void forget_more_memory(struct replica *replica)
+{
+    const size_t lua_bytes = machine_lua_bytes(&replica->snapshots.machine);
+    if (replica->identity.lua_bytes <= lua_bytes || replica->applied < replica->last_index ||
+        replica->identity.owed.term != 0 || replica->stopping || !replica->snapshots.keeping.measured ||
+        compact_looks_full(replica) || PLANTED_BUG(more_memory_is_never_forgotten))
+        return;
+    replica->identity.lua_bytes = lua_bytes;
+    log_submit_identity(replica, false);
+    link_hello_all(replica);
+}
+
 void skip_turn(struct replica *replica)
 {
     size_t gone = 0;
+    forget_more_memory(replica);
     replica->route_again |= replica->skip_asked;
     while (gone < replica->skips_count && replica->skips[gone].at <= replica->applied)
         gone++;
@@ -119,6 +139,21 @@ static const struct peer *who_goes_on(const struct replica *replica)
     return NULL;
 }
 
+/* Returns the most memory with which a member may have applied an entry, also one that is down, and gives its id. */
+static uint64_t most_memory(const struct replica *replica, node_id *id)
+{
+    uint64_t most = replica->identity.lua_bytes;
+    *id = replica->identity.id;
+    for (size_t i = 0; i < replica->peers_count && !PLANTED_BUG(skip_overlooks_the_memory_of_others); i++) {
+        const struct peer *peer = &replica->peers[i];
+        if (peer->member.id != 0 && peer->roles != 0 && peer->lua_bytes > most) {
+            most = peer->lua_bytes;
+            *id = peer->member.id;
+        }
+    }
+    return most;
+}
+
 /* An applied entry may have been acknowledged, and skipping it would take that back. A node parks at the first entry
  * that it cannot apply, right after those that it has applied. If it parks because its state is not to be trusted, it
  * parks at an applied entry. */
@@ -126,6 +161,8 @@ static bool refuse(struct replica *replica, struct pending *request)
 {
     char text[300];
     raft_index index = 0;
+    node_id larger = 0;
+    const uint64_t lua_bytes = most_memory(replica, &larger);
     const struct peer *other = who_goes_on(replica);
     replica->skip_asked = false;
     if (!skip_read_request(request_args(request), &index))
@@ -151,6 +188,14 @@ static bool refuse(struct replica *replica, struct pending *request)
                  "node %llu is not parked, so it has applied this entry, or will: hand leadership to it (tidelock "
                  "transfer %llu), then rebuild the nodes that are parked",
                  (unsigned long long)other->member.id, (unsigned long long)other->member.id);
+        request_fail(replica, request, ERROR_CONFLICT, text);
+    } else if (lua_bytes > machine_lua_bytes(&replica->snapshots.machine)) {
+        snprintf(
+            text, sizeof text,
+            "node %llu has had more memory for Lua than the leader has, so it may have applied and acknowledged "
+            "this entry: start the nodes with TIDELOCK_LUA_BYTES_MAX=%llu, and skip the entry only if they "
+            "park again",
+            (unsigned long long)larger, (unsigned long long)lua_bytes);
         request_fail(replica, request, ERROR_CONFLICT, text);
     } else {
         return false;

@@ -79,7 +79,8 @@ void link_say_hello(struct replica *replica, struct link *link)
                                .ending = replica->stopping,
                                .ended = answers_all_sent(replica, link),
                                .mends = mends,
-                               .last_term = last_term_of(replica)};
+                               .last_term = last_term_of(replica),
+                               .lua_bytes = identity->lua_bytes};
     (void)link_send_frame(replica, link, &message, NULL, 0, link->outgoing && !link->marked);
     link->marked = true;
 }

@@ -156,7 +156,9 @@ static bool open_identity(struct world_node *node, struct identity *identity, st
     } else if (formation_take_files(node->disk, identity, buffer_slice(&node->bundles)) == STATUS_IO) {
         return refuse(node, 1, why);
     }
-    status = identity_begin_life(node->disk, identity, world_time(node).wall_ms, prng_next(&node->world->prng));
+    status =
+        identity_begin_life(node->disk, identity, world_time(node).wall_ms, prng_next(&node->world->prng),
+                            machine_lua_bytes(&(struct machine_options){.lua_bytes_max = node->lua_bytes_max}));
     if (status != STATUS_OK && status != STATUS_NO_SPACE) {
         buffer_append_text(why, "identity: the disk takes no writes");
         return refuse(node, 1, why);
