@@ -42,9 +42,10 @@ end
 after_each(function() p:close() end)
 
 describe('a damaged snapshot', function()
-  it('is replaced from the leader at a start, on two nodes of three', function()
+  -- Three nodes take snapshots, cut their logs, and stop.
+  local function cut_logs(words)
     p = P.new(3)
-    for id = 1, 3 do start(id, '--snapshot-keep 0') end
+    for id = 1, 3 do start(id, '--snapshot-keep 0 ' .. words) end
     p:ready()
     p:says('bench kv.set one {value} --each --keys 200 --size 100000 --clients 1 --pipeline 4', 0) -- more than a file of the log
     p:says('call kv.set colour teal', 0)
@@ -53,6 +54,22 @@ describe('a damaged snapshot', function()
       p:wait('the log is cut', function() return P.sh('test -e ' .. p:path(('n%d/log-00000001'):format(id))) ~= 0 end)
     end
     for id = 1, 3 do p:stop(id) end
+  end
+
+  it('is made anew from the past at a start, on all nodes', function()
+    cut_logs ''
+    for id, offset in ipairs { 20, 50000, 5000000 } do spoil(newest(id), offset) end
+    for id = 1, 3 do start(id) end
+    p:ready()
+    for id = 1, 3 do
+      logs(id, 'makes its state from its past and the log')
+      assert.is_true(is_whole(id))
+      p:says('query kv.get colour' .. at(id), 0, 'teal')
+    end
+  end)
+
+  it('is replaced from the leader at a start, on two nodes of three', function()
+    cut_logs '--past-bytes off'
     spoil(newest(1), 20)
     spoil(newest(2), 50000)
     p:says(('recover --data %s --force-new-cluster --yes'):format(p:path 'n2'), 1, 'this node has no state to recover')

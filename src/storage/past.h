@@ -3,9 +3,10 @@
  *     past-log-FIRST-LAST     a segment that the log has given back (storage/log.h); its valid entries, in hex
  *     past-snapshot-INDEX     a snapshot that a newer one has replaced (storage/snapshot_file.h)
  *
- * A file gets its name by one rename, and is never written. The node needs none of them: no start reads them, and they
- * may be damaged, missing or removed by hand. Only their readers notice that. The oldest go first. A segment that this
- * process has kept becomes a free file of the log then, so a log under steady load still writes no zeros.
+ * A file gets its name by one rename, and is never written. The node needs none of them: a start reads them only in place of
+ * a damaged snapshot, and they may be damaged, missing or removed by hand. Only their readers notice that. The oldest go
+ * first. A segment that this process has kept becomes a free file of the log then, so a log under steady load still writes
+ * no zeros.
  *
  * The log thread keeps and removes the files, and knows where each entry is. Another thread reads them, with a disk of
  * its own. A file may be renamed or used again between the two steps; the reader's checks notice that. If it was packed

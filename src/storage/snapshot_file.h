@@ -40,7 +40,7 @@ enum {
 
 #define SNAPSHOT_NEW "snapshot.new"
 #define SNAPSHOT_IN  "snapshot.in"
-#define SNAPSHOT_OLD "snapshot.old" /* is being removed */
+#define SNAPSHOT_OLD "snapshot.old" /* is being removed, or written by a start */
 
 /* The contents of the footer, which identify a file. */
 struct snapshot_seal {

@@ -7,6 +7,7 @@
 #include "base/checksum.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
+#include "replica/log/remake.h"
 #include "replica/replica.h"
 
 /* The files and options of a start, and its findings so far. */
@@ -208,6 +209,35 @@ static bool load_older(struct start *start)
     return loaded;
 }
 
+/* Makes a snapshot from the past, and loads it. `head`: of the damaged file; NULL: that is gone, too. Then only the entries
+ * up to the log's base are known to be committed. False: the past does not help. */
+static bool load_remade(struct start *start, const struct snapshot_head *head)
+{
+    struct buffer ignored = {0};
+    const struct remake how = {.disk = start->disk,
+                               .storage = start->storage,
+                               .options = start->options,
+                               .progress = start->progress,
+                               .least = head != NULL ? head->index : storage_base(start->storage).index,
+                               .digest = head != NULL ? &head->digest : NULL};
+    const raft_index index = PLANTED_BUG(start_overlooks_the_past) ? 0 : remake_snapshot(&how);
+    const bool loaded = index != 0 && load(start, index, &ignored) == STATUS_OK;
+    buffer_close(&ignored);
+    return loaded;
+}
+
+/* As load_remade, in place of the newest file. Does nothing if that file contradicts the log. */
+static bool remake_newest(struct start *start)
+{
+    struct buffer ignored = {0};
+    struct snapshot_head head;
+    const bool has_head = read_head(start->disk, start->indexes[0], &head, &ignored);
+    buffer_close(&ignored);
+    if (!has_head)
+        return load_remade(start, NULL);
+    return log_goes_on_from(start->storage, start->indexes[0], &head) && load_remade(start, &head);
+}
+
 static uint64_t size_of(struct disk *disk, raft_index index)
 {
     char name[DISK_NAME_MAX];
@@ -250,7 +280,9 @@ static enum status begin_lost(struct start *start, struct buffer *why)
     for (size_t i = 0, count = 0; i < start->count; i++)
         if (start->indexes[i] != recovered->file.index)
             recovered->unused[count++] = start->indexes[i];
-    snprintf(text, sizeof text, "%.160s; it waits for the state of a leader (tidelock help disks)",
+    snprintf(text, sizeof text,
+             "%.140s; it waits for the state of a leader; keep its directory, which may hold the only copy "
+             "(tidelock help disks)",
              recovered->damage);
     options.runtime = start->head.runtime;
     recovered->machine = machine_new_lost(&options, recovered->file.index, text);
@@ -264,10 +296,14 @@ static enum status do_without_newest(struct start *start, struct buffer *why)
     if (start->indexes[0] > storage_last_index(start->storage) && !PLANTED_BUG(short_log_replaces_a_snapshot))
         return refuse(start, "; and the log ends before this snapshot does", why);
     const bool older = load_older(start);
-    if (!older && storage_base(start->storage).index > 0)
+    const bool is_cut = storage_base(start->storage).index > 0;
+    if (!older && is_cut && !remake_newest(start))
         return begin_lost(start, why);
     LOG(LOG_ERROR, "snapshot", "%s; this node removes the damaged file, and makes its state from %s",
-        recovered->damage, older ? "an older snapshot and the log" : "the log, which is whole");
+        recovered->damage,
+        older    ? "an older snapshot and the log"
+        : is_cut ? "its past and the log"
+                 : "the log, which is whole");
     return STATUS_OK;
 }
 
@@ -278,6 +314,11 @@ static enum status find_state(struct start *start, struct buffer *why)
     const size_t said = why->size;
     const raft_index base = storage_base(start->storage).index;
     const raft_index newest = start->count > 0 ? start->indexes[0] : 0;
+    if (newest < base && load_remade(start, NULL)) {
+        LOG(LOG_ERROR, "snapshot",
+            "a file snapshot-* is missing; this node makes its state from its past and the log");
+        return STATUS_OK;
+    }
     if (newest < base)
         return say_numbers(why,
                            "a file snapshot-* or log-* is missing: the log begins after entry %llu, but the newest "

@@ -5,11 +5,12 @@
  * resumes. Blocks for as long as reading the snapshot takes; `progress` says how far it is.
  *
  * If the newest snapshot is damaged, the node begins with an older one that the log goes on from, or with the log alone
- * if that is whole. Otherwise its state is lost. Its log and vote still hold all that it has promised, so it takes part in
- * Raft, parked, until it has a leader's state (replica/state/rebuild.c). Then startup removes no finished snapshot.
+ * if that is whole, or makes a snapshot from its past (replica/log/remake.h). Otherwise its state is lost. Its log and vote
+ * still hold all that it has promised, so it takes part in Raft, parked, until it has a leader's state
+ * (replica/state/rebuild.c). Then startup removes no finished snapshot.
  *
- * A log that begins after the newest snapshot is refused here. Its first files may be what is missing, with entries that
- * are not committed, so it counts as damaged (replica/mend/open.h).
+ * A log that begins after the newest snapshot is refused here, unless the past leads to it. Its first files may be what is
+ * missing, with entries that are not committed, so it counts as damaged (replica/mend/open.h).
  */
 #ifndef REPLICA_LOG_STARTUP_H
 #define REPLICA_LOG_STARTUP_H

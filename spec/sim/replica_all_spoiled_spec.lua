@@ -1,0 +1,176 @@
+-- The newest snapshots of all nodes are damaged at once, and all start. sim/replica_spoiled_spec.lua has single nodes.
+local W = require 'spec.support.replicas'
+local S = require 'spec.support.spoiled'
+local core = require 'spec.support.core'
+local log_files = require 'spec.support.log_files'
+local snapshots = require 'spec.support.snapshots'
+local ffi, C = core.ffi, W.C
+
+local HOWS = { [0] = 'body', 'head', 'cut' }
+
+local function past(w, node, kind)
+  local disk, names = S.disk(w, node), {}
+  local note = ffi.cast('void (*)(void *, const char *)', function(_, name)
+    names[#names + 1] = ffi.string(name):match('^past%-' .. kind .. '.*')
+  end)
+  assert(disk.list(disk, note, nil) == 0)
+  note:free()
+  table.sort(names)
+  return names
+end
+jit.off(past)
+
+local function remove(w, node, name)
+  local disk = S.disk(w, node)
+  assert(disk.remove(disk, name) == 0 and disk.sync_directory(disk) == 0)
+end
+
+local function take_all(w) for node = 0, w.nodes - 1 do S.take(w, node) end end
+
+-- A world that keeps its past, after three snapshots of each node. All nodes are down. `between` runs before the last snapshot.
+local function world(options, keep, between)
+  local w = S.world(options, { keep = keep or 0, tends_past = true, past_bytes = 100 * 1024 * 1024 })
+  S.add(w, 15, true)
+  take_all(w)
+  S.add(w, 15, true)
+  if between then between(w) end
+  w:equal()
+  take_all(w)
+  S.add(w, 2)
+  w:equal()
+  for node = 0, w.nodes - 1 do w:crash(node) end
+  return w
+end
+
+local function all_heal(w)
+  w:start_all()
+  for node = 0, w.nodes - 1 do S.heals(w, node) end
+end
+
+-- Expects a single node to refuse its start, and to keep the damaged file.
+local function refuses(w, index)
+  local bytes = S.bytes(w, 0, index)
+  w:start(0)
+  assert.matches('^file snapshot%-%x+, offset %d+.*keep this directory', w:fatal(0))
+  assert.equal(bytes, S.bytes(w, 0, index))
+end
+
+describe('nodes whose newest snapshots are all damaged', function()
+  it('apply their logs, if those are whole', function()
+    local w = S.world({}, { keep = 1000 })
+    for node = 0, 2 do w:crash(node) S.spoil(w, node, HOWS[node]) end
+    all_heal(w)
+  end)
+
+  it('take the state of the one that has an older snapshot', function()
+    local w = S.world({}, { keep = 20 })
+    local older, bytes = S.files(w, 0)[1], S.bytes(w, 0)
+    S.add(w, 15)
+    take_all(w)
+    for node = 0, 2 do w:crash(node) S.spoil(w, node, 'body') end
+    S.put(w, 0, S.name(older), bytes)
+    all_heal(w)
+  end)
+
+  it('make them anew from their past, however much of the log they have kept', function()
+    for _, keep in ipairs { 0, 20, 50 } do
+      local w = world({}, keep)
+      for node = 0, 2 do S.spoil(w, node, HOWS[node]) end
+      w:start_all()
+      for node = 0, 2 do assert.is_true(w:status(node).base > 0 and S.is_well(w, node)) end
+      all_heal(w)
+    end
+  end)
+
+  it('take the state of the one that has a past', function()
+    local w = world()
+    for node = 0, 2 do S.spoil(w, node, 'body') end
+    for node = 0, 1 do for _, name in ipairs(past(w, node, '')) do remove(w, node, name) end end
+    all_heal(w)
+  end)
+
+  it('name file and offset if no way is left, and keep their files', function()
+    local w = S.world()
+    for node = 0, 2 do w:crash(node) S.spoil(w, node, HOWS[node]) end
+    w:start_all()
+    w:run(3000)
+    for node = 0, 2 do
+      assert.matches('^file snapshot%-%x+, offset %d+: .*keep its directory.*%(tidelock help disks%)$', ffi.string(w:status(node).parked_why))
+      assert.equal(1, #S.files(w, node))
+    end
+  end)
+end)
+
+describe('a single node that makes its snapshot from its past', function()
+  it('does so for a file that is empty or gone, too', function()
+    for _, how in ipairs { 'empty', 'gone' } do
+      local w = world { nodes = 1 }
+      S.spoil(w, 0, how)
+      all_heal(w)
+    end
+  end)
+
+  it('begins with an earlier snapshot if one is damaged, or with the first entry', function()
+    for damaged = 1, 2 do
+      local w = world { nodes = 1 }
+      local names = past(w, 0, 'snapshot')
+      assert.equal(2, #names)
+      for i = 3 - damaged, 2 do S.put(w, 0, names[i], snapshots.bytes(S.disk(w, 0), names[i]):sub(1, -300)) end
+      if damaged == 1 then remove(w, 0, past(w, 0, 'log')[1]) end
+      S.spoil(w, 0, 'body')
+      all_heal(w)
+    end
+  end)
+
+  it('passes over an entry that was skipped', function()
+    local w = world({ nodes = 1 }, 0, function(w)
+      w:call(0, 'counter.burst')
+      w:until_true('it is skipped', function() return w:call(0, 'tidelock.skip', tonumber(w:status(0).parked_at)).ok end)
+    end)
+    S.spoil(w, 0, 'body')
+    all_heal(w)
+  end)
+
+  it('gives up at entries that are missing or damaged', function()
+    for _, gone in ipairs { true, false } do
+      local w = world { nodes = 1 }
+      local names = past(w, 0, 'log')
+      local name = names[#names]
+      if gone then remove(w, 0, name) else S.put(w, 0, name, (log_files.read(S.disk(w, 0), name):gsub('rrrr', 'rrsr'))) end
+      refuses(w, (S.spoil(w, 0, 'body')))
+    end
+  end)
+
+  it('takes no past of another log', function()
+    local w, other = world { nodes = 1 }, world { nodes = 1, seed = 2 }
+    for _, name in ipairs(past(w, 0, 'snapshot')) do S.put(w, 0, name, snapshots.bytes(S.disk(other, 0), name)) end
+    remove(w, 0, past(w, 0, 'log')[1])
+    refuses(w, (S.spoil(w, 0, 'head')))
+  end)
+
+  it('takes no state but that which the damaged file names', function()
+    local w, head, out = world { nodes = 1 }, ffi.new('struct snapshot_head'), core.buffer()
+    local disk, index = S.disk(w, 0), S.files(w, 0)[1]
+    local packed = snapshots.read(disk, S.name(index)).head
+    assert(C.snapshot_head_unpack(core.slice(packed), head) == 0)
+    head.digest.lo = head.digest.lo + 1
+    C.snapshot_head_pack(head, out)
+    snapshots.write(disk, S.name(index), core.buffer_text(out), { { 1, ('x'):rep(1000) } })
+    refuses(w, (S.spoil(w, 0, 'body')))
+  end)
+
+  it('may lose power at any step', function()
+    for _, how in ipairs { 'body', 'head' } do
+      for steps = 0, math.huge do
+        local w = world { nodes = 1, seed = steps + 1 }
+        S.spoil(w, 0, how)
+        C.replica_world_fail_disk(w.world, 0, steps)
+        local struck = not w:start(0) or C.sim_disk_crashed(S.disk(w, 0))
+        C.sim_disk_calm(S.disk(w, 0))
+        if w:status(0).up then w:crash(0) end
+        all_heal(w)
+        if not struck then assert.is_true(steps > 5) break end
+      end
+    end
+  end)
+end)

@@ -1,0 +1,151 @@
+/* replica/log/remake.c - see replica/log/remake.h. */
+#include "replica/log/remake.h"
+
+#include "base/memory.h"
+#include "base/planted_bug.h"
+#include "base/trace.h"
+#include "replica/log/notes.h"
+#include "storage/past.h"
+#include "wire/pack.h"
+
+enum { READ_BYTES = 1024 * 1024 };
+
+struct remaking {
+    const struct remake *how;
+    struct machine *machine;
+    struct past_reader *reader;
+    struct past_span span;
+    struct buffer records; /* that were read last */
+    struct buffer why;     /* of a failure */
+};
+
+static bool fail(struct remaking *remaking, const char *why)
+{
+    buffer_append_text(&remaking->why, why);
+    return false;
+}
+
+/* Reads some entries after *got, up to `last`, and moves *got past them. */
+static bool read_on(struct remaking *remaking, raft_index *got, raft_index last)
+{
+    const struct remake *how = remaking->how;
+    buffer_clear(&remaking->records);
+    if (atomic_load(&how->progress->cancel))
+        return fail(remaking, "the node ends");
+    if (!storage_locate(how->storage, *got + 1, last, READ_BYTES, &remaking->span))
+        return fail(remaking, "a file past-log-* is missing");
+    return past_read(remaking->reader, how->disk, &remaking->span, READ_BYTES, &remaking->records, got,
+                     &remaking->why) == STATUS_OK;
+}
+
+/* Follows the chain from the machine's state to the end of the log. Tells the machine of each SKIP on the way. */
+static bool leads_to_log(struct remaking *remaking)
+{
+    const struct storage *storage = remaking->how->storage;
+    const raft_index last = storage_last_index(storage);
+    uint64_t chain = machine_chain(remaking->machine);
+    for (raft_index got = machine_applied(remaking->machine); got < last;) {
+        if (!read_on(remaking, &got, last))
+            return false;
+        struct entry entry;
+        for (struct slice rest = buffer_slice(&remaking->records); entry_peek(rest, &entry) == STATUS_OK;
+             rest = slice_make(rest.data + entry.size, rest.size - entry.size)) {
+            raft_index skipped = 0;
+            uint64_t part = 0;
+            chain = entry_chain(slice_make(rest.data, entry.size), chain);
+            if (entry.kind == ENTRY_SKIP && skip_read(entry.payload, &skipped, &part) &&
+                !PLANTED_BUG(remade_snapshot_overlooks_a_skip))
+                (void)machine_skip_part(remaking->machine, skipped, part);
+        }
+    }
+    return chain == storage_last_chain(storage) || PLANTED_BUG(any_past_will_do) ||
+           fail(remaking, "its files are of another log");
+}
+
+static bool apply(struct remaking *remaking)
+{
+    const struct remake *how = remaking->how;
+    struct machine_status status;
+    machine_get_status(remaking->machine, &status);
+    for (raft_index got = status.applied; got < how->least && status.parked_at == 0;) {
+        struct machine_results results = {0};
+        if (!read_on(remaking, &got, how->least))
+            return false;
+        (void)machine_apply(remaking->machine, buffer_slice(&remaking->records), false, &results);
+        buffer_close(&results.events);
+        machine_get_status(remaking->machine, &status);
+    }
+    if (status.parked_at != 0)
+        return fail(remaking, status.parked_why);
+    return how->digest == NULL || (how->digest->hi == status.digest.hi && how->digest->lo == status.digest.lo) ||
+           PLANTED_BUG(remade_snapshot_may_differ) ||
+           fail(remaking, "it gives another state than the damaged file had");
+}
+
+/* Writes under the name that every start removes. SNAPSHOT_NEW may hold the only other copy of the state. */
+static bool publish(struct remaking *remaking)
+{
+    const struct remake *how = remaking->how;
+    const struct snapshot_options options = {.lua_bytes_max = how->options->lua_bytes_max};
+    struct snapshot_seal seal;
+    struct machine_frozen *frozen = machine_freeze(remaking->machine);
+    atomic_store(&how->progress->rows_done, 0);
+    const enum status status =
+        snapshot_take(frozen, &options, how->disk, SNAPSHOT_OLD, how->progress, &seal, &remaking->why);
+    machine_thaw(remaking->machine, frozen);
+    return status == STATUS_OK &&
+           (snapshot_publish(how->disk, SNAPSHOT_OLD, machine_applied(remaking->machine)) == STATUS_OK ||
+            fail(remaking, how->disk->error(how->disk)));
+}
+
+/* Returns the newest state of the past from which entries go on, as far as the names of the files say; NULL: none. */
+static struct machine *find_state(const struct remake *how)
+{
+    struct buffer list = {0};
+    struct buffer ignored = {0};
+    struct machine *machine = NULL;
+    char name[DISK_NAME_MAX];
+    uint32_t count = 0;
+    uint64_t index = 0;
+    uint64_t bytes = 0;
+    const raft_index base = storage_pack_past(how->storage, &list, &count);
+    const raft_index last = how->digest != NULL ? how->least : storage_last_index(how->storage);
+    struct pack_reader reader = pack_reader_make(buffer_slice(&list));
+    while (pack_read_array(&reader, &count) == STATUS_OK && pack_read_u64(&reader, &index) == STATUS_OK &&
+           pack_read_u64(&reader, &bytes) == STATUS_OK) {
+        if (index < base || index > last)
+            continue;
+        past_snapshot_name(name, index);
+        atomic_store(&how->progress->rows_done, 0);
+        if (snapshot_build(how->disk, name, how->options, how->progress, &machine, NULL, &ignored, &ignored) ==
+            STATUS_OK)
+            break;
+    }
+    buffer_close(&list);
+    buffer_close(&ignored);
+    return machine == NULL && base == 0 ? machine_new(how->options) : machine;
+}
+
+raft_index remake_snapshot(const struct remake *how)
+{
+    struct machine *machine = find_state(how);
+    if (machine == NULL)
+        return 0;
+    LOG(LOG_INFO, "snapshot", "this node makes its snapshot anew from its past, and applies the entries after %llu",
+        (unsigned long long)machine_applied(machine));
+    struct remaking *remaking = mem_zalloc(1, sizeof *remaking);
+    remaking->how = how;
+    remaking->machine = machine;
+    remaking->reader = past_reader_new();
+    const bool made = leads_to_log(remaking) && apply(remaking) && publish(remaking);
+    const raft_index index = made ? machine_applied(machine) : 0;
+    if (!made)
+        LOG(LOG_WARN, "snapshot", "this node cannot make its snapshot from its past: %.*s", (int)remaking->why.size,
+            (const char *)remaking->why.data);
+    past_reader_free(remaking->reader);
+    buffer_close(&remaking->records);
+    buffer_close(&remaking->why);
+    mem_free(remaking);
+    machine_free(machine);
+    return index;
+}
