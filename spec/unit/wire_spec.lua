@@ -71,6 +71,30 @@ describe('packing', function()
     end
   end)
 
+  it('reads by the short ways as by the long ones, whatever the first byte and wherever the bytes end', function()
+    local reader = ffi.new('struct pack_reader')
+    local function text_of(text) return tostring(text.data) .. ' ' .. tonumber(text.size) end
+    local readers = {
+      { C.pack_read, C.pack_read_any, 'struct pack_item', function(item) return tonumber(item.type) .. ' ' .. text_of(item.bytes) end },
+      { C.pack_read_text, C.pack_read_any_text, 'struct slice', text_of },
+      { C.pack_read_array, C.pack_read_any_array, 'uint32_t[1]', function(count) return count[0] end },
+    }
+    local function outcome(read, type, show, slice)
+      local got = ffi.new(type)
+      reader.at, reader['end'] = slice.data, slice.data + slice.size
+      return ('%d %d %s'):format(tonumber(read(reader, got)), tonumber(reader.at - slice.data), show(got))
+    end
+    for first = 0, 255 do
+      local bytes = string.char(first) .. ('\2'):rep(33)
+      for size = 0, #bytes do
+        local slice = C.slice_make(bytes, size)
+        for _, one in ipairs(readers) do
+          assert.equal(outcome(one[2], one[3], one[4], slice), outcome(one[1], one[3], one[4], slice))
+        end
+      end
+    end
+  end)
+
   it('believes no count, no depth, no ext type', function()
     assert.equal(INCOMPLETE, check('\221\255\255\255\255'))
     assert.equal(INCOMPLETE, check('\223\127\255\255\255'))

@@ -14,6 +14,7 @@
 
 enum { POLYNOMIAL = (int)0x82F63B78 }; /* Castagnoli, reflected */
 enum { LANE_BYTES = 256, AVX2_BYTES_LEAST = 512 };
+enum { TINY_BYTES = 16, SHORT_BYTES = 128 }; /* XXH3 has a way of its own up to each */
 
 typedef uint32_t (*crc_function)(uint32_t crc, const uint8_t *at, size_t size);
 
@@ -160,13 +161,19 @@ uint64_t hash64_joined(const void *front, size_t front_size, const void *rest, s
     return XXH3_64bits_digest(&state);
 }
 
-uint64_t hash64(const void *data, size_t size)
+/* Apart, so that a short input saves no registers for what a long one needs. */
+static __attribute__((noinline)) uint64_t hash64_any(const void *data, size_t size)
 {
 #if defined(__x86_64__)
     if (takes_avx2(size))
         return avx2_hash64(data, size);
 #endif
     return XXH3_64bits(data, size);
+}
+
+__attribute__((flatten)) uint64_t hash64(const void *data, size_t size)
+{
+    return size <= TINY_BYTES ? XXH3_64bits(data, size) : hash64_any(data, size);
 }
 
 __attribute__((flatten)) uint64_t hash64_of_two(uint64_t first, uint64_t second)
@@ -181,13 +188,21 @@ __attribute__((flatten)) uint64_t hash64_of_three(uint64_t first, uint64_t secon
     return XXH3_64bits(words, sizeof words);
 }
 
-struct hash128 hash128(const void *data, size_t size, uint64_t seed)
+static __attribute__((noinline)) struct hash128 hash128_any(const void *data, size_t size, uint64_t seed)
 {
 #if defined(__x86_64__)
     if (takes_avx2(size))
         return avx2_hash128(data, size, seed);
 #endif
     XXH128_hash_t hash = XXH3_128bits_withSeed(data, size, seed);
+    return (struct hash128){.lo = hash.low64, .hi = hash.high64};
+}
+
+__attribute__((flatten)) struct hash128 hash128(const void *data, size_t size, uint64_t seed)
+{
+    if (size > SHORT_BYTES)
+        return hash128_any(data, size, seed);
+    const XXH128_hash_t hash = XXH3_128bits_withSeed(data, size, seed);
     return (struct hash128){.lo = hash.low64, .hi = hash.high64};
 }
 

@@ -14,7 +14,15 @@ enum {
     LOW_BYTES = 64 * 1024        /* a slab with less room needs a successor soon */
 };
 
-/* The first bytes of a slab or free block hold the pointer to the next one. */
+extern inline size_t pool_small_bytes(const struct pool *pool, size_t size);
+extern inline void **pool_small_list(struct pool *pool, size_t size);
+extern inline bool pool_is_short(size_t size);
+extern inline void *pool_take(void **list);
+extern inline void pool_give(void **list, void *block);
+extern inline void *pool_alloc(struct pool *pool, size_t size);
+extern inline void pool_free(struct pool *pool, void *block, size_t size);
+
+/* The first bytes of a slab hold the pointer to the next one. */
 static void *next_of(const void *block)
 {
     void *next = NULL;
@@ -62,13 +70,7 @@ static void **lined_list(struct pool *pool, size_t size)
     return NULL;
 }
 
-/* The bytes that a small block takes. A freed one must hold a pointer. */
-static size_t small_bytes(const struct pool *pool, size_t size)
-{
-    return ((size - 1) | (pool->tight && size > sizeof(void *) ? POOL_STEP - 1 : sizeof(void *) - 1)) + 1;
-}
-
-void *pool_alloc(struct pool *pool, size_t size)
+void *pool_alloc_any(struct pool *pool, size_t size)
 {
     CHECK(size > 0);
     void **list = lined_list(pool, size);
@@ -77,19 +79,12 @@ void *pool_alloc(struct pool *pool, size_t size)
         pool->large_bytes += size + HEAD_BYTES;
         return mem_alloc(size);
     }
-    if (!lined) {
-        size = small_bytes(pool, size);
-        list = &pool->lists[size / POOL_STEP - 1];
-    }
-    void *block = *list;
-    if (block == NULL)
-        return cut(pool, size, lined);
-    *list = next_of(block);
-    __builtin_prefetch(*list); /* what a view has kept was freed long after its last use */
-    return block;
+    if (!lined)
+        list = pool_small_list(pool, size);
+    return *list != NULL ? pool_take(list) : cut(pool, lined ? size : pool_small_bytes(pool, size), lined);
 }
 
-void pool_free(struct pool *pool, void *block, size_t size)
+void pool_free_any(struct pool *pool, void *block, size_t size)
 {
     CHECK(size > 0);
     void **list = lined_list(pool, size);
@@ -98,10 +93,7 @@ void pool_free(struct pool *pool, void *block, size_t size)
         mem_free(block);
         return;
     }
-    if (list == NULL)
-        list = &pool->lists[small_bytes(pool, size) / POOL_STEP - 1];
-    link_to(block, *list);
-    *list = block;
+    pool_give(list != NULL ? list : pool_small_list(pool, size), block);
 }
 
 bool pool_needs_page(const struct pool *pool)

@@ -12,11 +12,14 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "base/memory.h"
+#include "base/sanitizer.h"
 
 enum {
     POOL_STEP = 4,
+    POOL_SHORT_MAX = 256,
     POOL_SMALL_MAX = 512,
     POOL_LISTS = POOL_SMALL_MAX / POOL_STEP,
     POOL_LINE = 64, /* bytes of a cache line */
@@ -32,7 +35,7 @@ struct pool {
     size_t slabs_count;
     uint8_t *spare; /* the next slab, from pool_prepare; NULL: none */
     /* Blocks of exactly these sizes come from the slabs too, and begin with a cache line. Each size is a multiple of
-     * POOL_LINE, of at most 32 KiB; 0: none. */
+     * POOL_LINE, above POOL_SHORT_MAX and of at most 32 KiB; 0: none. */
     size_t lined_sizes[POOL_LINED_SIZES];
     void *lined_lists[POOL_LINED_SIZES];
     void *lists[POOL_LISTS]; /* freed blocks of (i + 1) * POOL_STEP bytes */
@@ -40,11 +43,58 @@ struct pool {
     struct mem_run large_run;
 };
 
+/* The parts of pool_alloc and pool_free for any block. */
+void *pool_alloc_any(struct pool *pool, size_t size);
+void pool_free_any(struct pool *pool, void *block, size_t size);
+
+/* The bytes that a small block takes. A freed one must hold a pointer. */
+inline size_t pool_small_bytes(const struct pool *pool, size_t size)
+{
+    return ((size - 1) | (pool->tight && size > sizeof(void *) ? POOL_STEP - 1 : sizeof(void *) - 1)) + 1;
+}
+
+/* The list of freed small blocks for this size. */
+inline void **pool_small_list(struct pool *pool, size_t size)
+{
+    return &pool->lists[pool_small_bytes(pool, size) / POOL_STEP - 1];
+}
+
+/* True if a block of this size is small in every pool: most are. */
+inline bool pool_is_short(size_t size)
+{
+    return !ADDRESS_SANITIZER && size > 0 && size <= POOL_SHORT_MAX;
+}
+
+/* Takes the first block of a list that has one. The first bytes of a freed block hold the pointer to the next one. */
+inline void *pool_take(void **list)
+{
+    void *block = *list;
+    memcpy(list, block, sizeof *list);
+    __builtin_prefetch(*list); /* what a view has kept was freed long after its last use */
+    return block;
+}
+
+inline void pool_give(void **list, void *block)
+{
+    memcpy(block, list, sizeof *list);
+    *list = block;
+}
+
 /* Allocates `size` > 0 bytes, not cleared. They are aligned to 8 bytes; in a tight pool to 4, unless the size is lined. */
-void *pool_alloc(struct pool *pool, size_t size);
+inline void *pool_alloc(struct pool *pool, size_t size)
+{
+    void **list = pool_is_short(size) ? pool_small_list(pool, size) : NULL;
+    return list != NULL && *list != NULL ? pool_take(list) : pool_alloc_any(pool, size);
+}
 
 /* Frees a block that pool_alloc gave for this size. */
-void pool_free(struct pool *pool, void *block, size_t size);
+inline void pool_free(struct pool *pool, void *block, size_t size)
+{
+    if (pool_is_short(size))
+        pool_give(pool_small_list(pool, size), block);
+    else
+        pool_free_any(pool, block, size);
+}
 
 /* True if the pool will soon need a huge page. The system may take milliseconds to give one. */
 bool pool_needs_page(const struct pool *pool);

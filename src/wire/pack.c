@@ -181,6 +181,10 @@ void pack_map(struct buffer *out, uint32_t count)
 
 extern inline struct pack_reader pack_reader_make(struct slice bytes);
 extern inline struct slice pack_rest(const struct pack_reader *reader);
+extern inline bool pack_take_short_text(struct pack_reader *reader, struct slice *text);
+extern inline enum status pack_read(struct pack_reader *reader, struct pack_item *item);
+extern inline enum status pack_read_array(struct pack_reader *reader, uint32_t *count);
+extern inline enum status pack_read_text(struct pack_reader *reader, struct slice *text);
 
 /* `size`: 1, 2, 4 or 8. */
 static inline uint64_t big_endian(const uint8_t *at, size_t size)
@@ -356,7 +360,7 @@ static inline __attribute__((always_inline)) enum status read_item(struct pack_r
     return read_other(reader, item);
 }
 
-enum status pack_read(struct pack_reader *reader, struct pack_item *item)
+enum status pack_read_any(struct pack_reader *reader, struct pack_item *item)
 {
     return read_item(reader, item);
 }
@@ -490,7 +494,7 @@ static inline __attribute__((always_inline)) enum status read_typed(struct pack_
     return STATUS_INVALID;
 }
 
-enum status pack_read_array(struct pack_reader *reader, uint32_t *count)
+enum status pack_read_any_array(struct pack_reader *reader, uint32_t *count)
 {
     struct pack_item item;
     enum status status = read_typed(reader, PACK_ARRAY, PACK_ARRAY, &item);
@@ -551,7 +555,7 @@ enum status pack_read_boolean(struct pack_reader *reader, bool *value)
     return status;
 }
 
-enum status pack_read_text(struct pack_reader *reader, struct slice *text)
+enum status pack_read_any_text(struct pack_reader *reader, struct slice *text)
 {
     struct pack_item item;
     enum status status = read_typed(reader, PACK_STR, PACK_BIN, &item);

@@ -55,9 +55,35 @@ inline struct slice pack_rest(const struct pack_reader *reader)
     return slice_make(reader->at, (size_t)(reader->end - reader->at));
 }
 
+/* The parts of the inline readers below. The first takes a text of up to 255 bytes, as most are; false: the next item is
+ * another, or is not whole. The others read any item. */
+inline bool pack_take_short_text(struct pack_reader *reader, struct slice *text)
+{
+    const uint8_t *at = reader->at;
+    if (reader->end - at < 2 || ((*at & 0xE0) != 0xA0 && *at != 0xD9))
+        return false;
+    const size_t size = *at == 0xD9 ? at[1] : *at & 0x1Fu;
+    at += *at == 0xD9 ? 2 : 1;
+    if ((size_t)(reader->end - at) < size)
+        return false;
+    *text = slice_make(at, size);
+    reader->at = at + size;
+    return true;
+}
+
+enum status pack_read_any(struct pack_reader *reader, struct pack_item *item) MUST_USE;
+enum status pack_read_any_array(struct pack_reader *reader, uint32_t *count) MUST_USE;
+enum status pack_read_any_text(struct pack_reader *reader, struct slice *text) MUST_USE;
+
 /* Reads one item: a scalar, or the head of a list or map (its count is checked against the bytes left). OK, INCOMPLETE
  * (nothing is consumed), INVALID. */
-enum status pack_read(struct pack_reader *reader, struct pack_item *item) MUST_USE;
+MUST_USE inline enum status pack_read(struct pack_reader *reader, struct pack_item *item)
+{
+    if (!pack_take_short_text(reader, &item->bytes))
+        return pack_read_any(reader, item);
+    item->type = PACK_STR;
+    return STATUS_OK;
+}
 
 /* Skips one whole value, at most `depth_max` deep. OK, INCOMPLETE, INVALID, TOO_DEEP. `value`, if not NULL, gets its
  * bytes. */
@@ -81,11 +107,25 @@ enum status pack_walk_on(struct pack_walk *walk, struct slice bytes, uint32_t de
 enum status pack_check(struct slice bytes) MUST_USE;
 
 /* Typed reads. INVALID if the next item has another type. pack_read_u64 accepts any whole number >= 0. */
-enum status pack_read_array(struct pack_reader *reader, uint32_t *count) MUST_USE;
 enum status pack_read_map(struct pack_reader *reader, uint32_t *count) MUST_USE;
 enum status pack_read_u64(struct pack_reader *reader, uint64_t *value) MUST_USE;
 enum status pack_read_boolean(struct pack_reader *reader, bool *value) MUST_USE;
-enum status pack_read_text(struct pack_reader *reader, struct slice *text) MUST_USE; /* str or bin */
+
+MUST_USE inline enum status pack_read_array(struct pack_reader *reader, uint32_t *count)
+{
+    const uint8_t *at = reader->at;
+    if (at >= reader->end || (*at & 0xF0) != 0x90 || reader->end - at <= (*at & 0x0F))
+        return pack_read_any_array(reader, count);
+    *count = *at & 0x0Fu;
+    reader->at = at + 1;
+    return STATUS_OK;
+}
+
+/* Reads a str or a bin. */
+MUST_USE inline enum status pack_read_text(struct pack_reader *reader, struct slice *text)
+{
+    return pack_take_short_text(reader, text) ? STATUS_OK : pack_read_any_text(reader, text);
+}
 
 /* Each function appends one item in canonical form. */
 void pack_nil(struct buffer *out);
