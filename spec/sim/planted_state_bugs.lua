@@ -46,4 +46,5 @@ return {
     'a sound node parks to be rebuilt from a snapshot that nobody can make', 'spec/sim/replica_diverge_spec.lua' },
   { 'skip_of_one_part_hides_another',
     'after one part of an entry was skipped, a skip of another part that was applied goes unnoticed', 'spec/lua/skip_spec.lua' },
+  { 'hint_outlives_its_leaf', 'a prefetched row is read from a leaf that has left the tree', 'spec/unit/state_tree_spec.lua' },
 }

@@ -76,7 +76,7 @@ describe('the lookahead', function()
     assert.equal(key_of(21, 'next'), asked('m.find', 7, key_of(21, 7)))
   end)
 
-  it('loads the rows of some calls together, and of the next ones when those have begun', function()
+  it('finds the leaves of some calls together, and of the next ones when those have begun', function()
     local records, starts, count = core.buffer(), {}, C.LOOKAHEAD_CALLS + 3
     applied(command('m.set', '1'), key_of(20, '1'))
     for i = 1, count do

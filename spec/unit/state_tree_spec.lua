@@ -4,6 +4,7 @@ local ffi = core.ffi
 local C = core.load('base/checksum.h', 'state/key.h', 'state/tree.h', 'state/view.h')
 
 local HISTORIES = require('spec.support.seeds').some(1000)
+local HINTS = 5
 
 local function sorted_keys(rows)
   local keys = {}
@@ -170,18 +171,21 @@ local function history(seed)
     C.tree_view_release(tree, v.view)
   end
   local function sweep() C.tree_sweep(tree, random(30)) end
-  local hints, hinted = ffi.new('struct tree_hint[3]'), {}
+  local hints, hinted, wanted = ffi.new('struct tree_hint[?]', HINTS), {}, HINTS
   local function prefetch()
-    for i, key in ipairs(hinted) do
-      C.tree_expect(tree, hints + i - 1)
-      assert.equal(rows[key], C.tree_get(tree, core.slice(key), value_slice) and core.text(value_slice[0]) or nil)
+    if wanted == HINTS then
+      for i = 1, HINTS do
+        hinted[i] = random_key()
+        hints[i - 1].key = core.slice(hinted[i])
+      end
+      C.tree_prefetch(tree, hints, HINTS)
+      wanted = 0
+      return
     end
-    local keys = ffi.new('struct slice[3]')
-    for i = 1, 3 do
-      hinted[i] = random_key()
-      keys[i - 1] = core.slice(hinted[i])
-    end
-    C.tree_prefetch(tree, keys, 3, hints)
+    C.tree_expect(tree, hints + wanted, HINTS - wanted)
+    wanted = wanted + 1
+    local key = hinted[wanted]
+    assert.equal(rows[key], C.tree_get(tree, core.slice(key), value_slice) and core.text(value_slice[0]) or nil)
   end
 
   local steps = { put, put, put, put, put, del, del, range, get, savepoint, open_cursor, step_cursor, step_cursor,
@@ -204,6 +208,48 @@ describe('the state tree', function()
     for seed = 1, HISTORIES do
       local ok, why = pcall(history, seed)
       if not ok then error(('seed %d: %s'):format(seed, type(why) == 'table' and why.message or tostring(why)), 0) end
+    end
+  end)
+
+  it('gives the present row of a hint, whatever has become of its leaf', function()
+    local function each(f, tree)
+      for i = 1, 2000 do
+        local key = ('%05d'):format(i)
+        f(tree, core.slice(key), i)
+      end
+      C.tree_commit(tree)
+    end
+    local changes = {
+      copied = function(tree) return C.tree_view(tree) end,
+      merged = function(tree) each(function(_, key, i) return i % 100 ~= 0 and C.tree_del(tree, key) end, tree) end,
+      split = function(tree)
+        each(function(_, _, i)
+          local key = ('%05d+'):format(i)
+          C.tree_put(tree, core.slice(key), core.slice('more'))
+        end, tree)
+      end,
+    }
+    for name, change in pairs(changes) do
+      for before = 0, 5 do -- hints that are used before the change
+        local tree, hints, keys, view = C.tree_new(), ffi.new('struct tree_hint[?]', 20), {}, nil
+        each(function(_, key) C.tree_put(tree, key, core.slice('old')) end, tree)
+        for i = 0, 19 do
+          keys[i] = ('%05d'):format(i * 100 + 100)
+          hints[i].key = core.slice(keys[i])
+        end
+        C.tree_prefetch(tree, hints, 20)
+        for i = 0, 19 do
+          if i == before then
+            view = change(tree)
+            each(function(_, key, at) return at % 100 == 0 and C.tree_put(tree, key, core.slice('new')) end, tree)
+          end
+          C.tree_expect(tree, hints + i, 20 - i)
+          assert.is_true(C.tree_get(tree, hints[i].key, value_slice))
+          assert.equal(i < before and 'old' or 'new', core.text(value_slice[0]), name)
+        end
+        if view then C.tree_view_release(tree, view) end
+        C.tree_free(tree)
+      end
     end
   end)
 

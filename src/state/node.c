@@ -14,7 +14,7 @@ struct hash128 tree_row_hash(struct slice key, struct slice value)
     return (struct hash128){.lo = v.lo ^ (k.hi << 1 | k.hi >> 63), .hi = v.hi + k.hi};
 }
 
-struct row *row_new(struct pool *pool, struct slice key, struct slice value, uint64_t born)
+__attribute__((flatten)) struct row *row_new(struct pool *pool, struct slice key, struct slice value, uint64_t born)
 {
     CHECK(key.size > 0);
     CHECK(key.size <= ROW_KEY_MAX);
@@ -41,6 +41,7 @@ enum {
 };
 
 _Static_assert(LEAF_BYTES % POOL_LINE == 0 && INNER_BYTES % POOL_LINE == 0, "nodes are whole cache lines");
+_Static_assert((int)LEAF_BYTES > (int)POOL_SHORT_MAX, "the pool lines no short blocks");
 _Static_assert((NODE_MAX & (NODE_MAX - 1)) == 0, "a search halves a node evenly");
 
 void node_prepare_pool(struct pool *pool)

@@ -81,15 +81,21 @@ static inline size_t row_bytes(const struct row *row)
     return (size_t)(value.data - (const uint8_t *)row) + value.size;
 }
 
-/* Prefetches the head and the words of a node, and its rows' or children's addresses. Otherwise a search would wait for one
- * after the other. The caller says whether it is a leaf: to read that would wait, too. gcc drops the call of a
- * function that only prefetches, unless it is inlined first. */
-__attribute__((always_inline)) static inline void node_prefetch(const struct node *node, bool leaf)
+/* Prefetches the head and the words of a node. gcc drops the call of a function that only prefetches, unless it is inlined
+ * first. */
+__attribute__((always_inline)) static inline void node_prefetch_words(const struct node *node)
 {
-    const char *addresses = leaf ? (const char *)node->rows : (const char *)node->children;
 #pragma GCC unroll 16
     for (size_t at = 0; at < offsetof(struct node, rows); at += POOL_LINE)
         __builtin_prefetch((const char *)node + at);
+}
+
+/* Prefetches these, and a node's rows' or children's addresses. Otherwise a search would wait for one after the other. The
+ * caller says whether it is a leaf: to read that would wait, too. */
+__attribute__((always_inline)) static inline void node_prefetch(const struct node *node, bool leaf)
+{
+    const char *addresses = leaf ? (const char *)node->rows : (const char *)node->children;
+    node_prefetch_words(node);
 #pragma GCC unroll 16
     for (size_t at = 0; at < sizeof node->rows; at += POOL_LINE)
         __builtin_prefetch(addresses + at);

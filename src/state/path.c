@@ -1,4 +1,4 @@
-/* state/path.c - walks rows in order, in a tree or in a view, and counts them. Private to state/. */
+/* state/path.c - walks rows in order, in a tree or in a view, and counts them. See state/tree_private.h. */
 #include "base/check.h"
 #include "state/tree_private.h"
 
@@ -119,4 +119,11 @@ uint64_t node_rank(const struct node *node, struct slice key)
     }
     bool equal = false;
     return rank + node_search(node, key, &equal);
+}
+
+uint64_t tree_count(const struct tree *tree, struct slice lo, struct slice hi)
+{
+    uint64_t below = lo.size > 0 ? node_rank(tree->root, lo) : 0;
+    uint64_t upto = hi.size > 0 ? node_rank(tree->root, hi) : tree->rows;
+    return upto > below ? upto - below : 0;
 }

@@ -4,29 +4,24 @@
 #include "base/memory.h"
 #include "state/tree_private.h"
 
-static void retire(struct tree *tree, void *pointer, size_t bytes, uint64_t born)
+void tree_retire(struct tree *tree, void *pointer, size_t bytes, uint64_t born)
 {
-    if (!tree_seen_by_a_view(tree, born)) {
-        pool_free(&tree->pool, pointer, bytes);
-        return;
-    }
     MEM_RESERVE(tree->retired, tree->retired_capacity, tree->retired_count + 1);
     tree->retired[tree->retired_count++] =
         (struct retired){.pointer = pointer, .bytes = bytes, .born = born, .died = tree->epoch};
     tree->retired_bytes += bytes;
 }
 
-void tree_drop_row(struct tree *tree, struct row *row)
-{
-    retire(tree, row, row_bytes(row), row->born);
-}
-
 void tree_drop_node(struct tree *tree, struct node *node)
 {
+    tree->dropped++;
     if (!node->leaf)
         for (size_t i = 0; i < node->count; i++)
             tree_drop_row(tree, node->firsts[i]);
-    retire(tree, node, node_bytes(node), node->born);
+    if (tree_seen_by_a_view(tree, node->born))
+        tree_retire(tree, node, node_bytes(node), node->born);
+    else
+        pool_free(&tree->pool, node, node_bytes(node));
 }
 
 struct view *tree_view(struct tree *tree)

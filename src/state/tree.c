@@ -117,22 +117,14 @@ static struct row_place find_way(const struct tree *tree, struct slice key, stru
     return find_in(find_leaf(tree, key, way), key, way);
 }
 
-static void note_place(const struct tree *tree, struct row_place place)
-{
-    struct recent *recent = tree->recent;
-    recent->before = recent->version == tree->version ? recent->last : (struct row_place){0};
-    recent->last = place;
-    recent->version = tree->version;
-}
-
-static bool has_key(struct row_place place, struct slice key)
+static inline bool has_key(struct row_place place, struct slice key)
 {
     return place.leaf != NULL && slice_equal(row_key(place.leaf->rows[place.at]), key);
 }
 
 /* Returns the place of one of the last two rows that were found or prefetched, if it has this key. A command mostly writes the
  * row that it has just read. */
-static struct row_place find_recent(const struct tree *tree, struct slice key)
+static inline struct row_place find_recent(const struct tree *tree, struct slice key)
 {
     const struct recent *recent = tree->recent;
     if (recent->version != tree->version)
@@ -151,7 +143,7 @@ static struct row *find(const struct tree *tree, struct slice key)
         place = find_way(tree, key, &way);
         if (place.leaf == NULL)
             return NULL;
-        note_place(tree, place);
+        tree_note_place(tree, place);
     }
     return place.leaf->rows[place.at];
 }
@@ -165,12 +157,6 @@ bool tree_get(const struct tree *tree, struct slice key, struct slice *value)
     return true;
 }
 
-void tree_expect(const struct tree *tree, const struct tree_hint *hint)
-{
-    if (hint->version == tree->version && hint->at < hint->node->count)
-        note_place(tree, (struct row_place){hint->node, hint->at});
-}
-
 bool tree_rot(struct tree *tree, struct slice key, uint8_t bit)
 {
     struct row *row = find(tree, key);
@@ -178,13 +164,6 @@ bool tree_rot(struct tree *tree, struct slice key, uint8_t bit)
         return false;
     ((uint8_t *)row)[row_bytes(row) - 1] ^= (uint8_t)(1u << bit);
     return true;
-}
-
-uint64_t tree_count(const struct tree *tree, struct slice lo, struct slice hi)
-{
-    uint64_t below = lo.size > 0 ? node_rank(tree->root, lo) : 0;
-    uint64_t upto = hi.size > 0 ? node_rank(tree->root, hi) : tree->rows;
-    return upto > below ? upto - below : 0;
 }
 
 /* --- changing: rows -------------------------------------------------------------------------------------------------- */
@@ -473,7 +452,7 @@ static struct row *replace_row(struct tree *tree, struct row *row)
 
 /* --- changing: put, delete, undo --------------------------------------------------------------------------------------- */
 
-static void remember(struct tree *tree, struct row *before, struct row *after)
+static inline void remember(struct tree *tree, struct row *before, struct row *after)
 {
     MEM_RESERVE(tree->changes, tree->changes_capacity, tree->changes_count + 1);
     tree->changes[tree->changes_count++] =
@@ -488,30 +467,51 @@ static bool give_old(const struct row *before, struct slice *old)
     return before != NULL;
 }
 
-bool tree_replace(struct tree *tree, struct slice key, struct slice value, struct slice *old)
+/* Puts a row in the place of another, in a leaf that no view sees. Returns the other. */
+static inline struct row *swap_row(struct row_place place, struct row *row)
+{
+    struct row *before = place.leaf->rows[place.at];
+    ((struct node *)(uintptr_t)place.leaf)->rows[place.at] = row;
+    return before;
+}
+
+/* Searches the place of a key, and puts a new row there. *before gets the row that it replaces, or NULL. */
+static __attribute__((noinline)) struct row *put_row(struct tree *tree, struct slice key, struct slice value,
+                                                     struct row **before)
 {
     struct way way;
-    struct row_place place = find_recent(tree, key);
-    const struct node *leaf = place.leaf == NULL ? find_leaf(tree, key, &way) : NULL;
-    const size_t guess = leaf != NULL ? node_guess(leaf, key) : 0;
-    if (leaf != NULL && guess < leaf->count)
+    const struct node *leaf = find_leaf(tree, key, &way);
+    const size_t guess = node_guess(leaf, key);
+    if (guess < leaf->count)
         row_prefetch(leaf->rows[guess]); /* loads while the new row is made */
     struct row *row = row_new(&tree->pool, key, value, tree->epoch);
-    if (leaf != NULL)
-        place = find_in(leaf, key, &way);
-    struct row *before = NULL;
+    const struct row_place place = find_in(leaf, key, &way);
+    *before = NULL;
     if (place.leaf == NULL) {
         insert_row(tree, &way, row);
         tree->version++;
-    } else if (!tree_seen_by_a_view(tree, place.leaf->born)) {
-        before = place.leaf->rows[place.at];
-        ((struct node *)(uintptr_t)place.leaf)->rows[place.at] = row;
-        tree_account(tree, before, false);
-    } else {
-        before = replace_row(tree, row);
+    } else if (tree_seen_by_a_view(tree, leaf->born)) {
+        *before = replace_row(tree, row);
         tree->version++;
-        tree_account(tree, before, false);
+    } else {
+        *before = swap_row(place, row);
     }
+    return row;
+}
+
+bool tree_replace(struct tree *tree, struct slice key, struct slice value, struct slice *old)
+{
+    const struct row_place place = find_recent(tree, key);
+    struct row *before;
+    struct row *row;
+    if (place.leaf != NULL && !tree_seen_by_a_view(tree, place.leaf->born)) {
+        row = row_new(&tree->pool, key, value, tree->epoch);
+        before = swap_row(place, row);
+    } else {
+        row = put_row(tree, key, value, &before);
+    }
+    if (before != NULL)
+        tree_account(tree, before, false);
     tree_account(tree, row, true);
     remember(tree, before, row);
     return give_old(before, old);
@@ -540,10 +540,8 @@ bool tree_del(struct tree *tree, struct slice key)
     return tree_remove(tree, key, &old);
 }
 
-tree_mark tree_savepoint(const struct tree *tree)
-{
-    return tree->changes_count;
-}
+extern inline tree_mark tree_savepoint(const struct tree *tree);
+_Static_assert(offsetof(struct tree, changes_count) == 0, "tree_savepoint reads the first member");
 
 bool tree_change(const struct tree *tree, tree_mark at, struct slice *key, struct slice *before)
 {

@@ -71,24 +71,28 @@ struct hash128 tree_row_hash(struct slice key, struct slice value);
 
 struct node;
 
-/* Where the row of a key is, if there is one. */
+/* Where the row of a key is, if there is one. The caller sets the key alone. */
 struct tree_hint {
+    struct slice key;        /* borrowed */
     const struct node *node; /* a leaf */
     size_t at;
-    uint64_t version; /* of the tree at that time */
+    uint64_t dropped; /* nodes that had left the tree at that time */
 };
 
-/* Begins to load the rows of these keys into the CPU's cache, and gives a hint for each. It goes down the tree
- * with all keys at once. So the CPU waits for many nodes together, and for their addresses to be translated. */
-void tree_prefetch(const struct tree *tree, const struct slice *keys, size_t count, struct tree_hint *hints);
+/* Begins to load the rows of these keys into the CPU's cache, in the order in which they will be wanted. */
+void tree_prefetch(const struct tree *tree, struct tree_hint *hints, size_t count);
 
-/* Lets the next reads and writes look at this place first. Does nothing if the tree's nodes have changed since the hint. */
-void tree_expect(const struct tree *tree, const struct tree_hint *hint);
+/* Call it for each of these hints in turn, when its row is wanted; `count`: this hint and those behind it. Lets the next reads
+ * and writes look at its place first, and goes on loading the next rows. The tree may change between the calls. */
+void tree_expect(const struct tree *tree, struct tree_hint *hints, size_t count);
 
 /* --- undo ------------------------------------------------------------------------------------------------------- */
 
 /* Returns the current end of the undo list. tree_rollback undoes all changes made after it. */
-tree_mark tree_savepoint(const struct tree *tree);
+inline tree_mark tree_savepoint(const struct tree *tree)
+{
+    return *(const tree_mark *)(const void *)tree; /* a tree begins with it */
+}
 
 /* Restores all rows, the digest and the counts as they were at `mark`. */
 void tree_rollback(struct tree *tree, tree_mark mark);

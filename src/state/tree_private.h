@@ -3,6 +3,7 @@
 #define STATE_TREE_PRIVATE_H
 
 #include "state/node.h"
+#include "state/tree.h"
 #include "state/view.h"
 
 /* One change replaced `before` by `after`. `before` is NULL if the row is new, `after` if it was removed. */
@@ -43,8 +44,9 @@ struct recent {
 };
 
 struct tree {
-    struct node *root; /* a leaf at first; never NULL */
-    unsigned height;   /* inner nodes above each leaf */
+    tree_mark changes_count; /* the first member: tree_savepoint reads it */
+    struct node *root;       /* a leaf at first; never NULL */
+    unsigned height;         /* inner nodes above each leaf */
     struct hash128 digest;
     uint64_t rows;
     uint64_t bytes;
@@ -53,11 +55,11 @@ struct tree {
     uint32_t first_user_map;
     uint64_t epoch;        /* grows with each view and each cursor */
     uint64_t version;      /* grows when a node changes; a cursor's path is valid while the version is the same */
+    uint64_t dropped;      /* nodes that have left the tree; while none does, the leaf of a hint is in it */
     uint64_t serial;       /* of the latest change */
     uint64_t steps;        /* the result of tree_steps */
     struct recent *recent; /* apart, for reading a constant tree changes it */
     struct change *changes;
-    size_t changes_count;
     size_t changes_capacity;
     struct view *views;
     struct retired *retired;
@@ -97,6 +99,15 @@ __attribute__((always_inline)) static inline void tree_account(struct tree *tree
     }
 }
 
+/* Lets the next reads and writes look at this place first. */
+static inline void tree_note_place(const struct tree *tree, struct row_place place)
+{
+    struct recent *recent = tree->recent;
+    recent->before = recent->version == tree->version ? recent->last : (struct row_place){0};
+    recent->last = place;
+    recent->version = tree->version;
+}
+
 /* Loads a line into the CPU's cache. A CPU drops prefetches when it gets many at once, but no loads. */
 static inline void touch(const void *address)
 {
@@ -109,8 +120,19 @@ static inline bool tree_seen_by_a_view(const struct tree *tree, uint64_t born)
     return tree->views != NULL && born <= tree->views->epoch;
 }
 
-/* Free a row or a node, or retire it while a view may see it. An inner node's keys go with it, a leaf's rows do not. */
-void tree_drop_row(struct tree *tree, struct row *row);
+/* Keeps a row or a node until no view can see it. */
+void tree_retire(struct tree *tree, void *pointer, size_t bytes, uint64_t born);
+
+/* Frees a row, or retires it while a view may see it. */
+static inline void tree_drop_row(struct tree *tree, struct row *row)
+{
+    if (tree_seen_by_a_view(tree, row->born))
+        tree_retire(tree, row, row_bytes(row), row->born);
+    else
+        pool_free(&tree->pool, row, row_bytes(row));
+}
+
+/* Does the same for a node. An inner node's keys go with it, a leaf's rows do not. */
 void tree_drop_node(struct tree *tree, struct node *node);
 
 /* A place in a tree or view: path from the root to a row. */

@@ -65,30 +65,24 @@ void lookahead_add(struct lookahead *ahead, struct slice name, struct slice args
     uint32_t count = command != NULL ? open_arguments(&reader) : 0;
     while (count > 0 && command->maps[count - 1] == 0)
         count--;
-    for (uint32_t i = 0; i < count && read_argument(&reader, &argument); i++)
-        if (command->maps[i] != 0)
-            (void)make_key(&ahead->keys[key++], command->maps[i], &argument);
+    for (uint32_t i = 0; i < count && read_argument(&reader, &argument); i++) {
+        if (command->maps[i] == 0)
+            continue;
+        ahead->hints[key].key = make_key(&ahead->keys[key], command->maps[i], &argument);
+        key++;
+    }
     ahead->firsts[++ahead->calls] = key;
-}
-
-static __attribute__((noinline)) void load(struct lookahead *ahead, const struct tree *tree)
-{
-    struct slice keys[LOOKAHEAD_CALLS * LOOKAHEAD_ARGUMENTS];
-    const size_t count = ahead->firsts[ahead->calls];
-    for (size_t i = 0; i < count; i++)
-        keys[i] = buffer_slice(&ahead->keys[i]);
-    if (count > 0)
-        tree_prefetch(tree, keys, count, ahead->hints);
 }
 
 void lookahead_begin_call(struct lookahead *ahead, const struct tree *tree)
 {
     if (ahead->calls == 0)
         return;
+    const size_t count = ahead->firsts[ahead->calls];
     if (ahead->begun == 0)
-        load(ahead, tree);
+        tree_prefetch(tree, ahead->hints, count);
     for (size_t i = ahead->firsts[ahead->begun]; i < ahead->firsts[ahead->begun + 1]; i++)
-        tree_expect(tree, &ahead->hints[i]);
+        tree_expect(tree, &ahead->hints[i], count - i);
     if (++ahead->begun == ahead->calls)
         ahead->begun = ahead->calls = 0;
 }

@@ -1,4 +1,4 @@
-/* machine/apply/lookahead.h - loads the rows of the next calls into the CPU's cache, for many calls at once.
+/* machine/apply/lookahead.h - loads the rows of the next calls into the CPU's cache, while earlier calls run.
  *
  * In a large state a command waits for memory twice: for a leaf of the tree, then for the row. Which rows a command wants
  * shows only when it runs. But mostly their keys are its first arguments. So the lookahead examines a command now and then,
@@ -15,7 +15,7 @@
 enum {
     LOOKAHEAD_ROWS = 16384, /* a state with fewer rows is in the cache anyway */
     LOOKAHEAD_EVERY = 61, /* of so many calls one is examined; a prime, so that clients' patterns are not in step */
-    LOOKAHEAD_CALLS = 16, /* whose rows are loaded together */
+    LOOKAHEAD_CALLS = 64, /* whose leaves are found together */
     LOOKAHEAD_COMMANDS = 8,    /* names that are noted */
     LOOKAHEAD_ARGUMENTS = 2,   /* the first ones of a command */
     LOOKAHEAD_TEXT_BYTES = 256 /* a longer argument is not followed */
@@ -49,7 +49,7 @@ static inline bool lookahead_has_room(const struct lookahead *ahead)
 /* Adds a call that will run after those that were added before. There must be room. */
 void lookahead_add(struct lookahead *ahead, struct slice name, struct slice args);
 
-/* Call it before each call runs. For the first one it loads the rows of all. */
+/* Call it before each call runs. It goes on loading the rows of the next ones. */
 void lookahead_begin_call(struct lookahead *ahead, const struct tree *tree);
 
 /* Does all this before an entry is applied. `records`: this entry, and the whole records that follow it. */
