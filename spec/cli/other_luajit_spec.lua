@@ -22,7 +22,11 @@ describe('the layout of LuaJIT', function()
   it('is the known one here', function() assert.same({ 0, '' }, { check_with '' }) end)
 
   for part, script in pairs {
-    state = [[/^struct stack {/,/}/s/other\[4/other[3/]],
+    state = [[/^struct stack {/,/}/s/other\[2/other[1/]],
+    ['stack\'s end'] = [[s/uint64_t \*end;/uint64_t *bottom, *end;/]],
+    ['global state'] = [[s/lua_Alloc allocate;/void *other; lua_Alloc allocate;/]],
+    text = [[/^struct stack_text {/,/}/s/other\[5/other[4/]],
+    table = [[/^struct stack_table {/,/}/s/more\[3/more[2/]],
     userdata = [[/^struct stack_userdata {/,/}/s/other\[4/other[2/]],
     closure = [[/^struct stack_closure {/,/}/s/other\[6/other[5/]],
     tag = 's/STACK_TEXT = 4/STACK_TEXT = 6/',

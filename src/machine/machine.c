@@ -42,7 +42,7 @@ struct machine *machine_new(const struct machine_options *options)
 
 /* --- parking ---------------------------------------------------------------------------------------------------------------- */
 
-static void park(struct machine *machine, raft_index index, const char *why)
+static __attribute__((noinline)) void park(struct machine *machine, raft_index index, const char *why)
 {
     machine->parked_at = index;
     if (machine->parked_why[0] == 0)
@@ -85,8 +85,9 @@ static bool read_request(const struct entry *entry, struct request *request)
     request->name = (struct slice){0};
     if (entry->kind == ENTRY_COMMAND && pack_read_text(&reader, &request->name) != STATUS_OK)
         return false;
+    request->ticket.session = request->ticket.user = (struct slice){0};
     return pack_skip(&reader, PACK_SKIP_DEPTH, &request->args) == STATUS_OK &&
-           session_read_ticket(pack_rest(&reader), &request->ticket);
+           (pack_rest(&reader).size == 0 || session_read_ticket(pack_rest(&reader), &request->ticket));
 }
 
 /* Whether an answer says that a mount is being migrated: the command may be sent again, under the same seq. */
@@ -105,7 +106,8 @@ static enum vm_outcome apply_request(struct machine *machine, const struct entry
     enum vm_outcome outcome = VM_REFUSED;
     if (!read_request(entry, &request))
         return machine_refuse(result, ERROR_BAD_REQUEST, "the entry is not a name, arguments and a ticket");
-    if (session_enter(machine, &request.ticket, &outcome, result) == SESSION_ANSWERED)
+    const bool in_session = request.ticket.session.data != NULL;
+    if (in_session && session_enter(machine, &request.ticket, &outcome, result) == SESSION_ANSWERED)
         return outcome;
     if (skipped) {
         outcome = machine_refuse(result, ERROR_SKIPPED, "an operator had this entry skipped");
@@ -115,7 +117,7 @@ static enum vm_outcome apply_request(struct machine *machine, const struct entry
                                                : machine_call_all(machine, request.args, result);
         vm_end(machine->vm);
     }
-    if (outcome != VM_PARK && !(outcome == VM_REFUSED && is_busy(result)))
+    if (in_session && outcome != VM_PARK && !(outcome == VM_REFUSED && is_busy(result)))
         session_keep_answer(machine, &request.ticket, outcome, buffer_slice(result));
     return outcome;
 }
@@ -133,7 +135,7 @@ static enum vm_outcome take_configuration(struct machine *machine, const struct 
     return VM_OK;
 }
 
-static void hold_invariants(struct machine *machine, const struct entry *entry)
+static __attribute__((noinline)) void hold_invariants(struct machine *machine, const struct entry *entry)
 {
     machine_begin(machine, entry, 0, NULL);
     bool holds = vm_check_invariants(machine->vm, &machine->broken);
@@ -145,17 +147,15 @@ static void hold_invariants(struct machine *machine, const struct entry *entry)
     machine->broken_at = entry->index;
 }
 
-static enum vm_outcome apply_payload(struct machine *machine, const struct entry *entry, bool skipped,
-                                     struct buffer *result)
+/* Applies an entry that is neither a command nor a batch. */
+static __attribute__((noinline)) enum vm_outcome apply_other(struct machine *machine, const struct entry *entry,
+                                                             bool skipped, struct buffer *result)
 {
     switch (entry->kind) {
     case ENTRY_NOOP:
         return VM_OK;
     case ENTRY_CONFIGURATION:
         return take_configuration(machine, entry, skipped);
-    case ENTRY_COMMAND:
-    case ENTRY_BATCH:
-        return apply_request(machine, entry, skipped, result);
     case ENTRY_DUE:
         return machine->migration.mount[0] != 0 ? VM_OK : machine_apply_due(machine, skipped);
     case ENTRY_MIGRATE:
@@ -196,6 +196,14 @@ static enum vm_outcome apply_payload(struct machine *machine, const struct entry
     }
 }
 
+static enum vm_outcome apply_payload(struct machine *machine, const struct entry *entry, bool skipped,
+                                     struct buffer *result)
+{
+    return entry->kind == ENTRY_COMMAND || entry->kind == ENTRY_BATCH
+               ? apply_request(machine, entry, skipped, result)
+               : apply_other(machine, entry, skipped, result);
+}
+
 /* Whether a client may wait for the result of an entry. */
 static bool has_answer(const struct entry *entry)
 {
@@ -220,7 +228,8 @@ static void give_results(struct machine *machine, const struct entry *entry, enu
 }
 
 /* Works like apply_payload while changes are watched: a command may run twice (machine/apply/changes.h). */
-static enum vm_outcome apply_watched(struct machine *machine, const struct entry *entry, bool skipped)
+static __attribute__((noinline)) enum vm_outcome apply_watched(struct machine *machine, const struct entry *entry,
+                                                               bool skipped)
 {
     const tree_mark mark = tree_savepoint(machine->tree);
     const uint64_t spent = vm_spent(machine->vm);
@@ -258,7 +267,7 @@ static enum vm_outcome attempt(struct machine *machine, const struct entry *entr
     *skipped = machine->skips_count > 0 && skip_is_next(machine, entry->index);
     enum vm_outcome outcome = machine->changes == NULL ? apply_payload(machine, entry, *skipped, &machine->result)
                                                        : apply_watched(machine, entry, *skipped);
-    if (outcome != VM_PARK && waiting_follow(machine, entry) == VM_OK)
+    if (outcome != VM_PARK && (machine->waiting.mount[0] == 0 || waiting_follow(machine, entry) == VM_OK))
         return outcome;
     const bool briefly = vm_lends(machine->vm);
     if (!briefly || !PLANTED_BUG(command_left_to_the_thread_keeps_its_changes))
@@ -289,28 +298,36 @@ static void keep_entry(struct machine *machine, const struct entry *entry, enum 
     machine->applied = entry->index;
     machine->term = entry->term;
     machine->chain = entry->chain;
-    skip_forget_applied(machine);
+    if (machine->skips_count > 0)
+        skip_forget_applied(machine);
     give_results(machine, entry, outcome, want, results);
     digest_history_add(machine->digests, entry->index, machine_digest_now(machine));
     if (machine->invariants && machine->broken_at == 0)
         hold_invariants(machine, entry);
 }
 
-enum vm_outcome machine_attempt(struct machine *machine, const struct entry *entry, struct buffer *noted)
+/* Garbage of earlier entries, which other nodes do not have, may have filled the memory. `spent`: before the first attempt. */
+static __attribute__((noinline)) enum vm_outcome attempt_again(struct machine *machine, const struct entry *entry,
+                                                               uint64_t spent, struct buffer *noted)
 {
     bool skipped = false;
-    const uint64_t spent = vm_spent(machine->vm);
-    enum vm_outcome outcome = attempt(machine, entry, &skipped);
-    if (outcome != VM_PARK || skipped || PLANTED_BUG(old_garbage_parks_a_node))
-        return outcome;
-    /* Garbage of earlier entries, which other nodes do not have, may have filled the memory. */
     if (noted != NULL)
         buffer_clear(noted);
     vm_spare_memory(machine->vm, true);
     vm_unspend(machine->vm, spent);
-    outcome = attempt(machine, entry, &skipped);
+    const enum vm_outcome outcome = attempt(machine, entry, &skipped);
     vm_spare_memory(machine->vm, false);
     return outcome;
+}
+
+enum vm_outcome machine_attempt(struct machine *machine, const struct entry *entry, struct buffer *noted)
+{
+    bool skipped = false;
+    const uint64_t spent = vm_spent(machine->vm);
+    const enum vm_outcome outcome = attempt(machine, entry, &skipped);
+    if (outcome != VM_PARK || skipped || PLANTED_BUG(old_garbage_parks_a_node))
+        return outcome;
+    return attempt_again(machine, entry, spent, noted);
 }
 
 /* Applies one entry; false: parked, and nothing of it is left. */
@@ -328,8 +345,8 @@ static bool apply_entry(struct machine *machine, const struct entry *entry, bool
     return true;
 }
 
-bool machine_apply_one_briefly(struct machine *machine, const struct entry *entry, uint64_t units, bool want,
-                               struct machine_results *results)
+__attribute__((flatten)) bool machine_apply_one_briefly(struct machine *machine, const struct entry *entry,
+                                                        uint64_t units, bool want, struct machine_results *results)
 {
     bool skipped = false;
     CHECK_EQ(entry->index, machine->applied + 1);
@@ -344,8 +361,9 @@ bool machine_apply_one_briefly(struct machine *machine, const struct entry *entr
     return outcome != VM_PARK;
 }
 
-raft_index machine_apply(struct machine *machine, struct slice records, bool want_results,
-                         struct machine_results *results)
+/* One flat function, as is the one above: what is rare for an entry is noinline. */
+__attribute__((flatten)) raft_index machine_apply(struct machine *machine, struct slice records, bool want_results,
+                                                  struct machine_results *results)
 {
     tree_prepare_page(machine->tree); /* the loop has left this to the thread (machine/brief.h) */
     while (records.size > 0 && machine->parked_at == 0) {

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/check.h"
-#include "base/memory.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
 #include "machine/apply/changes.h"
@@ -53,9 +52,12 @@ static __attribute__((noinline)) enum vm_outcome refuse_name(struct machine *mac
 
 enum vm_outcome machine_call(struct machine *machine, struct slice name, struct slice args, struct buffer *result)
 {
+    const struct vm_function *command = vm_find_command(machine->vm, name);
+    if (command != NULL)
+        return vm_call_function(machine->vm, command, args, result);
     const enum vm_kind kind = vm_find(machine->vm, name);
-    return kind == VM_COMMAND || kind == VM_RAW ? vm_call(machine->vm, name, args, false, result)
-                                                : refuse_name(machine, name, kind, result);
+    return kind == VM_RAW ? vm_call(machine->vm, name, args, false, result)
+                          : refuse_name(machine, name, kind, result);
 }
 
 enum vm_outcome machine_refuse(struct buffer *result, enum error_code code, const char *text)
@@ -167,27 +169,4 @@ enum vm_outcome machine_run_part(struct machine *machine, const char *what, mach
     }
     buffer_close(&result);
     return outcome;
-}
-
-/* --- answers ---------------------------------------------------------------------------------------------------------- */
-
-void machine_hash_answer(struct machine *machine, enum vm_outcome outcome, struct slice answer)
-{
-    machine->results_hash =
-        hash64_of_three(machine->results_hash, (uint64_t)outcome, hash64(answer.data, answer.size));
-}
-
-struct hash128 machine_digest_now(const struct machine *machine)
-{
-    struct hash128 digest = tree_digest(machine->tree);
-    digest.lo ^= machine->results_hash;
-    return digest;
-}
-
-void machine_add_result(struct machine_results *results, raft_index index, bool ok, struct slice value)
-{
-    MEM_RESERVE(results->list, results->capacity, results->count + 1);
-    results->list[results->count++] =
-        (struct machine_result){.index = index, .ok = ok, .offset = results->bytes.size, .size = value.size};
-    buffer_append(&results->bytes, value.data, value.size);
 }

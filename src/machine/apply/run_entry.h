@@ -5,6 +5,7 @@
 #ifndef MACHINE_APPLY_RUN_ENTRY_H
 #define MACHINE_APPLY_RUN_ENTRY_H
 
+#include "base/memory.h"
 #include "machine/machine_private.h"
 #include "wire/error.h"
 
@@ -36,12 +37,28 @@ enum vm_outcome machine_run_part(struct machine *machine, const char *what, mach
                                  const void *context);
 
 /* Counts an answer, or what came of a part of an entry, in the hash that is in the digest. */
-void machine_hash_answer(struct machine *machine, enum vm_outcome outcome, struct slice answer);
+static inline void machine_hash_answer(struct machine *machine, enum vm_outcome outcome, struct slice answer)
+{
+    machine->results_hash =
+        hash64_of_three(machine->results_hash, (uint64_t)outcome, hash64(answer.data, answer.size));
+}
 
 /* The digest that nodes compare, of the state as it is: the rows', and all answers so far. */
-struct hash128 machine_digest_now(const struct machine *machine);
+static inline struct hash128 machine_digest_now(const struct machine *machine)
+{
+    struct hash128 digest = tree_digest(machine->tree);
+    digest.lo ^= machine->results_hash;
+    return digest;
+}
 
 /* Adds an answer for the request that waits for the entry at `index`. */
-void machine_add_result(struct machine_results *results, raft_index index, bool ok, struct slice value);
+static inline void machine_add_result(struct machine_results *results, raft_index index, bool ok,
+                                      struct slice value)
+{
+    MEM_RESERVE(results->list, results->capacity, results->count + 1);
+    results->list[results->count++] =
+        (struct machine_result){.index = index, .ok = ok, .offset = results->bytes.size, .size = value.size};
+    buffer_append(&results->bytes, value.data, value.size);
+}
 
 #endif

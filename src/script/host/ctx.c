@@ -538,37 +538,31 @@ void ctx_make(lua_State *L, struct vm_ctx *ctx, bool query)
     ctx->ref = luaL_ref(L, LUA_REGISTRYINDEX);
 }
 
-/* The ctx at the top gets to know that its entry has ended [-1, +0]. */
-static void make_stale(lua_State *L, const struct vm *vm)
+/* A ctx gets to know that its entry has ended. */
+static void make_stale(lua_State *L, const struct vm *vm, const struct vm_ctx *ctx)
 {
-    lua_rawgeti(L, LUA_REGISTRYINDEX, vm->stale_ref);
+    vm_push_ref(L, vm, ctx->ref);
+    vm_push_ref(L, vm, vm->stale_ref);
     lua_setmetatable(L, -2);
     lua_pop(L, 1);
 }
 
-void ctx_push(lua_State *L, struct vm_mount *mount, bool query)
+void ctx_renew(lua_State *L, struct vm_mount *mount, bool query)
 {
     const struct vm *vm = vm_of(L);
     struct vm_ctx *ctx = &mount->ctx[query];
     struct vm_ctx *other = &mount->ctx[!query];
-    lua_rawgeti(L, LUA_REGISTRYINDEX, ctx->ref);
-    if (ctx->serial == vm->serial || (ctx->serial != 0 && mount->holds == HOLDS_NOTHING))
-        return;
     if (ctx->serial != 0)
-        make_stale(L, vm);
-    else
-        lua_pop(L, 1);
+        make_stale(L, vm, ctx);
     if (other->serial != 0 && other->serial != vm->serial) {
-        lua_rawgeti(L, LUA_REGISTRYINDEX, other->ref);
-        make_stale(L, vm);
+        make_stale(L, vm, other);
         other->serial = 0;
     }
     if (PLANTED_BUG(lack_of_memory_spoils_the_ctx))
         ctx->serial = vm->serial;
     lua_createtable(L, 0, 0); /* there may be no memory for it: then the next entry makes one */
-    lua_rawgeti(L, LUA_REGISTRYINDEX, ctx->meta_ref);
+    vm_push_ref(L, vm, ctx->meta_ref);
     lua_setmetatable(L, -2);
-    lua_pushvalue(L, -1);
     lua_rawseti(L, LUA_REGISTRYINDEX, ctx->ref);
     ctx->serial = vm->serial;
 }

@@ -17,8 +17,7 @@ enum { CHARGE_EVENT = 100, CHARGE_BYTES = 16, TOPIC_BYTES = 128 };
 
 struct vm_mark vm_savepoint(const struct vm *vm)
 {
-    return (struct vm_mark){
-        .rows = tree_savepoint(vm->tree), .events_bytes = vm->events.size, .events = vm->events_count};
+    return vm_mark_of(vm);
 }
 
 void vm_rollback(struct vm *vm, struct vm_mark mark)

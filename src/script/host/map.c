@@ -13,7 +13,7 @@
 #include "script/host/index.h"
 #include "script/host/row_check.h"
 #include "script/host/row_upgrade.h"
-#include "script/language/value.h"
+#include "script/language/value_simple.h"
 #include "state/key.h"
 #include "wire/pack.h"
 
@@ -61,7 +61,7 @@ void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadli
     if (vm->test_hooks != NULL)
         vm->test_hooks->note_use(L, at);
     size_t size = 0;
-    const char *why = value_pack_within(L, at, &vm->value, row_bytes, &size);
+    const char *why = value_pack_quickly(L, vm, at, &vm->value, row_bytes, &size);
     if (why != NULL)
         map_refuse(L, use, "%s", why);
     if (vm->format == NULL && upgrade_is_mark(slice_make(vm->value.data + start, vm->value.size - start)))
@@ -69,6 +69,11 @@ void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadli
     if (size > row_bytes)
         fail(L, "TOO_LARGE", "%s:%s: a row of %zu bytes", use->map->name, use->method, size);
     map_charge(L, vm, vm->key.size + vm->value.size);
+}
+
+static uint64_t deadline_of(struct slice value)
+{
+    return deadline_split(&value);
 }
 
 /* Removes the row under `key`, with what waits for it and its places in indexes, which *cost grows by. True if it was
@@ -83,8 +88,7 @@ static bool remove_row(const struct use *use, struct slice key, uint64_t *cost)
         return false;
     if (use->map->indexed != NULL && !PLANTED_BUG(removed_row_stays_in_its_index))
         *cost += index_forget(vm, vm->rows_of, use->map->indexed, key, old, true);
-    struct slice value = old;
-    uint64_t deadline_ms = deadline_split(&value);
+    const uint64_t deadline_ms = deadline_of(old);
     if (deadline_ms != DEADLINE_NEVER && !PLANTED_BUG(replaced_row_leaves_its_deadline))
         deadline_forget_row(vm->tree, key, old, vm->entry.now_ms);
     return deadline_ms > vm->entry.now_ms;
@@ -100,7 +104,8 @@ static bool remove_one(lua_State *L, const struct use *use, struct slice key)
     return there;
 }
 
-void map_put_value(lua_State *L, const struct use *use, int at, uint64_t deadline_ms, bool in_place)
+__attribute__((flatten)) void map_put_value(lua_State *L, const struct use *use, int at, uint64_t deadline_ms,
+                                            bool in_place)
 {
     struct vm *vm = use->vm;
     struct slice key = buffer_slice(&vm->key);
@@ -122,8 +127,7 @@ void map_put_value(lua_State *L, const struct use *use, int at, uint64_t deadlin
         fail(L, "QUOTA", "%s:%s: the state has %.0f bytes, and with this row it would have %.0f; the quota is %.0f",
              use->map->name, use->method, (double)before, (double)after, (double)vm->limits.quota);
     }
-    struct slice value = old;
-    uint64_t old_ms = had ? deadline_split(&value) : DEADLINE_NEVER;
+    const uint64_t old_ms = had ? deadline_of(old) : DEADLINE_NEVER;
     if (in_place && old_ms == deadline_ms)
         return;
     if (old_ms != DEADLINE_NEVER && !PLANTED_BUG(replaced_row_leaves_its_deadline))

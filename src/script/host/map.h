@@ -37,8 +37,25 @@ struct use {
     const char *method;
 };
 
-/* Begins a method: the map at 1, `method` for errors; raises if it may not run now, or has too many arguments. */
-struct use map_use(lua_State *L, const char *method, bool writes, int arguments_max);
+/* The part of map_use for any call: raises, or sets vm.rows_of. */
+void map_check_use(lua_State *L, const char *method, bool writes, int arguments_max);
+
+/* Begins a method: the map at 1, `method` for errors; raises if it may not run now, or has too many arguments. Most calls are
+ * of a map of the mount that runs, and plainly allowed. */
+__attribute__((always_inline)) static inline struct use map_use(lua_State *L, const char *method, bool writes,
+                                                                int arguments_max)
+{
+    struct vm *vm = vm_of(L);
+    const struct map *map = stack_self(L);
+    if (map != NULL && vm->running && vm->calls_open > 0 && vm->current != NULL &&
+        vm->current->number == map->mount && vm->entry.client == 0 &&
+        !(writes && (vm->filter != NULL || vm->querying)) && lua_gettop(L) - 1 <= arguments_max)
+        vm->rows_of = vm->current;
+    else
+        map_check_use(L, method, writes, arguments_max);
+    vm_charge_more(L, vm, MAP_CHARGE_USE);
+    return (struct use){.vm = vm, .map = map, .method = method};
+}
 
 /* The mount whose map it is: it says of which version rows are. ctx.call may have given the map to another service, which
  * may keep it. NULL: the module is gone that it belongs to. By the rules of 0.1.0, and for a map of no module, it is the

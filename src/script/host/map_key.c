@@ -46,7 +46,11 @@ static inline void append_element(lua_State *L, const struct use *use, const cha
 static void begin_key(struct buffer *key, const struct map *map)
 {
     buffer_clear(key);
-    memcpy(buffer_reserve(key, sizeof map->head), map->head, sizeof map->head); /* a fixed size needs no call */
+    uint8_t *head = buffer_reserve(key, sizeof map->head);
+    if (map->head_size == ROW_NUMBER_BYTES) /* a fixed size needs no call */
+        memcpy(head, map->head, ROW_NUMBER_BYTES);
+    else
+        memcpy(head, map->head, sizeof map->head);
     key->size = map->head_size;
 }
 

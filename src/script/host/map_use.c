@@ -30,7 +30,7 @@ struct vm_mount *map_mount(const struct vm *vm, const struct map *map)
     return mount;
 }
 
-struct use map_use(lua_State *L, const char *method, bool writes, int arguments_max)
+void map_check_use(lua_State *L, const char *method, bool writes, int arguments_max)
 {
     struct use use = {.vm = vm_of(L), .map = stack_self(L), .method = method};
     if (use.map == NULL)
@@ -54,6 +54,4 @@ struct use map_use(lua_State *L, const char *method, bool writes, int arguments_
     if (lua_gettop(L) - 1 > arguments_max)
         map_refuse(L, &use, "takes at most %d argument%s, got %d", arguments_max, arguments_max == 1 ? "" : "s",
                    lua_gettop(L) - 1);
-    vm_charge_more(L, use.vm, MAP_CHARGE_USE);
-    return use;
 }

@@ -87,6 +87,12 @@ enum vm_kind vm_find(struct vm *vm, struct slice name)
     return vm_mount_raw(vm, name) != NULL ? VM_RAW : VM_NONE;
 }
 
+__attribute__((flatten)) const struct vm_function *vm_find_command(struct vm *vm, struct slice name)
+{
+    const struct vm_function *function = vm_function_find(vm, name);
+    return function != NULL && function->kind == VM_COMMAND ? function : NULL;
+}
+
 int vm_names_at(struct vm *vm, struct slice name)
 {
     const struct vm_function *function = vm_function_find(vm, name);

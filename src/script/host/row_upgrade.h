@@ -48,7 +48,8 @@ bool upgrade_take_mark(const struct vm_mount *mount, struct slice *value);
 /* Whether a value of a service begins as marked ones do: it may not. */
 static inline bool upgrade_is_mark(struct slice value)
 {
-    return value.size > UPGRADE_MARK_BYTES && memcmp(value.data, UPGRADE_MARK, UPGRADE_MARK_BYTES) == 0;
+    return value.size > UPGRADE_MARK_BYTES && value.data[0] == (uint8_t)UPGRADE_MARK[0] &&
+           memcmp(value.data, UPGRADE_MARK, UPGRADE_MARK_BYTES) == 0;
 }
 
 /* The mount's map that a row with this key is of; NULL: it is of none of them. */

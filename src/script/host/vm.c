@@ -18,7 +18,7 @@
 #include "script/language/slots.h"
 #include "script/host/index.h"
 #include "script/host/row_upgrade.h"
-#include "script/language/value.h"
+#include "script/language/value_simple.h"
 #include "rows/host_rows.h"
 #include "script/host/vm_private.h"
 #include "wire/error.h"
@@ -142,8 +142,9 @@ static int call_protected(lua_State *L);
 /* Opens what needs protection from Lua's own errors. */
 static int setup(lua_State *L)
 {
-    struct vm *vm = vm_of(L);
     stack_check_layout(L);
+    struct vm *vm = vm_of(L);
+    vm->registry = lua_topointer(L, LUA_REGISTRYINDEX);
     value_setup(L);
     fail_setup(L);
     slots_setup(L);
@@ -226,7 +227,7 @@ void vm_begin(struct vm *vm, const struct vm_entry *entry, const struct vm_limit
     vm->rows.now_ms = entry->now_ms;
     vm->limits = *limits;
     vm->runtime = limits->runtime;
-    vm->events_before = vm_savepoint(vm);
+    vm->events_before = vm_mark_of(vm);
     vm->lines = 0;
     vm->prng_seeded = false;
     vm->read_clock = vm->rows.timed = vm->rows.counted = vm->met_busy = false;
@@ -247,15 +248,17 @@ void vm_begin(struct vm *vm, const struct vm_entry *entry, const struct vm_limit
 void vm_end(struct vm *vm)
 {
     CHECK(vm->running);
-    map_close_loops(vm, 0, true);
-    fail_take_back(vm);
+    if (vm->loops != NULL)
+        map_close_loops(vm, 0, true);
+    if (vm->has_lent_errors)
+        fail_take_back(vm);
     vm->running = false;
     vm->calls_open = 0;
     vm->spent += vm->limits.budget - (uint64_t)vm->budget.left;
 }
 
 /* Raises the value that a function returned after nil. Plain text gets the code FAILED. */
-static void raise_refusal(lua_State *L)
+static __attribute__((cold)) void raise_refusal(lua_State *L)
 {
     if (lua_isstring(L, -1)) {
         lua_createtable(L, 0, 2);
@@ -268,16 +271,16 @@ static void raise_refusal(lua_State *L)
 }
 
 /* Puts ctx before the arguments, calls, and leaves one result: nil, err raises err. */
-void vm_enter(lua_State *L, int function, int ref, struct vm_mount *mount, bool querying)
+static inline __attribute__((always_inline)) void enter(lua_State *L, struct vm *vm, int function, int ref,
+                                                        struct vm_mount *mount, bool querying)
 {
-    struct vm *vm = vm_of(L);
     if (vm->lent_entry && mount->holds == HOLDS_TABLES)
         budget_leave(L);
     struct vm_mount *outer = vm->current;
     bool outer_querying = vm->querying;
     int outer_ref = vm->entered_ref;
     ctx_push(L, mount, querying);
-    lua_insert(L, function + 1);
+    stack_insert(L, function + 1);
     vm->current = mount;
     vm->querying = querying;
     vm->entered_ref = ref;
@@ -290,6 +293,11 @@ void vm_enter(lua_State *L, int function, int ref, struct vm_mount *mount, bool 
     vm->querying = outer_querying;
     vm->entered_ref = outer_ref;
     lua_pop(L, 1);
+}
+
+void vm_enter(lua_State *L, int function, int ref, struct vm_mount *mount, bool querying)
+{
+    enter(L, vm_of(L), function, ref, mount, querying);
 }
 
 struct calling {
@@ -309,7 +317,7 @@ static int call_protected(lua_State *L)
 {
     struct vm *vm = vm_of(L);
     const struct calling *calling = vm->calling;
-    lua_rawgeti(L, LUA_REGISTRYINDEX, calling->ref);
+    vm_push_ref(L, vm, calling->ref);
     if (calling->name.size > 0)
         lua_pushlstring(L, (const char *)calling->name.data, calling->name.size);
     if (args_push(L, calling->function != NULL ? calling->function->args : NULL, calling->args, calling->bad_args) <
@@ -324,7 +332,7 @@ static int call_protected(lua_State *L)
     }
     if (vm->test_hooks != NULL)
         vm->test_hooks->take_arguments(L, 2);
-    vm_enter(L, 1, calling->ref, calling->mount, calling->querying);
+    enter(L, vm, 1, calling->ref, calling->mount, calling->querying);
     if (vm->budget.fault != BUDGET_OK)
         budget_rethrow(L);
     if (vm->test_hooks != NULL)
@@ -332,7 +340,7 @@ static int call_protected(lua_State *L)
     size_t size = 0;
     vm->calls_open = 1; /* the place of what is raised here: where the function begins */
     vm->entered_ref = calling->ref;
-    const char *why = value_pack_within(L, -1, calling->result, vm->limits.answer_bytes, &size);
+    const char *why = value_pack_quickly(L, vm, -1, calling->result, vm->limits.answer_bytes, &size);
     if (why != NULL)
         return luaL_error(L, "the answer: %s", why);
     if (size > vm->limits.answer_bytes)
@@ -378,16 +386,35 @@ static enum vm_outcome refuse(struct vm *vm, struct calling *calling, int status
     return VM_REFUSED;
 }
 
+/* Takes back what a call that failed has done since `mark`, and gives its error. */
+static __attribute__((noinline)) enum vm_outcome undo(struct vm *vm, struct calling *calling, struct vm_mark mark,
+                                                      int status)
+{
+    vm->calls_open = 0;
+    vm->current = NULL;
+    vm->index_runs = NULL;
+    vm->filter = NULL;
+    vm->querying = false;
+    map_close_loops(vm, mark.rows, false);
+    if (!PLANTED_BUG(failed_command_keeps_its_changes))
+        vm_rollback(vm, mark);
+    const enum vm_outcome outcome = refuse(vm, calling, status);
+    lua_settop(vm->L, 0);
+    if (outcome == VM_PARK && vm->lent == 0)
+        vm_collect(vm); /* what filled the memory is garbage now */
+    return outcome;
+}
+
 static enum vm_outcome run(struct vm *vm, struct calling *calling)
 {
     CHECK(vm->running);
-    struct vm_mark mark = vm_savepoint(vm);
+    struct vm_mark mark = vm_mark_of(vm);
     size_t start = calling->result->size;
     char bad_args[256];
     calling->bad_args = bad_args;
     vm->why[0] = bad_args[0] = 0;
-    lua_rawgeti(vm->L, LUA_REGISTRYINDEX, vm->handler_ref);
-    lua_rawgeti(vm->L, LUA_REGISTRYINDEX, vm->call_ref); /* lua_cpcall would make a closure each time */
+    vm_push_ref(vm->L, vm, vm->handler_ref);
+    vm_push_ref(vm->L, vm, vm->call_ref); /* lua_cpcall would make a closure each time */
     if (vm->test_hooks != NULL)
         vm->test_hooks->begin(vm, calling->querying);
     vm->calling = calling;
@@ -395,23 +422,12 @@ static enum vm_outcome run(struct vm *vm, struct calling *calling)
     vm->calling = NULL;
     if (vm->test_hooks != NULL)
         vm->test_hooks->end(vm, status != 0);
-    enum vm_outcome outcome = VM_OK;
     if (status != 0) {
         calling->result->size = start;
-        vm->calls_open = 0;
-        vm->current = NULL;
-        vm->index_runs = NULL;
-        vm->filter = NULL;
-        vm->querying = false;
-        map_close_loops(vm, mark.rows, false);
-        if (!PLANTED_BUG(failed_command_keeps_its_changes))
-            vm_rollback(vm, mark);
-        outcome = refuse(vm, calling, status);
+        return undo(vm, calling, mark, status);
     }
     lua_settop(vm->L, 0);
-    if (outcome == VM_PARK && vm->lent == 0)
-        vm_collect(vm); /* what filled the memory is garbage now */
-    return outcome;
+    return VM_OK;
 }
 
 bool vm_requires_session(struct vm *vm, struct slice name)
@@ -420,41 +436,53 @@ bool vm_requires_session(struct vm *vm, struct slice name)
     return function != NULL && function->demands_session;
 }
 
-/* Refuses calls of a mount while its migration is in progress. */
-static bool refuse_busy(const struct vm_mount *mount, struct buffer *result)
+/* Refuses a call of a mount whose migration is in progress. */
+static __attribute__((noinline)) void refuse_busy(const struct vm_mount *mount, struct buffer *result)
 {
     char text[200];
-    if (!mount->busy || PLANTED_BUG(migrating_mount_answers))
-        return false;
     vm_say_busy(mount, text, sizeof text);
     error_pack(result, ERROR_BUSY, text);
-    return true;
+}
+
+/* Whether a mount takes a call with these arguments. If not, `result` gets the error. */
+static inline bool takes_call(const struct vm *vm, const struct vm_mount *mount, struct slice args,
+                              struct buffer *result)
+{
+    if (args.size > vm->limits.args_bytes)
+        error_pack(result, ERROR_TOO_LARGE, "the arguments are larger than the limit");
+    else if (mount->busy && !PLANTED_BUG(migrating_mount_answers))
+        refuse_busy(mount, result);
+    else
+        return true;
+    return false;
+}
+
+__attribute__((flatten)) enum vm_outcome vm_call_function(struct vm *vm, const struct vm_function *function,
+                                                          struct slice args, struct buffer *result)
+{
+    if (!takes_call(vm, function->mount, args, result))
+        return VM_REFUSED;
+    if (function->demands_session && vm->entry.session.data == NULL) {
+        error_pack(result, ERROR_NO_SESSION, "this command takes a session: open one, and send it with a seq");
+        return VM_REFUSED;
+    }
+    struct calling calling = {.function = function,
+                              .mount = function->mount,
+                              .ref = function->ref,
+                              .querying = function->kind == VM_QUERY,
+                              .args = args,
+                              .result = result};
+    return run(vm, &calling);
 }
 
 enum vm_outcome vm_call(struct vm *vm, struct slice name, struct slice args, bool as_query, struct buffer *result)
 {
-    struct calling calling = {.args = args, .result = result};
-    if (args.size > vm->limits.args_bytes) {
-        error_pack(result, ERROR_TOO_LARGE, "the arguments are larger than the limit");
-        return VM_REFUSED;
-    }
     const struct vm_function *function = vm_function_find(vm, name);
-    if (function != NULL && refuse_busy(function->mount, result))
-        return VM_REFUSED;
-    if (function != NULL && function->demands_session && vm->entry.session.data == NULL) {
-        error_pack(result, ERROR_NO_SESSION, "this command takes a session: open one, and send it with a seq");
-        return VM_REFUSED;
-    }
-    if (function != NULL) {
-        calling.function = function;
-        calling.mount = function->mount;
-        calling.ref = function->ref;
-        calling.querying = function->kind == VM_QUERY;
-        return run(vm, &calling);
-    }
-    calling.mount = vm_mount_raw(vm, name);
+    if (function != NULL)
+        return vm_call_function(vm, function, args, result);
+    struct calling calling = {.mount = vm_mount_raw(vm, name), .args = args, .result = result};
     CHECK(calling.mount != NULL);
-    if (refuse_busy(calling.mount, result))
+    if (!takes_call(vm, calling.mount, args, result))
         return VM_REFUSED;
     const uint8_t *dot = memchr(name.data, '.', name.size);
     calling.name = slice_make(dot + 1, (size_t)(name.data + name.size - dot - 1));

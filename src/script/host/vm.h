@@ -17,6 +17,7 @@ struct read_notes;
 struct schedule;
 struct view;
 struct vm;
+struct vm_function;
 
 enum { VM_NAME_MAX = 160 };
 
@@ -136,6 +137,9 @@ enum vm_outcome vm_migrate(struct vm *vm, struct slice mount, double from_versio
 /* Returns the kind of "mount.name"; VM_RAW for every name of a mount that dispatches itself. */
 enum vm_kind vm_find(struct vm *vm, struct slice name);
 
+/* Finds a command that its module names; NULL: there is none. It is borrowed while its mount is there. */
+const struct vm_function *vm_find_command(struct vm *vm, struct slice name);
+
 /* Returns args_names_at (script/module/args.h) of a command or query. */
 int vm_names_at(struct vm *vm, struct slice name);
 
@@ -151,6 +155,10 @@ void vm_begin(struct vm *vm, const struct vm_entry *entry, const struct vm_limit
 /* Calls "mount.name" (must not be VM_NONE) with a MessagePack list of arguments. Changes of a refused call are rolled
  * back; those of a good one stay in the tree's undo list until the caller commits. */
 enum vm_outcome vm_call(struct vm *vm, struct slice name, struct slice args, bool as_query, struct buffer *result);
+
+/* Works like vm_call, for what vm_find_command has found. */
+enum vm_outcome vm_call_function(struct vm *vm, const struct vm_function *function, struct slice args,
+                                 struct buffer *result);
 
 /* Calls the module's init, if it has one. */
 enum vm_outcome vm_init(struct vm *vm, struct slice mount, struct buffer *result);

@@ -112,6 +112,13 @@ void vm_say_busy(const struct vm_mount *mount, char *text, size_t size);
 
 /* --- vm.c: calls ------------------------------------------------------------------------------------------------------------------ */
 
+/* vm_savepoint, for what every command does. */
+static inline struct vm_mark vm_mark_of(const struct vm *vm)
+{
+    return (struct vm_mark){
+        .rows = tree_savepoint(vm->tree), .events_bytes = vm->events.size, .events = vm->events_count};
+}
+
 /* Calls the function `ref`, pushed at `function` with the arguments above it, in mount `mount`; leaves one result.
  * Raises what it raises. */
 void vm_enter(lua_State *L, int function, int ref, struct vm_mount *mount, bool querying);
@@ -146,8 +153,18 @@ void ctx_setup(lua_State *L);
 /* Prepares a mount's ctx; its maps' table is at the top [-0, +0]. */
 void ctx_make(lua_State *L, struct vm_ctx *ctx, bool query);
 
+/* Makes the ctx of the entry in progress, and ends the older ones [-0, +0]. */
+void ctx_renew(lua_State *L, struct vm_mount *mount, bool query);
+
 /* Pushes the ctx of the entry in progress [-0, +1]. */
-void ctx_push(lua_State *L, struct vm_mount *mount, bool query);
+static inline void ctx_push(lua_State *L, struct vm_mount *mount, bool query)
+{
+    const struct vm *vm = vm_of(L);
+    const struct vm_ctx *ctx = &mount->ctx[query];
+    if (ctx->serial != vm->serial && (ctx->serial == 0 || mount->holds != HOLDS_NOTHING))
+        ctx_renew(L, mount, query);
+    vm_push_ref(L, vm, ctx->ref);
+}
 
 /* Each function of ctx calls this first. Raises outside of a call. `name` is the function's, for errors. */
 struct vm *ctx_begin(lua_State *L, const char *name);

@@ -29,6 +29,7 @@ struct vm_mount;
 
 struct vm {
     lua_State *L;
+    const struct stack_table *registry; /* of L */
     struct tree *tree;
     struct rows rows; /* what maps read: the tree, or a frozen view of it */
 
@@ -150,9 +151,13 @@ struct vm {
 /* The vm of a state: a few instructions. */
 static inline struct vm *vm_of(lua_State *L)
 {
-    void *context;
-    (void)lua_getallocf(L, &context);
-    return context;
+    return stack_of(L)->global->context;
+}
+
+/* Pushes what luaL_ref has put into the registry [-0, +1]. */
+static inline void vm_push_ref(lua_State *L, const struct vm *vm, int ref)
+{
+    stack_push_ref(L, vm->registry, ref);
 }
 
 /* Whether what 0.1.0 did for nothing is charged. */

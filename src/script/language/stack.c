@@ -5,10 +5,36 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+/* Whether the state has its allocator and its end where they are expected. LuaJIT has just made room for a C function. */
+static bool is_state_known(lua_State *L)
+{
+    const struct stack *stack = stack_of(L);
+    void *context = NULL;
+    const lua_Alloc allocate = lua_getallocf(L, &context);
+    return stack_has_room(L, LUA_MINSTACK / 2) && stack->end - stack->top < LUAI_MAXSTACK &&
+           stack->global->allocate == allocate && stack->global->context == context;
+}
+
+/* Whether a text, a number and a list look as expected [-0, +3]. */
+static bool are_values_known(lua_State *L)
+{
+    size_t size = 0;
+    lua_pushliteral(L, "text");
+    (lua_pushnumber)(L, 0.5);
+    lua_createtable(L, 3, 0);
+    lua_pushvalue(L, -3);
+    lua_rawseti(L, -2, 2);
+    const struct stack_table *table = lua_topointer(L, -1);
+    return stack_to_text(L, -3, &size) == (lua_tolstring)(L, -3, NULL) && size == 4 &&
+           stack_to_number(L, -2) == 0.5 && table->list_size == 4 && table->list != NULL &&
+           table->list[1] == UINT64_MAX && table->list[2] == stack_value(L, -3);
+}
+
 /* Gets a userdata whose metatable is the upvalue, adds a value of each other type, and returns whether all look as expected. */
 static int compare(lua_State *L)
 {
-    lua_pushnil(L);
+    const bool known = stack_get_top(L) == 1 && is_state_known(L);
+    (lua_pushnil)(L);
     lua_pushboolean(L, 0);
     lua_pushboolean(L, 1);
     lua_pushlightuserdata(L, L);
@@ -17,12 +43,12 @@ static int compare(lua_State *L)
     lua_pushcfunction(L, compare);
     lua_newtable(L);
     lua_pushinteger(L, -1);
-    lua_pushnumber(L, 0.5);
+    (lua_pushnumber)(L, 0.5);
     const int top = (lua_gettop)(L);
-    bool same = stack_get_top(L) == top;
+    bool same = known && stack_get_top(L) == top;
     for (int at = -top; same && at <= top + 1; at++)
         same = at == 0 || stack_type(L, at) == (lua_type)(L, at);
-    lua_pushboolean(L, same && stack_self(L) == lua_touserdata(L, 1));
+    lua_pushboolean(L, same && stack_self(L) == lua_touserdata(L, 1) && are_values_known(L));
     return 1;
 }
 

@@ -1,8 +1,8 @@
 /* script/language/stack.h - inline forms of the functions of Lua's API that need the stack alone.
  *
- * One command calls lua_type, lua_gettop and lua_settop dozens of times, and LuaJIT is a library that the compiler cannot
- * inline. So a file that includes this header gets the forms below under those names, also through lua_isnil, lua_pop and
- * their kin. They answer as LuaJIT does, and leave the rare cases to it. Depends on how LuaJIT lays out a state and its
+ * One command calls lua_type, lua_gettop, lua_tolstring and the like dozens of times, and LuaJIT is a library that the compiler
+ * cannot inline. So a file that includes this header gets the forms below under those names, also through lua_isnil, lua_pop
+ * and their kin. They answer as LuaJIT does, and leave the rare cases to it. Depends on how LuaJIT lays out a state and its
  * values, which stack_check_layout proves. Private to script/.
  */
 #ifndef SCRIPT_LANGUAGE_STACK_H
@@ -10,14 +10,36 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 
 #include <lua.h>
 
 /* The beginnings of LuaJIT's objects, as lj_obj.h has them where references have 64 bits. */
+struct stack_global {
+    lua_Alloc allocate;
+    void *context; /* of the allocator */
+};
+
 struct stack {
-    uint64_t other[4];
+    uint64_t other[2];
+    const struct stack_global *global;
+    uint64_t more;
     uint64_t *base; /* the value at 1; the function that runs is two below it */
     uint64_t *top;  /* behind the last value */
+    uint64_t *end;  /* the stack grows when `top` comes here */
+};
+
+struct stack_text {
+    uint32_t other[5];
+    uint32_t size;
+    char bytes[];
+};
+
+struct stack_table {
+    uint64_t other[2];
+    const uint64_t *list; /* the values of 0 to list_size - 1 */
+    uint64_t more[3];
+    uint32_t list_size;
 };
 
 struct stack_userdata {
@@ -88,6 +110,79 @@ __attribute__((always_inline)) static inline int stack_type(lua_State *L, int at
                                  : lua_type(L, at);
 }
 
+/* Returns the value at `at`; nil if there is none, or `at` is a pseudo-index. */
+static inline uint64_t stack_value(lua_State *L, int at)
+{
+    const struct stack *stack = stack_of(L);
+    if (at > 0)
+        return at <= stack->top - stack->base ? stack->base[at - 1] : UINT64_MAX;
+    return at > LUA_REGISTRYINDEX ? stack->top[at] : UINT64_MAX;
+}
+
+static inline const char *stack_to_text(lua_State *L, int at, size_t *size)
+{
+    const uint64_t value = stack_value(L, at);
+    if (stack_tag(value) != STACK_TEXT)
+        return lua_tolstring(L, at, size);
+    const struct stack_text *text = stack_object(value);
+    if (size != NULL)
+        *size = text->size;
+    return text->bytes;
+}
+
+static inline double stack_to_number(lua_State *L, int at)
+{
+    const uint64_t value = stack_value(L, at);
+    double number;
+    memcpy(&number, &value, sizeof number);
+    return stack_tag(value) > STACK_NUMBER ? number : lua_tonumber(L, at); /* some builds have integers, too */
+}
+
+/* Whether `count` values can be pushed before the stack must grow. */
+static inline bool stack_has_room(lua_State *L, int count)
+{
+    return stack_of(L)->top + count < stack_of(L)->end;
+}
+
+static inline void stack_push_nil(lua_State *L)
+{
+    if (stack_has_room(L, 1))
+        *stack_of(L)->top++ = UINT64_MAX;
+    else
+        lua_pushnil(L);
+}
+
+static inline void stack_push_number(lua_State *L, double number)
+{
+    uint64_t value;
+    memcpy(&value, &number, sizeof value);
+    if (stack_has_room(L, 1) && number == number) /* LuaJIT has one NaN: the others are its tags */
+        *stack_of(L)->top++ = value;
+    else
+        lua_pushnumber(L, number);
+}
+
+/* Works like lua_insert, for `at` from 1 to the top. */
+static inline void stack_insert(lua_State *L, int at)
+{
+    const struct stack *stack = stack_of(L);
+    uint64_t moved = stack->top[-1];
+    for (uint64_t *place = stack->base + at - 1; place < stack->top; place++) {
+        const uint64_t next = *place;
+        *place = moved;
+        moved = next;
+    }
+}
+
+/* Works like lua_rawgeti on the registry, which lua_topointer has given [-0, +1]. */
+static inline void stack_push_ref(lua_State *L, const struct stack_table *registry, int ref)
+{
+    if (stack_has_room(L, 1) && (uint32_t)ref < registry->list_size)
+        *stack_of(L)->top++ = registry->list[ref];
+    else
+        lua_rawgeti(L, LUA_REGISTRYINDEX, ref);
+}
+
 /* For a C function whose first upvalue is a metatable: returns the bytes of the userdata at 1 if it has this metatable,
  * else NULL. */
 static inline void *stack_self(lua_State *L)
@@ -104,8 +199,12 @@ static inline void *stack_self(lua_State *L)
  * memory runs out. */
 void stack_check_layout(lua_State *L);
 
-#define lua_gettop(L)     stack_get_top(L)
-#define lua_settop(L, at) stack_set_top(L, at)
-#define lua_type(L, at)   stack_type(L, at)
+#define lua_gettop(L)              stack_get_top(L)
+#define lua_settop(L, at)          stack_set_top(L, at)
+#define lua_type(L, at)            stack_type(L, at)
+#define lua_tolstring(L, at, size) stack_to_text(L, at, size)
+#define lua_tonumber(L, at)        stack_to_number(L, at)
+#define lua_pushnil(L)             stack_push_nil(L)
+#define lua_pushnumber(L, number)  stack_push_number(L, number)
 
 #endif

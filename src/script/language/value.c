@@ -17,6 +17,7 @@
 #include "script/language/runtime.h"
 #include "script/language/slots.h"
 #include "script/language/lua_state.h"
+#include "script/language/value_simple.h"
 #include "wire/pack.h"
 
 enum {
@@ -25,7 +26,6 @@ enum {
     BYTES_A_UNIT = 16,
     ITEMS_PUSHED = 2,                  /* for a unit */
     TABLE_ITEMS = 3,                   /* a table takes the time of as many numbers */
-    SIMPLE_HEAD = 9,                   /* of a number, or before a text, at most */
     TEXT_HEADED = 32,                  /* from here on the head of a text is as long as that of bytes */
     ITEMS_MEASURED = 16 * 1024 * 1024, /* of a value that is too large: then it is large enough */
     KEYS_SORTED = 256                  /* in the time that it takes to pack them */
@@ -279,47 +279,9 @@ static const char *pack_bounded(lua_State *L, int at, struct buffer *out, size_t
     return good ? NULL : lua_pushfstring(L, "value%s: %s", packer.path, packer.why);
 }
 
-/* Appends what has no parts, as pack_any does: most values are so, and small. False: it has, or may be too large, or is
- * no value. */
-static bool pack_simple(lua_State *L, int at, struct buffer *out, size_t most)
+const char *value_pack_charged(lua_State *L, struct vm *vm, int at, struct buffer *out, size_t most, size_t *size)
 {
-    struct slice text;
-    double number = 0;
-    if (most < SIMPLE_HEAD)
-        return false;
-    switch (lua_type(L, at)) {
-    case LUA_TNIL:
-        pack_nil(out);
-        return true;
-    case LUA_TBOOLEAN:
-        pack_boolean(out, lua_toboolean(L, at) != 0);
-        return true;
-    case LUA_TNUMBER:
-        number = lua_tonumber(L, at);
-        if (!isfinite(number))
-            return false;
-        pack_number(out, number);
-        return true;
-    case LUA_TSTRING:
-        text.data = (const uint8_t *)lua_tolstring(L, at, &text.size);
-        if (text.size > most - SIMPLE_HEAD)
-            return false;
-        pack_text(out, text);
-        return true;
-    default:
-        return false;
-    }
-}
-
-static bool is_charged(const struct vm *vm)
-{
-    return vm->runtime >= 2 && !PLANTED_BUG(packing_values_is_free);
-}
-
-static __attribute__((noinline)) const char *pack_charged(lua_State *L, struct vm *vm, int at, struct buffer *out,
-                                                          size_t most, size_t *size)
-{
-    const bool charged = is_charged(vm);
+    const bool charged = value_is_charged(vm);
     const int64_t left = vm->running ? vm->budget.left : INT64_MAX;
     const int64_t kept = vm->running ? vm->budget.kept : 0;
     uint64_t items = charged && left > 0 ? (uint64_t)(left > kept ? left - kept : 0) : UINT64_MAX;
@@ -332,15 +294,7 @@ static __attribute__((noinline)) const char *pack_charged(lua_State *L, struct v
 
 const char *value_pack_within(lua_State *L, int at, struct buffer *out, size_t most, size_t *size)
 {
-    struct vm *vm = vm_of(L);
-    const size_t start = out->size;
-    if (!pack_simple(L, at, out, most))
-        return pack_charged(L, vm, at, out, most, size);
-    *size = out->size - start;
-    vm->work.steps++;
-    if (is_charged(vm))
-        vm_charge(L, vm, 1);
-    return NULL;
+    return value_pack_quickly(L, vm_of(L), at, out, most, size);
 }
 
 const char *value_pack_free(lua_State *L, int at, struct buffer *out, size_t most, size_t *size)

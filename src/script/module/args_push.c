@@ -449,8 +449,9 @@ static inline bool push_as_it_is(lua_State *L, const struct type *type, const st
 
 /* The short way, for most calls: plain values by place, and for the others their plain default, or nil. False: the call is
  * not so, and nothing is left on the stack. */
-static inline bool push_plain(lua_State *L, const struct args *args, struct pack_reader reader, size_t count)
+static inline bool push_plain(lua_State *L, const struct args *args, struct slice values, size_t count)
 {
+    struct pack_reader reader = pack_reader_make(values);
     if (count > args->count)
         return false;
     for (size_t i = 0; i < args->count; i++) {
@@ -499,7 +500,8 @@ int args_push(lua_State *L, const struct args *args, struct slice list, char *wh
         snprintf(why, WHY_BYTES, "the arguments must be a list");
         return -1;
     }
-    luaL_checkstack(L, ARGS_MAX * 9 + 8, "too many arguments");
+    if (!stack_has_room(L, ARGS_MAX * 9 + 8))
+        luaL_checkstack(L, ARGS_MAX * 9 + 8, "too many arguments");
     if (args == NULL) {
         if (count > 250) {
             snprintf(why, WHY_BYTES, "too many arguments: at most 250");
@@ -507,5 +509,6 @@ int args_push(lua_State *L, const struct args *args, struct slice list, char *wh
         }
         return push_raw(L, &reader, count, why);
     }
-    return push_plain(L, args, reader, count) ? (int)args->count : push_converted(L, args, &reader, count, why);
+    return push_plain(L, args, pack_rest(&reader), count) ? (int)args->count
+                                                          : push_converted(L, args, &reader, count, why);
 }
