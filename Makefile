@@ -56,8 +56,9 @@ CRYPTO_LIBS    = $(call once,CRYPTO_LIBS,pkg-config --libs libssl libcrypto)
 COMPILER := $(if $(findstring clang,$(CC)),-clang,)
 BUILD    := build/$(MODE)$(COMPILER)
 # With -fPIC, gcc inlines no public function unless it knows that none is replaced. On x86 it clears a struct of 100 bytes by
-# `rep stos`, which takes several times as long as memset. A compiler that does not know both flags gets neither.
-GCC_TUNING  := -fno-semantic-interposition -mstringop-strategy=libcall
+# `rep stos`, which takes several times as long as memset. The PLT adds a jump to each memcpy. A compiler that does not know all
+# three flags gets none.
+GCC_TUNING  := -fno-semantic-interposition -mstringop-strategy=libcall -fno-plt
 OPT_release := -O2 -g1 -DLOG_LEVEL_MAX=3 $(shell $(CC) $(GCC_TUNING) -Werror -E - </dev/null >/dev/null 2>&1 && echo $(GCC_TUNING))
 OPT_debug   := -O0 -g -DDEBUG_INVARIANTS -DTREE_NODE_BYTES=512
 OPT_asan    := -O1 -g1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize=null,object-size -fno-sanitize-recover=undefined \
