@@ -250,11 +250,83 @@ describe('a file whose name another file has taken', function()
         storage = assert(disk_log.open(disk))
       end
       assert.equal(before == 'packing', #files.read(disk, FIRST) < disk_log.segment_bytes)
-      assert.equal(0, tonumber(C.storage_removed_up_to(storage)), before)
+      local function is_there_at_a_glance()
+        local operations = C.sim_disk_operations(disk)
+        assert.equal(0, tonumber(C.storage_removed_up_to(storage)), before)
+        assert.equal(operations, C.sim_disk_operations(disk), before)
+      end
+      is_there_at_a_glance()
       files.swap(disk, FIRST, files.read(disk, FIRST))
+      assert.equal(0, tonumber(C.storage_removed_up_to(storage)), before) -- this copy lacks nothing
+      is_there_at_a_glance()
+      files.swap(disk, FIRST, files.read(disk, FIRST):sub(1, -4097) .. ('\0'):rep(4096))
       assert.equal(6, tonumber(C.storage_removed_up_to(storage)), before)
       C.storage_close(storage)
     end
+  end)
+end)
+
+describe('the same file of another log', function()
+  it('does not pass for an earlier one', function()
+    local disk, storage = written(8)
+    local other = core.ffi.gc(C.sim_disk_new(2), function(one) one.free(one) end)
+    local others = assert(disk_log.open(other, 6))
+    write(others, disk_log.model(), 8)
+    C.storage_close(others)
+    files.swap(disk, FIRST, files.read(other, FIRST))
+    assert.equal(6, tonumber(C.storage_removed_up_to(storage)))
+    C.storage_close(storage)
+  end)
+end)
+
+describe('a file system that gives a name another id than its open file, and another each time', function()
+  setup(function() jit.off() jit.flush() end) -- C calls Lua
+  teardown(function() jit.on() end)
+
+  local function odd(count)
+    local disk, storage, model = written(count)
+    local id_of_name, asked = disk.id_of_name, 0
+    disk.id_of_name = function(self, name, id)
+      local status = id_of_name(self, name, id)
+      asked = asked + 1
+      id[0] = id[0] + 1000 * asked
+      return status
+    end
+    return disk, storage, model
+  end
+
+  it('has no file copied, and keeps its spare', function()
+    local disk, storage = odd(5)
+    while C.storage_prepare(storage) do end
+    local before = C.sim_disk_operations(disk)
+    C.storage_put_back(storage)
+    assert.equal(before, C.sim_disk_operations(disk))
+    C.storage_close(storage)
+  end)
+
+  it('keeps its log when it is full', function()
+    local disk, storage, model = odd(3)
+    C.sim_disk_full(disk, true)
+    C.storage_put_back(storage)
+    C.sim_disk_full(disk, false)
+    survives(disk, storage, model, 1)
+  end)
+
+  it('misses no earlier file', function()
+    local _, storage, model = odd(4)
+    assert.is_true(disk_log.write(storage, model, { cut = 2 }))
+    write(storage, model, 14)
+    assert.equal(0, tonumber(C.storage_removed_up_to(storage)))
+    C.storage_close(storage)
+  end)
+
+  it('has an older copy of the last file noticed', function()
+    local disk, storage, model = odd(1)
+    local older = files.read(disk, FIRST)
+    write(storage, model, 2)
+    files.swap(disk, FIRST, older)
+    C.storage_put_back(storage)
+    survives(disk, storage, model, 1)
   end)
 end)
 

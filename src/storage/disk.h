@@ -50,7 +50,9 @@ struct disk {
     enum status (*exchange)(struct disk *disk, const char *one, const char *other);
     enum status (*remove)(struct disk *disk, const char *name);
     /* Give the id of an open file, or of the file that has a name. No two files have the same id at one time, and a rename
-     * keeps it. Once a removed file is closed, a new one may get its id. Both return OK or IO; the second also NOT_FOUND. */
+     * keeps it. Once a removed file is closed, a new one may get its id. Some file systems give a name another id than its open
+     * file, or a closed file a new one: only the ids of two open files prove that they differ.
+     * Both return OK or IO; the second also NOT_FOUND. */
     enum status (*id_of_file)(struct disk *disk, struct disk_file *file, uint64_t *id);
     enum status (*id_of_name)(struct disk *disk, const char *name, uint64_t *id);
     /* Calls `each` for every file name, in byte order. If the directory cannot be read completely, makes no calls. */

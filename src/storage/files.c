@@ -73,6 +73,18 @@ enum status storage_get_file(struct disk *disk, const char *name, struct buffer 
     return STATUS_OK;
 }
 
+/* Gives the id of the file that opens under a name. Leaves *id as it is if that fails. */
+static void id_when_opened(struct disk *disk, const char *name, uint64_t *id)
+{
+    struct disk_file *file = NULL;
+    uint64_t found = 0;
+    if (disk->open(disk, name, 0, &file) != STATUS_OK)
+        return;
+    if (disk->id_of_file(disk, file, &found) == STATUS_OK)
+        *id = found;
+    disk->close(disk, file);
+}
+
 enum status disk_has_name(struct disk *disk, struct disk_file *file, const char *name)
 {
     uint64_t named = 0;
@@ -82,5 +94,7 @@ enum status disk_has_name(struct disk *disk, struct disk_file *file, const char 
         return status;
     if (disk->id_of_file(disk, file, &own) != STATUS_OK)
         return STATUS_IO;
+    if (own != named && !PLANTED_BUG(id_of_a_name_is_trusted))
+        id_when_opened(disk, name, &named);
     return own == named || PLANTED_BUG(any_file_under_the_name_will_do) ? STATUS_OK : STATUS_EXISTS;
 }

@@ -29,8 +29,8 @@ void index_add_segment(struct log_index *index, const struct segment *segment)
         index->last = segment->base;
     }
     CHECK_EQ(segment->number, index->oldest + index->segments_count);
-    index->segments[index->segments_count++] =
-        (struct held_segment){.bytes = segment->bytes, .base = segment->base, .packed = segment->packed};
+    index->segments[index->segments_count++] = (struct held_segment){
+        .bytes = segment->bytes, .salt = segment->salt, .base = segment->base, .packed = segment->packed};
 }
 
 void index_add_entry(struct log_index *index, const struct entry *entry)

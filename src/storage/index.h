@@ -24,6 +24,7 @@ struct place {
 
 struct held_segment {
     uint64_t bytes;
+    uint64_t salt;
     struct storage_base base;
     uint64_t filled;  /* bytes of its frames of entries, as they were written, without padding */
     uint64_t file_id; /* of a sealed one (storage/removed.h); 0: not known */

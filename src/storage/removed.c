@@ -174,13 +174,67 @@ enum status storage_put_vote_back(struct storage *storage)
 
 /* --- sealed segments ---------------------------------------------------------------------------------------------- */
 
-static bool segment_is_gone(const struct storage *storage, size_t at)
+static bool read_block(struct disk *disk, struct disk_file *file, uint64_t offset, uint8_t *block)
 {
-    const uint64_t known = storage->index.segments[at].file_id;
+    size_t got = 0;
+    return disk->read_at(disk, file, offset, block, DISK_BLOCK_BYTES, &got) == STATUS_OK && got == DISK_BLOCK_BYTES;
+}
+
+/* Returns the offset of the last frame of a sealed segment that the index knows, or else of its first frame. */
+static uint64_t last_known_frame(const struct log_index *index, size_t at)
+{
+    const size_t place = index_find(index, index->segments[at + 1].base.index);
+    const bool is_inside = place < index->places_count && index->places[place].segment == index->oldest + at;
+    return is_inside ? index->places[place].offset : DISK_BLOCK_BYTES;
+}
+
+/* True if the file has the header of this sealed segment, and its last frames. An older copy lacks the next frame. */
+static bool holds_segment(const struct storage *storage, size_t at, struct disk_file *file, uint8_t *block)
+{
+    struct disk *disk = storage->disk;
+    const struct held_segment *held = &storage->index.segments[at];
+    struct segment header;
+    struct frame frame;
+    uint64_t bytes = 0;
+    if (disk->size(disk, file, &bytes) != STATUS_OK || bytes < held->bytes || !read_block(disk, file, 0, block) ||
+        !segment_decode(block, &header) || header.salt != held->salt || header.packed != held->packed)
+        return false;
+    for (uint64_t offset = last_known_frame(&storage->index, at);; offset += frame_space(frame.bytes)) {
+        if (!read_block(disk, file, offset, block) || !frame_decode(block, &frame) || frame.salt != held->salt ||
+            frame.bytes < FRAME_HEADER_BYTES)
+            return false;
+        if (frame.type == FRAME_NEXT)
+            return true;
+    }
+}
+
+/* True if the file under the name of a sealed segment is that segment, or a whole copy, which is durable then. */
+static bool name_has_segment(const struct storage *storage, size_t at)
+{
+    struct disk *disk = storage->disk;
+    struct disk_file *file = NULL;
+    char name[DISK_NAME_MAX];
+    segment_name(name, storage->index.oldest + at);
+    if (disk->open(disk, name, DISK_DIRECT, &file) != STATUS_OK)
+        return false;
+    uint8_t *block = mem_alloc_aligned(DISK_BLOCK_BYTES, DISK_BLOCK_BYTES);
+    const bool has = holds_segment(storage, at, file, block) && disk->sync(disk, file) == STATUS_OK;
+    mem_free(block);
+    disk->close(disk, file);
+    return has;
+}
+
+static bool segment_is_gone(struct storage *storage, size_t at)
+{
+    uint64_t *known = &storage->index.segments[at].file_id;
     uint64_t id = 0;
     const enum status status = segment_file_id(storage->disk, storage->index.oldest + at, &id);
-    return status == STATUS_NOT_FOUND ||
-           (status == STATUS_OK && known != 0 && id != known && !PLANTED_BUG(replaced_segment_goes_unnoticed));
+    if (status != STATUS_OK || *known == 0 || id == *known || PLANTED_BUG(replaced_segment_goes_unnoticed))
+        return status == STATUS_NOT_FOUND;
+    if (PLANTED_BUG(segment_with_a_new_id_counts_as_replaced) || !name_has_segment(storage, at))
+        return true;
+    *known = id;
+    return false;
 }
 
 raft_index storage_removed_up_to(struct storage *storage)

@@ -7,6 +7,7 @@
  * The spare and the free files hold nothing, and are forgotten.
  *
  * Files are told apart by their ids (storage/disk.h), so one that is overwritten in place counts as damaged, not as replaced.
+ * A sealed segment with a new id is gone only if its file lacks the segment's header or end.
  * If no file is gone, these functions only ask for the id of each. They do not list the directory, which holds the past, too.
  */
 #ifndef STORAGE_REMOVED_H
