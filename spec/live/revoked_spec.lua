@@ -7,7 +7,12 @@ return { name = 'slow', version = 1, state = { rows = 'map' },
     ctx.db.rows:put('a', value)
     ctx.emit('set', value)
     return true
-  end } },
+  end },
+    spin = { args = 'padding', run = function()
+      local n = 0
+      for i = 1, 100000 do n = (n + i) % 7 end
+      return n
+    end } },
   queries = {
     get = { args = '', run = function(ctx) return ctx.db.rows:get 'a' end },
     long = { args = '', run = function(ctx)
@@ -36,7 +41,7 @@ local function hears(text)
   end
   return true
 end
-assert(owner:call('slow.set', 'public'))
+if arg[3] ~= 'behind' then assert(owner:call('slow.set', 'public')) end
 
 local cases = {}
 -- The node has admitted the live query, and its first run waits behind long ones.
@@ -62,6 +67,22 @@ function cases.stopped()
   tokens 'anna'
   assert(owner:call('slow.set', 'secret'))
 end
+-- The snapshot has a token. The log revokes it behind much work.
+function cases.history()
+  tokens('ben', hash.sha256(('b'):rep(32)), { slow = 'read' }, 0)
+  assert(owner:raw('tidelock.snapshot', wire.pack {}, {}))
+  for _ = 1, 400 do assert(owner:call('slow.spin', '')) end
+  tokens 'ben'
+  assert(owner:call('slow.set', 'secret'))
+  for _ = 1, 3 do assert(owner:call('slow.spin', ('x'):rep(900000))) end -- more than the node applies at once
+  os.exit(0)
+end
+-- The node has started, and does that work again.
+function cases.behind()
+  ask('tidelock.auth', { ('b'):rep(32) })
+  ask('tidelock.watch', { 'slow' })
+  socket:send(table.concat(out))
+end
 cases[arg[3] ]()
 print(hears 'secret' and 'leaked' or 'ended')
 ]]
@@ -86,5 +107,13 @@ describe('a client that loses its right', function()
 
   it('gets no events while its connection waits for a last answer', function()
     assert.equal('ended\n', result_of 'stopped')
+  end)
+
+  it('gets no events from a node that has applied the revocation, and has not caught up yet', function()
+    assert.equal('', result_of 'history')
+    p:stop(1, 'KILL')
+    p:start(1, 'n1', '--key ' .. p:path 'key')
+    p:wait('it has read its files', function() return p:run('call tidelock.status --cluster-key ' .. p:path 'key') == 0 end)
+    assert.equal('ended\n', result_of 'behind')
   end)
 end)

@@ -92,6 +92,90 @@ describe('a right that the leader has taken away', function()
   end
 end)
 
+describe('a node whose machine is behind', function()
+  local function caller(byte)
+    local token = byte and core.ffi.new('uint8_t[32]', byte:rep(32))
+    return { caller = core.ffi.new('struct replica_caller', { closed = byte ~= nil, token = token }), token = token, timeout = 20000 }
+  end
+
+  local function hang(w, node, ms) C.replica_world_hang_machine(w.world, node, ms) end
+
+  -- The followers store what `change` does at the leader, and one of them leads before it has applied that. -> that one
+  local function next_leader(w, change)
+    local leader = w:leader()
+    w:run(1000)
+    for step = 1, 2 do hang(w, (leader + step) % 3, 5000) end
+    assert.is_true(change(leader).ok)
+    w:crash(leader)
+    w:until_true('another leads', function() return w:leader() ~= W.NOBODY and w:leader() ~= leader end)
+    return w:leader()
+  end
+
+  it('does not pass a revoked token off as a new one of the same name', function()
+    local w = W.formed {}
+    local leader = w:leader()
+    local follower = (leader + 1) % 3
+    assert.is_true(w:call(leader, 'tidelock.tokens', 'anna', HASH, { counter = 'write' }, 0).ok)
+    w:run(1000)
+    hang(w, follower, 1000)
+    assert.is_true(w:call(leader, 'tidelock.tokens', 'anna').ok)
+    assert.is_true(w:call(leader, 'tidelock.tokens', 'anna', ('cd'):rep(32), { counter = 'write' }, 0).ok)
+    local old = caller '\171'
+    local asked = { w:ask(follower, old, 'counter.add', 'x'), w:ask(follower, old, 'counter.value', 'x') }
+    for _, one in ipairs(asked) do assert.equal('the token anna was revoked, or has ended', w:wait(one).message) end
+    w:equal()
+    assert.equal(1, w:wait(w:ask(follower, caller '\205', 'counter.add', 'x')).value)
+  end)
+
+  it('keeps the first row of a cluster without a key, as the next leader', function()
+    local w = W.formed {}
+    local leader = next_leader(w, function(old) return w:call(old, 'tidelock.tokens', 'anonymous', '', { counter = 'read' }, 0) end)
+    assert.equal('DENIED', w:wait(w:ask(leader, caller(), 'counter.add', 'x')).code)
+  end)
+
+  it('keeps that row while it applies its log after a start', function()
+    local w = W.formed { nodes = 1 }
+    for _ = 1, 3 do assert.is_true(w:call(0, 'counter.note', ('x'):rep(900000)).ok) end -- more than it reads back at once
+    assert.is_true(w:call(0, 'tidelock.tokens', 'anonymous', '', { counter = 'read' }, 0).ok)
+    w:crash(0)
+    w:start(0)
+    hang(w, 0, 1000)
+    assert.equal('DENIED', w:wait(w:ask(0, caller(), 'counter.add', 'x')).code)
+  end)
+
+  it('hands leadership over for a token that its log does not change', function()
+    local w = W.formed {}
+    assert.is_true(w:call(w:leader(), 'tidelock.tokens', 'anna', HASH, { ['*'] = 'admin' }, 0).ok)
+    local gone = w:leader()
+    local leader = next_leader(w, function(old) return w:call(old, 'counter.add', 'x') end)
+    local other, anna = 3 - gone - leader, caller '\171'
+    anna.timeout = 2000
+    local reply = w:wait(w:ask(leader, anna, 'tidelock.transfer', other + 1))
+    assert.is_true(reply.ok, reply.message)
+  end)
+
+  it('says why a request has waited in vain', function()
+    local w = W.formed {}
+    local leader = next_leader(w, function(old) return w:call(old, 'tidelock.tokens', 'anna', HASH, { counter = 'read' }, 0) end)
+    local nobody = caller()
+    nobody.timeout = 1000
+    assert.matches('the leader has not applied', w:wait(w:ask(leader, nobody, 'tidelock.transfer', 0)).message)
+  end)
+
+  it('runs no command for a token that may read, though it took the name for a query', function()
+    local w = W.formed {}
+    assert.is_true(w:call(w:leader(), 'tidelock.tokens', 'anna', HASH, { counter = 'read' }, 0).ok)
+    local leader = next_leader(w, function(old)
+      local code = W.counter:gsub('version = 1', 'version = 2'):gsub('value =', 'sum ='):gsub('add =', 'value =')
+      local facts = { kind = 'machine', mount = 'counter', expect = w:query(old, 'tidelock.code').value[1].hash }
+      return w:call(old, 'tidelock.deploy', facts, (W.bundle('counter', code)))
+    end)
+    local anna = caller '\171'
+    local asked = { w:ask(leader, anna, 'counter.value', 'x'), w:ask(leader, anna, 'tidelock.batch', { 'counter.value', { 'x' } }) }
+    for _, one in ipairs(asked) do assert.equal('DENIED', w:wait(one).code) end
+  end)
+end)
+
 describe('a node that has lost its state', function()
   it('does not take a token for revoked, nor its cluster for open to all', function()
     local S = require 'spec.support.spoiled'

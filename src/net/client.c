@@ -24,6 +24,7 @@ struct client {
     bool listened;  /* clients_listen was called for it */
     bool refused;   /* its first request is refused */
     bool has_token;
+    bool token_was_known;              /* so if this node lacks it later, it has applied its end */
     uint8_t token[CLIENT_TOKEN_BYTES]; /* its SHA-256 */
     uint32_t changes;                  /* how often its rights may have changed */
     const char *why;                   /* why it is closed after its last answer */
@@ -294,7 +295,8 @@ bool client_authenticate(struct client *client, struct slice token)
     const bool shows = token.size > 0;
     if (shows)
         sha256(token.data, token.size, hash);
-    if (shows && !owner->knows_token(owner->context, hash, true)) {
+    const enum client_token known = shows ? owner->knows_token(owner->context, hash, true) : CLIENT_TOKEN_UNKNOWN;
+    if (shows && known == CLIENT_TOKEN_UNKNOWN) {
         client->has_token = false;
         client_stop(client, "showed an unknown token");
         return false;
@@ -302,6 +304,7 @@ bool client_authenticate(struct client *client, struct slice token)
     if (shows == client->has_token && (!shows || memcmp(hash, client->token, sizeof hash) == 0))
         return true;
     client->has_token = shows;
+    client->token_was_known = known == CLIENT_TOKEN_KNOWN;
     memcpy(client->token, hash, sizeof hash);
     client->changes++;
     /* It may follow something by the token that it showed before. With another one it begins anew, on a new connection. */
@@ -326,10 +329,16 @@ static void dismiss(struct client *client, const char *why)
 
 void clients_check_tokens(struct clients *clients)
 {
-    for (struct client *client = clients->list; client != NULL; client = client->next)
-        if (client->has_token && client->connection != NULL && !client->stopped &&
-            !clients->owner.knows_token(clients->owner.context, client->token, false))
+    for (struct client *client = clients->list; client != NULL; client = client->next) {
+        if (!client->has_token || client->connection == NULL || client->stopped)
+            continue;
+        const enum client_token known = clients->owner.knows_token(clients->owner.context, client->token, false);
+        if (known == CLIENT_TOKEN_KNOWN)
+            client->token_was_known = true;
+        else if (known == CLIENT_TOKEN_UNKNOWN ||
+                 (client->token_was_known && !PLANTED_BUG(revoked_token_follows_a_node_that_is_behind)))
             dismiss(client, "its token was revoked, or has ended");
+    }
 }
 
 void clients_end_anonymous(struct clients *clients)

@@ -74,6 +74,12 @@ struct client_settings {
     const struct operator_files *files; /* the operator's files for browsers; they may be others at each request */
 };
 
+enum client_token {
+    CLIENT_TOKEN_UNKNOWN,
+    CLIENT_TOKEN_UNSURE, /* this node does not have it, but has not caught up */
+    CLIENT_TOKEN_KNOWN
+};
+
 struct clients_owner {
     /* Called before each request, and with its answer, also if the client has gone: for the owner's metrics. */
     void (*begins)(void *context, const struct request *request, struct client_mark *mark);
@@ -85,7 +91,7 @@ struct clients_owner {
     /* True if pages of this site may call this node: "https://shop.example". `encrypted`: the call comes by TLS. */
     bool (*allows_origin)(void *context, struct slice origin, bool encrypted);
     /* Whether a token with this SHA-256 is known here. `shown`: a client has just shown it. */
-    bool (*knows_token)(void *context, const uint8_t hash[CLIENT_TOKEN_BYTES], bool shown);
+    enum client_token (*knows_token)(void *context, const uint8_t hash[CLIENT_TOKEN_BYTES], bool shown);
     /* Called for each request; everything in `request` is borrowed for the call. Answer each `call` with exactly one
      * client_reply, during the call or later. */
     void (*request)(void *context, uint64_t call, const struct request *request);

@@ -194,14 +194,18 @@ static bool is_query(void *context, struct slice name, struct slice *optional)
     return node->replica != NULL && replica_has_query(node->replica, name, optional);
 }
 
-static bool knows_token(void *context, const uint8_t hash[CLIENT_TOKEN_BYTES], bool shown)
+static enum client_token knows_token(void *context, const uint8_t hash[CLIENT_TOKEN_BYTES], bool shown)
 {
     const struct node *node = context;
-    /* While this node starts, it refuses all requests for another reason. */
-    const bool known = node->replica == NULL || replica_knows_token(node->replica, hash);
-    if (!known && shown)
+    if (node->replica == NULL) /* while this node starts, it refuses all requests for another reason */
+        return CLIENT_TOKEN_UNSURE;
+    if (replica_has_token(node->replica, hash))
+        return CLIENT_TOKEN_KNOWN;
+    if (replica_knows_token(node->replica, hash))
+        return CLIENT_TOKEN_UNSURE;
+    if (shown)
         metrics_count_refused_token(node->metrics);
-    return known;
+    return CLIENT_TOKEN_UNKNOWN;
 }
 
 static bool take_leave(void *context, struct client *client)

@@ -224,11 +224,13 @@ struct replica_caller {
     const uint8_t *token; /* the SHA-256 of its token; NULL: it has none */
 };
 
-/* Grows when tokens change; 0: there were none yet. */
+/* Grows when tokens or services change; 0: there were none yet. */
 uint64_t replica_access_version(const struct replica *replica);
 
-/* Whether there is a token with this SHA-256, which has not ended. True also if this node cannot say so yet: then
- * replica_admits refuses its requests for now. */
+/* Whether this node has applied a token with this SHA-256, which has not ended. */
+bool replica_has_token(const struct replica *replica, const uint8_t *hash);
+
+/* Like replica_has_token, but true also if this node cannot say so yet: then replica_admits refuses its requests for now. */
 bool replica_knows_token(const struct replica *replica, const uint8_t *hash);
 
 /* Returns the SHA-256 of the token of this name, as far as this node has applied, until the next turn; NULL: there is none. */

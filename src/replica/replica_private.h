@@ -217,7 +217,8 @@ struct replica {
     struct machine_status machine;
     struct catalog *catalog;
     struct access *access;
-    uint64_t access_version; /* how often it was replaced */
+    uint64_t access_version; /* how often it was replaced, or the catalog: that says which role a name needs */
+    raft_index last_token;   /* the log has no entry TOKEN after it */
     struct buffer info;
     bool delay_campaign;        /* the core campaigns only when no other node does */
     raft_term bundles_proposed; /* the term in which the founding services were proposed last */

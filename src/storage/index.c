@@ -41,6 +41,8 @@ void index_add_entry(struct log_index *index, const struct entry *entry)
         MEM_RESERVE(index->notable, index->notable_capacity, index->notable_count + 1);
         index->notable[index->notable_count++] = entry->index;
     }
+    if (entry->kind == ENTRY_TOKEN)
+        index->last_token = entry->index;
     if (index->runs_count > 0 && index->runs[index->runs_count - 1].term == entry->term)
         return;
     MEM_RESERVE(index->runs, index->runs_capacity, index->runs_count + 1);

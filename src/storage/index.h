@@ -49,6 +49,7 @@ struct log_index {
     size_t segments_count, segments_capacity;
     raft_index *notable; /* the entries CONFIGURATION and SKIP, rising */
     size_t notable_count, notable_capacity;
+    raft_index last_token;    /* no entry TOKEN comes after it */
     uint64_t oldest;          /* number of the oldest segment */
     struct storage_base last; /* the last entry; the base if the log is empty */
 };

@@ -350,3 +350,8 @@ enum status storage_settle_snapshot(struct storage *storage, const struct storag
         buffer_append_text(why, storage_why(storage));
     return status;
 }
+
+raft_index storage_last_token(const struct storage *storage)
+{
+    return storage->index.last_token;
+}

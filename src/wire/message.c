@@ -53,6 +53,20 @@ static void encode_hello(struct buffer *out, const struct message_hello *hello)
     pack_u64(out, hello->lua_bytes);
 }
 
+static void encode_forward(struct buffer *out, const struct message_forward *forward)
+{
+    const bool has_mark = forward->ticket.size > 0 && forward->user_mark != 0;
+    pack_array(out, has_mark ? 7 : forward->ticket.size > 0 ? 6 : 5);
+    pack_u64(out, forward->id);
+    pack_u64(out, forward->timeout_ms);
+    pack_u64(out, forward->flags);
+    pack_text(out, forward->name);
+    buffer_append(out, forward->args.data, forward->args.size);
+    buffer_append(out, forward->ticket.data, forward->ticket.size);
+    if (has_mark)
+        pack_u64(out, forward->user_mark);
+}
+
 static void encode_hash(struct buffer *out, struct hash128 hash)
 {
     pack_u64(out, hash.hi);
@@ -230,13 +244,7 @@ static void encode_body(struct buffer *out, const struct message *message)
         encode_raft(out, message);
         break;
     case MESSAGE_FORWARD:
-        pack_array(out, message->forward.ticket.size > 0 ? 6 : 5);
-        pack_u64(out, message->forward.id);
-        pack_u64(out, message->forward.timeout_ms);
-        pack_u64(out, message->forward.flags);
-        pack_text(out, message->forward.name);
-        buffer_append(out, message->forward.args.data, message->forward.args.size);
-        buffer_append(out, message->forward.ticket.data, message->forward.ticket.size);
+        encode_forward(out, &message->forward);
         break;
     case MESSAGE_FORWARDED:
         pack_array(out, 5);
@@ -480,9 +488,8 @@ static bool decode_body(struct slice body, struct message *message)
         message->forward.flags = (uint32_t)field_u64(&fields, UINT32_MAX);
         message->forward.name = field_text(&fields, 256);
         message->forward.args = field_value(&fields);
-        message->forward.ticket = (struct slice){0};
-        if (fields.left > 0)
-            message->forward.ticket = field_value(&fields);
+        message->forward.ticket = fields.left > 0 ? field_value(&fields) : (struct slice){0};
+        message->forward.user_mark = fields.left > 0 ? field_u64(&fields, UINT64_MAX) : 0;
         break;
     case MESSAGE_FORWARDED:
         message->forwarded.id = field_u64(&fields, UINT64_MAX);

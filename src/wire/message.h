@@ -196,6 +196,7 @@ struct message_forward {
     struct slice args; /* one MessagePack value: the list of arguments, or the list of a batch */
     /* The list [session, seq, done_below] of a command with a session, as the entry stores it; empty: no session. */
     struct slice ticket;
+    uint64_t user_mark; /* as in struct request; it needs a ticket. An older version neither sends nor reads it. */
 };
 
 struct message_forwarded {

@@ -65,6 +65,7 @@ struct request {
     bool encrypted;       /* it came by TLS */
     const uint8_t *token; /* borrowed: the SHA-256 of the token that the client has shown; NULL: none */
     struct slice user;    /* borrowed: the name of the token that the client has shown; empty: none */
+    uint64_t user_mark;   /* tells that token from others that have had its name; 0: not known */
     struct slice session; /* borrowed; empty: the request has no session, and seq and done_below are 0 */
     uint64_t seq;
     uint64_t done_below; /* at most seq */

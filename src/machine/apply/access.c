@@ -54,11 +54,6 @@ void access_free(struct access *access)
     mem_free(access);
 }
 
-size_t access_count(const struct access *access)
-{
-    return access->count;
-}
-
 static bool is_valid(const struct access_user *user, uint64_t now_ms)
 {
     return user->ends_ms == 0 || user->ends_ms > now_ms || PLANTED_BUG(token_never_ends);

@@ -28,9 +28,6 @@ struct access_user;
 struct access *access_new(struct slice packed);
 void access_free(struct access *access);
 
-/* Counts the rows, also those that have ended. */
-size_t access_count(const struct access *access);
-
 /* Finds the row of a token by its SHA-256, or by its name. NULL: there is none, or it has ended at now_ms. */
 const struct access_user *access_by_hash(const struct access *access, const uint8_t hash[ACCESS_HASH_BYTES],
                                          uint64_t now_ms);

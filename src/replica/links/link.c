@@ -248,6 +248,7 @@ static bool take_forward(struct replica *replica, struct link *link, const struc
                               .read = (forward->flags & FORWARD_LEASE) != 0 ? READ_LEASE : READ_LINEARIZABLE};
     if (!request_read_ticket(forward->ticket, &request))
         return false;
+    request.user_mark = forward->user_mark;
     request.anonymous = (forward->flags & FORWARD_ANONYMOUS_CLOSED) != 0 ? REQUEST_ANONYMOUS_CLOSED
                         : (forward->flags & FORWARD_ANONYMOUS_OPEN) != 0 ? REQUEST_ANONYMOUS_OPEN
                                                                          : REQUEST_NOT_ANONYMOUS;

@@ -41,6 +41,8 @@ void log_note(struct replica *replica, const struct entry *entry)
         note_skip(replica, entry);
     else if (entry->kind == ENTRY_CONFIGURATION)
         members_note(replica, entry);
+    else if (entry->kind == ENTRY_TOKEN && !PLANTED_BUG(new_leader_overlooks_a_token_in_its_log))
+        replica->last_token = entry->index;
 }
 
 void log_restore_notes(struct replica *replica, struct storage *storage)
@@ -48,6 +50,7 @@ void log_restore_notes(struct replica *replica, struct storage *storage)
     struct buffer bytes = {0};
     raft_index base = storage_base(storage).index;
     raft_index next = storage_next_notable(storage, replica->applied > base ? replica->applied + 1 : base + 1);
+    replica->last_token = PLANTED_BUG(restart_overlooks_a_token) ? 0 : storage_last_token(storage);
     while (next != 0) {
         raft_index got = 0;
         struct entry entry;

@@ -2,15 +2,18 @@
  *
  * The node that a client asks decides by the tokens that it has applied. The leader decides again about a forwarded
  * request, so that a revoked right ends also where a node is behind. A query that such a node answers itself is decided
- * about again when the node has caught up. A new leader catches up before it takes a change from a client without the key.
+ * about again when the node has caught up. A new leader whose log changes tokens catches up before it takes a change from
+ * a client without the key.
  */
 #include "replica/requests/access.h"
 
 #include <stdio.h>
 
+#include "base/checksum.h"
 #include "base/planted_bug.h"
 #include "machine/code/deploy.h"
 #include "replica/replica_private.h"
+#include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "wire/pack.h"
 
@@ -205,9 +208,14 @@ static bool admits_without_row(const struct replica *replica, const struct reque
     return need.role <= ACCESS_READ && need.mount.size == 0;
 }
 
+bool replica_has_token(const struct replica *replica, const uint8_t *hash)
+{
+    return access_by_hash(replica->access, hash, present(replica)) != NULL;
+}
+
 bool replica_knows_token(const struct replica *replica, const uint8_t *hash)
 {
-    return access_by_hash(replica->access, hash, present(replica)) != NULL || is_behind(replica);
+    return replica_has_token(replica, hash) || is_behind(replica);
 }
 
 const uint8_t *replica_token_hash(const struct replica *replica, struct slice name)
@@ -223,12 +231,19 @@ uint64_t replica_anonymous(const struct replica *replica)
     return user != NULL ? access_roles_hash(user) : 0;
 }
 
+/* Tells a token from others that have had its name. Never 0. */
+static uint64_t mark_of(const struct access_user *user)
+{
+    return hash64(access_hash(user).data, access_hash(user).size) | 1;
+}
+
 bool replica_admits(const struct replica *replica, const struct replica_caller *caller, struct request *request,
                     struct replica_refusal *refusal)
 {
     const uint64_t now_ms = present(replica);
     const struct access_user *user = NULL;
     request->user = (struct slice){0};
+    request->user_mark = 0;
     request->anonymous = REQUEST_NOT_ANONYMOUS;
     refusal->code = ERROR_DENIED;
     if (caller->proven)
@@ -241,6 +256,7 @@ bool replica_admits(const struct replica *replica, const struct replica_caller *
             return false;
         }
         request->user = user != NULL ? access_name(user) : (struct slice){0};
+        request->user_mark = user != NULL ? mark_of(user) : 0;
     } else {
         request->anonymous = caller->closed ? REQUEST_ANONYMOUS_CLOSED : REQUEST_ANONYMOUS_OPEN;
         user = access_by_name(replica->access, slice_text(ACCESS_ANONYMOUS), now_ms);
@@ -270,6 +286,9 @@ static bool may_still(const struct replica *replica, const struct pending *pendi
         return true;
     const struct access_user *user = access_by_name(
         replica->access, request.user.size > 0 ? request.user : slice_text(ACCESS_ANONYMOUS), present(replica));
+    if (user != NULL && pending->user_mark != 0 && pending->user_mark != mark_of(user) &&
+        !PLANTED_BUG(revoked_token_passes_for_its_successor))
+        user = NULL;
     if (user != NULL || request.anonymous == REQUEST_ANONYMOUS_CLOSED)
         return may(replica, user, &request, pending->batch, why, size);
     if (request.anonymous == REQUEST_ANONYMOUS_OPEN)
@@ -293,10 +312,15 @@ bool access_admits_still(struct replica *replica, struct pending *request)
 
 bool access_is_undecided(const struct replica *replica, const struct pending *request)
 {
-    if (!is_behind(replica) || PLANTED_BUG(new_leader_keeps_a_revoked_token))
+    char why[ERROR_TEXT_BYTES];
+    if (!is_behind(replica) || replica_is_parked(replica) || PLANTED_BUG(new_leader_keeps_a_revoked_token))
         return false;
-    /* A cluster with neither key nor tokens guards nothing, so its failover does not wait for this. */
-    if (request->anonymous == REQUEST_ANONYMOUS_OPEN)
-        return access_count(replica->access) > 0;
-    return request->anonymous == REQUEST_ANONYMOUS_CLOSED || as_asked(request).user.size > 0;
+    if (request->anonymous == REQUEST_NOT_ANONYMOUS && as_asked(request).user.size == 0)
+        return false;
+    if (request->batch && request->anonymous != REQUEST_ANONYMOUS_OPEN &&
+        !PLANTED_BUG(batch_is_decided_by_outdated_code))
+        return true; /* it enters the log even if it names what is a query by the code so far */
+    /* A refusal waits, too: the log may have code by which the request needs another role. */
+    return replica->last_token > replica->applied || !may_still(replica, request, why, sizeof why) ||
+           PLANTED_BUG(token_waits_for_any_backlog);
 }

@@ -81,6 +81,7 @@ struct pending {
     raft_index live_since; /* the index of that answer */
     /* replica->access_version, when this node admitted it; ACCESS_UNSEEN: only the node that forwarded it has */
     uint64_t access_version;
+    uint64_t user_mark; /* as in struct request */
     enum request_anonymous anonymous;
     struct buffer bytes; /* its name, arguments and ticket; empty once it has an entry */
     uint32_t name_size;

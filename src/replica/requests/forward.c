@@ -60,7 +60,8 @@ void forward_request(struct replica *replica, struct pending *request, node_id l
                  (request->anonymous == REQUEST_ANONYMOUS_CLOSED ? FORWARD_ANONYMOUS_CLOSED : 0u),
         .name = request_name(request),
         .args = request_args(request),
-        .ticket = request_ticket(request)};
+        .ticket = request_ticket(request),
+        .user_mark = request->user_mark};
     if (PLANTED_BUG(forward_a_command_without_its_session))
         message.forward.ticket.size = 0;
     if (!link_send_message(replica, leader, &message, NULL, 0)) {

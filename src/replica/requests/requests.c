@@ -12,6 +12,7 @@
 #include "replica/log/compact.h"
 #include "replica/log/core_step.h"
 #include "replica/replica_private.h"
+#include "replica/requests/access.h"
 #include "replica/requests/admin_requests.h"
 #include "replica/requests/forward.h"
 #include "replica/requests/order.h"
@@ -221,6 +222,9 @@ void requests_scan(struct replica *replica)
                          "this node is parked (see tidelock status), and no other was found in time");
         else if (!request->stale && compact_term_is_uncommitted(replica)) /* it has waited for the service's code */
             request_fail(replica, request, ERROR_NO_LEADER, term_uncommitted);
+        else if (replica_leads(replica) && access_is_undecided(replica, request))
+            request_fail(replica, request, ERROR_NO_LEADER,
+                         "the leader has not applied its log yet, so it does not know who may do this; try again");
         else
             request_fail(replica, request, ERROR_NO_LEADER,
                          request->stale && replica->raft != NULL ? nothing_applied : "no leader was found in time");

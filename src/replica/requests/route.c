@@ -44,7 +44,7 @@ static void read(struct replica *replica, struct pending *request)
 /* False: the request waits until this leader knows whether its client may make it. */
 static bool is_decided(struct replica *replica, struct pending *request)
 {
-    const bool undecided = !replica_is_parked(replica) && access_is_undecided(replica, request);
+    const bool undecided = access_is_undecided(replica, request);
     if (undecided)
         request_wait(replica, request);
     return !undecided;

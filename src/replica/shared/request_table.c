@@ -138,6 +138,7 @@ uint64_t request_add(struct replica *replica, uint64_t client, node_id origin, c
     request->access_version =
         origin == 0 || PLANTED_BUG(leader_trusts_a_node_that_is_behind) ? replica->access_version : ACCESS_UNSEEN;
     request->anonymous = PLANTED_BUG(anonymous_request_is_admitted_once) ? REQUEST_NOT_ANONYMOUS : from->anonymous;
+    request->user_mark = from->user_mark;
     request->deadline = replica->now.boot_ms + from->timeout_ms;
     request->timeout_ms = from->timeout_ms;
     request->batch = batch;

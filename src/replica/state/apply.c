@@ -115,6 +115,8 @@ void apply_catalog(struct replica *replica, const struct machine_job *job)
         return;
     catalog_free(replica->catalog);
     replica->catalog = catalog_new(buffer_slice(&job->catalog));
+    if (!PLANTED_BUG(reader_runs_a_query_that_became_a_command))
+        replica->access_version++;
     replica->route_again = true;
     replica->living.all_hit = true;
     if (apply_code_ready(replica) && replica->bundles_count > 0 && !replica->bundles_dropped) {
