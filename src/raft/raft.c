@@ -380,31 +380,10 @@ static void note_log_full(struct raft *raft, bool full)
         election_reset_deadline(raft);
 }
 
-void raft_step(struct raft *raft, const struct raft_event *event, struct raft_effects *effects)
+/* The events that no command or query brings about. */
+static void take_rare_event(struct raft *raft, const struct raft_event *event)
 {
-    begin(raft, event->now, effects);
     switch (event->type) {
-    case RAFT_EVENT_TIMEOUT:
-        if (raft->role == RAFT_LEADER)
-            replication_timeout(raft);
-        else if (raft->now >= raft->election_deadline)
-            election_timeout(raft);
-        break;
-    case RAFT_EVENT_MESSAGE:
-        receive(raft, event);
-        break;
-    case RAFT_EVENT_PROPOSE:
-        replication_propose(raft, event->propose.count);
-        break;
-    case RAFT_EVENT_PERSISTED:
-        persisted(raft, event->persisted.write_number);
-        break;
-    case RAFT_EVENT_SENT:
-        replication_sent(raft, event->sent.peer, event->sent.epoch, event->sent.last, event->sent.bytes);
-        break;
-    case RAFT_EVENT_READ:
-        read_request(raft, event->read.id, event->read.lease);
-        break;
     case RAFT_EVENT_PEER_UP:
     case RAFT_EVENT_PEER_DOWN:
         replication_peer(raft, event->peer.peer, event->type == RAFT_EVENT_PEER_UP);
@@ -440,11 +419,11 @@ void raft_step(struct raft *raft, const struct raft_event *event, struct raft_ef
         snapshot_ready(raft, event);
         break;
     case RAFT_EVENT_CHANGE:
-        effects->change =
+        raft->effects->change =
             membership_change(raft, event->change.configuration, event->change.expected_id, event->change.force);
         break;
     case RAFT_EVENT_ABORT_CHANGE:
-        effects->change = membership_abort(raft);
+        raft->effects->change = membership_abort(raft);
         break;
     case RAFT_EVENT_TRANSFER:
         transfer_begin(raft, event->transfer.to);
@@ -454,6 +433,36 @@ void raft_step(struct raft *raft, const struct raft_event *event, struct raft_ef
         break;
     default:
         UNREACHABLE();
+    }
+}
+
+void raft_step(struct raft *raft, const struct raft_event *event, struct raft_effects *effects)
+{
+    begin(raft, event->now, effects);
+    switch (event->type) {
+    case RAFT_EVENT_TIMEOUT:
+        if (raft->role == RAFT_LEADER)
+            replication_timeout(raft);
+        else if (raft->now >= raft->election_deadline)
+            election_timeout(raft);
+        break;
+    case RAFT_EVENT_MESSAGE:
+        receive(raft, event);
+        break;
+    case RAFT_EVENT_PROPOSE:
+        replication_propose(raft, event->propose.count);
+        break;
+    case RAFT_EVENT_PERSISTED:
+        persisted(raft, event->persisted.write_number);
+        break;
+    case RAFT_EVENT_SENT:
+        replication_sent(raft, event->sent.peer, event->sent.epoch, event->sent.last, event->sent.bytes);
+        break;
+    case RAFT_EVENT_READ:
+        read_request(raft, event->read.id, event->read.lease);
+        break;
+    default:
+        take_rare_event(raft, event);
     }
     end(raft);
 }
