@@ -411,6 +411,9 @@ build/.trace-deps:
 bench-durable: all build/.trace-deps ## trace the disk (as root): each write is durable on a majority before it is answered
 	@$(RUN_BENCH) spec/bench/durable.lua
 
+bench-calls: all $(BUILD)/peers/loadgen build/.trace-deps ## system calls and page faults for each command, and at rest (as root)
+	@$(RUN_BENCH) spec/bench/calls.lua $(BUILD)/peers/loadgen
+
 bench-peers-programs: $(BUILD)/peers/loadgen build/.peers-deps
 	@$(CC) $(CFLAGS_ALL) -o $(BUILD)/peers/limits spec/bench/peers/limits.c
 	@$(CC) $(CFLAGS_ALL) -o $(BUILD)/peers/raftnode spec/bench/peers/raftnode.c -lraft -luv
