@@ -13,6 +13,7 @@ return {
   { 'failed_append_counts_as_written', 'a write of the loop counts as durable when it has failed', 'spec/live/log_appends_spec.lua' },
   { 'second_write_ends_the_first', 'an append counts as durable when the one behind it is', 'spec/live/log_appends_spec.lua' },
   { 'appends_leave_the_spare_unmade', 'while the loop writes, nobody prepares the next segment', 'spec/unit/storage_spec.lua' },
+  { 'frame_hides_its_notable_entries', 'the index of the log misses configurations and skips within a term', 'spec/unit/storage_spec.lua' },
   { 'queued_write_counts_as_durable', 'a write in the queue counts as durable', 'seed 1' },
   { 'vote_is_never_written', 'the vote is not written', 'seed 1' },
   { 'vote_is_written_to_one_slot', 'only one of the two slots of the vote is written', 'spec/unit/storage_spec.lua' },

@@ -33,7 +33,8 @@ static void grow(struct chains *chains)
     chains->capacity = capacity;
 }
 
-void chains_put(struct chains *chains, raft_index index, uint64_t chain)
+/* Drops the chains that do not come before `index` without a gap, and makes room for one more. */
+__attribute__((noinline)) static void make_way(struct chains *chains, raft_index index)
 {
     if (index <= chains->last && chains->last - index < chains->count)
         chains->count -= (size_t)(chains->last - index) + 1;
@@ -42,6 +43,12 @@ void chains_put(struct chains *chains, raft_index index, uint64_t chain)
     chains->last = index - 1;
     if (chains->count == chains->capacity && chains->capacity < CHAINS_MAX)
         grow(chains);
+}
+
+void chains_put(struct chains *chains, raft_index index, uint64_t chain)
+{
+    if (index != chains->last + 1 || (chains->count == chains->capacity && chains->capacity < CHAINS_MAX))
+        make_way(chains, index);
     chains->ring[index & (chains->capacity - 1)] = chain;
     chains->last = index;
     if (chains->count < chains->capacity)

@@ -7,6 +7,8 @@
 #include "base/memory.h"
 #include "base/planted_bug.h"
 
+extern inline bool index_is_notable(const struct entry *entry);
+
 void index_close(struct log_index *index)
 {
     mem_free(index->places);
@@ -37,7 +39,7 @@ void index_add_entry(struct log_index *index, const struct entry *entry)
 {
     CHECK_EQ(entry->index, index->last.index + 1);
     index->last = (struct storage_base){.index = entry->index, .term = entry->term, .chain = entry->chain};
-    if (entry->kind == ENTRY_CONFIGURATION || entry->kind == ENTRY_SKIP) {
+    if (index_is_notable(entry)) {
         MEM_RESERVE(index->notable, index->notable_capacity, index->notable_count + 1);
         index->notable[index->notable_count++] = entry->index;
     }
@@ -47,6 +49,21 @@ void index_add_entry(struct log_index *index, const struct entry *entry)
         return;
     MEM_RESERVE(index->runs, index->runs_capacity, index->runs_count + 1);
     index->runs[index->runs_count++] = (struct raft_run){.first = entry->index, .term = entry->term};
+}
+
+void index_add_entries(struct log_index *index, const struct frame *frame, const uint8_t *bytes, bool notable)
+{
+    struct entry entry;
+    CHECK_EQ(frame->first, index->last.index + 1);
+    if (!notable && index->runs_count > 0 && index->runs[index->runs_count - 1].term == frame->last_term) {
+        index->last =
+            (struct storage_base){.index = frame->last, .term = frame->last_term, .chain = frame->last_chain};
+        return;
+    }
+    for (size_t at = FRAME_HEADER_BYTES; at < frame->bytes; at += entry.size) {
+        CHECK(entry_peek(slice_make(bytes + at, frame->bytes - at), &entry) == STATUS_OK);
+        index_add_entry(index, &entry);
+    }
 }
 
 /* Counts the notable entries below `entry`. */

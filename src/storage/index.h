@@ -67,6 +67,15 @@ void index_add_segment(struct log_index *index, const struct segment *segment);
 void index_add_entry(struct log_index *index, const struct entry *entry);
 void index_add_place(struct log_index *index, const struct frame *frame, uint64_t segment, uint64_t offset);
 
+/* Adds the entries of a frame, whose bytes these are. It reads them only if a term begins there, or if one may be `notable`. */
+void index_add_entries(struct log_index *index, const struct frame *frame, const uint8_t *bytes, bool notable);
+
+/* A start must find these entries without reading the others. */
+inline bool index_is_notable(const struct entry *entry)
+{
+    return entry->kind == ENTRY_CONFIGURATION || entry->kind == ENTRY_SKIP;
+}
+
 /* Drops the entries after `end`, which becomes the last entry. */
 void index_cut(struct log_index *index, const struct storage_base *end);
 

@@ -26,9 +26,10 @@ struct storage {
     bool marked;
     bool torn;
     bool failed;
-    bool kept;                /* a segment was freed, but the directory sync after it failed */
-    struct frame_room frame;  /* for the frame that is being made */
-    struct frame_room beside; /* has the older one while two appends are out */
+    bool kept;                 /* a segment was freed, but the directory sync after it failed */
+    struct frame_room frame;   /* for the frame that is being made */
+    struct frame_room beside;  /* has the older one while two appends are out */
+    raft_index notable_framed; /* the notable entry (storage/index.h) that was last put into a frame; 0: none */
     char why[640];
     enum status failure; /* the status that all writes return after the log has failed */
     char last_words[640];
