@@ -86,6 +86,13 @@ __attribute__((target("sse4.2"))) static uint32_t crc_hardware(uint32_t crc, con
     for (; size >= 8; at += 8, size -= 8)
         wide = __builtin_ia32_crc32di(wide, load_word(at));
     crc = (uint32_t)wide;
+    if (size >= 4) { /* as at the end of each entry */
+        uint32_t half;
+        memcpy(&half, at, 4);
+        crc = __builtin_ia32_crc32si(crc, half);
+        at += 4;
+        size -= 4;
+    }
     for (; size > 0; size--)
         crc = __builtin_ia32_crc32qi(crc, *at++);
     return crc;
