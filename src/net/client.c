@@ -251,7 +251,7 @@ static void grow_calls(struct clients *clients)
     clients->calls_capacity = grown;
 }
 
-void client_request(struct client *client, const struct client_call *own, const struct request *request)
+void client_request(struct client *client, const struct client_call *own, struct request *request)
 {
     struct clients *clients = client->clients;
     if (clients->free_first == UINT32_MAX)
@@ -266,15 +266,14 @@ void client_request(struct client *client, const struct client_call *own, const 
     client->calls++;
     const uint64_t number = (uint64_t)call->generation << 32 | slot;
     clients->owner.begins(clients->owner.context, request, &call->mark);
-    struct request numbered = *request;
-    numbered.sender = client->number;
-    numbered.proven = connection_is_proven(client->connection);
-    numbered.encrypted = connection_is_encrypted(client->connection);
-    numbered.token = client->has_token ? client->token : NULL;
+    request->sender = client->number;
+    request->proven = connection_is_proven(client->connection);
+    request->encrypted = connection_is_encrypted(client->connection);
+    request->token = client->has_token ? client->token : NULL;
     if (client->refused)
         clients->owner.refuse(clients->owner.context, number, client->connection);
     else
-        clients->owner.request(clients->owner.context, number, &numbered);
+        clients->owner.request(clients->owner.context, number, request);
 }
 
 static struct call *find_call(struct clients *clients, uint64_t number)

@@ -92,9 +92,9 @@ struct clients_owner {
     bool (*allows_origin)(void *context, struct slice origin, bool encrypted);
     /* Whether a token with this SHA-256 is known here. `shown`: a client has just shown it. */
     enum client_token (*knows_token)(void *context, const uint8_t hash[CLIENT_TOKEN_BYTES], bool shown);
-    /* Called for each request; everything in `request` is borrowed for the call. Answer each `call` with exactly one
-     * client_reply, during the call or later. */
-    void (*request)(void *context, uint64_t call, const struct request *request);
+    /* Called for each request; everything in `request` is borrowed for the call, and may be changed. Answer
+     * each `call` with exactly one client_reply, during the call or later. */
+    void (*request)(void *context, uint64_t call, struct request *request);
     /* Tells whether a name is a query's, for protocols whose clients expect that each request sees the ones before it.
      * `optional` gets the names of the arguments that the command or query can do without, for protocols that have words
      * alone: "2 nx! ttl" says that the third is nx, a flag, and the fourth ttl. It is valid until the next turn. */
@@ -177,8 +177,9 @@ uint64_t client_number(const struct client *client);
 
 const struct client_settings *client_settings(const struct client *client);
 
-/* Hands a request on. The protocol's `answer` gets `call` back, perhaps before this function returns. */
-void client_request(struct client *client, const struct client_call *call, const struct request *request);
+/* Adds to the request who sends it, and hands it on. The protocol's `answer` gets `call` back, perhaps before this function
+ * returns. */
+void client_request(struct client *client, const struct client_call *call, struct request *request);
 
 /* The client shows a token, which its requests carry from here on. Returns false if it is not known: then the client has
  * none, and its connection ends after the answers. An empty token: the client has none. The connection also ends if the

@@ -145,16 +145,16 @@ void resp_request(struct client *client, uint64_t place, struct slice name, stru
     const struct resp *resp = client_state(client);
     /* Clients ask for the list of commands when they connect. It needs no majority. */
     const bool stale = form == RESP_FORM_COMMANDS && !PLANTED_BUG(redis_cli_waits_for_a_majority);
-    const struct request request = {.id = place,
-                                    .name = name,
-                                    .args = args,
-                                    .args_count = args_count,
-                                    .timeout_ms = REQUEST_TIMEOUT_MS,
-                                    .session = resp->session,
-                                    .seq = resp->seq,
-                                    .done_below = resp->seq > 0 ? resp->done_below : 0,
-                                    .read = stale ? READ_STALE : READ_LINEARIZABLE,
-                                    .forward = true};
+    struct request request = {.id = place,
+                              .name = name,
+                              .args = args,
+                              .args_count = args_count,
+                              .timeout_ms = REQUEST_TIMEOUT_MS,
+                              .session = resp->session,
+                              .seq = resp->seq,
+                              .done_below = resp->seq > 0 ? resp->done_below : 0,
+                              .read = stale ? READ_STALE : READ_LINEARIZABLE,
+                              .forward = true};
     const bool has_turn = resp->effect == RESP_WRITES && is_service(name);
     client_request(
         client,

@@ -191,20 +191,18 @@ static struct replica_time arrival_time(struct node *node)
     return node->arrival_time;
 }
 
-void admin_requests_take(struct node *node, uint64_t call, const struct request *from)
+void admin_requests_take(struct node *node, uint64_t call, struct request *request)
 {
     static const char host[] = "tidelock.";
-    struct request admitted = *from;
-    const struct request *request = &admitted;
     struct replica_refusal refusal;
-    secure_requested(node, from->encrypted);
+    secure_requested(node, request->encrypted);
     if (node->replica == NULL) {
         starting_refuse(node, call);
         return;
     }
     const struct replica_caller caller = {
-        .proven = from->proven, .closed = secure_is_closed(node->options), .token = from->token};
-    if (!replica_admits(node->replica, &caller, &admitted, &refusal)) {
+        .proven = request->proven, .closed = secure_is_closed(node->options), .token = request->token};
+    if (!replica_admits(node->replica, &caller, request, &refusal)) {
         struct buffer error = {0};
         error_pack(&error, refusal.code, refusal.why);
         clients_refuse(node->clients, call, buffer_slice(&error));

@@ -11,7 +11,7 @@
 struct node;
 
 /* Takes any request of a client. */
-void admin_requests_take(struct node *node, uint64_t call, const struct request *request);
+void admin_requests_take(struct node *node, uint64_t call, struct request *request);
 
 /* True if there is a "tidelock." request of this name. */
 bool admin_requests_have(struct slice name);

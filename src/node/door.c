@@ -182,7 +182,7 @@ static void count_answer(void *context, const struct client_mark *mark, const st
     metrics_end(((const struct node *)context)->metrics, mark, answer);
 }
 
-static void take_request(void *context, uint64_t call, const struct request *request)
+static void take_request(void *context, uint64_t call, struct request *request)
 {
     admin_requests_take(context, call, request);
 }

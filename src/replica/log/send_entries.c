@@ -47,7 +47,8 @@ static raft_index attach(struct replica *replica, raft_index first, raft_index l
             break;
         raft_index until = chunk->last < last ? chunk->last : last;
         size_t start = chunk->offsets[next - chunk->first];
-        raft_index fit = next - 1;
+        const bool whole = *bytes + chunk_records(chunk, next, until).size <= bytes_max;
+        raft_index fit = whole ? until : next - 1;
         while (fit < until &&
                (*bytes + (chunk->offsets[fit + 1 - chunk->first + 1] - start) <= bytes_max || fit < first))
             fit++;

@@ -20,16 +20,20 @@
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 
+/* [0, id, "tidelock.batch", [[name, args], ...]]: the list itself is the argument */
+static uint64_t add_batch(struct replica *replica, uint64_t client, const struct request *from)
+{
+    struct request request = *from;
+    request.name = slice_make(NULL, 0);
+    return request_add(replica, client, 0, &request, true);
+}
+
 void replica_request(struct replica *replica, uint64_t client, const struct request *from, struct replica_time now)
 {
     replica->now = now;
-    struct request request = *from;
-    bool batch = slice_equal(from->name, slice_text("tidelock.batch"));
-    if (batch) {
-        /* [0, id, "tidelock.batch", [[name, args], ...]]: the list itself is the argument */
-        request.name = slice_make(NULL, 0);
-    }
-    uint64_t token = request_add(replica, client, 0, &request, batch);
+    const uint64_t token = slice_equal(from->name, slice_text("tidelock.batch"))
+                               ? add_batch(replica, client, from)
+                               : request_add(replica, client, 0, from, false);
     if (token != 0)
         order_begin(replica, token);
 }

@@ -13,19 +13,11 @@
 
 enum { BYTES_KEPT_MAX = 1024 };
 
-uint64_t request_token(const struct replica *replica, const struct pending *request)
-{
-    return (uint64_t)request->generation << 32 | (uint64_t)(request - replica->requests);
-}
-
-struct pending *request_of(struct replica *replica, uint64_t token)
-{
-    uint32_t slot = (uint32_t)token;
-    if (slot >= replica->requests_capacity)
-        return NULL;
-    struct pending *request = &replica->requests[slot];
-    return request->state != REQUEST_FREE && request->generation == token >> 32 ? request : NULL;
-}
+extern inline uint64_t request_token(const struct replica *replica, const struct pending *request);
+extern inline struct pending *request_of(struct replica *replica, uint64_t token);
+extern inline struct slice request_name(const struct pending *request);
+extern inline struct slice request_args(const struct pending *request);
+extern inline struct slice request_ticket(const struct pending *request);
 
 /* Small buffers stay with their slot: no allocation for each command. The recorder reads them until the request ends. */
 static void drop_bytes(struct replica *replica, struct pending *request)
@@ -175,22 +167,6 @@ struct pending *request_add_own(struct replica *replica, uint64_t client, const 
 {
     const struct request request = {.name = slice_text(name), .timeout_ms = timeout_ms};
     return request_of(replica, request_add(replica, client, 0, &request, false));
-}
-
-struct slice request_name(const struct pending *request)
-{
-    return slice_make(request->bytes.data, request->name_size);
-}
-
-struct slice request_args(const struct pending *request)
-{
-    return slice_make(request->bytes.data + request->name_size, request->args_size);
-}
-
-struct slice request_ticket(const struct pending *request)
-{
-    size_t before = (size_t)request->name_size + request->args_size;
-    return slice_make(request->bytes.data + before, request->bytes.size - before);
 }
 
 void request_has_entry(struct replica *replica, struct pending *request, raft_index index, raft_term term)

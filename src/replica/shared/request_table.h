@@ -16,10 +16,7 @@
 #ifndef REPLICA_SHARED_REQUEST_TABLE_H
 #define REPLICA_SHARED_REQUEST_TABLE_H
 
-#include "replica/replica.h"
-
-struct pending;
-struct read_wait;
+#include "replica/replica_private.h"
 
 /* Begins a request; copies what `request` borrows. `origin`: the member that forwarded it, 0: none.
  * Returns its token; 0: it was refused, and has ended. */
@@ -32,15 +29,40 @@ struct pending *request_add_own(struct replica *replica, uint64_t client, const 
 void requests_ask(struct replica *replica, const char *name, struct slice args, uint32_t timeout_ms);
 
 /* NULL: it has ended. */
-struct pending *request_of(struct replica *replica, uint64_t token);
-uint64_t request_token(const struct replica *replica, const struct pending *request);
+inline struct pending *request_of(struct replica *replica, uint64_t token)
+{
+    uint32_t slot = (uint32_t)token;
+    if (slot >= replica->requests_capacity)
+        return NULL;
+    struct pending *request = &replica->requests[slot];
+    return request->state != REQUEST_FREE && request->generation == token >> 32 ? request : NULL;
+}
+
+inline uint64_t request_token(const struct replica *replica, const struct pending *request)
+{
+    return (uint64_t)request->generation << 32 | (uint64_t)(request - replica->requests);
+}
+
 /* The request whose entry has this index; NULL: none has. */
 struct pending *request_by_index(struct replica *replica, raft_index index);
 
 /* The parts of what it asks. A ticket is empty, or a list (wire/entry.h). */
-struct slice request_name(const struct pending *request);
-struct slice request_args(const struct pending *request);
-struct slice request_ticket(const struct pending *request);
+inline struct slice request_name(const struct pending *request)
+{
+    return slice_make(request->bytes.data, request->name_size);
+}
+
+inline struct slice request_args(const struct pending *request)
+{
+    return slice_make(request->bytes.data + request->name_size, request->args_size);
+}
+
+inline struct slice request_ticket(const struct pending *request)
+{
+    size_t before = (size_t)request->name_size + request->args_size;
+    return slice_make(request->bytes.data + before, request->bytes.size - before);
+}
+
 /* Whether it is a request to the host that only reads. */
 bool admin_request_reads(const struct pending *request);
 
