@@ -11,7 +11,8 @@ enum {
     SPARED_BYTES = 1024,
     SCRUB_MS = 3000,
     SCRUB_RATE = 20000,
-    SNAPSHOT_MS = 2000
+    SNAPSHOT_MS = 2000,
+    PAST_BYTES = 2 * 1024 * 1024
 };
 
 /* In every thirteenth seed, and whenever the fault is asked for by name. Not where members come and go: count_copies takes
@@ -39,6 +40,10 @@ void swarm_spoils_begin(struct swarm *swarm, struct replica_world_options *how)
     snapshots->scrub_ms = SCRUB_MS;
     if (snapshots->entries == 0 && snapshots->bytes == 0 && snapshots->every_ms == 0)
         snapshots->every_ms = SNAPSHOT_MS;
+    if (swarm_wears_snapshots(swarm) && swarm->options.seed % 8 >= 4) { /* a start may remake a snapshot */
+        snapshots->tends_past = true;
+        snapshots->past_bytes = PAST_BYTES;
+    }
 }
 
 bool snapshot_fault_healed(struct fault_field *field, uint32_t node)
