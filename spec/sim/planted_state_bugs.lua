@@ -31,6 +31,8 @@ return {
   { 'start_forgets_that_it_had_more_memory', 'a node with less memory than before skips an entry that it had applied',
     'spec/sim/replica_gate_spec.lua' },
   { 'skip_overlooks_the_memory_of_others', 'an entry is skipped that a node with more memory has applied', 'spec/sim/replica_gate_spec.lua' },
+  { 'node_without_a_state_forgets_its_memory', 'a node that has applied nothing forgets that it had more memory',
+    'spec/sim/replica_all_spoiled_spec.lua' },
   { 'more_memory_is_never_forgotten', 'nodes that once had more memory can skip nothing', 'spec/sim/replica_gate_spec.lua' },
   { 'skip_an_entry_applied_elsewhere', 'an entry is skipped that another node has applied', 'spec/sim/replica_gate_spec.lua' },
   { 'parked_leader_stays', 'a parked node that was elected leads for ever', 'spec/scenario/scenario_spec.lua' },

@@ -89,6 +89,17 @@ describe('nodes whose newest snapshots are all damaged', function()
     all_heal(w)
   end)
 
+  it('remember the memory that they had while they have no state', function()
+    local w, identity = S.world { lua_bytes_max = 64 * 1024 * 1024 }, ffi.new('struct identity')
+    take_all(w)
+    for node = 0, 2 do w:crash(node) S.spoil(w, node, 'body') end
+    C.replica_world_memory(w.world, 0, 16 * 1024 * 1024)
+    w:start(0)
+    w:run(3000)
+    assert(C.identity_load(S.disk(w, 0), identity, core.buffer()) == 0)
+    assert.equal(64 * 1024 * 1024, tonumber(identity.lua_bytes))
+  end)
+
   it('name file and offset if no way is left, and keep their files', function()
     local w = S.world()
     for node = 0, 2 do w:crash(node) S.spoil(w, node, HOWS[node]) end

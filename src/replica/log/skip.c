@@ -39,12 +39,16 @@ static bool is_due(const struct replica *replica, const struct skip *skip)
     return !skip->told && skip->at <= replica->effects.commit_index;
 }
 
+/* A node without a state counts the entries of its damaged snapshot as applied, so a parked node forgets nothing. The write
+ * of the identity must find room. */
 static void forget_more_memory(struct replica *replica)
 {
     const size_t lua_bytes = machine_lua_bytes(&replica->snapshots.machine);
     if (replica->identity.lua_bytes <= lua_bytes || replica->applied < replica->last_index ||
         replica->identity.owed.term != 0 || replica->stopping || !replica->snapshots.keeping.measured ||
         compact_looks_full(replica) || PLANTED_BUG(more_memory_is_never_forgotten))
+        return;
+    if (replica_is_parked(replica) && !PLANTED_BUG(node_without_a_state_forgets_its_memory))
         return;
     replica->identity.lua_bytes = lua_bytes;
     log_submit_identity(replica, false);
