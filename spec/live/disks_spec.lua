@@ -59,7 +59,12 @@ describe('a damaged snapshot', function()
   it('is made anew from the past at a start, on all nodes', function()
     cut_logs ''
     for id, offset in ipairs { 20, 50000, 5000000 } do spoil(newest(id), offset) end
+    local held = P.hold(p:path(select(2, P.sh(('cd %s && ls n3/past-log-* | tail -n 1'):format(p.dir))):match '%S+'))
     for id = 1, 3 do start(id) end
+    if held then
+      logs(3, 'this node is starting: it remakes its snapshot: entry 0 of')
+      P.release(held)
+    end
     p:ready()
     for id = 1, 3 do
       logs(id, 'makes its state from its past and the log')

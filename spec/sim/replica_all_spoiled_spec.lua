@@ -4,7 +4,7 @@ local S = require 'spec.support.spoiled'
 local core = require 'spec.support.core'
 local log_files = require 'spec.support.log_files'
 local snapshots = require 'spec.support.snapshots'
-local ffi, C = core.ffi, W.C
+local ffi, C = core.ffi, core.load('replica/log/startup.h')
 
 local HOWS = { [0] = 'body', 'head', 'cut' }
 
@@ -140,6 +140,50 @@ describe('a single node that makes its snapshot from its past', function()
     end)
     S.spoil(w, 0, 'body')
     all_heal(w)
+  end)
+
+  -- The entry was applied. The SKIP came from a leader that was parked there, and the next leader would cut it.
+  it('passes over no entry for a skip that may not be committed', function()
+    local w = world { nodes = 1 }
+    S.spoil(w, 0, 'head')
+    local disk, opened, why = S.disk(w, 0), ffi.new('struct storage *[1]'), core.buffer()
+    assert(C.storage_open(disk, ffi.new('struct storage_options', { seed = 1, segment_bytes = 48 * 1024 }), opened, why) == 0)
+    local storage, records, recovered = ffi.gc(opened[0], C.storage_close), core.buffer(), ffi.new('struct replica_recovered')
+    local base, index = C.storage_base(storage), C.storage_last_index(storage) + 1
+    local payload = W.pack { tonumber(base.index) }
+    local skip = ffi.new('struct entry', { index = index, term = base.term + 1, kind = C.ENTRY_SKIP, payload = core.slice(payload) })
+    C.entry_encode(records, skip, C.storage_last_chain(storage))
+    local part = ffi.new('struct slice[1]', { C.buffer_slice(records) })
+    assert(C.storage_write(storage, ffi.new('struct storage_write', { records = part, records_count = 1, first = index, last = index })) == 0)
+    assert(C.replica_recover(disk, storage, ffi.new('struct machine_options'), ffi.new('struct snapshot_progress'),
+      ffi.new('struct snapshot_built'), recovered, why) == 0)
+    C.machine_free(recovered.machine)
+    C.replica_recovered_close(recovered)
+    C.storage_close(ffi.gc(storage, nil))
+    assert.is_true(recovered.lost)
+  end)
+
+  it('passes over a skipped entry though the file is gone, and only the log has the skip', function()
+    local w = S.world({ nodes = 1 }, { keep = 1, tends_past = true, past_bytes = 100 * 1024 * 1024 })
+    w:call(0, 'counter.burst')
+    local parked_at = tonumber(w:status(0).parked_at)
+    for _ = 1, 3 do w:ask(0, {}, 'counter.note', ('x'):rep(30000)) end
+    w:until_true('it is skipped', function() return w:call(0, 'tidelock.skip', parked_at).ok end)
+    S.take(w, 0)
+    assert.is_true(parked_at <= w:status(0).base and w:status(0).base < w:status(0).last)
+    S.stop(w, 0)
+    S.spoil(w, 0, 'gone')
+    all_heal(w)
+  end)
+
+  it('needs no more room than a compressed file takes', function()
+    local w = world({ nodes = 1 }, 0, function(w)
+      for i = 1, 1000 do assert(w:call(0, 'counter.add', ('c'):rep(500) .. i).ok) end
+    end)
+    S.spoil(w, 0, 'body')
+    C.sim_disk_set_size(S.disk(w, 0), (C.replica_world_disk_bytes(w.world, 0) + 300000) * 16 / 15) -- a sixteenth stays free
+    assert(w:start(0), w:fatal(0))
+    assert.is_true(S.is_well(w, 0))
   end)
 
   it('gives up at entries that are missing or damaged', function()

@@ -34,8 +34,14 @@ static void say_how_far(const struct node_reading *reading, char *text, size_t s
     const unsigned long long files_done = atomic_load(&reading->log.files_done);
     const unsigned long long rows = atomic_load(&reading->snapshot.rows);
     const unsigned long long rows_done = atomic_load(&reading->snapshot.rows_done);
+    const unsigned long long applies_to = atomic_load(&reading->snapshot.applies_to);
+    const unsigned long long applied = atomic_load(&reading->snapshot.applied);
     if (files_done < files)
         snprintf(text, size, "has read %llu of %llu files of its log", files_done, files);
+    else if (applies_to != 0 && rows_done < rows)
+        snprintf(text, size, "remakes its snapshot: %llu of %llu rows", rows_done, rows);
+    else if (applies_to != 0)
+        snprintf(text, size, "remakes its snapshot: entry %llu of %llu", applied, applies_to);
     else if (rows_done < rows)
         snprintf(text, size, "has read %llu of %llu rows of its snapshot", rows_done, rows);
     else if (files == 0)

@@ -88,6 +88,8 @@ struct snapshot_progress {
     _Atomic uint64_t rows_done;
     _Atomic uint64_t rows; /* in all, as far as known */
     _Atomic bool cancel;   /* set by the other side: the work ends soon with STATUS_CANCELLED */
+    /* While a start makes a snapshot from its past: the entry that it must reach, else 0; and the last that it has applied. */
+    _Atomic uint64_t applies_to, applied;
 };
 
 struct snapshot_options {

@@ -30,12 +30,27 @@ static bool read_on(struct remaking *remaking, raft_index *got, raft_index last)
 {
     const struct remake *how = remaking->how;
     buffer_clear(&remaking->records);
-    if (atomic_load(&how->progress->cancel))
-        return fail(remaking, "the node ends");
     if (!storage_locate(how->storage, *got + 1, last, READ_BYTES, &remaking->span))
         return fail(remaking, "a file past-log-* is missing");
     return past_read(remaking->reader, how->disk, &remaking->span, READ_BYTES, &remaking->records, got,
                      &remaking->why) == STATUS_OK;
+}
+
+/* Tells the machine of a SKIP. The next leader may cut one that is not committed, and this node may have applied the entry
+ * that it names. Then only the digest can tell. */
+static bool take_skip(struct remaking *remaking, const struct entry *entry)
+{
+    const struct remake *how = remaking->how;
+    raft_index names = 0;
+    uint64_t part = 0;
+    if (!skip_read(entry->payload, &names, &part) || names <= machine_applied(remaking->machine) ||
+        names > how->least || PLANTED_BUG(remade_snapshot_overlooks_a_skip))
+        return true;
+    if (how->digest == NULL && entry->index > how->least && entry->index > how->committed &&
+        !PLANTED_BUG(remade_snapshot_takes_an_undecided_skip))
+        return fail(remaking, "its log has a skip that may not be committed");
+    (void)machine_skip_part(remaking->machine, names, part);
+    return true;
 }
 
 /* Follows the chain from the machine's state to the end of the log. Tells the machine of each SKIP on the way. */
@@ -50,12 +65,9 @@ static bool leads_to_log(struct remaking *remaking)
         struct entry entry;
         for (struct slice rest = buffer_slice(&remaking->records); entry_peek(rest, &entry) == STATUS_OK;
              rest = slice_make(rest.data + entry.size, rest.size - entry.size)) {
-            raft_index skipped = 0;
-            uint64_t part = 0;
             chain = entry_chain(slice_make(rest.data, entry.size), chain);
-            if (entry.kind == ENTRY_SKIP && skip_read(entry.payload, &skipped, &part) &&
-                !PLANTED_BUG(remade_snapshot_overlooks_a_skip))
-                (void)machine_skip_part(remaking->machine, skipped, part);
+            if (entry.kind == ENTRY_SKIP && !take_skip(remaking, &entry))
+                return false;
         }
     }
     return chain == storage_last_chain(storage) || PLANTED_BUG(any_past_will_do) ||
@@ -68,7 +80,7 @@ static bool apply(struct remaking *remaking)
     struct machine_status status;
     machine_get_status(remaking->machine, &status);
     for (raft_index got = status.applied; got < how->least && status.parked_at == 0;) {
-        struct machine_results results = {0};
+        struct machine_results results = {.reached = &how->progress->applied};
         if (!read_on(remaking, &got, how->least))
             return false;
         (void)machine_apply(remaking->machine, buffer_slice(&remaking->records), false, &results);
@@ -82,11 +94,13 @@ static bool apply(struct remaking *remaking)
            fail(remaking, "it gives another state than the damaged file had");
 }
 
-/* Writes under the name that every start removes. SNAPSHOT_NEW may hold the only other copy of the state. */
+/* Writes under the name that every start removes. SNAPSHOT_NEW may hold the only other copy of the state.
+ * Always compresses: a node with --snapshot-zstd has kept room for no more than that. */
 static bool publish(struct remaking *remaking)
 {
     const struct remake *how = remaking->how;
-    const struct snapshot_options options = {.lua_bytes_max = how->options->lua_bytes_max};
+    const struct snapshot_options options = {.zstd = !PLANTED_BUG(remade_snapshot_is_not_compressed),
+                                             .lua_bytes_max = how->options->lua_bytes_max};
     struct snapshot_seal seal;
     struct machine_frozen *frozen = machine_freeze(remaking->machine);
     atomic_store(&how->progress->rows_done, 0);
@@ -126,17 +140,17 @@ static struct machine *find_state(const struct remake *how)
     return machine == NULL && base == 0 ? machine_new(how->options) : machine;
 }
 
-raft_index remake_snapshot(const struct remake *how)
+/* Returns as remake_snapshot does. Frees the machine. */
+static raft_index remake_from(const struct remake *how, struct machine *machine)
 {
-    struct machine *machine = find_state(how);
-    if (machine == NULL)
-        return 0;
     LOG(LOG_INFO, "snapshot", "this node makes its snapshot anew from its past, and applies the entries after %llu",
         (unsigned long long)machine_applied(machine));
     struct remaking *remaking = mem_zalloc(1, sizeof *remaking);
     remaking->how = how;
     remaking->machine = machine;
     remaking->reader = past_reader_new();
+    atomic_store(&how->progress->applied, machine_applied(machine));
+    atomic_store(&how->progress->rows, 0);
     const bool made = leads_to_log(remaking) && apply(remaking) && publish(remaking);
     const raft_index index = made ? machine_applied(machine) : 0;
     if (!made)
@@ -147,5 +161,15 @@ raft_index remake_snapshot(const struct remake *how)
     buffer_close(&remaking->why);
     mem_free(remaking);
     machine_free(machine);
+    return index;
+}
+
+raft_index remake_snapshot(const struct remake *how)
+{
+    atomic_store(&how->progress->rows, 0);
+    atomic_store(&how->progress->applies_to, how->least);
+    struct machine *machine = find_state(how);
+    const raft_index index = machine != NULL ? remake_from(how, machine) : 0;
+    atomic_store(&how->progress->applies_to, 0);
     return index;
 }

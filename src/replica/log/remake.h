@@ -17,6 +17,7 @@ struct remake {
     struct snapshot_progress *progress;
     raft_index least; /* the snapshot must include this entry, which is committed, and not before the log's base */
     const struct hash128 *digest; /* of the state at `least`; NULL: not known */
+    raft_index committed;         /* the last entry that the node has noted as committed; 0: none */
 };
 
 /* Publishes a snapshot that the log goes on from, and returns its index. It replaces a file of that index. 0: the past does

@@ -214,12 +214,14 @@ static bool load_older(struct start *start)
 static bool load_remade(struct start *start, const struct snapshot_head *head)
 {
     struct buffer ignored = {0};
+    struct committed_entry noted;
     const struct remake how = {.disk = start->disk,
                                .storage = start->storage,
                                .options = start->options,
                                .progress = start->progress,
                                .least = head != NULL ? head->index : storage_base(start->storage).index,
-                               .digest = head != NULL ? &head->digest : NULL};
+                               .digest = head != NULL ? &head->digest : NULL,
+                               .committed = committed_load(start->disk, &noted) == STATUS_OK ? noted.index : 0};
     const raft_index index = PLANTED_BUG(start_overlooks_the_past) ? 0 : remake_snapshot(&how);
     const bool loaded = index != 0 && load(start, index, &ignored) == STATUS_OK;
     buffer_close(&ignored);
