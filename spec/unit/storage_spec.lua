@@ -33,10 +33,10 @@ local function close(node)
   node.disk.free(node.disk)
 end
 
-local notable = {} -- by chain: whether storage_next_notable names the entry
+local kinds = {} -- of the entries, by chain
 
 local function kind_of(index, term)
-  return ({ C.ENTRY_CONFIGURATION, C.ENTRY_SKIP })[(index + term) % 7] or C.ENTRY_COMMAND
+  return ({ C.ENTRY_CONFIGURATION, C.ENTRY_SKIP, [5] = C.ENTRY_TOKEN })[(index + term) % 7] or C.ENTRY_COMMAND
 end
 
 -- Writes entries after the last one. `chains` is the model: chain by index. `how` takes the place of storage_write, without a vote.
@@ -52,7 +52,7 @@ local function write(node, chains, count, term, random, cut, how)
     entry[0].index, entry[0].term, entry[0].kind, entry[0].payload = i, term, kind_of(i, term), core.slice(payload)
     C.entry_encode(records, entry, i > 1 and chains[i - 1] or 0)
     chains[i] = entry[0].chain
-    notable[tostring(chains[i])] = entry[0].kind ~= C.ENTRY_COMMAND
+    kinds[tostring(chains[i])] = entry[0].kind
   end
   w[0].last = last + count
   local part = ffi.new('struct slice[1]', { C.buffer_slice(records) })
@@ -66,7 +66,9 @@ local function check(node, chains, term)
   if #chains > 0 then assert.equal(chains[#chains], C.storage_last_chain(node.storage)) end
   local next_notable = 0
   for i = #chains + 1, tonumber(C.storage_base(node.storage).index) + 1, -1 do
-    next_notable = notable[tostring(chains[i])] and i or next_notable
+    local kind = kinds[tostring(chains[i])]
+    next_notable = (kind == C.ENTRY_CONFIGURATION or kind == C.ENTRY_SKIP) and i or next_notable
+    if kind == C.ENTRY_TOKEN then assert.is_true(C.storage_last_token(node.storage) >= i) end
     assert.equal(next_notable, tonumber(C.storage_next_notable(node.storage, i)))
   end
   local t, v = ffi.new('raft_term[1]'), ffi.new('node_id[1]')

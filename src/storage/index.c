@@ -39,12 +39,12 @@ void index_add_entry(struct log_index *index, const struct entry *entry)
 {
     CHECK_EQ(entry->index, index->last.index + 1);
     index->last = (struct storage_base){.index = entry->index, .term = entry->term, .chain = entry->chain};
-    if (index_is_notable(entry)) {
+    if (entry->kind == ENTRY_TOKEN) {
+        index->last_token = entry->index;
+    } else if (index_is_notable(entry)) {
         MEM_RESERVE(index->notable, index->notable_capacity, index->notable_count + 1);
         index->notable[index->notable_count++] = entry->index;
     }
-    if (entry->kind == ENTRY_TOKEN)
-        index->last_token = entry->index;
     if (index->runs_count > 0 && index->runs[index->runs_count - 1].term == entry->term)
         return;
     MEM_RESERVE(index->runs, index->runs_capacity, index->runs_count + 1);

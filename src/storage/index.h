@@ -70,10 +70,10 @@ void index_add_place(struct log_index *index, const struct frame *frame, uint64_
 /* Adds the entries of a frame, whose bytes these are. It reads them only if a term begins there, or if one may be `notable`. */
 void index_add_entries(struct log_index *index, const struct frame *frame, const uint8_t *bytes, bool notable);
 
-/* A start must find these entries without reading the others. */
+/* The index keeps more of these entries than their term: a start needs it before it reads the others. */
 inline bool index_is_notable(const struct entry *entry)
 {
-    return entry->kind == ENTRY_CONFIGURATION || entry->kind == ENTRY_SKIP;
+    return entry->kind == ENTRY_CONFIGURATION || entry->kind == ENTRY_SKIP || entry->kind == ENTRY_TOKEN;
 }
 
 /* Drops the entries after `end`, which becomes the last entry. */
