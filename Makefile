@@ -37,6 +37,7 @@ once = $(eval $(1) := $(shell $(2)))$($(1))
 LUAJIT_LIBDIR  = $(call once,LUAJIT_LIBDIR,pkg-config --variable=libdir luajit)
 LUAJIT_CFLAGS  = $(call once,LUAJIT_CFLAGS,pkg-config --cflags luajit)
 LUAJIT_LIBS    = $(LUAJIT_LIBDIR)/libluajit-5.1.a
+LUAJIT_LAYOUT  = $(call once,LUAJIT_LAYOUT,cat build/.luajit 2>/dev/null)
 MSGPACK_CFLAGS = $(call once,MSGPACK_CFLAGS,pkg-config --cflags msgpack-c 2>/dev/null || pkg-config --cflags msgpack)
 EV_CFLAGS     ?=
 EV_LIBS       ?= -lev
@@ -78,7 +79,7 @@ endif
 SANITIZE := $(filter -fsanitize=% --coverage,$(OPT_$(MODE)))
 WARN := -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes -Wundef -Wvla $(WERROR)
 CFLAGS_ALL = -std=c11 -D_GNU_SOURCE -DTIDELOCK_VERSION='"$(VERSION)"' -fPIC -pthread -ffp-contract=off -ffunction-sections \
-             -fdata-sections $(OPT_$(MODE)) $(WARN) -Isrc $(LUAJIT_CFLAGS) $(MSGPACK_CFLAGS) $(EV_CFLAGS) \
+             -fdata-sections $(OPT_$(MODE)) $(WARN) -Isrc $(LUAJIT_CFLAGS) $(LUAJIT_LAYOUT) $(MSGPACK_CFLAGS) $(EV_CFLAGS) \
              $(XXHASH_CFLAGS) $(ZSTD_CFLAGS) $(CRYPTO_CFLAGS) $(LLHTTP_CFLAGS) $(CFLAGS)
 LIBS = $(LUAJIT_LIBS) $(EV_LIBS) $(AIO_LIBS) $(ZSTD_LIBS) $(CRYPTO_LIBS) -lm -ldl
 
@@ -192,14 +193,17 @@ build/.build-deps: Makefile
 build/.test-deps: Makefile | build/.build-deps
 	$(call need,$(TEST_NEEDS))
 
-# Without GC64 a 64-bit LuaJIT makes no state with an allocator of its own, and every service has one.
-build/.luajit: | build/.build-deps
-	@printf '%s\n' '#include <stdlib.h>' '#include <lua.h>' \
+# Without GC64 a 64-bit LuaJIT makes no state with an allocator of its own, and every service has one. The stamp holds the flag that
+# script/language/stack.h needs if a text's size stands 8 bytes before it.
+build/.luajit: Makefile | build/.build-deps
+	@printf '%s\n' '#include <stdio.h>' '#include <stdlib.h>' '#include <lua.h>' \
 	  'static void *take(void *c, void *p, size_t o, size_t n) { (void)c; (void)o; if (n) return realloc(p, n); free(p); return 0; }' \
-	  'int main(void) { return lua_newstate(take, 0) == 0; }' > build/luajit.c
-	@$(CC) $(LUAJIT_CFLAGS) -o build/luajit build/luajit.c $(LUAJIT_LIBS) -lm -ldl || exit 2; build/luajit > build/luajit.log 2>&1 \
+	  'int main(void) { lua_State *L = lua_newstate(take, 0); if (!L) return 1; lua_pushliteral(L, "text");' \
+	  '  if (((const unsigned *)lua_tostring(L, -1))[-2] == 4) puts("-DLUAJIT_OLD_TEXTS"); return 0; }' > build/luajit.c
+	@$(CC) $(LUAJIT_CFLAGS) -o build/luajit build/luajit.c $(LUAJIT_LIBS) -lm -ldl || exit 2
+	@build/luajit > build/luajit.flags 2> build/luajit.log \
 	  || { echo "This LuaJIT was built without GC64: tidelock needs 2.1 with it (make XCFLAGS=-DLUAJIT_ENABLE_GC64)"; exit 2; }
-	@touch $@
+	@mv build/luajit.flags $@
 
 deps: build/.build-deps build/.luajit
 test-deps: build/.test-deps

@@ -7,12 +7,54 @@ local MAIN = [[
 int main(void) { stack_check_layout(luaL_newstate()); return 0; }
 ]]
 
--- Builds and runs the check, with a sed script applied to the header. -> the exit status, what was said
-local function check_with(script)
+-- Runs each inline form and LuaJIT's own function on two states, while their stacks grow. -> the line of a difference
+local SAME = [[
+#include <lauxlib.h>
+#include <math.h>
+#include <stdio.h>
+#include "script/language/stack.h"
+#define SAME(a, b) if ((a) != (b)) return printf("line %d", __LINE__), 1
+#define BOTH(step) for (lua_State *L = ours; L != NULL; L = L == ours ? theirs : NULL) step
+static uint64_t bits(double number) { uint64_t word; memcpy(&word, &number, 8); return word; }
+int main(void) {
+  const uint64_t numbers[] = {0, bits(-0.0), 1, bits(-1), bits(0x1p53), bits(INFINITY), bits(-INFINITY), bits(NAN), ~0ull, ~0ull << 50};
+  lua_State *ours = luaL_newstate(), *theirs = luaL_newstate();
+  const struct stack_table *registry = lua_topointer(ours, LUA_REGISTRYINDEX);
+  for (int i = 0; i < 3000; i++) {
+    const int key = i % 3 ? i / 3 : -i, ref = i * 7 % 1201 - 100, top = lua_gettop(ours);
+    double number;
+    memcpy(&number, &numbers[i % 10], 8);
+    BOTH((lua_pushfstring(L, i % 2 ? "%d" : "text %d", i), lua_rawseti(L, LUA_REGISTRYINDEX, key)));
+    switch (i % 7) {
+    case 0: lua_pushnil(ours), (lua_pushnil)(theirs); break;
+    case 1: case 2: lua_pushnumber(ours, number), (lua_pushnumber)(theirs, number); break;
+    case 3: BOTH(lua_pushinteger(L, -i)); break;
+    case 4: stack_insert(ours, 1 + i % top), lua_insert(theirs, 1 + i % top); break;
+    default: stack_push_ref(ours, registry, ref), lua_rawgeti(theirs, LUA_REGISTRYINDEX, ref);
+    }
+    SAME(lua_gettop(ours), (lua_gettop)(theirs));
+    SAME(stack_of(ours)->end - stack_of(ours)->top, stack_of(theirs)->end - stack_of(theirs)->top);
+  }
+  for (int top = lua_gettop(ours), i = 1; i <= top + 1; i++) {
+    const int at = i % 2 || i > top ? i : i - top - 1;
+    size_t size = 1, their_size = 2;
+    SAME(lua_type(ours, at), (lua_type)(theirs, at));
+    SAME(bits(lua_tonumber(ours, at)), bits((lua_tonumber)(theirs, at)));
+    const char *text = lua_tolstring(ours, at, &size), *their_text = (lua_tolstring)(theirs, at, &their_size);
+    SAME(size, their_size);
+    SAME(strcmp(text ? text : "none", their_text ? their_text : "none"), 0);
+  }
+  return 0;
+}
+]]
+
+-- Builds and runs the check, or `main`, with a sed script applied to the header. -> the exit status, what was said
+local function check_with(script, main)
   local p = P.new(0)
-  p:write('main.c', MAIN)
+  p:write('main.c', main or MAIN)
   local status, said = P.sh((([[(mkdir -p DIR/script/language && sed '%s' src/script/language/stack.h > DIR/script/language/stack.h &&
-    cc -IDIR -o DIR/check DIR/main.c src/script/language/stack.c $(pkg-config --cflags --libs luajit) && DIR/check) 2>&1]])
+    cc -IDIR $(cat build/.luajit) -o DIR/check DIR/main.c src/script/language/stack.c $(pkg-config --cflags --libs luajit) &&
+    DIR/check) 2>&1]])
     :gsub('DIR', p.dir)):format(script))
   p:close()
   return status, said
@@ -21,11 +63,14 @@ end
 describe('the layout of LuaJIT', function()
   it('is the known one here', function() assert.same({ 0, '' }, { check_with '' }) end)
 
+  it('is read inline as LuaJIT reads it', function() assert.same({ 0, '' }, { check_with('', SAME) }) end)
+
   for part, script in pairs {
     state = [[/^struct stack {/,/}/s/other\[2/other[1/]],
     ['stack\'s end'] = [[s/uint64_t \*end;/uint64_t *bottom, *end;/]],
     ['global state'] = [[s/lua_Alloc allocate;/void *other; lua_Alloc allocate;/]],
-    text = [[/^struct stack_text {/,/}/s/other\[5/other[4/]],
+    text = [[/^struct stack_text {/,/}/s/uint32_t size;/uint32_t before, size;/]],
+    ['LuaJIT\'s age'] = 's/^#ifdef LUAJIT_OLD_TEXTS/#ifndef LUAJIT_OLD_TEXTS/',
     table = [[/^struct stack_table {/,/}/s/more\[3/more[2/]],
     userdata = [[/^struct stack_userdata {/,/}/s/other\[4/other[2/]],
     closure = [[/^struct stack_closure {/,/}/s/other\[6/other[5/]],

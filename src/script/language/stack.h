@@ -14,11 +14,33 @@
 
 #include <lua.h>
 
-/* The beginnings of LuaJIT's objects, as lj_obj.h has them where references have 64 bits. */
+/* The beginnings of LuaJIT's objects, as lj_obj.h has them where references have 64 bits. LuaJIT kept its texts in another
+ * way until June 2020, as in 2.1.0-beta3. Its headers do not tell, so the Makefile tries it. */
+#ifdef LUAJIT_OLD_TEXTS
+struct stack_global {
+    uint64_t other[2];
+    lua_Alloc allocate;
+    void *context;
+};
+
+struct stack_text {
+    uint32_t other[4];
+    uint32_t size;
+    uint32_t more;
+    char bytes[];
+};
+#else
 struct stack_global {
     lua_Alloc allocate;
     void *context; /* of the allocator */
 };
+
+struct stack_text {
+    uint32_t other[5];
+    uint32_t size;
+    char bytes[];
+};
+#endif
 
 struct stack {
     uint64_t other[2];
@@ -27,12 +49,6 @@ struct stack {
     uint64_t *base; /* the value at 1; the function that runs is two below it */
     uint64_t *top;  /* behind the last value */
     uint64_t *end;  /* the stack grows when `top` comes here */
-};
-
-struct stack_text {
-    uint32_t other[5];
-    uint32_t size;
-    char bytes[];
 };
 
 struct stack_table {
