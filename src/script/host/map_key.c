@@ -47,7 +47,7 @@ static void begin_key(struct buffer *key, const struct map *map)
 {
     buffer_clear(key);
     uint8_t *head = buffer_reserve(key, sizeof map->head);
-    if (map->head_size == ROW_NUMBER_BYTES) /* a fixed size needs no call */
+    if (map->head_size == ROW_NUMBER_BYTES) /* as most are; a copy of a fixed size needs no call */
         memcpy(head, map->head, ROW_NUMBER_BYTES);
     else
         memcpy(head, map->head, sizeof map->head);

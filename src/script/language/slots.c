@@ -16,25 +16,7 @@ enum { FEW = 64, SAMPLES = 64, LOOKS = 32 };
 /* A slot is free if it has this: LuaJIT's nil. */
 #define FREE_SLOT UINT64_MAX
 
-/* LuaJIT's table, as lj_obj.h has it where references have 64 bits. */
-struct table {
-    uint64_t next_object;
-    uint8_t marks[8];
-    const uint64_t *list; /* values of 0 to list_size - 1 */
-    uint64_t gray;
-    uint64_t metatable;
-    const struct pair *pairs; /* pairs_mask + 1 of them; a mask of 0: none of its own */
-    uint32_t list_size;
-    uint32_t pairs_mask;
-};
-
-struct pair {
-    uint64_t value;
-    uint64_t key;
-    uint64_t next;
-};
-
-static const struct table *table_at(lua_State *L, int at)
+static const struct stack_table *table_at(lua_State *L, int at)
 {
     return lua_topointer(L, at);
 }
@@ -46,7 +28,7 @@ static uint64_t sample(struct vm *vm)
 }
 
 /* Whether some slots of either part hold something, where it has many. *found: whether any does. */
-static bool fits(struct vm *vm, const struct table *table, bool *found)
+static bool fits(struct vm *vm, const struct stack_table *table, bool *found)
 {
     bool list = table->list_size <= FEW;
     bool pairs = table->pairs_mask < FEW;
@@ -63,8 +45,8 @@ static bool fits(struct vm *vm, const struct table *table, bool *found)
  * pairs than before. */
 static void make_anew(lua_State *L, int at, bool larger)
 {
-    const struct table *table = table_at(L, at);
-    const struct pair *pairs = table->pairs;
+    const struct stack_table *table = table_at(L, at);
+    const struct stack_pair *pairs = table->pairs;
     const uint32_t mask = table->pairs_mask;
     uint32_t added = 0;
     for (double key = -0.5; table->pairs == pairs || (larger && table->pairs_mask <= mask); key--) {
@@ -112,7 +94,7 @@ static bool may_fit(lua_State *L, int at)
 void slots_fit(lua_State *L, int at)
 {
     struct vm *vm = vm_of(L);
-    const struct table *table = table_at(L, at);
+    const struct stack_table *table = table_at(L, at);
     bool found = false;
     if (table->list_size <= FEW && table->pairs_mask < FEW)
         return;
@@ -124,7 +106,7 @@ void slots_fit(lua_State *L, int at)
 }
 
 /* Whether LuaJIT would make the table anew for one key more or few, as far as some pairs show. */
-static bool is_full(struct vm *vm, const struct table *table)
+static bool is_full(struct vm *vm, const struct stack_table *table)
 {
     bool full = table->pairs_mask >= FEW - 1;
     for (int i = 0; i < LOOKS && full; i++)
@@ -148,7 +130,7 @@ void slots_loosen(lua_State *L)
 bool slots_any(lua_State *L, int at)
 {
     struct vm *vm = vm_of(L);
-    const struct table *table = table_at(L, at);
+    const struct stack_table *table = table_at(L, at);
     bool found = false;
     if (table->list_size > FEW || table->pairs_mask >= FEW) {
         if (may_fit(L, at))
@@ -175,7 +157,7 @@ void slots_setup(lua_State *L)
         lua_pushboolean(L, 1);
         lua_rawset(L, -3);
     }
-    const struct table *table = table_at(L, lua_gettop(L));
+    const struct stack_table *table = table_at(L, lua_gettop(L));
     struct vm *vm = vm_of(L);
     uint32_t count = 0;
     bool good = table->list_size == FEW + 1 && table->pairs_mask == FEW - 1;

@@ -1,4 +1,4 @@
-/* script/language/stack.h - inline forms of the functions of Lua's API that need the stack alone.
+/* script/language/stack.h - inline forms of the functions of Lua's API that allocate nothing and are called most.
  *
  * One command calls lua_type, lua_gettop, lua_tolstring and the like dozens of times, and LuaJIT is a library that the compiler
  * cannot inline. So a file that includes this header gets the forms below under those names, also through lua_isnil, lua_pop
@@ -51,11 +51,20 @@ struct stack {
     uint64_t *end;  /* the stack grows when `top` comes here */
 };
 
+struct stack_pair {
+    uint64_t value;
+    uint64_t key;
+    uint64_t next;
+};
+
 struct stack_table {
     uint64_t other[2];
     const uint64_t *list; /* the values of 0 to list_size - 1 */
-    uint64_t more[3];
+    uint64_t gray;
+    uint64_t metatable;
+    const struct stack_pair *pairs; /* pairs_mask + 1 of them; a mask of 0: none of its own */
     uint32_t list_size;
+    uint32_t pairs_mask;
 };
 
 struct stack_userdata {
