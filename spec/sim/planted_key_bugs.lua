@@ -31,6 +31,8 @@ return {
   { 'live_query_begins_after_its_right_has_ended', 'a client without a token follows a query for good, if it asked just before',
     'spec/live/revoked_spec.lua' },
   { 'stopped_client_follows_on', 'a revoked token gets events while its connection waits for an answer', 'spec/live/revoked_spec.lua' },
+  { 'revoked_token_comes_back_with_a_restart', 'a node that crashed after a revocation serves stale reads to that token',
+    'spec/sim/replica_access_spec.lua' },
   { 'restarted_node_denies_new_tokens', 'a node that has not caught up denies a valid token for good',
     'spec/sim/replica_access_spec.lua' },
   { 'damaged_key_is_left_out', 'a node goes on without a new key whose copy was cut off', 'spec/cli/key_spec.lua' },

@@ -140,7 +140,8 @@ describe('a node whose machine is behind', function()
     w:crash(0)
     w:start(0)
     hang(w, 0, 1000)
-    assert.equal('DENIED', w:wait(w:ask(0, caller(), 'counter.add', 'x')).code)
+    local function adds() return (refused(w, 0, nil, 'counter.add', W.pack { 'x' })) end
+    w:until_true('it has applied the row', function() return assert(adds(), 'admitted') == tonumber(C.ERROR_DENIED) end)
   end)
 
   it('hands leadership over for a token that its log does not change', function()
@@ -234,6 +235,24 @@ describe('a session', function()
 end)
 
 describe('a node that has just started', function()
+  it('does not give back a right whose end it had applied before it crashed', function()
+    local w = W.formed {}
+    local leader = w:leader()
+    assert.is_true(w:call(leader, 'tidelock.tokens', 'anna', HASH, { counter = 'read' }, 0).ok)
+    w:run(5000)
+    assert.is_true(w:call(leader, 'tidelock.tokens', 'anna').ok)
+    local function reads() return (refused(w, leader, HASH, 'counter.value', W.pack { 'x' })) end
+    assert.equal(tonumber(C.ERROR_DENIED), reads())
+    for node = 0, 2 do w:crash(node) end
+    w:start(leader)
+    w:run(5000)
+    assert.equal(tonumber(C.ERROR_NO_LEADER), reads())
+    assert.is_nil(refused(w, leader, nil, 'tidelock.status', W.pack {}))
+    w:start((leader + 1) % 3)
+    w:until_true('it knows', function() return reads() == tonumber(C.ERROR_DENIED) end)
+    assert.is_nil(refused(w, leader, nil, 'counter.value', W.pack { 'x' }))
+  end)
+
   it('refuses an unknown token for good only once it has caught up', function()
     local w = W.formed {}
     local leader = w:leader()

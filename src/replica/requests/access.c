@@ -198,14 +198,28 @@ static bool refuse_for_now(const struct replica *replica, struct replica_refusal
     return false;
 }
 
+/* True for requests about the cluster that any role may make. */
+static bool is_for_any_role(const struct request *request)
+{
+    const struct need need = of_host(request);
+    return need.role <= ACCESS_READ && need.mount.size == 0;
+}
+
+/* True if this node may have applied a change of tokens before it started again, and has yet to apply it anew. A parked
+ * node may never get there, and must take `skip`. */
+static bool may_have_forgotten(const struct replica *replica)
+{
+    return replica->applied < replica->last_token_at_start && is_behind(replica) && !replica_is_parked(replica) &&
+           !PLANTED_BUG(revoked_token_comes_back_with_a_restart);
+}
+
 /* Without its state or its log, a node cannot know whether a row limits clients without a token, and the leader trusts
  * what it forwards. So it takes only requests about the cluster that any role may make. */
 static bool admits_without_row(const struct replica *replica, const struct request *request)
 {
     if ((!replica->rebuilding.lost && replica->mending.log == NULL) || PLANTED_BUG(node_without_state_admits_all))
         return true;
-    const struct need need = of_host(request);
-    return need.role <= ACCESS_READ && need.mount.size == 0;
+    return is_for_any_role(request);
 }
 
 bool replica_has_token(const struct replica *replica, const uint8_t *hash)
@@ -248,6 +262,8 @@ bool replica_admits(const struct replica *replica, const struct replica_caller *
     refusal->code = ERROR_DENIED;
     if (caller->proven)
         return true;
+    if (may_have_forgotten(replica) && !is_for_any_role(request))
+        return refuse_for_now(replica, refusal);
     if (caller->token != NULL) {
         user = access_by_hash(replica->access, caller->token, now_ms);
         if (user == NULL && !is_behind(replica)) {
