@@ -78,14 +78,19 @@ local function show_progress(c, deadline, cli)
   return tell, function() if shown then io.stderr:write('\r\27[K') end end
 end
 
--- Makes a client of all members, because the node that was asked may be removed. -> client, the members; nil, error: nothing was sent
+-- Makes a client of all members, because the node that was asked may be removed. If the leader's address is among the given ones, it
+-- comes first: a follower that the leader cannot reach passes a change on, and gets no answer.
+-- -> client, the members; nil, error: nothing was sent
 local function widen(c, options, deadline)
   local all, err = membership.find(c, deadline)
   if not all then return nil, err end
-  local given = call.addresses(options)
-  local list = { given }
+  local list = {}
+  for address in call.addresses(options):gmatch '[^,]+' do list[#list + 1] = address end
   for _, m in ipairs(all.members) do
-    if not (',' .. given .. ','):find(',' .. m.address .. ',', 1, true) then list[#list + 1] = m.address end
+    local place
+    for i, address in ipairs(list) do if address == m.address then place = i end end
+    if not place then list[#list + 1] = m.address
+    elseif m.is_leader then table.insert(list, 1, table.remove(list, place)) end
   end
   local wide = client.new(table.concat(list, ','), { timeout = c.timeout })
   if not wide then return c, all end

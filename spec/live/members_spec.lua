@@ -6,8 +6,9 @@ local p
 local function at(id) return '127.0.0.1:' .. p.ports[id] end
 
 -- Ports for `all` nodes, of which the first `founders` form a cluster.
-local function begin(all, founders, words)
+local function begin(all, founders, words, times)
   p = P.new(all)
+  p.times = times or p.times
   local line = {}
   for id = 1, founders do line[id] = ('%d=%s'):format(id, at(id)) end
   for id = 1, founders do
@@ -48,6 +49,14 @@ local function voters(said)
 end
 
 describe('members of real nodes', function()
+  it('are changed at the leader, though the first address is of a follower that would get no answer', function()
+    begin(4, 3, nil, '--heartbeat 50 --election 3000')
+    p:transfer(3)
+    shows 'leads'
+    p:says(('members address 1=%s --to %s'):format(at(4), at(3)), 0)
+    p:says('members remove 1 --timeout 10000', 0, 'done')
+  end)
+
   it('come by the line that is printed, vote, and leave; the history has it all', function()
     begin(4, 3)
     p:says('members history', 0, 'no change was decided yet')
