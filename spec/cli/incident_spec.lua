@@ -34,6 +34,10 @@ describe('an incident repeats', function()
     end)
   end
 
+  it('with a command that found no leader just before the last node missed it', function()
+    seeds('kill', 13, 18)
+  end)
+
   it('without taking the silence between two followers for a fault', function()
     local said = seeds('quiet', 3, 4)
     assert.falsy(said:find 'no message gets through', said)

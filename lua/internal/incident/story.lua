@@ -137,16 +137,26 @@ local function after_last_entries(steps, entries)
 end
 
 -- A request that left its node, or got an entry, and is not in the log came after the faults that it met, and before the next election.
-local function after_faults(request, steps)
+-- unled: it found no leader, so it met the fault at once, which may be that the leader gave up.
+local function after_faults(request, steps, unled)
   local began = request[1]
-  local latest = math.min(request.ended, began + LOST_MS) + EDGE_MS
+  local latest = math.min(request.ended, began + (unled and 0 or LOST_MS)) + EDGE_MS
   for _, step in ipairs(steps) do
     if step[2] == 'time_out' and step[1] >= began then latest = math.min(latest, step[1] - TICK) end
   end
   request[1] = began - TICK
   for _, step in ipairs(steps) do
-    if step.fault and step[2] ~= 'step_down' and step[1] >= request[1] and step[1] <= latest then request[1] = step[1] + TICK / 4 end
+    local is_met = step.fault and (unled or step[2] ~= 'step_down')
+    if is_met and step[1] >= request[1] and step[1] <= latest then request[1] = step[1] + TICK / 4 end
   end
+end
+
+-- A request that found no leader came after the leader's fault, which its node may have noticed before the others. It ends when it did:
+-- later it might find the next leader.
+local function after_leader(request, steps)
+  local began, how = request[1], request[3]
+  after_faults(request, steps, true)
+  how.timeout = math.max(1, how.timeout - math.ceil(request[1] - began))
 end
 
 -- A request that was refused as BUSY came after a deploy, and before the end of its migration. A command is refused until the new code is
@@ -167,7 +177,8 @@ local function order_failed(failed, steps, logged)
   for _, request in ipairs(failed) do
     local how = request[3]
     if how.failed == 'BUSY' then within_migration(request, edges)
-    elseif request.ended and (how.failed ~= 'NO_LEADER' or how.forward == false) then after_faults(request, steps) end
+    elseif request.ended and how.failed == 'NO_LEADER' and how.forward ~= false then after_leader(request, steps)
+    elseif request.ended then after_faults(request, steps) end
   end
 end
 
