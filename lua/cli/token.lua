@@ -1,6 +1,7 @@
 -- cli/token.lua: makes, lists and revokes the tokens that clients show.
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 local call, hash, interface = require 'cli.call', require 'tidelock.hash', require 'internal.interface'
+local transport = require 'tidelock.transport'
 
 local token = {
   summary = 'make, list and revoke the tokens of clients',
@@ -11,7 +12,7 @@ tidelock token revoke NAME              it is refused from here on
 
   tidelock token add shop --role kv=write --role stock=read --days 90
   tidelock token add anna --role admin
-  tidelock token add anonymous --role kv=read     what clients without a token may do; its token is empty
+  tidelock token add anonymous --role kv=read     what clients without a token may do; it replaces what they could do before
 
   --role [MOUNT=]ROLE   read, write or deploy, in one service or in all; admin: everything. May be given more than once
   --days N              how long the token is valid (no end)
@@ -19,7 +20,7 @@ tidelock token revoke NAME              it is refused from here on
   --timeout MS          give up after this long (5000)
   --json                {"ok":value,"index":n} or {"error":{...}}
 
-The first token needs the cluster's key: --cluster-key FILE.]],
+The first token needs the cluster's key: --cluster-key FILE. So does a change that leaves no administrator.]],
   options = { role = 'many', days = 'value', to = 'value', timeout = 'value', json = 'flag' },
 }
 
@@ -67,6 +68,48 @@ local function warn_of_strangers(options, roles, cli)
   c:close()
 end
 
+-- True if this command shows the cluster's key, or a member's certificate.
+local function shows_key()
+  local files = transport.files or { key = os.getenv 'TIDELOCK_KEY' }
+  return (files.key or '') ~= '' or files.cert ~= nil
+end
+
+-- True if clients without a token may do everything while there is no row anonymous. -> boolean; nil, error
+local function is_open(c)
+  local metrics, err = c:query 'tidelock.metrics'
+  if not metrics then return nil, err end
+  return not metrics:find('\ntidelock_members_proven 1', 1, true) or metrics:find('\ntidelock_plain_allowed 1', 1, true) ~= nil
+end
+
+-- True if a client without the key can administer once the row `name` has these roles; nil: it is revoked. -> boolean; nil, error
+local function leaves_admin(c, name, roles)
+  local list, err = c:query 'tidelock.tokens'
+  if not list then return nil, err end
+  local valid = {}
+  for _, one in ipairs(list) do
+    if one.ends_ms == 0 or one.ends_ms > sys.wall() * 1000 then valid[one.name] = one.roles end
+  end
+  if name ~= 'anonymous' and (valid[name] or {})['*'] ~= 'admin' then return true end -- it takes nothing from an administrator
+  valid[name] = roles
+  for _, one in pairs(valid) do
+    if one['*'] == 'admin' then return true end
+  end
+  if valid.anonymous then return false end
+  return is_open(c)
+end
+
+-- Refuses a change that would shut out all administrators. The cluster itself takes such a change. -> exit status; nil: it may be made
+local function refuse_lockout(name, roles, options, cli)
+  if shows_key() then return nil end
+  local c = call.client(options, cli, cli.number(options, 'timeout', 1, 600000) or 5000)
+  local leaves, err = leaves_admin(c, name, roles)
+  c:close()
+  if leaves then return nil end
+  return call.refused(options, err or { code = 'CONFLICT', definite = true, message = 'after this change nobody could administer the cluster '
+    .. 'without its key: first make an admin token by tidelock token add NAME --role admin, or show the key, if it has one, by --cluster-key '
+    .. 'FILE (tidelock help security)' }, cli, true)
+end
+
 local actions = {}
 
 function actions.add(name, options, cli)
@@ -76,6 +119,8 @@ function actions.add(name, options, cli)
   local secret = anonymous and '' or sys.secret()
   local ends = days and math.floor(sys.wall() * 1000) + days * 24 * 3600 * 1000 or 0
   local roles = roles_of(options.role, cli)
+  local refused = anonymous and refuse_lockout(name, roles, options, cli)
+  if refused then return refused end
   local value, index = ask(options, { name, anonymous and '' or hash.sha256(secret), roles, ends }, cli)
   if not value then return index end
   warn_of_strangers(options, roles, cli)
@@ -106,6 +151,8 @@ end
 
 function actions.revoke(name, options, cli)
   check_name(name, 'revoke', cli)
+  local refused = refuse_lockout(name, nil, options, cli)
+  if refused then return refused end
   local value, index = ask(options, { name }, cli)
   if not value then return index end
   if options.json then call.print_answer(options, value, index) else cli.say(name, ' is revoked') end

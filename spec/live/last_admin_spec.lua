@@ -1,0 +1,70 @@
+-- `tidelock token` makes no change after which nobody could administer the cluster.
+local P = require 'spec.support.processes'
+
+local REFUSAL = 'CONFLICT: after this change nobody could administer the cluster without its key'
+
+describe('the last administrator', function()
+  local p, key
+  before_each(function()
+    p = P.new(1)
+    p:says('key new ' .. p:path 'key', 0)
+    p:write('crt', p:says('key cert ' .. p:path 'key', 0))
+    key = ' --cluster-key ' .. p:path 'key'
+  end)
+  after_each(function() p:close() end)
+
+  local function start(words, shown)
+    p:start(1, 'n1', ('--machine examples/kv.lua --cluster %s %s'):format(p.line, words or ''))
+    p:says('status --wait --timeout 20000' .. (shown or ''), 0)
+  end
+  -- Makes an admin token. -> the words that show it
+  local function admin(name, shown)
+    return ' --token-file ' .. p:write(name, p:says(('token add %s --role admin%s'):format(name, shown or ''), 0))
+  end
+
+  it('stays in a cluster without a key', function()
+    start()
+    p:says(("call tidelock.tokens ended '\"%s\"' '{\"*\":\"admin\"}' 1000"):format(('0'):rep(64)), 0)
+    p:says('token add deployer --role deploy', 0)
+    p:says('token add anonymous --role kv=read', 6, REFUSAL, 'tidelock token add NAME --role admin')
+    p:says('token add anonymous --role kv=read --json', 6, '{"error":', '"CONFLICT"')
+    assert.falsy(p:says('token list', 0):find 'anonymous')
+    local anna = admin 'anna'
+    p:says('token add anonymous --role kv=read', 0)
+    p:says('token revoke anna' .. anna, 6, REFUSAL)
+    local ben = admin('ben', anna)
+    p:says('token revoke anna' .. anna, 0)
+    p:says('token add anonymous --role admin' .. ben, 0)
+    p:says('token revoke ben', 0)
+    p:says('token add anonymous --role write', 6, REFUSAL)
+    p:says('token revoke anonymous', 0) -- without the row, all may do everything
+    p:says('token revoke cleo' .. admin 'cleo', 0)
+  end)
+
+  it('goes by the key alone in a cluster that has one', function()
+    start('--key ' .. p:path 'key', key)
+    local trust = ' --tls-ca ' .. p:path 'crt'
+    p:says('token revoke anna' .. admin('anna', key) .. trust, 6, REFUSAL)
+    p:says('token revoke anna' .. key, 0)
+    p:says('token add anonymous --role admin' .. key, 0)
+    p:says('token revoke anonymous' .. trust, 6, REFUSAL)
+    assert.equal(0, (p:run('token revoke anonymous', ('TIDELOCK_KEY=%s '):format(p:path 'key'))))
+  end)
+
+  it('is not needed while --allow-plain lets all do everything', function()
+    start('--allow-plain --key ' .. p:path 'key', key)
+    p:says('token revoke anna --tls-ca ' .. p:path 'crt' .. admin 'anna', 0)
+  end)
+
+  it('comes back by a key, as the manual says', function()
+    start()
+    p:says([[call tidelock.tokens anonymous '""' '{"kv":"read"}' 0]], 0)
+    p:says('token revoke anonymous', 7, 'DENIED')
+    p:stop(1)
+    start('--key ' .. p:path 'key', key)
+    p:says('token revoke anonymous' .. key, 0)
+    p:stop(1)
+    start()
+    p:says('token list', 0, 'there are no tokens yet')
+  end)
+end)
