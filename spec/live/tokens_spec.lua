@@ -198,6 +198,23 @@ end
     p:says('token add read --role read' .. with, 6, 'revoke it first')
   end)
 
+  it('ends its streams of HTTP with the event end', function()
+    local key = ' --cluster-key ' .. p:path 'key'
+    for name, path in pairs { events = 'watch?mount=kv', answers = 'kv/get?live&key=a' } do
+      local secret = p:says(('token add %s --role kv=read%s'):format(name, key), 0):match '%S+'
+      p:write(name .. '.config', ('header = "Authorization: Bearer %s"\n'):format(secret))
+      local ask = ("curl -sSN -m 60 -K %s --cacert %s 'https://127.0.0.1:%d/v1/%s'"):format(p:path(name .. '.config'), p:path 'crt',
+        p.ports[1], path)
+      p:says(('token list --to 127.0.0.1:%d%s'):format(p.ports[1], key), 0, name) -- this node has applied it
+      local curl = assert(io.popen(ask .. ' 2>&1'))
+      assert.matches('^%l+: ', curl:read '*l')
+      p:says('token revoke ' .. name .. key, 0)
+      local said = curl:read '*a'
+      curl:close()
+      assert.matches('event: end\ndata: {[^\n]*"DENIED"[^\n]*revoked[^\n]*}\n\n$', said)
+    end
+  end)
+
   it('is nowhere to be read', function()
     local secret = of 'admin'
     for _, words in ipairs { 'status --json', 'token list --json', 'limits --json', 'query tidelock.metrics' } do

@@ -332,11 +332,14 @@ void clients_check_tokens(struct clients *clients)
         if (!client->has_token || client->connection == NULL || client->stopped)
             continue;
         const enum client_token known = clients->owner.knows_token(clients->owner.context, client->token, false);
-        if (known == CLIENT_TOKEN_KNOWN)
+        if (known == CLIENT_TOKEN_KNOWN) {
             client->token_was_known = true;
-        else if (known == CLIENT_TOKEN_UNKNOWN ||
-                 (client->token_was_known && !PLANTED_BUG(revoked_token_follows_a_node_that_is_behind)))
+        } else if (known == CLIENT_TOKEN_UNKNOWN ||
+                   (client->token_was_known && !PLANTED_BUG(revoked_token_follows_a_node_that_is_behind))) {
+            if (client->protocol->revoked != NULL && !PLANTED_BUG(revoked_stream_ends_without_a_word))
+                client->protocol->revoked(client);
             dismiss(client, "its token was revoked, or has ended");
+        }
     }
 }
 

@@ -64,6 +64,8 @@ struct client_protocol {
     void (*tell)(struct client *client, const struct client_notice *notice);
     /* Sends a sign of life on a stream (client_streams) on which nothing was sent for QUIET_MS. NULL: there are no streams. */
     void (*quiet)(struct client *client);
+    /* Tells a client that its token is valid no more. The connection ends next. May be NULL. */
+    void (*revoked)(struct client *client);
     /* Writes the last message to a client without requests in progress: this node ends. May be NULL. */
     void (*goodbye)(struct client *client);
 };

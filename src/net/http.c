@@ -21,6 +21,7 @@ struct http_client {
     bool placed;
     bool writes;  /* its last request may have written */
     bool streams; /* the answer at `place` is a stream of events, or will be one: no request after it is answered */
+    bool flows;   /* that stream has its head, and no event `end` yet */
 };
 
 /* Flags of a call. The lowest bits are an enum http_kind. */
@@ -281,7 +282,9 @@ static void write_live(struct buffer *out, struct slice answer)
  * comes back before it has received an event. */
 static void begin_stream(struct client *client, const struct client_call *call, const struct client_answer *answer)
 {
+    struct http_client *state = client_state(client);
     struct buffer *out = output_at(client, call->id);
+    state->flows = true;
     (void)http_write_head(out, &(struct http_head){.status = 200,
                                                    .type = "text/event-stream",
                                                    .stream = true,
@@ -301,6 +304,25 @@ static void quiet(struct client *client)
     const struct http_client *state = client_state(client);
     buffer_append_text(output_at(client, state->place), ":\n");
     written(client, state->place, false);
+}
+
+static void write_stream_end(struct client *client, struct buffer *out, struct slice error)
+{
+    struct http_client *state = client_state(client);
+    state->flows = false;
+    http_write_event(out, (struct slice){0}, "end", error);
+}
+
+static void revoked(struct client *client)
+{
+    const struct http_client *state = client_state(client);
+    struct buffer error = {0};
+    if (!state->flows)
+        return;
+    error_pack(&error, ERROR_DENIED, "this token was revoked, or has ended: ask again with another one");
+    write_stream_end(client, output_at(client, state->place), buffer_slice(&error));
+    written(client, state->place, false);
+    buffer_close(&error);
 }
 
 /* [id, topic, key, data] of an event becomes {"topic", "key", "data"}, behind its id. */
@@ -339,7 +361,7 @@ static void tell(struct client *client, const struct client_notice *notice)
             write_live(out, told);
         } else {
             ends = slice_equal(slice_text(notice->method), slice_text("tidelock.live_end"));
-            http_write_event(out, (struct slice){0}, "end", ends ? field_of(told, "error") : told);
+            write_stream_end(client, out, ends ? field_of(told, "error") : told);
         }
     }
     written(client, notice->id, false);
@@ -550,4 +572,5 @@ const struct client_protocol http_protocol = {
     .answer = answer_call,
     .tell = tell,
     .quiet = quiet,
+    .revoked = revoked,
 };
