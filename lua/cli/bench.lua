@@ -5,7 +5,7 @@ local interface = require 'internal.interface'
 
 local LOOK_MS, SLICE_S = 2000, 0.1 -- to find a node at first; between two looks at the clock
 local OUT_MAX, OUT_BYTES_MAX = 2 ^ 20, 2 ^ 30 -- requests out at a time, and their bytes
-local VALUE_BYTES_MAX = 1024 * 1024
+local VALUE_BYTES_MAX = 1024 * 1024 - 32 -- the arguments of a request have 1 MiB at most, with the name of the row
 local FILL_CLIENTS, FILL_OUT = 16, 16 -- at least, however small the measured load is
 local ROW = 'bench-{n}' -- the rows that it writes by itself
 
@@ -30,7 +30,7 @@ and are written as for tidelock call.
   --rate N          send N requests a second, also in the fill, whatever is answered. A latency then begins when its request was due
   --reads PERCENT   how many of the requests are the second one (50; kv.get: 0)
   --read LEVEL      of all queries: linearizable (default), lease or stale
-  --size BYTES      of {value} (64)
+  --size BYTES      of {value}, at most 1048544 (64)
   --keys N          {n} is drawn from 1 to N (100000)
   --zipf S          number k comes in proportion to 1 / k^S, so a few come often; S is at most 10. Without it, all come alike
   --fill            first send the first request once for each number, in order; then measure the second one
@@ -49,7 +49,7 @@ Without --rate, each client sends its next request when an earlier one is answer
 percentiles hardly show it: --rate does. At a terminal, it prints a line each second. Ctrl-C ends it, and prints what it has measured.
 
 exit codes: 0 at least one request was answered well, though others may have failed; 3 no node answers, at the start or at the end;
-130 Ctrl-C. If all requests failed, the code is that of the first error, as for tidelock call]=],
+7 the nodes refuse the token; 130 Ctrl-C. If all requests failed, the code is that of the first error, as for tidelock call]=],
   options = { clients = 'value', pipeline = 'value', rate = 'value', reads = 'value', read = 'value', size = 'value', keys = 'value',
     zipf = 'value', fill = 'flag', each = 'flag', seconds = 'value', warmup = 'value', spread = 'flag', to = 'value', ['local'] = 'flag',
     machine = 'many', nodes = 'value', peers = 'flag', json = 'flag' },
@@ -163,15 +163,20 @@ end
 
 -- Ends the command if no node answers. -> the addresses of those that do, the leader's first
 local function need_nodes(to, options, cli)
-  local found, _, why = nodes.find(to, LOOK_MS)
+  local found, _, why, denied = nodes.find(to, LOOK_MS)
   if found[1] then return found end
   if sys.interrupted() then cli.stop(130, 'interrupted') end
+  if denied then
+    call.print_error(options, { code = 'DENIED', message = why, definite = true }, cli)
+    cli.stop(7)
+  end
   call.print_error(options, { code = 'NO_LEADER', message = why or 'no node answers at ' .. to, definite = true }, cli)
   if not options.json then cli.say('tidelock: to measure three nodes that start for it: tidelock bench --local') end
   cli.stop(3)
 end
 
--- Makes a load, and runs it to its end, or until Ctrl-C. -> the load, the nodes that it was connected to
+-- Makes a load, and runs it to its end, until Ctrl-C, or until the nodes refuse the token. -> the load, the nodes that it was connected to,
+-- that refusal
 local function run_load(shape, all, to, options, cli)
   local how = { requests = {} }
   for name, value in pairs(shape) do how[name] = value end
@@ -182,8 +187,12 @@ local function run_load(shape, all, to, options, cli)
   local tell, follow = teller(running, options, cli), nodes.follow(running, to, found[1], options.spread)
   while running:go(SLICE_S) and not sys.interrupted() do
     tell()
-    why = follow()
-    if why and how.each then cli.stop(3, why) end -- it would not end by time
+    local trouble, denied = follow()
+    if denied then
+      running:finish()
+      return running, found, trouble
+    end
+    if trouble and how.each then cli.stop(3, trouble) end -- it would not end by time
   end
   if sys.interrupted() then running:finish() end
   return running, found
@@ -228,12 +237,14 @@ local function measure(options, words, to, cli)
   if options.fill or not words[1] and shape.second_share > 0 and all[2] then fill(shape, all, to, options, cli) end
   if options.fill then table.remove(all, 1) end
   if sys.interrupted() then return 130 end
-  local running, found = run_load(shape, all, to, options, cli)
+  local running, found, denial = run_load(shape, all, to, options, cli)
   local status = print_result(running, found, shape, all, options, cli)
-  if not sys.interrupted() and (running:missing() > 0 or running:counts().errors[1]) then
-    local left, _, why = nodes.find(to, LOOK_MS)
-    if not left[1] then cli.stop(3, 'no node answers at the end of the run: ', why or to) end
+  if not denial and not sys.interrupted() and (running:missing() > 0 or running:counts().errors[1]) then
+    local left, _, why, denied = nodes.find(to, LOOK_MS)
+    if not left[1] and not denied then cli.stop(3, 'no node answers at the end of the run: ', why or to) end
+    denial = denied and why
   end
+  if denial then cli.stop(7, 'DENIED: ', denial, ' (tidelock help security)') end
   return status
 end
 

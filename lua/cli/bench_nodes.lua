@@ -51,11 +51,12 @@ local function is_refusal(err)
   return ok and type(refused) == 'table'
 end
 
--- Asks all nodes at the same time. -> the addresses that answer, the leader's first; true if one of them leads; why one cannot be reached
+-- Asks all nodes at the same time. -> the addresses that answer, the leader's first; true if one of them leads; why one cannot be reached;
+-- true if none answers, and one has refused the token: `why` is that refusal then
 ---@param to string HOST:PORT,...
 ---@param ms number
 function nodes.find(to, ms)
-  local asked, found, led, why = {}, {}, 0, nil
+  local asked, found, led, why, denial = {}, {}, 0, nil, nil
   for _, one in ipairs(assert(address.list(to))) do
     local c = client.new(one.name, { timeout = ms })
     c:begin_status()
@@ -67,10 +68,10 @@ function nodes.find(to, ms)
     local leads = node and node.role == 'leader' and node.term > led
     if leads then led = node.term end
     if node or is_refusal(err) then table.insert(found, leads and 1 or #found + 1, c.list[1].name) end
-    why = why or c.unreached
+    why, denial = why or c.unreached, denial or (c.denials or 0) > 0 and c.unreached
     c:close()
   end
-  return found, led > 0, why
+  return found, led > 0, denial or why, denial and not found[1]
 end
 
 -- Opens the connections that the load lacks: to the first address, or with `spread` to all in turn. -> true; nil, why
@@ -88,7 +89,8 @@ function nodes.connect(load, found, spread, ms)
 end
 
 -- Follows the leader as clients do: when a node ends, or answers nothing for long while another one leads.
--- at: the address that the load is connected to -> a function to call often; it returns why, once no node can be reached for long
+-- at: the address that the load is connected to -> a function to call often; it returns why, once no node can be reached for long;
+-- and why, true as soon as the nodes refuse the token
 function nodes.follow(load, to, at, spread)
   local look_at, lost_at, heard, heard_at = 0, nil, 0, sys.now()
   return function()
@@ -96,7 +98,8 @@ function nodes.follow(load, to, at, spread)
     if all ~= heard then heard, heard_at = all, now end
     lost_at = load:missing() > 0 and (lost_at or now) or nil
     if now < look_at or not lost_at and (spread or now < heard_at + SILENT_S) then return end
-    local found, leads, why = nodes.find(to, AGAIN_MS)
+    local found, leads, why, denied = nodes.find(to, AGAIN_MS)
+    if denied then return why, true end
     look_at = sys.now() + AGAIN_MS / 1000
     if not lost_at and leads and found[1] ~= at then
       load:disconnect()

@@ -79,6 +79,19 @@ function cli.nearest(word, list)
   end
 end
 
+-- Returns the option that a word may have meant: one that differs by a letter, else one that it abbreviates, like secs, else a similar one.
+local function nearest_option(word, known)
+  local names, stem = {}, word:gsub('s$', '')
+  for name in pairs(known) do names[#names + 1] = name end
+  table.sort(names)
+  local near = cli.nearest(word, names)
+  if #stem < 3 or near and distance(word, near) == 1 then return near end
+  for _, name in ipairs(names) do
+    if name:sub(1, #stem) == stem then return name end
+  end
+  return near
+end
+
 -- Reads options: --name value, --name=value, flags. Options may be anywhere before `--`.
 function cli.parse(command, words)
   local options, rest, at, plain = {}, {}, 1, false
@@ -98,9 +111,7 @@ function cli.parse(command, words)
     else
       local kind = known[name]
       if not kind then
-        local names = {}
-        for k in pairs(known) do names[#names + 1] = k end
-        local near = cli.nearest(name, names)
+        local near = nearest_option(name, known)
         cli.stop(2, 'unknown option --', name, near and ('; did you mean --' .. near .. '?') or '', ' (tidelock help ', command.name, ')')
       end
       if kind == 'flag' then

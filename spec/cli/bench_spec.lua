@@ -151,6 +151,9 @@ describe('bench', function()
     p:says('bench kv.set a 1 --size 5', 2, '--size is about {value}')
     p:says('bench --each --seconds 5', 2, '--each sends each number once')
     p:says('bench --read stale', 2, '--read is about queries')
+    p:says('bench --secs 1', 2, 'unknown option --secs; did you mean --seconds?')
+    p:says('bench --pipe 1', 2, 'did you mean --pipeline?')
+    p:says('bench --kes 1', 2, 'did you mean --keys?')
     p:says('bench --zipf x', 2, '--zipf x: wants a number')
     p:says('bench --zipf 1000', 2, '--zipf 1000: wants a number above 0 and at most 10')
     p:says('bench --each --keys 20 --reads 50', 2, '--each sends one request, and goes without --reads')
@@ -179,6 +182,28 @@ describe('bench', function()
     local found = result_of(one, one:says(('%s --json --token-file %s'):format(how, one:path 'token'), 0))
     assert.equal(2000, found.answered)
     assert.equal(0, found.failed)
+  end)
+
+  it('ends with DENIED when its token is revoked, and does not begin with such a token', function()
+    for i, how in ipairs { '--rate 100 --seconds 30 --warmup 0', '--each --rate 100', '--seconds 30 --warmup 0 --pipeline 1' } do
+      local name = 'revoked' .. i
+      local shown = ' --token-file ' .. p:write(name, p:says(('token add %s --role write'):format(name), 0))
+      p:background(('bench --clients 2 %s kv.set %s {n}%s'):format(how, name, shown), name)
+      p:wait('there is load', function() return p:run('query kv.get ' .. name) == 0 end)
+      p:says('token revoke ' .. name, 0)
+      p:wait('the load ends', function() return io.open(p:path(name .. '.status')) and p:read(name .. '.status'):find '\n' end)
+      local said = p:read(name .. '.said')
+      assert.equal('7\n', p:read(name .. '.status'), said)
+      assert.matches(' requests a second: .*DENIED: [^\n]*this token is not known here', said)
+      assert.falsy(said:find 'no node', said)
+      p:says('bench' .. shown, 7, 'DENIED: ', 'this token is not known here')
+    end
+  end)
+
+  it('writes values of the largest size that it offers', function()
+    local most = p:says('bench --size 1048577', 2):match ' to (%d+)'
+    p:says('bench --each --keys 1 --size ' .. most, 0, ': 1 in ')
+    p:says(('bench --each --keys 1 --size %s kv.set bench-1000000000000 {value}'):format(most), 0, ': 1 in ')
   end)
 
   -- The requests that are due while the old leader hangs go to the new one.
