@@ -1,7 +1,6 @@
 -- cli/token.lua: makes, lists and revokes the tokens that clients show.
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 local call, hash, interface = require 'cli.call', require 'tidelock.hash', require 'internal.interface'
-local transport = require 'tidelock.transport'
 
 local token = {
   summary = 'make, list and revoke the tokens of clients',
@@ -20,7 +19,7 @@ tidelock token revoke NAME              it is refused from here on
   --timeout MS          give up after this long (5000)
   --json                {"ok":value,"index":n} or {"error":{...}}
 
-The first token needs the cluster's key: --cluster-key FILE. So does a change that leaves no administrator.]],
+The first token needs the cluster's key: --cluster-key FILE.]],
   options = { role = 'many', days = 'value', to = 'value', timeout = 'value', json = 'flag' },
 }
 
@@ -68,20 +67,14 @@ local function warn_of_strangers(options, roles, cli)
   c:close()
 end
 
--- True if this command shows the cluster's key, or a member's certificate.
-local function shows_key()
-  local files = transport.files or { key = os.getenv 'TIDELOCK_KEY' }
-  return (files.key or '') ~= '' or files.cert ~= nil
-end
-
--- True if clients without a token may do everything while there is no row anonymous. -> boolean; nil, error
-local function is_open(c)
+-- True if the cluster has a key, or its members have certificates. -> boolean; nil, error
+local function has_key(c)
   local metrics, err = c:query 'tidelock.metrics'
   if not metrics then return nil, err end
-  return not metrics:find('\ntidelock_members_proven 1', 1, true) or metrics:find('\ntidelock_plain_allowed 1', 1, true) ~= nil
+  return metrics:find('\ntidelock_members_proven 1', 1, true) ~= nil
 end
 
--- True if a client without the key can administer once the row `name` has these roles; nil: it is revoked. -> boolean; nil, error
+-- True if somebody can administer once the row `name` has these roles; nil: it is revoked. -> boolean; nil, error
 local function leaves_admin(c, name, roles)
   local list, err = c:query 'tidelock.tokens'
   if not list then return nil, err end
@@ -94,20 +87,18 @@ local function leaves_admin(c, name, roles)
   for _, one in pairs(valid) do
     if one['*'] == 'admin' then return true end
   end
-  if valid.anonymous then return false end
-  return is_open(c)
+  if not valid.anonymous then return true end -- then the key may do everything; or everybody, if there is none
+  return has_key(c)
 end
 
 -- Refuses a change that would shut out all administrators. The cluster itself takes such a change. -> exit status; nil: it may be made
 local function refuse_lockout(name, roles, options, cli)
-  if shows_key() then return nil end
   local c = call.client(options, cli, cli.number(options, 'timeout', 1, 600000) or 5000)
   local leaves, err = leaves_admin(c, name, roles)
   c:close()
   if leaves then return nil end
-  return call.refused(options, err or { code = 'CONFLICT', definite = true, message = 'after this change nobody could administer the cluster '
-    .. 'without its key: first make an admin token by tidelock token add NAME --role admin, or show the key, if it has one, by --cluster-key '
-    .. 'FILE (tidelock help security)' }, cli, true)
+  return call.refused(options, err or { code = 'CONFLICT', definite = true, message = 'after this change nobody could administer the cluster, '
+    .. 'which has no key: first make an admin token by tidelock token add NAME --role admin (tidelock help security)' }, cli, true)
 end
 
 local actions = {}

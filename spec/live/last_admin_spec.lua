@@ -1,7 +1,7 @@
 -- `tidelock token` makes no change after which nobody could administer the cluster.
 local P = require 'spec.support.processes'
 
-local REFUSAL = 'CONFLICT: after this change nobody could administer the cluster without its key'
+local REFUSAL = 'CONFLICT: after this change nobody could administer the cluster, which has no key'
 
 describe('the last administrator', function()
   local p, key
@@ -41,19 +41,12 @@ describe('the last administrator', function()
     p:says('token revoke cleo' .. admin 'cleo', 0)
   end)
 
-  it('goes by the key alone in a cluster that has one', function()
+  it('may revoke its own token in a cluster with a key', function()
     start('--key ' .. p:path 'key', key)
     local trust = ' --tls-ca ' .. p:path 'crt'
-    p:says('token revoke anna' .. admin('anna', key) .. trust, 6, REFUSAL)
-    p:says('token revoke anna' .. key, 0)
-    p:says('token add anonymous --role admin' .. key, 0)
-    p:says('token revoke anonymous' .. trust, 6, REFUSAL)
-    assert.equal(0, (p:run('token revoke anonymous', ('TIDELOCK_KEY=%s '):format(p:path 'key'))))
-  end)
-
-  it('is not needed while --allow-plain lets all do everything', function()
-    start('--allow-plain --key ' .. p:path 'key', key)
-    p:says('token revoke anna --tls-ca ' .. p:path 'crt' .. admin 'anna', 0)
+    p:says('token revoke anna' .. admin('anna', key) .. trust, 0)
+    p:says('token add anonymous --role kv=read' .. key, 0)
+    p:says('token revoke ben' .. admin('ben', key) .. trust, 0)
   end)
 
   it('comes back by a key, as the manual says', function()
