@@ -99,6 +99,7 @@ end
 checks.keys = keys.check
 
 function checks.state(node, _, say)
+  if node.holds_removed then say('it ' .. overview.HOLDS, overview.HOLDS_ADVICE) end
   if node.parked_at > 0 then say('it is parked: ' .. node.parked_why, 'see tidelock status') end
   if (node.damage or '') ~= '' then
     say('its log is damaged: ' .. node.damage,

@@ -19,6 +19,10 @@ function overview.room_advice(node)
     :format(volume.bytes / 2^20, math.floor(volume.needed / 2^20) + 1)
 end
 
+-- The problem of a node that reports `holds_removed`, and what to do about it.
+overview.HOLDS = 'holds a removed file that it cannot put back'
+overview.HOLDS_ADVICE = 'do not stop it, or the file is lost; make room on its disk, or see its log (tidelock help disks)'
+
 -- Counts the voters, those that answer, and of these the ones that accept entries. A write needs a majority of the last group.
 local function count_voters(list)
   local voters, up, taking = 0, 0, 0
@@ -74,6 +78,7 @@ local function lost_snapshot(node) return (node.parked_at or 0) > 0 and (node.pa
 local function trouble_of(node, list)
   if node.down then return overview.why_down(node) end
   if node.ending then return 'is ending' end
+  if node.holds_removed then return overview.HOLDS, overview.HOLDS_ADVICE end
   if node.role == 'mending' then return 'mends its damaged log, and does not vote', 'its row says what it waits for (tidelock help disks)' end
   if node.waits then return 'waits: ' .. node.parked_why end
   if (node.parked_at or 0) > 0 then

@@ -235,7 +235,8 @@ function status.has_settled(list, goal, needed, counts)
     elseif node.ending and (not counts or counts(node.id)) then why = 'is ending'
     elseif leader and (not counts or counts(node.id)) then
       if node.full and node.applied < goal.index then
-        why = needed(node.id) and 'takes no more entries: its disk is nearly full'
+        why = needed(node.id) and (node.holds_removed and overview.HOLDS .. ': ' .. overview.HOLDS_ADVICE
+          or 'takes no more entries: its disk is nearly full')
       else
         why = why_unsettled(node, leader, goal.index)
         if not why and not node.waits and (digests[node.applied] or node.digest) ~= node.digest then why = 'has another state than others' end

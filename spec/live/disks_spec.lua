@@ -176,6 +176,32 @@ describe('a node whose log is removed', function()
     assert.matches('file log%-00000001 was removed[^\n]* cannot be put back[^\n]*\n$', p:read 'n1.log')
   end)
 
+  it('says in status and doctor that it must not be stopped, while it cannot put a file back', function()
+    p = P.new(1)
+    start(1)
+    p:ready()
+    P.sh(('cd %s && mkdir log-packing && rm log-00000001'):format(p:path 'n1'))
+    logs(1, 'do not stop the node')
+    local function warns() return select(2, p:run 'status'):find('do not stop', 1, true) end
+    p:wait('status says so', warns)
+    p:says('status', 3, ') holds a removed file that it cannot put back: do not stop it', 'HOLDS A REMOVED FILE: do not stop it')
+    p:says('doctor', 1, 'node 1: it holds a removed file that it cannot put back\n    do not stop it')
+    P.sh('rmdir ' .. p:path 'n1/log-packing')
+    p:wait('status says so no more', function() return not warns() end)
+  end)
+
+  it('names members replace if it stops without its vote, also if the last file is gone, too', function()
+    for _, files in ipairs { 'vote', 'vote log-00000001' } do
+      if files ~= 'vote' then p:close() end
+      p = P.new(1)
+      start(1)
+      p:ready()
+      P.sh(('cd %s && mkdir log-packing && rm %s'):format(p:path 'n1', files))
+      assert.equal(1, stop(1))
+      assert.matches('file vote was removed[^\n]*: its copy log%-packing: [^\n]*join anew %(tidelock members replace%)\n$', p:read 'n1.log')
+    end
+  end)
+
   it('exits with 1 if it stops before a snapshot has the entries of an earlier file', function()
     p = P.new(1)
     start(1)
@@ -211,6 +237,16 @@ describe('a node ends with one clear line', function()
       p:says('query kv.get colour', 0, 'teal')
     end)
   end
+
+  it('when it has to store a term, and cannot put its vote back', function()
+    p = P.new(3)
+    for id = 1, 3 do start(id) end
+    p:ready()
+    p:says('transfer 2', 0)
+    P.sh(('cd %s && mkdir log-packing && rm vote'):format(p:path 'n1'))
+    p:says('transfer 3' .. at(2), 0)
+    assert.matches('join anew %(tidelock members replace%)$', last_line(1, 'file vote was removed'))
+  end)
 
   it('when its files are removed, and the directory stays', function()
     p = P.new(1)

@@ -38,6 +38,7 @@
 #include "replica/state/replace.h"
 #include "replica/state/scrub.h"
 #include "replica/state/step_aside.h"
+#include "storage/removed.h"
 
 /* --- of the log ---------------------------------------------------------------------------------------------------------------- */
 
@@ -111,11 +112,14 @@ void replica_log_done(struct replica *replica, struct log_job *job, struct repli
     if (job->status != STATUS_OK && !damage &&
         !(PLANTED_BUG(failed_write_counts_as_done) && job->type == LOG_JOB_WRITE)) {
         char sentence[900];
-        snprintf(sentence, sizeof sentence,
-                 "the log failed: %s (%s); no acknowledged write is lost: %s, then start this "
-                 "node again",
-                 job->why, status_text(job->status),
-                 job->status == STATUS_NO_SPACE ? "free that much space there" : "repair the disk");
+        if (storage_says_vote_is_lost(slice_text(job->why)))
+            snprintf(sentence, sizeof sentence, "%s; let the node join anew (tidelock members replace)", job->why);
+        else
+            snprintf(sentence, sizeof sentence,
+                     "the log failed: %s (%s); no acknowledged write is lost: %s, then start this "
+                     "node again",
+                     job->why, status_text(job->status),
+                     job->status == STATUS_NO_SPACE ? "free that much space there" : "repair the disk");
         replica->env.fatal(replica->env.context, 1, sentence);
         log_job_free(job);
         return;

@@ -201,7 +201,7 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     char text[MEND_TEXT_BYTES];
     if (replica->raft != NULL)
         raft_get_status(replica->raft, &raft);
-    pack_map(out, 37);
+    pack_map(out, 38);
     pack_name(out, "agreed");
     pack_agreement(replica, out);
     pack_field_u64(out, "applied", replica->applied);
@@ -223,6 +223,9 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     /* its disk nearly is: it takes no more entries */
     const bool tells_full = replica->raft != NULL && !PLANTED_BUG(status_does_not_show_full_disk);
     pack_field_boolean(out, "full", tells_full && compact_refuses(replica));
+    /* a file that it cannot put back (storage/removed.h): it must not be stopped */
+    pack_field_boolean(out, "holds_removed",
+                       replica->snapshots.keeping.seen.unnamed && !PLANTED_BUG(status_hides_a_removed_file));
     pack_field_u64(out, "id", replica->identity.id);
     pack_field_u64(out, "last", raft.last_log_index);
     pack_field_u64(out, "leader", raft.leader);

@@ -2,6 +2,7 @@
 #include "storage/removed.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/memory.h"
 #include "base/planted_bug.h"
@@ -43,9 +44,15 @@ static struct held_file vote_file(struct vote_file *vote)
 
 static enum status note_reason(struct disk *disk, struct held_file *held, enum status status)
 {
-    if (status != STATUS_OK)
-        snprintf(held->reason, sizeof held->reason, "%s",
-                 status == STATUS_CORRUPT ? "the file was cut short" : disk->error(disk));
+    static const char copy[] = PACKING_FILE ": ";
+    if (status == STATUS_OK)
+        return status;
+    const char *error = status == STATUS_CORRUPT ? "the file was cut short" : disk->error(disk);
+    const bool of_copy = strncmp(error, copy, strlen(copy)) == 0;
+    if (of_copy && status == STATUS_NO_SPACE) /* the name of the copy does not help to make room */
+        snprintf(held->reason, sizeof held->reason, "%s", error + strlen(copy));
+    else
+        snprintf(held->reason, sizeof held->reason, "%s%s", of_copy ? "its copy " : "", error);
     return status;
 }
 
@@ -134,6 +141,12 @@ static void tell_failure(const struct held_file *held, char *text, size_t size)
     snprintf(text, size,
              "file %.32s was removed or replaced while this node wrote to it, and cannot be put back: %.320s",
              held->name, held->reason);
+}
+
+bool storage_says_vote_is_lost(struct slice why)
+{
+    static const char start[] = "file " VOTE_FILE " was removed";
+    return why.size >= strlen(start) && memcmp(why.data, start, strlen(start)) == 0;
 }
 
 static void put_back_or_warn(struct storage *storage, struct held_file held)
@@ -269,7 +282,8 @@ enum status storage_put_back_at_end(struct storage *storage, struct buffer *why)
                  "files of the log with entries up to %llu were removed or replaced, and no snapshot has them",
                  (unsigned long long)removed);
     for (size_t i = 0; i < sizeof held / sizeof *held; i++)
-        if (put_back(storage, &held[i]) != STATUS_OK && !PLANTED_BUG(node_ends_well_without_its_last_file))
+        if (put_back(storage, &held[i]) != STATUS_OK && !storage_says_vote_is_lost(slice_text(text)) &&
+            !PLANTED_BUG(node_ends_well_without_its_last_file))
             tell_failure(&held[i], text, sizeof text);
     buffer_append_text(why, text);
     return text[0] == 0 ? STATUS_OK : STATUS_CORRUPT;

@@ -28,4 +28,8 @@ raft_index storage_removed_up_to(struct storage *storage);
  * next start will miss a file that it needs; NOT_FOUND: the whole directory was removed or emptied. */
 enum status storage_put_back_at_end(struct storage *storage, struct buffer *why) MUST_USE;
 
+/* True if this sentence of storage_put_back_at_end or storage_why says that the vote could not be put back. No peer can mend
+ * that, so the sentence names the vote before any other file. */
+bool storage_says_vote_is_lost(struct slice why);
+
 #endif
