@@ -127,6 +127,20 @@ local function no_state(list)
     .. 'and restart it, or make a new cluster from a backup with tidelock restore (tidelock help disks)' or nil
 end
 
+-- Names the ways out if every node that answers is parked for lack of memory; nil: that is not the case.
+local function no_memory(list)
+  local at, same = nil, true
+  for _, node in ipairs(list) do
+    if not node.down then
+      if node.parked_why ~= 'out of memory' then return nil end
+      at = at or node.parked_at
+      same = same and node.parked_at == at
+    end
+  end
+  return at and ('Lua has too little memory on all nodes that answer: start them with a larger TIDELOCK_LUA_BYTES_MAX%s '
+    .. '(tidelock help consistency)'):format(same and (', or give the entry up with tidelock skip %.0f'):format(at) or '')
+end
+
 local function entries_taken(voters, taking)
   return ('%d of %d voters %s entries, and %d are needed'):format(taking, voters, taking == 1 and 'takes' or 'take', math.floor(voters / 2) + 1)
 end
@@ -206,7 +220,7 @@ function overview.of(list, confirmed)
       says[#says + 1] = ('%s %s%s'):format(name(node), why, advice and ': ' .. advice or '')
     end
   end
-  says[#says + 1] = no_state(list)
+  says[#says + 1] = no_state(list) or no_memory(list)
   if leader == 0 then says[#says + 1] = way_out(list) end
   if leader == 0 then
     table.insert(says, 1, no_leader(list, absent))

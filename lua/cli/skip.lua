@@ -6,7 +6,7 @@ local skip = {
   usage = [[
 tidelock skip INDEX
 
-  tidelock status        1  127.0.0.1:7301  leader ... PARKED at entry 84123: not enough memory
+  tidelock status        1  127.0.0.1:7301  leader ... PARKED at entry 84123: out of memory
   tidelock skip 84123
 
 An entry that needs more memory than a node gives to Lua parks the node: it still stores entries and votes, but applies and answers nothing.

@@ -173,6 +173,17 @@ local function threshold(options, name, low, default, cli)
   return cli.number(options, name, low, 2^50) or default
 end
 
+-- Reads TIDELOCK_LUA_BYTES_MAX. -> bytes; nil: it is not set, or empty
+local function lua_bytes_max(cli)
+  local text, low, high = os.getenv 'TIDELOCK_LUA_BYTES_MAX' or '', 2^20, 2^50
+  local n = tonumber(text)
+  if text ~= '' and not (n and n % 1 == 0 and n >= low and n <= high) then
+    cli.stop(2, ('TIDELOCK_LUA_BYTES_MAX=%s: wants a whole number of bytes from %.0f to %.0f; without it, Lua has 1 GiB')
+      :format(text, low, high))
+  end
+  return n
+end
+
 -- Returns a function for a running node that reads again what can change: the log level of --config, which a flag on the command line
 -- overrides, and the files for browsers -> the name of the level, a list of files; or nil
 local function reload(options, cli)
@@ -251,7 +262,7 @@ function start.run(options, rest, cli)
   if options.resp and not options.resp:match('^[a-z][a-z0-9_]*$') then
     cli.stop(2, '--resp ', options.resp, ': wants the name of a mount, like kv, or off')
   end
-  local shown = http_files.of(options, cli)
+  local shown, lua_bytes = http_files.of(options, cli), lua_bytes_max(cli)
   check_keys(options, cli)
   sys.end_with_parent()
   if options.join then
@@ -273,7 +284,7 @@ function start.run(options, rest, cli)
     resp = options.resp ~= 'off' and (options.resp or 'kv') or nil,
     http_hosts = options['http-host'] and table.concat(options['http-host'], ','),
     http_origins = options['http-origin'] and table.concat(options['http-origin'], ','), http_files = shown,
-    lua_bytes_max = tonumber(os.getenv('TIDELOCK_LUA_BYTES_MAX')),
+    lua_bytes_max = lua_bytes,
     snapshot_bytes = threshold(options, 'snapshot-bytes', 4096, 64 * 1024 * 1024, cli),
     snapshot_entries = threshold(options, 'snapshot-entries', 1, 0, cli),
     snapshot_every = threshold(options, 'snapshot-every', 100, 0, cli),

@@ -142,6 +142,15 @@ describe('the first line of status', function()
     assert.equal('node 2 (h:2) has a disk that is nearly full: free some space there', says { node(1), node(2, { full = true }) }[2])
   end)
 
+  it('offers a skip only if all nodes that answer lack memory for the same entry', function()
+    local function starved(id, at) return node(id, { parked_at = at, parked_why = 'out of memory' }) end
+    local function all(list) return table.concat(says(list), '\n') end
+    assert.matches('TIDELOCK_LUA_BYTES_MAX.*tidelock skip 7', all { starved(1, 7), starved(2, 7), down(3) })
+    assert.matches('TIDELOCK_LUA_BYTES_MAX %(tidelock help consistency%)$', all { starved(1, 9), starved(2, 7) })
+    assert.falsy(all { node(1), starved(2, 7) }:find 'skip')
+    assert.falsy(all { node(1, { parked_at = 7, parked_why = 'an entry of a newer kind' }) }:find 'skip')
+  end)
+
   it('has no word that scripts look for in the rows', function()
     for _, list in ipairs { { node(1), node(2) }, { lost(1), down(2) }, { lost(1) }, { node(1), down(2), down(3) } } do
       for _, line in ipairs(says(list)) do assert.falsy(line:find('leader', 1, true) or line:find('follower', 1, true), line) end

@@ -13,6 +13,47 @@ return { name = 'kv', version = %d, state = { rows = 'map' },
 ]]
 local OLD, NEW = SERVICE:format(1, 'ctx.db.rows:get(key)'), SERVICE:format(3, "'new'")
 
+describe('TIDELOCK_LUA_BYTES_MAX', function()
+  it('is refused unless it is a number in its range, before the node makes its directory', function()
+    p = P.new(1)
+    for _, value in ipairs { '1024', '1048575', '32M', 'abc', '0', '-5', '2000000.5', 'nan', '1e30' } do
+      local status, said = P.sh(('TIDELOCK_LUA_BYTES_MAX=%s timeout 10 %s start --id 1 --listen 127.0.0.1:%d --data %s --cluster %s %s 2>&1')
+        :format(value, P.BIN, p.ports[1], p:path 'n1', p.line, '--machine examples/kv.lua'))
+      assert.equal(2, status, said)
+      assert.matches(('TIDELOCK_LUA_BYTES_MAX=%s: wants a whole number of bytes from 1048576 to '):format(value), said, 1, true)
+    end
+    assert.not_equal(0, (P.sh('test -e ' .. p:path 'n1')))
+  end)
+
+  it('may be empty, or the least of its range', function()
+    p = P.new(1)
+    for _, value in ipairs { '', '1048576' } do
+      p.binary = ('env TIDELOCK_LUA_BYTES_MAX=%s %s'):format(value, P.BIN)
+      p:start(1, 'n1', '--machine examples/kv.lua --cluster ' .. p.line)
+      p:ready()
+      p:says('call kv.set colour teal', 0)
+      p:stop(1)
+    end
+  end)
+
+  it('is named by the log and by status when an entry needs more, and so is skip', function()
+    p = P.new(1)
+    p.binary = 'env TIDELOCK_LUA_BYTES_MAX=4000000 ' .. P.BIN
+    local hog = p:write('hog.lua', [[return { name = 'hog', version = 1,
+      commands = { eat = function() local all = {} for i = 1, 60 do all[i] = ('x'):rep(100000) .. i end return #all end } }]])
+    p:start(1, 'n1', ('--machine %s --cluster %s'):format(hog, p.line))
+    p:ready()
+    p:run 'call hog.eat --timeout 300'
+    local at
+    p:wait('it parks', function()
+      at = select(2, p:run 'status'):match 'PARKED at entry (%d+)'
+      return at
+    end)
+    assert.matches('parked at entry[^\n]*TIDELOCK_LUA_BYTES_MAX[^\n]*tidelock skip ' .. at, p:read 'n1.log')
+    p:says('status', 3, 'TIDELOCK_LUA_BYTES_MAX', 'tidelock skip ' .. at)
+  end)
+end)
+
 describe('a first start', function()
   it('is refused on a volume that has never room for a log', function()
     p = P.new(1)

@@ -255,6 +255,7 @@ describe('a skip at nodes with less memory than before', function()
     local reply = skip(w)
     assert.same({ 'CONFLICT', true }, { reply.code, reply.definite })
     assert.matches('TIDELOCK_LUA_BYTES_MAX=' .. MORE, reply.message, 1, true)
+    assert.falsy(reply.message:find(('^node %d has had more memory for Lua than the leader'):format(w:leader() + 1)), reply.message)
   end
 
   local function has_eaten(w)
@@ -289,6 +290,17 @@ describe('a skip at nodes with less memory than before', function()
     assert.not_equal(old, w:leader())
     restart(w, MORE, 0, 1, 2)
     has_eaten(w)
+  end)
+
+  it('sends nobody to rebuild nodes unless one is parked', function()
+    local w = formed {}
+    local function answer(index) return w:wait(w:ask(w:leader(), { timeout = 5000 }, 'tidelock.skip', index)).message end
+    assert.matches('^no node that answers is parked', answer(3))
+    restart(w, LESS, (w:leader() + 1) % 3)
+    w:run(1000)
+    assert.is_true(w:call(w:leader(), 'many.eat', 'x').ok)
+    w:run(1000)
+    assert.matches('tidelock rebuild ID', answer(3))
   end)
 
   it('is accepted once they have that memory again, and park all the same', function()

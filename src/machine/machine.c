@@ -47,9 +47,15 @@ static __attribute__((noinline)) void park(struct machine *machine, raft_index i
     machine->parked_at = index;
     if (machine->parked_why[0] == 0)
         snprintf(machine->parked_why, sizeof machine->parked_why, "%s", why);
+    char advice[200] = "";
+    if (strcmp(machine->parked_why, "out of memory") == 0)
+        snprintf(advice, sizeof advice,
+                 ": start it with a larger TIDELOCK_LUA_BYTES_MAX; if all nodes park there, tidelock skip %llu "
+                 "gives the entry up (tidelock help consistency)",
+                 (unsigned long long)index);
     LOG(LOG_ERROR, "machine",
-        "this node parked at entry %llu: %s; it stores entries and votes, but answers no requests",
-        (unsigned long long)index, machine->parked_why);
+        "this node parked at entry %llu: %s; it stores entries and votes, but answers no requests%s",
+        (unsigned long long)index, machine->parked_why, advice);
 }
 
 void machine_park(struct machine *machine, const char *why)

@@ -158,6 +158,14 @@ static uint64_t most_memory(const struct replica *replica, node_id *id)
     return most;
 }
 
+static bool any_is_parked(const struct replica *replica)
+{
+    for (size_t i = 0; i < replica->peers_count; i++)
+        if (is_linked_member(replica, &replica->peers[i]) && replica->peers[i].parked)
+            return true;
+    return replica_is_parked(replica);
+}
+
 /* An applied entry may have been acknowledged, and skipping it would take that back. A node parks at the first entry
  * that it cannot apply, right after those that it has applied. If it parks because its state is not to be trusted, it
  * parks at an applied entry. */
@@ -173,9 +181,12 @@ static bool refuse(struct replica *replica, struct pending *request)
         request_fail(replica, request, ERROR_BAD_ARGS,
                      "tidelock.skip takes the index of the entry at which nodes are parked");
     else if (!skip_names_parked(replica, request)) {
-        request_fail(replica, request, ERROR_CONFLICT,
-                     "the leader is not parked at this entry: rebuild the nodes that are (tidelock rebuild ID), "
-                     "and they get its state");
+        request_fail(
+            replica, request, ERROR_CONFLICT,
+            !any_is_parked(replica)
+                ? "no node that answers is parked, so there is nothing to skip"
+                : "the leader is not parked at this entry: rebuild the nodes that are (tidelock rebuild ID), "
+                  "and they get its state");
     } else if (index <= replica->machine.applied && !PLANTED_BUG(skip_an_applied_entry)) {
         request_fail(replica, request, ERROR_CONFLICT,
                      "this entry was applied, and may have been acknowledged: only an entry that no node can apply "
@@ -194,12 +205,13 @@ static bool refuse(struct replica *replica, struct pending *request)
                  (unsigned long long)other->member.id, (unsigned long long)other->member.id);
         request_fail(replica, request, ERROR_CONFLICT, text);
     } else if (lua_bytes > machine_lua_bytes(&replica->snapshots.machine)) {
-        snprintf(
-            text, sizeof text,
-            "node %llu has had more memory for Lua than the leader has, so it may have applied and acknowledged "
-            "this entry: start the nodes with TIDELOCK_LUA_BYTES_MAX=%llu, and skip the entry only if they "
-            "park again",
-            (unsigned long long)larger, (unsigned long long)lua_bytes);
+        snprintf(text, sizeof text,
+                 "node %llu has had more memory for Lua than %s, so it may have applied and acknowledged "
+                 "this entry: start the nodes with TIDELOCK_LUA_BYTES_MAX=%llu, and skip the entry only if they "
+                 "park again",
+                 (unsigned long long)larger,
+                 larger == replica->identity.id ? "it was last started with" : "the leader has",
+                 (unsigned long long)lua_bytes);
         request_fail(replica, request, ERROR_CONFLICT, text);
     } else {
         return false;
