@@ -101,7 +101,9 @@ checks.keys = keys.check
 function checks.state(node, _, say)
   if node.holds_removed then say('it ' .. overview.HOLDS, overview.HOLDS_ADVICE) end
   if node.parked_at > 0 then say('it is parked: ' .. node.parked_why, 'see tidelock status') end
-  if (node.damage or '') ~= '' then
+  if overview.misses_file(node) then
+    say(node.damage, 'if all members are up and this lasts, put the missing file back, and restart the node (tidelock help disks)')
+  elseif (node.damage or '') ~= '' then
     say('its log is damaged: ' .. node.damage,
       'start the members that are down; if all are up and this lasts, it cannot mend itself from them (tidelock help disks)')
   end

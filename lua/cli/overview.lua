@@ -102,13 +102,20 @@ local function whole_to(node)
   return (node.parked_at or 0) == 0 and node.last or 0
 end
 
+-- True if the node mends its log because that begins after its newest snapshot.
+function overview.misses_file(node) return (node.damage or ''):find('^it lacks entry') ~= nil end
+
 -- Names the way out for nodes that mend their logs while nobody leads, though all answer; nil: that is not the case.
 local function way_out(list)
-  local mends, best = false, list[1]
+  local mends, misses, best = false, false, list[1]
   for _, node in ipairs(list) do
     if node.down then return nil end
-    mends = mends or node.role == 'mending'
+    mends, misses = mends or node.role == 'mending', misses or overview.misses_file(node)
     if whole_to(node) > whole_to(best) then best = node end
+  end
+  if misses and whole_to(best) == 0 then
+    return 'if this lasts, the nodes cannot heal each other: put a missing file snapshot-* or log-* back and restart its node, or make a new '
+      .. 'cluster from a backup with tidelock restore (tidelock help disks)'
   end
   if not mends or whole_to(best) == 0 then return nil end
   return ('if this lasts, the nodes cannot heal each other: put an intact file back and restart its node; or stop all nodes, and run '

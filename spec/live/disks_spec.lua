@@ -86,6 +86,28 @@ describe('a damaged snapshot', function()
     end
   end)
 
+  it('is not blamed for one that is missing on all nodes, nor are members that are up', function()
+    cut_logs '--past-bytes off'
+    P.sh(('cd %s && mkdir kept && mv n1/snapshot-* kept && rm n2/snapshot-* n3/snapshot-*'):format(p.dir))
+    start(1)
+    logs(1, 'start the members that are down')
+    start(2)
+    logs(2, 'cannot go on')
+    p.times = '--heartbeat 20 --election 400' -- node 3 has two seconds to link to the others
+    start(3)
+    logs(3, 'cannot go on')
+    local line = p:read('n3.log'):match 'cannot go on[^\n]*'
+    assert.matches('it lacks entry %d+, or a snapshot that includes it .*: put the missing file back.*tidelock restore', line)
+    assert.falsy(line:find 'damaged' or line:find 'are down', line)
+    p:says('status --timeout 1000', 3, 'put a missing file snapshot-* or log-* back')
+    assert.falsy(p:says('doctor', 1, 'put the missing file back'):find 'are down')
+    p:stop(1)
+    P.sh(('cd %s && mv kept/* n1'):format(p.dir))
+    start(1)
+    p:ready()
+    p:says('query kv.get colour', 0, 'teal')
+  end)
+
   it('is found by a node that runs, and by a backup', function()
     p = P.new(1)
     p.times = '--heartbeat 5 --election 20'

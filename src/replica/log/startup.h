@@ -18,6 +18,9 @@
 #include "replica/jobs.h"
 #include "replica/log/committed.h"
 
+/* The start of the sentence for a log that begins after the newest snapshot. */
+#define REPLICA_FILE_IS_MISSING "a file snapshot-* or log-* is missing"
+
 /* The end of a sentence that refuses a directory for its snapshot. */
 #define REPLICA_SNAPSHOT_ADVICE                                                                                    \
     ": keep this directory, for it may hold the only copy; put an intact copy of the file back, or let the node "  \

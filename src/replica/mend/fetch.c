@@ -2,6 +2,7 @@
 #include "replica/mend/fetch.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/memory.h"
 #include "base/planted_bug.h"
@@ -16,10 +17,12 @@
 
 enum { OFFERS_MAX = 8, STUCK_ELECTIONS = 5 /* time-outs without progress, before the node reports it */ };
 
-static const char choices[] =
-    "start the members that are down, upgrade those of version 0.1.0, or put the file back; if no intact copy is "
-    "left, stop all nodes, and recover the one whose log is whole furthest, which may be another (tidelock help "
-    "disks)";
+static const char for_damage[] =
+    "put the file back; if no intact copy is left, stop all nodes, and recover the one "
+    "whose log is whole furthest, which may be another";
+static const char for_missing_file[] =
+    "put the missing file back, here or on another node, and restart that node; if no copy is "
+    "left, tidelock status names a node to recover, or else make a new cluster from a backup with tidelock restore";
 
 static bool is_active(const struct replica *replica)
 {
@@ -31,6 +34,24 @@ static bool is_active(const struct replica *replica)
 const struct mend_state *replica_mends(const struct replica *replica)
 {
     return replica->mending.log != NULL ? &replica->mending.state : NULL;
+}
+
+/* True if the log begins after the newest snapshot, and the wanted entry is not known to be damaged. */
+static bool misses_file(const struct mending *mending)
+{
+    return mending->state.place[0] == 0 &&
+           strncmp(mending->why, REPLICA_FILE_IS_MISSING, strlen(REPLICA_FILE_IS_MISSING)) == 0;
+}
+
+/* True if each other node that this one knows of is up, and of a version that lends entries. */
+static bool can_ask_all(const struct replica *replica)
+{
+    for (size_t i = 0; i < replica->peers_count; i++) {
+        const struct peer *peer = &replica->peers[i];
+        if (peer->member.id != 0 && peer->member.id != replica->identity.id && (peer->out == NULL || !peer->mends))
+            return false;
+    }
+    return true;
 }
 
 void mend_tell(const struct replica *replica, char *text)
@@ -46,10 +67,11 @@ void mend_tell(const struct replica *replica, char *text)
                  "its log has lost entries: it does not campaign until a leader has sent them");
     else if (mending->log != NULL && state->wanted != 0)
         snprintf(text, MEND_TEXT_BYTES,
-                 "entry %llu is damaged (%s); %zu of the other nodes said that they lack it; its own log is whole "
+                 "%sentry %llu%s (%s); %zu of the other nodes said that they lack it; its own log is whole "
                  "up to entry %llu",
-                 (unsigned long long)state->wanted, state->place[0] != 0 ? state->place : mending->why, asked,
-                 (unsigned long long)state->whole);
+                 misses_file(mending) ? "it lacks " : "", (unsigned long long)state->wanted,
+                 misses_file(mending) ? ", or a snapshot that includes it" : " is damaged",
+                 state->place[0] != 0 ? state->place : mending->why, asked, (unsigned long long)state->whole);
     else if (mending->log != NULL && !state->end_known)
         snprintf(text, MEND_TEXT_BYTES,
                  "its log is lost after entry %llu (%s); it waits until the others have a leader; its own log is "
@@ -189,8 +211,10 @@ static void tell_stuck(struct replica *replica)
         return;
     }
     mend_tell(replica, text);
-    LOG(LOG_ERROR, "log", "node %llu cannot go on: %s: %s", (unsigned long long)replica->identity.id, text,
-        choices);
+    LOG(LOG_ERROR, "log", "node %llu cannot go on: %s: %s%s (tidelock help disks)",
+        (unsigned long long)replica->identity.id, text,
+        can_ask_all(replica) ? "" : "start the members that are down, upgrade those of version 0.1.0, or ",
+        misses_file(&replica->mending) ? for_missing_file : for_damage);
 }
 
 void mend_turn(struct replica *replica)
