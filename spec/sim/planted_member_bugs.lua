@@ -31,7 +31,7 @@ return {
   { 'joint_candidate_skips_the_old_voters', 'in a joint configuration, a candidate does not ask the old voters',
     'spec/scenario/scenario_spec.lua' },
   { 'policy_is_never_reviewed', 'a policy is not asked when its time has come', 'spec/sim/replica_members_spec.lua' },
-  { 'cut_member_list_stays_in_force', 'a replica keeps a member list in force that was cut from the log', 'seed 21' },
+  { 'cut_member_list_stays_in_force', 'a replica keeps a member list in force that was cut from the log', 'seed 133' },
   { 'snapshot_leaves_older_member_lists', "member lists that a snapshot stands for stay beside the snapshot's", 'seed 21' },
   { 'new_members_lose_what_was_decided',
     'a new configuration lacks the roles and addresses that were decided for its new members', 'spec/sim/replica_runtime_spec.lua' },

@@ -1,7 +1,7 @@
 -- sim/planted_service_bugs.lua: the planted bugs of what services see and keep: rows, time, sessions, timers, events, text, and what finds
 -- each. See sim/planted_bugs.lua.
 return {
-  { 'cluster_time_goes_back', 'cluster time goes back', 'seed 2', places = 2 },
+  { 'cluster_time_goes_back', 'cluster time goes back', 'seed 6', places = 2 },
   { 'random_numbers_differ_between_nodes', 'ctx.random gives other numbers on each node', 'seed 1' },
   { 'failed_batch_keeps_its_first_commands', 'a batch that fails leaves the changes of its first commands', 'seed 1' },
   { 'failed_command_keeps_its_changes', 'a command that fails leaves its changes', 'seed 1' },

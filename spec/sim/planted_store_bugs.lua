@@ -29,7 +29,7 @@ return {
   { 'log_reset_is_not_written', 'the log begins anew after a snapshot in memory, but not on the disk', 'seed 5' },
   { 'identity_save_counts_too_early', 'a save of the identity counts as done when an earlier one is', 'spec/sim/replica_lease_spec.lua' },
   { 'write_to_a_failed_log', 'a log goes on to be written after a write has failed', 'spec/fault/crash_at_every_step_spec.lua' },
-  { 'deposed_leader_sends_replaced_entries', 'a deposed leader sends entries that took the place of its own, as if it led', 'seed 54' },
+  { 'deposed_leader_sends_replaced_entries', 'a deposed leader sends entries that took the place of its own, as if it led', 'seed 90' },
   { 'start_with_vote_older_than_log',
     'a node starts though its vote is of an earlier term than its log', 'spec/sim/replica_restored_spec.lua' },
   { 'restart_forgets_the_commit_index', 'a node that restarts does not read how far its log was committed', 'spec/live/signals_spec.lua' },

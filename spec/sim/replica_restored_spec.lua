@@ -27,8 +27,8 @@ local function elect_anew(w, node, times)
 end
 
 -- Nodes 0 and 1 write 25 entries, as node 2 is down; `ending` ends node 0. Then node 1 gets an older copy of its disk, and forms a majority
--- with node 2, in terms that were led before. `elections`: how often the first two elect anew.
-local function fork(options, elections, ending)
+-- with node 2, in terms that were led before. `elections`: how often the first two elect anew. `before` may act before that majority elects.
+local function fork(options, elections, ending, before)
   local w = W.formed(options)
   local old = C.sim_disk_new(1)
   w:run(300)
@@ -48,7 +48,7 @@ local function fork(options, elections, ending)
   old.free(old)
   w:start(1)
   w:start(2)
-  w:ready()
+  if before then before(w) else w:ready() end
   return w
 end
 
@@ -79,6 +79,21 @@ describe('a node that knows what was committed', function()
     end)
     w:start(0)
     hold_ended(w, 0, 'with a snapshot')
+  end)
+
+  it('ends at the entries of such a leader, if its links are older than the election', function()
+    local w = fork({ seed = 1 }, 0, function(w)
+      w:run(6000)
+      w:crash(0)
+    end, function(w)
+      w:start(0)
+      w:run(8) -- all have said hello, and none campaigns yet
+      C.replica_world_pause(w.world, 0, 5000)
+      w:until_true('the others elect', function() return w:status(1).leader ~= 0 end)
+    end)
+    for i = 1, 30 do assert.equal(i, w:call(1, 'counter.add', 'a').value) end
+    assert.is_true(w:status(0).up)
+    hold_ended(w, 0, 'linked')
   end)
 
   it('knows that after a loss of power, too, a few seconds later', function()
