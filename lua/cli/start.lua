@@ -173,10 +173,11 @@ local function threshold(options, name, low, default, cli)
   return cli.number(options, name, low, 2^50) or default
 end
 
--- Reads TIDELOCK_LUA_BYTES_MAX. -> bytes; nil: it is not set, or empty
+-- Reads TIDELOCK_LUA_BYTES_MAX. -> bytes; nil: it is not set, empty or 0
 local function lua_bytes_max(cli)
   local text, low, high = os.getenv 'TIDELOCK_LUA_BYTES_MAX' or '', 2^20, 2^50
   local n = tonumber(text)
+  if n == 0 then return nil end
   if text ~= '' and not (n and n % 1 == 0 and n >= low and n <= high) then
     cli.stop(2, ('TIDELOCK_LUA_BYTES_MAX=%s: wants a whole number of bytes from %.0f to %.0f; without it, Lua has 1 GiB')
       :format(text, low, high))
