@@ -235,6 +235,36 @@ describe('a session', function()
 end)
 
 describe('a node that has just started', function()
+  it('does not give such a right back while it applies its log under the same leader', function()
+    local w = W.formed {}
+    local leader = w:leader()
+    local follower = (leader + 1) % 3
+    assert.is_true(w:call(leader, 'tidelock.tokens', 'anna', HASH, { counter = 'read' }, 0).ok)
+    assert.is_true(w:snapshot(follower).ok) -- it starts with the token, and in the leader's term
+    assert.is_true(w:call(leader, 'tidelock.tokens', 'anna').ok)
+    local function reads() return (refused(w, follower, HASH, 'counter.value', W.pack { 'x' })) end
+    w:until_true('it has applied that', reads)
+    w:crash(follower)
+    w:start(follower)
+    C.replica_world_hang_machine(w.world, follower, 1000)
+    w:until_true('it knows again', function() return assert(reads(), 'admitted') == tonumber(C.ERROR_DENIED) end)
+  end)
+
+  it('admits clients again when a leader has cut its change of tokens off', function()
+    local w = W.formed {}
+    local old = w:leader()
+    w:isolate(old)
+    for _ = 1, 5 do w:ask(old, {}, 'counter.add', 'x') end
+    w:ask(old, {}, 'tidelock.tokens', 'anna', HASH, { counter = 'read' }, 0)
+    w:run(100)
+    w:crash(old)
+    w:isolate(old, false)
+    w:ready()
+    w:start(old)
+    assert.equal(tonumber(C.ERROR_NO_LEADER), (refused(w, old, nil, 'counter.value', W.pack { 'x' })))
+    w:until_true('it admits', function() return not refused(w, old, nil, 'counter.value', W.pack { 'x' }) end)
+  end)
+
   it('does not give back a right whose end it had applied before it crashed', function()
     local w = W.formed {}
     local leader = w:leader()

@@ -219,7 +219,7 @@ struct replica {
     struct access *access;
     uint64_t access_version; /* how often it was replaced, or the catalog: that says which role a name needs */
     raft_index last_token;   /* the log has no entry TOKEN after it */
-    raft_index last_token_at_start;
+    raft_index last_token_at_start; /* of the entries that the log had then, and still has */
     struct buffer info;
     bool delay_campaign;        /* the core campaigns only when no other node does */
     raft_term bundles_proposed; /* the term in which the founding services were proposed last */

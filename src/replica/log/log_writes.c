@@ -182,6 +182,7 @@ static void take_base(struct replica *replica, struct log_job *job, const struct
     chains_reset(&replica->chains, write->base_index, head->chain);
     cache_close(&replica->cache);
     skip_cut(replica, 1);
+    log_cut_notes(replica, write->base_index);
     replica->last_index = write->base_index;
     replica->last_chain = head->chain;
     if (replica->persisted_index > write->base_index)
@@ -203,6 +204,7 @@ void log_take_effects(struct replica *replica, const struct raft_write *write, c
         job->write.cut_from = write->cut_from;
         cache_cut(&replica->cache, write->cut_from);
         skip_cut(replica, write->cut_from);
+        log_cut_notes(replica, write->cut_from - 1);
         members_cut(replica, write->cut_from);
         replica->last_index = write->cut_from - 1;
         if (replica->persisted_index >= write->cut_from && !PLANTED_BUG(cut_entries_stay_readable))

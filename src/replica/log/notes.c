@@ -45,6 +45,12 @@ void log_note(struct replica *replica, const struct entry *entry)
         replica->last_token = entry->index;
 }
 
+void log_cut_notes(struct replica *replica, raft_index last)
+{
+    if (replica->last_token_at_start > last)
+        replica->last_token_at_start = last;
+}
+
 void log_restore_notes(struct replica *replica, struct storage *storage)
 {
     struct buffer bytes = {0};

@@ -18,4 +18,7 @@ void skip_cut(struct replica *replica, raft_index from);
  * is invalid. */
 bool skip_read(struct slice payload, raft_index *index, uint64_t *part);
 
+/* Call it when the log is cut, so that it ends with the entry `last`. */
+void log_cut_notes(struct replica *replica, raft_index last);
+
 #endif

@@ -209,7 +209,7 @@ static bool is_for_any_role(const struct request *request)
  * node may never get there, and must take `skip`. */
 static bool may_have_forgotten(const struct replica *replica)
 {
-    return replica->applied < replica->last_token_at_start && is_behind(replica) && !replica_is_parked(replica) &&
+    return replica->applied < replica->last_token_at_start && !replica_is_parked(replica) &&
            !PLANTED_BUG(revoked_token_comes_back_with_a_restart);
 }
 
