@@ -42,8 +42,8 @@ end
 after_each(function() p:close() end)
 
 describe('a damaged snapshot', function()
-  -- Three nodes take snapshots, cut their logs, and stop.
-  local function cut_logs(words)
+  -- Three nodes take snapshots, cut their logs, and stop. `late`: node 1 stops first, and misses a write.
+  local function cut_logs(words, late)
     p = P.new(3)
     for id = 1, 3 do start(id, '--snapshot-keep 0 ' .. words) end
     p:ready()
@@ -53,7 +53,9 @@ describe('a damaged snapshot', function()
       p:says('snapshot' .. at(id), 0)
       p:wait('the log is cut', function() return P.sh('test -e ' .. p:path(('n%d/log-00000001'):format(id))) ~= 0 end)
     end
-    for id = 1, 3 do p:stop(id) end
+    p:stop(1)
+    if late then p:says('call kv.set colour navy', 0) end
+    for id = 2, 3 do p:stop(id) end
   end
 
   it('is made anew from the past at a start, on all nodes', function()
@@ -87,8 +89,8 @@ describe('a damaged snapshot', function()
   end)
 
   it('is not blamed for one that is missing on all nodes, nor are members that are up', function()
-    cut_logs '--past-bytes off'
-    P.sh(('cd %s && mkdir kept && mv n1/snapshot-* kept && rm n2/snapshot-* n3/snapshot-*'):format(p.dir))
+    cut_logs('--past-bytes off', true)
+    P.sh(('cd %s && for n in n1 n2 n3; do mkdir kept-$n && mv $n/snapshot-* kept-$n; done'):format(p.dir))
     start(1)
     logs(1, 'start the members that are down')
     start(2)
@@ -101,11 +103,13 @@ describe('a damaged snapshot', function()
     assert.falsy(line:find 'damaged' or line:find 'are down', line)
     p:says('status --timeout 1000', 3, 'put a missing file snapshot-* or log-* back')
     assert.falsy(p:says('doctor', 1, 'put the missing file back'):find 'are down')
-    p:stop(1)
-    P.sh(('cd %s && mv kept/* n1'):format(p.dir))
-    start(1)
+    for id = 1, 3 do -- the file of node 1 is not enough: its log is behind
+      p:stop(id)
+      P.sh(('cd %s && mv kept-n%d/* n%d'):format(p.dir, id, id))
+      start(id)
+    end
     p:ready()
-    p:says('query kv.get colour', 0, 'teal')
+    p:says('query kv.get colour', 0, 'navy')
   end)
 
   it('is found by a node that runs, and by a backup', function()
