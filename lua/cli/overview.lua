@@ -72,7 +72,7 @@ function overview.why_down(node)
   return 'does not answer', 'start it again, or see its log'
 end
 
-local function lost_snapshot(node) return (node.parked_at or 0) > 0 and (node.parked_why or ''):find('file snapshot-', 1, true) ~= nil end
+local function lost_snapshot(node) return node.parked_for == 'snapshot' end
 
 -- Finds the problem of one node, up or down. -> the problem, what to do about it; nil: none
 local function trouble_of(node, list)
@@ -98,12 +98,12 @@ end
 
 -- Returns the entry up to which a node's own log is whole; 0: it does not say, or has no state to recover.
 local function whole_to(node)
-  if node.role == 'mending' then return tonumber((node.damage or ''):match('whole up to entry (%d+)$')) or 0 end
+  if node.role == 'mending' then return node.mending and node.mending.whole_to or 0 end
   return (node.parked_at or 0) == 0 and node.last or 0
 end
 
 -- True if the node mends its log because that begins after its newest snapshot.
-function overview.misses_file(node) return (node.damage or ''):find('^it lacks entry') ~= nil end
+function overview.misses_file(node) return node.mending ~= nil and node.mending.misses_file end
 
 -- Names the way out for nodes that mend their logs while nobody leads, though all answer; nil: that is not the case.
 local function way_out(list)
@@ -139,7 +139,7 @@ local function no_memory(list)
   local at, same = nil, true
   for _, node in ipairs(list) do
     if not node.down then
-      if node.parked_why ~= 'out of memory' then return nil end
+      if node.parked_for ~= 'memory' then return nil end
       at = at or node.parked_at
       same = same and node.parked_at == at
     end

@@ -21,14 +21,15 @@ local function says(list, confirmed) return overview.of(list, confirmed).says en
 
 describe('the advice of status about disks', function()
   it('names the node to recover, which need not be a damaged one', function()
-    local function mends(id) return node(id, { role = 'mending', leader = 0, damage = 'its own log is whole up to entry 56' }) end
+    local function mends(id) return node(id, { role = 'mending', leader = 0, mending = { whole_to = 56 } }) end
     local lines = says { mends(1), mends(2), node(3, { role = 'candidate', leader = 0, last = 86 }) }
     assert.matches('on node 3, whose log is whole furthest, up to entry 86', lines[#lines], 1, true)
     assert.falsy(table.concat(says { mends(1), mends(2), down(3) }):find('recover'))
+    assert.matches('on node 1, whose log is whole furthest, up to entry 56', table.concat(says { mends(1), mends(2) }), 1, true)
   end)
 
   it('says what to do when no voter has a whole snapshot', function()
-    local function lost_state(id) return node(id, { parked_at = 5, parked_why = 'file snapshot-05, offset 9: damaged' }) end
+    local function lost_state(id) return node(id, { parked_at = 5, parked_for = 'snapshot' }) end
     local lines = says { lost_state(1), lost_state(2), lost_state(3) }
     assert.matches('put an intact file.*tidelock restore', lines[#lines])
     assert.falsy(table.concat(says { lost_state(1), lost_state(2), down(3) }):find('restore'))
@@ -36,7 +37,7 @@ describe('the advice of status about disks', function()
   end)
 
   it('names the page on disks for a damaged snapshot', function()
-    assert.matches('help disks', says { node(1, { parked_at = 5, parked_why = 'file snapshot-05, offset 9: damaged' }) }[2], 1, true)
+    assert.matches('help disks', says { node(1, { parked_at = 5, parked_for = 'snapshot' }) }[2], 1, true)
   end)
 end)
 
@@ -143,12 +144,12 @@ describe('the first line of status', function()
   end)
 
   it('offers a skip only if all nodes that answer lack memory for the same entry', function()
-    local function starved(id, at) return node(id, { parked_at = at, parked_why = 'out of memory' }) end
+    local function starved(id, at) return node(id, { parked_at = at, parked_for = 'memory' }) end
     local function all(list) return table.concat(says(list), '\n') end
     assert.matches('TIDELOCK_LUA_BYTES_MAX.*tidelock skip 7', all { starved(1, 7), starved(2, 7), down(3) })
     assert.matches('TIDELOCK_LUA_BYTES_MAX %(tidelock help consistency%)$', all { starved(1, 9), starved(2, 7) })
     assert.falsy(all { node(1), starved(2, 7) }:find 'skip')
-    assert.falsy(all { node(1, { parked_at = 7, parked_why = 'an entry of a newer kind' }) }:find 'skip')
+    assert.falsy(all { node(1, { parked_at = 7, parked_for = 'other', parked_why = 'out of memory' }) }:find 'skip')
   end)
 
   it('has no word that scripts look for in the rows', function()

@@ -88,6 +88,13 @@ describe('a damaged snapshot', function()
     end
   end)
 
+  it('parks all nodes if none has a whole one, and status says what to do', function()
+    cut_logs '--past-bytes off'
+    for id = 1, 3 do spoil(newest(id), 50000) end
+    for id = 1, 3 do start(id) end
+    p:wait('status says so', function() return select(2, p:run 'status --timeout 1000'):find('no voter has a whole snapshot', 1, true) end)
+  end)
+
   it('is not blamed for one that is missing on all nodes, nor are members that are up', function()
     cut_logs('--past-bytes off', true)
     P.sh(('cd %s && for n in n1 n2 n3; do mkdir kept-$n && mv $n/snapshot-* kept-$n; done'):format(p.dir))

@@ -42,13 +42,16 @@ struct machine *machine_new(const struct machine_options *options)
 
 /* --- parking ---------------------------------------------------------------------------------------------------------------- */
 
-static __attribute__((noinline)) void park(struct machine *machine, raft_index index, const char *why)
+/* `cause` and `why` count unless the entry has left a reason of its own in parked_why. */
+static __attribute__((noinline)) void park(struct machine *machine, raft_index index, enum parked_for cause,
+                                           const char *why)
 {
     machine->parked_at = index;
+    machine->parked_for = machine->parked_why[0] == 0 ? cause : PARKED_FOR_OTHER;
     if (machine->parked_why[0] == 0)
         snprintf(machine->parked_why, sizeof machine->parked_why, "%s", why);
     char advice[200] = "";
-    if (strcmp(machine->parked_why, "out of memory") == 0)
+    if (machine->parked_for == PARKED_FOR_MEMORY)
         snprintf(advice, sizeof advice,
                  ": start it with a larger TIDELOCK_LUA_BYTES_MAX; if all nodes park there, tidelock skip %llu "
                  "gives the entry up (tidelock help consistency)",
@@ -58,13 +61,18 @@ static __attribute__((noinline)) void park(struct machine *machine, raft_index i
         (unsigned long long)index, machine->parked_why, advice);
 }
 
-void machine_park(struct machine *machine, const char *why)
+static void park_after_applied(struct machine *machine, enum parked_for cause, const char *why)
 {
     if (machine->parked_at != 0)
         return;
     machine->parked_why[0] = 0;
     machine->parked_part = 0;
-    park(machine, machine->applied > 0 ? machine->applied : 1, why);
+    park(machine, machine->applied > 0 ? machine->applied : 1, cause, why);
+}
+
+void machine_park(struct machine *machine, const char *why)
+{
+    park_after_applied(machine, PARKED_FOR_OTHER, why);
 }
 
 struct machine *machine_new_lost(const struct machine_options *options, raft_index index, const char *why)
@@ -72,7 +80,7 @@ struct machine *machine_new_lost(const struct machine_options *options, raft_ind
     struct machine *machine = machine_new(options);
     machine->applied = index;
     if (!PLANTED_BUG(node_serves_without_its_state))
-        machine_park(machine, why);
+        park_after_applied(machine, PARKED_FOR_SNAPSHOT, why);
     return machine;
 }
 
@@ -344,7 +352,8 @@ static bool apply_entry(struct machine *machine, const struct entry *entry, bool
     const enum vm_outcome outcome = machine_attempt(machine, entry, NULL);
     if (outcome == VM_PARK) {
         machine->parked_part = entry->kind == ENTRY_DUE && machine->limits.runtime >= 2 ? machine->parts : 0;
-        park(machine, entry->index, vm_why(machine->vm));
+        park(machine, entry->index, vm_is_starved(machine->vm) ? PARKED_FOR_MEMORY : PARKED_FOR_OTHER,
+             vm_why(machine->vm));
         return false;
     }
     keep_entry(machine, entry, outcome, want, results);
@@ -444,6 +453,7 @@ void machine_get_status(const struct machine *machine, struct machine_status *st
     status->review_due_ms = membership_review_due(machine);
     status->parked_part = machine->parked_at != 0 ? machine->parked_part : 0;
     status->parked_too_old = machine->parked_at != 0 && machine->parked_at == machine->too_old_at;
+    status->parked_for = machine->parked_at != 0 ? machine->parked_for : PARKED_FOR_OTHER;
     memcpy(status->parked_why, machine->parked_why, sizeof status->parked_why);
 }
 

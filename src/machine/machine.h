@@ -48,6 +48,13 @@ struct machine_results {
     _Atomic uint64_t *reached; /* borrowed: gets the index of each entry once it is applied; NULL: nobody looks */
 };
 
+/* The causes of parking that have advice of their own. */
+enum parked_for {
+    PARKED_FOR_OTHER,
+    PARKED_FOR_MEMORY,  /* Lua has reached lua_bytes_max */
+    PARKED_FOR_SNAPSHOT /* it has no state, for its snapshot is damaged: machine_new_lost */
+};
+
 struct machine_status {
     raft_index applied;
     struct hash128 digest; /* of the state and of all results, at `applied` */
@@ -84,6 +91,7 @@ struct machine_status {
     raft_index parked_at; /* 0: not parked */
     uint64_t parked_part; /* of an entry DUE; 0: of the whole entry */
     bool parked_too_old;  /* the entry needs a newer version of tidelock */
+    enum parked_for parked_for;
     char parked_why[256];
 };
 

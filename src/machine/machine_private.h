@@ -84,6 +84,7 @@ struct machine {
     uint64_t parked_part;
     raft_index parked_at;
     raft_index too_old_at; /* the last entry that needed a newer version; 0: none */
+    enum parked_for parked_for;
     char parked_why[256];
     char timer_failure[256];                                                 /* the first in this process */
     void (*part_runs)(void *context, struct slice mount, struct slice name); /* machine_options */

@@ -38,7 +38,6 @@
 #include "replica/state/replace.h"
 #include "replica/state/scrub.h"
 #include "replica/state/step_aside.h"
-#include "storage/removed.h"
 
 /* --- of the log ---------------------------------------------------------------------------------------------------------------- */
 
@@ -112,7 +111,7 @@ void replica_log_done(struct replica *replica, struct log_job *job, struct repli
     if (job->status != STATUS_OK && !damage &&
         !(PLANTED_BUG(failed_write_counts_as_done) && job->type == LOG_JOB_WRITE)) {
         char sentence[900];
-        if (storage_says_vote_is_lost(slice_text(job->why)))
+        if (job->vote_is_lost)
             snprintf(sentence, sizeof sentence, "%s; let the node join anew (tidelock members replace)", job->why);
         else
             snprintf(sentence, sizeof sentence,

@@ -72,8 +72,10 @@ static void run_write(struct log_job *job, struct storage *storage, struct disk 
     if (!write->vote && write->cut_from == 0 && !write->reset && write->records_count == 0)
         return;
     job->status = storage_write(storage, write);
-    if (job->status != STATUS_OK)
-        snprintf(job->why, sizeof job->why, "%s", storage_why(storage));
+    if (job->status == STATUS_OK)
+        return;
+    snprintf(job->why, sizeof job->why, "%s", storage_why(storage));
+    job->vote_is_lost = storage_vote_is_lost(storage);
 }
 
 bool log_job_begin(const struct log_job *job, struct storage *storage, const struct storage_append *beside,

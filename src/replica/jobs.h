@@ -81,7 +81,8 @@ struct log_job {
     char why[640];        /* the sentence, if not OK */
     raft_index removed;   /* LOOK, and a job that misses entries: as storage_removed_up_to returns it */
     /* WRITE */
-    uint64_t number; /* raft's write number */
+    bool vote_is_lost; /* set, if not OK: as storage_vote_is_lost returns it */
+    uint64_t number;   /* raft's write number */
     struct storage_write write;
     size_t bytes;       /* of the parts */
     raft_index publish; /* not 0: first publishes the received snapshot, of this index */

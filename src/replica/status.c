@@ -171,6 +171,27 @@ static void pack_volume(const struct replica *replica, struct buffer *out)
     pack_field_u64(out, "reserve", seen->reserve);                 /* that the log leaves to the next snapshot */
 }
 
+/* The facts in `damage` of a node with the role mending, for programs. */
+static void pack_mending(const struct replica *replica, struct buffer *out)
+{
+    const struct mend_state *state = replica_mends(replica);
+    const bool waits = state != NULL && (state->wanted != 0 || !state->end_known);
+    pack_map(out, 2);
+    pack_field_boolean(out, "misses_file", mend_misses_file(replica));
+    pack_field_u64(out, "whole_to", waits ? state->whole : 0); /* its own log is whole up to this entry */
+}
+
+static void pack_parked(const struct replica *replica, struct buffer *out)
+{
+    static const char *const causes[] = {
+        [PARKED_FOR_OTHER] = "other", [PARKED_FOR_MEMORY] = "memory", [PARKED_FOR_SNAPSHOT] = "snapshot"};
+    raft_index parked_at = 0;
+    const char *parked = replica_parked(replica, &parked_at);
+    pack_field_u64(out, "parked_at", parked != NULL ? parked_at : 0);
+    pack_field_text(out, "parked_for", slice_text(parked != NULL ? causes[replica->machine.parked_for] : ""));
+    pack_field_text(out, "parked_why", slice_text(parked != NULL ? parked : ""));
+}
+
 /* A lone voter's never ends. */
 static uint64_t lease_left(const struct replica *replica, const struct raft_status *raft)
 {
@@ -201,7 +222,7 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     char text[MEND_TEXT_BYTES];
     if (replica->raft != NULL)
         raft_get_status(replica->raft, &raft);
-    pack_map(out, 38);
+    pack_map(out, 40);
     pack_name(out, "agreed");
     pack_agreement(replica, out);
     pack_field_u64(out, "applied", replica->applied);
@@ -234,13 +255,12 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     pack_name(out, "members");
     pack_members(replica, out, &raft);
     pack_field_u64(out, "mended", replica->identity.mended); /* how often its log was */
+    pack_name(out, "mending");
+    pack_mending(replica, out);
     /* `full`, or others have filled the disk since this node last wrote: it will take no more */
     pack_field_boolean(out, "nearly_full", tells_full && compact_looks_full(replica));
     pack_field_u64(out, "now", replica->machine.now_ms);
-    raft_index parked_at = 0;
-    const char *parked = replica_parked(replica, &parked_at);
-    pack_field_u64(out, "parked_at", parked != NULL ? parked_at : 0);
-    pack_field_text(out, "parked_why", slice_text(parked != NULL ? parked : ""));
+    pack_parked(replica, out);
     pack_field_u64(out, "quota_bytes", replica->machine.quota_bytes); /* of what the limit quota bounds */
     pack_field_text(out, "role", slice_text(role_of(replica, &raft)));
     pack_field_u64(out, "rows", replica->machine.rows);

@@ -143,12 +143,6 @@ static void tell_failure(const struct held_file *held, char *text, size_t size)
              held->name, held->reason);
 }
 
-bool storage_says_vote_is_lost(struct slice why)
-{
-    static const char start[] = "file " VOTE_FILE " was removed";
-    return why.size >= strlen(start) && memcmp(why.data, start, strlen(start)) == 0;
-}
-
 static void put_back_or_warn(struct storage *storage, struct held_file held)
 {
     char text[sizeof storage->why];
@@ -182,7 +176,13 @@ enum status storage_put_vote_back(struct storage *storage)
     if (status == STATUS_OK)
         return status;
     tell_failure(&held, storage->why, sizeof storage->why);
+    storage->vote_is_lost = true;
     return status == STATUS_NO_SPACE ? status : STATUS_IO; /* the others would mean damage of the log */
+}
+
+bool storage_vote_is_lost(const struct storage *storage)
+{
+    return storage->vote_is_lost;
 }
 
 /* --- sealed segments ---------------------------------------------------------------------------------------------- */
@@ -268,23 +268,25 @@ static bool snapshot_has(struct disk *disk, raft_index index)
     return snapshot_list(disk, &newest, 1, &count) == STATUS_OK && count > 0 && newest >= index;
 }
 
-enum status storage_put_back_at_end(struct storage *storage, struct buffer *why)
+enum storage_loss storage_put_back_at_end(struct storage *storage, struct buffer *why)
 {
-    struct held_file held[] = {vote_file(&storage->vote), last_segment(&storage->tail)};
+    struct held_file vote = vote_file(&storage->vote);
+    struct held_file last = last_segment(&storage->tail);
     char text[sizeof storage->why] = "";
     if (directory_is_removed(storage->disk)) {
         buffer_append_text(why, storage->disk->error(storage->disk));
-        return STATUS_NOT_FOUND;
+        return STORAGE_LOSS_DIRECTORY;
     }
     const raft_index removed = storage_removed_up_to(storage);
     if (removed != 0 && !snapshot_has(storage->disk, removed) && !PLANTED_BUG(node_ends_well_without_earlier_files))
         snprintf(text, sizeof text,
                  "files of the log with entries up to %llu were removed or replaced, and no snapshot has them",
                  (unsigned long long)removed);
-    for (size_t i = 0; i < sizeof held / sizeof *held; i++)
-        if (put_back(storage, &held[i]) != STATUS_OK && !storage_says_vote_is_lost(slice_text(text)) &&
-            !PLANTED_BUG(node_ends_well_without_its_last_file))
-            tell_failure(&held[i], text, sizeof text);
+    const bool lacks_vote = put_back(storage, &vote) != STATUS_OK;
+    if (put_back(storage, &last) != STATUS_OK && !PLANTED_BUG(node_ends_well_without_its_last_file))
+        tell_failure(&last, text, sizeof text);
+    if (lacks_vote)
+        tell_failure(&vote, text, sizeof text);
     buffer_append_text(why, text);
-    return text[0] == 0 ? STATUS_OK : STATUS_CORRUPT;
+    return lacks_vote ? STORAGE_LOSS_VOTE : text[0] != 0 ? STORAGE_LOSS_ENTRIES : STORAGE_LOSS_NONE;
 }

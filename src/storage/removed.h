@@ -24,12 +24,18 @@ void storage_put_back(struct storage *storage);
  * to be gone. */
 raft_index storage_removed_up_to(struct storage *storage);
 
-/* Call this before storage_close: it is the last chance to put files back. Returns OK; or, with a sentence in `why`, CORRUPT: the
- * next start will miss a file that it needs; NOT_FOUND: the whole directory was removed or emptied. */
-enum status storage_put_back_at_end(struct storage *storage, struct buffer *why) MUST_USE;
+/* The loss that the next start will find. */
+enum storage_loss {
+    STORAGE_LOSS_NONE,
+    STORAGE_LOSS_ENTRIES,  /* peers can mend that */
+    STORAGE_LOSS_VOTE,     /* and perhaps entries. No peer can mend that */
+    STORAGE_LOSS_DIRECTORY /* it was removed or emptied */
+};
 
-/* True if this sentence of storage_put_back_at_end or storage_why says that the vote could not be put back. No peer can mend
- * that, so the sentence names the vote before any other file. */
-bool storage_says_vote_is_lost(struct slice why);
+/* Call this before storage_close: it is the last chance to put files back. Returns the worst loss, and tells it in `why`. */
+enum storage_loss storage_put_back_at_end(struct storage *storage, struct buffer *why) MUST_USE;
+
+/* True if the log has failed because the vote could not be put back. */
+bool storage_vote_is_lost(const struct storage *storage);
 
 #endif

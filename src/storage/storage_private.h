@@ -26,6 +26,7 @@ struct storage {
     bool marked;
     bool torn;
     bool failed;
+    bool vote_is_lost;         /* as storage_vote_is_lost returns it */
     bool kept;                 /* a segment was freed, but the directory sync after it failed */
     struct frame_room frame;   /* for the frame that is being made */
     struct frame_room beside;  /* has the older one while two appends are out */

@@ -323,8 +323,8 @@ static enum status find_state(struct start *start, struct buffer *why)
     }
     if (newest < base)
         return say_numbers(why,
-                           REPLICA_FILE_IS_MISSING ": the log begins after entry %llu, but the newest "
-                                                   "snapshot here ends with entry %llu; put the file back",
+                           "a file snapshot-* or log-* is missing: the log begins after entry %llu, but the newest "
+                           "snapshot here ends with entry %llu; put the file back",
                            base, newest);
     const enum status status = start->count > 0 ? load(start, newest, why) : STATUS_OK;
     if (status != STATUS_OK && replica_snapshot_is_damaged(start->disk, newest, start->recovered->damage)) {

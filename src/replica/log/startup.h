@@ -18,9 +18,6 @@
 #include "replica/jobs.h"
 #include "replica/log/committed.h"
 
-/* The start of the sentence for a log that begins after the newest snapshot. */
-#define REPLICA_FILE_IS_MISSING "a file snapshot-* or log-* is missing"
-
 /* The end of a sentence that refuses a directory for its snapshot. */
 #define REPLICA_SNAPSHOT_ADVICE                                                                                    \
     ": keep this directory, for it may hold the only copy; put an intact copy of the file back, or let the node "  \
@@ -34,6 +31,7 @@ struct replica_recovered {
     uint64_t stamp_ms;                /* cluster time at the snapshot */
     struct mend *mend;                /* not NULL: the log is damaged (replica/mend/open.h) */
     char log_damage[300];             /* then: file, offset, and what is wrong there */
+    bool misses_file;                 /* then: the log begins after the newest snapshot */
     raft_index spoiled;               /* then: the index of the newest snapshot if that is damaged, too; else 0 */
     struct committed_entry committed; /* as an earlier life has noted it; mend_open_state reads that */
     uint64_t cluster_id;

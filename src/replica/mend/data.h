@@ -13,6 +13,7 @@ struct mending {
     struct mend *log;         /* NULL: the log is not damaged. Only the log thread calls it. */
     struct mend_state state;  /* as the last job left it */
     char why[MEND_WHY_BYTES]; /* the first damage: file, offset, what is wrong */
+    bool misses_file;         /* the log begins after the newest snapshot */
     raft_index least;         /* the node cannot start with a log that ends before this entry */
     raft_index spoiled;       /* the last entry of its snapshot, if that is damaged, too; else 0 */
     uint64_t ask_at;          /* boot_ms at which it asks all peers again */

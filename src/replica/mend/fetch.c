@@ -2,7 +2,6 @@
 #include "replica/mend/fetch.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "base/memory.h"
 #include "base/planted_bug.h"
@@ -39,8 +38,12 @@ const struct mend_state *replica_mends(const struct replica *replica)
 /* True if the log begins after the newest snapshot, and the wanted entry is not known to be damaged. */
 static bool misses_file(const struct mending *mending)
 {
-    return mending->state.place[0] == 0 &&
-           strncmp(mending->why, REPLICA_FILE_IS_MISSING, strlen(REPLICA_FILE_IS_MISSING)) == 0;
+    return mending->misses_file && mending->state.place[0] == 0;
+}
+
+bool mend_misses_file(const struct replica *replica)
+{
+    return replica->mending.log != NULL && replica->mending.state.wanted != 0 && misses_file(&replica->mending);
 }
 
 /* True if each other node that this one knows of is up, and of a version that lends entries. */
@@ -402,6 +405,7 @@ void mend_restore(struct replica *replica, const struct replica_recovered *recov
     mending->state = mend_state(mending->log);
     mending->least = !in_cluster && recovered->file.index > 0 ? recovered->file.index + 1 : 0;
     mending->spoiled = recovered->spoiled;
+    mending->misses_file = recovered->misses_file;
     snprintf(mending->why, sizeof mending->why, "%s", recovered->log_damage);
     replica->set_differs = in_cluster && recovered->cluster_id != replica->identity.cluster_id;
     machine_get_status(recovered->machine, &replica->machine);

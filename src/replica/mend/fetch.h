@@ -44,4 +44,7 @@ void mend_job_done(struct replica *replica, const struct log_job *job);
 /* Says in a sentence what this node's log lacks, for operators; "": nothing. `text` has MEND_TEXT_BYTES. */
 void mend_tell(const struct replica *replica, char *text);
 
+/* True if the node waits for an entry because a file snapshot-* or log-* is missing, and not because that entry is damaged. */
+bool mend_misses_file(const struct replica *replica);
+
 #endif

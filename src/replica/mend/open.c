@@ -152,6 +152,7 @@ enum status mend_open_state(const struct mend_start *start, struct storage **sto
     if (status == STATUS_OK)
         status = storage_open(start->disk, &options, storage, why);
     bool damaged = status == STATUS_CORRUPT;
+    bool misses_file = false;
     if (status == STATUS_OK && is_short(start, *storage, committed, why)) {
         status = STATUS_CORRUPT;
         damaged = true;
@@ -165,6 +166,7 @@ enum status mend_open_state(const struct mend_start *start, struct storage **sto
         status = replica_recover(start->disk, *storage, start->machine, start->progress, &built, recovered, why);
         snapshot_built_close(&built);
         damaged = status == STATUS_CORRUPT && misses_snapshot(start, *storage);
+        misses_file = damaged && storage_base(*storage).index > newest_snapshot(start->disk);
     }
     if (status == STATUS_OK) {
         recovered->committed = noted;
@@ -174,6 +176,6 @@ enum status mend_open_state(const struct mend_start *start, struct storage **sto
     if (*storage != NULL)
         storage_close(*storage);
     *storage = NULL;
-    *recovered = (struct replica_recovered){0};
+    *recovered = (struct replica_recovered){.misses_file = misses_file};
     return damaged ? open_damaged(start, committed, recovered, why) : status;
 }

@@ -326,7 +326,7 @@ static enum status mount_once(struct vm *vm, struct slice bundle,
     vm_unmount(vm, name);
     if (status != LUA_ERRMEM && status != LUA_ERRERR && vm->budget.fault != BUDGET_MEMORY)
         return STATUS_INVALID;
-    snprintf(vm->why, sizeof vm->why, "out of memory");
+    vm_starve(vm);
     return STATUS_NO_SPACE;
 }
 

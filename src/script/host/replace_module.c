@@ -168,7 +168,7 @@ enum vm_outcome vm_migrate(struct vm *vm, struct slice name, double from_version
     struct making making = {.mount = mount, .old = old, .old_count = old_count, .ctx = &wider};
     if (lua_cpcall(vm->L, make_ctx, &making) != 0) {
         lua_settop(vm->L, 0);
-        snprintf(vm->why, sizeof vm->why, "out of memory");
+        vm_starve(vm);
         return VM_PARK;
     }
     struct buffer args = {0};

@@ -137,6 +137,17 @@ const char *vm_why(const struct vm *vm)
     return vm->why;
 }
 
+bool vm_is_starved(const struct vm *vm)
+{
+    return vm->why[0] != 0 && vm->starved;
+}
+
+void vm_starve(struct vm *vm)
+{
+    snprintf(vm->why, sizeof vm->why, "out of memory");
+    vm->starved = true;
+}
+
 static int call_protected(lua_State *L);
 
 /* Opens what needs protection from Lua's own errors. */
@@ -368,11 +379,11 @@ static enum vm_outcome refuse(struct vm *vm, struct calling *calling, int status
         break;
     default:
         if (vm->why[0] == 0)
-            snprintf(vm->why, sizeof vm->why, "out of memory");
+            vm_starve(vm);
         return VM_PARK;
     }
     if (status == LUA_ERRMEM) {
-        snprintf(vm->why, sizeof vm->why, "out of memory");
+        vm_starve(vm);
         return VM_PARK;
     }
     if (calling->bad_args[0] != 0) {

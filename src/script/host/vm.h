@@ -235,6 +235,9 @@ void vm_events_clear(struct vm *vm);
 /* Why the last call parked. */
 const char *vm_why(const struct vm *vm);
 
+/* True if it parked at the bound of Lua's memory, and not at a bound of LuaJIT, such as the size of a table. */
+bool vm_is_starved(const struct vm *vm);
+
 /* Bytes of the Lua heap. */
 size_t vm_lua_bytes(const struct vm *vm);
 

@@ -126,6 +126,9 @@ void vm_enter(lua_State *L, int function, int ref, struct vm_mount *mount, bool 
 /* Calls the function `ref` of a mount with ctx alone, as vm_call calls a query. */
 enum vm_outcome vm_run(struct vm *vm, struct vm_mount *mount, int ref, struct buffer *result);
 
+/* Notes that the call parks for lack of memory. */
+void vm_starve(struct vm *vm);
+
 /* Calls the function `ref` of a mount's module with a MessagePack list of arguments. LUA_NOREF: the answer is nil. */
 enum vm_outcome vm_run_hook(struct vm *vm, struct vm_mount *mount, int ref, struct slice args,
                             struct buffer *result);

@@ -122,6 +122,7 @@ static void note_end(struct vm *vm, const char *text)
     } else if (says(text, memory, 2) || says(text, stack, 2)) {
         vm->budget.fault = BUDGET_MEMORY;
         snprintf(vm->why, sizeof vm->why, "%.200s", text);
+        vm->starved = false;
     }
 }
 

@@ -71,6 +71,7 @@ struct vm {
     struct buffer key;            /* scratch for a row's key, and for a value */
     struct buffer value;
     char why[256]; /* why the last call parked; "": it did not */
+    bool starved;  /* with `why`: more memory would have helped */
 
     /* --- the call in progress --- */
 
