@@ -185,6 +185,31 @@ describe('the last file of a log that was removed', function()
   end)
 end)
 
+describe('a vote that cannot be put back', function()
+  local function ends(storage) return C.storage_put_back_at_end(storage, core.buffer()) == C.STORAGE_LOSS_VOTE end
+  local function votes(storage) return vote(storage, 2) ~= C.STATUS_OK and C.storage_vote_is_lost(storage) end
+
+  for when, is_lost in pairs { ['at the end'] = ends, ['before a write'] = votes } do
+    it(('counts as lost %s only if the next start misses it'):format(when), function()
+      local unsynced, lost = 0, 0
+      for step = 1, steps() do
+        local disk, storage = written(3)
+        files.remove(disk, 'vote')
+        C.sim_disk_fail_at(disk, C.sim_disk_operations(disk) + step, C.STATUS_IO)
+        local said = is_lost(storage)
+        local unnamed = C.storage_files(storage).unnamed
+        C.sim_disk_fail_at(disk, 0, C.STATUS_OK)
+        C.storage_close(storage)
+        storage = disk_log.open(disk)
+        assert.equal(not storage, said, 'step ' .. step)
+        if storage then C.storage_close(storage) end
+        unsynced, lost = unsynced + (unnamed and storage and 1 or 0), lost + (said and 1 or 0)
+      end
+      assert.is_true(unsynced > 0 and lost > 0)
+    end)
+  end
+end)
+
 describe('an earlier file of a log that was removed', function()
   it('is named to a client that reads the past', function()
     local disk, storage = written(8)

@@ -235,6 +235,29 @@ describe('a node whose log is removed', function()
     end
   end)
 
+  it('asks for a start, and not for members replace, if its vote is back and only the sync of the directory fails', function()
+    for _, ends in ipairs { 'by a signal', 'by a new term' } do
+      if ends ~= 'by a signal' then p:close() end
+      p = P.new(3)
+      start_on_failing_disk('DIRECTORY_FAILS=' .. p:path 'fails')
+      for id = 2, 3 do start(id) end
+      p:ready()
+      p:transfer(2)
+      p:says('call kv.set colour teal' .. at(1), 0) -- so the node has saved its identity
+      P.sh(('cd %s && echo 5 > fails && rm n1/vote'):format(p.dir))
+      if ends == 'by a signal' then stop(1) end
+      p:wait('it ends', function()
+        if P.sh('test -e ' .. p:path 'n1.ended') == 0 then return true end
+        for id = 3, 2, -1 do p:run('transfer ' .. id .. at(2)) end
+      end)
+      local line = p:read('n1.log'):match '([^\n]*)\n$'
+      assert.matches('file vote was removed.* start this node', line)
+      assert.is_nil(line:find('members replace', 1, true), line)
+      start(1)
+      p:ready()
+    end
+  end)
+
   it('exits with 1 if it stops before a snapshot has the entries of an earlier file', function()
     p = P.new(1)
     start(1)

@@ -1,6 +1,7 @@
 /* spec/support/failing_disk.c - a disk that fails for good: preloaded into a node, it fails every write and sync of a file
- * once the file FAILS exists, with the number in it as errno. With NO_LINKS, it counts no links of any file, as some
- * file systems of FUSE or of a network do. See spec/live/disks_spec.lua. */
+ * once the file FAILS exists, with the number in it as errno. DIRECTORY_FAILS does that to the syncs of directories alone.
+ * With NO_LINKS, it counts no links of any file, as some file systems of FUSE or of a network do.
+ * See spec/live/disks_spec.lua. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -11,9 +12,9 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-static int fails(void)
+static int fails_by(const char *variable)
 {
-    const char *name = getenv("FAILS");
+    const char *name = getenv(variable);
     FILE *file = name != NULL ? fopen(name, "re") : NULL;
     int error = 0;
     if (file == NULL)
@@ -23,6 +24,11 @@ static int fails(void)
     fclose(file);
     errno = error;
     return error;
+}
+
+static int fails(void)
+{
+    return fails_by("FAILS");
 }
 
 ssize_t pwrite(int fd, const void *data, size_t size, off_t offset)
@@ -43,7 +49,9 @@ int io_submit(io_context_t context, long count, struct iocb *requests[])
 
 int fsync(int fd)
 {
-    return fails() ? -1 : (int)syscall(SYS_fsync, fd);
+    struct stat info;
+    const int is_directory = fstatat(fd, "", &info, AT_EMPTY_PATH) == 0 && S_ISDIR(info.st_mode);
+    return fails() || (is_directory && fails_by("DIRECTORY_FAILS")) ? -1 : (int)syscall(SYS_fsync, fd);
 }
 
 int fstat(int fd, struct stat *info)

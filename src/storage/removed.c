@@ -20,6 +20,7 @@ struct held_file {
     bool *unnamed;
     uint64_t written; /* the bytes that count; a copy has zeros after them */
     uint64_t bytes;
+    bool is_lost;              /* the last try has left it without its name */
     char reason[REASON_BYTES]; /* why it could not be put back */
 };
 
@@ -102,6 +103,7 @@ static enum status give_name(struct storage *storage, struct held_file *held, en
     char aside[DISK_NAME_MAX];
     snprintf(aside, sizeof aside, "%.32s.replaced", held->name);
     enum status status = found == STATUS_OK ? STATUS_OK : copy_back(storage, held);
+    held->is_lost = status != STATUS_OK;
     if (status != STATUS_OK && found == STATUS_EXISTS && !PLANTED_BUG(older_copy_keeps_the_name) &&
         disk->rename(disk, held->name, aside) == STATUS_OK)
         (void)disk->sync_directory(disk);
@@ -176,7 +178,7 @@ enum status storage_put_vote_back(struct storage *storage)
     if (status == STATUS_OK)
         return status;
     tell_failure(&held, storage->why, sizeof storage->why);
-    storage->vote_is_lost = true;
+    storage->vote_is_lost = held.is_lost || PLANTED_BUG(unsynced_vote_counts_as_lost);
     return status == STATUS_NO_SPACE ? status : STATUS_IO; /* the others would mean damage of the log */
 }
 
@@ -282,11 +284,12 @@ enum storage_loss storage_put_back_at_end(struct storage *storage, struct buffer
         snprintf(text, sizeof text,
                  "files of the log with entries up to %llu were removed or replaced, and no snapshot has them",
                  (unsigned long long)removed);
-    const bool lacks_vote = put_back(storage, &vote) != STATUS_OK;
+    if (put_back(storage, &vote) != STATUS_OK && text[0] == 0)
+        tell_failure(&vote, text, sizeof text);
     if (put_back(storage, &last) != STATUS_OK && !PLANTED_BUG(node_ends_well_without_its_last_file))
         tell_failure(&last, text, sizeof text);
-    if (lacks_vote)
+    if (vote.is_lost)
         tell_failure(&vote, text, sizeof text);
     buffer_append_text(why, text);
-    return lacks_vote ? STORAGE_LOSS_VOTE : text[0] != 0 ? STORAGE_LOSS_ENTRIES : STORAGE_LOSS_NONE;
+    return vote.is_lost ? STORAGE_LOSS_VOTE : text[0] != 0 ? STORAGE_LOSS_MENDABLE : STORAGE_LOSS_NONE;
 }

@@ -27,7 +27,7 @@ raft_index storage_removed_up_to(struct storage *storage);
 /* The loss that the next start will find. */
 enum storage_loss {
     STORAGE_LOSS_NONE,
-    STORAGE_LOSS_ENTRIES,  /* peers can mend that */
+    STORAGE_LOSS_MENDABLE, /* entries, which peers have; or the sync of a name, which a start makes */
     STORAGE_LOSS_VOTE,     /* and perhaps entries. No peer can mend that */
     STORAGE_LOSS_DIRECTORY /* it was removed or emptied */
 };
@@ -35,7 +35,8 @@ enum storage_loss {
 /* Call this before storage_close: it is the last chance to put files back. Returns the worst loss, and tells it in `why`. */
 enum storage_loss storage_put_back_at_end(struct storage *storage, struct buffer *why) MUST_USE;
 
-/* True if the log has failed because the vote could not be put back. */
+/* True if the log has failed because the vote could not be put back, so that no start finds it. If only the sync of the
+ * directory has failed, the vote is not lost. */
 bool storage_vote_is_lost(const struct storage *storage);
 
 #endif
