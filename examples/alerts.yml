@@ -101,4 +101,6 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'the disk of {{ $labels.instance }} is nearly full'
-          description: 'Soon it takes no more entries. Free some space on the volume of its data directory, or make it larger.'
+          description: >-
+            Soon it takes no more entries. Free some space on the volume of its data directory, or make it larger.
+            If there is room, the node holds a removed file: do not stop it, and see `tidelock status`.

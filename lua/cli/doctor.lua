@@ -64,7 +64,7 @@ function checks.disk(node, m, say)
   local advice = volume.needed > 0 and overview.room_advice(node) or 'make room on the disk of --data, or give it a larger one'
   if overview.lacks_room(node) then
     say('it takes no more entries: its disk has too little room for them and the next snapshot', advice)
-  elseif room < ROOM_BYTES then
+  elseif room < ROOM_BYTES and not overview.copy_fails(node) then
     say(('its log has room for %s more'):format(bytes(room)), advice)
   end
 end
@@ -99,7 +99,8 @@ end
 checks.keys = keys.check
 
 function checks.state(node, _, say)
-  if node.holds_removed then say('it ' .. overview.HOLDS, overview.HOLDS_ADVICE) end
+  local holds, advice = overview.why_holds(node)
+  if holds then say('it ' .. holds, advice) end
   if node.parked_at > 0 then say('it is parked: ' .. node.parked_why, 'see tidelock status') end
   if overview.misses_file(node) then
     say(node.damage, 'if all members are up and this lasts, put the missing file back, and restart the node (tidelock help disks)')

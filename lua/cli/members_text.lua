@@ -90,6 +90,7 @@ local function state_of(m, own, leader, commit)
   if said and said.down then words[#words + 1] = said.starting and 'starting' or 'does not answer' end
   if there and said.leader == 0 then words[#words + 1] = 'knows no leader' end
   if there and lacks_room(said) then words[#words + 1] = 'disk nearly full' end
+  if there and said.holds_removed then words[#words + 1] = 'holds a removed file' end
   if other and not said then words[#words + 1] = ('node %.0f answers at its address'):format(other.id) end
   if not there and m.silent_ms > 0 then words[#words + 1] = 'silent for ' .. ago(m.silent_ms)
   elseif (there or not said) and m.role == 'learner' then

@@ -8,8 +8,14 @@ local function join(list, word)
   return table.concat(list, ', ', 1, #list - 1) .. (' %s '):format(word) .. list[#list]
 end
 
--- True if the node takes no more entries, or will take none after the next write, for its disk is nearly full. (Older nodes tell only `full`.)
-function overview.lacks_room(node) return node.full or node.nearly_full or false end
+-- True if the node takes no more entries, or will take none after the next write. (Older nodes tell only `full`.)
+local function takes_none(node) return node.full or node.nearly_full or false end
+
+-- True if the node cannot put a removed file back, and room would not help.
+function overview.copy_fails(node) return node.removed ~= nil and node.removed.copy_fails end
+
+-- True if the node takes no more entries because its disk is nearly full.
+function overview.lacks_room(node) return takes_none(node) and not overview.copy_fails(node) end
 
 -- Says what to do about a node that lacks room.
 function overview.room_advice(node)
@@ -19,9 +25,14 @@ function overview.room_advice(node)
     :format(volume.bytes / 2^20, math.floor(volume.needed / 2^20) + 1)
 end
 
--- The problem of a node that reports `holds_removed`, and what to do about it.
-overview.HOLDS = 'holds a removed file that it cannot put back'
-overview.HOLDS_ADVICE = 'do not stop it, or the file is lost; make room on its disk, or see its log (tidelock help disks)'
+-- Explains a node that would lose a removed file if it ended. -> the problem, what to do about it; nil: it would lose none
+function overview.why_holds(node)
+  if node.holds_removed then
+    return 'holds a removed file that it cannot put back' .. (node.removed and (' (%s)'):format(node.removed.why) or ''),
+      ('do not stop it, or the file is lost; %s (tidelock help disks)')
+        :format(overview.copy_fails(node) and 'remove the cause of that error' or 'make room on its disk')
+  end
+end
 
 -- Counts the voters, those that answer, and of these the ones that accept entries. A write needs a majority of the last group.
 local function count_voters(list)
@@ -29,7 +40,7 @@ local function count_voters(list)
   for _, node in ipairs(list) do
     if node.voter then
       voters = voters + 1
-      if not node.down then up, taking = up + 1, taking + ((overview.lacks_room(node) or node.role == 'mending') and 0 or 1) end
+      if not node.down then up, taking = up + 1, taking + ((takes_none(node) or node.role == 'mending') and 0 or 1) end
     end
   end
   return voters, up, taking
@@ -78,7 +89,7 @@ local function lost_snapshot(node) return node.parked_for == 'snapshot' end
 local function trouble_of(node, list)
   if node.down then return overview.why_down(node) end
   if node.ending then return 'is ending' end
-  if node.holds_removed then return overview.HOLDS, overview.HOLDS_ADVICE end
+  if overview.why_holds(node) then return overview.why_holds(node) end
   if node.role == 'mending' then return 'mends its damaged log, and does not vote', 'its row says what it waits for (tidelock help disks)' end
   if node.waits then return 'waits: ' .. node.parked_why end
   if (node.parked_at or 0) > 0 then
@@ -205,13 +216,14 @@ end
 
 -- Explains why queries are not served either, while full disks stop the writes; nil: they are.
 local function why_no_queries(list, leader)
-  local stalled, full = false, false
+  local stalled, stopped, full = false, false, false
   for _, node in ipairs(list) do
     stalled = stalled or node.id == leader and node.uncommitted_term
+    stopped = stopped or node.voter and takes_none(node)
     full = full or node.voter and overview.lacks_room(node)
   end
-  return stalled and full and ('QUERIES AND BACKUPS STOP, too: node %.0f must first commit its log, and a majority has no room for that; '
-    .. 'make room on the full disks (tidelock help disks)'):format(leader) or nil
+  return stalled and stopped and ('QUERIES AND BACKUPS STOP, too: node %.0f must first commit its log, and a majority %s (tidelock help disks)')
+    :format(leader, full and 'has no room for that; make room on the full disks' or 'takes no entries; do what the lines above say') or nil
 end
 
 -- list: the result of status.gather. confirmed: true if a majority confirmed a read, in case the list left it open. -> { leader = its id, or 0,

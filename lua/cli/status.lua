@@ -235,7 +235,7 @@ function status.has_settled(list, goal, needed, counts)
     elseif node.ending and (not counts or counts(node.id)) then why = 'is ending'
     elseif leader and (not counts or counts(node.id)) then
       if node.full and node.applied < goal.index then
-        why = needed(node.id) and (node.holds_removed and overview.HOLDS .. ': ' .. overview.HOLDS_ADVICE
+        why = needed(node.id) and (node.holds_removed and table.concat({ overview.why_holds(node) }, ': ')
           or 'takes no more entries: its disk is nearly full')
       else
         why = why_unsettled(node, leader, goal.index)

@@ -26,11 +26,13 @@ local DEFAULT_MS, LOOK_MS, STATUS_MS = 5000, 100, 1000
 -- has just started.
 local function may_pass(err) return err.code == 'CONFLICT' and (err.message or ''):find('^node %d+ does not answer') ~= nil end
 
--- Says that the disk of the node that did not take over is nearly full, if it is: then it lacks entries, and gets none.
+-- Says why the node that did not take over takes no entries, if that is so: then it lacks some.
 local function explain(err, addresses, cli)
   local id = err.code == 'CONFLICT' and tonumber((err.message or ''):match '^node (%d+) did not take over')
   for _, node in ipairs(id and status.gather(addresses, STATUS_MS) or {}) do
-    if node.id == id and not node.down and overview.lacks_room(node) then
+    if node.id == id and node.holds_removed then
+      cli.say(('tidelock: node %.0f (%s) %s, and takes no entries: %s'):format(id, node.address, overview.why_holds(node)))
+    elseif node.id == id and not node.down and overview.lacks_room(node) then
       cli.say(('tidelock: node %.0f (%s) has a disk that is nearly full, and takes no entries: %s')
         :format(id, node.address, overview.room_advice(node)))
     end

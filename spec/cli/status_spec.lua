@@ -36,6 +36,14 @@ describe('the advice of status about disks', function()
     assert.falsy(table.concat(says { lost_state(1), lost_state(2), node(3) }):find('restore'))
   end)
 
+  it('asks for room only where the copy of a removed file lacks it', function()
+    local function holds(id, fails) return node(id, { full = true, holds_removed = true, removed = { copy_fails = fails, why = 'why' } }) end
+    assert.matches('put back %(why%): do not stop it.*make room', says { node(1), holds(2, false), node(3) }[2])
+    local all = table.concat(says { node(1, { uncommitted_term = true }), holds(2, true), holds(3, true) }, '\n')
+    assert.matches('WRITES STOP: 1 of 3.*put back %(why%): do not stop it.*remove the cause.*QUERIES AND BACKUPS STOP', all)
+    assert.falsy(all:find 'room' or all:find 'full')
+  end)
+
   it('names the page on disks for a damaged snapshot', function()
     assert.matches('help disks', says { node(1, { parked_at = 5, parked_for = 'snapshot' }) }[2], 1, true)
   end)

@@ -14,6 +14,7 @@ local function write(storage, model, count)
 end
 
 local function vote(storage, term) return C.storage_write(storage, core.ffi.new('struct storage_write', { vote = true, term = term })) end
+local function is_unnamed(storage) return C.storage_files(storage).unnamed ~= C.STATUS_OK end
 local function fail_next(disk, status) C.sim_disk_fail_at(disk, C.sim_disk_operations(disk) + 1, status) end
 
 -- -> disk, storage and model of a log with `count` writes
@@ -60,7 +61,7 @@ describe('the last file of a log that was removed', function()
         files.remove(disk, FIRST)
         C.sim_disk_crash_at(disk, C.sim_disk_operations(disk) + step)
         C.storage_put_back(storage)
-        local done = not C.storage_files(storage).unnamed
+        local done = not is_unnamed(storage)
         crash(disk, storage, seed)
         if done or #files.segments(disk) > 0 then
           storage, whole = assert(disk_log.open(disk)), whole + 1
@@ -79,10 +80,10 @@ describe('the last file of a log that was removed', function()
       files.remove(disk, FIRST)
       C.sim_disk_fail_at(disk, C.sim_disk_operations(disk) + step, C.STATUS_IO)
       C.storage_put_back(storage)
-      failed = failed + (C.storage_files(storage).unnamed and 1 or 0)
+      failed = failed + (is_unnamed(storage) and 1 or 0)
       write(storage, model, 1)
       C.storage_put_back(storage)
-      assert.is_false(C.storage_files(storage).unnamed)
+      assert.is_false(is_unnamed(storage))
       write(storage, model, 1)
       survives(disk, storage, model, step)
     end
@@ -176,10 +177,10 @@ describe('the last file of a log that was removed', function()
     assert.is_true(disk.rename(disk, FIRST, 'aside') == C.STATUS_OK and disk.sync_directory(disk) == C.STATUS_OK)
     C.sim_disk_full(disk, true)
     C.storage_put_back(storage)
-    assert.is_true(C.storage_files(storage).unnamed)
+    assert.is_true(is_unnamed(storage))
     assert.is_true(disk.rename(disk, 'aside', FIRST) == C.STATUS_OK)
     C.storage_put_back(storage)
-    assert.is_false(C.storage_files(storage).unnamed)
+    assert.is_false(is_unnamed(storage))
     assert.equal(0, tonumber(C.sim_disk_names(disk).changes_count)) -- its name is durable
     survives(disk, storage, model, 1)
   end)
@@ -197,7 +198,7 @@ describe('a vote that cannot be put back', function()
         files.remove(disk, 'vote')
         C.sim_disk_fail_at(disk, C.sim_disk_operations(disk) + step, C.STATUS_IO)
         local said = is_lost(storage)
-        local unnamed = C.storage_files(storage).unnamed
+        local unnamed = is_unnamed(storage)
         C.sim_disk_fail_at(disk, 0, C.STATUS_OK)
         C.storage_close(storage)
         storage = disk_log.open(disk)

@@ -217,10 +217,15 @@ describe('a node whose log is removed', function()
     logs(1, 'do not stop the node')
     local function warns() return select(2, p:run 'status'):find('do not stop', 1, true) end
     p:wait('status says so', warns)
-    p:says('status', 3, ') holds a removed file that it cannot put back: do not stop it', 'HOLDS A REMOVED FILE: do not stop it')
-    p:says('doctor', 1, 'node 1: it holds a removed file that it cannot put back\n    do not stop it')
+    local holds = 'holds a removed file that it cannot put back (file log-00000001: its copy log-packing: open: File exists)'
+    local advice = 'do not stop it, or the file is lost; remove the cause of that error'
+    local said = p:says('status', 3, ') ' .. holds .. ': ' .. advice, 'HOLDS A REMOVED FILE: do not stop it')
+      .. p:says('doctor', 1, 'node 1: it ' .. holds .. '\n    ' .. advice)
+      .. p:says('members', 0, 'holds a removed file')
     P.sh('rmdir ' .. p:path 'n1/log-packing')
     p:wait('status says so no more', function() return not warns() end)
+    said = (said .. p:read 'n1.log'):lower()
+    assert.is_nil(said:find 'full' or said:find 'room', said)
   end)
 
   it('names members replace if it stops without its vote, also if the last file is gone, too', function()

@@ -1,7 +1,8 @@
 -- Somebody removes or replaces files of the log under whole nodes that run.
 local W = require 'spec.support.replicas'
 local files, room = require 'spec.support.log_files', require 'spec.support.room'
-local C, disk = require('spec.support.core').load('replica/replica.h', 'sim/cluster/world_private.h'), room.disk
+local core = require 'spec.support.core'
+local C, disk = core.load('replica/replica.h', 'sim/cluster/world_private.h'), room.disk
 
 local function add(w, count)
   for _ = 1, count do assert.is_true(w:call(w:leader(), 'counter.add', 'x').ok) end
@@ -12,6 +13,13 @@ local function look(w, node)
   assert.is_true(w:status(node).up, w:fatal(node))
   C.replica_look_at_room(w.world.nodes[node].replica)
   w:run(500)
+end
+
+-- True if the node's status has this field, with the value true.
+local function tells(w, node, field)
+  local out = core.buffer()
+  C.replica_world_pack_status(w.world, node, out)
+  return core.buffer_text(out):find(field .. '\xC3', 1, true) ~= nil
 end
 
 local function value_after_a_crash(w)
@@ -105,12 +113,50 @@ describe('a node without room to put the last file of its log back', function()
     files.remove(disk(w, 0), files.segments(disk(w, 0))[1])
     room.small(w, 0, room.disk_bytes(w, 0) + 8192)
     look(w, 0)
-    assert.is_false(w:call(0, 'counter.add', 'x').ok)
+    assert.matches('disk is nearly full', w:call(0, 'counter.add', 'x').message)
+    assert.same({ true, false }, { tells(w, 0, 'holds_removed'), tells(w, 0, 'copy_fails') })
     room.small(w, 0, 0)
     w:run(2000)
     assert.is_false(w:call(0, 'counter.add', 'x').ok) -- the file has no name yet
     look(w, 0)
     add(w, 1)
     assert.equal(3, value_after_a_crash(w))
+  end)
+end)
+
+describe('a node with room whose copy of a removed file fails', function()
+  local function fail_copy(w, node)
+    local one = disk(w, node)
+    local rename = one.rename
+    files.remove(one, files.segments(one)[1])
+    one.rename = function() return C.STATUS_IO end
+    look(w, node)
+    one.rename = rename
+  end
+
+  it('does not call its disk full', function()
+    local w = world(1)
+    add(w, 2)
+    fail_copy(w, 0)
+    assert.matches('^the leader holds a removed file that it cannot put back.*do not stop it', w:call(0, 'counter.add', 'x').message)
+    assert.same({ true, true }, { tells(w, 0, 'holds_removed'), tells(w, 0, 'copy_fails') })
+    look(w, 0)
+    add(w, 1)
+    assert.equal(3, value_after_a_crash(w))
+  end)
+
+  it('does not do so afterwards, for the entries that it has refused', function()
+    local w = world(3)
+    local node = (w:leader() + 1) % 3
+    add(w, 2)
+    fail_copy(w, node)
+    add(w, 1)
+    w:run(500)
+    C.replica_look_at_room(w.world.nodes[node].replica)
+    for _ = 1, 500 do
+      w:run(1)
+      assert.equal(tells(w, node, 'copy_fails'), tells(w, node, 'nearly_full'))
+    end
+    assert.is_false(tells(w, node, 'holds_removed'))
   end)
 end)

@@ -129,11 +129,12 @@ static void run_log_job(struct log_job *job, struct storage *storage, struct dis
         return;
     case LOG_JOB_MEASURE:
         job->status = compact_measure(&job->room, storage, disk);
+        snprintf(job->why, sizeof job->why, "%s", storage_why_unnamed(storage));
         return;
     case LOG_JOB_LOOK:
         job->status = compact_look(&job->room, storage, disk);
-        if (job->status == STATUS_NOT_FOUND)
-            snprintf(job->why, sizeof job->why, "%s", disk->error(disk));
+        snprintf(job->why, sizeof job->why, "%s",
+                 job->status == STATUS_OK ? storage_why_unnamed(storage) : disk->error(disk));
         return;
     case LOG_JOB_PACK:
         pack_log_run(job, storage, disk);

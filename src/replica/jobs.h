@@ -71,14 +71,14 @@ struct log_room {
     uint64_t volume;      /* bytes of the whole volume */
     uint64_t others;      /* bytes of the volume that are neither free nor the log's; snapshots are among them */
     bool packs;           /* a segment is worth packing */
-    bool unnamed;         /* as in struct storage_files; then the log has no room at all */
+    enum status unnamed;  /* as in struct storage_files; if not OK, the log has no room at all */
 };
 
 struct log_job {
     enum log_job_type type;
     enum status status;   /* set by log_job_run */
     struct log_job *next; /* in the replica's queue */
-    char why[640];        /* the sentence, if not OK */
+    char why[640];        /* the sentence, if not OK; else of MEASURE and LOOK: storage_why_unnamed */
     raft_index removed;   /* LOOK, and a job that misses entries: as storage_removed_up_to returns it */
     /* WRITE */
     bool vote_is_lost; /* set, if not OK: as storage_vote_is_lost returns it */

@@ -192,6 +192,15 @@ static void pack_parked(const struct replica *replica, struct buffer *out)
     pack_field_text(out, "parked_why", slice_text(parked != NULL ? parked : ""));
 }
 
+/* Files that somebody has removed (storage/removed.h). */
+static void pack_removed(const struct replica *replica, struct buffer *out)
+{
+    const bool holds = compact_holds_removed(replica) != STATUS_OK;
+    pack_map(out, 2);
+    pack_field_boolean(out, "copy_fails", compact_copy_fails(replica)); /* then `full` is not about room */
+    pack_field_text(out, "why", slice_text(holds ? replica->snapshots.keeping.why_unnamed : ""));
+}
+
 /* A lone voter's never ends. */
 static uint64_t lease_left(const struct replica *replica, const struct raft_status *raft)
 {
@@ -222,7 +231,7 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     char text[MEND_TEXT_BYTES];
     if (replica->raft != NULL)
         raft_get_status(replica->raft, &raft);
-    pack_map(out, 40);
+    pack_map(out, 41);
     pack_name(out, "agreed");
     pack_agreement(replica, out);
     pack_field_u64(out, "applied", replica->applied);
@@ -246,7 +255,7 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     pack_field_boolean(out, "full", tells_full && compact_refuses(replica));
     /* a file that it cannot put back (storage/removed.h): it must not be stopped */
     pack_field_boolean(out, "holds_removed",
-                       replica->snapshots.keeping.seen.unnamed && !PLANTED_BUG(status_hides_a_removed_file));
+                       compact_holds_removed(replica) != STATUS_OK && !PLANTED_BUG(status_hides_a_removed_file));
     pack_field_u64(out, "id", replica->identity.id);
     pack_field_u64(out, "last", raft.last_log_index);
     pack_field_u64(out, "leader", raft.leader);
@@ -262,6 +271,8 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     pack_field_u64(out, "now", replica->machine.now_ms);
     pack_parked(replica, out);
     pack_field_u64(out, "quota_bytes", replica->machine.quota_bytes); /* of what the limit quota bounds */
+    pack_name(out, "removed");
+    pack_removed(replica, out);
     pack_field_text(out, "role", slice_text(role_of(replica, &raft)));
     pack_field_u64(out, "rows", replica->machine.rows);
     pack_field_u64(out, "scrubbed", replica_scrubbed(replica)); /* passes over the whole state, in this life */

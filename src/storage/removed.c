@@ -17,7 +17,7 @@ enum { COPY_BYTES = 1024 * 1024, REASON_BYTES = 320 };
 struct held_file {
     char name[DISK_NAME_MAX];
     struct disk_file **file;
-    bool *unnamed;
+    enum status *unnamed;
     uint64_t written; /* the bytes that count; a copy has zeros after them */
     uint64_t bytes;
     bool is_lost;              /* the last try has left it without its name */
@@ -128,10 +128,10 @@ static enum status put_back(struct storage *storage, struct held_file *held)
 {
     const enum status found = disk_has_name(storage->disk, *held->file, held->name);
     const bool is_gone = found == STATUS_NOT_FOUND || found == STATUS_EXISTS;
-    if ((!is_gone && !*held->unnamed) || directory_is_removed(storage->disk))
+    if ((!is_gone && *held->unnamed == STATUS_OK) || directory_is_removed(storage->disk))
         return STATUS_OK;
     const enum status status = give_name(storage, held, found);
-    *held->unnamed = status != STATUS_OK && !PLANTED_BUG(file_without_a_name_takes_entries);
+    *held->unnamed = PLANTED_BUG(file_without_a_name_takes_entries) ? STATUS_OK : status;
     if (status == STATUS_OK)
         LOG(LOG_WARN, "log", "file %s was %s while this node wrote to it; the node has put it back", held->name,
             found == STATUS_EXISTS ? "replaced" : "removed");
@@ -148,13 +148,22 @@ static void tell_failure(const struct held_file *held, char *text, size_t size)
 static void put_back_or_warn(struct storage *storage, struct held_file held)
 {
     char text[sizeof storage->why];
-    const bool failed_before = *held.unnamed;
-    if (put_back(storage, &held) == STATUS_OK || failed_before)
+    const enum status before = *held.unnamed;
+    const enum status status = put_back(storage, &held);
+    if (status == STATUS_OK)
+        return;
+    snprintf(storage->why_unnamed, sizeof storage->why_unnamed, "file %.32s: %.320s", held.name, held.reason);
+    if (status == before)
         return;
     tell_failure(&held, text, sizeof text);
     LOG(LOG_ERROR, "log",
-        "%s; the node takes no entries until it can: make room, and do not stop the node, which holds the file",
-        text);
+        "%s; the node takes no entries until it can: %s, and do not stop the node, which holds the file", text,
+        status == STATUS_NO_SPACE ? "make room" : "remove the cause of that error");
+}
+
+const char *storage_why_unnamed(const struct storage *storage)
+{
+    return storage->why_unnamed;
 }
 
 void storage_put_back(struct storage *storage)

@@ -16,9 +16,12 @@
 #include "storage/storage.h"
 
 /* Copies the last segment and the vote back if they are gone, and logs that. No append may be out. If a copy fails,
- * storage_files().unnamed is true until a later call succeeds; for a segment, at most until the next one begins. If the whole
+ * storage_files().unnamed says why until a later call succeeds; for a segment, at most until the next one begins. If the whole
  * directory was removed or emptied, it copies nothing. The storage calls this itself before it seals a segment. */
 void storage_put_back(struct storage *storage);
+
+/* While storage_files().unnamed is not OK, returns the name of the file and the error of its last copy. */
+const char *storage_why_unnamed(const struct storage *storage);
 
 /* Returns the entry up to which the log must be compacted to be rid of all sealed segments that are gone. 0: none is known
  * to be gone. */

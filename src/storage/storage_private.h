@@ -34,6 +34,7 @@ struct storage {
     char why[640];
     enum status failure; /* the status that all writes return after the log has failed */
     char last_words[640];
+    char why_unnamed[400]; /* as storage_why_unnamed returns it */
 };
 
 /* Explains a failure of the disk: `why`, and for a full disk the space that the log needs. */

@@ -147,7 +147,7 @@ static enum status begin_segment(struct tail *tail, struct disk_file *file, cons
     if (tail->file != NULL)
         tail->disk->close(tail->disk, tail->file);
     tail->file = file;
-    tail->unnamed = false;
+    tail->unnamed = STATUS_OK;
     tail->segment = *segment;
     tail->offset = DISK_BLOCK_BYTES;
     uint8_t *block = mem_alloc_aligned(DISK_BLOCK_BYTES, DISK_BLOCK_BYTES);

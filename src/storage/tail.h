@@ -18,7 +18,7 @@ struct tail {
     struct prng prng;       /* for salts */
     uint64_t segment_bytes; /* size of a new segment, unless a frame needs more */
     struct disk_file *file; /* the last segment; NULL: none yet */
-    bool unnamed;           /* somebody has removed it, and no copy has its name for good (storage/removed.h) */
+    enum status unnamed;    /* not OK: it was removed, and this is why it is not back (storage/removed.h) */
     struct segment segment;
     uint64_t offset; /* where the next frame goes */
     uint64_t number; /* write number of the last frame */

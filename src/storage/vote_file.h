@@ -19,8 +19,8 @@ enum { VOTE_FILE_BYTES = 2 * DISK_BLOCK_BYTES };
 
 struct vote_file {
     struct disk_file *file;
-    bool unnamed;   /* somebody has removed it, and no copy has its name for good (storage/removed.h) */
-    uint8_t *block; /* aligned */
+    enum status unnamed; /* not OK: it was removed, and this is why it is not back (storage/removed.h) */
+    uint8_t *block;      /* aligned */
     uint64_t counter;
     raft_term term;
     node_id voted_for;

@@ -12,6 +12,10 @@
 /* Entries that wait to be written or applied may take as many bytes as the cache, and at least this many. */
 enum { BACKLOG_BYTES_LEAST = 1024 * 1024 };
 
+static const char copy_fails[] =
+    "the leader holds a removed file that it cannot put back, and takes no entries: do not stop it; "
+    "tidelock status says why, and what to do";
+
 /* Entries that wait to be applied are counted from an earlier end of the log. Once the entry there is applied, they are
  * counted from the present end. */
 static const struct earlier_end *unapplied_since(struct replica *replica)
@@ -60,6 +64,8 @@ static const char *why_refused(struct replica *replica, const struct pending *re
          replica->last_index - replica->persisted_index >= UNCOMMITTED_MAX) &&
         !PLANTED_BUG(unwritten_entries_have_no_bound))
         return "the leader's disk is behind: too much waits to be written; try again";
+    if (is_full && compact_copy_fails(replica))
+        return copy_fails;
     if (is_full && compact_volume_needed(replica) != 0)
         return "the leader's disk is nearly full, for the state has outgrown its volume: make the volumes larger "
                "(tidelock status says how large); then try again";
@@ -98,7 +104,10 @@ bool log_takes_urgent(struct replica *replica, struct pending *request)
 {
     if (compact_log_can_grow(replica, request_args(request).size))
         return true;
-    request_fail(replica, request, ERROR_BUSY,
-                 "the leader's disk is full: free some space there, or make its volume larger; then try again");
+    request_fail(
+        replica, request, ERROR_BUSY,
+        compact_copy_fails(replica)
+            ? copy_fails
+            : "the leader's disk is full: free some space there, or make its volume larger; then try again");
     return false;
 }

@@ -82,7 +82,7 @@ static void find_room(struct log_room *room, const struct storage_files *files, 
     room->in_files = usable > kept ? usable - kept : 0;
     room->for_terms = files->segment / TERM_STARTS_PARTS + 2 * (uint64_t)DISK_BLOCK_BYTES;
     room->unnamed = files->unnamed;
-    if (files->unnamed) /* no start would find what is written */
+    if (files->unnamed != STATUS_OK) /* no start would find what is written */
         room->room = room->in_files = 0;
 }
 
@@ -256,6 +256,22 @@ bool compact_term_is_stalled(struct replica *replica)
     return replica->now.boot_ms >= keeping->stalled_at + patience_ms;
 }
 
+enum status compact_holds_removed(const struct replica *replica)
+{
+    const struct keeping *keeping = &replica->snapshots.keeping;
+    return keeping->seen.unnamed != STATUS_OK ? keeping->seen.unnamed : keeping->room.unnamed;
+}
+
+static bool room_would_not_help(enum status unnamed)
+{
+    return unnamed != STATUS_OK && unnamed != STATUS_NO_SPACE && !PLANTED_BUG(failed_copy_is_called_a_full_disk);
+}
+
+bool compact_copy_fails(const struct replica *replica)
+{
+    return room_would_not_help(compact_holds_removed(replica));
+}
+
 bool compact_lacks_room(const struct replica *replica)
 {
     const struct log_room *room = &replica->snapshots.keeping.room;
@@ -344,11 +360,19 @@ static void tell_core(struct replica *replica)
     if (full == keeping->log_full)
         return;
     keeping->log_full = full;
-    if (full)
+    if (full && compact_copy_fails(replica))
+        LOG(LOG_WARN, "log", "this node does not campaign until it has put the removed file back");
+    else if (full)
         LOG(LOG_WARN, "log",
             "the log has no room for another file, so this node does not campaign until there is room");
     struct raft_event event = {.type = RAFT_EVENT_LOG_FULL, .log_full = {.on = full}};
     replica_step(replica, &event);
+}
+
+static void see(struct keeping *keeping, const struct log_job *job)
+{
+    keeping->seen = job->room;
+    snprintf(keeping->why_unnamed, sizeof keeping->why_unnamed, "%.399s", job->why);
 }
 
 static void measured(struct replica *replica, const struct log_job *job)
@@ -364,23 +388,28 @@ static void measured(struct replica *replica, const struct log_job *job)
         return; /* the last measurement is the best there is */
     keeping->measured = true;
     keeping->room = job->room;
-    keeping->seen = job->room;
+    see(keeping, job);
+    if (before.unnamed != STATUS_OK && !is_full && !PLANTED_BUG(node_with_its_file_back_looks_full))
+        keeping->answered_at = 0; /* what it refused meanwhile was not too large */
     if (!compact_is_full(replica, keeping->lacked))
         keeping->lacked = 0;
     tell_core(replica); /* at once: the vote of a lone voter may be durable before the next turn */
-    if (is_full && !was_full && compact_volume_needed(replica) != 0)
+    const bool fills =
+        is_full && (!was_full || room_would_not_help(before.unnamed)) && !compact_copy_fails(replica);
+    if (fills && compact_volume_needed(replica) != 0)
         LOG(LOG_ERROR, "log",
             "the disk is nearly full, and this node takes no more entries: the state has outgrown the volume of "
             "the "
             "data directory; enlarge it to %llu MiB or more",
             (unsigned long long)(compact_volume_needed(replica) >> 20) + 1);
-    else if (is_full && !was_full)
+    else if (fills)
         LOG(LOG_ERROR, "log",
             "the disk is nearly full, and this node takes no more entries: free %llu MiB on the volume of the data "
             "directory, or make it larger",
             (unsigned long long)((job->room.reserve - job->room.room) >> 20) + 1);
     if (was_full && !is_full) {
-        LOG(LOG_INFO, "log", "the disk has room again: this node takes entries");
+        LOG(LOG_INFO, "log", "%s: this node takes entries",
+            room_would_not_help(before.unnamed) ? "the log can be written again" : "the disk has room again");
         if (!PLANTED_BUG(second_full_disk_delays_the_handover))
             keeping->handed_at = 0; /* the next time is another one */
     }
@@ -405,7 +434,7 @@ void compact_looked(struct replica *replica, const struct log_job *job)
     struct keeping *keeping = &replica->snapshots.keeping;
     keeping->looking = false;
     if (job->status == STATUS_OK) {
-        keeping->seen = job->room;
+        see(keeping, job);
         keeping->shrunk |= job->room.unnamed != keeping->room.unnamed;
     }
     if (job->status != STATUS_NOT_FOUND)

@@ -247,8 +247,12 @@ static bool refuse_snapshot(struct replica *replica, struct read_wait *wait, str
     wait->token = UINT64_MAX;
     request_fail(
         replica, request, ERROR_BUSY,
-        "no snapshot was taken: the disk of this node is nearly full, and it takes no more entries; free some "
-        "space there, or ask another node");
+        compact_copy_fails(replica)
+            ? "no snapshot was taken: this node holds a removed file that it cannot put back, and takes no "
+              "entries; see tidelock status, or ask another node"
+            : "no snapshot was taken: the disk of this node is nearly full, and it takes no more entries; free "
+              "some "
+              "space there, or ask another node");
     return true;
 }
 

@@ -137,6 +137,7 @@ struct keeping {
     uint64_t strands_since; /* boot_ms since which this leader lets a peer wait; 0: it does not */
     uint32_t steps_down;    /* for that reason, in this life */
     uint64_t handed_at;     /* boot_ms when leadership was last given up (members/give_way.h); 0: never */
+    char why_unnamed[400];  /* storage_why_unnamed, as of `seen` */
 };
 
 /* Packing the log (replica/log/pack_log.h). */
