@@ -31,6 +31,9 @@ function overview.why_holds(node)
     return 'holds a removed file that it cannot put back' .. (node.removed and (' (%s)'):format(node.removed.why) or ''),
       ('do not stop it, or the file is lost; %s (tidelock help disks)')
         :format(overview.copy_fails(node) and 'remove the cause of that error' or 'make room on its disk')
+  elseif node.removed and node.removed.up_to > 0 then
+    return ('has no snapshot yet of removed files of its log, with entries up to %.0f'):format(node.removed.up_to),
+      'do not stop it until it has one; if this lasts, see why its snapshots fail (tidelock help disks)'
   end
 end
 

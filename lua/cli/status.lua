@@ -11,8 +11,9 @@ Prints first which node leads, or that writes stop; then which nodes are missing
 an election it waits for the result, at most half of --timeout.
 
   --to H:P,...    any node (or TIDELOCK_TO)
-  --wait          wait until there is a leader, all members are up, and each has applied the log as it was when you asked. After
-                  --timeout: exit 3, with what is missing. Use it between two steps of a rolling restart
+  --wait          wait until there is a leader, all members are up, each has applied the log as it was when you asked, and none
+                  would lose a removed file if it ended. After --timeout: exit 3, with what is missing. Use it between two steps of
+                  a rolling restart
   --up WHICH      the members that must be up: all; a list (1,3), and --wait ignores the others; or any: wait for no member that is
                   down. Without --wait: look once, and exit 3 if one of them does not answer
   --timeout MS    give up after this long (5000)
@@ -233,10 +234,10 @@ function status.has_settled(list, goal, needed, counts)
     if node.down then
       why = needed(node.id) and overview.why_down(node)
     elseif node.ending and (not counts or counts(node.id)) then why = 'is ending'
+    elseif overview.why_holds(node) and (not counts or counts(node.id)) then why = table.concat({ overview.why_holds(node) }, ': ')
     elseif leader and (not counts or counts(node.id)) then
       if node.full and node.applied < goal.index then
-        why = needed(node.id) and (node.holds_removed and table.concat({ overview.why_holds(node) }, ': ')
-          or 'takes no more entries: its disk is nearly full')
+        why = needed(node.id) and 'takes no more entries: its disk is nearly full'
       else
         why = why_unsettled(node, leader, goal.index)
         if not why and not node.waits and (digests[node.applied] or node.digest) ~= node.digest then why = 'has another state than others' end

@@ -34,7 +34,7 @@ local function add_nodes(lines, list)
     else
       lines[#lines + 1] = ('%d  %-21s %-9s term %d  commit %d  applied %d  lag %d  digest %s at %d%s'):format(node.id, node.address,
         node.role, node.term, node.commit, node.applied, math.max(0, commit - node.applied), node.digest, node.applied,
-        note_of(node, others) .. (node.holds_removed and '  HOLDS A REMOVED FILE: do not stop it' or ''))
+        note_of(node, others) .. (overview.why_holds(node) and '  HOLDS A REMOVED FILE: do not stop it' or ''))
     end
   end
   for _, node in ipairs(list) do

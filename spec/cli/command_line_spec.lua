@@ -482,6 +482,19 @@ describe('status --wait', function()
     says('run ' .. file, 0, 'nil\ttrue\tnil\n')
   end)
 
+  it('waits for a node that holds a removed file, unless --up leaves it out', function()
+    local file = write('holds.lua', [[
+      local status = require 'cli.status'
+      local function all() return true end
+      local function none() return false end
+      local function first(id) return id == 1 end
+      local list = { { id = 1, role = 'leader', service = { mounts = {} }, leader = 1, last = 9, applied = 9, digest = 'a' },
+        { id = 2, role = 'follower', service = {}, leader = 1, last = 9, applied = 9, digest = 'a', full = true, holds_removed = true } }
+      local function settled(needed, counts) return tostring((status.has_settled(list, {}, needed, counts))) end
+      print(settled(all), settled(none), settled(first, first))]])
+    says('run ' .. file, 0, 'nil\tnil\ttrue\n')
+  end)
+
   it('believes the newest leader, and waits for who follows another one or is parked', function()
     local file = write('newest.lua', [[
       local status = require 'cli.status'

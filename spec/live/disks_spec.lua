@@ -165,6 +165,11 @@ describe('log verify', function()
 end)
 
 describe('a node whose log is removed', function()
+  -- On a busy machine a node may miss the last question of `status --wait`, which then names another reason.
+  local function waits_in_vain(reason)
+    p:wait(reason, function() return p:says('status --wait --timeout 1000', 3):find(reason) end)
+  end
+
   it('puts the last file back while it runs, and when it stops', function()
     p = P.new(1)
     start(1)
@@ -226,6 +231,37 @@ describe('a node whose log is removed', function()
     p:wait('status says so no more', function() return not warns() end)
     said = (said .. p:read 'n1.log'):lower()
     assert.is_nil(said:find 'full' or said:find 'room', said)
+  end)
+
+  it('lets status --wait wait until the file is back, though it lacks no entry', function()
+    p = P.new(3)
+    for id = 1, 3 do start(id) end
+    p:ready()
+    p:transfer(2)
+    p:ready()
+    P.sh(('cd %s && mkdir log-packing && rm log-00000001'):format(p:path 'n1'))
+    p:wait('status says so', function() return select(2, p:run 'status'):find('do not stop', 1, true) end)
+    waits_in_vain 'node 1 holds a removed file[^;]*: do not stop it'
+    p:says('status --wait --timeout 60000 --up 2,3', 0)
+    P.sh('rmdir ' .. p:path 'n1/log-packing')
+    p:ready()
+    p:stop(1, 'KILL')
+    assert.is_true(is_whole(1))
+  end)
+
+  it('lets status --wait wait until a snapshot has the entries of an earlier file', function()
+    p = P.new(1)
+    start(1)
+    p:ready()
+    p:says('bench kv.set one {value} --each --keys 200 --size 100000 --clients 1 --pipeline 4', 0) -- more than a file of the log
+    P.sh(('cd %s && mkdir snapshot.new && rm log-00000001'):format(p:path 'n1')) -- a snapshot needs that name
+    logs(1, 'it keeps its state by a snapshot')
+    waits_in_vain 'node 1 has no snapshot yet of removed files[^;]*: do not stop it'
+    P.sh('rmdir ' .. p:path 'n1/snapshot.new')
+    p:ready()
+    p:stop(1, 'KILL')
+    start(1)
+    p:ready()
   end)
 
   it('names members replace if it stops without its vote, also if the last file is gone, too', function()

@@ -4,6 +4,7 @@
 #include "base/planted_bug.h"
 #include "replica/log/compact.h"
 #include "replica/mend/fetch.h"
+#include "replica/mend/watch.h"
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
@@ -196,8 +197,9 @@ static void pack_parked(const struct replica *replica, struct buffer *out)
 static void pack_removed(const struct replica *replica, struct buffer *out)
 {
     const bool holds = compact_holds_removed(replica) != STATUS_OK;
-    pack_map(out, 2);
+    pack_map(out, 3);
     pack_field_boolean(out, "copy_fails", compact_copy_fails(replica)); /* then `full` is not about room */
+    pack_field_u64(out, "up_to", mend_uncovered(replica)); /* of earlier files that no snapshot covers yet */
     pack_field_text(out, "why", slice_text(holds ? replica->snapshots.keeping.why_unnamed : ""));
 }
 

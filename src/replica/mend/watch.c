@@ -37,6 +37,12 @@ static bool covers_removed(const struct replica *replica)
     return replica->snapshots.files_count > 0 && replica->snapshots.files[0].index >= replica->lending.removed;
 }
 
+raft_index mend_uncovered(const struct replica *replica)
+{
+    return covers_removed(replica) || PLANTED_BUG(status_hides_removed_earlier_files) ? 0
+                                                                                      : replica->lending.removed;
+}
+
 void mend_cover_removed(struct replica *replica, raft_index up_to)
 {
     if (up_to > replica->lending.removed) {

@@ -37,6 +37,9 @@ bool mend_found_damage(struct replica *replica, const struct log_job *job);
 /* Files with entries up to `up_to` are gone (storage/removed.h): makes a snapshot of them due. 0: does nothing. */
 void mend_cover_removed(struct replica *replica, raft_index up_to);
 
+/* Returns that entry until a snapshot includes it; else 0. */
+raft_index mend_uncovered(const struct replica *replica);
+
 void mend_start_again(struct replica *replica);
 
 #endif
