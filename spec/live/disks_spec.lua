@@ -33,6 +33,18 @@ local function last_line(id, text)
   return line
 end
 
+-- -> the troubles that the page of node 1 shows, one a line
+local function troubles()
+  p:write('status.json', select(2, p:run 'status --json'))
+  P.sh('cp src/web/troubles.js ' .. p:path 'troubles.mjs')
+  local status, said = P.sh(('node %s 2>&1'):format(p:write('show.mjs', [[
+    import { readFileSync } from 'node:fs'
+    import { troublesOf } from './troubles.mjs'
+    console.log(troublesOf(JSON.parse(readFileSync(new URL('status.json', import.meta.url))).nodes[0]).join('\n'))]])))
+  assert.equal(0, status, said)
+  return said
+end
+
 -- -> the exit status
 local function stop(id)
   p:stop(id)
@@ -214,7 +226,7 @@ describe('a node whose log is removed', function()
     assert.matches('file log%-00000001 was removed[^\n]* cannot be put back[^\n]*\n$', p:read 'n1.log')
   end)
 
-  it('says in status and doctor that it must not be stopped, while it cannot put a file back', function()
+  it('says in status, in doctor and on its page that it must not be stopped, while it cannot put a file back', function()
     p = P.new(1)
     start(1)
     p:ready()
@@ -227,8 +239,10 @@ describe('a node whose log is removed', function()
     local said = p:says('status', 3, ') ' .. holds .. ': ' .. advice, 'HOLDS A REMOVED FILE: do not stop it')
       .. p:says('doctor', 1, 'node 1: it ' .. holds .. '\n    ' .. advice)
       .. p:says('members', 0, 'holds a removed file')
+    assert.equal(('This node %s. Do not stop it, or the file is lost. Remove the cause of that error.\n'):format(holds), troubles())
     P.sh('rmdir ' .. p:path 'n1/log-packing')
     p:wait('status says so no more', function() return not warns() end)
+    assert.equal('\n', troubles())
     said = (said .. p:read 'n1.log'):lower()
     assert.is_nil(said:find 'full' or said:find 'room', said)
   end)
@@ -257,6 +271,7 @@ describe('a node whose log is removed', function()
     P.sh(('cd %s && mkdir snapshot.new && rm log-00000001'):format(p:path 'n1')) -- a snapshot needs that name
     logs(1, 'it keeps its state by a snapshot')
     waits_in_vain 'node 1 has no snapshot yet of removed files[^;]*: do not stop it'
+    assert.matches('no snapshot yet of removed files.*Do not stop it', troubles())
     P.sh('rmdir ' .. p:path 'n1/snapshot.new')
     p:ready()
     p:stop(1, 'KILL')
