@@ -40,6 +40,8 @@ static void honest(void)
             message.forwarded.value = slice_make(nil, 1);
         if (type == MESSAGE_COMPARED)
             message.compared.told = slice_make(nil, 1);
+        if (type == MESSAGE_FETCH)
+            message.snapshot.index = 9;
         for (int raft = RAFT_REQUEST_VOTE; type == MESSAGE_RAFT && raft <= RAFT_TIMEOUT_NOW; raft++) {
             message.raft =
                 (struct raft_message){.type = (enum raft_message_type)raft, .from = 1, .to = 2, .term = 3};

@@ -107,9 +107,9 @@ describe('a damaged snapshot', function()
     p:wait('status says so', function() return select(2, p:run 'status --timeout 1000'):find('no voter has a whole snapshot', 1, true) end)
   end)
 
-  it('is not blamed for one that is missing on all nodes, nor are members that are up', function()
+  it('is not blamed for one that is missing on all nodes, nor are members that are up; one file that is put back heals all', function()
     cut_logs('--past-bytes off', true)
-    P.sh(('cd %s && for n in n1 n2 n3; do mkdir kept-$n && mv $n/snapshot-* kept-$n; done'):format(p.dir))
+    P.sh(('cd %s && mkdir kept && mv n1/snapshot-* kept && rm n2/snapshot-* n3/snapshot-*'):format(p.dir))
     start(1)
     logs(1, 'start the members that are down')
     start(2)
@@ -122,13 +122,13 @@ describe('a damaged snapshot', function()
     assert.falsy(line:find 'damaged' or line:find 'are down', line)
     p:says('status --timeout 1000', 3, 'put a missing file snapshot-* or log-* back')
     assert.falsy(p:says('doctor', 1, 'put the missing file back'):find 'are down')
-    for id = 1, 3 do -- the file of node 1 is not enough: its log is behind
-      p:stop(id)
-      P.sh(('cd %s && mv kept-n%d/* n%d'):format(p.dir, id, id))
-      start(id)
-    end
+    p:stop(1) -- its log is behind, so it cannot be elected
+    P.sh(('cd %s && mv kept/* n1'):format(p.dir))
+    start(1)
     p:ready()
-    p:says('query kv.get colour', 0, 'navy')
+    for id = 1, 3 do
+      p:wait('it has the last write', function() return select(2, p:run('query kv.get colour --read stale' .. at(id))):find 'navy' end)
+    end
   end)
 
   it('is found by a node that runs, and by a backup', function()

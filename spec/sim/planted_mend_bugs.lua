@@ -2,6 +2,7 @@
 local FILES, NODES, BOTH = 'spec/fault/mend_spec.lua', 'spec/sim/replica_mend_spec.lua', 'spec/sim/replica_disks_spec.lua'
 local LAST, END = 'spec/fault/last_frame_spec.lua', 'spec/sim/replica_log_end_spec.lua'
 local TWO = 'spec/fault/two_appends_spec.lua'
+local BORROW = 'spec/sim/replica_borrow_spec.lua'
 
 return {
   { 'shorter_log_campaigns_first', 'after a start a node campaigns, though a linked voter has a longer log', END },
@@ -87,6 +88,12 @@ return {
   { 'new_snapshot_waits_for_who_needs_it', 'a leader replaces its damaged snapshot only once a voter that needs it has caught up', BOTH },
   { 'witness_does_not_read_its_snapshot', 'a node drops intact entries, and the snapshot of its witness has rotted unnoticed', BOTH },
   { 'one_failed_read_condemns_a_snapshot', 'a snapshot that cannot be replaced counts as damaged, though it is whole again', BOTH },
+  { 'only_a_leader_sends_its_snapshot', 'all wait, because the only node with a snapshot is behind', BORROW },
+  { 'mending_node_lends_no_snapshot', 'all wait, because the only node with a snapshot mends its log', BORROW },
+  { 'mending_node_lends_a_rotten_snapshot', 'a node that mends offers its damaged snapshot again and again', BORROW },
+  { 'borrowed_snapshot_leaves_the_term', "a node has a peer's snapshot, and a term before that snapshot's", BORROW },
+  { 'damaged_snapshot_hides_a_borrowed_one', 'a node fetches a snapshot for ever, because its damaged one is newer', BORROW },
+  { 'each_offer_begins_the_transfer_anew', 'a node fetches no snapshot to its end, because two peers offer theirs', BORROW },
   { 'misplaced_frame_ends_the_log', 'a frame that the disk has put in a wrong place says where the log ended', FILES },
   { 'old_frames_end_the_log', 'the old frames of a reused file without a header say where the log ended', FILES },
   { 'first_segment_reuses_a_file', 'the empty log in place of a lost one begins in a file with old frames', FILES },

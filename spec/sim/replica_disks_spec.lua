@@ -364,7 +364,7 @@ describe('a node that mends', function()
     w:until_true('it has the entry', function() return (wanted() or damaged) < damaged end)
   end)
 
-  it('drops no entry on the word of a learner', function()
+  it('drops no entry on the word of a learner, and takes its snapshot', function()
     local w, leader, node, learner = noted()
     assert.is_true(w:change(leader, { { op = 'demote', id = learner + 1 } }).ok)
     w:until_members(leader, { [leader + 1] = 'voter', [node + 1] = 'voter', [learner + 1] = 'learner' })
@@ -372,15 +372,7 @@ describe('a node that mends', function()
     w:equal()
     S.take(w, learner)
     crash_all(w)
-    local snapshots = {}
-    for _, voter in ipairs { leader, node } do snapshots[voter] = { S.spoil(w, voter, 'gone') } end
-    w:start_all()
-    w:run(2000)
-    for voter, snapshot in pairs(snapshots) do
-      assert.is_true(w:status(voter).mending)
-      w:crash(voter)
-      S.put(w, voter, S.name(snapshot[1]), snapshot[2])
-    end
+    for _, voter in ipairs { leader, node } do S.spoil(w, voter, 'gone') end
     w:start_all()
     all_heal(w)
   end)

@@ -253,6 +253,16 @@ describe('a peer frame', function()
     end
   end)
 
+  it('offers a snapshot in an answer about entries, and asks for that file', function()
+    local file = { index = 90, term = 3, bytes = 4096, hash = { hi = 2ULL ^ 63 + 1, lo = 5 }, head_hash = 2ULL ^ 63 + 2 }
+    local got = there_and_back(function(m) m.type, m.fetch, m.snapshot = C.MESSAGE_FETCH, { answer = true, last = 80, term = 4 }, file end)
+    assert.is_true(got.fetch.term == 4 and got.snapshot.hash.hi == file.hash.hi and got.snapshot.hash.lo == file.hash.lo)
+    for _, name in ipairs { 'index', 'term', 'bytes', 'head_hash' } do assert.is_true(got.snapshot[name] == file[name]) end
+    got = there_and_back(function(m) m.type, m.fetch = C.MESSAGE_FETCH, { answer = true, last = 80, term = 4 } end)
+    assert.is_true(got.fetch.term == 0 and got.snapshot.index == 0)
+    assert.is_true(there_and_back(function(m) m.type, m.pull.borrows = C.MESSAGE_SNAPSHOT_PULL, true end).pull.borrows)
+  end)
+
   it('carries a transfer, and for how long a voter stands by its leader', function()
     local function raft(kind, fill)
       return there_and_back(function(m)

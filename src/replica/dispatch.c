@@ -148,6 +148,7 @@ void replica_log_done(struct replica *replica, struct log_job *job, struct repli
     case LOG_JOB_OFFER:
     case LOG_JOB_CUT_TORN:
     case LOG_JOB_REWRITE:
+    case LOG_JOB_ADOPT:
         mend_job_done(replica, job);
         break;
     case LOG_JOB_MARK:

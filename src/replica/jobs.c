@@ -148,6 +148,7 @@ static void run_log_job(struct log_job *job, struct storage *storage, struct dis
     case LOG_JOB_OFFER:
     case LOG_JOB_CUT_TORN:
     case LOG_JOB_REWRITE:
+    case LOG_JOB_ADOPT:
         mend_job_run(job, storage, disk);
         return;
     default:

@@ -32,6 +32,7 @@ enum log_job_type {
     LOG_JOB_OFFER,    /* gives a peer's records to the damaged log */
     LOG_JOB_CUT_TORN, /* ends the damaged log before its torn last frame */
     LOG_JOB_REWRITE,  /* replaces the damaged log by one that has at least the entry `first` */
+    LOG_JOB_ADOPT,    /* beside a damaged log: stores fetch.term, and publishes the received snapshot `publish` */
     LOG_JOB_KEEP,     /* the snapshot of index `last` becomes a file of the past (storage/past.h) */
     LOG_JOB_PAST,     /* how far the past reaches: `got` is its base, and its snapshots are added to `records` */
     LOG_JOB_LOCATE    /* where the entries from `first` on are, for a client */
@@ -115,7 +116,7 @@ struct log_job {
     /* PAST, LOCATE; `number` is the token of the request */
     uint32_t snapshots;     /* in `records` */
     struct past_span *span; /* owned */
-    /* LEND, OFFER, REWRITE; they use fields of READ and IDENTITY, too */
+    /* LEND, OFFER, REWRITE, ADOPT; they use fields of READ and IDENTITY, too */
     struct mend *mend;          /* the damaged log, borrowed from the replica; NULL: the log is open */
     struct mend_state mended;   /* set, with `mend` */
     struct storage_range range; /* set, without it */

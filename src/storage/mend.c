@@ -282,6 +282,24 @@ static enum status read_term(struct disk *disk, raft_term *term, struct buffer *
     return STATUS_OK;
 }
 
+enum status mend_raise_term(struct mend *mend, raft_term term)
+{
+    struct disk *disk = mend->salvage.disk;
+    struct vote_file vote;
+    struct buffer ignored = {0};
+    if (term <= mend->term)
+        return STATUS_OK;
+    enum status status = vote_file_open(disk, false, &vote, &ignored);
+    buffer_close(&ignored);
+    if (status != STATUS_OK)
+        return status;
+    status = vote_file_write(disk, &vote, term, 0);
+    vote_file_close(disk, &vote);
+    if (status == STATUS_OK)
+        mend->term = term;
+    return status;
+}
+
 /* A file that the disk fails to read may hold the last copies, so it does not count as missing. */
 static enum status read_kept(struct disk *disk, struct buffer *kept)
 {

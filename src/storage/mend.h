@@ -10,7 +10,7 @@
  * candidates like any other: each needs its successor, so an old or foreign file does no harm. A shortened log ends
  * with a record of its own, so it is never ahead of the old one.
  *
- * Nothing else on the disk changes before mend_write. One thread at a time may call these functions, and they block.
+ * The log on the disk does not change before mend_write. One thread at a time may call these functions, and they block.
  */
 #ifndef STORAGE_MEND_H
 #define STORAGE_MEND_H
@@ -65,6 +65,10 @@ enum status mend_offer(struct mend *mend, struct slice records) MUST_USE;
 /* Ends the log before its last frame, as the start of a sound log would. mend_state must say `torn`. Returns OK, or the
  * disk's error. */
 enum status mend_cut_torn(struct mend *mend) MUST_USE;
+
+/* Makes `term` the durable one, without a vote in it, if it is later than that of the file vote. Returns OK, or the error
+ * of that file. */
+enum status mend_raise_term(struct mend *mend, raft_term term) MUST_USE;
 
 /* Removes the kept records. Call it when the log has opened. */
 void mend_forget(struct disk *disk);

@@ -1,11 +1,13 @@
 /* wire/fetch.c - see wire/fetch.h. */
 #include "wire/fetch.h"
 
-enum { FETCH_FIELDS = 8 };
+#include "wire/message.h"
 
-void fetch_pack(const struct message_fetch *fetch, struct buffer *out)
+enum { FETCH_FIELDS = 8, OFFER_FIELDS = 7 };
+
+void fetch_pack(const struct message_fetch *fetch, const struct message_snapshot *file, struct buffer *out)
 {
-    pack_array(out, FETCH_FIELDS);
+    pack_array(out, FETCH_FIELDS + (file->index != 0 ? OFFER_FIELDS : 0));
     pack_boolean(out, fetch->answer);
     pack_boolean(out, fetch->check);
     pack_u64(out, fetch->first);
@@ -14,6 +16,15 @@ void fetch_pack(const struct message_fetch *fetch, struct buffer *out)
     pack_u64(out, fetch->durable);
     pack_u64(out, fetch->durable_term);
     pack_u64(out, fetch->led_to);
+    if (file->index == 0)
+        return;
+    pack_u64(out, fetch->term);
+    pack_u64(out, file->index);
+    pack_u64(out, file->term);
+    pack_u64(out, file->bytes);
+    pack_u64(out, file->hash.hi);
+    pack_u64(out, file->hash.lo);
+    pack_u64(out, file->head_hash);
 }
 
 static bool read_number(struct pack_reader *reader, uint64_t *value)
@@ -21,7 +32,16 @@ static bool read_number(struct pack_reader *reader, uint64_t *value)
     return pack_read_u64(reader, value) == STATUS_OK && *value <= RAFT_NUMBER_MAX;
 }
 
-enum status fetch_unpack(struct slice body, struct message_fetch *fetch)
+static bool read_offer(struct pack_reader *reader, struct message_fetch *fetch, struct message_snapshot *file)
+{
+    return read_number(reader, &fetch->term) && read_number(reader, &file->index) &&
+           read_number(reader, &file->term) && read_number(reader, &file->bytes) &&
+           pack_read_u64(reader, &file->hash.hi) == STATUS_OK &&
+           pack_read_u64(reader, &file->hash.lo) == STATUS_OK &&
+           pack_read_u64(reader, &file->head_hash) == STATUS_OK;
+}
+
+enum status fetch_unpack(struct slice body, struct message_fetch *fetch, struct message_snapshot *file)
 {
     struct pack_reader reader = pack_reader_make(body);
     struct slice skipped;
@@ -32,6 +52,12 @@ enum status fetch_unpack(struct slice body, struct message_fetch *fetch)
                 read_number(&reader, &fetch->last) && read_number(&reader, &fetch->base) &&
                 read_number(&reader, &fetch->durable) && read_number(&reader, &fetch->durable_term) &&
                 read_number(&reader, &fetch->led_to);
+    fetch->term = 0;
+    *file = (struct message_snapshot){0};
+    if (good && count >= FETCH_FIELDS + OFFER_FIELDS) {
+        good = read_offer(&reader, fetch, file);
+        count -= OFFER_FIELDS;
+    }
     for (; good && count > FETCH_FIELDS; count--)
         good = pack_skip(&reader, PACK_DEPTH_MAX, &skipped) == STATUS_OK;
     return good && reader.at == reader.end ? STATUS_OK : STATUS_INVALID;

@@ -1,7 +1,8 @@
 /* wire/fetch.h - the body of the message FETCH, by which a node with a damaged log asks for entries, and is answered
  * (replica/mend/fetch.h). Only a node whose HELLO says `mends` gets one.
  *
- * It is a MessagePack list of the fields below. The records of an answer follow the body.
+ * It is a MessagePack list of the fields below. The records of an answer follow the body. An answer may offer a snapshot
+ * (replica/mend/borrow.h). Only then do `term` and the fields of that file end the list. An older version skips them.
  */
 #ifndef WIRE_FETCH_H
 #define WIRE_FETCH_H
@@ -20,11 +21,14 @@ struct message_fetch {
     raft_index durable; /* its last durable entry, */
     raft_term durable_term;
     raft_index led_to; /* not 0: the sender has led durable_term, and its log ends with this entry of it */
+    raft_term term;    /* with a snapshot: the sender's current term, also if its log is damaged */
 };
 
-void fetch_pack(const struct message_fetch *fetch, struct buffer *out);
+struct message_snapshot; /* wire/message.h; index 0: none is offered */
+
+void fetch_pack(const struct message_fetch *fetch, const struct message_snapshot *file, struct buffer *out);
 
 /* Returns INVALID for any other form, and for a number above RAFT_NUMBER_MAX. Skips fields of newer versions. */
-enum status fetch_unpack(struct slice body, struct message_fetch *fetch) MUST_USE;
+enum status fetch_unpack(struct slice body, struct message_fetch *fetch, struct message_snapshot *file) MUST_USE;
 
 #endif

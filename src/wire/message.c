@@ -255,13 +255,14 @@ static void encode_body(struct buffer *out, const struct message *message)
         buffer_append(out, message->forwarded.value.data, message->forwarded.value.size);
         break;
     case MESSAGE_SNAPSHOT_PULL:
-        pack_array(out, 7);
+        pack_array(out, 8);
         pack_u64(out, message->pull.index);
         encode_hash(out, message->pull.hash);
         pack_u64(out, message->pull.offset);
         pack_u64(out, message->pull.progress);
         pack_boolean(out, message->pull.again);
         pack_boolean(out, message->pull.bad);
+        pack_boolean(out, message->pull.borrows);
         break;
     case MESSAGE_SNAPSHOT_PIECE:
         pack_array(out, 5);
@@ -271,7 +272,7 @@ static void encode_body(struct buffer *out, const struct message *message)
         pack_u64(out, message->piece.crc);
         break;
     case MESSAGE_FETCH:
-        fetch_pack(&message->fetch, out);
+        fetch_pack(&message->fetch, &message->snapshot, out);
         break;
     default:
         encode_later(out, message);
@@ -505,6 +506,7 @@ static bool decode_body(struct slice body, struct message *message)
         message->pull.progress = field_number(&fields);
         message->pull.again = field_boolean(&fields);
         message->pull.bad = field_boolean(&fields);
+        message->pull.borrows = fields.left > 0 && field_boolean(&fields);
         break;
     case MESSAGE_SNAPSHOT_PIECE:
         message->piece.index = field_number(&fields);
@@ -513,7 +515,7 @@ static bool decode_body(struct slice body, struct message *message)
         message->piece.crc = (uint32_t)field_u64(&fields, UINT32_MAX);
         break;
     case MESSAGE_FETCH:
-        return fetch_unpack(body, &message->fetch) == STATUS_OK;
+        return fetch_unpack(body, &message->fetch, &message->snapshot) == STATUS_OK;
     default:
         if (!decode_later(&fields, message))
             return false;

@@ -128,6 +128,8 @@ struct message_pull {
     uint64_t progress; /* grows while the follower makes progress, also while it reads the file */
     bool again;        /* the bytes sent from `offset` on were lost */
     bool bad;          /* the follower has the whole file, and it is damaged: the sender must check its own copy */
+    bool
+        borrows; /* the file was offered in FETCH, so the receiver need not lead. An older version does not send it. */
 };
 
 struct message_piece {
@@ -236,7 +238,7 @@ struct message {
      * entries. */
     bool closing;
     struct message_disk disk;         /* in the answer to AppendEntries */
-    struct message_snapshot snapshot; /* in INSTALL_SNAPSHOT: the file that is offered */
+    struct message_snapshot snapshot; /* in INSTALL_SNAPSHOT and FETCH: the file that is offered */
     /* In AppendEntries and FETCH: whole records, which the receiver checks. In a piece: its bytes. */
     struct slice records;
 };

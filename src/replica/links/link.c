@@ -338,11 +338,12 @@ static bool take_message(struct replica *replica, struct link *link, const struc
     }
     if (!link->agreed || link->outgoing)
         return false;
-    if (replica->raft != NULL && message->type == MESSAGE_SNAPSHOT_PIECE)
+    const bool formed = replica->raft != NULL || replica->mending.log != NULL;
+    if (formed && message->type == MESSAGE_SNAPSHOT_PIECE)
         return link->bulk && snapshot_receive_piece(replica, message);
     if (message->type == MESSAGE_RAFT)
         return take_raft(replica, link, message);
-    if (replica->raft != NULL && message->type == MESSAGE_SNAPSHOT_PULL) {
+    if (formed && message->type == MESSAGE_SNAPSHOT_PULL) {
         snapshot_send_pulled(replica, replica_peer(replica, link->peer), &message->pull);
         return true;
     }

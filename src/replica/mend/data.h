@@ -3,6 +3,7 @@
 #define REPLICA_MEND_DATA_H
 
 #include "storage/mend.h"
+#include "wire/message.h"
 
 #define MEND_ASK_ANOTHER "this node mends its damaged log; ask another"
 
@@ -24,7 +25,14 @@ struct mending {
     raft_index checking;      /* the entry down from which the witness has yet to read */
     raft_index check_above;   /* and above which */
     raft_index led_to;        /* where the log of the leader of state.term ended; 0: not known */
-    bool writing;             /* the new log is being written */
+    bool writing;             /* the new log is being written, or a peer's snapshot published */
+    /* borrow.c */
+    uint64_t borrow_at;  /* boot_ms from which it takes the offer of a snapshot */
+    uint64_t lent_until; /* boot_ms until which it takes offers from one peer alone */
+    raft_term lent_in;   /* the highest term in the offers that it took */
+    /* replica/snapshot/send.c */
+    struct message_snapshot file; /* its own snapshot, for peers alone; index 0: none */
+    bool doubts_file;             /* somebody could not read that */
 };
 
 /* A peer's answer about the entry that is wanted. */

@@ -8,11 +8,14 @@
 #include "base/trace.h"
 #include "replica/log/log_writes.h"
 #include "replica/members/members.h"
+#include "replica/mend/borrow.h"
 #include "replica/mend/watch.h"
 #include "replica/replica_private.h"
 #include "replica/shared/configurations.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/sending.h"
+#include "replica/snapshot/receive.h"
+#include "replica/snapshot/send.h"
 
 enum { OFFERS_MAX = 8, STUCK_ELECTIONS = 5 /* time-outs without progress, before the node reports it */ };
 
@@ -57,24 +60,32 @@ static bool can_ask_all(const struct replica *replica)
     return true;
 }
 
+static void tell_peers(const struct replica *replica, char *text, size_t size)
+{
+    size_t asked = 0;
+    for (size_t i = 0; i < replica->peers_count; i++)
+        asked += replica->peers[i].lender == LENDER_LACKS;
+    if (borrow_lender(replica) != 0)
+        snprintf(text, size, "it fetches a snapshot from node %llu", (unsigned long long)borrow_lender(replica));
+    else
+        snprintf(text, size, "%zu of the other nodes said that they lack it", asked);
+}
+
 void mend_tell(const struct replica *replica, char *text)
 {
     const struct mending *mending = &replica->mending;
     const struct mend_state *state = &mending->state;
-    size_t asked = 0;
-    for (size_t i = 0; i < replica->peers_count; i++)
-        asked += replica->peers[i].lender == LENDER_LACKS;
+    char peers[64];
+    tell_peers(replica, peers, sizeof peers);
     text[0] = 0;
     if (mending->log == NULL && replica->identity.owed.term != 0)
         snprintf(text, MEND_TEXT_BYTES,
                  "its log has lost entries: it does not campaign until a leader has sent them");
     else if (mending->log != NULL && state->wanted != 0)
-        snprintf(text, MEND_TEXT_BYTES,
-                 "%sentry %llu%s (%s); %zu of the other nodes said that they lack it; its own log is whole "
-                 "up to entry %llu",
+        snprintf(text, MEND_TEXT_BYTES, "%sentry %llu%s (%s); %s; its own log is whole up to entry %llu",
                  misses_file(mending) ? "it lacks " : "", (unsigned long long)state->wanted,
                  misses_file(mending) ? ", or a snapshot that includes it" : " is damaged",
-                 state->place[0] != 0 ? state->place : mending->why, asked, (unsigned long long)state->whole);
+                 state->place[0] != 0 ? state->place : mending->why, peers, (unsigned long long)state->whole);
     else if (mending->log != NULL && !state->end_known)
         snprintf(text, MEND_TEXT_BYTES,
                  "its log is lost after entry %llu (%s); it waits until the others have a leader; its own log is "
@@ -224,12 +235,25 @@ void mend_turn(struct replica *replica)
 {
     struct mending *mending = &replica->mending;
     const struct mend_state *state = &mending->state;
+    if (mending->log == NULL)
+        return;
+    snapshot_receive_turn(replica);
+    snapshot_send_turn(replica);
     if (!is_active(replica))
         return;
     if (state->wanted == 0 && state->end_known) {
         rewrite(replica, (struct identity_owed){0});
         return;
     }
+    if (borrow_adopt(replica))
+        return;
+    if (mending->doubts_file && !PLANTED_BUG(mending_node_lends_a_rotten_snapshot)) {
+        LOG(LOG_WARN, "snapshot", "a peer cannot use this node's snapshot; this node starts again, to check it");
+        mend_start_again(replica);
+        return;
+    }
+    if (borrow_lender(replica) != 0)
+        made_progress(replica);
     if (replica->now.boot_ms >= mending->tell_at && is_torn(replica))
         cut_torn(replica);
     if (mending->tell_at != 0 && replica->now.boot_ms >= mending->tell_at)
@@ -246,7 +270,10 @@ void mend_turn(struct replica *replica)
 
 uint64_t mend_wake_at(const struct replica *replica)
 {
-    return is_active(replica) ? replica->mending.ask_at : UINT64_MAX;
+    if (!is_active(replica))
+        return UINT64_MAX;
+    const uint64_t send_at = snapshot_send_wake_at(replica);
+    return send_at < replica->mending.ask_at ? send_at : replica->mending.ask_at;
 }
 
 /* --- the witness -------------------------------------------------------------------------------------------------- */
@@ -355,6 +382,7 @@ void mend_answered(struct replica *replica, node_id from, const struct message *
     const struct message_fetch *answer = &message->fetch;
     if (!is_active(replica))
         return;
+    borrow_offered(replica, from, message);
     if (answer->check) {
         checked(replica, from, answer);
     } else if (answer->last == mending->state.wanted && message->records.size == 0) {
@@ -377,12 +405,17 @@ void mend_job_done(struct replica *replica, const struct log_job *job)
         rewritten(replica, job);
         return;
     }
+    if (job->type == LOG_JOB_ADOPT) {
+        borrow_adopted(replica, job);
+        return;
+    }
     mending->offers--;
     if (!is_active(replica))
         return;
     if (job->mended.wanted != mending->state.wanted) {
         mending->state = job->mended;
         made_progress(replica);
+        borrow_put_off(replica);
         ask_all_anew(replica);
     } else if (job->mended.gap != mending->state.gap || job->mended.whole != mending->state.whole) {
         mending->state = job->mended;
@@ -406,6 +439,8 @@ void mend_restore(struct replica *replica, const struct replica_recovered *recov
     mending->least = !in_cluster && recovered->file.index > 0 ? recovered->file.index + 1 : 0;
     mending->spoiled = recovered->spoiled;
     mending->misses_file = recovered->misses_file;
+    if (in_cluster && recovered->file.bytes != 0 && !PLANTED_BUG(mending_node_lends_no_snapshot))
+        mending->file = recovered->file;
     snprintf(mending->why, sizeof mending->why, "%s", recovered->log_damage);
     replica->set_differs = in_cluster && recovered->cluster_id != replica->identity.cluster_id;
     machine_get_status(recovered->machine, &replica->machine);
@@ -427,4 +462,5 @@ void mend_start(struct replica *replica)
         members_sync(replica);
     }
     made_progress(replica);
+    borrow_put_off(replica);
 }

@@ -12,6 +12,8 @@
  * has them all, the node notes in its identity how far its log may have gone, and goes on with a shorter log. The core
  * treats that note as its log in elections, until a leader has brought the log that far (raft_restore_owed).
  *
+ * If no witness comes, a peer's snapshot may include the entry. Then the node fetches that file (borrow.h).
+ *
  * A power failure may have torn the last write of a damaged log, on all nodes alike. A sound log cuts such a frame at
  * once. This node does so only when no witness has come, and all other members have said that they lack the entry.
  *
@@ -38,7 +40,7 @@ void mend_answered(struct replica *replica, node_id from, const struct message *
 /* Takes a message for the core, which is not there. */
 void mend_overheard(struct replica *replica, const struct raft_message *message);
 
-/* Takes back a job OFFER or REWRITE. */
+/* Takes back a job OFFER, REWRITE or ADOPT. */
 void mend_job_done(struct replica *replica, const struct log_job *job);
 
 /* Says in a sentence what this node's log lacks, for operators; "": nothing. `text` has MEND_TEXT_BYTES. */

@@ -8,6 +8,7 @@
 #include "replica/shared/peers.h"
 #include "replica/shared/sending.h"
 #include "replica/snapshot/check.h"
+#include "replica/snapshot/send.h"
 
 enum { LEND_JOBS_MAX = 4, LEND_BYTES = 256 * 1024 /* of the disk for one answer: writes wait behind the read */ };
 
@@ -67,6 +68,14 @@ static void describe(struct replica *replica, struct message_fetch *answer)
         answer->led_to = raft.last_log_index;
 }
 
+/* The term is at least the one in which the snapshot's entries were committed. */
+static void offer_snapshot(const struct replica *replica, const struct peer *peer, struct message *answer)
+{
+    const raft_term term = replica->raft != NULL ? replica->effects.term : replica->mending.state.term;
+    answer->snapshot = snapshot_send_lendable(replica, peer, answer->fetch.last);
+    answer->fetch.term = term > answer->snapshot.term ? term : answer->snapshot.term;
+}
+
 void lend_read(struct replica *replica, const struct log_job *job)
 {
     struct message message = {
@@ -80,6 +89,8 @@ void lend_read(struct replica *replica, const struct log_job *job)
     if (job->status != STATUS_OK || replica->lending.found)
         return; /* this log is damaged, too: the node answers when it has started again */
     describe(replica, &message.fetch);
+    if (!job->fetch.check)
+        offer_snapshot(replica, peer, &message);
     (void)link_send_message(replica, job->for_peer, &message, &records,
                             job->fetch.check || records.size == 0 ? 0 : 1);
 }

@@ -1,4 +1,5 @@
-/* replica/mend/lend.h - answers the questions of a peer that mends its log (replica/mend/fetch.h). */
+/* replica/mend/lend.h - answers the questions of a peer that mends its log (replica/mend/fetch.h). An answer also
+ * offers this node's snapshot, if that includes the entry (replica/mend/borrow.h). */
 #ifndef REPLICA_MEND_LEND_H
 #define REPLICA_MEND_LEND_H
 

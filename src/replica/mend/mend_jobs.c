@@ -39,6 +39,20 @@ static enum status rewrite(struct log_job *job, struct disk *disk)
     return status == STATUS_OK ? identity_save(disk, &job->identity) : status;
 }
 
+/* job->last: the index of a damaged snapshot, or 0. A start would take that file for the newest, so it goes last. */
+static enum status adopt(const struct log_job *job, struct disk *disk)
+{
+    char name[DISK_NAME_MAX];
+    enum status status = mend_raise_term(job->mend, job->fetch.term);
+    if (status == STATUS_OK)
+        status = snapshot_publish(disk, SNAPSHOT_IN, job->publish);
+    if (status != STATUS_OK || job->last <= job->publish || PLANTED_BUG(damaged_snapshot_hides_a_borrowed_one))
+        return status;
+    snapshot_name(name, job->last);
+    status = disk->remove(disk, name);
+    return status == STATUS_OK || status == STATUS_NOT_FOUND ? disk->sync_directory(disk) : status;
+}
+
 void mend_job_run(struct log_job *job, struct storage *storage, struct disk *disk)
 {
     if (job->mend == NULL) {
@@ -53,12 +67,14 @@ void mend_job_run(struct log_job *job, struct storage *storage, struct disk *dis
         job->status = mend_offer(job->mend, buffer_slice(&job->records));
     else if (job->type == LOG_JOB_CUT_TORN)
         job->status = mend_cut_torn(job->mend);
+    else if (job->type == LOG_JOB_ADOPT)
+        job->status = adopt(job, disk);
     else
         job->status = rewrite(job, disk);
     job->mended = mend_state(job->mend);
     if (job->status != STATUS_OK)
         snprintf(job->why, sizeof job->why, "%s%s", disk->error(disk),
-                 job->status == STATUS_NO_SPACE
+                 job->status == STATUS_NO_SPACE && job->type != LOG_JOB_ADOPT
                      ? "; mending needs room for a copy of the entries after the snapshot"
                      : "");
 }

@@ -62,6 +62,19 @@ static bool misses_snapshot(const struct mend_start *start, const struct storage
             !PLANTED_BUG(crash_in_mending_both_is_refused));
 }
 
+/* Describes the file for peers. If that fails, its size stays 0, and the node offers none. */
+static void describe_file(struct disk *disk, const char *name, struct message_snapshot *file)
+{
+    struct buffer ignored = {0};
+    struct snapshot_seal seal;
+    if (snapshot_read_seal(disk, name, &seal) == STATUS_OK &&
+        snapshot_hash_head(disk, name, &file->head_hash, &ignored) == STATUS_OK) {
+        file->bytes = seal.file_bytes;
+        file->hash = seal.hash;
+    }
+    buffer_close(&ignored);
+}
+
 /* Reads the newest snapshot whole, because the entries that it includes will go. A damaged one counts as none. No older
  * one takes its place: only a sound log can show that it fits. */
 static enum status read_snapshot(const struct mend_start *start, struct replica_recovered *recovered,
@@ -88,7 +101,10 @@ static enum status read_snapshot(const struct mend_start *start, struct replica_
         recovered->machine = machine_new(start->machine);
         return STATUS_OK;
     }
+    if (status == STATUS_OK)
+        describe_file(start->disk, name, &recovered->file);
     recovered->file.index = head.index;
+    recovered->file.term = head.term;
     recovered->cluster_id = head.cluster_id;
     recovered->configuration_index = head.configuration_index;
     *last = (struct storage_base){head.index, head.term, head.chain};

@@ -3,7 +3,7 @@
  * The follower pulls: it says how far it is after each piece that it has written, and whenever the offer is repeated.
  * It fetches only the file of the offer, and reuses the part of it that an earlier start left. Nothing of this node
  * changes until the whole file has become a state with the right digest. replica/state/replace.c then replaces the
- * present state.
+ * present state. A node that mends its log fetches from any peer, and starts again (replica/mend/borrow.h).
  */
 #include "replica/snapshot/receive.h"
 
@@ -114,7 +114,8 @@ static void pull(struct replica *replica, bool again)
                                          .hash = receive->file.hash,
                                          .offset = receive->offset,
                                          .progress = receive->offset + atomic_load(&receive->progress.rows_done),
-                                         .again = again};
+                                         .again = again,
+                                         .borrows = replica->mending.log != NULL};
     (void)link_send_message(replica, receive->from, &message, NULL,
                             0); /* no link: the next offer has it said again */
 }
@@ -124,7 +125,10 @@ static void say_bad(struct replica *replica)
 {
     const struct receiving *receive = &replica->snapshots.receive;
     struct message message = {.type = MESSAGE_SNAPSHOT_PULL};
-    message.pull = (struct message_pull){.index = receive->file.index, .hash = receive->file.hash, .bad = true};
+    message.pull = (struct message_pull){.index = receive->file.index,
+                                         .hash = receive->file.hash,
+                                         .bad = true,
+                                         .borrows = replica->mending.log != NULL};
     (void)link_send_message(replica, receive->from, &message, NULL, 0);
 }
 

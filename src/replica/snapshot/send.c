@@ -7,6 +7,9 @@
  * While a follower makes progress, however slowly, the file stays for it. So do the entries after the file, until the
  * follower has caught up with the newest snapshot, or they are too many (replica/log/compact.c): then a newer snapshot
  * follows. The leader gives up on a follower without progress.
+ *
+ * Any node lends its file to a peer that mends its log (replica/mend/borrow.h). It keeps no entries for that peer, and
+ * lets go when the link for the pieces ends.
  */
 #include "replica/snapshot/send.h"
 
@@ -69,12 +72,32 @@ bool snapshot_send_offer(struct replica *replica, struct message *message)
         return false;
     }
     message->snapshot = snapshots->files[0];
-    if (peer->send.file.index != 0 && is_moving(replica, &peer->send) &&
+    if (peer->send.file.index != 0 && !peer->send.lent && is_moving(replica, &peer->send) &&
         !(PLANTED_BUG(interrupt_a_snapshot_transfer) && peer->send.file.index < install->last_included_index))
         message->snapshot = peer->send.file;
     install->last_included_index = message->snapshot.index;
     install->last_included_term = message->snapshot.term;
     return true;
+}
+
+/* A parked node lends, too: its file is one that it would start from. A restored file names no members. */
+struct message_snapshot snapshot_send_lendable(const struct replica *replica, const struct peer *peer,
+                                               raft_index index)
+{
+    const struct snapshots *snapshots = &replica->snapshots;
+    const struct message_snapshot *file =
+        snapshots->files_count > 0 ? &snapshots->files[0] : &replica->mending.file;
+    if (index == 0 || file->index < index || file->index == snapshots->damaged ||
+        file->index == replica->restored_at)
+        return (struct message_snapshot){0};
+    return peer->send.lent && peer->send.file.index >= index ? peer->send.file : *file;
+}
+
+/* A node that mends has no scrub. It starts again instead, which reads the file. */
+static void suspect(struct replica *replica, raft_index index)
+{
+    snapshot_check_suspect(replica, index);
+    replica->mending.doubts_file = replica->mending.log != NULL;
 }
 
 static const struct message_snapshot *find_file(const struct replica *replica, raft_index index,
@@ -84,7 +107,8 @@ static const struct message_snapshot *find_file(const struct replica *replica, r
     for (size_t i = 0; i < snapshots->files_count; i++)
         if (snapshots->files[i].index == index && same_hash(snapshots->files[i].hash, hash))
             return &snapshots->files[i];
-    return NULL;
+    const struct message_snapshot *file = &replica->mending.file;
+    return index != 0 && file->index == index && same_hash(file->hash, hash) ? file : NULL;
 }
 
 /* --- pieces ------------------------------------------------------------------------------------------------------------------- */
@@ -128,7 +152,7 @@ static void read_piece(struct replica *replica, struct peer *peer)
 
 uint64_t snapshot_send_wake_at(const struct replica *replica)
 {
-    if (replica->snapshots.policy.rate == 0 || !replica_leads(replica))
+    if (replica->snapshots.policy.rate == 0)
         return UINT64_MAX;
     for (size_t i = 0; i < replica->peers_count; i++)
         if (wants_piece(replica, &replica->peers[i].send))
@@ -146,7 +170,7 @@ static void end_file(struct replica *replica, struct peer *peer)
     send->bulk = NULL;
     send->file = (struct message_snapshot){0};
     send->pulled = false;
-    send->rebuild = false;
+    send->rebuild = send->lent = false;
     send->reading = NOT_READING;
     snapshot_clean(replica);
 }
@@ -168,7 +192,7 @@ void snapshot_send_piece(struct replica *replica, struct snapshot_job *job)
         send->pulled = false; /* it asks again */
         if (PLANTED_BUG(unreadable_snapshot_is_offered_for_ever))
             return;
-        snapshot_check_suspect(replica, job->file.index);
+        suspect(replica, job->file.index);
         if (job->file.index != replica->snapshots.files[0].index)
             end_file(replica, peer); /* the next offer is the newest */
         return;
@@ -206,10 +230,11 @@ void snapshot_send_pulled(struct replica *replica, struct peer *peer, const stru
 {
     struct send *send = &peer->send;
     const struct message_snapshot *file = find_file(replica, pull->index, pull->hash);
-    if (!replica_leads(replica) || replica_is_parked(replica) || file == NULL || pull->offset > file->bytes)
+    const bool sends = pull->borrows ? !replica->stopping : replica_leads(replica) && !replica_is_parked(replica);
+    if (!sends || file == NULL || pull->offset > file->bytes)
         return; /* the next offer says what there is */
     if (pull->bad) {
-        snapshot_check_suspect(replica, file->index);
+        suspect(replica, file->index);
         if (send->file.index == file->index)
             end_file(replica, peer);
         return;
@@ -226,7 +251,8 @@ void snapshot_send_pulled(struct replica *replica, struct peer *peer, const stru
     }
     if (pull->progress != send->progress || pull->offset > send->acked)
         send->moved_at = replica->now.boot_ms;
-    send->pin = file->index;
+    send->lent = pull->borrows;
+    send->pin = send->lent ? 0 : file->index;
     send->progress = pull->progress;
     if (pull->offset > send->acked)
         send->acked = pull->offset;
@@ -254,8 +280,11 @@ void snapshot_send_bulk_closed(struct replica *replica, const struct link *link)
     if (peer == NULL || !link->outgoing)
         return;
     peer->send.dialling = false;
-    if (peer->send.bulk == link)
-        peer->send.bulk = NULL;
+    if (peer->send.bulk != link)
+        return;
+    peer->send.bulk = NULL;
+    if (peer->send.lent)
+        peer->send.pulled = false;
 }
 
 void link_not_opened(struct replica *replica, node_id id, struct replica_time now)
@@ -301,6 +330,14 @@ static void look_after(struct replica *replica, struct peer *peer, const struct 
         read_piece(replica, peer);
 }
 
+static void look_after_lent(struct replica *replica, struct peer *peer)
+{
+    if (!peer->send.pulled || replica->stopping || !is_moving(replica, &peer->send))
+        end_file(replica, peer);
+    else
+        read_piece(replica, peer);
+}
+
 static const struct raft_peer_status *find_status(const struct raft_status *status, node_id id)
 {
     for (size_t i = 0; i < status->peers_count; i++)
@@ -317,6 +354,10 @@ void snapshot_send_turn(struct replica *replica)
         struct peer *peer = &replica->peers[i];
         if (peer->send.pin == 0 && peer->send.file.index == 0)
             continue;
+        if (peer->send.lent) {
+            look_after_lent(replica, peer);
+            continue;
+        }
         if (!replica_leads(replica)) {
             let_go(replica, peer, false);
             continue;

@@ -8,6 +8,9 @@ struct peer;
 
 /* Adds to the core's offer which file it is. False: there is no file to offer. */
 bool snapshot_send_offer(struct replica *replica, struct message *message);
+/* Returns the file to offer to a peer that mends its log, and lacks the entry `index`; index 0: there is none. */
+struct message_snapshot snapshot_send_lendable(const struct replica *replica, const struct peer *peer,
+                                               raft_index index);
 /* A follower says how far it is. */
 void snapshot_send_pulled(struct replica *replica, struct peer *peer, const struct message_pull *pull);
 /* A piece was read, or could not be: sends it. */

@@ -101,6 +101,8 @@ static bool is_within_reach(struct replica_world *world, uint32_t number, const 
         if (is_voter(other) && !identity_owed_before(end_of(other), most) &&
             (base <= kept || whole_snapshot(other) != 0))
             return true;
+        if (state->end_known && whole_snapshot(other) >= state->wanted)
+            return true;
         if (term != 0 && state->wanted > base && worn_log_holds(other->disk, state->wanted, term) &&
             (raft == NULL || raft_term_at(raft, state->wanted) == term))
             return true;

@@ -159,16 +159,6 @@ void replica_world_status(const struct replica_world *world, uint32_t number, st
     status->mending = replica_mends(node->replica) != NULL;
     status->owes = identity->owed.term != 0;
     status->mended = identity->mended;
-    if (replica_raft(node->replica) == NULL)
-        return;
-    struct raft_status raft;
-    raft_get_status(replica_raft(node->replica), &raft);
-    status->raft = true;
-    status->role = (uint32_t)raft.role;
-    status->term = raft.current_term;
-    status->leader = raft.leader;
-    status->commit = raft.commit_index;
-    status->last = raft.last_log_index;
     struct replica_snapshot_status snapshots;
     replica_get_snapshots(node->replica, &snapshots);
     status->base = snapshots.base;
@@ -181,6 +171,16 @@ void replica_world_status(const struct replica_world *world, uint32_t number, st
     status->fetched = snapshots.fetched;
     status->differs = snapshots.differs;
     status->installing = snapshots.installing;
+    if (replica_raft(node->replica) == NULL)
+        return;
+    struct raft_status raft;
+    raft_get_status(replica_raft(node->replica), &raft);
+    status->raft = true;
+    status->role = (uint32_t)raft.role;
+    status->term = raft.current_term;
+    status->leader = raft.leader;
+    status->commit = raft.commit_index;
+    status->last = raft.last_log_index;
 }
 
 struct replica_world_look replica_world_look(const struct replica_world *world, uint32_t number)

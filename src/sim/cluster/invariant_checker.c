@@ -167,6 +167,10 @@ void checker_written(struct invariant_checker *checker, uint32_t number, const s
     const bool done = job->status == STATUS_OK;
     if (job->type == LOG_JOB_IDENTITY && (done || job->identity.lease_ms > seen->lease_ms))
         seen->lease_ms = job->identity.lease_ms; /* of one that failed: it may be there */
+    if (job->type == LOG_JOB_ADOPT && job->publish > seen->borrowed)
+        seen->borrowed = job->publish;
+    if (job->type == LOG_JOB_ADOPT && job->fetch.term > seen->borrowed_in)
+        seen->borrowed_in = job->fetch.term;
     if (job->type != LOG_JOB_WRITE)
         return;
     if (done) {
@@ -219,7 +223,10 @@ static void hold_recovered(struct invariant_checker *checker, uint32_t number, c
     raft_index base = storage_base(storage).index;
     if (seen->writing && seen->wrote_snapshot != 0 && last == seen->wrote_snapshot)
         return; /* the snapshot was there before the log began after it */
-    if (checker_loses(seen, base, least, owed))
+    /* A peer's snapshot replaces a log that does not hold its last entry. */
+    if (last == base && base <= seen->borrowed && checker_durable_term(seen, base) != storage_base(storage).term)
+        least = most = base;
+    else if (checker_loses(seen, base, least, owed))
         least = 0;
     if (last < least)
         checker_break(checker, "a restart lost durable entries: it found up to, of", last, least);
@@ -233,7 +240,8 @@ static void hold_recovered(struct invariant_checker *checker, uint32_t number, c
     storage_vote(storage, &term, &voted_for);
     bool old = term == seen->vote_term && voted_for == seen->voted_for;
     bool new = seen->writing && seen->wrote_vote &&term == seen->wrote_term &&voted_for == seen->wrote_for;
-    if (!old && !new)
+    const bool raised = term > seen->vote_term && term <= seen->borrowed_in && voted_for == 0;
+    if (!old && !new && !raised)
         checker_break(checker, "a restart found another vote: its term, of", term, seen->vote_term);
 }
 
@@ -290,6 +298,7 @@ void checker_started(struct invariant_checker *checker, uint32_t number, struct 
     storage_vote(storage, &seen->vote_term, &seen->voted_for);
     checker_hold_owed(checker, number, owed);
     seen->writing = false;
+    seen->borrowed = seen->borrowed_in = 0;
     seen->up = true;
     seen->looked = false;
     seen->distrusted = false;

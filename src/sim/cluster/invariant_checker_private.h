@@ -41,6 +41,8 @@ struct seen {
     raft_term wrote_term;
     node_id wrote_for;
     raft_index wrote_cut, wrote_last, wrote_snapshot;
+    raft_index borrowed;   /* since its last sound start, it may have published a peer's snapshot up to here, */
+    raft_term borrowed_in; /* and stored a term up to this one */
     bool up;
     bool looked; /* in this life; then what its core said last: */
     raft_term term;
