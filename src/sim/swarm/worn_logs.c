@@ -1,6 +1,6 @@
 /* sim/swarm/worn_logs.c - in seeds with `wear`, the logs of all nodes are damaged again and again, beside the other
  * faults: flipped bits, zeroed blocks, lost and misdirected writes, files that are cut or gone. In two seeds of three
- * the snapshots are damaged, too. A node may end for that only as swarm_wear_ends says. All must heal: by themselves, or,
+ * the snapshots are damaged, too, and at times all but one are removed. A node may end for that only as swarm_wear_ends says. All must heal: by themselves, or,
  * if replica_world_is_beyond_repair, once their files are put back. See sim/swarm/swarm.h. */
 #include <string.h>
 
@@ -125,18 +125,46 @@ static bool may_rot(struct swarm *swarm, uint32_t node)
     return copy && has_begun(replica_world_disk(swarm->world, node));
 }
 
-static void strike_snapshot(struct swarm *swarm, uint32_t node)
+static void strike_snapshot(struct swarm *swarm, uint32_t node, enum wear wear)
 {
-    static const enum wear kinds[] = {WEAR_FLIP, WEAR_FLIP, WEAR_ZEROS, WEAR_ZEROS, WEAR_CUT, WEAR_REMOVE};
     struct prng *prng = &swarm->wear_prng;
     struct disk *disk = replica_world_disk(swarm->world, node);
-    const enum wear wear = kinds[prng_below(prng, sizeof kinds / sizeof *kinds)];
     prepare(swarm, node, wear, prng_below(prng, 2) == 0);
     if (!has_begun(disk) || !worn_snapshot_strike(disk, wear, prng))
         return;
     swarm->field.spoiled[node] = 1;
     swarm->report->rotted++;
     start_mostly(swarm, node);
+}
+
+/* Returns the node with the shortest log of those that have a whole snapshot; REPLICA_WORLD_NOBODY: there is none. */
+static uint32_t find_keeper(struct swarm *swarm)
+{
+    uint32_t keeper = REPLICA_WORLD_NOBODY;
+    raft_index least = UINT64_MAX;
+    for (uint32_t i = 0; i < swarm->field.nodes; i++) {
+        struct replica_world_status status;
+        replica_world_status(swarm->world, i, &status);
+        if (status.snapshot != 0 && status.last < least && snapshot_fault_healed(&swarm->field, i)) {
+            keeper = i;
+            least = status.last;
+        }
+    }
+    return keeper;
+}
+
+static void strike_snapshots(struct swarm *swarm)
+{
+    static const enum wear kinds[] = {WEAR_FLIP, WEAR_FLIP, WEAR_ZEROS, WEAR_ZEROS, WEAR_CUT, WEAR_REMOVE};
+    struct prng *prng = &swarm->wear_prng;
+    const bool all_but_one = swarm->options.seed % 5 < 2 && prng_below(prng, 2) == 0;
+    const uint32_t keeper = all_but_one ? find_keeper(swarm) : REPLICA_WORLD_NOBODY;
+    for (uint32_t i = 0; i < swarm->field.nodes; i++) {
+        if (keeper != REPLICA_WORLD_NOBODY && i != keeper && may_rot(swarm, i))
+            strike_snapshot(swarm, i, WEAR_REMOVE);
+        else if (keeper == REPLICA_WORLD_NOBODY && prng_below(prng, swarm->wear_rarity) == 0 && may_rot(swarm, i))
+            strike_snapshot(swarm, i, kinds[prng_below(prng, sizeof kinds / sizeof *kinds)]);
+    }
 }
 
 /* A crash is no damage. A node that took it for some would heal, and nothing else would show the mistake. */
@@ -162,9 +190,8 @@ void swarm_wear(struct swarm *swarm)
         if ((all || prng_below(prng, swarm->wear_rarity) == 0) && has_begun(replica_world_disk(swarm->world, i)) &&
             strike(swarm, i, ends, all || prng_below(prng, 2) == 0))
             ends = swarm->wear_blindly;
-    for (uint32_t i = 0; i < swarm->field.nodes && swarm_wears_snapshots(swarm); i++)
-        if (prng_below(prng, swarm->wear_rarity) == 0 && may_rot(swarm, i))
-            strike_snapshot(swarm, i);
+    if (swarm_wears_snapshots(swarm))
+        strike_snapshots(swarm);
 }
 
 static void put_back(struct swarm *swarm, uint32_t node)
