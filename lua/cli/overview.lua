@@ -119,11 +119,11 @@ end
 -- True if the node mends its log because that begins after its newest snapshot.
 function overview.misses_file(node) return node.mending ~= nil and node.mending.misses_file end
 
--- Names the way out for nodes that mend their logs while nobody leads, though all answer; nil: that is not the case.
+-- Names the way out if nodes mend their logs, nobody leads, all answer, and none fetches a snapshot; nil: that is not the case.
 local function way_out(list)
   local mends, misses, best = false, false, list[1]
   for _, node in ipairs(list) do
-    if node.down then return nil end
+    if node.down or node.mending and node.mending.lender > 0 then return nil end
     mends, misses = mends or node.role == 'mending', misses or overview.misses_file(node)
     if whole_to(node) > whole_to(best) then best = node end
   end
@@ -133,8 +133,8 @@ local function way_out(list)
   end
   if not mends or whole_to(best) == 0 then return nil end
   return ('if this lasts, the nodes cannot heal each other: put an intact file back and restart its node; or stop all nodes, and run '
-    .. 'tidelock recover --data DIR --force-new-cluster on node %.0f, whose log is whole furthest, up to entry %.0f (tidelock help disks)')
-    :format(best.id, whole_to(best))
+    .. 'tidelock recover --data DIR --force-new-cluster on node %.0f, whose log is whole furthest, up to entry %.0f. That gives up all later '
+    .. 'entries, also acknowledged ones (tidelock help disks)'):format(best.id, whole_to(best))
 end
 
 -- Names the way out if every voter is parked for a damaged snapshot; nil: that is not the case.

@@ -21,11 +21,21 @@ local function says(list, confirmed) return overview.of(list, confirmed).says en
 
 describe('the advice of status about disks', function()
   it('names the node to recover, which need not be a damaged one', function()
-    local function mends(id) return node(id, { role = 'mending', leader = 0, mending = { whole_to = 56 } }) end
+    local function mends(id) return node(id, { role = 'mending', leader = 0, mending = { whole_to = 56, lender = 0 } }) end
     local lines = says { mends(1), mends(2), node(3, { role = 'candidate', leader = 0, last = 86 }) }
     assert.matches('on node 3, whose log is whole furthest, up to entry 86', lines[#lines], 1, true)
+    assert.matches('gives up all later entries, also acknowledged ones', lines[#lines], 1, true)
     assert.falsy(table.concat(says { mends(1), mends(2), down(3) }):find('recover'))
     assert.matches('on node 1, whose log is whole furthest, up to entry 56', table.concat(says { mends(1), mends(2) }), 1, true)
+  end)
+
+  it('advises no recovery while a node fetches a snapshot', function()
+    local function all_say(lender)
+      local mends = node(1, { role = 'mending', leader = 0, mending = { whole_to = 0, misses_file = true, lender = lender } })
+      return table.concat(says { mends, node(2, { role = 'candidate', leader = 0, last = 86 }) })
+    end
+    assert.truthy(all_say(0):find 'recover')
+    assert.falsy(all_say(2):find 'recover')
   end)
 
   it('says what to do when no voter has a whole snapshot', function()

@@ -208,6 +208,7 @@ describe('a node that fetches a snapshot from a peer', function()
     fetches(w, one)
     local function lender() return tonumber(damage_of(w, one):match 'it fetches a snapshot from node (%d+)') - 1 end
     local first = lender()
+    assert.equal(first + 1, w:report(one).mending.lender)
     for _ = 1, 100 do
       w:run(10)
       assert.equal(first, lender())

@@ -163,6 +163,13 @@ function W:status(node)
   return status
 end
 
+-- -> the node's answer to tidelock.status
+function W:report(node)
+  local out = core.buffer()
+  C.replica_world_pack_status(self.world, node, out)
+  return (machine.unpack(core.buffer_text(out)))
+end
+
 -- Begins a request; -> its number
 function W:ask(node, how, name, ...)
   local args = machine.pack { n = select('#', ...), ... }

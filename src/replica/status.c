@@ -3,6 +3,7 @@
 
 #include "base/planted_bug.h"
 #include "replica/log/compact.h"
+#include "replica/mend/borrow.h"
 #include "replica/mend/fetch.h"
 #include "replica/mend/watch.h"
 #include "replica/replica_private.h"
@@ -177,7 +178,8 @@ static void pack_mending(const struct replica *replica, struct buffer *out)
 {
     const struct mend_state *state = replica_mends(replica);
     const bool waits = state != NULL && (state->wanted != 0 || !state->end_known);
-    pack_map(out, 2);
+    pack_map(out, 3);
+    pack_field_u64(out, "lender", state != NULL ? borrow_lender(replica) : 0); /* whose snapshot it fetches */
     pack_field_boolean(out, "misses_file", mend_misses_file(replica));
     pack_field_u64(out, "whole_to", waits ? state->whole : 0); /* its own log is whole up to this entry */
 }
