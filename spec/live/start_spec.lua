@@ -25,9 +25,9 @@ describe('TIDELOCK_LUA_BYTES_MAX', function()
     assert.not_equal(0, (P.sh('test -e ' .. p:path 'n1')))
   end)
 
-  it('may be empty, or the least of its range', function()
+  it('may be empty, 0, or the least of its range', function()
     p = P.new(1)
-    for _, value in ipairs { '', '1048576' } do
+    for _, value in ipairs { '', '0', '1048576' } do
       p.binary = ('env TIDELOCK_LUA_BYTES_MAX=%s %s'):format(value, P.BIN)
       p:start(1, 'n1', '--machine examples/kv.lua --cluster ' .. p.line)
       p:ready()
