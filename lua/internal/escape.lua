@@ -45,7 +45,22 @@ function escape.lines(text)
   return (tostring(text):gsub('[%c\127]', function(c) return c ~= '\n' and c ~= '\t' and hex(c) or nil end):gsub('[\128-\255]+', high))
 end
 
-local function all_hex(bytes) return (bytes:gsub('.', hex)) end
+-- Ranges of code points: all that Unicode draws as nothing (Default_Ignorable_Code_Point) or as a space. The two wide ranges have
+-- symbols between many of those.
+local unseen = {
+  { 0xA0, 0xA0 }, { 0xAD, 0xAD }, { 0x34F, 0x34F }, { 0x61C, 0x61C }, { 0x115F, 0x1160 }, { 0x1680, 0x1680 }, { 0x17B4, 0x17B5 },
+  { 0x180B, 0x180F }, { 0x2000, 0x2FFF }, { 0x3000, 0x3000 }, { 0x3164, 0x3164 }, { 0xF000, 0xFFFF }, { 0x1BCA0, 0x1BCA3 },
+  { 0x1D173, 0x1D17A }, { 0xE0000, 0xE0FFF },
+}
+
+-- Returns \xNN for each byte of a valid character of several bytes; nil: it can be seen.
+local function show_unseen(bytes)
+  local point = bytes:byte() % 2 ^ (7 - #bytes)
+  for at = 2, #bytes do point = point * 64 + bytes:byte(at) % 64 end
+  for _, range in ipairs(unseen) do
+    if point >= range[1] and point <= range[2] then return (bytes:gsub('.', hex)) end
+  end
+end
 
 -- Returns Lua for a text, in single quotes and in one line. Letters stay readable. Invisible characters, and those that turn text round,
 -- do not.
@@ -53,8 +68,7 @@ local function all_hex(bytes) return (bytes:gsub('.', hex)) end
 ---@return string
 function escape.lua(text)
   local line = escape.line((text:gsub("[\\']", '\\%0')))
-  line = line:gsub('[\226\239]..', all_hex):gsub('\194[\160\173]', all_hex):gsub('\216\156', all_hex)
-  return "'" .. line:gsub('\243\160..', all_hex) .. "'" -- U+E0000 to U+E0FFF: tags, and selectors of variants
+  return "'" .. line:gsub('[\194-\244][\128-\191]+', show_unseen) .. "'"
 end
 
 -- JSON may hold the control characters U+0080 to U+009F as they are. Returns the same value without them.

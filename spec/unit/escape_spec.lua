@@ -37,6 +37,28 @@ describe('text of others', function()
     end
   end)
 
+  it('shows every character that Unicode draws as nothing, and leaves the letters beside them', function()
+    local function utf8(point)
+      local tail, room = '', 64
+      while point >= room do point, room, tail = math.floor(point / 64), room / 2, string.char(128 + point % 64) .. tail end
+      return string.char(256 - 2 * room + point) .. tail
+    end
+    assert.equal('ü€𝄞', utf8(0xFC) .. utf8(0x20AC) .. utf8(0x1D11E))
+    -- The property Default_Ignorable_Code_Point, and the spaces
+    for _, range in ipairs { { 0xA0 }, { 0xAD }, { 0x34F }, { 0x61C }, { 0x115F, 0x1160 }, { 0x1680 }, { 0x17B4, 0x17B5 }, { 0x180B, 0x180F },
+      { 0x2000, 0x200F }, { 0x2028, 0x202F }, { 0x205F, 0x206F }, { 0x3000 }, { 0x3164 }, { 0xFE00, 0xFE0F }, { 0xFEFF }, { 0xFFA0 },
+      { 0xFFF0, 0xFFF8 }, { 0x1BCA0, 0x1BCA3 }, { 0x1D173, 0x1D17A }, { 0xE0000, 0xE0FFF } } do
+      for point = range[1], range[2] or range[1] do
+        local shown = escape.lua('ü' .. utf8(point) .. 'ü')
+        assert.truthy(shown:find "^'ü[\\x%x]+ü'$", ('U+%04X'):format(point))
+        assert.equal('ü' .. utf8(point) .. 'ü', loadstring('return ' .. shown)())
+      end
+    end
+    for _, point in ipairs { 0x115E, 0x1161, 0x1820, 0x3042, 0x3163, 0x3165, 0x1D172 } do
+      assert.equal("'" .. utf8(point) .. "'", escape.lua(utf8(point)))
+    end
+  end)
+
   it('is the inside of a JSON string, too', function()
     assert.equal([[a\"b\\c\u000a\u001b\u009b \\xe9 ü]], with(C.escape_json, 'a"b\\c\n\27\194\155 \233 ü'))
   end)
