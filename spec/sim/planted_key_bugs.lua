@@ -35,6 +35,8 @@ return {
     'spec/sim/replica_access_spec.lua' },
   { 'restarted_node_denies_new_tokens', 'a node that has not caught up denies a valid token for good',
     'spec/sim/replica_access_spec.lua' },
+  { 'start_waits_for_a_token_that_was_cut', 'a node of an idle cluster refuses all clients after a start',
+    'spec/sim/replica_access_spec.lua' },
   { 'damaged_key_is_left_out', 'a node goes on without a new key whose copy was cut off', 'spec/cli/key_spec.lua' },
   { 'keys_change_without_end', 'one client holds a node for many seconds by changing the keys of its connection', 'spec/live/tls_spec.lua' },
   { 'wait_for_keys_at_the_end', 'a node that is told to end waits for a member that hangs', 'spec/live/goodbye_spec.lua' },

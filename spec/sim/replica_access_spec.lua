@@ -18,6 +18,8 @@ local function refused(w, node, hash, name, args)
   return tonumber(refusal[0].code), token and C.replica_knows_token(replica, token)
 end
 
+local function hang(w, node, ms) C.replica_world_hang_machine(w.world, node, ms) end
+
 describe('the leader', function()
   it('refuses the request of a revoked token, whatever the node knows that forwards it', function()
     local w = W.formed {}
@@ -97,8 +99,6 @@ describe('a node whose machine is behind', function()
     local token = byte and core.ffi.new('uint8_t[32]', byte:rep(32))
     return { caller = core.ffi.new('struct replica_caller', { closed = byte ~= nil, token = token }), token = token, timeout = 20000 }
   end
-
-  local function hang(w, node, ms) C.replica_world_hang_machine(w.world, node, ms) end
 
   -- The followers store what `change` does at the leader, and one of them leads before it has applied that. -> that one
   local function next_leader(w, change)
@@ -246,14 +246,16 @@ describe('a node that has just started', function()
     w:until_true('it has applied that', reads)
     w:crash(follower)
     w:start(follower)
-    C.replica_world_hang_machine(w.world, follower, 1000)
+    hang(w, follower, 1000)
     w:until_true('it knows again', function() return assert(reads(), 'admitted') == tonumber(C.ERROR_DENIED) end)
   end)
 
-  it('admits clients again when a leader has cut its change of tokens off', function()
+  -- A node starts with a change of tokens that the next leader cuts off. -> the world, that node, a function: does it admit clients?
+  local function cut_off()
     local w = W.formed {}
     local old = w:leader()
     w:isolate(old)
+    w:run(20) -- until its links have broken
     for _ = 1, 5 do w:ask(old, {}, 'counter.add', 'x') end
     w:ask(old, {}, 'tidelock.tokens', 'anna', HASH, { counter = 'read' }, 0)
     w:run(100)
@@ -262,7 +264,24 @@ describe('a node that has just started', function()
     w:ready()
     w:start(old)
     assert.equal(tonumber(C.ERROR_NO_LEADER), (refused(w, old, nil, 'counter.value', W.pack { 'x' })))
-    w:until_true('it admits', function() return not refused(w, old, nil, 'counter.value', W.pack { 'x' }) end)
+    local function admits() return not refused(w, old, nil, 'counter.value', W.pack { 'x' }) end
+    w:until_true('it admits', admits)
+    assert.equal(0, w:query(old, 'counter.value', 'x').value)
+    return w, old, admits
+  end
+
+  it('admits clients again when a leader has cut its change of tokens off, and takes their commands when it leads', function()
+    local w, old = cut_off()
+    assert.is_true(w:call(w:leader(), 'tidelock.transfer', old + 1).ok)
+    assert.equal(1, w:wait(w:ask(old, { caller = core.ffi.new 'struct replica_caller' }, 'counter.add', 'x')).value)
+  end)
+
+  it('admits them after the next start, too', function()
+    local w, old, admits = cut_off()
+    w:run(100)
+    w:crash(old)
+    w:start(old) -- its files still have the entry, and the cut behind it
+    w:until_true('it admits after the next start', admits)
   end)
 
   it('does not give back a right whose end it had applied before it crashed', function()

@@ -64,6 +64,7 @@ end
 local function check(node, chains, term)
   assert.equal(#chains, tonumber(C.storage_last_index(node.storage)))
   if #chains > 0 then assert.equal(chains[#chains], C.storage_last_chain(node.storage)) end
+  assert.is_true(C.storage_last_token(node.storage) <= #chains)
   local next_notable = 0
   for i = #chains + 1, tonumber(C.storage_base(node.storage).index) + 1, -1 do
     local kind = kinds[tostring(chains[i])]

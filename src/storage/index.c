@@ -102,6 +102,13 @@ void index_add_place(struct log_index *index, const struct frame *frame, uint64_
                                                           .bytes = frame->bytes};
 }
 
+static void end_at(struct log_index *index, const struct storage_base *end)
+{
+    index->last = *end;
+    if (index->last_token > end->index && !PLANTED_BUG(start_waits_for_a_token_that_was_cut))
+        index->last_token = end->index;
+}
+
 void index_cut(struct log_index *index, const struct storage_base *end)
 {
     while (index->places_count > 0 && index->places[index->places_count - 1].first > end->index)
@@ -114,7 +121,7 @@ void index_cut(struct log_index *index, const struct storage_base *end)
     for (size_t i = index->segments_count; i-- > 0 && index->segments[i].base.index > end->index;)
         if (!PLANTED_BUG(log_cut_leaves_later_segment_bases))
             index->segments[i].base = *end;
-    index->last = *end;
+    end_at(index, end);
 }
 
 void index_reset(struct log_index *index, const struct storage_base *base)
@@ -124,7 +131,7 @@ void index_reset(struct log_index *index, const struct storage_base *base)
     index->notable_count = 0;
     for (size_t i = 0; i < index->segments_count; i++)
         index->segments[i].base = *base;
-    index->last = *base;
+    end_at(index, base);
 }
 
 /* No cut lies within a merged frame. So the entries of it that are still in the log are its first ones. */
