@@ -127,6 +127,39 @@ describe('a node whose machine is behind', function()
     assert.equal(1, w:wait(w:ask(follower, caller '\205', 'counter.add', 'x')).value)
   end)
 
+  it('takes no command behind the end of its token, which a follower has applied already', function()
+    local w = W.formed {}
+    local leader = w:leader()
+    assert.is_true(w:call(leader, 'tidelock.tokens', 'anna', HASH, { counter = 'write' }, 0).ok)
+    hang(w, leader, 1000)
+    w:ask(leader, {}, 'tidelock.tokens', 'anna')
+    w:run(100)
+    assert.equal(tonumber(C.ERROR_DENIED), (refused(w, (leader + 1) % 3, HASH, 'counter.add', W.pack { 'x' })))
+    assert.equal('DENIED', w:wait(w:ask(leader, caller '\171', 'counter.add', 'x')).code)
+  end)
+
+  it('keeps the end of a token that is in the snapshot which it still installs, as the next leader', function()
+    local w = require('spec.support.snapshot_worlds').world()
+    local leader = w:leader()
+    local late = (leader + 1) % 3
+    assert.is_true(w:call(leader, 'tidelock.tokens', 'anna', HASH, { counter = 'write' }, 0).ok)
+    w:equal()
+    assert.is_true(w:snapshot(late).ok) -- it starts with the token
+    w:crash(late)
+    local ended = w:call(leader, 'tidelock.tokens', 'anna')
+    for _ = 1, 3 do assert.is_true(w:call(leader, 'counter.note', ('x'):rep(70000)).ok) end
+    assert.is_true(w:snapshot(leader).ok)
+    w:until_true('the log is cut', function() return w:status(leader).base >= ended.index end)
+    C.replica_world_slow(w.world, late, 100, 1)
+    w:start(late)
+    w:until_true('it has taken the snapshot', function() return w:status(late).last >= w:status(leader).snapshot end)
+    hang(w, late, 5000)
+    C.replica_world_slow(w.world, late, 2, 1)
+    w:until_true('it leads', function() return w:call(w:leader(), 'tidelock.transfer', late + 1).ok end)
+    assert.is_true(w:status(late).applied < w:status(leader).snapshot)
+    assert.equal('DENIED', w:wait(w:ask(late, caller '\171', 'counter.add', 'x')).code)
+  end)
+
   it('keeps the first row of a cluster without a key, as the next leader', function()
     local w = W.formed {}
     local leader = next_leader(w, function(old) return w:call(old, 'tidelock.tokens', 'anonymous', '', { counter = 'read' }, 0) end)

@@ -220,6 +220,7 @@ struct replica {
     uint64_t access_version; /* how often it was replaced, or the catalog: that says which role a name needs */
     raft_index last_token;   /* the log has no entry TOKEN after it */
     raft_index last_token_at_start; /* of the entries that the log had then, and still has */
+    raft_index last_code;           /* a leader's log has no entry after it that may change the code in force */
     struct buffer info;
     bool delay_campaign;        /* the core campaigns only when no other node does */
     raft_term bundles_proposed; /* the term in which the founding services were proposed last */
@@ -255,6 +256,7 @@ struct replica {
     size_t asked_count;
     struct proposal *batch;
     size_t batch_count, batch_capacity;
+    uint32_t batch_kinds; /* a bit for each kind of entry that the batch has */
     struct buffer batch_bytes;
     struct read_wait *reads; /* the oldest first */
     size_t reads_count, reads_capacity;

@@ -109,6 +109,21 @@ enum access_role access_role_in(const struct access_user *user, struct slice mou
     return best;
 }
 
+bool access_only_reads_some(const struct access_user *user)
+{
+    struct pack_reader reader = pack_reader_make(user->roles);
+    uint32_t count = 0;
+    bool reads = false;
+    CHECK(pack_read_map(&reader, &count) == STATUS_OK);
+    for (uint32_t i = 0; i < count && !reads; i++) {
+        struct slice name;
+        struct slice word;
+        CHECK(pack_read_text(&reader, &name) == STATUS_OK && pack_read_text(&reader, &word) == STATUS_OK);
+        reads = slice_equal(word, slice_text(words[ACCESS_READ]));
+    }
+    return reads && access_role_in(user, slice_text("*")) < ACCESS_WRITE;
+}
+
 const char *access_role_word(enum access_role role)
 {
     return words[role];

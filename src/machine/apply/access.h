@@ -44,6 +44,9 @@ uint64_t access_roles_hash(const struct access_user *user);
 /* The role in a mount; of an empty name: the highest role that it has anywhere. */
 enum access_role access_role_in(const struct access_user *user, struct slice mount);
 
+/* Whether there is a mount that it may read and not write. */
+bool access_only_reads_some(const struct access_user *user);
+
 /* The role's word: "read"; and the role of a word. Returns false if there is no such role. */
 const char *access_role_word(enum access_role role);
 bool access_role_read(struct slice word, enum access_role *role);

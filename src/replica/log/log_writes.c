@@ -183,6 +183,8 @@ static void take_base(struct replica *replica, struct log_job *job, const struct
     cache_close(&replica->cache);
     skip_cut(replica, 1);
     log_cut_notes(replica, write->base_index);
+    if (!PLANTED_BUG(leader_overlooks_the_tokens_of_a_snapshot))
+        replica->last_token = write->base_index; /* the snapshot may change tokens */
     replica->last_index = write->base_index;
     replica->last_chain = head->chain;
     if (replica->persisted_index > write->base_index)

@@ -35,6 +35,14 @@ void skip_cut(struct replica *replica, raft_index from)
         replica->skips_count--;
 }
 
+/* A start does not look for deploys in the log. So the first entry of a term stands for all before it. */
+static bool may_change_code(const struct entry *entry)
+{
+    return entry->kind == ENTRY_DEPLOY ||
+           (entry->kind == ENTRY_MIGRATE && !PLANTED_BUG(batch_passes_the_last_step_of_a_deploy)) ||
+           (entry->kind == ENTRY_NOOP && !PLANTED_BUG(restart_overlooks_a_deploy));
+}
+
 void log_note(struct replica *replica, const struct entry *entry)
 {
     if (entry->kind == ENTRY_SKIP)
@@ -43,12 +51,16 @@ void log_note(struct replica *replica, const struct entry *entry)
         members_note(replica, entry);
     else if (entry->kind == ENTRY_TOKEN && !PLANTED_BUG(new_leader_overlooks_a_token_in_its_log))
         replica->last_token = entry->index;
+    else if (may_change_code(entry) && !PLANTED_BUG(batch_is_decided_by_outdated_code))
+        replica->last_code = entry->index;
 }
 
 void log_cut_notes(struct replica *replica, raft_index last)
 {
     if (replica->last_token_at_start > last)
         replica->last_token_at_start = last;
+    if (replica->last_token > last && !PLANTED_BUG(leader_waits_for_a_token_that_was_cut))
+        replica->last_token = last;
 }
 
 void log_restore_notes(struct replica *replica, struct storage *storage)

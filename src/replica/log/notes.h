@@ -1,5 +1,5 @@
 /* replica/log/notes.h - entries that this node must know before it applies them: configurations of members, SKIPs,
- * and the last change of tokens. Private to replica/. */
+ * and the last changes of tokens and of code. Private to replica/. */
 #ifndef REPLICA_LOG_NOTES_H
 #define REPLICA_LOG_NOTES_H
 

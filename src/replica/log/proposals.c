@@ -11,6 +11,8 @@
 /* Begins a proposal: its payload is what gets appended to batch_bytes until end_proposal. */
 static void begin_proposal(struct replica *replica, uint64_t token, uint8_t kind)
 {
+    _Static_assert(ENTRY_KINDS <= 32, "batch_kinds has a bit for each");
+    replica->batch_kinds |= 1U << kind;
     MEM_RESERVE(replica->batch, replica->batch_capacity, replica->batch_count + 1);
     replica->batch[replica->batch_count++] =
         (struct proposal){.token = token, .kind = kind, .offset = replica->batch_bytes.size};

@@ -2,8 +2,8 @@
  *
  * The node that a client asks decides by the tokens that it has applied. The leader decides again about a forwarded
  * request, so that a revoked right ends also where a node is behind. A query that such a node answers itself is decided
- * about again when the node has caught up. A new leader whose log changes tokens catches up before it takes a change from
- * a client without the key.
+ * about again when the node has caught up. A leader takes no change while an entry before it may still change the client's
+ * right: it applies that entry first.
  */
 #include "replica/requests/access.h"
 
@@ -295,13 +295,24 @@ static struct request as_asked(const struct pending *pending)
     return request;
 }
 
+static bool is_without_key(const struct request *request)
+{
+    return request->user.size > 0 || request->anonymous != REQUEST_NOT_ANONYMOUS;
+}
+
+/* Returns the row that has the name of the client's token, or the row for clients without one; NULL: there is none. */
+static const struct access_user *user_of(const struct replica *replica, const struct request *request)
+{
+    return access_by_name(replica->access, request->user.size > 0 ? request->user : slice_text(ACCESS_ANONYMOUS),
+                          present(replica));
+}
+
 static bool may_still(const struct replica *replica, const struct pending *pending, char *why, size_t size)
 {
     const struct request request = as_asked(pending);
-    if (request.user.size == 0 && request.anonymous == REQUEST_NOT_ANONYMOUS)
+    if (!is_without_key(&request))
         return true;
-    const struct access_user *user = access_by_name(
-        replica->access, request.user.size > 0 ? request.user : slice_text(ACCESS_ANONYMOUS), present(replica));
+    const struct access_user *user = user_of(replica, &request);
     if (user != NULL && pending->user_mark != 0 && pending->user_mark != mark_of(user) &&
         !PLANTED_BUG(revoked_token_passes_for_its_successor))
         user = NULL;
@@ -326,17 +337,26 @@ bool access_admits_still(struct replica *replica, struct pending *request)
     return false;
 }
 
+/* Whether the proposal of this turn has an entry of this kind. The log does not know it yet. */
+static bool proposes(const struct replica *replica, enum entry_kind kind)
+{
+    return (replica->batch_kinds >> kind & 1) != 0 && !PLANTED_BUG(rights_overlook_the_proposal_of_this_turn);
+}
+
 bool access_is_undecided(const struct replica *replica, const struct pending *request)
 {
-    char why[ERROR_TEXT_BYTES];
-    if (!is_behind(replica) || replica_is_parked(replica) || PLANTED_BUG(new_leader_keeps_a_revoked_token))
+    const bool tokens_change = replica->last_token > replica->applied || proposes(replica, ENTRY_TOKEN);
+    const bool code_changes = replica->last_code > replica->applied || proposes(replica, ENTRY_DEPLOY) ||
+                              proposes(replica, ENTRY_MIGRATE);
+    if ((!tokens_change && !code_changes) || replica_is_parked(replica) ||
+        PLANTED_BUG(new_leader_keeps_a_revoked_token))
         return false;
-    if (request->anonymous == REQUEST_NOT_ANONYMOUS && as_asked(request).user.size == 0)
+    const struct request asked = as_asked(request);
+    if (!is_without_key(&asked))
         return false;
-    if (request->batch && request->anonymous != REQUEST_ANONYMOUS_OPEN &&
-        !PLANTED_BUG(batch_is_decided_by_outdated_code))
-        return true; /* it enters the log even if it names what is a query by the code so far */
-    /* A refusal waits, too: the log may have code by which the request needs another role. */
-    return replica->last_token > replica->applied || !may_still(replica, request, why, sizeof why) ||
-           PLANTED_BUG(token_waits_for_any_backlog);
+    if (tokens_change || PLANTED_BUG(token_waits_for_any_backlog))
+        return true;
+    /* New code may make a command of a query in a batch. All changes of the client wait, so they keep their order. */
+    const struct access_user *user = user_of(replica, &asked);
+    return user != NULL && access_only_reads_some(user);
 }

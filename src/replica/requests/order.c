@@ -7,6 +7,7 @@
 #include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/requests/route.h"
+#include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 
 enum {
@@ -124,4 +125,11 @@ void order_turn(struct replica *replica)
     }
     replica->route_again = false;
     mem_free(list);
+}
+
+void order_before_step(struct replica *replica)
+{
+    if ((replica->machine.migrating || replica->machine.sweeping) && replica_leads(replica) &&
+        !PLANTED_BUG(readers_wait_for_all_steps_of_a_deploy))
+        order_turn(replica);
 }

@@ -18,5 +18,8 @@
 void order_begin(struct replica *replica, uint64_t token);
 /* Once a turn: routes the requests that wait, if something has changed for them. */
 void order_turn(struct replica *replica);
+/* Does the same while a deploy goes on in steps. Call it before the leader proposes the next step: else requests that have
+ * waited for the last one would wait for that one, too (requests/access.h). */
+void order_before_step(struct replica *replica);
 
 #endif

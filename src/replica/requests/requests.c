@@ -72,6 +72,7 @@ void requests_turn(struct replica *replica)
     if (too_late || replica->effects.proposal_refused)
         refuse_batch(replica);
     replica->batch_count = 0;
+    replica->batch_kinds = 0;
     buffer_clear(&replica->batch_bytes);
 }
 
