@@ -106,4 +106,35 @@ describe('a reader', function()
     local second = w:ask(leader, how, 'counter.add', 'x')
     assert.same({ { 1, 0 }, 2 }, { w:wait(first).value, w:wait(second).value })
   end)
+
+  it('gets no answer of the new command by a single call, a live query or a dry run', function()
+    for seed = 1, 10 do
+      local w, leader, how = world(CLIENTS[1], seed)
+      local deployed = deploy(w, leader, shop(2))
+      local asked, dry = {}, with(how, { dry_run = true })
+      C.replica_world_slow(w.world, leader, 2, 10)
+      while not C.replica_world_settled(w.world, deployed) do
+        for node = 0, 2 do
+          admitted(asked, w, node, how, 'shop.look')
+          admitted(asked, w, node, how, 'tidelock.live', 'shop.look')
+          admitted(asked, w, node, dry, 'shop.look')
+          admitted(asked, w, node, dry, 'tidelock.batch', LOOK)
+        end
+        w:run(1)
+      end
+      for _, one in ipairs(asked) do
+        local reply = w:wait(one)
+        local answer = type(reply.value) == 'table' and reply.value.answer or reply.value
+        assert.not_equal(1, type(answer) == 'table' and answer[1] or answer)
+      end
+      never_wrote(w)
+    end
+  end)
+
+  it('tries no command of a service that dispatches itself, by a dry run that it calls a query', function()
+    local w, leader, how = world(CLIENTS[1])
+    assert.equal('query', w:wait(w:ask(leader, with(how, { query = true }), 'raw.any')).value)
+    assert.has_error(function() w:ask(leader, with(how, { query = true, dry_run = true }), 'raw.any') end, 'not admitted')
+    assert.equal('DENIED', w:wait(w:ask((leader + 1) % 3, { user = 'anna', query = true, dry_run = true }, 'raw.any')).code)
+  end)
 end)

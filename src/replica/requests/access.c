@@ -34,8 +34,11 @@ static struct slice mount_of(struct slice name)
 static struct need of_service(const struct replica *replica, const struct request *request, struct slice name)
 {
     const enum catalog_kind kind = catalog_find(replica->catalog, name);
-    /* A name that this node does not know yet may be a command where the request is forwarded to. */
-    const bool reads = kind == CATALOG_QUERY || (kind != CATALOG_COMMAND && request->query_only);
+    /* A name that this node does not know yet may be a command where the request is forwarded to. A dry run tries a
+     * command, also if its client asks for a query. */
+    const bool as_query =
+        request->query_only && (!request->dry_run || PLANTED_BUG(reader_tries_a_command_as_a_query));
+    const bool reads = kind == CATALOG_QUERY || (kind != CATALOG_COMMAND && as_query);
     return (struct need){reads ? ACCESS_READ : ACCESS_WRITE, mount_of(name)};
 }
 
@@ -290,6 +293,7 @@ static struct request as_asked(const struct pending *pending)
     struct request request = {.name = request_name(pending),
                               .args = request_args(pending),
                               .query_only = pending->query_only,
+                              .dry_run = pending->dry_run,
                               .anonymous = pending->anonymous};
     (void)request_read_ticket(request_ticket(pending), &request); /* request_add has packed it */
     return request;

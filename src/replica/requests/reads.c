@@ -158,6 +158,14 @@ static bool became_command(const struct replica *replica, const struct pending *
            !PLANTED_BUG(refuse_query_that_became_a_command);
 }
 
+/* The machine may have applied a deploy just before a dry run, which then tried a command in place of a query. False: the
+ * request has ended with DENIED. */
+static bool may_see_answer(struct replica *replica, struct pending *request)
+{
+    return !request->dry_run || PLANTED_BUG(reader_tries_a_query_that_became_a_command) ||
+           access_admits_still(replica, request);
+}
+
 static void answer_queries(struct replica *replica, const struct machine_job *job)
 {
     size_t answers = 0;
@@ -169,12 +177,13 @@ static void answer_queries(struct replica *replica, const struct machine_job *jo
         }
         struct pending *request = request_of(replica, job->queries[i].request);
         const struct machine_result *result = &job->results.list[answers++];
-        if (request != NULL && request->state == REQUEST_QUERYING && replica_is_parked(replica))
+        if (request == NULL || request->state != REQUEST_QUERYING)
+            continue;
+        if (replica_is_parked(replica))
             request_fail(replica, request, ERROR_PARKED, "this node is parked (see tidelock status); ask another");
-        else if (request != NULL && request->state == REQUEST_QUERYING && !result->ok &&
-                 became_command(replica, request))
+        else if (!result->ok && became_command(replica, request))
             request_wait(replica, request);
-        else if (request != NULL && request->state == REQUEST_QUERYING)
+        else if (may_see_answer(replica, request))
             request_end(replica, request, result->ok, true, result->index,
                         slice_make(job->results.bytes.data + result->offset, result->size));
     }
