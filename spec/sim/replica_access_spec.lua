@@ -317,6 +317,24 @@ describe('a node that has just started', function()
     w:until_true('it admits after the next start', admits)
   end)
 
+  it('does not deny a token that was made while it was down, under the same leader', function()
+    local w = W.formed {}
+    local leader = w:leader()
+    local follower = (leader + 1) % 3
+    w:equal()
+    assert.is_true(w:snapshot(follower).ok) -- it starts in the leader's term
+    w:crash(follower)
+    for _ = 1, 3 do assert.is_true(w:call(leader, 'counter.note', ('x'):rep(900000)).ok) end -- more than one message has
+    assert.is_true(w:call(leader, 'tidelock.tokens', 'anna', HASH, { counter = 'read' }, 0).ok)
+    w:start(follower)
+    hang(w, follower, 1000)
+    for _ = 1, 2000 do
+      assert.not_equal(tonumber(C.ERROR_DENIED), (refused(w, follower, HASH, 'counter.value', W.pack { 'x' })))
+      w:run(1)
+    end
+    assert.is_nil(refused(w, follower, HASH, 'counter.value', W.pack { 'x' }))
+  end)
+
   it('does not give back a right whose end it had applied before it crashed', function()
     local w = W.formed {}
     local leader = w:leader()

@@ -230,7 +230,8 @@ uint64_t replica_access_version(const struct replica *replica);
 /* Whether this node has applied a token with this SHA-256, which has not ended. */
 bool replica_has_token(const struct replica *replica, const uint8_t *hash);
 
-/* Like replica_has_token, but true also if this node cannot say so yet: then replica_admits refuses its requests for now. */
+/* False if this node has no such token, and knows of no newer tokens than its own. A node that is behind says true for
+ * every token. replica_admits then refuses the requests of one that it lacks with NO_LEADER, so the client asks again. */
 bool replica_knows_token(const struct replica *replica, const uint8_t *hash);
 
 /* Returns the SHA-256 of the token of this name, as far as this node has applied, until the next turn; NULL: there is none. */

@@ -178,16 +178,36 @@ uint64_t replica_access_version(const struct replica *replica)
     return replica->access_version;
 }
 
-/* A node that has just started, or has lost its leader, may have tokens in its log that it has not applied. */
-static bool is_behind(const struct replica *replica)
+/* How far a node can trust the tokens that it has applied. */
+enum trust {
+    TRUST_NONE,  /* they may be older than what it knew before its start: it admits nobody by them */
+    TRUST_KNOWN, /* there may be newer ones: it admits by those that it has, and does not deny another one */
+    TRUST_ALL    /* it knows of no newer ones */
+};
+
+static enum trust trust_in_tokens(const struct replica *replica)
 {
-    return (replica->raft == NULL || replica->effects.leader == 0 ||
-            (replica->rebuilding.lost && !PLANTED_BUG(node_without_state_denies_tokens)) ||
-            raft_term_at(replica->raft, replica->applied) != replica->effects.term) &&
-           !PLANTED_BUG(restarted_node_denies_new_tokens);
+    if (replica->rebuilding.lost && PLANTED_BUG(node_without_state_denies_tokens))
+        return TRUST_ALL;
+    const bool has_none =
+        (replica->rebuilding.lost || replica->mending.log != NULL) && !PLANTED_BUG(node_without_state_admits_all);
+    /* A parked node may never apply them again, and must take `skip`. */
+    const bool has_forgotten = replica->applied < replica->last_token_at_start && !replica_is_parked(replica) &&
+                               !PLANTED_BUG(revoked_token_comes_back_with_a_restart);
+    if (has_none || has_forgotten)
+        return TRUST_NONE;
+    const bool follows = replica->raft != NULL && replica->effects.leader != 0 &&
+                         raft_term_at(replica->raft, replica->applied) == replica->effects.term;
+    const bool lacks_entries =
+        replica->membering.told_commit > replica->last_index && !PLANTED_BUG(node_denies_a_token_on_its_way);
+    const bool has_unapplied =
+        replica->last_token > replica->applied && !PLANTED_BUG(node_denies_a_token_in_its_log);
+    return (follows && !lacks_entries && !has_unapplied) || PLANTED_BUG(restarted_node_denies_new_tokens)
+               ? TRUST_ALL
+               : TRUST_KNOWN;
 }
 
-static bool refuse_for_now(const struct replica *replica, struct replica_refusal *refusal)
+static bool refuse_as_behind(const struct replica *replica, struct replica_refusal *refusal)
 {
     refusal->code = ERROR_NO_LEADER;
     (void)snprintf(
@@ -208,23 +228,6 @@ static bool is_for_any_role(const struct request *request)
     return need.role <= ACCESS_READ && need.mount.size == 0;
 }
 
-/* True if this node may have applied a change of tokens before it started again, and has yet to apply it anew. A parked
- * node may never get there, and must take `skip`. */
-static bool may_have_forgotten(const struct replica *replica)
-{
-    return replica->applied < replica->last_token_at_start && !replica_is_parked(replica) &&
-           !PLANTED_BUG(revoked_token_comes_back_with_a_restart);
-}
-
-/* Without its state or its log, a node cannot know whether a row limits clients without a token, and the leader trusts
- * what it forwards. So it takes only requests about the cluster that any role may make. */
-static bool admits_without_row(const struct replica *replica, const struct request *request)
-{
-    if ((!replica->rebuilding.lost && replica->mending.log == NULL) || PLANTED_BUG(node_without_state_admits_all))
-        return true;
-    return is_for_any_role(request);
-}
-
 bool replica_has_token(const struct replica *replica, const uint8_t *hash)
 {
     return access_by_hash(replica->access, hash, present(replica)) != NULL;
@@ -232,7 +235,7 @@ bool replica_has_token(const struct replica *replica, const uint8_t *hash)
 
 bool replica_knows_token(const struct replica *replica, const uint8_t *hash)
 {
-    return replica_has_token(replica, hash) || is_behind(replica);
+    return replica_has_token(replica, hash) || trust_in_tokens(replica) != TRUST_ALL;
 }
 
 const uint8_t *replica_token_hash(const struct replica *replica, struct slice name)
@@ -265,11 +268,12 @@ bool replica_admits(const struct replica *replica, const struct replica_caller *
     refusal->code = ERROR_DENIED;
     if (caller->proven)
         return true;
-    if (may_have_forgotten(replica) && !is_for_any_role(request))
-        return refuse_for_now(replica, refusal);
+    const enum trust trust = trust_in_tokens(replica);
+    if (trust == TRUST_NONE && !is_for_any_role(request))
+        return refuse_as_behind(replica, refusal);
     if (caller->token != NULL) {
         user = access_by_hash(replica->access, caller->token, now_ms);
-        if (user == NULL && !is_behind(replica)) {
+        if (user == NULL && trust == TRUST_ALL) {
             (void)snprintf(refusal->why, sizeof refusal->why,
                            "this token is not known here: it was revoked, has ended, or is of another cluster");
             return false;
@@ -280,11 +284,11 @@ bool replica_admits(const struct replica *replica, const struct replica_caller *
         request->anonymous = caller->closed ? REQUEST_ANONYMOUS_CLOSED : REQUEST_ANONYMOUS_OPEN;
         user = access_by_name(replica->access, slice_text(ACCESS_ANONYMOUS), now_ms);
         if (user == NULL && !caller->closed)
-            return admits_without_row(replica, request) || refuse_for_now(replica, refusal);
+            return true;
     }
     return may(replica, user, request, slice_equal(request->name, slice_text("tidelock.batch")), refusal->why,
                sizeof refusal->why) ||
-           (user == NULL && is_behind(replica) && refuse_for_now(replica, refusal));
+           (user == NULL && trust != TRUST_ALL && refuse_as_behind(replica, refusal));
 }
 
 /* Returns the request as its client made it, as far as rights depend on it. */
