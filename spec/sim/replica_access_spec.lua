@@ -34,6 +34,21 @@ describe('the leader', function()
     assert.equal('the token anna was revoked, or has ended', add('anna').message)
     w:equal()
   end)
+
+  it('takes commands of a client without the key while tokens change without a pause, and keeps the order of who changes them', function()
+    local w = W.formed {}
+    local leader = w:leader()
+    local nobody = { caller = core.ffi.new 'struct replica_caller', timeout = 200 }
+    local changes, commands = {}, {}
+    for i = 1, 400 do
+      changes[#changes + 1] = w:ask(leader, {}, 'tidelock.tokens', 'anna', HASH, { counter = 'read' }, 0)
+      changes[#changes + 1] = w:ask(leader, {}, 'counter.add', 'key')
+      if i % 20 == 0 then commands[#commands + 1] = w:ask(i / 20 % 3, nobody, 'counter.add', 'x') end
+      w:run(1)
+    end
+    for _, one in ipairs(commands) do assert.is_true(w:wait(one).ok, w:reply(one).message) end
+    for i = 2, #changes do assert.is_true(w:wait(changes[i - 1]).index < w:wait(changes[i]).index) end
+  end)
 end)
 
 describe('a follower', function()

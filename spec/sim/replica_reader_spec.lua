@@ -99,6 +99,24 @@ describe('a reader', function()
     assert.is_true(served > #asked / 2 and served < #asked, served .. ' of ' .. #asked)
   end)
 
+  it('is served while deploys follow each other without a pause', function()
+    local w, leader, how = world(CLIENTS[1])
+    local bundle, asked = W.bundle('shop', shop(2)), {}
+    for i = 1, 300 do
+      w:ask(leader, {}, 'tidelock.deploy', { kind = 'machine', mount = 'shop', expect = '' }, bundle) -- the machine refuses it
+      if i % 20 == 0 then asked[#asked + 1] = w:ask(leader, with(how, { timeout = 100 }), 'counter.add', 'x') end
+      w:run(1)
+    end
+    for i, one in ipairs(asked) do assert.equal(i, w:wait(one).value, w:reply(one).message) end
+  end)
+
+  it('holds up no writer while it waits for a deploy', function()
+    local w, leader, how = world(CLIENTS[1])
+    deploy(w, leader, shop(2))
+    local first, second = w:ask(leader, how, 'counter.add', 'x'), w:ask(leader, {}, 'counter.add', 'x')
+    assert.same({ 2, 1 }, { w:wait(first).value, w:wait(second).value })
+  end)
+
   it('keeps the order of its commands while a batch waits for a deploy', function()
     local w, leader, how = world(CLIENTS[1])
     deploy(w, leader, shop(2))

@@ -249,6 +249,9 @@ struct replica {
     struct answers answers;
     uint64_t *waiting; /* tokens of requests that wait to be routed again */
     size_t waiting_count, waiting_capacity;
+    uint64_t
+        undecided; /* token of the oldest request that waits until the leader knows its right (requests/access.h) */
+    uint64_t deferred;        /* token of the oldest change of tokens or code that waits behind such a request */
     uint64_t requests_number; /* of the last request that came */
     struct ways ways;
     bool route_again;                 /* they are routed in this turn */

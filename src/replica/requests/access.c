@@ -368,3 +368,35 @@ bool access_is_undecided(const struct replica *replica, const struct pending *re
     const struct access_user *user = user_of(replica, &asked);
     return user != NULL && access_only_reads_some(user);
 }
+
+/* Whether the request of this token waits, and came before the other one. */
+static bool waits_before(struct replica *replica, uint64_t token, const struct pending *request)
+{
+    const struct pending *older = request_of(replica, token);
+    return older != NULL && older->state == REQUEST_WAITING && older->number < request->number;
+}
+
+bool access_is_deferred(struct replica *replica, const struct pending *request)
+{
+    const struct admin_request *host = request->host;
+    if (host != NULL && host->act != NULL)
+        return false; /* an operator's way out of trouble */
+    const bool alters_rights = (host != NULL && (host->kind == ENTRY_TOKEN || host->kind == ENTRY_DEPLOY)) ||
+                               PLANTED_BUG(writers_wait_behind_a_reader);
+    return (alters_rights && waits_before(replica, replica->undecided, request) &&
+            !PLANTED_BUG(changes_of_rights_starve_clients)) ||
+           (waits_before(replica, replica->deferred, request) &&
+            !PLANTED_BUG(command_overtakes_a_change_of_rights));
+}
+
+bool access_holds(struct replica *replica, struct pending *request)
+{
+    const bool undecided = access_is_undecided(replica, request);
+    if (!undecided && !access_is_deferred(replica, request))
+        return false;
+    uint64_t *oldest = undecided ? &replica->undecided : &replica->deferred;
+    if (!waits_before(replica, *oldest, request))
+        *oldest = request_token(replica, request);
+    request_wait(replica, request);
+    return true;
+}

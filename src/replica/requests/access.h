@@ -13,4 +13,11 @@ bool access_admits_still(struct replica *replica, struct pending *request);
  * client's token, or the role that a name needs. A parked node decides by what it has. */
 bool access_is_undecided(const struct replica *replica, const struct pending *request);
 
+/* True if the request may not enter the log before older ones. A change of tokens or code stays behind an undecided request:
+ * else a stream of such changes would keep it undecided for ever. All later changes stay behind that one, and so in order. */
+bool access_is_deferred(struct replica *replica, const struct pending *request);
+
+/* Lets a change wait at the leader if it is undecided or deferred. False: it may go on. */
+bool access_holds(struct replica *replica, struct pending *request);
+
 #endif

@@ -227,7 +227,8 @@ void requests_scan(struct replica *replica)
                          "this node is parked (see tidelock status), and no other was found in time");
         else if (!request->stale && compact_term_is_uncommitted(replica)) /* it has waited for the service's code */
             request_fail(replica, request, ERROR_NO_LEADER, term_uncommitted);
-        else if (replica_leads(replica) && access_is_undecided(replica, request))
+        else if (replica_leads(replica) &&
+                 (access_is_undecided(replica, request) || access_is_deferred(replica, request)))
             request_fail(replica, request, ERROR_NO_LEADER,
                          "the leader has not applied its log yet, so it does not know who may do this; try again");
         else

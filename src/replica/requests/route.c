@@ -41,15 +41,6 @@ static void read(struct replica *replica, struct pending *request)
     }
 }
 
-/* False: the request waits until this leader knows whether its client may make it. */
-static bool is_decided(struct replica *replica, struct pending *request)
-{
-    const bool undecided = access_is_undecided(replica, request);
-    if (undecided)
-        request_wait(replica, request);
-    return !undecided;
-}
-
 /* A command: for the log, or to be tried. */
 static void serve_command(struct replica *replica, struct pending *request)
 {
@@ -58,7 +49,8 @@ static void serve_command(struct replica *replica, struct pending *request)
         read(replica, request);
     } else if (route_leads_no_more(replica)) {
         request_wait(replica, request);
-    } else if (!migrating_refuse(replica, request) && log_takes(replica, request) && is_decided(replica, request)) {
+    } else if (!migrating_refuse(replica, request) && log_takes(replica, request) &&
+               !access_holds(replica, request)) {
         requests_propose(replica, request);
     }
 }
@@ -106,7 +98,7 @@ static void serve_host(struct replica *replica, struct pending *request)
         return;
     }
     if (request->host->act != NULL) {
-        if (is_decided(replica, request))
+        if (!access_holds(replica, request))
             request->host->act(replica, request);
         return;
     }
@@ -118,7 +110,7 @@ static void serve_host(struct replica *replica, struct pending *request)
         return;
     const bool urgent = request->host->kind == ENTRY_MEMBERSHIP || request->host->kind == ENTRY_SKIP;
     if (!(urgent ? log_takes_urgent(replica, request) : log_takes(replica, request)) ||
-        !is_decided(replica, request))
+        access_holds(replica, request))
         return;
     if (request->host->kind == ENTRY_MEMBERSHIP)
         observations_before_request(replica);
