@@ -258,6 +258,34 @@ describe('a node that mends its log', function()
     assert.equal(tonumber(C.ERROR_NO_LEADER), (refused(w, 0, nil, 'tidelock.notable', W.pack {})))
     assert.is_nil(refused(w, 0, nil, 'tidelock.status', W.pack {}))
   end)
+
+  it('does not give back a right whose end it has lost with the end of its log', function()
+    local w, files = W.formed {}, require 'spec.support.log_files'
+    local leader = w:leader()
+    local node = (leader + 1) % 3
+    assert.is_true(w:call(leader, 'tidelock.tokens', 'anna', HASH, { counter = 'read' }, 0).ok)
+    assert.is_true(w:snapshot(node).ok) -- it starts with the token
+    for _, text in ipairs { 'kept', 'cut here' } do assert.is_true(w:call(leader, 'counter.note', text).ok) end
+    assert.is_true(w:call(leader, 'tidelock.tokens', 'anna').ok)
+    local function reads() return (refused(w, node, HASH, 'counter.value', W.pack { 'x' })) end
+    w:run(100)
+    assert.equal(tonumber(C.ERROR_DENIED), reads())
+    w:crash(node)
+    local disk = C.replica_world_disk(w.world, node)
+    files.cut(disk, files.find(disk, 'cut here'))
+    w:start(node)
+    for _ = 1, 3000 do
+      if not w:status(node).owes then w:run(1) end
+    end
+    w:isolate(node)
+    w:run(500)
+    assert.is_true(w:status(node).owes)
+    assert.equal(tonumber(C.ERROR_NO_LEADER), reads())
+    hang(w, node, 3000) -- it gets the entries back long before it applies them
+    w:isolate(node, false)
+    w:until_true('it knows again', function() return assert(reads(), 'admitted') == tonumber(C.ERROR_DENIED) end)
+    assert.is_nil(refused(w, node, nil, 'counter.value', W.pack { 'x' }))
+  end)
 end)
 
 describe('a session', function()

@@ -219,7 +219,7 @@ struct replica {
     struct access *access;
     uint64_t access_version; /* how often it was replaced, or the catalog: that says which role a name needs */
     raft_index last_token;   /* the log has no entry TOKEN after it */
-    raft_index last_token_at_start; /* of the entries that the log had then, and still has */
+    raft_index last_token_at_start; /* of the entries that the log had or owed then, and has */
     raft_index last_code;           /* a leader's log has no entry after it that may change the code in force */
     struct buffer info;
     bool delay_campaign;        /* the core campaigns only when no other node does */

@@ -176,6 +176,8 @@ void mend_watch_turn(struct replica *replica)
     if (replica->identity.owed.term != 0 && !raft_owes(replica->raft)) {
         LOG(LOG_INFO, "log", "the log has again all that it may have lost: this node may lead");
         replica->identity.owed = (struct identity_owed){0};
+        if (!PLANTED_BUG(refilled_log_counts_as_applied))
+            replica->last_token_at_start = replica->last_token; /* it may have applied that before the damage */
         log_submit_identity(replica, false);
     }
     if (replica_leads(replica))

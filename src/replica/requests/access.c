@@ -191,9 +191,10 @@ static enum trust trust_in_tokens(const struct replica *replica)
         return TRUST_ALL;
     const bool has_none =
         (replica->rebuilding.lost || replica->mending.log != NULL) && !PLANTED_BUG(node_without_state_admits_all);
+    const bool owes = replica->identity.owed.term != 0 && !PLANTED_BUG(revoked_token_comes_back_with_a_shorter_log);
     /* A parked node may never apply them again, and must take `skip`. */
-    const bool has_forgotten = replica->applied < replica->last_token_at_start && !replica_is_parked(replica) &&
-                               !PLANTED_BUG(revoked_token_comes_back_with_a_restart);
+    const bool has_forgotten = (owes || replica->applied < replica->last_token_at_start) &&
+                               !replica_is_parked(replica) && !PLANTED_BUG(revoked_token_comes_back_with_a_restart);
     if (has_none || has_forgotten)
         return TRUST_NONE;
     const bool follows = replica->raft != NULL && replica->effects.leader != 0 &&
