@@ -128,8 +128,7 @@ struct message_pull {
     uint64_t progress; /* grows while the follower makes progress, also while it reads the file */
     bool again;        /* the bytes sent from `offset` on were lost */
     bool bad;          /* the follower has the whole file, and it is damaged: the sender must check its own copy */
-    bool
-        borrows; /* the file was offered in FETCH, so the receiver need not lead. An older version does not send it. */
+    bool borrows;      /* the file was offered in FETCH, so its owner need not lead; older versions omit this */
 };
 
 struct message_piece {

@@ -11,6 +11,9 @@
  * gives up no entry that can be committed, and owes none. The term comes first, because a leader of an earlier one may
  * lack entries of the snapshot.
  *
+ * A damaged log whose later entries do not follow the snapshot is not cut. The node mends again, and wants the entry
+ * after the snapshot.
+ *
  * A node that has lost the end of its log takes no offer. It needs a witness in any case, and a later term would make it
  * owe more. Private to replica/mend/.
  */

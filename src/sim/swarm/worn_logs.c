@@ -1,7 +1,8 @@
 /* sim/swarm/worn_logs.c - in seeds with `wear`, the logs of all nodes are damaged again and again, beside the other
  * faults: flipped bits, zeroed blocks, lost and misdirected writes, files that are cut or gone. In two seeds of three
- * the snapshots are damaged, too, and at times all but one are removed. A node may end for that only as swarm_wear_ends says. All must heal: by themselves, or,
- * if replica_world_is_beyond_repair, once their files are put back. See sim/swarm/swarm.h. */
+ * the snapshots are damaged, too, and at times all but one are removed. A node may end for that only as swarm_wear_ends
+ * says. All must heal: by themselves, or, if replica_world_is_beyond_repair, once their files are put back. See
+ * sim/swarm/swarm.h. */
 #include <string.h>
 
 #include "sim/disk/put_back.h"
