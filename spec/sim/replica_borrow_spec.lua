@@ -195,8 +195,9 @@ describe('a node that fetches a snapshot from a peer', function()
     end)
   end
 
-  it('says so, stays with one of two peers, and goes on with the other when that is gone', function()
-    local w = S.world({ nodes = 5 }, slow())
+  -- Five nodes are down. Two are behind, and a third has no snapshot. -> the world, the two, the third
+  local function two_keepers(policy)
+    local w = S.world({ nodes = 5 }, policy)
     local one = w:leader()
     local keepers = { (one + 1) % 5, (one + 2) % 5 }
     S.take(w, keepers[1]) -- their files differ
@@ -204,6 +205,11 @@ describe('a node that fetches a snapshot from a peer', function()
     note(w, 'missed')
     crash_all(w)
     S.spoil(w, one, 'gone')
+    return w, keepers, one
+  end
+
+  it('says so, stays with one of two peers, and goes on with the other when that is gone', function()
+    local w, keepers, one = two_keepers(slow())
     for _, node in ipairs { keepers[1], keepers[2], one } do w:start(node) end
     fetches(w, one)
     local function lender() return tonumber(damage_of(w, one):match 'it fetches a snapshot from node (%d+)') - 1 end
@@ -216,6 +222,21 @@ describe('a node that fetches a snapshot from a peer', function()
     w:crash(first)
     w:until_true('it has a core', function() return w:status(one).raft end, 60000)
     assert.same(S.files(w, keepers[1] + keepers[2] - first), S.files(w, one))
+  end)
+
+  it('leaves a peer that cannot open its file, for another one, or until it can', function()
+    for _, another in ipairs { true, false } do
+      local w, keepers, one = two_keepers()
+      local disk = S.disk(w, keepers[1])
+      w:start(keepers[1])
+      C.sim_disk_deny(disk, S.name(S.files(w, keepers[1])[1]))
+      w:start(one)
+      w:until_true('it begins', function() return damage_of(w, one):find 'it fetches' end)
+      w:until_true('it gives up', function() return not damage_of(w, one):find 'it fetches' end)
+      if another then w:start(keepers[2]) else C.sim_disk_deny(disk, '') end
+      w:until_true('it has a core', function() return w:status(one).raft end)
+      assert.same(S.files(w, keepers[another and 2 or 1]), S.files(w, one))
+    end
   end)
 
   it('keeps no peer from stopping, and goes on where it was', function()
@@ -233,4 +254,72 @@ describe('a node that fetches a snapshot from a peer', function()
     end)
     S.heals(w, one)
   end)
+end)
+
+describe('a parked node', function()
+  it('lends its snapshot, and the entry that was skipped after it stays skipped', function()
+    local w = S.world()
+    local one = w:leader()
+    local keeper, other = (one + 1) % 3, (one + 2) % 3
+    w:call(one, 'counter.burst')
+    w:until_true('all park', function() return w:status(keeper).parked and w:status(other).parked end)
+    local parked_at = tonumber(w:status(keeper).parked_at)
+    S.stop(w, keeper)
+    w:until_true('it is skipped', function() return w:call(one, 'tidelock.skip', parked_at).ok end)
+    w:ready()
+    note(w, 'missed')
+    crash_all(w)
+    for _, node in ipairs { one, other } do S.spoil(w, node, 'gone') end
+    w:start(keeper)
+    w:until_true('it parks', function() return w:status(keeper).parked end)
+    w:start_all()
+    all_heal(w)
+  end)
+
+  it('offers no snapshot if it has lost its state', function()
+    local w, keeper, one = kept()
+    S.spoil(w, keeper, 'body')
+    w:start_all()
+    for _ = 1, 200 do
+      w:run(10)
+      assert.falsy(damage_of(w, one):find 'it fetches')
+    end
+    assert.is_true(w:status(keeper).parked and w:status(one).mending)
+  end)
+end)
+
+describe("a log that contradicts a peer's snapshot", function()
+  for _, damaged in ipairs { false, true } do
+    it('loses the entries that were never committed' .. (damaged and ', also if it is damaged' or ''), function()
+      local w = S.world()
+      local old = w:leader()
+      note(w, 'before')
+      w:isolate(old)
+      for i = 1, 20 do w:ask(old, {}, 'counter.note', 'stale' .. i) end
+      w:run(60)
+      local last = w:status(old).last
+      w:crash(old)
+      w:isolate(old, false)
+      w:until_true('another leads', function() return w:leader() < w.nodes end)
+      local keeper = w:leader()
+      S.add(w, 2)
+      S.take(w, keeper)
+      note(w, 'after')
+      crash_all(w)
+      local index = S.files(w, keeper)[1]
+      assert.is_true(index < last)
+      S.spoil(w, old, 'gone')
+      if damaged then files.put(S.disk(w, old), (files.find(S.disk(w, old), 'before')), 0, 'spoiled') end
+      lose_end(w, keeper) -- so it is no witness
+      w:start(keeper)
+      w:start(old)
+      w:until_true('it has the file', function() return S.files(w, old)[1] == index end)
+      w:run(2000)
+      local status = w:status(old)
+      assert.is_true(damaged and status.mending or status.raft and status.last == index)
+      w:start_all()
+      all_heal(w)
+      assert.equal(2, w:query(old, 'counter.value', 'notes').value)
+    end)
+  end
 end)

@@ -87,8 +87,12 @@ struct message_snapshot snapshot_send_lendable(const struct replica *replica, co
     const struct snapshots *snapshots = &replica->snapshots;
     const struct message_snapshot *file =
         snapshots->files_count > 0 ? &snapshots->files[0] : &replica->mending.file;
-    if (index == 0 || file->index < index || file->index == snapshots->damaged ||
-        file->index == replica->restored_at)
+    if (index == 0 || file->index < index || file->index == replica->restored_at ||
+        (file->index == snapshots->damaged && !PLANTED_BUG(damaged_snapshot_is_lent)) ||
+        (replica_is_parked(replica) && PLANTED_BUG(parked_node_lends_no_snapshot)))
+        return (struct message_snapshot){0};
+    /* The peer stays with a node for as long as that offers. So a failed read is followed by a pause. */
+    if (peer->send.failed && is_moving(replica, &peer->send) && !PLANTED_BUG(unopened_snapshot_holds_its_borrower))
         return (struct message_snapshot){0};
     return peer->send.lent && peer->send.file.index >= index ? peer->send.file : *file;
 }

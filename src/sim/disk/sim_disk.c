@@ -29,6 +29,7 @@ struct sim_disk {
     uint64_t fail_at;
     enum status fail_status;
     uint64_t fail_read;
+    char denied[DISK_NAME_MAX];
     bool full;
     uint64_t size; /* 0: no bound */
     bool crashed;
@@ -235,7 +236,7 @@ static enum status sim_open(struct disk *disk, const char *text, unsigned flags,
 {
     struct sim_disk *sim_disk = sim(disk);
     struct name *name = directory_find(&sim_disk->names.now, text);
-    if (sim_disk->crashed)
+    if (sim_disk->crashed || strcmp(text, sim_disk->denied) == 0)
         return STATUS_IO;
     if (name != NULL && (flags & DISK_EXCLUSIVE) != 0)
         return STATUS_EXISTS;
@@ -531,6 +532,11 @@ void sim_disk_fail_at(struct disk *disk, uint64_t operation, enum status status)
 void sim_disk_fail_read(struct disk *disk, uint64_t reads)
 {
     sim(disk)->fail_read = reads;
+}
+
+void sim_disk_deny(struct disk *disk, const char *name)
+{
+    snprintf(sim(disk)->denied, sizeof sim(disk)->denied, "%s", name);
 }
 
 void sim_disk_calm(struct disk *disk)

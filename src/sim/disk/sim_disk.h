@@ -25,6 +25,9 @@ void sim_disk_fail_at(struct disk *disk, uint64_t operation, enum status status)
 /* The read that is so many away (1: the next one) fails, once. 0: none. */
 void sim_disk_fail_read(struct disk *disk, uint64_t reads);
 
+/* The file of this name cannot be opened, as without permission. "": all can. */
+void sim_disk_deny(struct disk *disk, const char *name);
+
 /* While it is full, nothing new fits: files cannot be made, and cannot grow. Also after a restart. */
 void sim_disk_full(struct disk *disk, bool full);
 
