@@ -88,6 +88,9 @@ end
 
 local function lost_snapshot(node) return node.parked_for == 'snapshot' end
 
+-- Version 0.1.0 tells no cause, so its text counts.
+local function lacks_memory(node) return node.parked_for == 'memory' or not node.parked_for and node.parked_why == 'out of memory' end
+
 -- Finds the problem of one node, up or down. -> the problem, what to do about it; nil: none
 local function trouble_of(node, list)
   if node.down then return overview.why_down(node) end
@@ -153,7 +156,7 @@ local function no_memory(list)
   local at, same = nil, true
   for _, node in ipairs(list) do
     if not node.down then
-      if node.parked_for ~= 'memory' then return nil end
+      if not lacks_memory(node) then return nil end
       at = at or node.parked_at
       same = same and node.parked_at == at
     end

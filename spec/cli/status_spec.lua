@@ -170,6 +170,14 @@ describe('the first line of status', function()
     assert.falsy(all { node(1, { parked_at = 7, parked_for = 'other', parked_why = 'out of memory' }) }:find 'skip')
   end)
 
+  it('offers that skip for nodes of version 0.1.0, too, which tell no cause', function()
+    local function old(id, why) return node(id, { parked_at = 7, parked_why = why }) end
+    local function all(list) return table.concat(says(list), '\n') end
+    local new = node(3, { parked_at = 7, parked_for = 'memory' })
+    assert.matches('TIDELOCK_LUA_BYTES_MAX.*tidelock skip 7', all { old(1, 'out of memory'), old(2, 'out of memory'), new })
+    assert.falsy(all { old(1, 'out of memory'), old(2, 'an entry of a newer kind'), new }:find 'skip')
+  end)
+
   it('has no word that scripts look for in the rows', function()
     for _, list in ipairs { { node(1), node(2) }, { lost(1), down(2) }, { lost(1) }, { node(1), down(2), down(3) } } do
       for _, line in ipairs(says(list)) do assert.falsy(line:find('leader', 1, true) or line:find('follower', 1, true), line) end
