@@ -20,6 +20,7 @@ return {
   { 'unsynced_vote_counts_as_lost', 'a node is to be replaced, though its vote is back, and only the sync of the name has failed', FILES },
   { 'failed_copy_is_called_a_full_disk', 'a node with room calls its disk full, because it cannot put a file back', NODES },
   { 'node_with_its_file_back_looks_full', 'a follower calls its disk full for a while after it has put a file back', NODES },
+  { 'returned_file_counts_as_removed', 'status --wait waits for a snapshot that nobody takes, though the removed file is back', NODES },
   { 'status_hides_a_removed_file', 'status does not say that a node holds a removed file, and must not be stopped', LIVE },
   { 'status_hides_removed_earlier_files', 'status --wait ends while no snapshot has the entries of a removed file', LIVE },
   { 'node_ends_well_without_its_last_file', 'a node exits with 0 though it could not put a removed file back', LIVE },

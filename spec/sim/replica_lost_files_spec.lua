@@ -15,12 +15,14 @@ local function look(w, node)
   w:run(500)
 end
 
--- True if the node's status has this field, with the value true.
-local function tells(w, node, field)
+local function status_has(w, node, bytes)
   local out = core.buffer()
   C.replica_world_pack_status(w.world, node, out)
-  return core.buffer_text(out):find(field .. '\xC3', 1, true) ~= nil
+  return core.buffer_text(out):find(bytes, 1, true) ~= nil
 end
+
+-- True if the node's status has this field, with the value true.
+local function tells(w, node, field) return status_has(w, node, field .. '\xC3') end
 
 local function value_after_a_crash(w)
   for node = 0, w.nodes - 1 do w:crash(node) end
@@ -85,6 +87,33 @@ describe('nodes lose nothing', function()
     w:start(down)
     w:run(3000)
     for node = 0, 2 do look(w, node) end
+    assert.equal(50, value_after_a_crash(w))
+  end)
+end)
+
+describe('an idle node without a snapshot of an earlier file', function()
+  local function misses_entries(w) return not status_has(w, 0, '\xA5up_to\0') end
+
+  -- Calls `act` while this function of the disk fails.
+  local function while_failing(one, name, act)
+    local sound = one[name]
+    one[name] = function() return C.STATUS_IO end
+    act()
+    one[name] = sound
+  end
+
+  it('says so until the file is back, also after a look that fails', function()
+    local w = world(1)
+    local one = disk(w, 0)
+    add(w, 50)
+    assert.is_true(one.rename(one, 'log-00000001', 'aside') == C.STATUS_OK)
+    while_failing(one, 'rename', function() look(w, 0) end) -- so its snapshot fails
+    assert.is_true(misses_entries(w))
+    while_failing(one, 'space', function() look(w, 0) end)
+    assert.is_true(misses_entries(w))
+    assert.is_true(one.rename(one, 'aside', 'log-00000001') == C.STATUS_OK and one.sync_directory(one) == C.STATUS_OK)
+    for _ = 1, 20 do look(w, 0) end
+    assert.is_false(misses_entries(w))
     assert.equal(50, value_after_a_crash(w))
   end)
 end)

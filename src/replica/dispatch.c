@@ -75,7 +75,8 @@ static bool log_done_aside(struct replica *replica, struct log_job *job)
         break;
     case LOG_JOB_LOOK:
         compact_looked(replica, job);
-        mend_cover_removed(replica, job->removed);
+        if (job->status == STATUS_OK)
+            mend_cover_removed(replica, job->removed);
         break;
     case LOG_JOB_PACK:
         pack_log_done(replica, job);

@@ -52,6 +52,7 @@ struct lending {
     bool checks;          /* the job that is out reads such an entry, and is no step of a pass */
     uint64_t check_next;  /* boot_ms before which no such job goes out */
     raft_index removed;   /* somebody has removed files of the log with entries up to here; 0: none */
+    raft_index gone;      /* the same, as of the last look: they may have been brought back */
     uint64_t again_by;    /* boot_ms until which a new start waits for a snapshot of those; 0: none waits */
     bool found;           /* damage was found, so the node starts again */
 };

@@ -32,15 +32,16 @@ static bool is_only_voter(const struct replica *replica)
     return members.voters_count == 1 && members.old_voters_count == 0 && members.voters[0] == replica->identity.id;
 }
 
-static bool covers_removed(const struct replica *replica)
+static bool snapshot_covers(const struct replica *replica, raft_index index)
 {
-    return replica->snapshots.files_count > 0 && replica->snapshots.files[0].index >= replica->lending.removed;
+    return replica->snapshots.files_count > 0 && replica->snapshots.files[0].index >= index;
 }
 
 raft_index mend_uncovered(const struct replica *replica)
 {
-    return covers_removed(replica) || PLANTED_BUG(status_hides_removed_earlier_files) ? 0
-                                                                                      : replica->lending.removed;
+    const struct lending *lending = &replica->lending;
+    const raft_index gone = PLANTED_BUG(returned_file_counts_as_removed) ? lending->removed : lending->gone;
+    return snapshot_covers(replica, gone) || PLANTED_BUG(status_hides_removed_earlier_files) ? 0 : gone;
 }
 
 void mend_cover_removed(struct replica *replica, raft_index up_to)
@@ -52,6 +53,7 @@ void mend_cover_removed(struct replica *replica, raft_index up_to)
             (unsigned long long)up_to);
         replica->lending.removed = up_to;
     }
+    replica->lending.gone = up_to;
     snapshot_take_want(replica, up_to);
 }
 
@@ -183,7 +185,8 @@ void mend_watch_turn(struct replica *replica)
     if (replica_leads(replica))
         replica->lending.led = replica->effects.term;
     const uint64_t again_by = replica->lending.again_by;
-    if (again_by != 0 && !replica->stopping && (covers_removed(replica) || replica->now.boot_ms >= again_by)) {
+    if (again_by != 0 && !replica->stopping &&
+        (snapshot_covers(replica, replica->lending.removed) || replica->now.boot_ms >= again_by)) {
         LOG(LOG_WARN, "log",
             "a peer has asked for entries whose file was removed; this node starts again, to mend its log");
         replica->lending.found = true;

@@ -34,10 +34,10 @@ void mend_scrubbed(struct replica *replica, const struct log_job *job);
 /* True if a job of the log has failed because it has read damage. Then the node has reacted to it. */
 bool mend_found_damage(struct replica *replica, const struct log_job *job);
 
-/* Files with entries up to `up_to` are gone (storage/removed.h): makes a snapshot of them due. 0: does nothing. */
+/* Files with entries up to `up_to` are gone (storage/removed.h): makes a snapshot of them due. 0: none is gone. */
 void mend_cover_removed(struct replica *replica, raft_index up_to);
 
-/* Returns that entry until a snapshot includes it; else 0. */
+/* Returns that entry until a snapshot includes it, or the files are back; else 0. */
 raft_index mend_uncovered(const struct replica *replica);
 
 void mend_start_again(struct replica *replica);
