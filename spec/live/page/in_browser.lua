@@ -39,6 +39,18 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal(0, code, said)
   end)
 
+  it('warns against stopping a node that would lose a removed file', function()
+    local p = P.new(1)
+    finally(function() p:close() end)
+    p:start(1, 'n1', '--machine examples/kv.lua --cluster ' .. p.line)
+    p:ready()
+    P.sh('mkdir ' .. p:path 'n1/snapshot.new') -- a snapshot needs that name
+    p:says('bench kv.set one {value} --each --keys 200 --size 100000 --clients 1 --pipeline 4', 0) -- more than a file of the log
+    local code, said = P.sh(('node spec/live/page/removed.mjs %d %s %s 2>&1'):format(p.ports[1], p:path 'n1', os.getenv('SHOTS') or ''))
+    assert.equal(0, code, said)
+    p:ready()
+  end)
+
   it('shows the lab: the tour by mouse, free play, keys, lessons, and a file of the user', function()
     local p = P.new(2)
     local file = p:write('mine.txt', '# <b>Mine</b>\ncampaign 1\nexpect 1 leader\n')
