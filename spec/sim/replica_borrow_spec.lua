@@ -1,6 +1,6 @@
 -- Nodes that mend fetch a snapshot from a peer that does not lead (replica/mend/borrow.h).
 local S, files = require 'spec.support.spoiled', require 'spec.support.log_files'
-local C, core = require('spec.support.replicas').C, require 'spec.support.core'
+local C = require('spec.support.replicas').C
 
 local function crash_all(w) for node = 0, w.nodes - 1 do w:crash(node) end end
 local function all_heal(w) for node = 0, w.nodes - 1 do S.heals(w, node) end end
@@ -14,12 +14,6 @@ end
 local function lose_end(w, node)
   local segments = files.segments(S.disk(w, node))
   files.remove(S.disk(w, node), segments[#segments])
-end
-
-local function damage_of(w, node)
-  local out = core.buffer()
-  C.replica_world_pack_status(w.world, node, out)
-  return core.buffer_text(out)
 end
 
 -- All nodes are down, and have a snapshot. The keeper has missed the last writes. -> the world, the keeper, the two others
@@ -212,7 +206,7 @@ describe('a node that fetches a snapshot from a peer', function()
     local w, keepers, one = two_keepers(slow())
     for _, node in ipairs { keepers[1], keepers[2], one } do w:start(node) end
     fetches(w, one)
-    local function lender() return tonumber(damage_of(w, one):match 'it fetches a snapshot from node (%d+)') - 1 end
+    local function lender() return tonumber(w:report(one).damage:match 'it fetches a snapshot from node (%d+)') - 1 end
     local first = lender()
     assert.equal(first + 1, w:report(one).mending.lender)
     for _ = 1, 100 do
@@ -231,8 +225,8 @@ describe('a node that fetches a snapshot from a peer', function()
       w:start(keepers[1])
       C.sim_disk_deny(disk, S.name(S.files(w, keepers[1])[1]))
       w:start(one)
-      w:until_true('it begins', function() return damage_of(w, one):find 'it fetches' end)
-      w:until_true('it gives up', function() return not damage_of(w, one):find 'it fetches' end)
+      w:until_true('it begins', function() return w:report(one).damage:find 'it fetches' end)
+      w:until_true('it gives up', function() return not w:report(one).damage:find 'it fetches' end)
       if another then w:start(keepers[2]) else C.sim_disk_deny(disk, '') end
       w:until_true('it has a core', function() return w:status(one).raft end)
       assert.same(S.files(w, keepers[another and 2 or 1]), S.files(w, one))
@@ -282,7 +276,7 @@ describe('a parked node', function()
     w:start_all()
     for _ = 1, 200 do
       w:run(10)
-      assert.falsy(damage_of(w, one):find 'it fetches')
+      assert.falsy(w:report(one).damage:find 'it fetches')
     end
     assert.is_true(w:status(keeper).parked and w:status(one).mending)
   end)

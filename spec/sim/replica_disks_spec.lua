@@ -1,6 +1,6 @@
 -- Damaged logs (sim/replica_mend_spec.lua) and damaged snapshots (sim/replica_spoiled_spec.lua) in one cluster, and on one node.
 local S, files, R = require 'spec.support.spoiled', require 'spec.support.log_files', require 'spec.support.restored'
-local C, core = require('spec.support.replicas').C, require 'spec.support.core'
+local C = require('spec.support.replicas').C
 
 local function note(w, text)
   assert.is_true(w:call(w:leader(), 'counter.note', text).ok)
@@ -355,11 +355,7 @@ describe('a node that mends', function()
     files.spoil(S.disk(w, node), 'after')
     w:start(lender)
     w:start(node)
-    local function wanted()
-      local out = core.buffer()
-      C.replica_world_pack_status(w.world, node, out)
-      return tonumber(core.buffer_text(out):match 'entry (%d+) is damaged')
-    end
+    local function wanted() return tonumber(w:report(node).damage:match 'entry (%d+) is damaged') end
     local damaged = wanted()
     w:until_true('it has the entry', function() return (wanted() or damaged) < damaged end)
   end)

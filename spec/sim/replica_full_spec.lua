@@ -1,7 +1,6 @@
 -- Whole nodes whose disks are nearly full while leadership changes: the cluster serves on. sim/replica_room_spec.lua has the rest of what nodes
 -- do with little room.
 local W = require 'spec.support.replicas'
-local core = require 'spec.support.core'
 local room = require 'spec.support.room'
 local S = require 'spec.support.spoiled'
 local seeds = require 'spec.support.seeds'
@@ -52,11 +51,7 @@ describe('a new leader', function()
   it('does not call its disk full because of a large entry that it has refused as a follower', function()
     local w = world()
     local old = w:leader()
-    local function says_full(node)
-      local out = core.buffer()
-      C.replica_world_pack_status(w.world, node, out)
-      return core.buffer_text(out):find('nearly_full\xC3', 1, true) ~= nil
-    end
+    local function says_full(node) return w:report(node).nearly_full end
     w:equal()
     for i = 0, 2 do if i ~= old then small(w, i, disk_bytes(w, i) + 700000) end end
     assert.is_true(w:call(old, 'counter.add', 'x').ok) -- a node that writes nothing does not look for room

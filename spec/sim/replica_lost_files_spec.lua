@@ -15,15 +15,6 @@ local function look(w, node)
   w:run(500)
 end
 
-local function status_has(w, node, bytes)
-  local out = core.buffer()
-  C.replica_world_pack_status(w.world, node, out)
-  return core.buffer_text(out):find(bytes, 1, true) ~= nil
-end
-
--- True if the node's status has this field, with the value true.
-local function tells(w, node, field) return status_has(w, node, field .. '\xC3') end
-
 local function value_after_a_crash(w)
   for node = 0, w.nodes - 1 do w:crash(node) end
   w:start_all()
@@ -92,7 +83,7 @@ describe('nodes lose nothing', function()
 end)
 
 describe('an idle node without a snapshot of an earlier file', function()
-  local function misses_entries(w) return not status_has(w, 0, '\xA5up_to\0') end
+  local function misses_entries(w) return w:report(0).removed.up_to > 0 end
 
   -- Calls `act` while this function of the disk fails.
   local function while_failing(one, name, act)
@@ -143,7 +134,7 @@ describe('a node without room to put the last file of its log back', function()
     room.small(w, 0, room.disk_bytes(w, 0) + 8192)
     look(w, 0)
     assert.matches('disk is nearly full', w:call(0, 'counter.add', 'x').message)
-    assert.same({ true, false }, { tells(w, 0, 'holds_removed'), tells(w, 0, 'copy_fails') })
+    assert.same({ true, false }, { w:report(0).holds_removed, w:report(0).removed.copy_fails })
     room.small(w, 0, 0)
     w:run(2000)
     assert.is_false(w:call(0, 'counter.add', 'x').ok) -- the file has no name yet
@@ -168,7 +159,7 @@ describe('a node with room whose copy of a removed file fails', function()
     add(w, 2)
     fail_copy(w, 0)
     assert.matches('^the leader holds a removed file that it cannot put back.*do not stop it', w:call(0, 'counter.add', 'x').message)
-    assert.same({ true, true }, { tells(w, 0, 'holds_removed'), tells(w, 0, 'copy_fails') })
+    assert.same({ true, true }, { w:report(0).holds_removed, w:report(0).removed.copy_fails })
     look(w, 0)
     add(w, 1)
     assert.equal(3, value_after_a_crash(w))
@@ -184,8 +175,8 @@ describe('a node with room whose copy of a removed file fails', function()
     C.replica_look_at_room(w.world.nodes[node].replica)
     for _ = 1, 500 do
       w:run(1)
-      assert.equal(tells(w, node, 'copy_fails'), tells(w, node, 'nearly_full'))
+      assert.equal(w:report(node).removed.copy_fails, w:report(node).nearly_full)
     end
-    assert.is_false(tells(w, node, 'holds_removed'))
+    assert.is_false(w:report(node).holds_removed)
   end)
 end)

@@ -1,7 +1,7 @@
 -- Nodes with damaged logs mend them from each other (replica/mend/fetch.h). The world's checks hold each restart, vote and campaign against
 -- what the node had made durable.
 local core = require 'spec.support.core'
-local W, files, machine = require 'spec.support.replicas', require 'spec.support.log_files', require 'spec.support.machine'
+local W, files = require 'spec.support.replicas', require 'spec.support.log_files'
 local R, disk_log = require 'spec.support.restored', require 'spec.support.disk_log'
 local C = W.C
 
@@ -19,12 +19,6 @@ local function noted(options)
   note(w, 1, 20)
   local leader = w:leader()
   return w, leader, (leader + 1) % 3, (leader + 2) % 3
-end
-
-local function said(w, node)
-  local out = core.buffer()
-  C.replica_world_pack_status(w.world, node, out)
-  return (machine.unpack(core.buffer_text(out)))
 end
 
 local function crash_all(w) for node = 0, w.nodes - 1 do w:crash(node) end end
@@ -66,11 +60,11 @@ describe('nodes with damaged logs', function()
       files.spoil(disk(w, node), text(15 - node))
     end
     w:start(0)
-    assert.equal('mending', said(w, 0).role)
+    assert.equal('mending', w:report(0).role)
     assert.equal('NO_LEADER', w:call(0, 'counter.add', 'a').code)
     w:start_all()
     heals(w, 20)
-    for node = 0, 2 do assert.same({ '', 1 }, { said(w, node).damage, said(w, node).mended }) end
+    for node = 0, 2 do assert.same({ '', 1 }, { w:report(node).damage, w:report(node).mended }) end
   end)
 
   it('keep an acknowledged entry whose frame is damaged and unmarked, while the other copy is down', function()
@@ -100,7 +94,7 @@ describe('nodes with damaged logs', function()
     local function keeps() return table.concat(R.files(disk(w, 0)), ' '):find('fetched') ~= nil end
     assert.is_true(keeps())
     assert.is_true(C.replica_world_is_beyond_repair(w.world))
-    for node = 0, 2 do assert.matches('^entry %d+ is damaged %(file log%-00000001, offset %d+%)', said(w, node).damage) end
+    for node = 0, 2 do assert.matches('^entry %d+ is damaged %(file log%-00000001, offset %d+%)', w:report(node).damage) end
     w:crash(2)
     files.flip(disk(w, 2), name, at)
     w:start(2)
@@ -119,7 +113,7 @@ describe('nodes with damaged logs', function()
     assert.equal(whole, tonumber(assert(R.alone(disk(w, 0), nil, nil, true)).from))
   end)
 
-  local function whole_up_to(w, node) return tonumber(said(w, node).damage:match('whole up to entry (%d+)$')) end
+  local function whole_up_to(w, node) return tonumber(w:report(node).damage:match('whole up to entry (%d+)$')) end
 
   it('keep what they can fetch below an entry that none has, so that recover loses nothing before it', function()
     local w = noted()
@@ -197,7 +191,7 @@ describe('nodes with damaged logs', function()
     local name, at = files.find(disk(w, node), text(18))
     files.put(disk(w, node), name, at - at % 4096, ('\0'):rep(10 * 4096))
     w:start(node)
-    assert.matches('file committed says', said(w, node).damage)
+    assert.matches('file committed says', w:report(node).damage)
     heals(w, 20)
   end)
 
@@ -284,7 +278,7 @@ describe('nodes with damaged logs', function()
     for round = 1, 2 do
       w:run(2000)
       assert.equal(W.NOBODY, w:leader())
-      assert.matches('lost entries', said(w, node).damage)
+      assert.matches('lost entries', w:report(node).damage)
       w:crash(node)
       if round == 1 then files.spoil(disk(w, node), text(3)) end
       w:start(node)

@@ -9,11 +9,7 @@ local function follower(w, step) return (w:leader() + (step or 1)) % w.founders 
 local function says(text, part) assert(text:find(part, 1, true), text) end
 local function parked_why(w, node) return core.ffi.string(w:status(node).parked_why) end
 
-local function facts(w, node)
-  local out = core.buffer()
-  C.replica_world_pack_status(w.world, node, out)
-  return require('spec.support.machine').unpack(core.buffer_text(out)).snapshot
-end
+local function facts(w, node) return w:report(node).snapshot end
 
 local function restart(w, node, how)
   S.stop(w, node)
