@@ -37,7 +37,7 @@ end
 
 -- Returns the keys of the file by which this command is encrypted, the oldest first, and its `name`. plain: the command uses no TLS
 function keys.own()
-  local files = transport.files or { key = os.getenv 'TIDELOCK_KEY', ca = os.getenv 'TIDELOCK_TLS_CA' }
+  local files = transport.default_files()
   local path = files.key ~= '' and files.key or nil
   local list = { name = path, plain = not path and (files.ca or '') == '' }
   local file = path and io.open(path, 'rb')

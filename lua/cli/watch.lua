@@ -1,6 +1,6 @@
 -- cli/watch.lua: prints events as they come, or runs a command for each.
 local command, wire, client = require 'tidelock.command', require 'tidelock.wire', require 'tidelock.client'
-local call, interface = require 'cli.call', require 'internal.interface'
+local call, interface, transport = require 'cli.call', require 'internal.interface', require 'tidelock.transport'
 
 local watch = {
   summary = 'print the events of a service, as they come',
@@ -18,7 +18,8 @@ another. Exit 6 (COMPACTED): no node has the events after this id any more; the 
 
 CMD runs once for each event, one after another. Its standard input is the event's data: text as it is, anything else as JSON. The variables
 TIDELOCK_TOPIC, TIDELOCK_KEY, TIDELOCK_ID and TIDELOCK_DATA are set; the last one is empty if the data is over 64 KiB. If CMD fails, watch
-ends with its status, and prints the id to continue from. Words like LANG=C before CMD set more variables.
+ends with its status, and prints the id to continue from. Words like LANG=C before CMD set more variables. CMD may run tidelock: the
+variable TIDELOCK_CLUSTER_KEY names the file of the cluster's key, if watch has one.
 
   PREFIX          only events whose key begins with it
   --from ID       begin after this event
@@ -40,7 +41,7 @@ end
 local function run(words, event, cli)
   local data = as_text(event)
   local variables = { 'TIDELOCK_TOPIC=' .. event.topic, 'TIDELOCK_KEY=' .. event.key, 'TIDELOCK_ID=' .. event.id,
-    'TIDELOCK_DATA=' .. (#data > DATA_BYTES_MAX and '' or data) }
+    'TIDELOCK_DATA=' .. (#data > DATA_BYTES_MAX and '' or data), 'TIDELOCK_CLUSTER_KEY=' .. (transport.default_files().key or '') }
   for i, variable in ipairs(variables) do variables[i] = variable:gsub('%z', '') end
   local first = 1
   while words[first + 1] and words[first]:find('^[%a_][%w_]*=') do

@@ -13,15 +13,20 @@ local transport = {}
 function transport.now() return sys.now() end
 function transport.sleep(seconds) sys.sleep(seconds) end
 
--- The files of clients that name none, instead of TIDELOCK_KEY and TIDELOCK_TLS_CA: { key = FILE, ca = FILE, cert = FILE, cert_key = FILE }
+-- The files of clients that name none, instead of those of the environment: { key = FILE, ca = FILE, cert = FILE, cert_key = FILE }
 transport.files = nil
+
+-- Returns transport.files, or those of the environment. TIDELOCK_CLUSTER_KEY comes first, also if it is empty: for the command of
+-- `tidelock watch`, TIDELOCK_KEY is the key of an event.
+function transport.default_files()
+  return transport.files or { key = os.getenv('TIDELOCK_CLUSTER_KEY') or os.getenv('TIDELOCK_KEY'), ca = os.getenv('TIDELOCK_TLS_CA') }
+end
 
 local contexts = {} -- for TLS, by the files
 
 -- Returns what sys.connect needs for TLS; nil: connections are plain; nil, why: a file cannot be used.
 local function context_of(options)
-  local files = (options.key or options.ca) and options or transport.files
-    or { key = os.getenv('TIDELOCK_KEY'), ca = os.getenv('TIDELOCK_TLS_CA') }
+  local files = (options.key or options.ca) and options or transport.default_files()
   local key, ca = files.key ~= '' and files.key or nil, files.ca ~= '' and files.ca or nil
   if not key and not ca then return nil end
   if key and ca then ca = nil end -- the key says enough

@@ -181,6 +181,12 @@ describe('watch', function()
     assert.truthy(said:find('none: No such file', 1, true), said)
   end)
 
+  it('lets that command call the cluster', function()
+    local status, said = on_event('1', ([[sh -c '%s call kv.set "saw-$TIDELOCK_KEY" yes && exit 9']]):format(BIN))
+    assert.equal(9, status, said)
+    says('query kv.get saw-a', 0, 'yes')
+  end)
+
   it('says so where nothing will ever come', function()
     local function tells(what, text)
       local _, said = sh(('TIDELOCK_TO=127.0.0.1:%d timeout 1 %s watch %s 2>&1'):format(port, BIN, what))

@@ -56,6 +56,16 @@ describe('a cluster with a key', function()
     assert.equal('b\n', (select(2, P.sh(('redis-cli --tls --cacert %s -p %d get a 2>&1'):format(p:path 'crt', p.ports[3])))))
   end)
 
+  it('serves the command of a watch by the key that the watch has', function()
+    local key = ('TIDELOCK_KEY=%s '):format(p:path 'key')
+    local from = select(2, p:run('call kv.set brief 1 --ttl 100ms --json', key)):match '"index":(%d+)'
+    local watch = ([[ --from %s -- sh -c '%s call kv.set seen 1 > /dev/null && echo "$TIDELOCK_KEY" && exit 9']]):format(from, p.binary)
+    for _, how in ipairs { { '', key }, { ' --cluster-key ' .. p:path 'key', '' } } do
+      local status, said = p:run('watch kv.expired' .. how[1] .. watch, how[2])
+      assert.same({ 9, 'brief' }, { status, said:match '^[^\n]*' }, said)
+    end
+  end)
+
   it('tells clients without encryption, or with another key, what is wrong', function()
     assert.truthy(curl('', 'http', 1):find('this node takes encrypted connections alone: https://', 1, true))
     assert.truthy(select(2, P.sh('redis-cli -p ' .. p.ports[1] .. ' get a 2>&1')):find('NOPERM this node takes encrypted', 1, true))

@@ -82,6 +82,7 @@ local function commands_page(dir)
   for _, row in ipairs {
     { 'TIDELOCK_TO', 'the nodes that commands ask: HOST:PORT,...' }, { 'TIDELOCK_TOKEN', 'the token that clients show' },
     { 'TIDELOCK_TLS_CA', 'a file with the certificates of the cluster' }, { 'TIDELOCK_KEY', 'the file of the cluster\'s key, for operators' },
+    { 'TIDELOCK_CLUSTER_KEY', 'the same, and it comes first; watch sets it for its command' },
   } do add('.TP', bold(row[1]), escape(row[2])) end
   add('.SH "EXIT STATUS"', '0 done, 1 the service refused, 2 usage, 3 no leader (not done), 4 outcome unknown, 5 not found, 6 conflict or',
     'exists, 7 not allowed, 70 bug, 75 try again later, 78 configuration, 130 interrupted.', '.SH "SEE ALSO"')
