@@ -101,7 +101,8 @@ local function trouble_of(node, list)
   if (node.parked_at or 0) > 0 then
     for _, other in ipairs(list) do
       if other.role == 'leader' and other.parked_at == 0 then
-        return ('is parked at entry %.0f'):format(node.parked_at), ('tidelock rebuild %.0f gives it the state of the others'):format(node.id)
+        return ('is parked at entry %.0f'):format(node.parked_at), lost_snapshot(node) and "it takes the leader's state by itself"
+          or ('tidelock rebuild %.0f gives it the state of the others'):format(node.id)
       end
     end
     local page = lost_snapshot(node) and 'disks' or 'consistency'
@@ -147,6 +148,8 @@ local function no_state(list)
     if node.voter and not lost_snapshot(node) then return nil end
     voters = voters + (node.voter and 1 or 0)
   end
+  -- The only voter of a cluster would refuse to start, so this one has lost the list of members with its snapshot.
+  if voters == 1 then return 'without its snapshot it does not know the other members: start them, and name them all with --to' end
   return voters > 0 and 'no voter has a whole snapshot, so they cannot heal each other: keep their directories; put an intact file back on one '
     .. 'and restart it, or make a new cluster from a backup with tidelock restore (tidelock help disks)' or nil
 end

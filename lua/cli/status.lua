@@ -29,14 +29,17 @@ local function starting(err)
   return ok and type(what) == 'table' and type(what.data) == 'table' and what.data.starting or nil
 end
 
--- Returns why a node that runs does not serve this client: it wants a key, a token, or others, or a certificate has ended; nil: there is
--- another reason.
+-- Returns why a node that runs does not serve this client: it wants a key, a token, or others, it cannot check a token, or a certificate
+-- has ended; nil: there is another reason.
 local function refusal(c, why)
   if c.unreached then return c.unreached:match 'TLS: .*' end
   if why == nil then return nil end
   local ok, err = wire.unpack(why)
-  if ok and type(err) == 'table' then return err.code == 'DENIED' and err.message or nil end
-  return why:match '^TLS: .*'
+  if not ok or type(err) ~= 'table' then return why:match '^TLS: .*' end
+  if err.code == 'NO_LEADER' and not starting(why) then
+    return ('it cannot check tokens, so ask it with --cluster-key (%s)'):format(err.message)
+  end
+  return err.code == 'DENIED' and err.message or nil
 end
 
 -- Asks all addresses at the same time, each once, so that a dead or hanging node delays nothing. -> the first answer; or nil, the progress of

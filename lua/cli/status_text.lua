@@ -7,7 +7,7 @@ local text = {}
 local function parked(node, others)
   if node.waits then return '  WAITS: ' .. node.parked_why end
   return ('  PARKED at entry %d: %s%s'):format(node.parked_at, node.parked_why,
-    others and ("; tidelock rebuild %d: it takes the leader's state"):format(node.id) or '')
+    others and node.parked_for ~= 'snapshot' and ("; tidelock rebuild %d: it takes the leader's state"):format(node.id) or '')
 end
 
 local function note_of(node, others)
@@ -40,8 +40,8 @@ local function add_nodes(lines, list)
   for _, node in ipairs(list) do
     local s = not node.down and node.snapshot
     if s and (s.index > 0 or s.doing ~= '' or s.failed ~= '') then
-      local newest = s.index == 0 and 'no snapshot' or
-        ('snapshot at %d, %d bytes, %d s old'):format(s.index, s.bytes, math.floor(s.age / 1000))
+      local newest = s.index == 0 and 'no snapshot' or node.parked_for == 'snapshot' and ('damaged snapshot at %d'):format(s.index)
+        or ('snapshot at %d, %d bytes, %d s old'):format(s.index, s.bytes, math.floor(s.age / 1000))
       lines[#lines + 1] = ('%d  %s, log after %d%s%s'):format(node.id, newest, node.base,
         s.doing ~= '' and ('; %s %d%%'):format(s.doing, s.percent) or '', s.failed ~= '' and '; failed: ' .. s.failed or '')
     end

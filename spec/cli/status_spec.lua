@@ -54,6 +54,11 @@ describe('the advice of status about disks', function()
     assert.falsy(all:find 'room' or all:find 'full')
   end)
 
+  it('advises no rebuild for a node that takes the state by itself', function()
+    local said = says { node(1), node(2, { parked_at = 5, parked_for = 'snapshot' }), node(3) }[2]
+    assert.matches("takes the leader's state by itself", said, 1, true)
+  end)
+
   it('names the page on disks for a damaged snapshot', function()
     assert.matches('help disks', says { node(1, { parked_at = 5, parked_for = 'snapshot' }) }[2], 1, true)
   end)

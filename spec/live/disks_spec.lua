@@ -107,6 +107,26 @@ describe('a damaged snapshot', function()
     p:wait('status says so', function() return select(2, p:run 'status --timeout 1000'):find('no voter has a whole snapshot', 1, true) end)
   end)
 
+  it('leaves a node unable to check tokens, which status does not take for a node that is down', function()
+    p = P.new(3)
+    p:says('key new ' .. p:path 'key', 0)
+    local words, key = '--snapshot-keep 0 --past-bytes off --key ' .. p:path 'key', ' --cluster-key ' .. p:path 'key'
+    for id = 1, 3 do start(id, words) end
+    p:says('status --wait --timeout 60000' .. key, 0)
+    p:write('crt', p:says('key cert ' .. p:path 'key', 0))
+    local token = (' --tls-ca %s --token-file %s'):format(p:path 'crt', p:write('token', p:says('token add root --role admin' .. key, 0)))
+    p:says('bench kv.set one {value} --each --keys 200 --size 100000 --clients 1 --pipeline 4' .. key, 0)
+    p:says('status --wait --timeout 60000' .. key, 0)
+    p:says('snapshot' .. at(1) .. key, 0)
+    p:wait('the log is cut', function() return P.sh('test -e ' .. p:path 'n1/log-00000001') ~= 0 end)
+    for id = 1, 3 do p:stop(id) end
+    spoil(newest(1), 20)
+    start(1, words)
+    p:wait('it is parked', function() return select(2, p:run('status --timeout 1000' .. key)):find('PARKED', 1, true) end)
+    assert.falsy(p:says('status --timeout 1000' .. key, 3, '1  damaged snapshot at', 'does not know the other members'):find 'backup')
+    p:says('status --timeout 5000' .. token, 3, 'no node can be asked', 'cannot check tokens', 'its snapshot is damaged', '--cluster-key')
+  end)
+
   it('is not blamed for one that is missing on all nodes, nor are members that are up; one file that is put back heals all', function()
     cut_logs('--past-bytes off', true)
     P.sh(('cd %s && mkdir kept && mv n1/snapshot-* kept && rm n2/snapshot-* n3/snapshot-*'):format(p.dir))

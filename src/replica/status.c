@@ -134,9 +134,8 @@ static void pack_snapshot(const struct replica *replica, struct buffer *out)
     const uint64_t stamp = replica->snapshots.stamp_ms;
     replica_get_snapshots(replica, &status);
     pack_map(out, 9);
-    /* ms of cluster time */
-    pack_field_u64(out, "age",
-                   status.index != 0 && replica->now.wall_ms > stamp ? replica->now.wall_ms - stamp : 0);
+    /* ms of cluster time; 0: there is no file, or its head is damaged */
+    pack_field_u64(out, "age", stamp != 0 && replica->now.wall_ms > stamp ? replica->now.wall_ms - stamp : 0);
     pack_field_u64(out, "bytes", status.bytes);
     pack_field_u64(out, "damaged", replica->snapshots.check.found); /* files, in this life */
     pack_field_text(out, "doing", slice_text(status.doing));
