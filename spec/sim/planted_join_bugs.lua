@@ -17,7 +17,7 @@ return {
   { 'readmitted_server_keeps_its_progress',
     'a server that is let in again is taken to have the entries that it had before', 'spec/sim/replica_members_spec.lua' },
   { 'node_with_lost_log_begins_anew', 'a member that lost its log begins with an empty one, and votes',
-    'spec/sim/replica_members_spec.lua', places = 2 },
+    'spec/sim/replica_members_spec.lua', places = 3 },
   { 'deposed_leader_forgets_promised_entries',
     'a node forgets what its followers had acknowledged when it leads no more', 'spec/sim/replica_members_spec.lua' },
   { 'deposed_leader_accuses_its_followers',

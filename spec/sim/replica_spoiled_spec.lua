@@ -225,7 +225,7 @@ describe('a node whose newest snapshot is damaged at its start', function()
   end)
 
   it('is refused if its log ends before the snapshot, or has another entry there', function()
-    local w, other = S.world({}, { keep = 1000 }), S.world { seed = 2 }
+    local w, other = S.world({}, { keep = 1000 }), S.world() -- the same seed gives the same cluster
     local node = follower(w)
     S.stop(w, node)
     S.put(w, node, S.name(1000), 'rubbish')
@@ -233,6 +233,7 @@ describe('a node whose newest snapshot is damaged at its start', function()
     says(w:fatal(node), 'the log ends before this snapshot does')
     w = S.world()
     S.add(w, 5)
+    other:call(0, 'counter.add', 'elsewhere', 1)
     S.take(other, 0)
     S.stop(w, node)
     S.spoil(w, node, 'gone')

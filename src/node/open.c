@@ -14,6 +14,7 @@
 #include "replica/shared/formation.h"
 #include "replica/restore/restore.h"
 #include "script/module/bundle.h"
+#include "storage/mend.h"
 #include "wire/pack.h"
 
 int node_refuse(struct node *node, int exit_code, const char *sentence)
@@ -355,11 +356,6 @@ static int open_identity(struct node *node, const struct node_options *options, 
                         "--join HOST:PORT");
     if (exit_code != NODE_EXIT_OK)
         return exit_code;
-    const struct machine_options machine = {.lua_bytes_max = options->lua_bytes_max};
-    status =
-        identity_begin_life(node->disk, identity, node_time().wall_ms, node_random(), machine_lua_bytes(&machine));
-    if (status != STATUS_OK && status != STATUS_NO_SPACE)
-        return node_refuse(node, NODE_EXIT_FAILED, node->disk->error(node->disk));
     status = storage_get_file(node->disk, REPLICA_BUNDLES_FILE, bundles);
     if (status == STATUS_IO)
         return node_refuse(node, NODE_EXIT_FAILED, node->disk->error(node->disk));
@@ -371,7 +367,7 @@ static int open_identity(struct node *node, const struct node_options *options, 
 struct opening {
     struct node *node;
     const struct node_options *options;
-    const struct identity *identity;
+    struct identity *identity;
     struct replica_recovered *recovered;
     struct read_ahead ahead;
 };
@@ -382,6 +378,25 @@ static void log_is_read(void *context, struct snapshot_built *built)
     struct storage_progress *log = &opening->node->reading.log;
     atomic_store(&log->files_done, atomic_load(&log->files));
     read_ahead_end(&opening->ahead, built);
+}
+
+/* Records this start in the identity. That comes last, so that a start which refuses the other files leaves this one, too,
+ * as it is. After a failure, it closes the log. */
+static int begin_life(struct opening *opening, const struct machine_options *machine)
+{
+    struct node *node = opening->node;
+    const enum status status = identity_begin_life(node->disk, opening->identity, node_time().wall_ms,
+                                                   node_random(), machine_lua_bytes(machine));
+    if (status == STATUS_OK || status == STATUS_NO_SPACE)
+        return NODE_EXIT_OK;
+    const int exit_code = node_refuse(node, NODE_EXIT_FAILED, node->disk->error(node->disk));
+    if (node->storage != NULL)
+        storage_close(node->storage);
+    else
+        mend_free(opening->recovered->mend);
+    node->storage = NULL;
+    opening->recovered->mend = NULL;
+    return exit_code;
 }
 
 /* Opens the newest snapshot and the log, and reads both completely. */
@@ -413,7 +428,7 @@ static int open_state(void *context)
             "the last write to the log is not whole, and was removed: a crash cut it short before it was "
             "acknowledged, or it was damaged since");
     if (status == STATUS_OK)
-        return NODE_EXIT_OK;
+        return begin_life(opening, &how);
     return status == STATUS_IO || status == STATUS_NO_SPACE ? NODE_EXIT_FAILED : NODE_EXIT_CONFIG;
 }
 

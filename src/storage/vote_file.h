@@ -1,4 +1,4 @@
-/* storage/vote_file.h - term and vote, in two slots. Private to storage/.
+/* storage/vote_file.h - term and vote, in two slots. Private to storage/, but for its name.
  *
  * File "vote", two blocks of DISK_BLOCK_BYTES, slot A and slot B:
  *

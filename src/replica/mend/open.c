@@ -4,8 +4,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/memory.h"
 #include "base/planted_bug.h"
+#include "replica/log/own_files.h"
 #include "replica/replica.h"
+#include "storage/log.h"
+#include "storage/vote_file.h"
 
 /* Only the note shows that a log has lost its last frames. So a node does not start without one that may be there. */
 static enum status read_note(struct disk *disk, struct committed_entry *noted, struct buffer *why)
@@ -50,6 +54,30 @@ static bool is_short(const struct mend_start *start, const struct storage *stora
         return false;
     buffer_append_text(why, text);
     return true;
+}
+
+/* Refuses a member that has neither log nor vote, before storage_open makes new ones. Those would be in the way of the
+ * files that the operator puts back. */
+static enum status check_not_emptied(const struct mend_start *start, struct buffer *why)
+{
+    const struct identity *identity = start->identity;
+    if (!start->will_vote || identity->formation != FORMATION_FORMED || (identity->joined && !identity->begun) ||
+        PLANTED_BUG(node_with_lost_log_begins_anew))
+        return STATUS_OK;
+    struct segment_numbers segments = {0};
+    struct disk_file *vote = NULL;
+    const bool emptied = segment_list(start->disk, "log-", &segments) == STATUS_OK && segments.count == 0 &&
+                         start->disk->open(start->disk, VOTE_FILE, 0, &vote) == STATUS_NOT_FOUND;
+    mem_free(segments.list);
+    if (vote != NULL)
+        start->disk->close(start->disk, vote);
+    if (!emptied)
+        return STATUS_OK;
+    buffer_append_text(
+        why, "this data directory was part of a cluster, and its log is gone (the files log-*), and so is file "
+             "vote, so this node cannot know what it promised: put the files back if you have moved "
+             "them, or set the directory aside and let the node join anew");
+    return STATUS_NOT_FOUND;
 }
 
 /* True if the log does not reach the newest snapshot. If it begins later, its first segments are missing, or a snapshot
@@ -160,6 +188,10 @@ enum status mend_open_state(const struct mend_start *start, struct storage **sto
     *storage = NULL;
     struct committed_entry noted;
     enum status status = read_note(start->disk, &noted, why);
+    if (status == STATUS_OK)
+        status = own_files_check(start->disk, start->identity, start->log->progress, why);
+    if (status == STATUS_OK)
+        status = check_not_emptied(start, why);
     /* The log has had this entry. One that owes entries is known to be shorter. */
     const raft_index committed =
         start->identity->owed.term == 0 && !PLANTED_BUG(log_may_end_before_its_commit_note) ? noted.index : 0;

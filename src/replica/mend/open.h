@@ -25,7 +25,8 @@ struct mend_start {
     void *context;
 };
 
-/* Opens the log and the newest snapshot, as storage_open, replica_check_terms and replica_recover do. If the log is
+/* Opens the log and the newest snapshot, as storage_open, replica_check_terms and replica_recover do. Before it changes
+ * a file, it refuses those of another cluster (replica/log/own_files.h). If the log is
  * damaged or gone, or begins after the snapshot, and the vote is sound, *storage is NULL, and
  * recovered->mend is for replica_new, which takes it over. Returns OK, or their errors with a sentence in `why`; then
  * there is nothing to free. */

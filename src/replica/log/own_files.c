@@ -1,0 +1,156 @@
+/* replica/log/own_files.c - see replica/log/own_files.h. */
+#include "replica/log/own_files.h"
+
+#include <stdatomic.h>
+#include <stdio.h>
+
+#include "base/planted_bug.h"
+#include "replica/log/startup.h"
+#include "replica/shared/formation.h"
+#include "storage/log.h"
+
+/* The first entry in the files of the log. */
+struct first_entry {
+    struct storage_progress *progress;
+    char file[DISK_NAME_MAX];
+    raft_index index;         /* 0: there is none, or it cannot be read */
+    uint64_t cluster_id;      /* that it would form; 0: it is no configuration */
+    struct storage_base base; /* of its segment, or of a reset before it */
+};
+
+static void see_file(void *context, size_t done, size_t files)
+{
+    struct storage_progress *progress = ((struct first_entry *)context)->progress;
+    (void)done; /* storage_open reads them again */
+    if (progress != NULL)
+        atomic_store(&progress->files, files);
+}
+
+static bool see_segment(void *context, const char *file, const struct segment *segment)
+{
+    (void)file;
+    ((struct first_entry *)context)->base = segment->base;
+    return true;
+}
+
+static bool see_frame(void *context, const char *file, uint64_t offset, const struct frame *frame)
+{
+    (void)file;
+    (void)offset;
+    if (frame->type == FRAME_RESET)
+        ((struct first_entry *)context)->base =
+            (struct storage_base){frame->last, frame->last_term, frame->last_chain};
+    return true;
+}
+
+static bool see_record(void *context, const char *file, uint64_t offset, const struct entry *entry,
+                       struct slice bytes)
+{
+    struct first_entry *first = context;
+    (void)offset;
+    (void)bytes;
+    if (first->index != 0)
+        return false;
+    snprintf(first->file, sizeof first->file, "%s", file);
+    first->index = entry->index;
+    first->cluster_id = entry->kind == ENTRY_CONFIGURATION ? formation_cluster_id(entry->payload) : 0;
+    return false;
+}
+
+static struct first_entry read_first(struct disk *disk, struct storage_progress *progress)
+{
+    struct first_entry first = {.progress = progress};
+    const struct log_visitor visitor = {.context = &first,
+                                        .up_to_damage = true,
+                                        .file = see_file,
+                                        .segment = see_segment,
+                                        .frame = see_frame,
+                                        .record = see_record};
+    struct log_end end;
+    struct buffer ignored = {0};
+    const enum status status = log_scan(disk, &visitor, &end, &ignored);
+    (void)status; /* storage_open meets the same */
+    buffer_close(&ignored);
+    return first;
+}
+
+static enum status refuse(const char *name, const char *advice, struct buffer *why)
+{
+    char text[500];
+    snprintf(text, sizeof text,
+             "file identity and file %s are of different clusters, so no file was changed: %s, or put this node's "
+             "own identity back; to go back to a backup, use tidelock restore (tidelock help disks)",
+             name, advice);
+    buffer_append_text(why, text);
+    return STATUS_MISMATCH;
+}
+
+/* Reads a head, without its configuration. *in_cluster: it has one, so `restore` or `recover` did not write the file. */
+static enum status read_head(struct disk *disk, const char *name, struct snapshot_head *head, bool *in_cluster,
+                             struct buffer *why)
+{
+    struct snapshot_reader *reader = NULL;
+    enum status status = snapshot_reader_open(disk, name, &reader, why);
+    if (status != STATUS_OK)
+        return status;
+    status = snapshot_head_unpack(snapshot_reader_head(reader), head);
+    *in_cluster = status == STATUS_OK && head->configuration.size > 0;
+    head->configuration = (struct slice){0};
+    snapshot_reader_close(reader);
+    return status;
+}
+
+/* A restored snapshot names no cluster. The identity has the hash of the file. If the node has written that state anew
+ * (replica/log/remake.h), the hash differs, and the log begins there. */
+static bool began_with(struct disk *disk, const struct identity *identity, const char *name,
+                       const struct snapshot_head *head, const struct storage_base *base)
+{
+    struct snapshot_seal seal;
+    if (PLANTED_BUG(any_restored_snapshot_will_do) ||
+        (base->index == head->index && base->term == head->term && base->chain == head->chain))
+        return true;
+    const enum status status = snapshot_read_seal(disk, name, &seal);
+    return status == STATUS_OK ? formation_restored(seal.hash) == identity->restored : identity->restored != 0;
+}
+
+/* If the newest snapshot was restored, *formed_at becomes the entry after it. */
+static enum status check_snapshots(struct disk *disk, const struct identity *identity,
+                                   const struct first_entry *first, raft_index *formed_at, struct buffer *why)
+{
+    raft_index indexes[RECOVERED_FILES_MAX];
+    size_t count = 0;
+    enum status status = snapshot_list(disk, indexes, RECOVERED_FILES_MAX, &count);
+    if (status != STATUS_OK)
+        buffer_append_text(why, disk->error(disk));
+    for (size_t i = 0; i < count && status == STATUS_OK; i++) {
+        char name[DISK_NAME_MAX];
+        struct snapshot_head head;
+        bool in_cluster = false;
+        const size_t said = why->size;
+        snapshot_name(name, indexes[i]);
+        const enum status read = read_head(disk, name, &head, &in_cluster, why);
+        if (read == STATUS_IO && i == 0)
+            return read; /* a second read may succeed, and the start would take the file unchecked */
+        why->size = said;
+        if (read != STATUS_OK || (!in_cluster && i > 0))
+            continue; /* a start takes an older snapshot only if the log goes on from it */
+        if (!in_cluster)
+            *formed_at = head.index + 1;
+        if (in_cluster ? head.cluster_id != identity->cluster_id && !PLANTED_BUG(foreign_snapshot_resets_the_log)
+                       : !began_with(disk, identity, name, &head, &first->base))
+            status = refuse(name, "if you have copied that snapshot here, move it out of the directory", why);
+    }
+    return status;
+}
+
+enum status own_files_check(struct disk *disk, const struct identity *identity, struct storage_progress *progress,
+                            struct buffer *why)
+{
+    const struct first_entry first = read_first(disk, progress);
+    raft_index formed_at = 1;
+    const enum status status = check_snapshots(disk, identity, &first, &formed_at, why);
+    if (status != STATUS_OK || (first.index != 1 && first.index != formed_at) ||
+        first.cluster_id == identity->cluster_id || PLANTED_BUG(foreign_log_is_opened))
+        return status;
+    return refuse(first.file, "put this node's own files log-* in place of those here", why);
+}
