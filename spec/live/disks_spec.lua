@@ -334,7 +334,32 @@ describe('a node whose log is removed', function()
     end
   end)
 
-  it('exits with 1 if it stops before a snapshot has the entries of an earlier file', function()
+  it('takes a snapshot before it ends, if all nodes are stopped before they have noticed that an earlier file is gone', function()
+    p = P.new(3)
+    for id = 1, 3 do start(id) end
+    p:ready()
+    p:says('call kv.set colour teal', 0)
+    p:says('bench kv.set one {value} --each --keys 200 --size 100000 --clients 1 --pipeline 4', 0) -- more than a file of the log
+    for id = 1, 3 do p:says('query kv.get colour' .. at(id), 0) end -- so each has applied it
+    P.sh(('cd %s && rm n?/log-00000001 && kill %d %d %d'):format(p.dir, p.pids[1].pid, p.pids[2].pid, p.pids[3].pid))
+    for id = 1, 3 do last_line(id, 'this node has ended') end
+    for id = 1, 3 do start(id) end
+    p:ready()
+    p:says('query kv.get colour', 0, 'teal')
+  end)
+
+  it('says how far that snapshot is, and ends at once at a second signal', function()
+    p = P.new(1)
+    p.times = '--election 15000' -- it waits twice as long for a majority's digest
+    start(1)
+    p:ready()
+    p:says('bench kv.set one {value} --each --keys 200 --size 100000 --clients 1 --pipeline 4', 0) -- more than a file of the log
+    P.sh(('rm %s && kill %d'):format(p:path 'n1/log-00000001', p.pids[1].pid))
+    logs(1, 'rows are written; a second signal ends it at once')
+    assert.equal(130, stop(1))
+  end)
+
+  it('exits with 1 if it stops, and cannot take a snapshot of the entries of an earlier file', function()
     p = P.new(1)
     start(1)
     p:ready()

@@ -82,6 +82,58 @@ describe('nodes lose nothing', function()
   end)
 end)
 
+describe('a node that is stopped', function()
+  -- As a real node does at SIGTERM.
+  local function stop(w, node)
+    C.replica_look_last(w.world.nodes[node].replica)
+    C.replica_world_stop(w.world, node)
+  end
+
+  local function ends(w, node, within) w:until_true('it ends', function() return not w:status(node).up end, within) end
+
+  for _, name in ipairs { 'log-00000001', 'log-00000002' } do
+    for _, order in ipairs { 'together', 'one after the other' } do
+      it(('loses nothing if all have just lost %s, and stop %s'):format(name, order), function()
+        for nodes = 1, 3, 2 do
+          local w = world(nodes)
+          add(w, 50)
+          w:run(500)
+          for node = 0, nodes - 1 do files.remove(disk(w, node), name) end
+          for node = 0, nodes - 1 do
+            stop(w, node)
+            if order ~= 'together' then ends(w, node) end
+          end
+          for node = 0, nodes - 1 do ends(w, node) end
+          w:start_all()
+          w:ready()
+          assert.equal(50, w:query(w:leader(), 'counter.value', 'x').value)
+        end
+      end)
+    end
+  end
+
+  it('ends at once if no file is gone', function()
+    local w = world(1)
+    add(w, 50)
+    stop(w, 0)
+    ends(w, 0, 50)
+  end)
+
+  it('gives its snapshot up after a minute', function()
+    local w, rows = world(1), require('ffi').new 'uint64_t[1]'
+    add(w, 50)
+    files.remove(disk(w, 0), 'log-00000001')
+    C.replica_world_hang_machine(w.world, 0, 65000)
+    stop(w, 0)
+    local function takes_one() return C.replica_takes_last_snapshot(w.world.nodes[0].replica, rows, rows) end
+    w:run(59000)
+    assert.is_true(takes_one())
+    w:run(3000)
+    assert.is_false(takes_one())
+    ends(w, 0)
+  end)
+end)
+
 describe('an idle node without a snapshot of an earlier file', function()
   local function misses_entries(w) return w:report(0).removed.up_to > 0 end
 

@@ -373,6 +373,13 @@ void replica_view_done(struct replica *replica, struct view_job *job, struct rep
 /* Steps down, takes no new requests (NO_LEADER), lets those in progress end. */
 void replica_stop(struct replica *replica, struct replica_time now);
 
+/* Call it after replica_stop. Has the log thread look for removed files once more. If no snapshot has their entries, the
+ * node tries to take one before it counts as stopped. */
+void replica_look_last(struct replica *replica);
+
+/* True while it does so. Gives the rows that it has written, and all. */
+bool replica_takes_last_snapshot(const struct replica *replica, uint64_t *rows_done, uint64_t *rows);
+
 /* True when nothing is in progress any more: no request, no job. */
 bool replica_stopped(const struct replica *replica);
 

@@ -417,16 +417,20 @@ static void measured(struct replica *replica, const struct log_job *job)
         replica->snapshots.take.not_before = 0; /* what failed for want of room may be tried at once */
 }
 
-void replica_look_at_room(struct replica *replica)
+void compact_submit_look(struct replica *replica)
 {
-    struct keeping *keeping = &replica->snapshots.keeping;
-    if (!keeping->measured || keeping->looking || replica->stopping)
-        return;
     struct log_job *job = mem_zalloc(1, sizeof *job);
     job->type = LOG_JOB_LOOK;
     job->room = ask_room(replica);
-    keeping->looking = true;
+    job->room.tends_past &= !replica->stopping; /* that would list the directory */
+    replica->snapshots.keeping.looking = true;
     log_submit(replica, job);
+}
+
+void replica_look_at_room(struct replica *replica)
+{
+    if (replica->snapshots.keeping.measured && !replica->snapshots.keeping.looking && !replica->stopping)
+        compact_submit_look(replica);
 }
 
 void compact_looked(struct replica *replica, const struct log_job *job)

@@ -18,6 +18,9 @@ enum status compact_measure(struct log_room *room, struct storage *storage, stru
  * past. OK, IO; NOT_FOUND: the directory was removed. */
 enum status compact_look(struct log_room *room, struct storage *storage, struct disk *disk) MUST_USE;
 
+/* Gives the log thread a LOOK job. */
+void compact_submit_look(struct replica *replica);
+
 /* After a LOOK job. */
 void compact_looked(struct replica *replica, const struct log_job *job);
 

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
+#include "replica/log/compact.h"
 #include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
@@ -55,6 +56,14 @@ void mend_cover_removed(struct replica *replica, raft_index up_to)
     }
     replica->lending.gone = up_to;
     snapshot_take_want(replica, up_to);
+}
+
+void replica_look_last(struct replica *replica)
+{
+    if (replica->raft == NULL || PLANTED_BUG(stop_overlooks_removed_files))
+        return;
+    snapshot_take_allow_last(replica);
+    compact_submit_look(replica); /* also if one is out: it may have looked before the removal */
 }
 
 /* True if the job has missed a removed file, and the node goes on until a snapshot has its state, which may be the

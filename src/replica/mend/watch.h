@@ -16,6 +16,7 @@
  *
  * Somebody may remove sealed files of the log, and on all nodes at once. So every node goes on then, takes a snapshot, and
  * compacts its log past them. If it has failed to read them for a peer, it starts again, but waits for that snapshot first.
+ * A node that is told to end looks once more, and tries to take that snapshot, too (replica/snapshot/take.c).
  */
 #ifndef REPLICA_MEND_WATCH_H
 #define REPLICA_MEND_WATCH_H

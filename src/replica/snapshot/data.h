@@ -60,6 +60,7 @@ struct taking {
     raft_index asked_for; /* a request waits for a snapshot that includes this entry */
     raft_index rests_at;  /* the last applied entry */
     uint64_t rests_since; /* boot_ms from which it has been that */
+    uint64_t last_until;  /* boot_ms until which a node that ends may take one of removed files; 0: it takes none */
 };
 
 enum receive_state {

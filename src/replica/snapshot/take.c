@@ -3,6 +3,9 @@
  * One is taken at a time. The state is frozen between two entries. If entries keep coming, that is at a multiple of
  * MACHINE_DIGEST_STEP, because others can say their digest there for long. If an attempt fails, the log is kept, and
  * the next attempt waits twice as long.
+ *
+ * A node that ends takes none, unless files of its log are gone: then its state may be the last copy of their entries.
+ * It makes one attempt. The others may end as well, so that snapshot counts even if no majority says its digest in time.
  */
 #include "replica/snapshot/take.h"
 
@@ -25,6 +28,9 @@ enum {
     RETRY_MS = 1000,
     RETRIES_DOUBLED = 8, /* then it stays at 256 seconds */
     LATE_ELECTIONS = 10, /* time-outs for which a full disk waits for a majority's digest */
+    LAST_MS = 60 * 1000, /* that a node which ends has for a snapshot of removed files */
+    LAST_ELECTIONS =
+        2, /* time-outs for which that one waits for a majority's digest, but half of LAST_MS at most */
     STRETCH_PARTS = 500, /* of a threshold, in thousandths, at most */
     REST_PARTS = 4,      /* at rest, this part of the threshold in bytes is enough */
     REST_FILE_PARTS = 8, /* and this part of the last snapshot: so much log makes a start take half as long again */
@@ -102,6 +108,54 @@ void snapshot_take_asked(struct replica *replica, struct pending *request)
     end_requests(replica, ERROR_BUSY, NULL);
 }
 
+/* --- the last one ----------------------------------------------------------------------------------------------------------- */
+
+void snapshot_take_allow_last(struct replica *replica)
+{
+    replica->snapshots.take.last_until = replica->now.boot_ms + LAST_MS;
+    replica->snapshots.take.not_before = 0;
+}
+
+bool snapshot_take_owes_last(const struct replica *replica)
+{
+    const raft_index gone = replica->lending.gone;
+    return replica->snapshots.take.last_until != 0 && gone > newest(replica) &&
+           gone <= replica->effects.commit_index && !replica_is_parked(replica);
+}
+
+bool replica_takes_last_snapshot(const struct replica *replica, uint64_t *rows_done, uint64_t *rows)
+{
+    *rows_done = atomic_load(&replica->snapshots.take.progress.rows_done);
+    *rows = atomic_load(&replica->snapshots.take.progress.rows);
+    return snapshot_take_owes_last(replica);
+}
+
+/* From when on the last snapshot does without a majority's digest. */
+static uint64_t alone_at(const struct replica *replica)
+{
+    const uint64_t patience_ms = LAST_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
+    if (PLANTED_BUG(last_snapshot_waits_for_nodes_that_ended))
+        return UINT64_MAX;
+    return replica->snapshots.take.wanted_at + (patience_ms < LAST_MS / 2 ? patience_ms : LAST_MS / 2);
+}
+
+static void last_turn(struct replica *replica)
+{
+    struct taking *take = &replica->snapshots.take;
+    if (replica->now.boot_ms >= take->last_until && !PLANTED_BUG(last_snapshot_takes_for_ever))
+        take->last_until = 0;
+    const bool waits = take->state == TAKE_WAITING;
+    if (!snapshot_take_owes_last(replica) || (waits && take->file.index < replica->lending.gone)) {
+        if (take->state != TAKE_IDLE)
+            snapshot_take_drop(replica);
+    } else if (waits && replica->digests.wanted.index != 0 && replica->now.boot_ms >= alone_at(replica)) {
+        LOG(LOG_WARN, "snapshot",
+            "no majority has confirmed the state at entry %llu; this node keeps its snapshot of it",
+            (unsigned long long)take->file.index);
+        digest_want(replica, 0, (struct hash128){0});
+    }
+}
+
 /* --- when ------------------------------------------------------------------------------------------------------------------- */
 
 static uint64_t stretched(const struct replica *replica, uint64_t threshold)
@@ -159,7 +213,7 @@ static bool is_due(const struct replica *replica)
     const struct replica_snapshots *policy = &snapshots->policy;
     const raft_index entries = replica->applied - newest(replica);
     const uint64_t bytes = log_bytes_since(replica);
-    if (snapshots->take.asked_for > newest(replica))
+    if (snapshots->take.asked_for > newest(replica) || snapshot_take_owes_last(replica))
         return true;
     if (is_damaged(replica) && replica->applied + MACHINE_DIGEST_STEP > replica->effects.commit_index)
         return true; /* not while it catches up: the others may have forgotten their digests back there */
@@ -192,8 +246,9 @@ static bool comes_second(const struct replica *replica)
 
 static bool may_take(const struct replica *replica)
 {
+    const bool is_last = snapshot_take_owes_last(replica) && replica->applied >= replica->lending.gone;
     return replica->raft != NULL && is_news(replica, replica->applied) && !replica_is_parked(replica) &&
-           !comes_second(replica) && !replica->stopping && !snapshot_receive_installs(replica) &&
+           !comes_second(replica) && (!replica->stopping || is_last) && !snapshot_receive_installs(replica) &&
            replica->applied > 0;
 }
 
@@ -204,6 +259,8 @@ uint64_t snapshot_take_wake_at(const struct replica *replica)
     uint64_t quiet_at = take->wanted_at + replica->raft_options.heartbeat_ms;
     if (take->state == TAKE_WANTED) /* after that, entries that are applied bring a good index */
         return quiet_at > replica->now.boot_ms ? quiet_at : UINT64_MAX;
+    if (snapshot_take_owes_last(replica) && take->state == TAKE_WAITING && replica->digests.wanted.index != 0)
+        return alone_at(replica);
     if (take->state != TAKE_IDLE || !may_take(replica))
         return UINT64_MAX;
     uint64_t at = apply_code_ready(replica) ? rest_at(replica) : UINT64_MAX;
@@ -227,6 +284,7 @@ static void fail(struct replica *replica, enum error_code code, const char *why)
     take->not_before = replica->now.boot_ms + wait + prng_below(&replica->prng, wait / 4 + 1);
     take->state = TAKE_IDLE;
     take->asked_for = 0;
+    take->last_until = 0;
     snapshots->failed++;
     snapshots->why_fetched = 0;
     snprintf(snapshots->why, sizeof snapshots->why, "%s", why);
@@ -505,8 +563,8 @@ void snapshot_take_turn(struct replica *replica)
         take->rests_at = replica->applied;
         take->rests_since = replica->now.boot_ms;
     }
-    if (replica->stopping && take->state != TAKE_IDLE)
-        snapshot_take_drop(replica);
+    if (replica->stopping)
+        last_turn(replica);
     if (take->state == TAKE_IDLE && may_take(replica) && replica->now.boot_ms >= take->not_before &&
         is_due(replica)) {
         take->state = TAKE_WANTED;

@@ -20,6 +20,10 @@ void snapshot_take_want(struct replica *replica, raft_index index);
 /* Call this when the disk was looked at. Forgets why the last snapshot failed, if it lacked room that is there again, or was
  * the leader's and is needed no more. */
 void snapshot_take_review_failure(struct replica *replica);
+/* This node ends. Allows one more attempt, for a bounded time, if files of the log turn out to be gone. */
+void snapshot_take_allow_last(struct replica *replica);
+/* Whether that attempt is under way, or to come. */
+bool snapshot_take_owes_last(const struct replica *replica);
 /* Gives up the snapshot that is being taken. */
 void snapshot_take_drop(struct replica *replica);
 /* Whether a full disk waits in vain for a majority to say the digest of its snapshot, which would make room. */
