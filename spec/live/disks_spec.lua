@@ -370,6 +370,50 @@ describe('a node whose log is removed', function()
   end)
 end)
 
+describe('a node whose identity is removed', function()
+  local function remove_identity(before)
+    p = P.new(1)
+    start(1)
+    p:ready()
+    p:says('call kv.set colour teal', 0) -- so the node has saved its identity
+    P.sh(('cd %s && %s && rm identity'):format(p:path 'n1', before or 'true'))
+  end
+
+  it('writes it again when it stops', function()
+    remove_identity()
+    assert.equal(0, stop(1))
+    logs(1, 'file identity was removed while this node ran; the node has put it back')
+    start(1)
+    p:ready()
+    p:says('query kv.get colour', 0, 'teal')
+  end)
+
+  it('exits with 1 if it cannot', function()
+    remove_identity 'mkdir identity.new' -- the write needs that name
+    assert.equal(1, stop(1))
+    assert.matches('file identity was removed[^\n]*identity.new[^\n]*%(tidelock members replace%)\n$', p:read 'n1.log')
+  end)
+
+  it('writes none into a directory that is emptied while it ends', function()
+    p = P.new(1)
+    p.times = '--election 3000' -- its last snapshot keeps it twice as long
+    start(1)
+    p:ready()
+    p:says('bench kv.set one {value} --each --keys 200 --size 100000 --clients 1 --pipeline 4', 0) -- more than a file of the log
+    P.sh(('rm %s && kill %d'):format(p:path 'n1/log-00000001', p.pids[1].pid))
+    logs(1, 'it keeps its state by a snapshot')
+    P.sh(('rm -f %s/*'):format(p:path 'n1'))
+    assert.matches('let the node join anew', last_line(1, ('data directory %s was removed'):format(p:path 'n1')))
+    assert.is_nil(io.open(p:path 'n1/identity'))
+  end)
+
+  it('writes none into a directory that has taken the place of its own', function()
+    remove_identity 'mv ../n1 ../aside && mkdir ../n1'
+    stop(1)
+    assert.equal('', (select(2, P.sh('ls ' .. p:path 'n1'))))
+  end)
+end)
+
 describe('a file system that counts no links', function()
   it('does not make a node take its directory for removed', function()
     p = P.new(1)

@@ -161,6 +161,34 @@ describe('an idle node without a snapshot of an earlier file', function()
   end)
 end)
 
+describe('a node whose identity is removed', function()
+  local function has_identity(one) return one.id_of_name(one, 'identity', require('ffi').new 'uint64_t[1]') == C.STATUS_OK end
+
+  it('writes it again at its second look, when a removal of the whole directory would be over', function()
+    local w = world(1)
+    add(w, 2)
+    files.remove(disk(w, 0), 'identity')
+    look(w, 0)
+    assert.is_false(has_identity(disk(w, 0)))
+    look(w, 0)
+    assert.equal(2, value_after_a_crash(w))
+  end)
+
+  it('goes on if that fails, and tries again', function()
+    local w = world(1)
+    local one = disk(w, 0)
+    local rename = one.rename
+    add(w, 2)
+    files.remove(one, 'identity')
+    one.rename = function() return C.STATUS_IO end
+    for _ = 1, 3 do look(w, 0) end
+    one.rename = rename
+    add(w, 1)
+    look(w, 0)
+    assert.equal(3, value_after_a_crash(w))
+  end)
+end)
+
 describe('a look at rest', function()
   it('does not list the directory, which may have thousands of files of the past', function()
     local w, listings = world(1), 0

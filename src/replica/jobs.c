@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "base/planted_bug.h"
+#include "base/trace.h"
 #include "machine/brief.h"
 #include "machine/membership/membership.h"
 #include "replica/log/committed.h"
@@ -40,6 +41,19 @@ static void run_identity(struct log_job *job, struct disk *disk)
         drop(job, disk, REPLICA_MOVED_FILE);
     if (job->status != STATUS_OK)
         snprintf(job->why, sizeof job->why, "%s", disk->error(disk));
+}
+
+/* The first look that misses the file leaves it at that. Somebody may be removing the whole directory, and an identity
+ * there would hide that (storage/disk_posix.c). */
+static void look_at_identity(struct log_job *job, struct disk *disk)
+{
+    if (job->identity_missed > 0 && !identity_put_back(disk, &job->identity) && job->identity_missed == 1)
+        LOG(LOG_ERROR, "log",
+            "file identity was removed while this node ran, and cannot be put back: %s; remove the cause of that "
+            "error, and do not stop the node, which tries again",
+            disk->error(disk));
+    const bool is_gone = identity_is_gone(disk) && !PLANTED_BUG(look_overlooks_the_identity);
+    job->identity_missed = is_gone ? job->identity_missed + 1 : 0;
 }
 
 /* Given back in one job, for writes wait behind it: a few segments, and more than a write between two such jobs
@@ -135,6 +149,8 @@ static void run_log_job(struct log_job *job, struct storage *storage, struct dis
         job->status = compact_look(&job->room, storage, disk);
         snprintf(job->why, sizeof job->why, "%s",
                  job->status == STATUS_OK ? storage_why_unnamed(storage) : disk->error(disk));
+        if (job->status == STATUS_OK)
+            look_at_identity(job, disk);
         return;
     case LOG_JOB_PACK:
         pack_log_run(job, storage, disk);

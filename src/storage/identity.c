@@ -13,6 +13,7 @@
 
 #include "base/check.h"
 #include "base/planted_bug.h"
+#include "base/trace.h"
 #include "storage/storage.h"
 #include "wire/members.h"
 #include "wire/pack.h"
@@ -59,6 +60,25 @@ static enum status save_as(struct disk *disk, const char *name, const struct ide
 enum status identity_save(struct disk *disk, const struct identity *identity)
 {
     return save_as(disk, file_name, identity);
+}
+
+bool identity_is_gone(struct disk *disk)
+{
+    uint64_t id = 0;
+    return disk->id_of_name(disk, file_name, &id) == STATUS_NOT_FOUND;
+}
+
+bool identity_put_back(struct disk *disk, const struct identity *identity)
+{
+    uint64_t free = 0;
+    uint64_t volume = 0;
+    if (!identity_is_gone(disk) ||
+        (disk->space(disk, &free, &volume) == STATUS_NOT_FOUND && !PLANTED_BUG(emptied_directory_gets_an_identity)))
+        return true;
+    if (identity_save(disk, identity) != STATUS_OK)
+        return false;
+    LOG(LOG_WARN, "log", "file identity was removed while this node ran; the node has put it back");
+    return true;
 }
 
 enum status identity_begin_life(struct disk *disk, struct identity *identity, uint64_t wall_ms, uint64_t random,

@@ -66,6 +66,13 @@ enum status identity_check_place(struct disk *disk, struct buffer *why) MUST_USE
 /* Writes the identity. It is durable on return. */
 enum status identity_save(struct disk *disk, const struct identity *identity) MUST_USE;
 
+/* True if the directory is known to lack the file. */
+bool identity_is_gone(struct disk *disk);
+
+/* Writes the identity of a running node again if its file is gone, and logs that. It writes nothing if the whole directory was
+ * removed or emptied. False: the write has failed, and the disk has the error. */
+bool identity_put_back(struct disk *disk, const struct identity *identity) MUST_USE;
+
 /* Records a start of this directory, with a random number, and the memory that the node gives to Lua. It is durable on
  * return; call this before the node sends anything. After an error, the starts in `identity` are unchanged. */
 enum status identity_begin_life(struct disk *disk, struct identity *identity, uint64_t wall_ms, uint64_t random,

@@ -423,6 +423,9 @@ void compact_submit_look(struct replica *replica)
     job->type = LOG_JOB_LOOK;
     job->room = ask_room(replica);
     job->room.tends_past &= !replica->stopping; /* that would list the directory */
+    job->identity_missed = replica->snapshots.keeping.identity_missed;
+    if (job->identity_missed > 0)
+        job->identity = replica->identity;
     replica->snapshots.keeping.looking = true;
     log_submit(replica, job);
 }
@@ -437,6 +440,7 @@ void compact_looked(struct replica *replica, const struct log_job *job)
 {
     struct keeping *keeping = &replica->snapshots.keeping;
     keeping->looking = false;
+    keeping->identity_missed = job->identity_missed;
     if (job->status == STATUS_OK) {
         see(keeping, job);
         keeping->shrunk |= job->room.unnamed != keeping->room.unnamed;

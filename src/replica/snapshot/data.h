@@ -134,12 +134,13 @@ struct keeping {
     uint64_t answered_at; /* boot_ms when entries were last refused for want of room */
     uint64_t lacked;      /* bytes of the entry that there was no room for; 0: none, or a later one has fit since */
     bool log_full;        /* the core was told so, and does not campaign */
-    raft_term stalled_term; /* the last term that was seen without a committed entry, */
-    uint64_t stalled_at;    /* and boot_ms when it was first seen so */
-    uint64_t strands_since; /* boot_ms since which this leader lets a peer wait; 0: it does not */
-    uint32_t steps_down;    /* for that reason, in this life */
-    uint64_t handed_at;     /* boot_ms when leadership was last given up (members/give_way.h); 0: never */
-    char why_unnamed[400];  /* storage_why_unnamed, as of `seen` */
+    raft_term stalled_term;   /* the last term that was seen without a committed entry, */
+    uint64_t stalled_at;      /* and boot_ms when it was first seen so */
+    uint64_t strands_since;   /* boot_ms since which this leader lets a peer wait; 0: it does not */
+    uint32_t steps_down;      /* for that reason, in this life */
+    uint64_t handed_at;       /* boot_ms when leadership was last given up (members/give_way.h); 0: never */
+    uint64_t identity_missed; /* looks in a row that have left the directory without the file identity */
+    char why_unnamed[400];    /* storage_why_unnamed, as of `seen` */
 };
 
 /* Packing the log (replica/log/pack_log.h). */
