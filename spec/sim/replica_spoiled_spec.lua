@@ -26,6 +26,16 @@ describe('a node whose newest snapshot is damaged at its start', function()
     S.heals(w, 0)
   end)
 
+  it('heals if the disk cannot read its head: by its log, or by the leader', function()
+    for _, w in ipairs { S.world({ nodes = 1 }, { keep = 1000 }), S.world() } do
+      local node = follower(w)
+      S.stop(w, node)
+      S.lose_head(w, node)
+      assert(w:start(node), w:fatal(node))
+      S.heals(w, node)
+    end
+  end)
+
   it('begins with an older snapshot that its log goes on from, and with no other', function()
     for _, keep in ipairs { 20, 0 } do
       local w = S.world({ nodes = 1 }, { keep = keep })

@@ -62,6 +62,14 @@ function S.spoil(w, node, how)
   return index, bytes
 end
 
+-- Makes the disk fail each read of the head of a node's newest snapshot.
+function S.lose_head(w, node)
+  local disk, file = S.disk(w, node), ffi.new('struct disk_file *[1]')
+  assert(disk.open(disk, S.name(S.files(w, node)[1]), 0, file) == 0)
+  C.sim_disk_lose_first_sector(file[0])
+  disk.close(disk, file[0])
+end
+
 function S.stop(w, node)
   if not w:status(node).up then return end
   C.replica_world_stop(w.world, node)

@@ -113,6 +113,13 @@ static bool began_with(struct disk *disk, const struct identity *identity, const
     return status == STATUS_OK ? formation_restored(seal.hash) == identity->restored : identity->restored != 0;
 }
 
+/* True if the start will do without this snapshot. It takes one that the disk fails to read again for damaged. */
+static bool is_damaged(struct disk *disk, raft_index index)
+{
+    char ignored[RECOVERED_DAMAGE_BYTES];
+    return !PLANTED_BUG(unreadable_head_refuses_a_start) && replica_snapshot_is_damaged(disk, index, ignored);
+}
+
 /* If the newest snapshot was restored, *formed_at becomes the entry after it. */
 static enum status check_snapshots(struct disk *disk, const struct identity *identity,
                                    const struct first_entry *first, raft_index *formed_at, struct buffer *why)
@@ -129,7 +136,7 @@ static enum status check_snapshots(struct disk *disk, const struct identity *ide
         const size_t said = why->size;
         snapshot_name(name, indexes[i]);
         const enum status read = read_head(disk, name, &head, &in_cluster, why);
-        if (read == STATUS_IO && i == 0)
+        if (read == STATUS_IO && i == 0 && !is_damaged(disk, indexes[i]))
             return read; /* a second read may succeed, and the start would take the file unchecked */
         why->size = said;
         if (read != STATUS_OK || (!in_cluster && i > 0))

@@ -20,6 +20,7 @@ struct inode {
     struct buffer good;     /* what a sound disk would hold in those places */
     uint64_t extent;        /* where the last byte that was ever written ends, but for zeros */
     uint32_t references;    /* names, open files */
+    bool lost_first_sector;
 };
 
 struct disk_file {

@@ -273,7 +273,8 @@ static enum status sim_read_at(struct disk *disk, struct disk_file *file, uint64
                                size_t *got)
 {
     const struct buffer *now = &file->inode->now;
-    if (sim(disk)->crashed || (sim(disk)->fail_read > 0 && --sim(disk)->fail_read == 0)) {
+    if (sim(disk)->crashed || (sim(disk)->fail_read > 0 && --sim(disk)->fail_read == 0) ||
+        (file->inode->lost_first_sector && offset < SECTOR)) {
         snprintf(sim(disk)->error, sizeof sim(disk)->error, "%s: read: simulated failure",
                  name_of(sim(disk), file->inode));
         sim(disk)->failed = true;
@@ -532,6 +533,11 @@ void sim_disk_fail_at(struct disk *disk, uint64_t operation, enum status status)
 void sim_disk_fail_read(struct disk *disk, uint64_t reads)
 {
     sim(disk)->fail_read = reads;
+}
+
+void sim_disk_lose_first_sector(struct disk_file *file)
+{
+    file->inode->lost_first_sector = true;
 }
 
 void sim_disk_deny(struct disk *disk, const char *name)

@@ -25,6 +25,9 @@ void sim_disk_fail_at(struct disk *disk, uint64_t operation, enum status status)
 /* The read that is so many away (1: the next one) fails, once. 0: none. */
 void sim_disk_fail_read(struct disk *disk, uint64_t reads);
 
+/* Each read of this file's first sector fails, as long as the file exists. */
+void sim_disk_lose_first_sector(struct disk_file *file);
+
 /* The file of this name cannot be opened, as without permission. "": all can. */
 void sim_disk_deny(struct disk *disk, const char *name);
 
