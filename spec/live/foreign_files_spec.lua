@@ -172,7 +172,7 @@ describe('a snapshot of another cluster', function()
 end)
 
 describe('a restored snapshot', function()
-  it('still counts as its own when the node has written it anew', function()
+  local function write_anew()
     sh 'rm -r node'
     restore('own', 'node')
     start('node', '--cluster ' .. p.line)
@@ -183,6 +183,19 @@ describe('a restored snapshot', function()
     sh(('mv node/%s node/past-%s'):format(name, name))
     has 'since'
     assert.is_true(restored ~= p:read('node/' .. name))
+  end
+
+  it('still counts as its own when the node has written it anew', function()
+    write_anew()
     has 'since'
+  end)
+
+  it('counts then without the log, too, but another one does not', function()
+    write_anew()
+    sh 'rm node/log-*'
+    refuses_snapshot 'restored'
+    p:says('recover --force-new-cluster --drop-damaged --yes --data ' .. p:path 'node', 0)
+    start 'node'
+    p:says('query kv.get key5', 0, 'own')
   end)
 end)

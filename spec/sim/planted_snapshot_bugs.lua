@@ -78,6 +78,8 @@ return {
     'spec/live/foreign_files_spec.lua' },
   { 'unreadable_head_refuses_a_start', 'a node does not start if its disk cannot read the head of its snapshot',
     'spec/sim/replica_spoiled_spec.lua' },
+  { 'remade_snapshot_is_foreign_without_a_log', 'a node without its log refuses the restored snapshot that it has written anew',
+    'spec/live/foreign_files_spec.lua' },
   { 'foreign_log_is_opened', "a start works on another cluster's log", 'spec/live/foreign_files_spec.lua' },
   { 'short_log_replaces_a_snapshot', 'a log that ends before a damaged snapshot takes its place', 'spec/sim/replica_spoiled_spec.lua' },
   { 'damaged_snapshot_stays_after_a_rebuild',

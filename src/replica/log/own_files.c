@@ -8,6 +8,7 @@
 #include "replica/log/startup.h"
 #include "replica/shared/formation.h"
 #include "storage/log.h"
+#include "storage/past.h"
 
 /* The first entry in the files of the log. */
 struct first_entry {
@@ -100,8 +101,25 @@ static enum status read_head(struct disk *disk, const char *name, struct snapsho
     return status;
 }
 
+/* True if the past has the file that the cluster began with, and that ends with the same entry as `head`. */
+static bool past_began_with(struct disk *disk, const struct identity *identity, const struct snapshot_head *head)
+{
+    char name[DISK_NAME_MAX];
+    struct snapshot_seal seal;
+    struct snapshot_head past;
+    struct buffer ignored = {0};
+    bool in_cluster = false;
+    past_snapshot_name(name, head->index);
+    const bool same = snapshot_read_seal(disk, name, &seal) == STATUS_OK &&
+                      formation_restored(seal.hash) == identity->restored &&
+                      read_head(disk, name, &past, &in_cluster, &ignored) == STATUS_OK && past.term == head->term &&
+                      past.chain == head->chain;
+    buffer_close(&ignored);
+    return same && !PLANTED_BUG(remade_snapshot_is_foreign_without_a_log);
+}
+
 /* A restored snapshot names no cluster. The identity has the hash of the file. If the node has written that state anew
- * (replica/log/remake.h), the hash differs, and the log begins there. */
+ * from its past (replica/log/remake.h), the hash differs. Then the log begins there, unless it is damaged or gone. */
 static bool began_with(struct disk *disk, const struct identity *identity, const char *name,
                        const struct snapshot_head *head, const struct storage_base *base)
 {
@@ -109,8 +127,9 @@ static bool began_with(struct disk *disk, const struct identity *identity, const
     if (PLANTED_BUG(any_restored_snapshot_will_do) ||
         (base->index == head->index && base->term == head->term && base->chain == head->chain))
         return true;
-    const enum status status = snapshot_read_seal(disk, name, &seal);
-    return status == STATUS_OK ? formation_restored(seal.hash) == identity->restored : identity->restored != 0;
+    if (snapshot_read_seal(disk, name, &seal) != STATUS_OK)
+        return identity->restored != 0;
+    return formation_restored(seal.hash) == identity->restored || past_began_with(disk, identity, head);
 }
 
 /* True if the start will do without this snapshot. It takes one that the disk fails to read again for damaged. */
