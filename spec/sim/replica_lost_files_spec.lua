@@ -112,6 +112,43 @@ describe('a node that is stopped', function()
     end
   end
 
+  local COPIER = room.service:gsub('keep = ', 'copy = function(ctx, k, to) ctx.db.count:put(to, ctx.db.count:get(k)) end, %0')
+
+  -- A bit of one node's memory flips while a command reads it, and the third node is down: no majority tells who is right.
+  for _, role in ipairs { 'follows', 'leads' } do
+    it(('that %s keeps no snapshot that a running leader does not confirm'):format(role), function()
+      local w = room.world { nodes = 3, bundles = W.bundles { counter = COPIER } }
+      local odd = role == 'leads' and w:leader() or (w:leader() + 1) % 3
+      local down = (w:leader() + 2) % 3
+      local function flip() assert.is_true(C.replica_world_rot(w.world, odd, 0, core.buffer())) end
+      add(w, 1)
+      w:crash(down)
+      add(w, 49)
+      w:run(500)
+      flip()
+      assert.is_true(w:call(w:leader(), 'counter.copy', 'x', 'y').ok)
+      w:run(500)
+      flip()
+      files.remove(disk(w, odd), 'log-00000002')
+      stop(w, odd)
+      ends(w, odd, 70000)
+      w:start(odd)
+      w:ready()
+      for _ = 1, 20 do -- as the leader, it would send its snapshot to the third, and the two would outvote the sound one
+        local sound = w:leader()
+        if sound == odd then break end
+        w:crash(sound)
+        w:start(sound)
+        w:ready()
+      end
+      assert.equal(odd, w:leader())
+      w:start(down)
+      w:run(5000)
+      assert.equal(50, w:query(w:leader(), 'counter.value', 'y').value)
+      for node = 0, 2 do assert.is_false(w:status(node).parked) end
+    end)
+  end
+
   it('ends at once if no file is gone', function()
     local w = world(1)
     add(w, 50)

@@ -5,7 +5,7 @@
  * the next attempt waits twice as long.
  *
  * A node that ends takes none, unless files of its log are gone: then its state may be the last copy of their entries.
- * It makes one attempt. The others may end as well, so that snapshot counts even if no majority says its digest in time.
+ * It makes one attempt. The others may end as well, so without a leader that snapshot needs no majority's digest.
  */
 #include "replica/snapshot/take.h"
 
@@ -130,13 +130,26 @@ bool replica_takes_last_snapshot(const struct replica *replica, uint64_t *rows_d
     return snapshot_take_owes_last(replica);
 }
 
-/* From when on the last snapshot does without a majority's digest. */
+/* When this node last heard the leader that it follows; 0: there is none, or it ends, too. */
+static uint64_t leader_heard_at(const struct replica *replica)
+{
+    const node_id leader = replica_leads(replica) ? 0 : replica->effects.leader;
+    for (size_t i = 0; i < replica->peers_count && leader != 0; i++)
+        if (replica->peers[i].member.id == leader && !replica->peers[i].ending)
+            return replica->peers[i].heard_at;
+    return 0;
+}
+
+/* From when on the last snapshot does without a majority's digest. A leader that goes on has the entries. If it gets no
+ * majority for this state, the state may be wrong, and a snapshot could spread it. */
 static uint64_t alone_at(const struct replica *replica)
 {
+    const uint64_t wanted_at = replica->snapshots.take.wanted_at;
+    const uint64_t heard_at = PLANTED_BUG(last_snapshot_overrules_a_leader) ? 0 : leader_heard_at(replica);
     const uint64_t patience_ms = LAST_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
     if (PLANTED_BUG(last_snapshot_waits_for_nodes_that_ended))
         return UINT64_MAX;
-    return replica->snapshots.take.wanted_at + (patience_ms < LAST_MS / 2 ? patience_ms : LAST_MS / 2);
+    return (heard_at > wanted_at ? heard_at : wanted_at) + (patience_ms < LAST_MS / 2 ? patience_ms : LAST_MS / 2);
 }
 
 static void last_turn(struct replica *replica)
