@@ -37,7 +37,7 @@ local function refusal(c, why)
   local ok, err = wire.unpack(why)
   if not ok or type(err) ~= 'table' then return why:match '^TLS: .*' end
   if err.code == 'NO_LEADER' and not starting(why) then
-    return ('it cannot check tokens, so ask it with --cluster-key (%s)'):format(err.message)
+    return ('it cannot check tokens yet, but takes --cluster-key if the cluster has a key (%s)'):format(err.message)
   end
   return err.code == 'DENIED' and err.message or nil
 end

@@ -18,8 +18,8 @@ another. Exit 6 (COMPACTED): no node has the events after this id any more; the 
 
 CMD runs once for each event, one after another. Its standard input is the event's data: text as it is, anything else as JSON. The variables
 TIDELOCK_TOPIC, TIDELOCK_KEY, TIDELOCK_ID and TIDELOCK_DATA are set; the last one is empty if the data is over 64 KiB. If CMD fails, watch
-ends with its status, and prints the id to continue from. Words like LANG=C before CMD set more variables. CMD may run tidelock: the
-variable TIDELOCK_CLUSTER_KEY names the file of the cluster's key, if watch has one.
+ends with its status, and prints the id to continue from. Words like LANG=C before CMD set more variables. CMD may run tidelock. It gets
+the environment of watch, and none of its options but the file of the cluster's key, in TIDELOCK_CLUSTER_KEY.
 
   PREFIX          only events whose key begins with it
   --from ID       begin after this event
