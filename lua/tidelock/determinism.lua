@@ -71,7 +71,7 @@ local function play(run, way)
   return out
 end
 
--- Reads a job, and writes the result beside it.
+-- Reads a job, and writes the result in its place.
 local function work(path)
   local file = assert(io.open(path, 'rb'))
   local _, job = wire.unpack(file:read('*a'))
@@ -81,29 +81,15 @@ local function work(path)
   for time = 1, way.times or 1 do
     for i, run in ipairs(job.runs) do results[(time - 1) * #job.runs + i] = play(run, way) end
   end
-  file = assert(io.open(path .. '.out', 'wb'))
+  file = assert(io.open(path, 'wb'))
   file:write(assert(wire.pack(results)))
   file:close()
 end
 
--- Removes the directory of a job.
-local function remove_job(directory)
-  for _, name in ipairs { '/job', '/job.out', '/log', '' } do os.remove(directory .. name) end
-end
-
--- Does a job of the process that started this one. If that process ends first, it removes the job, too. Returns the exit code.
+-- Does a job of the process that started this one, and ends with that process. Returns the exit code.
 function determinism.worker(path)
-  local alone
-  sys.stop_on_signal()
-  local ok, why = pcall(function()
-    alone = not sys.end_with_parent()
-    if not alone then work(path) end
-  end)
-  if alone or sys.interrupted() then
-    remove_job(path:match '^(.*)/')
-    return 130
-  end
-  if not ok then error(why, 0) end
+  if not sys.end_with_parent() then return 130 end
+  work(path)
   return 0
 end
 
@@ -132,17 +118,17 @@ end
 
 -- Runs all runs under a condition, in a separate process. -> the results; nil, why
 local function run_apart(runs, way)
-  local directory, missing = sys.tmpdir()
-  if not directory then return nil, missing end
-  local path = directory .. '/job'
+  local path, job_fd = assert(sys.memory_file())
+  local log, log_fd = assert(sys.memory_file())
   local file = assert(io.open(path, 'wb'))
   file:write(assert(wire.pack { way = way.name, runs = to_send(runs) }))
   file:close()
-  local pid, why = sys.spawn({ sys.exe(), 'test', '--again', path }, directory .. '/log')
+  local pid, why = sys.spawn({ sys.exe(), 'test', '--again', path }, log)
   local code = pid and sys.wait(pid, true)
   local _, results
-  if code == 0 then _, results = wire.unpack(read_all(path .. '.out')) else why = why or read_all(directory .. '/log') end
-  remove_job(directory)
+  if code == 0 then _, results = wire.unpack(read_all(path)) else why = why or read_all(log) end
+  sys.close(job_fd)
+  sys.close(log_fd)
   return results, ('a process that ran them %s ended with %s: %s'):format(way.what or 'plainly', tostring(code), why or '')
 end
 

@@ -123,15 +123,15 @@ return { name = 'm', version = 1, state = { rows = {} }, commands = { put = { ar
     assert.truthy(said:find 'note: m.place never succeeded in %d+ calls: SCRIPT_ERROR: ', said)
   end)
 
-  it('leaves nothing behind when a signal ends it', function()
+  it('has no files that a signal could leave behind, and its other process ends with it', function()
     local _, name = sh 'mktemp -d'
     local dir = name:gsub('%s', '')
     local status, said = sh(([[exec 2> /dev/null; export TMPDIR=%s; %s test --check-determinism examples/bank.lua > /dev/null 2>&1 & p=$!
-      for i in $(seq 400); do c=$(cat /proc/$p/task/$p/children); [ -n "$c" ] && [ -s %s/*/job ] && break; sleep 0.02; done
+      for i in $(seq 400); do c=$(cat /proc/$p/task/$p/children); [ -n "$c" ] && break; sleep 0.02; done
       [ -n "$c" ] || echo 'it had no other process'
-      kill -TERM $p; wait $p
-      for i in $(seq 400); do [ -z "$(ls %s)" ] && [ ! -e /proc/${c%%%% *} ] && break; sleep 0.02; done
-      ls %s; ls -d /proc/${c%%%% *} 2> /dev/null; true]]):format(dir, BIN, dir, dir, dir))
+      ls %s; kill -TERM $p; wait $p
+      for i in $(seq 400); do [ ! -e /proc/${c%%%% *} ] && break; sleep 0.02; done
+      ls %s; ls -d /proc/${c%%%% *} 2> /dev/null; true]]):format(dir, BIN, dir, dir))
     sh('rm -rf ' .. dir)
     assert.same({ 0, '' }, { status, said })
   end)

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/random.h>
 #include <sys/socket.h>
@@ -250,6 +251,24 @@ static int sys_tmpdir(lua_State *L)
     return 1;
 }
 
+/* memory_file() -> the path of a new empty file in memory, and its descriptor for close; or nil, why. Processes that spawn
+ * starts meanwhile find it by the same path. It is gone with the last of them, however they end. */
+static int sys_memory_file(lua_State *L)
+{
+    const int fd = memfd_create("tidelock", 0);
+    if (fd < 0)
+        return fail(L, "a file in memory");
+    lua_pushfstring(L, "/proc/self/fd/%d", fd);
+    lua_pushinteger(L, fd);
+    return 2;
+}
+
+static int sys_close(lua_State *L)
+{
+    close((int)luaL_checkinteger(L, 1));
+    return 0;
+}
+
 static int sys_mkdir(lua_State *L)
 {
     if (mkdir(luaL_checkstring(L, 1), 0750) != 0 && errno != EEXIST)
@@ -469,6 +488,8 @@ int bind_sys(lua_State *L)
                                          {"drain", sys_drain},
                                          {"cores", sys_cores},
                                          {"tmpdir", sys_tmpdir},
+                                         {"memory_file", sys_memory_file},
+                                         {"close", sys_close},
                                          {"mkdir", sys_mkdir},
                                          {"private_directory", sys_private_directory},
                                          {"files", sys_files},
