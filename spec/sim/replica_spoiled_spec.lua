@@ -234,13 +234,31 @@ describe('a node whose newest snapshot is damaged at its start', function()
     assert.equal(bytes, require('spec.support.snapshots').bytes(S.disk(w, 0), 'snapshot.new'))
   end)
 
-  it('is refused if its log ends before the snapshot, or has another entry there', function()
+  it('mends if a crash came between publishing the snapshot of a leader and beginning the log after it', function()
+    for _, how in ipairs { 'body', 'head' } do
+      local w = S.world()
+      local leader, node = w:leader(), follower(w)
+      S.stop(w, node)
+      S.add(w, 5)
+      S.take(w, leader)
+      local index = S.files(w, leader)[1]
+      S.put(w, node, S.name(index), S.bytes(w, leader))
+      assert.equal(index, (S.spoil(w, node, how)))
+      assert.is_true(w:start(node) and w:status(node).mending)
+      S.heals(w, node)
+    end
+  end)
+
+  it('waits for the others if its log ends before the snapshot, and is refused if its log has another entry there', function()
     local w, other = S.world({}, { keep = 1000 }), S.world() -- the same seed gives the same cluster
     local node = follower(w)
-    S.stop(w, node)
+    for each = 0, 2 do w:crash(each) end
     S.put(w, node, S.name(1000), 'rubbish')
-    assert.is_false(w:start(node))
-    says(w:fatal(node), 'the log ends before this snapshot does')
+    assert.is_true(w:start(node))
+    w:run(5000)
+    assert.is_true(w:status(node).mending)
+    says(w:report(node).damage, S.name(1000))
+    assert.equal('rubbish', S.bytes(w, node, 1000))
     w = S.world()
     S.add(w, 5)
     other:call(0, 'counter.add', 'elsewhere', 1)

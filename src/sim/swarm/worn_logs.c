@@ -203,10 +203,9 @@ static void put_back(struct swarm *swarm, uint32_t node)
 }
 
 /* The damaged file alone holds some entries. */
-static bool log_does_not_reach_snapshot(const char *why)
+static bool log_contradicts_snapshot(const char *why)
 {
-    return strstr(why, "the log ends before this snapshot does") != NULL ||
-           strstr(why, "it ends with another entry than the log has there") != NULL;
+    return strstr(why, "it ends with another entry than the log has there") != NULL;
 }
 
 bool swarm_wear_ends(struct swarm *swarm, uint32_t node, const char *why)
@@ -214,7 +213,7 @@ bool swarm_wear_ends(struct swarm *swarm, uint32_t node, const char *why)
     if (swarm->wear_rarity == 0)
         return false;
     if (swarm->field.spoiled[node] != 0 &&
-        (log_does_not_reach_snapshot(why) ||
+        (log_contradicts_snapshot(why) ||
          (swarm->options.churn != 0 && strstr(why, "knows no other voter") != NULL))) {
         put_back(swarm, node);
         swarm->report->refusals++;
