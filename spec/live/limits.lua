@@ -81,14 +81,19 @@ end
 
 -- Requests that never end: more of them than all connections together may keep.
 function tries.unfinished()
-  local sockets, open = {}, 0
+  local sockets, open = {}
   local bytes = request(1, 'tidelock.deploy', { {}, ('x'):rep(8 * MB) }):sub(1, -100)
   for i = 1, 320 do
     sockets[i] = connect()
     sockets[i]:send(bytes)
     if i % 40 == 0 then serves() end
   end
-  for _, socket in ipairs(sockets) do open = open + (socket:is_open() and 1 or 0) end
+  local deadline = sys.now() + 60
+  repeat -- the kernel may still hold the last bytes, so the node has yet to count them
+    serves()
+    open = 0
+    for _, socket in ipairs(sockets) do open = open + (socket:is_open() and 1 or 0) end
+  until open <= 32 or sys.now() > deadline
   print(open)
 end
 
