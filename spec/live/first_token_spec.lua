@@ -9,12 +9,14 @@ local function setup_nodes(count)
   key = ' --cluster-key ' .. p:path 'key'
 end
 
+local function start(id, words) p:start(id, 'n' .. id, ('--machine examples/kv.lua --key %s %s'):format(p:path 'key', words or '')) end
+
 -- Starts a node at a terminal of its own, whose file `screen` has what a person sees there since this start.
 local function start_at_terminal(id, words, before)
   local plain = p.binary
   p:write('screen' .. id, '') -- there before anybody reads it
   p.binary = ('%s/usr/bin/python3 spec/live/clients/terminal.py %s %s'):format(before or '', p:path('screen' .. id), plain)
-  p:start(id, 'n' .. id, ('--machine examples/kv.lua --key %s %s'):format(p:path 'key', words or ''))
+  start(id, words)
   p.binary = plain
 end
 
@@ -30,9 +32,9 @@ describe('the first admin token', function()
 
   it('is shown at one terminal, once, also if a node dies while the cluster forms', function()
     setup_nodes(3)
-    p.times = '--heartbeat 100 --election 2000' -- time to kill one before there is a leader
-    for id = 1, 3 do start_at_terminal(id, '--cluster ' .. p.line) end
-    for id = 1, 3 do shows(id, 'configuration 1 is in force') end -- one that has not formed would wait for node 1
+    start(1, '--cluster ' .. p.line) -- at a terminal it might lead, and have its token stored, before it is killed
+    for id = 2, 3 do start_at_terminal(id, '--cluster ' .. p.line) end
+    for id = 2, 3 do shows(id, 'configuration 1 is in force') end -- one that has not formed would wait for node 1
     p:stop(1, 'KILL')
     local secret, at
     p:wait('the token', function()
@@ -42,10 +44,9 @@ describe('the first admin token', function()
       end
     end)
     shows(5 - at, 'there is an admin token already, first-admin: only the terminal where it was made shows it')
-    local before = screen(1)
-    start_at_terminal(1)
+    start_at_terminal(1, '--cluster ' .. p.line)
     p:says('status --wait --timeout 60000' .. key, 0)
-    local all, count = before .. screen(1) .. screen(2) .. screen(3), 0
+    local all, count = screen(1) .. screen(2) .. screen(3), 0
     for _ in all:gmatch 'tidelock_%x%x%x%x' do count = count + 1 end
     assert.equal(1, count, all)
 
@@ -62,6 +63,23 @@ describe('the first admin token', function()
     start_at_terminal(at)
     shows(at, 'clients need a token, and there is none yet')
     assert.is_nil(screen(at):find 'tidelock_%x%x%x%x')
+  end)
+
+  it('is shown by a follower that applies it only after the leader has listed it', function()
+    setup_nodes(3)
+    assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/sleeping_machine.c'):format(p:path 'sleeping.so'))))
+    for id = 1, 2 do start(id, '--cluster ' .. p.line) end
+    start_at_terminal(3, '--election 60000 --cluster ' .. p.line, -- so it hardly ever leads
+      ('LD_PRELOAD=%s SLEEPS=%s '):format(p:path 'sleeping.so', p:write('sleeps', '')))
+    local list = ('token list --to 127.0.0.1:%d%s'):format(p.ports[3], key)
+    for _ = 1, 2 do -- the second list passes through the node behind the node's own
+      p:wait('the cluster has the token', function()
+        return screen(3):find 'this node leads' or select(2, p:run(list)):find 'first%-admin'
+      end)
+    end
+    assert.is_nil(screen(3):find 'tidelock_%x%x%x%x')
+    os.remove(p:path 'sleeps')
+    shows(3, 'The first admin token of this cluster')
   end)
 
   it('goes on in a cluster that is restored, which shows no other', function()
@@ -81,7 +99,7 @@ describe('the first admin token', function()
 
   it('is made by the command that the log names, where no person reads along', function()
     setup_nodes(1)
-    p:start(1, 'n1', ('--machine examples/kv.lua --key %s --cluster %s'):format(p:path 'key', p.line))
+    start(1, '--cluster ' .. p.line)
     local how
     p:wait('the command', function() how = p:read('n1.log'):match 'there is none yet: tidelock (.-) makes the first one' return how end)
     p:says(how:gsub('NAME', 'anna'), 0, 'tidelock_')

@@ -74,6 +74,7 @@ return {
   { 'requests_end_with_their_token', "a token's end leaves open what became of the requests before it", 'spec/live/tokens_spec.lua' },
   { 'revoked_stream_ends_without_a_word', 'a stream of HTTP whose token is revoked ends without the event end', 'spec/live/tokens_spec.lua' },
   { 'each_terminal_shows_a_token', 'a node prints a token that the cluster has refused', 'spec/live/first_token_spec.lua' },
+  { 'follower_loses_the_first_token', 'a node that applies its token late never shows it', 'spec/live/first_token_spec.lua' },
   { 'restarted_node_prints_a_token', 'a node that starts again makes another first token', 'spec/live/first_token_spec.lua' },
   { 'sessions_serve_every_token', "a client reads the answers of another one's session, or ends it", 'spec/sim/replica_access_spec.lua' },
 }

@@ -1,7 +1,7 @@
 /* node/first_token.c - see node/first_token.h.
  *
- * The node asks for the list of tokens, which says also that it has applied all that was committed before. If there are none,
- * it asks to add its own, and looks again: only what it has applied itself counts, whatever the answer was.
+ * The node asks for the list of tokens. If there are none, it asks to add its own, and looks again. The leader makes the list,
+ * which has no hashes. So the node waits until it has applied the list's index, and then compares the stored hash with its own.
  */
 #include "node/first_token.h"
 
@@ -106,6 +106,7 @@ void first_token_answer(struct first_token *first, const struct replica_reply *r
         return;
     first->looked = reply->ok && pack_read_array(&reader, &count) == STATUS_OK;
     first->some = count > 0;
+    first->listed_at = reply->index;
     pause_for(first, reply->ok ? 0. : PAUSE_SECONDS);
 }
 
@@ -168,6 +169,9 @@ void first_token_turn(struct first_token *first, struct replica *replica, struct
         ask(first, replica, now, true);
         return;
     }
+    if (first->terminal >= 0 && replica_applied(replica) < first->listed_at &&
+        !PLANTED_BUG(follower_loses_the_first_token))
+        return;
     const uint8_t *stored = first->terminal >= 0 ? replica_token_hash(replica, slice_text(NAME)) : NULL;
     const bool ours = stored != NULL && (memcmp(stored, first->hash, sizeof first->hash) == 0 ||
                                          PLANTED_BUG(each_terminal_shows_a_token));

@@ -25,6 +25,7 @@ struct first_token {
     bool asking;  /* a request has no answer yet */
     bool looked;  /* the last answer was the list of tokens; `some` says whether it had any */
     bool some;
+    raft_index listed_at;           /* the list is of the state at this index */
     ev_timer pause;                 /* until the next request */
     char secret[SECRET_TEXT_BYTES]; /* with a terminal; else "" */
     uint8_t hash[SHA256_BYTES];
