@@ -341,6 +341,17 @@ void replica_world_fail_disk(struct replica_world *world, uint32_t node, uint64_
     sim_disk_crash_at(disk, sim_disk_operations(disk) + steps + 1);
 }
 
+void replica_world_fail_install(struct replica_world *world, uint32_t node, uint64_t steps, uint64_t ms)
+{
+    world->nodes[node].install_steps = steps;
+    world->nodes[node].install_until = world->now + ms;
+}
+
+uint32_t replica_world_failed_installs(const struct replica_world *world, uint32_t node)
+{
+    return world->nodes[node].failed_installs;
+}
+
 void replica_world_wipe(struct replica_world *world, uint32_t node)
 {
     CHECK(world->nodes[node].replica == NULL);

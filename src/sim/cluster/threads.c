@@ -96,6 +96,10 @@ static void log_run(struct world_node *node)
         return;
     struct log_job *job = node->log_jobs[node->log_ran++];
     struct log_job *next = node->log_ran == node->log_count ? node->log_next : NULL;
+    if (job->type == LOG_JOB_WRITE && job->write.reset && node->world->now < node->install_until) {
+        replica_world_fail_disk(node->world, node->number, node->install_steps);
+        node->failed_installs++;
+    }
     const bool both = run_log_job(node, job, next);
     checker_written(node->world->checker, node->number, job);
     world_trace_log_job(node, job, true);

@@ -279,6 +279,11 @@ uint64_t replica_world_highest_term(const struct replica_world *world);
  * itself. */
 void replica_world_history_lost(struct replica_world *world);
 void replica_world_fail_disk(struct replica_world *world, uint32_t node, uint64_t steps);
+/* As replica_world_fail_disk, from the moment at which the node begins to replace its log with a leader's snapshot, if that
+ * is within `ms`. */
+void replica_world_fail_install(struct replica_world *world, uint32_t node, uint64_t steps, uint64_t ms);
+/* Returns how often that has struck. */
+uint32_t replica_world_failed_installs(const struct replica_world *world, uint32_t node);
 void replica_world_wipe(struct replica_world *world, uint32_t node);
 void replica_world_copy_disk(struct replica_world *world, uint32_t from, uint32_t to);
 /* Makes one file of a node's disk what it is on a disk of another world. */

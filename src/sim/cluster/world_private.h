@@ -107,6 +107,8 @@ struct world_node {
     size_t log_count, log_ran;
     struct log_job *log_next;                 /* offered: it begins this one by itself */
     uint64_t log_busy, log_until, hang_until; /* runs its jobs; the loop has heard of all; does not answer */
+    uint64_t install_steps, install_until;    /* replica_world_fail_install */
+    uint32_t failed_installs;
     struct machine_job *machine_jobs[WORLD_JOBS_MAX];
     size_t machine_count;
     uint64_t machine_until;

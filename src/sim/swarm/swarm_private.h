@@ -84,7 +84,8 @@ struct swarm {
     uint32_t wear_rarity; /* a log is damaged at one in so many looks of the watchman; 0: never */
     bool wear_blindly;    /* also while the cluster has no leader, or a node mends */
     bool wear_ends;       /* files are cut and removed, too */
-    struct kept_files {   /* of each node, from before some were removed */
+    uint32_t failed_installs[REPLICA_WORLD_NODES_MAX]; /* of each node, at the last look */
+    struct kept_files {                                /* of each node, from before some were removed */
         struct directory *files;
         uint32_t sound_starts; /* of the node until then; after another one the files are out of date */
     } kept[REPLICA_WORLD_NODES_MAX];

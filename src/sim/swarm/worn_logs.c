@@ -12,6 +12,11 @@
 #include "sim/swarm/swarm_private.h"
 
 enum { SCRUB_RATE = 400 * 1024 * 1024 /* a pass in 1.5 s */, KINDS = 16 };
+enum {
+    PUBLISH_STEPS = 3, /* operations of the disk in snapshot_publish */
+    INSTALL_MS = 400,  /* until the next look of the watchman */
+    INSTALLS_MAX = 2   /* that fail on one node */
+};
 
 bool swarm_distrusts_log_end(const struct swarm *swarm)
 {
@@ -168,6 +173,21 @@ static void strike_snapshots(struct swarm *swarm)
     }
 }
 
+/* Lets the power fail while a node installs a leader's snapshot, and then damages that file. Other crashes hardly ever
+ * fall between publishing it and beginning the log after it: those are a few operations of one job. This draws no random
+ * number until it has struck. */
+static void strike_installs(struct swarm *swarm)
+{
+    for (uint32_t i = 0; i < swarm->field.nodes; i++) {
+        const uint32_t failed = replica_world_failed_installs(swarm->world, i);
+        if (failed > swarm->failed_installs[i] && !replica_world_look(swarm->world, i).up && may_rot(swarm, i))
+            strike_snapshot(swarm, i, WEAR_FLIP);
+        swarm->failed_installs[i] = failed;
+        if (failed < INSTALLS_MAX)
+            replica_world_fail_install(swarm->world, i, PUBLISH_STEPS, INSTALL_MS);
+    }
+}
+
 /* A crash is no damage. A node that took it for some would heal, and nothing else would show the mistake. */
 bool swarm_mends_in_vain(const struct swarm *swarm)
 {
@@ -183,6 +203,8 @@ bool swarm_mends_in_vain(const struct swarm *swarm)
 void swarm_wear(struct swarm *swarm)
 {
     struct prng *prng = &swarm->wear_prng;
+    if (swarm_wears_snapshots(swarm) && swarm->options.seed % 3 == 1)
+        strike_installs(swarm);
     if (swarm->wear_rarity == 0 || !(swarm->wear_blindly || is_sound(swarm)))
         return;
     const bool all = prng_below(prng, 4 * swarm->wear_rarity) == 0; /* and all start again at once */
