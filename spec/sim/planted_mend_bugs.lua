@@ -2,7 +2,7 @@
 local FILES, NODES, BOTH = 'spec/fault/mend_spec.lua', 'spec/sim/replica_mend_spec.lua', 'spec/sim/replica_disks_spec.lua'
 local LAST, END = 'spec/fault/last_frame_spec.lua', 'spec/sim/replica_log_end_spec.lua'
 local TWO = 'spec/fault/two_appends_spec.lua'
-local BORROW = 'spec/sim/replica_borrow_spec.lua'
+local BORROW, SPOILED = 'spec/sim/replica_borrow_spec.lua', 'spec/sim/replica_spoiled_spec.lua'
 
 return {
   { 'shorter_log_campaigns_first', 'after a start a node campaigns, though a linked voter has a longer log', END },
@@ -64,6 +64,8 @@ return {
   { 'log_and_snapshot_together_are_refused', 'a node whose log and snapshot are both damaged does not start', BOTH },
   { 'damaged_snapshot_goes_unchecked', 'a node removes its damaged snapshot though its witness cannot show those entries', BOTH },
   { 'crash_in_mending_both_is_refused', 'a node does not start after a crash while it mended log and snapshot', BOTH },
+  { 'witness_may_end_before_the_snapshot', 'a node removes a damaged snapshot with entries that no other node has', SPOILED },
+  { 'recovered_directory_is_to_be_emptied', 'a start advises to give up a recovered directory whose snapshot is damaged', SPOILED },
   { 'damaged_snapshot_stands_for_entries', 'a node drops intact entries that its witness has in a damaged snapshot alone', BOTH },
   { 'leader_with_a_damaged_snapshot_leads_on', 'writes stop, though another node could lead and send what a voter lacks', BOTH },
   { 'leader_without_a_snapshot_leads_on', 'a node stays without a state, though a follower has a snapshot for it',

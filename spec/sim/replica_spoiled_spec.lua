@@ -234,32 +234,9 @@ describe('a node whose newest snapshot is damaged at its start', function()
     assert.equal(bytes, require('spec.support.snapshots').bytes(S.disk(w, 0), 'snapshot.new'))
   end)
 
-  it('mends if a crash came between publishing the snapshot of a leader and beginning the log after it', function()
-    for _, how in ipairs { 'body', 'head' } do
-      local w = S.world()
-      local leader, node = w:leader(), follower(w)
-      S.stop(w, node)
-      S.add(w, 5)
-      S.take(w, leader)
-      local index = S.files(w, leader)[1]
-      S.put(w, node, S.name(index), S.bytes(w, leader))
-      assert.equal(index, (S.spoil(w, node, how)))
-      assert.is_true(w:start(node) and w:status(node).mending)
-      S.heals(w, node)
-    end
-  end)
-
-  it('waits for the others if its log ends before the snapshot, and is refused if its log has another entry there', function()
-    local w, other = S.world({}, { keep = 1000 }), S.world() -- the same seed gives the same cluster
+  it('is refused if its log has another entry there', function()
+    local w, other = S.world(), S.world() -- the same seed gives the same cluster
     local node = follower(w)
-    for each = 0, 2 do w:crash(each) end
-    S.put(w, node, S.name(1000), 'rubbish')
-    assert.is_true(w:start(node))
-    w:run(5000)
-    assert.is_true(w:status(node).mending)
-    says(w:report(node).damage, S.name(1000))
-    assert.equal('rubbish', S.bytes(w, node, 1000))
-    w = S.world()
     S.add(w, 5)
     other:call(0, 'counter.add', 'elsewhere', 1)
     S.take(other, 0)
@@ -268,6 +245,102 @@ describe('a node whose newest snapshot is damaged at its start', function()
     S.put(w, node, S.name(S.files(other, 0)[1]), S.bytes(other, 0):sub(1, -300))
     assert.is_false(w:start(node))
     says(w:fatal(node), 'it ends with another entry than the log has there')
+  end)
+end)
+
+describe('a node whose log ends before its damaged snapshot', function()
+  -- As if a crash had come between publishing the leader's snapshot and beginning the log after it. -> the index of that file
+  local function interrupt(w, nodes, how)
+    local leader = w:leader()
+    for _, node in ipairs(nodes) do S.stop(w, node) end
+    S.add(w, 5)
+    S.take(w, leader)
+    local index = S.files(w, leader)[1]
+    for _, node in ipairs(nodes) do
+      S.put(w, node, S.name(index), S.bytes(w, leader))
+      assert.equal(index, (S.spoil(w, node, how or 'body')))
+    end
+    return index
+  end
+
+  it('mends, also beside another such node', function()
+    for _, how in ipairs { 'body', 'head' } do
+      local w = S.world { nodes = 5 }
+      local nodes = { follower(w), follower(w, 2) }
+      interrupt(w, nodes, how)
+      for _, node in ipairs(nodes) do assert.is_true(w:start(node) and w:status(node).mending) end
+      for _, node in ipairs(nodes) do S.heals(w, node) end
+    end
+  end)
+
+  it('mends, if it has just joined, and its log is empty', function()
+    local w = S.world { nodes = 4, founders = 3 }
+    assert.is_true(w:change(w:leader(), { { op = 'add', id = 4, address = 'h:7303' } }).ok)
+    C.replica_world_slow_snapshots(w.world, 3, 100000)
+    assert.is_true(w:join(3, w:leader()).ok)
+    w:until_true('it has a term', function() return w:status(3).term > 0 end)
+    w:run(50)
+    assert.equal(0, tonumber(w:status(3).last))
+    w:crash(3)
+    C.replica_world_slow_snapshots(w.world, 3, 10)
+    interrupt(w, { 3 })
+    assert.is_true(w:start(3) and w:status(3).mending, w:fatal(3))
+    S.heals(w, 3)
+  end)
+
+  for _, keep in ipairs { 0, 1000 } do
+    it(('heals, at whichever step of mending the power fails, with %d entries kept'):format(keep), function()
+      for step = 1, 100 do
+        local w = S.world({}, { keep = keep })
+        local node = follower(w)
+        interrupt(w, { node })
+        assert.is_true(w:start(node), w:fatal(node))
+        C.replica_world_fail_disk(w.world, node, step - 1)
+        w:until_true('it ends', function() return not w:status(node).mending end, 2000)
+        local crashed = w:fatal(node) ~= ''
+        w:run(5)
+        w:start_all()
+        S.heals(w, node)
+        if not crashed then return assert.is_true(step > 15) end
+      end
+      error 'mending has no end'
+    end)
+  end
+
+  it('waits, and keeps that file, while no other node has what it included', function()
+    for _, case in ipairs { { nodes = { 0 }, up = 0 }, { nodes = { 0 }, up = 2 }, { nodes = { 0, 1, 2 }, up = 2 } } do
+      local w = S.world()
+      for node = 0, 2 do w:crash(node) end
+      for _, node in ipairs(case.nodes) do S.put(w, node, S.name(1000), 'rubbish') end
+      for node = 0, case.up do assert.is_true(w:start(node)) end
+      w:run(5000)
+      for _, node in ipairs(case.nodes) do
+        assert.is_true(w:status(node).mending)
+        says(w:report(node).damage, S.name(1000))
+        assert.equal('rubbish', S.bytes(w, node, 1000))
+      end
+    end
+  end)
+
+  it('ends if it is alone, is refused by recover, and removes nothing', function()
+    local w = S.world { nodes = 1 }
+    local older = S.files(w, 0)[1]
+    w:crash(0)
+    S.put(w, 0, S.name(1000), 'rubbish')
+    w:start(0)
+    w:until_true('it ends', function() return not w:status(0).up end, 2000)
+    says(w:fatal(0), 'keep this directory')
+    says(select(2, require('spec.support.restored').alone(S.disk(w, 0), nil, nil, true)), 'keep this directory')
+    assert.same({ 1000, older }, S.files(w, 0))
+  end)
+
+  it('is told to keep its directory, if that is recovered and has no log yet', function()
+    local w = S.world { nodes = 1 }
+    S.stop(w, 0)
+    assert(require('spec.support.restored').alone(S.disk(w, 0), 'h:7300'))
+    S.spoil(w, 0, 'body')
+    assert.is_false(w:start(0))
+    says(w:fatal(0), 'keep this directory')
   end)
 end)
 

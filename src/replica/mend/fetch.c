@@ -299,10 +299,13 @@ static bool learn_bound(struct mending *mending, const struct message_fetch *ans
     return mending->led_to != 0;
 }
 
-/* True if the sender's durable log is at least as up to date as this one can have been. */
+/* True if the sender's durable log is at least as up to date as this one can have been, and reaches the end of its
+ * damaged snapshot: that file may be the last copy, if the others have lost entries. */
 static bool is_witness(const struct mending *mending, const struct message_fetch *answer)
 {
     const struct identity_owed durable = {.term = answer->durable_term, .index = answer->durable};
+    if (durable.index < mending->spoiled && !PLANTED_BUG(witness_may_end_before_the_snapshot))
+        return false;
     return durable.term != 0 &&
            (!identity_owed_before(durable, most_owed(mending)) || PLANTED_BUG(any_peer_is_a_witness));
 }

@@ -82,12 +82,14 @@ static enum status check_not_emptied(const struct mend_start *start, struct buff
 
 /* True if the log does not reach the newest snapshot. If it begins later, its first segments are missing, or a snapshot
  * is. If it ends earlier, a crash has interrupted the installing of a snapshot that is damaged since, or the mending of
- * both. */
+ * both. But a directory from restore or recover has no log until its cluster forms, and nothing to mend. */
 static bool misses_snapshot(const struct mend_start *start, const struct storage *storage)
 {
     const raft_index newest = newest_snapshot(start->disk);
+    const bool has_log =
+        start->identity->formation == FORMATION_FORMED || PLANTED_BUG(recovered_directory_is_to_be_emptied);
     return storage_base(storage).index > newest ||
-           (storage_last_index(storage) < newest && !PLANTED_BUG(crash_in_mending_both_is_refused));
+           (has_log && storage_last_index(storage) < newest && !PLANTED_BUG(crash_in_mending_both_is_refused));
 }
 
 /* Describes the file for peers. If that fails, its size stays 0, and the node offers none. */
