@@ -163,6 +163,23 @@ describe('configurations in a message', function()
   end)
 end)
 
+describe('a forwarded request whose arguments are no list', function()
+  it('ends no leader, though it says that they are by name', function()
+    for _, name in ipairs { 'counter.add', 'counter.value', 'tidelock.members' } do
+      local w = W.formed()
+      local leader = w:leader()
+      speak(w, leader, (leader + 1) % 3, W.frame(function(message)
+        message.type = W.C.MESSAGE_FORWARD
+        local forward = message.forward
+        forward.id, forward.timeout_ms, forward.flags = 1, 1000, W.C.FORWARD_BY_NAME
+        forward.name, forward.args = core.slice(name), core.slice '\7'
+      end))
+      w:run(100)
+      check_well(w)
+    end
+  end)
+end)
+
 describe('an answer that is larger than a frame', function()
   -- Each answer of a batch is within the limit for answers; all of them are more than a frame takes.
   it('ends no leader: who forwarded the request is told that it is too large', function()

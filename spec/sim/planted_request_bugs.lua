@@ -78,4 +78,7 @@ return {
     'a node says that it has answered everything, though an answer has not gone out', 'spec/sim/replica_ending_spec.lua' },
   { 'forget_that_an_answer_may_be_lost_with_its_link',
     'a command whose answer was lost with an older link counts as not taken when the leader ends', 'spec/sim/replica_ending_spec.lua' },
+  { 'forwarded_names_end_the_leader', 'a leader ends at forwarded arguments by name that are no list', 'spec/sim/absurd_spec.lua' },
+  { 'query_names_go_by_outdated_code', 'a node that applies a deploy late takes the arguments by name for one value',
+    'spec/sim/replica_deploy_spec.lua' },
 }

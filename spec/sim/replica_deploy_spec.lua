@@ -55,6 +55,25 @@ describe('a deploy', function()
     w:equal()
   end)
 
+  it('counts for arguments by name at a node that applies it late', function()
+    local takes_any = W.counter:gsub('version = 1', 'version = 2'):gsub("args = 'name',", "args = 'name:any',")
+    for _, leads in ipairs { false, true } do
+      local w = W.formed()
+      local leader, late = w:leader(), other(w, w:leader())
+      assert.is_true(w:call(late, 'counter.add', 'x', 7).ok)
+      w:equal()
+      W.C.replica_world_hang_machine(w.world, late, 500)
+      assert.is_true(w:call(late, 'tidelock.deploy', facts(w, late), bundle_of(takes_any)).ok)
+      if leads then
+        w:ask(leader, {}, 'tidelock.transfer', late + 1)
+        w:until_true('it leads', function() return w:leader() == late end, 300)
+      end
+      local how = { query = true, by_name = true }
+      local query, live = w:ask(late, how, 'counter.value', { name = 'x' }), w:follow(late, how, 'counter.value', { name = 'x' })
+      assert.same({ 7, 7 }, { w:wait(query).value, w:wait(live).ok and w:follower(live).value })
+    end
+  end)
+
   it('takes commands away, and not the answers of those that ran', function()
     local w = filled(1)
     local session = w:call(0, 'tidelock.session_open', 60000).value

@@ -178,7 +178,7 @@ function W:ask(node, how, name, ...)
   r.name, r.args = core.slice(name), core.slice(args)
   r.timeout_ms, r.forward = how.timeout or 2000, how.forward ~= false
   r.read = how.stale and C.READ_STALE or how.lease and C.READ_LEASE or C.READ_LINEARIZABLE
-  r.query_only, r.dry_run = how.query or false, how.dry_run or false
+  r.query_only, r.dry_run, r.by_name = how.query or false, how.dry_run or false, how.by_name or false
   r.sender = how.sender or 0
   if how.user then r.user = core.slice(how.user) end
   if how.caller then -- a struct replica_caller, whom the node must admit by the tokens that it has applied

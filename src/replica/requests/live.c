@@ -9,7 +9,6 @@
 #include "base/memory.h"
 #include "base/planted_bug.h"
 #include "replica/replica_private.h"
-#include "replica/requests/names.h"
 #include "replica/requests/route.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
@@ -349,8 +348,7 @@ static void run(struct replica *replica, uint32_t number)
     }
     struct pending *request = request_of(replica, token);
     request->live = number;
-    if (names_place(replica, request))
-        request_read(replica, request)->index = 1; /* the present state will do */
+    request_read(replica, request)->index = 1; /* the present state will do */
 }
 
 /* --- the turn ---------------------------------------------------------------------------------------------------------- */

@@ -21,7 +21,11 @@ bool names_place(struct replica *replica, struct pending *request)
         return false;
     }
     request->by_name = false;
-    CHECK(pack_read_array(&reader, &count) == STATUS_OK);
+    if (pack_read_array(&reader, &count) != STATUS_OK) { /* a peer has forwarded that */
+        CHECK(!PLANTED_BUG(forwarded_names_end_the_leader));
+        request_fail(replica, request, ERROR_BAD_ARGS, "the arguments are no list");
+        return false;
+    }
     if (before == 0 || count != 1)
         return true;
     const struct slice map = pack_rest(&reader);

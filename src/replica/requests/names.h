@@ -10,8 +10,8 @@
 
 struct pending;
 
-/* Call it where the request is to be run, by the code that is in force there. Returns false if the request was refused, and
- * has ended. */
+/* Call it where the request is to be run, by the code that is in force there. For a query, that is once the node has
+ * applied its read index. Returns false if the request was refused, and has ended. */
 bool names_place(struct replica *replica, struct pending *request);
 
 #endif

@@ -12,6 +12,7 @@
 #include "replica/requests/access.h"
 #include "replica/requests/follower_read.h"
 #include "replica/requests/forward.h"
+#include "replica/requests/names.h"
 #include "replica/shared/clock.h"
 #include "replica/shared/job_memory.h"
 #include "replica/shared/questions.h"
@@ -76,6 +77,8 @@ void reads_turn(struct replica *replica)
         struct pending *request = request_of(replica, wait->token);
         if (request == NULL || request->state != REQUEST_READING)
             continue; /* timed out, or asked anew */
+        if (PLANTED_BUG(query_names_go_by_outdated_code) && !names_place(replica, request))
+            continue;
         bool full = job != NULL && (job->queries_count == QUERIES_MAX || job->bytes.size > APPLY_BYTES_MAX);
         if (full || wait->index == 0 ||
             (wait->index > replica->applied && !PLANTED_BUG(read_before_its_index_is_applied) &&
@@ -93,6 +96,8 @@ void reads_turn(struct replica *replica)
             ready_answer(replica, request);
             continue;
         }
+        if (!names_place(replica, request))
+            continue;
         if (job == NULL)
             job = job_memory_machine(replica, MACHINE_JOB_QUERY);
         add_query(job, wait->token, request,

@@ -146,7 +146,7 @@ static void serve(struct replica *replica, struct pending *request)
         return;
     }
     const enum catalog_kind kind = catalog_find(replica->catalog, request_name(request));
-    if ((kind == CATALOG_QUERY || kind == CATALOG_COMMAND) && !names_place(replica, request))
+    if (kind == CATALOG_COMMAND && !names_place(replica, request))
         return;
     switch (kind) {
     case CATALOG_QUERY:
@@ -189,8 +189,6 @@ static void route_live(struct replica *replica, struct pending *request, node_id
         request_fail(replica, request, ERROR_PARKED, "this node is parked (see tidelock status); ask another");
     else if (!apply_code_ready(replica))
         request_wait(replica, request);
-    else if (!names_place(replica, request))
-        return;
     else if (request->stale)
         read(replica, request);
     else
@@ -202,13 +200,6 @@ static bool is_ending(struct replica *replica, node_id leader)
 {
     const struct peer *peer = replica_peer(replica, leader);
     return peer != NULL && peer->ending && !PLANTED_BUG(ending_leader_loses_what_it_has_not_taken);
-}
-
-/* A query that this follower answers. */
-static void ask(struct replica *replica, struct pending *request)
-{
-    if (names_place(replica, request))
-        read_ask(replica, request);
 }
 
 void request_route(struct replica *replica, uint64_t token)
@@ -237,7 +228,7 @@ void request_route(struct replica *replica, uint64_t token)
     else if (replica_leads(replica) && (apply_code_ready(replica) || replica_is_parked(replica)))
         serve(replica, request);
     else if (leader != 0 && leader != replica->identity.id && read_may_ask(replica, request))
-        ask(replica, request);
+        read_ask(replica, request);
     else if (leader != 0 && leader != replica->identity.id && request->origin == 0 && request->forward &&
              is_ending(replica, leader))
         request_wait(replica, request);
