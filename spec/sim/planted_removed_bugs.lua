@@ -24,6 +24,7 @@ return {
   { 'stop_overlooks_removed_files', 'a node that is stopped ends without a snapshot of files that were just removed', NODES },
   { 'last_snapshot_waits_for_nodes_that_ended', 'a node that ends waits for the digests of nodes that have ended, and loses its state', NODES },
   { 'last_snapshot_overrules_a_leader', 'a node that ends keeps a wrong state that its leader does not confirm, and spreads it', NODES },
+  { 'wrong_snapshot_outlives_a_rebuild', 'a rebuilt node keeps the wrong snapshot that it took without a majority', NODES },
   { 'last_snapshot_takes_for_ever', 'a node that is stopped waits without a limit for a snapshot of removed files', NODES },
   { 'look_overlooks_the_identity', 'a running node does not notice that the file identity was removed', NODES },
   { 'stop_overlooks_the_identity', 'a node exits with 0 and leaves its directory without the file identity', LIVE },

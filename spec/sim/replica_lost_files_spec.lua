@@ -115,39 +115,87 @@ describe('a node that is stopped', function()
   local COPIER = room.service:gsub('keep = ', 'copy = function(ctx, k, to) ctx.db.count:put(to, ctx.db.count:get(k)) end, %0')
 
   -- A bit of one node's memory flips while a command reads it, and the third node is down: no majority tells who is right.
+  -- The odd node loses a file. -> the world, the odd node, the sound one, the one that is down
+  local function diverged(role)
+    local w = room.world { nodes = 3, bundles = W.bundles { counter = COPIER } }
+    local odd = role == 'leads' and w:leader() or (w:leader() + 1) % 3
+    local down = (w:leader() + 2) % 3
+    local function flip() assert.is_true(C.replica_world_rot(w.world, odd, 0, core.buffer())) end
+    add(w, 1)
+    w:crash(down)
+    add(w, 49)
+    w:run(500)
+    flip()
+    assert.is_true(w:call(w:leader(), 'counter.copy', 'x', 'y').ok)
+    w:run(500)
+    flip()
+    files.remove(disk(w, odd), 'log-00000002')
+    return w, odd, 3 - odd - down, down
+  end
+
+  local function elect(w, node)
+    w:ready()
+    for _ = 1, 20 do
+      local leader = w:leader()
+      if leader == node then break end
+      w:crash(leader)
+      w:start(leader)
+      w:ready()
+    end
+    assert.equal(node, w:leader())
+  end
+
+  local function copy_at(w, node) return w:wait(w:ask(node, { query = true, stale = true }, 'counter.value', 'y')).value end
+
   for _, role in ipairs { 'follows', 'leads' } do
     it(('that %s keeps no snapshot that a running leader does not confirm'):format(role), function()
-      local w = room.world { nodes = 3, bundles = W.bundles { counter = COPIER } }
-      local odd = role == 'leads' and w:leader() or (w:leader() + 1) % 3
-      local down = (w:leader() + 2) % 3
-      local function flip() assert.is_true(C.replica_world_rot(w.world, odd, 0, core.buffer())) end
-      add(w, 1)
-      w:crash(down)
-      add(w, 49)
-      w:run(500)
-      flip()
-      assert.is_true(w:call(w:leader(), 'counter.copy', 'x', 'y').ok)
-      w:run(500)
-      flip()
-      files.remove(disk(w, odd), 'log-00000002')
+      local w, odd, _, down = diverged(role)
       stop(w, odd)
       ends(w, odd, 70000)
       w:start(odd)
-      w:ready()
-      for _ = 1, 20 do -- as the leader, it would send its snapshot to the third, and the two would outvote the sound one
-        local sound = w:leader()
-        if sound == odd then break end
-        w:crash(sound)
-        w:start(sound)
-        w:ready()
-      end
-      assert.equal(odd, w:leader())
+      elect(w, odd) -- it would send its snapshot to the third, and the two would outvote the sound one
       w:start(down)
       w:run(5000)
       assert.equal(50, w:query(w:leader(), 'counter.value', 'y').value)
       for node = 0, 2 do assert.is_false(w:status(node).parked) end
     end)
   end
+
+  describe('without a leader, and with a wrong state,', function()
+    local function unconfirmed()
+      local w, odd, sound, down = diverged 'follows'
+      w:crash(sound)
+      stop(w, odd)
+      ends(w, odd)
+      C.replica_world_history_lost(w.world) -- else the world stops at the states that differ
+      return w, odd, sound, down
+    end
+
+    -- The manual names this risk: nothing tells that snapshot from the last copy of the removed entries.
+    it('spreads that state if it leads before a node that lags has caught up', function()
+      local w, odd, sound, down = unconfirmed()
+      for _, node in ipairs { odd, sound } do w:start(node) end
+      elect(w, odd)
+      w:start(down)
+      w:until_true('the sound node is outvoted', function() return w:status(sound).parked end)
+      assert.are_not.equal(50, assert(w:query(down, 'counter.value', 'y').value))
+    end)
+
+    it('parks if the others have started first, and has no such snapshot after a rebuild', function()
+      local w, odd, sound, down = unconfirmed()
+      for _, node in ipairs { sound, down } do w:start(node) end
+      w:ready()
+      w:equal()
+      w:start(odd)
+      w:until_true('it parks', function() return w:status(odd).parked_at > 0 end)
+      assert.is_true(w:wait(C.replica_world_rebuild(w.world, odd, 10000)).ok)
+      w:run(1000)
+      w:crash(odd)
+      w:start(odd)
+      w:run(1000)
+      for node = 0, 2 do assert.equal(50, copy_at(w, node)) end
+    end)
+  end)
 
   it('ends at once if no file is gone', function()
     local w = world(1)

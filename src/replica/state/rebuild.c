@@ -5,7 +5,7 @@
  * that includes all that it has applied. If the leader has none, it takes one, or hands over to a voter that has one
  * (replica/members/give_way.h). The snapshot is fetched and built like any other (replica/snapshot/receive.c). Then it
  * replaces the state alone, and the entries after it are applied from this node's log. The file does not count here: a
- * restart begins from the own snapshot, which a majority agreed on.
+ * restart begins from the own snapshot. A node whose state was not the majority's takes a new one at once.
  *
  * A node that started without a state (lost_state.h) says so in each question. It can say no digest, so the leader does
  * not wait for one (digest_agreement.c).

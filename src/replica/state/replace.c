@@ -87,6 +87,15 @@ static void end_covered(struct replica *replica, raft_index index)
     }
 }
 
+/* The state that was not the majority's may have come from this node's snapshot, if it took that without a majority
+ * (replica/snapshot/take.c). So the file counts as damaged: the node offers it to nobody, and takes another. */
+static void distrust_own_snapshot(struct replica *replica)
+{
+    struct snapshots *snapshots = &replica->snapshots;
+    if (snapshots->files_count > 0 && !PLANTED_BUG(wrong_snapshot_outlives_a_rebuild))
+        snapshots->damaged = snapshots->files[0].index;
+}
+
 void replace_swapped(struct replica *replica, struct machine_job *job)
 {
     struct receiving *receive = &replica->snapshots.receive;
@@ -104,6 +113,8 @@ void replace_swapped(struct replica *replica, struct machine_job *job)
     clock_seen(replica, receive->head.stamp_ms);
     end_covered(replica, receive->head.index);
     apply_catalog(replica, job);
+    if (receive->state_only && replica->digests.differs)
+        distrust_own_snapshot(replica);
     digest_swapped(replica);
     if (receive->state_only) {
         snapshot_receive_remove_file(replica);
