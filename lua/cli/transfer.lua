@@ -22,6 +22,9 @@ hands over in the same way. If node ID does not answer the leader, the command w
 
 local DEFAULT_MS, LOOK_MS, STATUS_MS = 5000, 100, 1000
 
+-- The last attempt has at least this long. With a few ms it would run out, and hide the leader's refusal.
+local ATTEMPT_MS = 1000
+
 -- True if the leader refused only because it has no connection to the node (raft_why_no_transfer). It needs up to 1.3 s to reach a node that
 -- has just started.
 local function may_pass(err) return err.code == 'CONFLICT' and (err.message or ''):find('^node %d+ does not answer') ~= nil end
@@ -58,7 +61,7 @@ function transfer.run(options, rest, cli)
     if not told then cli.say(('tidelock: node %.0f has yet to answer; waiting for it'):format(id)) end
     told = true
     c.sleep(LOOK_MS)
-    c.timeout = math.max(1, math.floor(deadline - c.now()))
+    c.timeout = math.max(math.min(timeout, ATTEMPT_MS), math.floor(deadline - c.now()))
   end
 end
 

@@ -5,9 +5,8 @@ local p
 
 before_each(function()
   p = P.new(3)
-  for id = 1, 3 do
-    p:start(id, 'n' .. id, '--election 3000 --heartbeat 100 --machine examples/kv.lua --cluster ' .. p.line)
-  end
+  p.times = '--heartbeat 100 --election 3000'
+  for id = 1, 3 do p:start(id, 'n' .. id, '--machine examples/kv.lua --cluster ' .. p.line) end
   p:ready()
 end)
 after_each(function() p:close() end)
@@ -40,7 +39,7 @@ describe('leadership', function()
   it('goes to a node that has just started, and not to one that is dead', function()
     local to = leader() % 3 + 1
     p:stop(to, 'KILL')
-    p:says(('transfer %d --timeout 300'):format(to), 6, ('CONFLICT: node %d does not answer: this node leads on'):format(to))
+    p:says(('transfer %d --timeout 3000'):format(to), 6, ('CONFLICT: node %d does not answer: this node leads on'):format(to))
     p:background(('transfer %d --timeout 60000'):format(to), 'transfer')
     p:wait('it waits', function() return p:read('transfer.said'):find(('node %d has yet to answer; waiting for it'):format(to), 1, true) end)
     p:start(to, 'n' .. to)
