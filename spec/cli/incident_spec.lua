@@ -38,6 +38,11 @@ describe('an incident repeats', function()
     seeds('kill', 13, 18)
   end)
 
+  it('with a leader that stands still for a moment, and leads on', function()
+    local said = seeds('stutter', 1, 2)
+    assert.equal(10, select(2, said:gsub('stands still', '')), said)
+  end)
+
   it('without taking the silence between two followers for a fault', function()
     local said = seeds('quiet', 3, 4)
     assert.falsy(said:find 'no message gets through', said)

@@ -3,6 +3,7 @@ return {
   { 'recorder_forgets_the_first_leader', 'a full ring of events drops who led at its beginning', 'spec/cli/incident_spec.lua' },
   { 'recorder_misses_silences', 'a long time without a message leaves no record', 'spec/cli/incident_spec.lua' },
   { 'recorder_misses_pauses', 'a time in which the process stood still leaves no record', 'spec/cli/incident_spec.lua' },
+  { 'recorder_repeats_a_pause', 'each message that waited for a leader counts as another pause', 'spec/cli/incident_spec.lua' },
   { 'recorder_misses_lost_links', 'a link that fails leaves no record', 'spec/cli/incident_spec.lua' },
   { 'recorder_misses_time_outs', 'an election time-out leaves no record', 'spec/cli/incident_spec.lua' },
   { 'recorder_misses_slow_writes', 'a write that hangs counts like any other', 'spec/cli/incident_spec.lua' },

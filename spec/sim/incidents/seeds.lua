@@ -29,7 +29,7 @@ local function run(ms)
       local id = ids[math.random(#ids)]
       if not client.number and w:now() >= client.at and id ~= paused then
         sent = sent + 1
-        client.number = call(id, 'tally.add', { math.random(5), sent }, 400)
+        client.number = call(id, 'tally.add', { math.random(5), sent }, client.timeout or 400)
       end
     end
     assert(not w:run(math.min(5, ends - w:now())))
@@ -81,6 +81,19 @@ function kinds.pause(id)
   run(math.random(2500, 4000))
   w:resume(id)
   paused = nil
+end
+
+-- The leader stands still for less than an election time-out, several times. Messages wait for it when it goes on.
+function kinds.stutter(id)
+  for _, client in ipairs(clients) do client.timeout = 5000 end -- the player cannot repeat a BUSY for a command that came too late
+  for _ = 1, 5 do
+    w:pause(id, 1e9)
+    paused = id
+    run(500)
+    w:resume(id)
+    paused = nil
+    run(300)
+  end
 end
 
 -- Both leaders of an election lose their records, so only a follower knows of it.

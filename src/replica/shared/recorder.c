@@ -151,7 +151,9 @@ void recorder_sent(struct replica *replica, struct peer *peer)
 void recorder_before_step(struct replica *replica, const struct raft_event *event)
 {
     struct recorder *recorder = replica->recorder;
-    if (is_long_ago(replica, replica->effects.wake_at, event->now) && !PLANTED_BUG(recorder_misses_pauses))
+    /* The timer stays overdue for all messages that have waited. Only the first step ends the pause. */
+    if (is_long_ago(replica, replica->effects.wake_at, event->now) && !PLANTED_BUG(recorder_misses_pauses) &&
+        (is_long_ago(replica, recorder->stepped_at, event->now) || PLANTED_BUG(recorder_repeats_a_pause)))
         add_delay(replica, PAUSE, 0, recorder->stepped_at);
     recorder->stepped_at = event->now;
     recorder->last_index = replica->last_index;
