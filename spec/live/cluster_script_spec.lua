@@ -47,6 +47,7 @@ describe('a script on real processes', function()
       c:kill(new)
       c:sleep(300)
       c:start(new)
+      assert(new:client(60000):status()) -- else the report may have it down once more, while it starts
       local before = all -- they go on, however slow this machine is
       while all < before + 50 do c:sleep(20) end
       over = true
@@ -56,7 +57,7 @@ describe('a script on real processes', function()
       print(c:wait_commit() > 20, #c:members(), c:members()[1].up)
       print((c:check_history()))
       c:report { html = '%s/r.html', trace = '%s/r.jsonl' }
-      local _, err = c:with { node = 1, timeout = 300 }:call('kv.cas', 'none', 1, 2)
+      local _, err = c:with { node = 1, timeout = 20000 }:call('kv.cas', 'none', 1, 2)
       print(err.code, c:with { node = 2, read = 'stale' }:query('kv.get', 'k1') ~= nil)]]):format(dir, dir))
     assert.equal('another leads\ttrue\nworked\ttrue\ntrue\t3\ttrue\nlinearizable\nNOT_FOUND\ttrue\n', said)
     assert.equal(0, status)
@@ -140,6 +141,7 @@ describe('a script on real processes', function()
       c:wait_equal()
       print((c:with { node = n }:query('kv.get', 'a')))
       local before = n:status().term
+      new = c:leader() -- a busy machine may have had another election
       for _, other in ipairs(c:nodes()) do if other ~= new then c:cut(new, other) end end
       c:wait_leader { not_node = new }
       c:heal()
@@ -152,13 +154,19 @@ describe('a script on real processes', function()
   it('loses, doubles, turns round and delays what nodes say, and they live with it', function()
     local status, said = play([[
       c:wait_leader()
-      local began = c:time()
-      for i = 1, 20 do assert(not select(2, c:call('kv.set', 'a', i))) end
-      local quick = c:time() - began
-      c:slow { links = 40 }
-      began = c:time()
-      for i = 1, 20 do assert(not select(2, c:call('kv.set', 'a', i))) end
-      print(c:time() - began > quick + 200)
+      local function median_ms() -- a stall of the machine does not move it
+        local times = {}
+        for i = 1, 21 do
+          local began = c:time()
+          assert(c:call('kv.set', 'a', i))
+          times[i] = c:time() - began
+        end
+        table.sort(times)
+        return times[11]
+      end
+      local quick = median_ms()
+      c:slow { links = 100 }
+      print(median_ms() > quick + 20)
       c:heal()
       c:lose { lost = 0.1, doubled = 0.2, overtaken = 0.1 }
       for i = 1, 100 do c:call('kv.set', 'k' .. i % 5, i) end

@@ -70,6 +70,17 @@ describe('a damaged snapshot', function()
     for id = 2, 3 do p:stop(id) end
   end
 
+  -- Until `status` has the text: on a busy machine a node may miss a question. It must exit with 3 then. -> what it wrote
+  local function status_shows(text, words)
+    local status, said
+    p:wait(text, function()
+      status, said = p:run('status --timeout 1000' .. (words or ''))
+      return said:find(text, 1, true)
+    end)
+    assert.equal(3, status, said)
+    return said
+  end
+
   it('is made anew from the past at a start, on all nodes', function()
     cut_logs ''
     for id, offset in ipairs { 20, 50000, 5000000 } do spoil(newest(id), offset) end
@@ -122,8 +133,8 @@ describe('a damaged snapshot', function()
     for id = 1, 3 do p:stop(id) end
     spoil(newest(1), 20)
     start(1, words)
-    p:wait('it is parked', function() return select(2, p:run('status --timeout 1000' .. key)):find('PARKED', 1, true) end)
-    assert.falsy(p:says('status --timeout 1000' .. key, 3, '1  damaged snapshot at', 'does not know the other members'):find 'backup')
+    local said = status_shows('PARKED', key)
+    assert.truthy(said:find '1  damaged snapshot at' and said:find 'does not know the other members' and not said:find 'backup', said)
     p:says('status --timeout 5000' .. token, 3, 'no node can be asked', 'cannot check tokens', 'its snapshot is damaged', '--cluster-key')
   end)
 
@@ -140,7 +151,7 @@ describe('a damaged snapshot', function()
     local line = p:read('n3.log'):match 'cannot go on[^\n]*'
     assert.matches('it lacks entry %d+, or a snapshot that includes it .*: put the missing file back.*tidelock restore', line)
     assert.falsy(line:find 'damaged' or line:find 'are down', line)
-    p:says('status --timeout 1000', 3, 'put a missing file snapshot-* or log-* back')
+    status_shows 'put a missing file snapshot-* or log-* back'
     assert.falsy(p:says('doctor', 1, 'put the missing file back'):find 'are down')
     p:stop(1) -- its log is behind, so it cannot be elected
     P.sh(('cd %s && mv kept/* n1'):format(p.dir))
@@ -441,9 +452,10 @@ describe('a node ends with one clear line', function()
 
   it('when it has to store a term, and cannot put its vote back', function()
     p = P.new(3)
+    p.times = '--heartbeat 100 --election 3000' -- a transfer has one time-out to succeed
     for id = 1, 3 do start(id) end
     p:ready()
-    p:says('transfer 2', 0)
+    p:transfer(2)
     P.sh(('cd %s && mkdir log-packing && rm vote'):format(p:path 'n1'))
     p:says('transfer 3' .. at(2), 0)
     assert.matches('join anew %(tidelock members replace%)$', last_line(1, 'file vote was removed'))

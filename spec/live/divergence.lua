@@ -1,13 +1,18 @@
--- Memory of a real node rots under load: found by the next command that reads the row within two heartbeats, at rest within a pass
--- of the scrub; named, parked, rebuilt; the cluster serves on throughout. Only test builds have tidelock.tamper: exit 99 without.
+-- Memory of a real node rots under load: found without a scrub by a command that reads the row, else within a pass of the scrub; named,
+-- parked, rebuilt; the cluster serves on throughout. spec/sim/replica_diverge_spec.lua says how soon. Only test builds have tidelock.tamper:
+-- exit 99 without.
 local cluster, sys, wire = require 'tidelock.cluster', require 'tidelock.sys', require 'tidelock.wire'
 
-local HEARTBEAT = 0.1
-local c = cluster { nodes = 3, machines = { kv = 'examples/kv.lua' }, mode = 'live', direct = true, flags = { '--scrub-rate', '50000000' } }
+local c
 
-for i = 1, 200 do
-  local _, err = c:call('kv.set', ('row %03d'):format(i), i)
-  assert(not err, err and err.message)
+local function open(scrub_rate)
+  if c then c:close() end
+  c = cluster { nodes = 3, machines = { kv = 'examples/kv.lua' }, mode = 'live', direct = true, flags = { '--scrub-rate', scrub_rate } }
+  for i = 1, 200 do
+    local _, err = c:call('kv.set', ('row %03d'):format(i), i)
+    assert(not err, err and err.message)
+  end
+  c:wait_equal() -- a follower may not have the rows yet
 end
 
 local function rot(node, rank)
@@ -33,9 +38,10 @@ local function under_load(f)
     end
   end)
   f()
+  local before = writes
+  c:wait('more writes', 20000, function() return writes > before + 10 end)
   over = true
   task:wait()
-  return writes
 end
 
 local function parked(node, within, name)
@@ -43,10 +49,10 @@ local function parked(node, within, name)
   local status
   repeat
     status = node:status()
-    if status.parked_at > 0 and status.parked_why:find(name, 1, true) then return status end
+    if status and status.parked_at > 0 and status.parked_why:find(name, 1, true) then return status end
     c:sleep(10)
   until sys.now() > deadline
-  error(('node %d did not park for %s: %s'):format(node.id, name, status.parked_why))
+  error(('node %d did not park for %s: %s'):format(node.id, name, status and status.parked_why))
 end
 
 local function is_silent(node)
@@ -57,26 +63,22 @@ local function is_silent(node)
 end
 
 for round = 1, 3 do
+  if round ~= 2 then open(round == 1 and 'off' or '50000000') end
   local leader = c:wait_leader { within = 10000 }
   local node = round == 2 and leader or c:node(leader.id % 3 + 1)
-  local writes = under_load(function()
+  under_load(function()
     local name, key = rot(node, 120 + 7 * round)
     if round < 3 then
       c:call('kv.cas', key, 0, 1) -- CONFLICT, with the value that is there
-      local read = sys.now()
-      while not is_silent(node) do
-        c:sleep(10)
-        assert(sys.now() - read < 2 * HEARTBEAT + 0.3, 'it still answers')
-      end
+      c:wait('a node that answers no more', 20000, function() return is_silent(node) end)
     end
     parked(node, 20, name)
     c:wait_leader { not_node = node, within = 10000 }
     local packed, err = node:client(30000):raw('tidelock.rebuild', wire.pack {}, {})
     assert(packed, err and err.message)
-    assert(node:status().parked_at == 0)
+    assert(node:client(30000):status().parked_at == 0)
     print(('round %d: node %d, %s'):format(round, node.id, name))
   end)
-  assert(writes > 10)
   c:wait_equal()
 end
 c:close()

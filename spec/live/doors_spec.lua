@@ -40,9 +40,12 @@ local writes = {
 local function by_rpc(step) return step.answer end
 local function by_redis(step) return step.redis end
 
+-- tidelock's own client ends a request itself if the node's time-out comes 250 ms late. neovim shows the node's words on this protocol.
+local function either_time_out(said) return said:gsub('"no answer: timeout"', '"no answer in time"') end
+
 -- For each: the command; what it must print for a step (nil: it cannot ask), once for each client in it; how what it printed becomes that
 local clients = {
-  own = { P.BIN .. ' run spec/live/doors/own.lua PORT FILE.lines', { by_rpc } },
+  own = { P.BIN .. ' run spec/live/doors/own.lua PORT FILE.lines', { by_rpc }, either_time_out },
   neovim = { '/usr/bin/python3 spec/live/doors/nvim.py PORT FILE.lines', { by_rpc } },
   curl = { 'curl -K FILE.curl', { function(step) return ('%s %d'):format(step.http or step.answer, step.status) end },
     function(said) return said:gsub('\n(%d%d%d)\n', ' %1\n'):gsub(',"index":%d+}', '}') end },
@@ -61,7 +64,7 @@ local clients = {
 
 for name in ('lua5.1 lua5.2 lua5.3 lua5.4 luajit'):gmatch '%S+' do
   if P.sh('command -v ' .. name .. ' > /dev/null') == 0 then
-    clients[name] = { P.BIN .. ' run spec/live/doors/own.lua PORT FILE.lines ' .. name, { by_rpc } }
+    clients[name] = { P.BIN .. ' run spec/live/doors/own.lua PORT FILE.lines ' .. name, { by_rpc }, either_time_out }
   end
 end
 

@@ -34,6 +34,7 @@ describe('HTTP', function()
   local p
   setup(function()
     p = P.new(3)
+    p.times = '--heartbeat 100 --election 3000' -- a node that stalls keeps its leader: curl asks only once
     p:write('shop.lua', [=[
 return { name = 'shop', version = 1, state = { rows = 'map' },
   commands = {

@@ -10,7 +10,7 @@ local pids = {}
 
 local function start(id, words)
   local line = { BIN, 'start', '--id', tostring(id), '--data', ('%s/n%d'):format(dir, id), '--listen', ('127.0.0.1:730%d'):format(id),
-    '--heartbeat', '50', '--election', '500' }
+    '--heartbeat', '50', '--election', '2000' }
   for word in words:gmatch('%S+') do line[#line + 1] = word end
   pids[id] = assert(sys.spawn(line, dir .. '/log' .. id))
 end
@@ -49,7 +49,7 @@ write('script.lua', "local c = require 'tidelock.client'.new('127.0.0.1:7301,127
 -- Per command what is typed, and how it ends (0 unless said). In order: later ones need what earlier ones did. Those that ask no node are
 -- here to be complete.
 local typed = {
-  { 'status --wait --up any' },
+  { 'status --wait --up any --timeout 20000' },
   { 'status', full_leader = 3 }, -- or so, while that leader hands over: nobody takes writes
   { 'call note.put a red' },
   { 'query note.get a' },

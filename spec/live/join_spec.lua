@@ -3,8 +3,12 @@ local P = require 'spec.support.processes'
 
 local p
 
+-- A leader undoes a change of members if a new voter is silent for an election time-out.
+local TIMES = '--heartbeat 100 --election 3000'
+
 before_each(function()
   p = P.new(3)
+  p.times = TIMES
   p:start(1, 'n1', '--machine examples/kv.lua --cluster 1=127.0.0.1:' .. p.ports[1])
   p:wait('node 1 leads', function() return (p:run('call kv.set first 1')) == 0 end)
 end)
@@ -18,8 +22,14 @@ local function log_of(name)
   if file then file:close() end
   return text
 end
-local function ended(name, text)
+local function logs(name, text)
   p:wait(name .. ' says ' .. text, function() return log_of(name):find(text, 1, true) end)
+end
+
+-- The process outlives its last line. Its end must not be taken for that of the next one.
+local function ended(name, text)
+  logs(name, text)
+  p:wait(name .. ' ends', function() return P.sh('test -e ' .. p:path(name .. '.ended')) == 0 end)
 end
 
 local function let_in(id, words)
@@ -70,9 +80,11 @@ describe('start with --cluster and --join', function()
   it('forms a cluster, starts a member, and lets a node that lost its directory join anew', function()
     p:close()
     p = P.new(3)
+    p.times = TIMES
     local words = ('--machine examples/kv.lua --cluster %s --join %s'):format(p.line, (p.line:gsub('%d=', '')))
     for id = 1, 3 do p:start(id, 'n' .. id, words) end
     p:ready()
+    p:transfer(1)
     p:says('call kv.set first 1', 0)
     p:stop(3, 'KILL')
     p:start(3, 'n3', words)
@@ -115,7 +127,7 @@ describe('a node whose name is of the loopback', function()
   it('says that it listens for this machine only', function()
     local here = ('127.1:%d'):format(p.ports[2]) -- as a name that /etc/hosts has for 127.0.1.1
     p:start(2, 'n2', ('--listen %s --machine examples/kv.lua --cluster 2=%s'):format(here, here))
-    ended('n2', '127.1 means 127.0.0.1 on this machine')
+    logs('n2', '127.1 means 127.0.0.1 on this machine')
     assert.is_nil(log_of('n1'):find('on this machine', 1, true))
   end)
 end)
