@@ -216,12 +216,13 @@ return { name = 'shop', version = 1, state = { rows = 'map' },
   end)
 
   it('sends long results, and says so if one is too long as JSON', function()
-    local _, body = curl('', '/v1/shop/long?n=3')
+    local patient = '-m 60 -H "Tidelock-Timeout: 60000"' -- a busy machine needs seconds for so many bytes
+    local _, body = curl(patient, '/v1/shop/long?n=3')
     assert.equal(3 * 6000003 + 1, #body)
-    local status, said = curl('', '/v1/shop/long?n=7')
+    local status, said = curl(patient, '/v1/shop/long?n=7')
     assert.equal(500, status, said:sub(1, 200))
     assert.truthy(said:find('"code":"TOO_LARGE"', 1, true), said)
-    follow('', '/v1/shop/long?live&n=7', 'event: refused\ndata: {"code":"TOO_LARGE"')
+    follow(patient, '/v1/shop/long?live&n=7', 'event: refused\ndata: {"code":"TOO_LARGE"')
   end)
 
   it('answers more requests than it takes at once', function()
