@@ -18,7 +18,8 @@
 -- twice. If the node is silent, or knows no leader while the others may know one, the client tries the next node.
 --
 -- A node that shuts down normally says goodbye last. It has not accepted the requests that are unanswered then, so the client sends them to the
--- next node.
+-- next node. Its port is open a moment longer, and who connects then gets no goodbye. So a client with one address checks the node, too, before
+-- it sends a command without a session on a connection that replaces another.
 local transport, wire, read_addresses = require 'tidelock.transport', require 'tidelock.wire', require('tidelock.address').list
 
 ---@class tidelock.error it prints as "CODE: message"
@@ -252,16 +253,23 @@ local function await_answer(self, id, deadline, how)
   end
 end
 
+-- True if the server must give a sign of life before it gets a request that is sent only once.
+local function is_in_doubt(self, how)
+  if how.patience then return (self.sign_at or 0) < self.now() - how.patience end
+  return how.may_end and not self.sign_at
+end
+
 -- Makes one attempt at the current server. how: patience (ms; nil: there is no other server), again: the request may be sent twice,
--- wants_leader, leave_at: try another server at this time even if this one is alive. -> 'answered', packed error or nil, packed value, index;
+-- wants_leader, leave_at: try another server at this time even if this one is alive, may_end: on a new connection, the server may be ending.
+-- -> 'answered', packed error or nil, packed value, index;
 -- or, with a sentence: 'unreached' (the server certainly got nothing), 'unsent' (it did not get all), 'timeout', 'lost'
 function client:attempt(name, args, options, deadline, how)
   local before = self.looked_up or 0
   local ok, why = self:connect(math.min(how.patience or 1000, 1000, deadline - self.now()) / 1000)
   deadline = deadline + (self.looked_up or 0) - before
-  if ok and how.patience and not how.again and (self.sign_at or 0) < self.now() - how.patience then
+  if ok and not how.again and is_in_doubt(self, how) then
     local denied
-    ok, why, denied = self:look(how.patience, how.wants_leader)
+    ok, why, denied = self:look(how.patience or math.max(1, deadline - self.now()), how.wants_leader)
     if not ok then self:close() end
     if denied then return 'answered', denied end
   end
@@ -304,7 +312,7 @@ end
 -- it to a leader that hangs.
 local function manner(self, tried, options, again)
   local servers = #self.list
-  if servers == 1 or wire.patience_ms == 0 then return { again = again } end
+  if servers == 1 or wire.patience_ms == 0 then return { again = again, may_end = tried > 0 or self.socket ~= nil } end
   local round = math.floor(tried / servers)
   return { patience = math.min(math.min(wire.patience_ms, self.timeout / 2 / servers) * 2 ^ round, self.timeout), again = again,
     wants_leader = round == 0 and options.read ~= 'stale', leave_at = options.session and self.now() + self.timeout / servers or math.huge }

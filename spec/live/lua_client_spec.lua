@@ -98,12 +98,11 @@ describe('the client for plain Lua, on nodes', function()
     { 'traversals', 'luajit spec/live/lua_client/traversals.lua' },
     { 'given_sockets', 'lua5.4 spec/live/lua_client/given_sockets.lua' }, unpack(luas) }
 
-  -- Starts nodes, and a script under each Lua: SCRIPT PORTS NAME DIRECTORY.
-  local function start(nodes, script)
-    p = P.new(nodes)
-    for id = 1, nodes do p:start(id, 'n' .. id, '--machine spec/live/lua_client/service.lua --cluster ' .. p.line) end
+  -- Starts the nodes, and a script under each Lua: SCRIPT PORTS NAME DIRECTORY.
+  local function start(script)
+    for id in ipairs(p.ports) do p:start(id, 'n' .. id, '--machine spec/live/lua_client/service.lua --cluster ' .. p.line) end
     p:ready()
-    if nodes > 1 then p:transfer(1) end
+    if #p.ports > 1 then p:transfer(1) end
     for _, lua in ipairs(clients) do
       P.sh(('(%s timeout 100 %s spec/live/lua_client/%s %s %s %s > %s 2>&1; echo $? > %s) > /dev/null 2>&1 & true'):format(environment, lua[2],
         script, table.concat(p.ports, ','), lua[1], p.dir, p:path(lua[1] .. '.said'), p:path(lua[1] .. '.status')))
@@ -122,7 +121,8 @@ describe('the client for plain Lua, on nodes', function()
   end
 
   it('loses no command and no event while its leader is killed', function()
-    start(3, 'work.lua')
+    p = P.new(3)
+    start 'work.lua'
     wait_for_all('all are at work', '.begun')
     p:stop(1, 'KILL')
     p:write('killed', '')
@@ -130,7 +130,10 @@ describe('the client for plain Lua, on nodes', function()
   end)
 
   it('knows what a node took that was told to end', function()
-    start(1, 'restart.lua')
+    p = P.new(1)
+    assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/lingering_port.c'):format(p:path 'lingering.so'))))
+    p.binary = ('env LD_PRELOAD=%s %s'):format(p:path 'lingering.so', P.BIN)
+    start 'restart.lua'
     wait_for_all('all are at work', '.begun')
     p:stop(1)
     p:start(1, 'n1')
