@@ -8,8 +8,8 @@ return { name = 'm', version = 1, state = { rows = 'map' }, commands = {
   fill = function(ctx, n) for i = 1, n do ctx.db.rows:put(i, i) end return n end } }
 ]]
 
--- Asks for a long command, and on a second connection for the status, until the first one has its answer. Prints the answer, and
--- whether the node has answered others before it.
+-- Asks for a long command while the machine's thread sleeps on (support/sleeping_machine.c), and on a second connection for the status. Prints
+-- the answer, and whether the node has answered others, and not this command, until the thread woke. arg: port, process id, the file SLEEPS
 local TALK = [[
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 local slow, quick = assert(sys.connect('127.0.0.1', tonumber(arg[1]), 1)), assert(sys.connect('127.0.0.1', tonumber(arg[1]), 1))
@@ -27,6 +27,14 @@ local function answer(socket, input, seconds)
     input = input .. bytes
   end
 end
+local function committed()
+  ask(quick, 'tidelock.status')
+  return assert(answer(quick, '', 60), 'the loop is held up').commit
+end
+local function hold_thread()
+  assert(io.open(arg[3], 'w')):close()
+  while os.execute(("grep -qs '(tidelock-lua) S' /proc/%s/task/*/stat"):format(arg[2])) ~= 0 do sys.sleep(0.01) end
+end
 for round = 1, 3 do
   for i = 1, 20 do
     ask(quick, 'm.add', 1)
@@ -34,15 +42,14 @@ for round = 1, 3 do
     assert(sum == 20 * (round - 1) + i, sum)
   end
   for _, words in ipairs { { 'm.spin' }, { 'm.fill', 50000 } } do
+    hold_thread()
+    local before = committed()
     ask(slow, unpack(words))
-    local count, said, input = 0, nil, ''
-    while said == nil do
-      ask(quick, 'tidelock.status')
-      answer(quick, '', 60)
-      count = count + 1
-      said, input = answer(slow, input, 0.001)
-    end
-    print(words[1], said, count > 3)
+    while committed() == before do sys.sleep(0.001) end
+    for _ = 1, 3 do committed() end
+    local early, input = answer(slow, '', 0.001)
+    os.remove(arg[3])
+    print(words[1], early or answer(slow, input, 60), not early)
   end
 end
 ]]
@@ -51,10 +58,13 @@ describe('a long command', function()
   it('holds up neither the loop nor the short ones, and is taken back where it fails', function()
     local p = P.new(1)
     p:write('m.lua', SERVICE)
+    assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/sleeping_machine.c'):format(p:path 'sleeping.so'))))
+    p.binary = ('env LD_PRELOAD=%s SLEEPS=%s %s'):format(p:path 'sleeping.so', p:path 'sleeps', P.BIN)
+    p.times = '--heartbeat 20 --election 5000' -- so the only entries are the commands
     p:start(1, 'n1', ('--machine %s --cluster %s'):format(p:path 'm.lua', p.line))
     p:ready()
     p:write('talk.lua', TALK)
-    local _, text = P.sh(('%s run %s %d 2>&1'):format(P.BIN, p:path 'talk.lua', p.ports[1]))
+    local _, text = P.sh(('timeout 300 %s run %s %d %d %s 2>&1'):format(P.BIN, p:path 'talk.lua', p.ports[1], p.pids[1].pid, p:path 'sleeps'))
     p:close()
     assert.equal(('m.spin\tBUDGET\ttrue\nm.fill\t50000\ttrue\n'):rep(3), text)
   end)

@@ -1,5 +1,6 @@
 /* spec/support/sleeping_machine.c - preloaded into a node, it lets the thread tidelock-lua sleep on while the file SLEEPS
- * exists. So the node stores entries, and does not apply them. See spec/live/first_token_spec.lua. */
+ * exists. So the node stores entries, and does not apply them. See first_token_spec.lua and long_command_spec.lua
+ * in spec/live. */
 #define _GNU_SOURCE
 #include <stdlib.h>
 #include <string.h>
