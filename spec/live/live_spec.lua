@@ -2,8 +2,9 @@
 local CLOSED = '127.0.0.1:' .. require 'spec.support.closed_port'()
 local tidelock = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
 
+-- No command asks the default ports, where another program may have nodes.
 local function run(words)
-  local pipe = assert(io.popen('timeout 600 ' .. tidelock .. ' ' .. words .. ' 2>&1; echo "exit $?"'))
+  local pipe = assert(io.popen('TIDELOCK_TO=' .. CLOSED .. ' timeout 600 ' .. tidelock .. ' ' .. words .. ' 2>&1; echo "exit $?"'))
   local text = pipe:read('*a')
   pipe:close()
   return tonumber(text:match('exit (%d+)%s*$')), text
