@@ -5,14 +5,15 @@ local p
 
 local function at(id) return '127.0.0.1:' .. p.ports[id] end
 
--- Ports for `all` nodes, of which the first `founders` form a cluster.
-local function begin(all, founders, words, times)
+-- Ports for `all` nodes, of which the first `founders` form a cluster. A leader refuses or undoes a change if a voter is silent for an election
+-- time-out, so that is longer than a busy machine lets a node stand still.
+local function begin(all, founders)
   p = P.new(all)
-  p.times = times or p.times
+  p.times = '--heartbeat 50 --election 3000'
   local line = {}
   for id = 1, founders do line[id] = ('%d=%s'):format(id, at(id)) end
   for id = 1, founders do
-    p:start(id, 'n' .. id, ('--machine examples/kv.lua --cluster %s %s'):format(table.concat(line, ','), words or ''))
+    p:start(id, 'n' .. id, '--machine examples/kv.lua --cluster ' .. table.concat(line, ','))
   end
   p:ready()
 end
@@ -50,7 +51,7 @@ end
 
 describe('members of real nodes', function()
   it('are changed at the leader, though the first address is of a follower that would get no answer', function()
-    begin(4, 3, nil, '--heartbeat 50 --election 3000')
+    begin(4, 3)
     p:transfer(3)
     shows 'leads'
     p:says(('members address 1=%s --to %s'):format(at(4), at(3)), 0)
@@ -140,15 +141,16 @@ describe('members of real nodes', function()
     begin(3, 3)
     p:stop(2, 'KILL')
     p:stop(3, 'KILL')
-    p:wait('no leader', function() return p:run('members --timeout 500') == 3 end)
-    p:says('members demote 2 --timeout 500 --json', 3, '"code":"NO_LEADER"', '"definite":true')
+    p:wait('no leader', function() return select(2, p:run('call tidelock.status --json')):find('"leader":0', 1, true) end)
+    p:says('members demote 2 --timeout 2000 --json', 3, '"code":"NO_LEADER"', '"definite":true')
     p:says('members --read stale', 0, 'does not answer', 'configuration 1, policy manual')
     local why = 'tidelock: NOBODY LEADS: writes stop. 1 of 3 voters is up, and 2 are needed: start node 2 ('
-    p:says('call kv.set a 1 --timeout 300', 3, 'NO_LEADER: ', why)
+    -- Up to this time-out, a command says why only at its end. It gives the nodes an eighth of it to tell.
+    p:says('call kv.set a 1 --timeout 2000', 3, 'NO_LEADER: ', why)
     p:says('members --timeout 4000', 3, why, '; trying again for ')
-    p:says('code kv --timeout 300', 3, why)
+    p:says('code kv --timeout 2000', 3, why)
     p:says('code kv --read stale', 0, 'set key value')
-    p:says('call --timeout 300', 0, 'no leader answers; this is what the asked node knows', '  kv.set key value')
+    p:says('call --timeout 2000', 0, 'no leader answers; this is what the asked node knows', '  kv.set key value')
     p:says('members history --read stale --json', 0, '{"ok":[]')
     -- These may take ten minutes, and a list some seconds, but not to find a leader.
     local lines = { 'backup ' .. p:path 'copy', 'snapshot', 'members', 'code' }
@@ -189,7 +191,7 @@ describe('a member that is removed', function()
   ]]
 
   local function loses_none(leads)
-    begin(3, 3, '--heartbeat 100 --election 1000')
+    begin(3, 3)
     local file, stop, clients = p:write('load.lua', LOAD), p:path('stop'), {}
     p:transfer(leads and 1 or 2)
     for i = 1, 6 do

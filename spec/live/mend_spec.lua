@@ -92,11 +92,14 @@ describe('real nodes with damaged logs', function()
     spoil(3, 'value-2')
     start_all()
     p:wait('it is stuck', function() return p:read('node3.log'):find('node 3 cannot go on: entry %d+ is damaged %(file log%-') end)
-    assert.matches('mending .* DAMAGED LOG: entry %d+ is damaged %(file log%-%x+, offset %d+%)', (select(2, p:run 'status')))
+    local status, whole
+    p:wait('node 3 has fetched value-2', function() -- it is stuck before that, too, if the others are late
+      status, whole = select(2, p:run 'status'), {}
+      for index in status:gmatch('its own log is whole up to entry (%d+)') do whole[#whole + 1] = tonumber(index) end
+      return #whole == 3 and whole[2] == whole[1] and whole[3] == whole[1]
+    end)
+    assert.matches('mending .* DAMAGED LOG: entry %d+ is damaged %(file log%-%x+, offset %d+%)', status)
     assert.matches('mends its damaged log', (select(2, P.sh(('curl -s -m 5 127.0.0.1:%d/readyz'):format(p.ports[3])))))
-    local status, whole = select(2, p:run 'status'), {}
-    for index in status:gmatch('its own log is whole up to entry (%d+)') do whole[#whole + 1] = tonumber(index) end
-    assert.same({ whole[1], whole[1] }, { whole[2], whole[3] }) -- node 3 has fetched value-2
     assert.matches('recover --data DIR --force-new-cluster on node 1, whose log is whole furthest', status, 1, true)
     stop_all()
     p:says('log verify ' .. p:path 'node3', 1, ('the log is whole up to entry %d, '):format(whole[3]), 'tidelock help disks')

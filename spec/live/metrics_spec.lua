@@ -52,6 +52,7 @@ describe('metrics', function()
   local p
   setup(function()
     p = P.new(3)
+    p.times = '--heartbeat 20 --election 5000' -- the leader stays on a busy machine, and for a while without its followers
     p:write('raw.lua', [[
 return { name = 'raw', version = 1, apply = function(_, name) return name end }]])
     p:write('wordy.lua', [[
@@ -177,9 +178,11 @@ return { name = 'wordy', version = 1, commands = { refuse = function(ctx) return
     local _, values = ask(id)
     local lag = values[('tidelock_member_lag_entries{member="%d"}'):format(others[1])]
     P.sh('kill -STOP ' .. p.pids[others[2]].pid)
-    local status, said = run(id, 'call --timeout 60 kv.set lost 1')
-    _, values = ask(id)
-    p:wait('it knows no leader', function() return select(2, ask(id)).tidelock_has_leader == 0 end)
+    local status, said = run(id, 'call --timeout 1000 kv.set lost 1')
+    p:wait('it knows no leader', function()
+      _, values = ask(id)
+      return values.tidelock_has_leader == 0
+    end)
     for _, other in ipairs(others) do P.sh('kill -CONT ' .. p.pids[other].pid) end
     assert(lag and lag >= 1, lag)
     assert.equal(4, status, said)

@@ -13,17 +13,15 @@ return { name = 't', version = 1, state = { rows = 'map' },
 }
 ]]
 
--- Sends the bytes of a file, and prints what comes back until nothing has come for a while.
+-- Sends the bytes of a file, and prints what comes back until the node closes the connection.
 local TALK = [[
 io.stdout:setvbuf 'no'
 local socket = assert(require 'tidelock.sys'.connect('127.0.0.1', tonumber(arg[1]), 1))
 socket:send(assert(io.open(arg[2], 'rb')):read('*a'))
-local wait = 10
 while true do
-  local bytes = socket:receive(wait)
+  local bytes = socket:receive(60)
   if not bytes or bytes == '' then io.write(bytes and '(closed)' or '(open)') break end
   io.write(bytes)
-  wait = 1
 end
 ]]
 
@@ -31,6 +29,7 @@ describe('a Redis client', function()
   local p
   setup(function()
     p = P.new(3)
+    p.times = '--heartbeat 20 --election 5000' -- node 1 stays the leader on a busy machine
     p:write('t.lua', SERVICE)
     p:write('talk.lua', TALK)
     for id = 1, 3 do
@@ -38,7 +37,7 @@ describe('a Redis client', function()
         id == 3 and ' --resp off' or ''))
     end
     p:ready()
-    p:run('transfer 1') -- a follower applies an event after the answer to its command
+    p:transfer(1) -- a follower applies an event after the answer to its command
   end)
   teardown(function() p:close() end)
 
@@ -95,9 +94,12 @@ describe('a Redis client', function()
   end)
 
   it('gives optional arguments by their places, or by their names in capitals', function()
-    for _, case in ipairs { { 'kv.set o 1 nx 5s', '(nil)' }, { 'ttl o', '(integer) 5' }, { 'kv.set o 2 TTL 100000', '(nil)' },
-      { 'ttl o', '(integer) 100' },
-      { 'kv.set o 2 TTL 5s NX', '(error) EXISTS the key is taken' }, { 'kv.set NX TTL', '(nil)' }, { 'kv.get NX', '"TTL"' },
+    for _, case in ipairs { { 'kv.set o 1 nx 5s', 5 }, { 'kv.set o 2 TTL 100000', 100 } } do -- no time passes within a transaction
+      assert.equal(('+OK|+QUEUED|+QUEUED|*2|$-1|:%d|'):format(case[2]),
+        ask(1, request 'MULTI' .. request(case[1]) .. request 'TTL o' .. request 'EXEC'))
+    end
+    for _, case in ipairs { { 'kv.set o 2 TTL 5s NX', '(error) EXISTS the key is taken' }, { 'kv.set NX TTL', '(nil)' },
+      { 'kv.get NX', '"TTL"' },
       { 'kv.list LIMIT 1 PREFIX o', '1) 1) "o"\n   2) "2"' }, { 'kv.list limit', '(empty array)' },
       { 'kv.set o 1 TTL', '(error) ERR TTL wants a value' },
       { 'kv.set o 1 NX nx', "(error) ERR after an argument by its name, 'nx' must be the name of another one, in capitals" },
@@ -160,7 +162,7 @@ describe('a Redis client', function()
     p:background(('run %s %s %s'):format(p:path('move.lua'), P.BIN, (p.line:gsub('%d=', ''))), 'move')
     assert.equal('in order\n', (select(2, P.sh(('/usr/bin/python3 spec/live/redis/order.py 7 %d %d 2>&1'):format(p.ports[1], p.ports[2])))))
     p:wait('leadership rests', function() return P.sh('test -s ' .. p:path('move.status')) == 0 end)
-    p:run('transfer 1')
+    p:transfer(1)
   end)
 
   it('makes a transaction one entry, all or nothing', function()

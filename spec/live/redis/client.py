@@ -1,5 +1,6 @@
 """The calls of client.mjs through python3-redis, and what it does besides. client.py PORT"""
 import json
+import math
 import sys
 import redis
 
@@ -10,6 +11,11 @@ def say(*values):
     print('python', json.dumps(values, separators=(',', ':')))
 
 
+def about(seconds):
+    """Rounds up to tens: some seconds may have passed."""
+    return math.ceil(seconds / 10) * 10
+
+
 def fails(call):
     try:
         call()
@@ -18,7 +24,7 @@ def fails(call):
 
 
 say(client.set('a', 'teal'), client.get('a'), client.get('none'), client.mget('a', 'none'))
-say(client.incr('n'), client.exists('a', 'n'), client.ttl('a'), client.expire('a', 100), client.ttl('a'))
+say(client.incr('n'), client.exists('a', 'n'), client.ttl('a'), client.expire('a', 100), about(client.ttl('a')))
 say(client.set('a', 'x', nx=True), client.execute_command('KV.CAS', 'a', 'teal', 'blue'), client.get('a'))
 say(client.pipeline().set('m', '1').incr('m').get('m').get('none').delete('m', 'a', 'n').execute())
 say(fails(lambda: client.execute_command('KV.GET', 'none')), fails(lambda: client.execute_command('KV.NOTHING')))
