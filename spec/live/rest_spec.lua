@@ -25,8 +25,11 @@ describe('a node at rest', function()
     end
     local empty = resident_mib()
     for i = 1, 20 do p:says('call rows.fill ' .. i * 100, 0) end
-    assert.is_true(resident_mib() > empty + 35)
-    for i = 1, 20 do p:says('call rows.drop ' .. i * 100, 0) end
+    local full = resident_mib()
+    assert.is_true(full > empty + 35)
+    for i = 1, 8 do p:says('call rows.drop ' .. i * 100, 0) end
+    p:wait('the first rest', function() return resident_mib() < full - 8 end)
+    for i = 9, 20 do p:says('call rows.drop ' .. i * 100, 0) end -- this frees memory, and takes no new pages
     p:wait('less memory', function() return resident_mib() < empty + 15 end)
   end)
 end)

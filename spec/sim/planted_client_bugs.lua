@@ -37,6 +37,7 @@ return {
   { 'starting_member_is_reported_as_back', 'a member is reported to be back while it still reads its log', 'spec/live/start_spec.lua' },
   { 'every_command_allocates', 'a node uses no job a second time', 'spec/live/allocations_spec.lua' },
   { 'node_at_rest_keeps_freed_memory', 'a node keeps the memory that a load has left free', 'spec/live/rest_spec.lua' },
+  { 'deleted_rows_keep_their_memory', 'a node that has rested keeps the memory of rows that are deleted later', 'spec/live/rest_spec.lua' },
   { 'start_refuses_a_killed_holder', 'a start is refused while a killed node is slow to end', 'spec/live/large_start_spec.lua' },
   { 'start_waits_for_a_zombie', 'a start waits for a killed node that has ended, until its parent asks', 'spec/live/large_start_spec.lua' },
   { 'signal_kills_a_starting_node', 'a signal ends a node that reads its log without a word', 'spec/live/start_spec.lua', places = 2 },

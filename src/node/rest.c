@@ -28,12 +28,17 @@ void rest_look(struct rest *rest, struct replica *replica, unsigned seconds, str
     CHECK_EQ(getrusage(RUSAGE_SELF, &usage), 0);
     const uint64_t cpu_us = microseconds(usage.ru_utime) + microseconds(usage.ru_stime);
     const bool busy = cpu_us - rest->cpu_us > (uint64_t)seconds * BUSY_US_A_SECOND;
+    const uint64_t state_bytes = replica_state_bytes(replica);
     rest->cpu_us = cpu_us;
+    if (state_bytes > rest->state_bytes || PLANTED_BUG(deleted_rows_keep_their_memory))
+        rest->state_bytes = state_bytes;
     if (busy || PLANTED_BUG(node_at_rest_keeps_freed_memory))
         return;
-    if (replica_rest(replica) < FREED_BYTES_LEAST && (uint64_t)usage.ru_minflt - rest->faults < FAULTS_LEAST)
+    const uint64_t freed = replica_rest(replica) + (rest->state_bytes - state_bytes);
+    if (freed < FREED_BYTES_LEAST && (uint64_t)usage.ru_minflt - rest->faults < FAULTS_LEAST)
         return;
     rest->faults = (uint64_t)usage.ru_minflt;
+    rest->state_bytes = state_bytes;
     mem_give_back_own();
     if (usage.ru_maxrss <= HOLES_KIB_MAX)
         mem_give_back_all();

@@ -10,8 +10,9 @@
 
 /* A zeroed struct is that of a process that has just begun. */
 struct rest {
-    uint64_t cpu_us; /* of the process, at the last look */
-    uint64_t faults; /* page faults of the process, when memory was last given back */
+    uint64_t cpu_us;      /* of the process, at the last look */
+    uint64_t faults;      /* page faults of the process, when memory was last given back */
+    uint64_t state_bytes; /* the most that a look has seen since then */
 };
 
 /* Call it on the loop, every `seconds`. If the process has hardly run in that time, the replica drops what it keeps for a

@@ -407,6 +407,7 @@ const char *replica_parked(const struct replica *replica, raft_index *index);
 uint64_t replica_scrubbed(const struct replica *replica); /* passes over the whole state */
 void replica_get_snapshots(const struct replica *replica, struct replica_snapshot_status *status);
 raft_index replica_applied(const struct replica *replica);
+uint64_t replica_state_bytes(const struct replica *replica); /* of all rows */
 raft_index replica_parked_at(const struct replica *replica); /* 0: not parked */
 const struct raft *
 replica_raft(const struct replica *replica); /* NULL while the cluster forms, or the log is damaged */
