@@ -37,7 +37,8 @@ end
 local function serves(directory, words, write, answers)
   p:start(1, directory, words)
   p:ready()
-  local function check() for _, one in ipairs(answers) do p:says('query ' .. one[1], 0, one[2]) end end
+  -- The first query waits for the end of a migration, which computes for as long as this machine takes.
+  local function check() for _, one in ipairs(answers) do p:says('query --timeout 60000 ' .. one[1], 0, one[2]) end end
   check()
   p:says('call ' .. write, 0)
   p:stop(1)
