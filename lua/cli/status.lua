@@ -253,19 +253,30 @@ function status.has_settled(list, goal, needed, counts)
   return true
 end
 
+local function count_up(list)
+  local up = 0
+  for _, node in ipairs(list or {}) do up = up + (node.down and 0 or 1) end
+  return up
+end
+
 -- Waits until the cluster has settled and serves writes, or until the deadline. -> list, overview; after the deadline also what is missing
 local function wait(addresses, deadline, needed, counts, ids)
-  local goal = {}
+  local goal, told = {}, nil
   while true do
-    local list, sum = look(addresses, math.max(50, math.min(1000, (deadline - sys.now()) * 500)), 0)
+    local began = sys.now()
+    local ms = math.max(50, math.min(1000, (deadline - began) * 500))
+    local list, sum = look(addresses, ms, 0)
     local done, why = nil, sum
     if list then
       done, why = status.has_settled(list, goal, needed, counts)
       why = why or strangers(list, ids) or not sum.writes and sum.says[1]
     end
     if done and not why then return list, sum end
+    -- Near the deadline, nodes get ever less time to answer. One that misses such a look may only be slow, so the look before stands.
+    local hurried = ms < 1000 and (sys.now() - began) * 1000 >= ms
+    if not (told and hurried and count_up(list) < count_up(told.list)) then told = { list = list, sum = sum, why = why } end
     sys.sleep(0.05)
-    if sys.now() >= deadline then return list, sum, why end
+    if sys.now() >= deadline then return told.list, told.sum, told.why end
   end
 end
 

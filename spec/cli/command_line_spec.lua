@@ -474,6 +474,22 @@ describe('status --wait', function()
     assert(os.time() - began <= 12, 'it took too long')
   end)
 
+  it('does not report a slow node as down because its last looks are short', function()
+    local file = write('slow.lua', [[
+      local status, sys, now, ends = require 'cli.status', require 'tidelock.sys', 0, tonumber(arg[1])
+      function sys.now() return now end
+      function sys.sleep(seconds) now = now + seconds end
+      function status.examine(_, ms) -- node 1 needs 200 ms for an answer; once it has ended, it refuses at once
+        if now >= ends then return nil, nil, {} end
+        now = now + math.min(ms + 1, 200) / 1000
+        if ms < 200 then return nil, nil, {} end
+        return { { id = 1, address = 'h:1', voter = true, role = 'candidate', leader = 0, term = 1 } }
+      end
+      return status.run({ wait = true, json = true, to = 'h:1' }, {}, require 'cli.cli')]])
+    says('run ' .. file .. ' 60', 3, 'not settled in time: no leader\n')
+    says('run ' .. file .. ' 4.5', 3, 'not settled in time: no node answers')
+  end)
+
   it('lets an upgrade go on: who waits for the version of the leader has all in its log', function()
     local file = write('settled.lua', [[
       local status = require 'cli.status'
