@@ -41,6 +41,8 @@ return {
   { 'ready_without_asking_the_leader', 'a node that is cut off from its leader says that it is ready', 'spec/live/ready_spec.lua' },
   { 'service_is_up_before_it_serves', 'the service manager is told that a node is ready before it can serve',
     'spec/live/service_manager_spec.lua' },
+  { 'busy_manager_misses_the_status', 'a service manager whose socket was full shows an old status for ever',
+    'spec/live/service_manager_spec.lua' },
   { 'command_overtakes_those_that_wait',
     'while leadership moves, a new command enters the log before older ones that wait', 'spec/sim/replica_order_spec.lua' },
   { 'command_overtakes_those_under_way',

@@ -16,15 +16,17 @@ enum { ANSWER_MS = 1000 /* for the node's own tidelock.ready; it asks again */ }
 static const double ASK_SECONDS = 0.1;
 static const double PROGRESS_SECONDS = 1.;
 
-/* Returns false if the message must be sent again. The loop never waits for the service manager. */
+/* Returns false, with errno, if the message must be sent again. The loop never waits for the service manager. */
 static bool tell(struct service_manager *manager, const char *message)
 {
     const ssize_t sent = sendto(manager->socket, message, strlen(message), MSG_DONTWAIT | MSG_NOSIGNAL,
                                 (const struct sockaddr *)&manager->address, manager->address_size);
+    const int error = errno;
     if (sent < 0 && !manager->said_lost) {
-        LOG(LOG_WARN, "node", "the service manager does not take what this node tells it: %s", strerror(errno));
+        LOG(LOG_WARN, "node", "the service manager does not take what this node tells it: %s", strerror(error));
         manager->said_lost = true;
     }
+    errno = error;
     return sent >= 0;
 }
 
@@ -110,7 +112,8 @@ void service_manager_status(struct service_manager *manager, const char *status)
         return;
     snprintf(manager->status, sizeof manager->status, "%s", status);
     snprintf(message, sizeof message, "STATUS=%s", manager->status);
-    (void)tell(manager, message);
+    if (!tell(manager, message) && errno == EAGAIN && !PLANTED_BUG(busy_manager_misses_the_status))
+        manager->status[0] = 0; /* its socket is full: a later turn tells it again */
 }
 
 /* Before the node is ready: how much of its log it has to apply. Returns false if it has applied all that it knows to be committed. */
