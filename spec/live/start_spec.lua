@@ -43,7 +43,7 @@ describe('TIDELOCK_LUA_BYTES_MAX', function()
       commands = { eat = function() local all = {} for i = 1, 60 do all[i] = ('x'):rep(100000) .. i end return #all end } }]])
     p:start(1, 'n1', ('--machine %s --cluster %s'):format(hog, p.line))
     p:ready()
-    p:run 'call hog.eat --timeout 300'
+    p:background('call hog.eat --timeout 60000', 'eat')
     local at
     p:wait('it parks', function()
       at = select(2, p:run 'status'):match 'PARKED at entry (%d+)'

@@ -35,14 +35,20 @@ end
 
 describe('a token', function()
   local p, expected
+
+  -- A node refuses with NO_LEADER in place of DENIED while it has no leader, or has yet to apply a change of tokens. An answer to
+  -- `token list` does not show that it has applied one, for the leader makes that.
+  local function settle() p:says('status --wait --timeout 60000 --cluster-key ' .. p:path 'key', 0) end
+
   setup(function()
     p = P.new(3)
+    p.times = '--heartbeat 20 --election 5000' -- the first leader stays, also on a busy machine
     p:write('by_rpc.lua', BY_RPC)
     p:says('key new ' .. p:path 'key', 0)
     for id = 1, 3 do
       p:start(id, 'n' .. id, ('--machine examples/kv.lua --machine other=examples/kv.lua --cluster %s --key %s'):format(p.line, p:path 'key'))
     end
-    assert.equal(0, (p:run('status --wait --timeout 20000 --cluster-key ' .. p:path 'key')))
+    settle()
     p:write('crt', (select(2, p:run('key cert ' .. p:path 'key'))))
     local key = ' --cluster-key ' .. p:path 'key'
     p:write('admin', (select(2, p:run('token add root --role admin' .. key))))
@@ -58,6 +64,7 @@ describe('a token', function()
       expected[i] = role .. '\t' .. table.concat(line)
     end
   end)
+  before_each(settle)
   teardown(function() p:close() end)
 
   it('is checked by the command that makes it, and shown as ended in the list', function()
@@ -140,8 +147,8 @@ end
   it('is not left behind by a client that follows something', function()
     p:write('follow.lua', [[
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
--- Sends what the words say, at once or one after the other -> whether the connection ended
-local function ends(at_once, ...)
+-- Sends what the words say, at once or one after the other -> whether the connection ended within so many seconds
+local function ends(seconds, at_once, ...)
   local socket = assert(sys.connect('127.0.0.1', tonumber(arg[1]), 5, assert(sys.tls { ca = arg[2] })))
   local out = {}
   for id, word in ipairs { ... } do
@@ -157,16 +164,16 @@ local function ends(at_once, ...)
     if #out > 1 then assert(not assert(socket:receive(5)):find('code', 1, true)) end
   end
   local got
-  repeat got = socket:receive(1) until got == '' or not got
+  repeat got = socket:receive(seconds) until got == '' or not got
   socket:close()
   return got == '' and 'ended' or 'open'
 end
 local first, second = arg[3], arg[4]
 for _, what in ipairs { 'watch', 'live' } do
   for _, at_once in ipairs { false, true } do
-    print(what, ends(at_once, first, what, second), ends(at_once, first, what, ''), ends(at_once, first, what, first))
+    print(what, ends(10, at_once, first, what, second), ends(10, at_once, first, what, ''), ends(1, at_once, first, what, first))
   end
-  print(what, ends(false, first, what, 'unwatch', second))
+  print(what, ends(1, false, first, what, 'unwatch', second))
 end
 ]])
     local _, said = p:run(('run %s %d %s %s %s'):format(p:path 'follow.lua', p.ports[1], p:path 'crt', of 'read', of 'write'))
@@ -205,7 +212,7 @@ end
       p:write(name .. '.config', ('header = "Authorization: Bearer %s"\n'):format(secret))
       local ask = ("curl -sSN -m 60 -K %s --cacert %s 'https://127.0.0.1:%d/v1/%s'"):format(p:path(name .. '.config'), p:path 'crt',
         p.ports[1], path)
-      p:says(('token list --to 127.0.0.1:%d%s'):format(p.ports[1], key), 0, name) -- this node has applied it
+      settle()
       local curl = assert(io.popen(ask .. ' 2>&1'))
       assert.matches('^%l+: ', curl:read '*l')
       p:says('token revoke ' .. name .. key, 0)
@@ -246,13 +253,25 @@ local address = '127.0.0.1:' .. arg[1]
 local owner = require 'tidelock.client'.new(address, { key = arg[2], timeout = 60000 })
 local began = sys.wall()
 assert(owner:call 'slow.turn')
-local count = math.ceil(3 / (sys.wall() - began))
-assert(owner:raw('tidelock.tokens', wire.pack { 'short', hash.sha256(arg[3]), { slow = 'write' }, math.floor(sys.wall() * 1000) + 500 }, {}))
-local socket = assert(sys.connect('127.0.0.1', tonumber(arg[1]), 5, assert(sys.tls { ca = arg[2] .. '.crt' })))
-local out = { wire.request(0, 'tidelock.auth', wire.pack { arg[3] }, '\128') }
-for id = 1, count do out[#out + 1] = wire.request(id, 'slow.turn', '\144', wire.pack { timeout_ms = 60000 }) end
-socket:send(table.concat(out))
-local input, done = '', -1
+local each = sys.wall() - began
+-- Makes a token that lasts so many seconds, and asks by it. -> the socket, the number of commands, when the token ends
+local function ask(seconds)
+  local token, count, ends = arg[3] .. seconds, math.ceil((seconds + 2.5) / each), sys.wall() + seconds
+  assert(owner:raw('tidelock.tokens', wire.pack { 'short' .. seconds, hash.sha256(token), { slow = 'write' }, math.ceil(ends * 1000) }, {}))
+  local socket = assert(sys.connect('127.0.0.1', tonumber(arg[1]), 5, assert(sys.tls { ca = arg[2] .. '.crt' })))
+  local out = { wire.request(0, 'tidelock.auth', wire.pack { token }, '\128') }
+  for id = 1, count do out[#out + 1] = wire.request(id, 'slow.turn', '\144', wire.pack { timeout_ms = 60000 }) end
+  socket:send(table.concat(out))
+  return socket, count, ends
+end
+local socket, count, ends, input
+for _, seconds in ipairs { 0.5, 2, 8 } do -- on a busy machine, the token may end before the node sees it
+  socket, count, ends = ask(seconds)
+  input = assert(socket:receive(30))
+  if not input:find('DENIED', 1, true) or sys.wall() < ends then break end
+  socket:close()
+end
+local done = -1
 repeat
   local bytes = socket:receive(30)
   input = input .. (bytes or '')

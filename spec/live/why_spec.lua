@@ -64,7 +64,8 @@ describe('tidelock why', function()
     p:ready()
     p:says('call kv.set a 1', 0)
     local to, warning = ' --to 127.0.0.1:' .. p.ports[2], 'node 2 has no leader, so newer entries may exist'
-    assert.falsy(p:says('why kv.rows a' .. to, 0):find 'has no leader')
+    p:ready() -- node 2 has applied it
+    p:wait('no warning', function() return not p:says('why kv.rows a' .. to, 0):find 'has no leader' end) -- a leader may stall
     p:stop(1, 'KILL')
     p:wait('no leader', function() return select(2, p:run('why kv.rows a')):find(warning) end)
     p:says('why kv.rows a --json' .. to, 0, '"warning":"' .. warning)
@@ -112,7 +113,12 @@ describe('tidelock why', function()
     p.binary = 'env TIDELOCK_LUA_BYTES_MAX=30000000 ' .. P.BIN
     start()
     p:says('bench --each --keys 60000 shop.put a {n}', 0)
-    p:says('call shop.burst --timeout 300', 4)
+    local status
+    p:wait('the command is sent', function() -- 3: the time was over before that
+      status = p:run 'call shop.burst --timeout 300'
+      return status ~= 3
+    end)
+    assert.equal(4, status)
     p:wait('the node parks', function() return select(2, p:run 'status'):find 'PARKED at entry' end)
     p:says('why shop.stock a --limit 1', 0, '  cause   shop.put "a" ') -- a parked node has a past
     p:says('skip ' .. select(2, p:run 'status'):match 'PARKED at entry (%d+)', 0)
