@@ -212,11 +212,10 @@ describe('bench', function()
     finally(function() three:close() end)
     for id = 1, 3 do three:start(id, 'n' .. id, '--machine examples/kv.lua --cluster ' .. three.line) end
     three:ready()
-    local leader = three:says('status', 0):match 'node (%d) leads'
     local to = ('127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d'):format(unpack(three.ports))
     three:background('bench --json --each --keys 2000 --rate 400 --to ' .. to, 'load')
     three:wait('there is load', function() return three:says('query kv.count', 0) > '1' end)
-    P.sh('kill -STOP ' .. three.pids[tonumber(leader)].pid)
+    P.sh('kill -STOP ' .. three.pids[tonumber(three:says('status', 0):match 'node (%d) leads')].pid)
     three:wait('the load ends', function() return io.open(three:path 'load.status') end)
     local found = result_of(three, three:read 'load.said')
     assert.truthy(found.codes:find '^LOST=%d+$', found.codes)

@@ -342,12 +342,13 @@ shop.lua:12: ctx.call: 'shop.i' is a command, and where calls none; do it in the
     assert.equal(finding .. '\n' .. ('{"comp":"check","level":"warn","msg":"%s"}\n'):format(finding), (select(2, sh(start))))
     local _, said = sh(([[TMPDIR=%s timeout -s KILL 600 %s dev %s --nodes 1 > %s/dev 2>&1 & p=$!
       for i in $(seq 200); do grep -q 'call shaky' %s/dev && break; sleep 0.05; done
-      sed 's/fial/emti/' %s > %s/new; cat %s/new > %s
+      save() { sed "$1" %s > %s/new; mv %s/new %s; } # at once: dev would report the file while it is empty
+      save 's/fial/emti/'
       for i in $(seq 200); do grep -q 'deployed again' %s/dev && break; sleep 0.05; done
-      sed 's/ctx.emti()/tonumber("x") + 1/' %s/new > %s
+      save 's/ctx.emti()/tonumber("x") + 1/'
       for i in $(seq 600); do grep -q 'never succeeds' %s/dev && break; sleep 0.05; done
       kill -INT $(cat /proc/$p/task/$p/children); wait $p; grep shaky.lua: %s/dev]])
-      :format(dir, BIN, file, dir, dir, file, dir, dir, file, dir, dir, file, dir, dir))
+      :format(dir, BIN, file, dir, dir, file, dir, dir, file, dir, dir, dir))
     local seen, called = said:match '^(.-emti.-\n)(.*)$'
     assert.equal(finding .. "\nshaky.lua:1: ctx has no field 'emti'; did you mean emit?\n", seen, said)
     assert.truthy(called:find '^shaky.lua:1: shaky.ask fails here in %d+ of %d+ calls .- attempt to perform arithmetic [^\n]+\n$', said)

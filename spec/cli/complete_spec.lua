@@ -12,6 +12,18 @@ local function offered(line, environment)
   return (said:gsub('\t[^\n]*', ''):gsub('\n', ' '))
 end
 
+-- Expects these words for a line that needs the node. Completion waits 300 ms for that, so a slower run may lack words, and is repeated.
+local function node_offers(wanted, line, environment)
+  local function now() return tonumber((select(2, P.sh 'date +%s%3N'))) end
+  local words
+  p:wait('a completion in time', function()
+    local began = now()
+    words = offered(line, environment)
+    return words == wanted or now() - began < 300
+  end)
+  assert.equal(wanted, words)
+end
+
 describe('completion', function()
   it('knows commands, pages, options, their values, and what may follow a command', function()
     p = P.new(0)
@@ -43,14 +55,14 @@ describe('completion', function()
     p:start(1, 'n1', '--machine examples/kv.lua --machine examples/counter.lua --cluster ' .. p.line)
     p:ready()
     local to = '127.0.0.1:' .. p.ports[1]
-    assert.equal('counter.add ', offered('call counter.a', ('TIDELOCK_TO=%s '):format(to)))
-    assert.equal('counter.value ', offered(('query --to %s counter.'):format(to)))
-    assert.equal('--nx ', offered(('call --to %s kv.set a b --n'):format(to)))
-    assert.equal('--text --timeout --to --ttl ', offered('call kv.set a b --t', ('TIDELOCK_TO=%s '):format(to)))
-    assert.equal('--ttl ', offered('call kv.set a b --nx --tt', ('TIDELOCK_TO=%s '):format(to)))
-    assert.equal('counter.count ', offered('why c', ('TIDELOCK_TO=%s '):format(to)))
-    assert.equal('counter ', offered('watch c', ('TIDELOCK_TO=%s '):format(to)))
-    assert.equal('', offered('call counter.add ""', ('TIDELOCK_TO=%s '):format(to)))
+    node_offers('counter.add ', 'call counter.a', ('TIDELOCK_TO=%s '):format(to))
+    node_offers('counter.value ', ('query --to %s counter.'):format(to))
+    node_offers('--nx ', ('call --to %s kv.set a b --n'):format(to))
+    node_offers('--text --timeout --to --ttl ', 'call kv.set a b --t', ('TIDELOCK_TO=%s '):format(to))
+    node_offers('--ttl ', 'call kv.set a b --nx --tt', ('TIDELOCK_TO=%s '):format(to))
+    node_offers('counter.count ', 'why c', ('TIDELOCK_TO=%s '):format(to))
+    node_offers('counter ', 'watch c', ('TIDELOCK_TO=%s '):format(to))
+    node_offers('', 'call counter.add ""', ('TIDELOCK_TO=%s '):format(to))
   end)
 
   it('reaches bash, also where the word before the cursor has a colon', function()

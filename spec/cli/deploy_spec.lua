@@ -22,13 +22,27 @@ end
 
 local function run(words) return sh(('TIDELOCK_TO=127.0.0.1:%d timeout 600 %s %s 2>&1 < /dev/null'):format(port, BIN, words)) end
 
-local function says(words, status, ...)
-  local got, said = run(words)
+local function check(words, got, said, status, ...)
   assert.equal(status, got, words .. '\n' .. said)
   for _, text in ipairs { ... } do
     assert.truthy(said:find(text, 1, true), ('%s\nwanted: %s\nsaid:   %s'):format(words, text, said))
   end
   return said
+end
+
+local function says(words, ...)
+  local got, said = run(words)
+  return check(words, got, said, ...)
+end
+
+-- Works like `says`, for a command with a short --timeout that may be repeated. On a busy machine, the node may be silent for that long.
+local function says_in_time(words, ...)
+  local ends, got, said = os.time() + 20
+  repeat
+    got, said = run(words)
+    local silent = said:find 'TIMEOUT: ' or said:find 'no node says how' or said:find 'got no further than step'
+  until not silent or os.time() > ends
+  return check(words, got, said, ...)
 end
 
 local function start(name)
@@ -300,12 +314,12 @@ describe('tidelock undeploy --abort', function()
       port, BIN, dir, dir, dir))
     sh(([[for i in $(seq 100); do TIDELOCK_TO=127.0.0.1:%d %s status --json | grep -q '"migration":{' && break; sleep 0.05; done]]):format(
       port, BIN))
-    says('call long.old --timeout 300', 3, 'BUSY')
-    says('call long.new --timeout 300', 3, 'BUSY')
+    says_in_time('call long.old --timeout 300', 3, 'BUSY')
+    says_in_time('call long.new --timeout 300', 3, 'BUSY')
     says('deploy long=' .. dir .. '/long.lua --dry-run', 0, 'long: a migration to this very code is running')
-    says('deploy long=' .. dir .. '/long.lua --timeout 1500', 4,
+    says_in_time('deploy long=' .. dir .. '/long.lua --timeout 1500', 4,
       'the migration of long goes on, after ', 'the same deploy again how this one ends')
-    says('deploy kv=' .. dir .. '/long.lua --timeout 500', 3, 'end it with tidelock undeploy long --abort')
+    says_in_time('deploy kv=' .. dir .. '/long.lua --timeout 500', 3, 'end it with tidelock undeploy long --abort')
     says('undeploy long --abort', 0)
     sh(('for i in $(seq 100); do test -s %s/status && break; sleep 0.05; done'):format(dir))
     local said = select(2, sh(('cat %s/status %s/deployed'):format(dir, dir)))
@@ -322,7 +336,7 @@ describe('tidelock undeploy --abort', function()
       .. "migrate = function(ctx) ctx.db.n:add('steps', 1) return 'more' end }")
     says('deploy endless=' .. write('endless1.lua', "return { name = 'endless', version = 1, state = { n = 'map' }, "
       .. 'queries = { q = function() end } }'), 0)
-    says('deploy endless=' .. endless .. ' --timeout 300', 4, 'the migration of endless goes on, after ',
+    says_in_time('deploy endless=' .. endless .. ' --timeout 300', 4, 'the migration of endless goes on, after ',
       'tidelock undeploy endless --abort ends it')
     says('undeploy endless --abort', 0)
     local _, log = sh(('cat %s/log*'):format(dir))
@@ -389,12 +403,13 @@ describe('a deploy that adds an index to a large map', function()
     says('deploy shop=' .. shop(1, "'map'"), 0)
     says('call shop.fill 20000', 0)
     local slow = shop(2, '{ index = { slow = function(_, row) for _ = 1, 2000000 do end return row.v end } }')
-    says(('deploy shop=%s --timeout 300'):format(slow), 4, 'the deploy of shop goes on, after ', 'tidelock undeploy shop --abort ends it')
+    says_in_time(('deploy shop=%s --timeout 300'):format(slow), 4, 'the deploy of shop goes on, after ',
+      'tidelock undeploy shop --abort ends it')
     says('query shop.len', 0, '20000')
     says('call shop.fill 10', 0)
     says('status', 0, 'mount shop: version 2 waits until its indexes are built: ', ' % so far; version 1 serves until then')
     says('code', 0, 'shop             shop 1', 'shop: version 2 follows when its indexes are built')
-    says('deploy other=examples/counter.lua --timeout 300', 3, 'BUSY', 'a deploy that builds its indexes is running',
+    says_in_time('deploy other=examples/counter.lua --timeout 300', 3, 'BUSY', 'a deploy that builds its indexes is running',
       'tidelock undeploy shop --abort')
     says('undeploy shop --abort', 0)
     says('deploy shop=' .. shop(3, "{ unique = { 'v' } }", "one = function(ctx, v) return (ctx.db.items:one('v', v)) end"), 0)
