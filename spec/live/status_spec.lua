@@ -177,6 +177,7 @@ describe('status --wait', function()
     assert.equal('0\n', p:read('gate.status'), p:read('gate.said'))
     p:stop(1, 'KILL')
     p:stop(2, 'KILL')
+    p:wait('node 3 does not take itself for the leader', function() return not select(2, p:run 'status --json'):find '"role":"leader"' end)
     p:says('status --wait --timeout 1000', 3, 'no leader; node 1 does not answer; node 2 does not answer')
   end)
 
