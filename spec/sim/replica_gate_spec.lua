@@ -80,6 +80,24 @@ describe('a state that is being replaced', function()
     end
   end)
 
+  it('takes with it the order to park that came meanwhile', function()
+    for seed = 1, seeds.some(3) do
+      local w = formed { seed = seed, snapshots = { entries = 20, keep = 0 } }
+      local node = behind(w, 60)
+      w.C.replica_world_hang(w.world, node, 1000) -- the install waits for the disk, so that it is seen
+      w:until_true('it installs', function() return w:status(node).installing end)
+      w.C.replica_world_hang_machine(w.world, node, 5000)
+      local rebuild = w.C.replica_world_rebuild(w.world, node, 20000)
+      w:until_true('it is to park', function() return w:status(node).parked end)
+      assert.same({ true, 0 }, { w:status(node).installing, tonumber(w:status(node).received) })
+      assert.is_true(w:wait(rebuild).ok)
+      w:run(1000)
+      assert.is_false(w:status(node).parked)
+      assert.is_true(w:call(w:leader(), 'many.add', 'more').ok)
+      w:equal()
+    end
+  end)
+
   it('is not asked for before another comes that it does not need', function()
     -- while the machine is slow, the entries that the snapshot stands for arrive and are committed
     local w = formed { seed = 2, apply_ms_max = 200, snapshot_ms_max = 400, snapshots = { entries = 20, keep = 0 } }
