@@ -22,7 +22,7 @@ return { name = 'slow', version = 1, state = { rows = 'map' },
     end } } }
 ]]
 
--- arg: the port, the cluster's key, the name of a case
+-- arg: the port, the cluster's key, the name of a case, how much work it gives the node
 local SCRIPT = [[
 local sys, wire, hash = require 'tidelock.sys', require 'tidelock.wire', require 'tidelock.hash'
 local owner = require 'tidelock.client'.new('127.0.0.1:' .. arg[1], { key = arg[2], timeout = 60000 })
@@ -41,7 +41,7 @@ local function hears(text)
   end
   return true
 end
-if arg[3] ~= 'behind' then assert(owner:call('slow.set', 'public')) end
+assert(owner:call('slow.set', 'public'))
 
 local cases = {}
 -- The node has admitted the live query, and its first run waits behind long ones.
@@ -67,24 +67,39 @@ function cases.stopped()
   tokens 'anna'
   assert(owner:call('slow.set', 'secret'))
 end
--- The snapshot has a token. The log revokes it behind much work.
-function cases.history()
-  tokens('ben', hash.sha256(('b'):rep(32)), { slow = 'read' }, 0)
-  assert(owner:raw('tidelock.snapshot', wire.pack {}, {}))
-  for _ = 1, 400 do assert(owner:call('slow.spin', '')) end
-  tokens 'ben'
-  assert(owner:call('slow.set', 'secret'))
-  for _ = 1, 3 do assert(owner:call('slow.spin', ('x'):rep(900000))) end -- more than the node applies at once
-  os.exit(0)
-end
--- The node has started, and does that work again.
+-- The log has much work, a revocation, an event, and far behind them a new token. Until the node has applied that, it denies no token.
 function cases.behind()
-  ask('tidelock.auth', { ('b'):rep(32) })
+  local token = ('b'):rep(32)
+  tokens('ben', hash.sha256(token), { slow = 'read' }, 0)
+  ask('tidelock.auth', { token })
   ask('tidelock.watch', { 'slow' })
   socket:send(table.concat(out))
+  assert(hears 'from')
+  local observer = require 'tidelock.client'.new('127.0.0.1:' .. arg[1], { key = arg[2], timeout = 60000 })
+  local index, id = assert(observer:status()).last, nil
+  local function post(name, ...)
+    id = owner:post(name, wire.pack { ... }, { timeout_ms = 60000 }, 60000)
+    index = index + 1
+    return index
+  end
+  for _ = 1, tonumber(arg[4]) do post('slow.spin', '') end
+  local revocation = post('tidelock.tokens', 'ben')
+  post('slow.set', 'secret')
+  for _ = 1, 4 do post('slow.spin', ('x'):rep(900000)) end -- the node applies one of these at a time
+  post('tidelock.tokens', 'carl', hash.sha256(('c'):rep(32)), { slow = 'read' }, 0)
+  local status
+  local deadline = owner.now() + 60000
+  repeat
+    assert(owner.now() < deadline, 'the log lacks entries')
+    owner.sleep(2)
+    status = assert(observer:status())
+  until status.last >= index
+  local answered, err, _, at = owner:receive(id, deadline)
+  assert(answered and not err and at == index, 'the new token is not the last entry')
+  if status.applied >= revocation then return 'too soon' end
 end
-cases[arg[3] ]()
-print(hears 'secret' and 'leaked' or 'ended')
+local missed = cases[arg[3] ]()
+print(hears 'secret' and 'leaked' or missed or 'ended')
 ]]
 
 describe('a client that loses its right', function()
@@ -99,7 +114,9 @@ describe('a client that loses its right', function()
   end)
   teardown(function() p:close() end)
 
-  local function result_of(case) return (select(2, p:run(('run %s %d %s %s'):format(p:path 'cases.lua', p.ports[1], p:path 'key', case)))) end
+  local function result_of(case, work)
+    return (select(2, p:run(('run %s %d %s %s %d'):format(p:path 'cases.lua', p.ports[1], p:path 'key', case, work or 0))))
+  end
 
   it('does not begin a live query whose first run was under way', function()
     assert.equal('ended\n', result_of 'first_answer')
@@ -110,10 +127,11 @@ describe('a client that loses its right', function()
   end)
 
   it('gets no events from a node that has applied the revocation, and has not caught up yet', function()
-    assert.equal('', result_of 'history')
-    p:stop(1, 'KILL')
-    p:start(1, 'n1', '--key ' .. p:path 'key')
-    p:wait('it has read its files', function() return p:run('call tidelock.status --cluster-key ' .. p:path 'key') == 0 end)
-    assert.equal('ended\n', result_of 'behind')
+    local result
+    for _, work in ipairs { 200, 800, 3200 } do -- the work must last until the log has the new token
+      result = result_of('behind', work)
+      if result ~= 'too soon\n' then break end
+    end
+    assert.equal('ended\n', result)
   end)
 end)
