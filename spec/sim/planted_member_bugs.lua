@@ -56,7 +56,7 @@ return {
   { 'uncommitted_member_takes_a_members_place',
     'a node that is a member only in an uncommitted configuration takes the place of a member with its id',
     'spec/sim/replica_members_spec.lua', places = 3 },
-  { 'removed_leader_accepts_commands', 'a leader accepts commands behind the entry that removes it', 'spec/live/members_spec.lua' },
+  { 'removed_leader_accepts_commands', 'a leader accepts commands behind the entry that removes it', 'spec/sim/replica_removed_spec.lua' },
   { 'removed_node_hears_no_answers', 'a node that is told that it was removed does not wait for answers that are on their way',
     'spec/sim/replica_removed_spec.lua' },
 }

@@ -76,6 +76,29 @@ describe('a member that is asked to remove itself', function()
   end)
 end)
 
+describe('a leader whose log has its own removal', function()
+  -- It leads until that entry is committed. Nobody would tell it what became of a later one.
+  it('appends no command, and says that it did nothing', function()
+    local w = W.formed()
+    local old = w:leader()
+    w:equal()
+    local removal = w:status(old).last + 4 -- an observation, the request, the joint configuration, the new one
+    w:ask(old, {}, 'tidelock.members_change', { { op = 'remove', id = old + 1 } }, { map = true })
+    for _ = 1, 1000 do
+      if w:status(old).last >= removal then break end
+      w:run(1)
+    end
+    assert.is_true(w:status(old).commit < removal)
+    local command = w:ask(old, { forward = false }, 'counter.add', 'a')
+    w:run(1) -- less than the way to a follower and back
+    assert.same({ W.LEADER, tonumber(removal) }, { w:status(old).role, tonumber(w:status(old).last) })
+    local reply = w:wait(command)
+    assert.same({ false, true }, { reply.ok, reply.definite })
+    w:until_members((old + 1) % 3, { [(old + 1) % 3 + 1] = 'voter', [(old + 2) % 3 + 1] = 'voter' })
+    assert.equal(1, w:call(w:leader(), 'counter.add', 'a').value)
+  end)
+end)
+
 describe('a member whose log says that it was removed', function()
   it('ends by itself, when nobody can tell it any more', function()
     local w = W.formed()
