@@ -83,4 +83,8 @@ return {
   { 'forwarded_names_end_the_leader', 'a leader ends at forwarded arguments by name that are no list', 'spec/sim/absurd_spec.lua' },
   { 'query_names_go_by_outdated_code', 'a node that applies a deploy late takes the arguments by name for one value',
     'spec/sim/replica_deploy_spec.lua' },
+  { 'command_names_go_by_outdated_code', 'a new leader places the arguments of a command by code that a deploy has replaced',
+    'spec/sim/replica_names_spec.lua' },
+  { 'old_leader_takes_names_for_a_value', 'a leader of version 0.1.0 gets the arguments by name as one value',
+    'spec/sim/replica_names_spec.lua' },
 }

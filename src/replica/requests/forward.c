@@ -15,6 +15,7 @@
 #include "replica/log/compact.h"
 #include "replica/replica_private.h"
 #include "replica/requests/follower_read.h"
+#include "replica/requests/names.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/request_table.h"
 #include "replica/shared/sending.h"
@@ -46,8 +47,18 @@ void forward_refuse(struct replica *replica, struct pending *request, node_id le
     buffer_close(&error);
 }
 
+/* Version 0.1.0 ignores FORWARD_BY_NAME, so this node places the arguments for it. It knows no FETCH either, and its
+ * HELLO shows that. */
+static bool places_names(struct replica *replica, node_id leader)
+{
+    const struct peer *peer = replica_peer(replica, leader);
+    return peer == NULL || peer->mends || PLANTED_BUG(old_leader_takes_names_for_a_value);
+}
+
 void forward_request(struct replica *replica, struct pending *request, node_id leader)
 {
+    if (request->by_name && !places_names(replica, leader) && !names_place(replica, request))
+        return;
     struct message message = {.type = MESSAGE_FORWARD};
     uint64_t left = request->deadline > replica->now.boot_ms ? request->deadline - replica->now.boot_ms : 1;
     message.forward = (struct message_forward){

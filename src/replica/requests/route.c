@@ -55,6 +55,12 @@ static void serve_command(struct replica *replica, struct pending *request)
     }
 }
 
+/* True if this node leads, and its log may hold code of an earlier term that is not applied yet. */
+static bool may_lack_code(const struct replica *replica)
+{
+    return replica_leads(replica) && raft_term_at(replica->raft, replica->applied) != replica->effects.term;
+}
+
 /* By the code that this node knows, this is nothing that it could do. One of a session may have run when there was such
  * a command: the state has its answer. */
 static void refuse(struct replica *replica, struct pending *request, enum catalog_kind kind)
@@ -62,9 +68,8 @@ static void refuse(struct replica *replica, struct pending *request, enum catalo
     char text[900];
     const struct slice name = request_name(request);
     const bool once = request->once && !request->query_only && !request->stale;
-    if (replica_leads(replica) && raft_term_at(replica->raft, replica->applied) != replica->effects.term &&
-        (kind == CATALOG_UNKNOWN || !PLANTED_BUG(new_leader_refuses_by_outdated_code))) {
-        request_wait(replica, request); /* the log may hold code that is not applied yet */
+    if (may_lack_code(replica) && (kind == CATALOG_UNKNOWN || !PLANTED_BUG(new_leader_refuses_by_outdated_code))) {
+        request_wait(replica, request);
     } else if (kind == CATALOG_COMMAND) {
         request_fail(replica, request, ERROR_BAD_REQUEST, "this is a command, not a query: use call");
     } else if (migrating_has(replica, request)) {
@@ -146,6 +151,11 @@ static void serve(struct replica *replica, struct pending *request)
         return;
     }
     const enum catalog_kind kind = catalog_find(replica->catalog, request_name(request));
+    if (kind == CATALOG_COMMAND && request->by_name && may_lack_code(replica) &&
+        !PLANTED_BUG(command_names_go_by_outdated_code)) {
+        request_wait(replica, request);
+        return;
+    }
     if (kind == CATALOG_COMMAND && !names_place(replica, request))
         return;
     switch (kind) {

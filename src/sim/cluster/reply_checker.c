@@ -96,6 +96,8 @@ void world_replies_asked(struct replica_world *world, struct world_request *aske
     struct buffer payload = {0};
     if ((host && !batch) || request->query_only || request->dry_run || (request->read == READ_STALE && !batch))
         return;
+    if (request->by_name)
+        return; /* its payload depends on the code that places the arguments */
     if (!batch)
         pack_text(&payload, request->name);
     buffer_append(&payload, request->args.data, request->args.size);
