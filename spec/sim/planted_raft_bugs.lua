@@ -36,7 +36,7 @@ return {
   { 'previous_entry_is_not_compared', 'the previous entry is not compared (§5.3)', 'spec/scenario/scenario_spec.lua' },
   { 'acknowledge_the_whole_log', 'a follower acknowledges its whole log, compared or not', 'spec/scenario/scenario_spec.lua' },
   { 'stale_append_cuts_newer_entries', 'a stale AppendEntries cuts the entries that came after it', 'spec/scenario/scenario_spec.lua' },
-  { 'keep_conflicting_entries', 'conflicting entries are kept (§5.3)', 'seed 1' },
+  { 'keep_conflicting_entries', 'conflicting entries are kept (§5.3)', 'seed 2' },
   { 'candidate_asks_once', 'a candidate asks no voter again whose link is new: a lost request costs an election',
     'spec/scenario/scenario_spec.lua' },
   { 'new_links_split_the_votes', 'servers whose links return in the same moment all campaign at once, and nobody wins',
