@@ -77,6 +77,7 @@ end
 function members.ask(c, all, changes, options, deadline, tell)
   local awaited, told, waits = {}, {}, not options.at_once and not options.force and not options.expected
   local patience = c.now() + members.ANSWER_MS
+  local least = math.min(ASK_MS, deadline - c.now()) -- for the last attempt: with a few ms it would run out, and hide the leader's refusal
   while true do
     local id, what, late
     local patient = waits and c.now() < patience
@@ -85,7 +86,7 @@ function members.ask(c, all, changes, options, deadline, tell)
       if not told[id] then tell(('node %.0f has yet to %s; waiting for it'):format(id, what)) end
       told[id], awaited[id] = true, awaited[id] or what ~= 'answer' or nil
     else
-      local answer, err, index = within(c, deadline):call('tidelock.members_change', changes,
+      local answer, err, index = within(c, math.max(deadline, c.now() + least)):call('tidelock.members_change', changes,
         { force = options.force or false, expected = options.expected or 0, why = options.why })
       if answer or not may_pass(err, next(awaited) ~= nil, patient) then return answer, err, index, all end
       late = err

@@ -58,6 +58,20 @@ describe('the words of members', function()
   end)
 end)
 
+describe('a change that the leader refuses for now', function()
+  it('leaves the leader time to refuse the last attempt, too', function()
+    -- A made-up cluster whose time passes at once. Its leader needs 500 ms of time-out.
+    local code = [[local now, all = 0, { members = {}, invited = {} }
+      local c = { now = function() return now end, sleep = function(ms) now = now + ms end, query = function() return all end }
+      function c:call()
+        return nil, self.timeout < 500 and { code = "TIMEOUT" } or { code = "CONFLICT", message = "node 4 has not caught up" }
+      end
+      local _, err = require "internal.members".change(c, { { op = "promote", id = 4 } }, {}, 3000)
+      print(err.code, now)]]
+    assert.same({ 0, 'CONFLICT\t2900\n' }, { require 'spec.support.processes'.sh(("%s run -e '%s' 2>&1"):format(BIN, code)) })
+  end)
+end)
+
 describe('the table of members', function()
   it('says what a node says now before what was observed once', function()
     assert.equal('1    h:1                    voter    leads', line(member(1), { ['h:1'] = own(1) }))
