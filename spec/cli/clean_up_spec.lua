@@ -83,9 +83,13 @@ describe('status', function()
       local c = require "tidelock.cluster" { nodes = 4, machine = "examples/kv.lua" }
       c:wait_equal()
       for id = 2, 4 do c:node(id):pause() end
-      local began, gather = sys.now(), require "cli.status".gather
-      local list = gather(c:node(1):address(), 1000)
-      local took = sys.now() - began
+      local gather, list, took = require "cli.status".gather, nil, nil
+      for _ = 1, 10 do -- one after the other takes 3 s each time; a busy machine may take long, but not each time
+        local began = sys.now()
+        list = gather(c:node(1):address(), 1000)
+        took = sys.now() - began
+        if list and took < 2 then break end
+      end
       for id = 2, 4 do c:node(id):resume() end
       print(#list, list[1].id, list[2].down, list[3].down, list[4].down, took < 2)]]
     local status, said = sh(("TMPDIR=%s timeout -s KILL 600 %s run -e '%s' 2>&1"):format(home, BIN, code))

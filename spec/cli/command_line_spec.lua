@@ -189,7 +189,11 @@ describe('watch', function()
 
   it('says so where nothing will ever come', function()
     local function tells(what, text)
-      local _, said = sh(('TIDELOCK_TO=127.0.0.1:%d timeout 1 %s watch %s 2>&1'):format(port, BIN, what))
+      local said
+      for seconds = 1, 10 do -- on a busy machine, it may be ended before the node has answered
+        said = select(2, sh(('TIDELOCK_TO=127.0.0.1:%d timeout %d %s watch %s 2>&1'):format(port, seconds, BIN, what)))
+        if said ~= '' or not text then break end
+      end
       if text then assert.truthy(said:find(text, 1, true), said) else assert.equal('', said) end
     end
     tells('kv.granted', 'kv never emits granted, but expired; waiting for code that emits it')

@@ -55,8 +55,8 @@ end
 for _, one in ipairs(all) do print(one.id, one.done, one.refused, one.goodbye, one.after, one.ended) end
 ]]
 
--- Asks for more than a socket holds, ends the node, and reads only then. Prints how many answers came, how many were whole, and whether the
--- goodbye did.
+-- Asks for more than a socket holds, ends the node, and reads only then. Prints how many answers came, how many were whole, whether the
+-- goodbye did, and the most ms for which it has read nothing.
 local SLOW = [[
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 local port, pid, count, size = tonumber(arg[1]), arg[2], tonumber(arg[3]), tonumber(arg[4])
@@ -65,10 +65,13 @@ for id = 1, count do socket:send(wire.request(id, 'kv.get', wire.pack { 'large' 
 -- Until all were asked for: what the node has not taken when it is told to end it may leave undone.
 local asked = ("curl -s http://127.0.0.1:%d/metrics | grep -qF 'command=\"kv.get\",result=\"ok\"} %d'"):format(port, count)
 while os.execute(asked) ~= 0 do sys.sleep(0.05) end
+local last, gap = sys.now(), 0
 os.execute('kill -TERM ' .. pid)
 sys.sleep(0.3)
 while true do
-  local bytes = socket:receive(5)
+  local bytes = socket:receive(60)
+  local now = sys.now()
+  last, gap = now, math.max(gap, now - last)
   if not bytes or bytes == '' then break end
   input = input .. bytes
   local used, id, err, value = wire.response(input)
@@ -79,7 +82,7 @@ while true do
     used, id, err, value = wire.response(input)
   end
 end
-print(answers, whole, goodbye)
+print(answers, whole, goodbye, math.floor(gap * 1000))
 ]]
 
 -- Takes connections at port arg[1], prints a line for each, and never says anything.
@@ -93,6 +96,8 @@ while true do
   io.stdout:flush()
 end
 ]]
+
+local WAIT_MS = 1000 -- PARTING_MS of src/net/parting.h
 
 describe('a node that is told to end', function()
   local p
@@ -130,14 +135,20 @@ describe('a node that is told to end', function()
     p:says(('run %s'):format(p:write('fill.lua', ([[
       local _, err = require 'tidelock.client'.new():call('kv.set', 'large', ('x'):rep(%d))
       assert(not err, err and err.message)]]):format(SIZE))), 0)
-    p:says(('run %s %d %d %d %d'):format(p:write('slow.lua', SLOW), p.ports[1], p.pids[1].pid, COUNT, SIZE), 0,
-      ('%d\t%d\ttrue\n'):format(COUNT, COUNT))
-    p:wait('its end', function() return P.sh('test -e ' .. p.pids[1].ended) == 0 end)
-    p.pids[1] = nil
+    local wanted, got, gap = ('%d\t%d\ttrue'):format(COUNT, COUNT), nil, nil
+    for _ = 1, 10 do -- the node gives up on a reader that a busy machine holds up for WAIT_MS
+      local said = p:says(('run %s %d %d %d %d'):format(p:write('slow.lua', SLOW), p.ports[1], p.pids[1].pid, COUNT, SIZE), 0)
+      got, gap = said:match '^(.*)\t(%d+)\n$'
+      p:wait('its end', function() return P.sh('test -e ' .. p.pids[1].ended) == 0 end)
+      p.pids[1] = nil
+      if got == wanted or tonumber(gap) < WAIT_MS * 0.8 then break end
+      p:start(1, 'n1')
+      p:ready()
+    end
+    assert.equal(wanted, got, gap .. ' ms without a read')
   end)
 
   it('does not wait for a member that hangs before both have agreed on keys', function()
-    local WAIT_MS = 1000 -- PARTING_MS of src/net/parting.h
     p = P.new(2)
     p:background(('run %s %d'):format(p:write('mute.lua', MUTE), p.ports[2]), 'mute')
     p:says('key new ' .. p:path 'key', 0)

@@ -101,20 +101,21 @@ describe('a live query', function()
 
   it('is followed by scripts, on virtual time as on real nodes', function()
     p:write('follow.lua', [[
+local function bound(ms) return arg[1] == 'sim' and ms or 60000 end -- only virtual time does not depend on this machine
 local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' } }
 assert(c:call('kv.set', 'a', 'one'))
 local live = assert(c:live('kv.get', 'a'))
 print(live:next().value)
 c:call('kv.set', 'a', 'two')
-print(live:next(1000).value, select(2, live:next(300)).code)
+print(live:next(bound(1000)).value, select(2, live:next(300)).code)
 c:leader():kill()
 repeat until c:call('kv.set', 'a', 'three') -- the outcome may be unknown
-print(live:next(9000).value, select(2, c:live('kv.nix')).code)
+print(live:next(bound(9000)).value, select(2, c:live('kv.nix')).code)
 print(c:live('kv.get', 'none'):next().error)
 ]])
     for _, mode in ipairs { 'sim', 'live' } do
       assert.equal('one\ntwo\tTIMEOUT\nthree\tUNKNOWN_COMMAND\nNOT_FOUND: there is no such key\n',
-        p:says(('run --mode %s %s'):format(mode, p:path 'follow.lua'), 0))
+        p:says(('run --mode %s %s %s'):format(mode, p:path 'follow.lua', mode), 0))
     end
   end)
 

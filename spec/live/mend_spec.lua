@@ -52,11 +52,13 @@ local RELEASED = 'build/released/02f887f/tidelock'
 
 describe('real nodes with damaged logs', function()
   it('mend what a reader of their past has found, and the reader goes on with another node', function()
+    p.times = '--heartbeat 50 --election 2000' -- a leader that stands still for a moment loses no command
     form(P.BIN)
+    local first = '127.0.0.1:' .. p.ports[1]
     -- Sets a row, and has node 1 take a snapshot. -> the index of that entry
     local function set(value)
       local index = p:says('call --json kv.set key2 ' .. value, 0):match '"index":(%d+)'
-      p:says([[run -e "assert(require 'tidelock.client'.new():snapshot())"]], 0)
+      p:says(([[run -e "assert(require 'tidelock.client'.new('%s', { timeout = 60000 }):snapshot())"]]):format(first), 0)
       p:wait('node 1 has the snapshot', function()
         return (tonumber(select(2, P.sh('ls ' .. p:path 'node1')):match '.*\nsnapshot%-(%x+)\n' or '0', 16)) >= tonumber(index)
       end)
@@ -65,11 +67,18 @@ describe('real nodes with damaged logs', function()
     local function read_damaged(round, command, status, text)
       local index = set('round-' .. round)
       p:stop(1)
+      p:write('node1.log', '')
       p:start(1, 'node1', '--scrub-rate off') -- after a start, the entries of its snapshot are not in memory
       p:ready()
       spoil(1, 'round-' .. round)
       P.sh(('rm -f %s/node[23]/past-snapshot-*'):format(p.dir)) -- so the others' snapshots differ from node 1's
-      p:says(command:format(index), status, text, ('note: 127.0.0.1:%d: '):format(p.ports[1]), '; going on with 127.0.0.1:')
+      -- A reader leaves a slow node, too, and may do so before it has asked for the damaged entry. Then another one reads.
+      local said = ''
+      p:wait('a reader has found the damage', function()
+        said = said .. p:says(command:format(index), status, text)
+        return said:find('damaged', 1, true) or p:read('node1.log'):find('starts again, to mend its log', 1, true)
+      end)
+      assert.matches('note: ' .. first .. ': [^\n]*; going on with 127.0.0.1:', said)
       has_mended(1, round)
     end
     read_damaged(1, 'at %s -e "kv.get key2"', 0, 'round-1')

@@ -101,6 +101,12 @@ local function lines_of(id, part)
   return list
 end
 
+-- Waits for a line of node `id` about Raft: one node may log a leader later than another names it in its status.
+local function raft_line(id, number)
+  p:wait(('line %d of node %d'):format(number, id), function() return lines_of(id, 'raft')[number] end)
+  return lines_of(id, 'raft')[number]
+end
+
 -- Once there is one.
 local function leader()
   local id
@@ -115,22 +121,21 @@ describe('the log of a node', function()
   it('has one line for a new leader, one for a lost majority, one for its return', function()
     local first = leader()
     for id = 1, 3 do
-      local said = lines_of(id, 'raft')
-      assert.truthy(said[1]:find('^' .. (id == first and 'this node' or 'node ' .. first) .. ' leads in term %d+$'))
-      assert.equal(1, #said)
+      assert.truthy(raft_line(id, 1):find('^' .. (id == first and 'this node' or 'node ' .. first) .. ' leads in term %d+$'))
+      assert.equal(1, #lines_of(id, 'raft'))
     end
     p:stop(first, 'KILL')
     local second = leader()
     local last = 6 - first - second
-    assert.truthy(lines_of(last, 'raft')[2]:find(('^node %d leads in term %%d+$'):format(second)))
-    assert.truthy(lines_of(second, 'raft')[2]:find('^this node leads in term %d+$'))
+    assert.truthy(raft_line(last, 2):find(('^node %d leads in term %%d+$'):format(second)))
+    assert.truthy(raft_line(second, 2):find('^this node leads in term %d+$'))
     p:stop(second, 'KILL')
-    p:wait('a word on the lost majority', function() return lines_of(last, 'raft')[3] end)
     assert.equal(('writes stop here: no leader, and no majority to elect one; no answer from node %d, node %d'):format(
-      math.min(first, second), math.max(first, second)), lines_of(last, 'raft')[3])
+      math.min(first, second), math.max(first, second)), raft_line(last, 3))
     p:start(second, 'n' .. second, PATIENT)
     leader()
-    assert.truthy(lines_of(last, 'raft')[4]:find(' leads in term %d+: writes go on, after %d+%.%d s without a leader$'))
+    assert.truthy(raft_line(last, 4):find(' leads in term %d+: writes go on, after %d+%.%d s without a leader$'))
+    p:wait('a word on the node that is back', function() return table.remove(lines_of(last, 'net')):find(' answers at ', 1, true) end)
     assert.equal(4, #lines_of(last, 'raft'))
     local lost, said = 'node %d does not answer at 127.0.0.1:%d; this node goes on trying', lines_of(last, 'net')
     assert.same({ lost:format(first, p.ports[first]), lost:format(second, p.ports[second]),

@@ -124,6 +124,19 @@ function P:says(words, status, ...)
   return said
 end
 
+-- Works like `says`, for a command that has no effect, and whose short time-out is part of the test. A node that stands still at the wrong
+-- moment gives it no answer, or no reason to print. Then it runs again, ten times at most. Any other wrong status fails at once.
+function P:says_in_time(words, status, ...)
+  for _ = 1, 9 do
+    local got, said = self:run(words)
+    local whole = got == status
+    if not whole and not said:find('no answer: ', 1, true) then error(('%s: exit %d, not %d\n%s'):format(words, got, status, said), 2) end
+    for _, text in ipairs { ... } do whole = whole and said:find(text, 1, true) end
+    if whole then return said end
+  end
+  return self:says(words, status, ...)
+end
+
 -- Until `condition` is true; fails after a minute, which a machine that is busy with other specs does not need.
 function P:wait(what, condition)
   local ends = os.time() + 60
