@@ -150,7 +150,7 @@ describe('members of real nodes', function()
     p:says_in_time('members --timeout 4000', 3, why, '; trying again for ')
     p:says_in_time('code kv --timeout 2000', 3, why)
     p:says('code kv --read stale', 0, 'set key value')
-    p:says('call --timeout 2000', 0, 'no leader answers; this is what the asked node knows', '  kv.set key value')
+    p:says_in_time('call --timeout 2000', 0, 'no leader answers; this is what the asked node knows', '  kv.set key value')
     p:says('members history --read stale --json', 0, '{"ok":[]')
     -- These may take ten minutes, and a list some seconds, but not to find a leader.
     local lines = { 'backup ' .. p:path 'copy', 'snapshot', 'members', 'code' }
@@ -158,7 +158,8 @@ describe('members of real nodes', function()
     for i, words in ipairs(lines) do
       p:wait('the end of ' .. words, function() return P.sh('test -s ' .. p:path(('soon%d.status'):format(i))) == 0 end)
       local said = p:read(('soon%d.said'):format(i))
-      if said:find('no answer: ', 1, true) or not said:find(why, 1, true) then said = p:says_in_time(words, 3, why, i > 2 and '--read stale' or '')
+      local stalled = said:find('no answer: ', 1, true) or not said:find(why, 1, true)
+      if stalled then said = p:says_in_time(words, 3, why, i > 2 and '--read stale' or '')
       else assert.equal('3\n', p:read(('soon%d.status'):format(i)), said) end
       assert.equal(i > 2, said:find('--read stale', 1, true) ~= nil, said)
     end
