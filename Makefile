@@ -6,14 +6,20 @@
 #   make spec SPEC=spec/unit/x_spec.lua MODE=asan
 
 MODE    ?= release
-VERSION := 0.2.0
+VERSION := 0.3.0
 PREFIX  ?= /usr/local
 DESTDIR ?=
-WERROR  ?= -Werror
+# A new compiler brings new warnings, which must not stop a user's build. `make test` turns them into errors.
+WERROR  ?=
 BUSTED   = luajit -joff $$(command -v busted) --lpath='./?.lua;./lua/?.lua' --helper=spec/support/helper.lua
 # The compilers that `make test` goes through; CC is the one of a plain `make`.
 GCC     ?= gcc
 CLANG   ?= clang
+
+# Goals that only build use all cores, unless -j says otherwise. Tests and benchmarks schedule their own work.
+ifeq ($(MAKELEVEL)$(filter-out all core demo demo-grow lab manual install deb,$(MAKECMDGOALS)),0)
+MAKEFLAGS += -j$(shell nproc 2>/dev/null || echo 1)
+endif
 
 # --- what the machine needs: what says that it is there, and the Debian package that brings it -----------------------
 # NAME.pc is asked of pkg-config, NAME.h of the compiler (a header in some folder under /usr/include proves nothing),
@@ -26,6 +32,7 @@ BUILD_NEEDS := pkg-config:pkg-config luajit.pc:libluajit-5.1-dev msgpack.h:libms
 LAB_NEEDS   := clang:clang wasm-ld:lld /usr/lib/wasm32-wasi/libc.a:wasi-libc libclang_rt.builtins-wasm32.a:libclang-rt-dev-wasm32
 TEST_NEEDS  := gcc:gcc curl:curl luajit:luajit busted:lua-busted luacheck:lua-check clang:clang clang-format:clang-format \
                clang-tidy:clang-tidy libclang_rt.asan-x86_64.a:libclang-rt-dev nm:binutils \
+               redis-server:redis-server /usr/sbin/nginx:nginx /usr/sbin/haproxy:haproxy systemd-sysusers:systemd-standalone-sysusers \
                redis-cli:redis-tools /usr/lib/python3/dist-packages/redis:python3-redis hiredis/hiredis.h:libhiredis-dev \
                /usr/lib/python3/dist-packages/pynvim:python3-pynvim groff:groff-base dpkg-shlibdeps:dpkg-dev \
                lua5.1:lua5.1 lua5.4:lua5.4 /usr/share/lua/5.4/socket.lua:lua-socket zip:zip openssl:openssl \
@@ -117,6 +124,14 @@ $(DECLARATIONS): src/cli/native.h src/cli/declarations.awk Makefile | deps
 	$(Q)$(CC) $(CFLAGS_ALL) -E -MMD -MP -MT $@ -MF $(BUILD)/native.d -o $(BUILD)/native.i $<
 	@{ echo 'return [==['; awk -f src/cli/declarations.awk $(BUILD)/native.i; echo ']==]'; } > $@
 
+# The commit that `tidelock version` names. `git archive` writes it into src/cli/commit, for a source tree without a repository.
+COMMIT_MODULE := $(BUILD)/lua/internal/commit.lua
+$(COMMIT_MODULE): FORCE
+	@mkdir -p $(@D)
+	@commit=$$(test -e .git && git -c safe.directory='$(CURDIR)' describe --always --dirty --abbrev=8 --exclude='*' 2>/dev/null \
+	  || grep -oE '^[0-9a-f]{8}' src/cli/commit || echo unknown); \
+	  echo "return '$$commit'" | cmp -s - $@ || echo "return '$$commit'" > $@
+
 # All floors but net, node and cli, for specs. Debian's static LuaJIT is not position independent, so here it is the
 # shared one, which the spec's own interpreter uses too: states of their own. spec/support/core.lua fills declared/ anew.
 $(BUILD)/libcore.so: $(CORE_OBJ)
@@ -153,8 +168,8 @@ embed = { files=$$(echo $(1)); echo '.section .rodata'; i=0; for f in $$files; d
 	   echo '.globl embed_files_count'; echo '.balign 8'; echo "embed_files_count: .quad $$i"; \
 	   echo '.section .note.GNU-stack,"",%progbits'; }
 
-$(BUILD)/embed.S: $(EMBED) $(DECLARATIONS) $(BUILD)/embed.list
-	@$(call embed,$(EMBED) $(DECLARATIONS) $(if $(LAB_FILES),$$(find $(LAB_WEB) -type f | sort))) > $@
+$(BUILD)/embed.S: $(EMBED) $(DECLARATIONS) $(COMMIT_MODULE) $(BUILD)/embed.list
+	@$(call embed,$(EMBED) $(DECLARATIONS) $(COMMIT_MODULE) $(if $(LAB_FILES),$$(find $(LAB_WEB) -type f | sort))) > $@
 
 $(BUILD)/embed.list: FORCE
 	@mkdir -p $(@D)
@@ -263,7 +278,7 @@ ifdef SPEC
 test: spec
 else
 test: test-deps ## everything that must pass before a change lands (SPEC=file: that file alone, in this MODE)
-	@GCC='$(GCC)' CLANG='$(CLANG)' MAKE='$(MAKE)' bash spec/support/suite.sh
+	@WERROR=-Werror GCC='$(GCC)' CLANG='$(CLANG)' MAKE='$(MAKE)' bash spec/support/suite.sh
 endif
 
 # The sanitizer's library must come before luajit's own allocator calls; LuaJIT's heap is not for its leak finder.

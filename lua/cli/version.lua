@@ -1,11 +1,12 @@
 -- cli/version.lua
 return {
-  summary = 'print the version of tidelock', usage = 'tidelock version [--json]\n\n  --json   {"luajit":...,"version":...}',
+  summary = 'print the version of tidelock, and its commit',
+  usage = 'tidelock version [--json]\n\n  --json   {"commit":...,"luajit":...,"version":...}',
   options = { json = 'flag' },
   run = function(options, rest, cli)
     if rest[1] then cli.stop(2, 'version takes no words') end
-    local version = require('tidelock.node').version
-    io.stdout:write(options.json and ('{"luajit":"%s","version":"%s"}\n'):format(jit.version, version)
-      or ('tidelock %s (%s)\n'):format(version, jit.version))
+    local version, commit = require('tidelock.node').version, require 'internal.commit'
+    io.stdout:write(options.json and ('{"commit":"%s","luajit":"%s","version":"%s"}\n'):format(commit, jit.version, version)
+      or ('tidelock %s (%s, commit %s)\n'):format(version, jit.version, commit))
   end,
 }

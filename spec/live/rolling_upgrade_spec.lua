@@ -95,7 +95,7 @@ it('goes node by node under load, and loses nothing', function()
   upgrade(last)
 
   end_clients()
-  p:wait('the newer rules', function() return select(2, p:run('limits')):find 'runtime +2' end)
+  p:wait('the newer rules', function() return select(2, p:run('limits')):find 'runtime +3' end)
   equal()
   p:says('query kv.get colour', 0, 'teal')
   p:says('query counter.value apples', 0, '3')
@@ -111,7 +111,7 @@ it('keeps the old version from a state that it cannot compute', function()
   local last = leader()
   local back = last % 3 + 1
   for _, id in ipairs { back, (last + 1) % 3 + 1, last } do upgrade(id) end
-  p:wait('the newer rules', function() return select(2, p:run('limits')):find 'runtime +2' end)
+  p:wait('the newer rules', function() return select(2, p:run('limits')):find 'runtime +3' end)
   p:stop(back)
   p.binary = RELEASED
   p:start(back, 'n' .. back)

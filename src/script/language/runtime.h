@@ -11,7 +11,9 @@
  * A change needs none of this if it affects no entry that 0.1.0 got past, only those where 0.1.0 parked or was slow.
  *
  *   1   version 0.1.0
- *   2   by contents alone, and with costs where they arise; utf8 (Unicode 15.0), dates, hashes, base64, UUIDs
+ *   2   version 0.2.0: by contents alone, and with costs where they arise; utf8 (Unicode 15.0), dates, hashes,
+ *       base64, UUIDs
+ *   3   version 0.3.0:
  *
  * Modules are loaded by the rules of 1, always: a node that restarts loads them anew, long after the entry that brought
  * them. The exception is results that would depend on a table's past: these follow the state's rules while modules
@@ -27,7 +29,7 @@
 
 struct lua_State;
 
-enum { RUNTIME_FIRST = 1, RUNTIME_NEWEST = 2 };
+enum { RUNTIME_FIRST = 1, RUNTIME_NEWEST = 3 };
 
 /* Of the entry or query in progress; RUNTIME_FIRST while a module is loaded; RUNTIME_NEWEST where no log is behind
  * (scripts on virtual time, tools). */
