@@ -2,8 +2,9 @@
 local sys, client, deploy = require 'tidelock.sys', require 'tidelock.client', require 'internal.deploy'
 local check, status_text, text_file = require 'cli.check', require 'cli.status_text', require 'tidelock.text_file'
 local dev_trials, http_files = require 'cli.dev_trials', require 'cli.http_files'
+local quote = require 'internal.shell'.quote
 
-local PAGES_S, PAGES_SHOWN = 0.5, 10
+local PAGES_S, PAGES_SHOWN, REBUILD_S = 0.5, 10, 1
 
 -- Returns the files of a bundle on this disk, with their texts at that time: a list of { path, text }.
 local function files_of(built)
@@ -23,9 +24,12 @@ local function watcher(to, words, trials, cli)
     local built = assert(deploy.build(word))
     watched[i] = { word = word, files = files_of(built), mount = built.mount }
   end
-  local function redeploy(one)
+  local function redeploy(one, saved)
     local built, why = deploy.build(one.word)
-    if not built then return cli.say(cli.lines(why)) end
+    if not built and (saved or why ~= one.failure) then cli.say(cli.lines(why)) end
+    -- A failed build does not say which files it needs, and some may not exist yet. So it is repeated until it succeeds.
+    one.failure, one.retry_at = why, not built and sys.now() + REBUILD_S
+    if not built then return end
     one.files = files_of(built)
     local before, err = deploy.before(c, built)
     if not before then return cli.say(one.mount, ': ', err.message) end
@@ -51,7 +55,7 @@ local function watcher(to, words, trials, cli)
           file[2], saved = text, true -- report a refused file only once
         end
       end
-      if saved then redeploy(one) end
+      if saved or one.retry_at and sys.now() >= one.retry_at then redeploy(one, saved) end
     end
   end
 end
@@ -138,10 +142,10 @@ local function add_calls(lines, word)
     table.sort(names)
     for _, name in ipairs(names) do
       local words = words_of(all[name])
-      lines[#lines + 1] = ('  %s %s %s.%s%s\n'):format(sys.exe(), verb, built.mount, name, words ~= '' and ' ' .. words or '')
+      lines[#lines + 1] = ('  %s %s %s.%s%s\n'):format(quote(sys.exe()), verb, built.mount, name, words ~= '' and ' ' .. words or '')
     end
     if built.shape[verb == 'call' and 'apply' or 'query'] then -- the service handles names itself
-      lines[#lines + 1] = ('  %s %s %s.NAME ARG...\n'):format(sys.exe(), verb, built.mount)
+      lines[#lines + 1] = ('  %s %s %s.NAME ARG...\n'):format(quote(sys.exe()), verb, built.mount)
     end
   end
 end
@@ -151,7 +155,7 @@ local function say_how(c, files, pages, found)
   local export = '  export TIDELOCK_TO=' .. c.to .. '\n'
   local one, count = #c:nodes() == 1, require 'cli.cli'.count
   local lines = { ('%s %s in %s with %s. Ctrl-C ends %s. In another terminal:\n\n'):format(count(#c:nodes(), 'node'), one and 'runs' or 'run',
-    c.dir, count(#files, 'service'), one and 'it' or 'them'), found and '' or export, '  ', sys.exe(), ' status\n' }
+    c.dir, count(#files, 'service'), one and 'it' or 'them'), found and '' or export, '  ', quote(sys.exe()), ' status\n' }
   for _, word in ipairs(files) do add_calls(lines, word) end
   local first = c.to:match('^[^,]+')
   lines[#lines + 1] = ('  curl %s      # the same over HTTP\n'):format(first)

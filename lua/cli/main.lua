@@ -10,7 +10,7 @@ local elsewhere = { get = 'query', put = 'call', set = 'call', member = 'members
   init = 'start', dump = 'backup', save = 'backup', export = 'backup', load = 'restore', server = 'start', serve = 'start', shell = 'repl',
   stop = 'help running', kill = 'help running', join = 'help members', leave = 'help members' }
 
-local escape, text_file = require 'internal.escape', require 'tidelock.text_file'
+local escape, shell, text_file = require 'internal.escape', require 'internal.shell', require 'tidelock.text_file'
 
 -- Files that scripts and specs require from disk may have any encoding that the scripts themselves may have. (Preloaded and embedded modules
 -- come first.)
@@ -34,7 +34,7 @@ local function message(...)
   return table.concat(parts)
 end
 
-function cli.say(...) io.stderr:write(message(...), '\n') end
+function cli.say(...) io.stderr:write(shell.complete(message(...)), '\n') end
 
 -- Names a number of things: '1 node', '3 nodes'.
 function cli.count(number, thing) return ('%.0f %s%s'):format(number, thing, number == 1 and '' or 's') end
@@ -97,7 +97,7 @@ function cli.parse(command, words)
   local options, rest, at, plain = {}, {}, 1, false
   local known = command.options or {}
   if known.to then
-    for _, name in ipairs { 'cluster-key', 'tls-ca', 'tls-cert', 'tls-key', 'token-file' } do known[name] = 'value' end
+    for _, name in ipairs(shell.CONNECTION_OPTIONS) do known[name] = 'value' end
   end
   while words[at] do
     local word = words[at]
@@ -151,6 +151,7 @@ end
 -- Has clients use the key, certificates and token of --cluster-key, --tls-ca and --token-file, or of the environment.
 function cli.encrypt(options)
   local client, transport = require 'tidelock.client', require 'tidelock.transport'
+  shell.remember(options)
   if options['token-file'] then
     local file, why = io.open(options['token-file'], 'rb')
     if not file then cli.stop(78, '--token-file ', why) end

@@ -1,6 +1,6 @@
 -- cli/rehearse.lua: tries a deploy on the state of a backup: first on one machine, then on simulated clusters under faults.
 local deploy, escape, native = require 'internal.deploy', require 'internal.escape', require 'internal.native.rehearsal'
-local one_machine, seed = require 'internal.rehearsal.one_machine', require 'internal.rehearsal.seed'
+local one_machine, seed, shell = require 'internal.rehearsal.one_machine', require 'internal.rehearsal.seed', require 'internal.shell'
 local log, sim_script, sys, wire = require 'cli.log', require 'cli.sim_script', require 'tidelock.sys', require 'tidelock.wire'
 
 -- The largest state that is simulated. Each of three nodes has it in memory, and its snapshots, too.
@@ -97,7 +97,7 @@ end
 -- --- simulated clusters ---
 
 local function again(word, number, options)
-  return ('tidelock rehearse %s --from %s%s --seed %.0f'):format(sim_script.quoted(word), sim_script.quoted(options.from),
+  return ('tidelock rehearse %s --from %s%s --seed %.0f'):format(shell.quote(word), shell.quote(options.from),
     options.budget and ' --budget ' .. options.budget or '', number)
 end
 

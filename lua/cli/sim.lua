@@ -2,7 +2,7 @@
 local node, sys, wire = require 'tidelock.node', require 'tidelock.sys', require 'tidelock.wire'
 local sim, shrink, swarm = require 'tidelock.sim', require 'internal.testing.shrink', require 'internal.native.swarm'
 local calls, check, sim_script = require 'cli.sim_calls', require 'cli.check', require 'cli.sim_script'
-local deploy = require 'internal.deploy'
+local deploy, shell = require 'internal.deploy', require 'internal.shell'
 local lint, lint_service = require 'lint.files', require 'lint.service'
 
 local SEEDS = { 1, 100 }
@@ -91,8 +91,8 @@ end
 
 -- Returns the command line that repeats the seed.
 local function again(file, others, seed, options)
-  local words = { sim_script.quoted(file) }
-  for i, other in ipairs(others) do words[i + 1] = sim_script.quoted(other) end
+  local words = { shell.quote(file) }
+  for i, other in ipairs(others) do words[i + 1] = shell.quote(other) end
   return ('tidelock sim %s --seed %.0f%s%s'):format(table.concat(words, ' '), seed, options.nodes and ' --nodes ' .. options.nodes or '',
     options.faults and ' --faults ' .. options.faults or '')
 end
@@ -142,7 +142,7 @@ local function print_shrunk(small, path)
   io.stdout:write(('shrunk to %d strike%s%s on %d node%s: %s\n'):format(#words, #words == 1 and '' or 's',
     small.requests and (' and %d command%s'):format(#small.requests, #small.requests == 1 and '' or 's') or '',
     small.nodes, small.nodes == 1 and '' or 's', #words == 0 and 'no fault is needed' or table.concat(words, '; ')))
-  io.stdout:write('tidelock sim ', sim_script.quoted(path), '\n')
+  io.stdout:write('tidelock sim ', shell.quote(path), '\n')
 end
 
 local function print_json(sums, seconds, wrong, report, line, small, path)
@@ -239,7 +239,7 @@ local function run_service(file, named, options, cli)
     print_json(sums, seconds, wrong, report, line, small, path)
   elseif options.trace then
     if failed then cli.say(('seed %.0f, %s, at %d ms: '):format(report.seed, report.phase, report.at), cli.lines(failed)) end
-    if small then cli.say('tidelock sim ', sim_script.quoted(path)) end
+    if small then cli.say('tidelock sim ', shell.quote(path)) end
     for _, text in ipairs(wrong) do cli.say(cli.lines(text)) end
   else print_result(file, sums, seconds, wrong, notes, report, line, small, path) end
   return (failed or #wrong > 0) and 1 or 0

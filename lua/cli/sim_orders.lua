@@ -2,7 +2,7 @@
 local escape, sys, text_file, wire = require 'internal.escape', require 'tidelock.sys', require 'tidelock.text_file', require 'tidelock.wire'
 local order, search, spaces = require 'internal.exhaustive.order', require 'internal.exhaustive.search', require 'internal.exhaustive.space'
 local answers, machine, packed = require 'internal.exhaustive.answers', require 'internal.native.machine', require 'internal.packed'
-local cli, sim_script, sorted = require 'cli.cli', require 'cli.sim_script', require 'lint.words'.sorted
+local cli, shell, sorted = require 'cli.cli', require 'internal.shell', require 'lint.words'.sorted
 
 local sim_orders = {}
 
@@ -148,7 +148,7 @@ local function verdict_text(result, report, bounds)
       and 'None has fewer calls. One may have fewer steps: ' .. cut_text(report, bounds) .. '.' or 'None is shorter.') }
     for i, text in ipairs(result.order) do lines[i + 1] = ('%3d. %s'):format(i, text) end
     return ('%s\n%s\ntidelock sim %s\n'):format(table.concat(lines, '\n'), escape.line(report.failure),
-      escape.line(sim_script.quoted(result.script)))
+      escape.line(shell.quote(result.script)))
   end
   if not report.cut then return ('All these orders were tried, and none exists that fails (%s).\n'):format(spent) end
   local done = report.whole > 0 and ('All orders of up to %s were tried, and none fails.'):format(count(report.whole, 'call')) or nil

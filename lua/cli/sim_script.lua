@@ -1,5 +1,5 @@
 -- cli/sim_script.lua: runs a scenario script on virtual time, with one seed or several.
-local native, text_file = require 'tidelock.sim_script', require 'tidelock.text_file'
+local native, shell, text_file = require 'tidelock.sim_script', require 'internal.shell', require 'tidelock.text_file'
 
 local sim_script = {}
 
@@ -36,17 +36,11 @@ function sim_script.seeds(script, from, to)
       local why
       code, why = sim_script.once(script)
       return code, ('%sseed %.0f fails; repeat it by: tidelock sim %s --seed %.0f'):format(why and why .. '\n' or '', seed,
-        sim_script.quoted(script.name), seed)
+        shell.quote(script.name), seed)
     end
   end
   io.stdout:write(('%s: %s, %.0f..%.0f, none failed\n'):format(script.name, require 'cli.cli'.count(to - from + 1, 'seed'), from, to))
   return 0
-end
-
--- Quotes a word for a shell.
-function sim_script.quoted(word)
-  if word:find('^[%w_./+,:@%%=-]+$') then return word end
-  return "'" .. word:gsub("'", "'\\''") .. "'"
 end
 
 -- Reads the text of a script's file; nil, why.

@@ -31,3 +31,17 @@ grep -q 'Without the first line commands go to other nodes' "$dir/dev2" || wrong
 to=$(sed -n 's/.*export TIDELOCK_TO=//p' "$dir/dev2")
 [ "$(TIDELOCK_TO=$to "$tidelock" call counter.add apples 1)" = 1 ] || wrong "the second one is not where it says"
 [ "$("$tidelock" query counter.value apples)" = 3 ] || wrong "the second one took the place of the first"
+
+# A module is saved before the file that it requires exists, and that file has a mistake at first.
+await() { for _ in $(seq 400); do grep -q "$1" "$dir/dev3" && return; sleep 0.05; done; wrong "dev does not say: $1"; }
+service() { echo "$1 return { name = 'app', version = 1, queries = { word = function() return $2 end } }" > "$dir/app.lua"; }
+service '' "'old'"
+"$tidelock" dev "$dir/app.lua" --nodes 1 > "$dir/dev3" 2>&1 &
+pids="$! $pids"
+await 'query app.word'
+service "local words = require 'words'" words.word
+await 'words'
+echo 'return {' > "$dir/words.lua"
+await 'words.lua:2'
+echo "return { word = 'new' }" > "$dir/words.lua"
+await 'app deployed again'

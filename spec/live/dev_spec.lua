@@ -2,7 +2,7 @@
 local P = require 'spec.support.processes'
 
 describe('the first commands of the README', function()
-  it('work as pasted in a second terminal, and a second dev leaves them alone', function()
+  it('work as pasted in a second terminal, a second dev leaves them alone, and dev deploys when a missing file appears', function()
     if P.sh('unshare -rn ip link set lo up 2> /dev/null') ~= 0 then return pending('no network namespace may be made here') end
     local p = P.new(0)
     local status, said = P.sh(('unshare -rn sh -c "ip link set lo up; exec timeout 600 sh spec/live/dev.sh %s %s" 2>&1'):format(P.BIN, p.dir))
