@@ -1,6 +1,7 @@
 -- cli/doctor.lua: looks at all nodes for what will make trouble, and says what to do.
 local sys, wire, client = require 'tidelock.sys', require 'tidelock.wire', require 'tidelock.client'
 local call, keys, overview, status = require 'cli.call', require 'cli.doctor_keys', require 'cli.overview', require 'cli.status'
+local escape, shell = require 'internal.escape', require 'internal.shell'
 
 local doctor = {
   summary = 'look for what will make trouble, and say what to do',
@@ -8,14 +9,14 @@ local doctor = {
 tidelock doctor
 
 Asks every member, and looks at clocks, the speed of disks, room on them, files and memory, links in both directions, versions,
-states, timers, snapshots, keys and certificates. Each finding says what to do. With --cluster-key FILE it also tells which nodes have other
+states, snapshots, keys and certificates. Each finding says what to do. With --cluster-key FILE it also tells which nodes have other
 keys than FILE: ask it before tidelock key retire. If writes are not served, it says that first.
 
   --to H:P,...    nodes to ask (or TIDELOCK_TO)
   --timeout MS    wait so long for each node (2000)
   --json          {"nodes":N,"findings":[{"node":N,"what":TEXT,"todo":TEXT}, ...]}; node 0: the cluster
 
-Exit code: 0 all is well, 1 there are findings, 3 no node answers.]],
+Exit code: 0 all is well, 1 there are findings, 3 no node answers, 7 the nodes deny access.]],
   options = { to = 'value', timeout = 'value', json = 'flag' },
 }
 
@@ -30,14 +31,15 @@ local function read_metrics(text)
   return found
 end
 
--- Asks one node for its metrics, and finds out by how many ms its clock differs from that of this machine. -> a table; nil: it gave none
+-- Asks one node for its metrics, and finds out by how many ms its clock differs from that of this machine. -> a table; or nil, error
 local function ask(node, timeout)
-  local c = client.new(node.address, { timeout = timeout })
+  local c, why = client.new(node.address, { timeout = timeout })
+  if not c then return nil, { message = why } end
   local began = sys.wall()
-  local text = c and c:query 'tidelock.metrics'
+  local text, err = c:query 'tidelock.metrics'
   local ended = sys.wall()
-  if c then c:close() end
-  if type(text) ~= 'string' then return nil end
+  c:close()
+  if type(text) ~= 'string' then return nil, err end
   local metrics = read_metrics(text)
   local seconds = metrics.tidelock_time_seconds
   return { metrics = metrics, differs = seconds and (seconds - (began + ended) / 2) * 1000, took = (ended - began) * 1000 }
@@ -101,14 +103,15 @@ checks.keys = keys.check
 function checks.state(node, _, say)
   local holds, advice = overview.why_holds(node)
   if holds then say('it ' .. holds, advice) end
-  if node.parked_at > 0 then say('it is parked: ' .. node.parked_why, 'see tidelock status') end
+  if node.waits then say('it applies nothing: ' .. node.parked_why, 'run the same version of tidelock on all nodes (tidelock help running)')
+  elseif node.parked_at > 0 then say('it is parked: ' .. node.parked_why, 'see tidelock status') end
   if overview.misses_file(node) then
     say(node.damage, 'if all members are up and this lasts, put the missing file back, and restart the node (tidelock help disks)')
   elseif (node.damage or '') ~= '' then
     say('its log is damaged: ' .. node.damage,
       'start the members that are down; if all are up and this lasts, it cannot mend itself from them (tidelock help disks)')
   end
-  if node.agreed.differs then say('its state differs from that of the others', 'tidelock rebuild --to ' .. node.address) end
+  if node.agreed.differs then say('its state differs from that of the others', ('tidelock rebuild %.0f'):format(node.id)) end
   if node.commit - node.applied > LAG_ENTRIES then
     say(('it is %.0f entries behind'):format(node.commit - node.applied), 'wait; if that grows, its machine is too slow for the writes')
   end
@@ -117,14 +120,20 @@ end
 
 -- --- what all say together ---------------------------------------------------------------------------------------------------------
 
--- Each member dials every other, so a firewall may let through one direction alone. Nodes that have not formed a cluster yet have no links.
+-- Each member dials every other, so a link can fail in one direction alone. Nodes that have not formed a cluster yet have no links, but do dial.
 local function check_links(nodes, add)
   for _, node in ipairs(nodes) do
-    for _, member in ipairs((node.down or node.role == 'forming') and {} or node.members) do
+    for _, member in ipairs(node.down and {} or node.members) do
       local other = nil
       for _, one in ipairs(nodes) do if one.id == member.id then other = one end end
-      if not member.linked and member.id ~= node.id and other and not other.down and other.role ~= 'forming' then
-        add(node, ('it does not reach node %.0f at %s, which runs'):format(member.id, member.address),
+      local runs, why = other and other ~= node and not other.down, member.link_error or ''
+      if runs and why:find '^TLS: ' then
+        add(node, ('its link to node %.0f at %s fails: %s'):format(member.id, member.address, why),
+          'correct the keys or certificates of these two nodes, and send them SIGHUP (tidelock help security)')
+      elseif runs and not member.linked and (member.complaint or '') ~= '' then
+        add(node, ('its link to node %.0f at %s is refused: %s'):format(member.id, member.address, member.complaint), 'see the logs of both')
+      elseif runs and not member.linked and node.role ~= 'forming' and other.role ~= 'forming' then
+        add(node, ('it does not reach node %.0f at %s, which runs%s'):format(member.id, member.address, why ~= '' and ': ' .. why or ''),
           'both have to reach each other: look at firewalls, routes and the name server of this machine')
       end
     end
@@ -165,7 +174,7 @@ end
 -- sum: the result of overview.of. -> a list of { node = id, or 0 for the cluster, what, todo }
 function doctor.find(nodes, said, own_keys, sum)
   local findings, clocks = {}, {}
-  local function add(node, what, todo) findings[#findings + 1] = { node = node.id, what = what, todo = todo } end
+  local function add(node, what, todo) findings[#findings + 1] = { node = node.id, what = shell.complete(what), todo = shell.complete(todo) } end
   if not sum.writes then add({ id = 0 }, sum.says[1], 'until then no command runs; tidelock status shows each member') end
   for _, node in ipairs(nodes) do
     local own = said[node.id]
@@ -173,9 +182,11 @@ function doctor.find(nodes, said, own_keys, sum)
       local why, todo = overview.why_down(node)
       add(node, 'it ' .. why, todo or node.refuses and 'compare its keys and certificates with those of this command (tidelock help security)'
         or 'tidelock status says more')
+    elseif node.metrics_error then
+      add(node, 'most checks were skipped, because its metrics cannot be read: ' .. node.metrics_error.message, 'correct that, and ask again')
     end
-    for _, name in ipairs(own and { 'state', 'disk', 'files', 'memory', 'certificate', 'keys' } or {}) do
-      checks[name](node, own.metrics, function(what, todo) add(node, what, todo) end)
+    for _, name in ipairs(own and { 'state', 'disk', 'files', 'memory', 'certificate', 'keys' } or node.down and {} or { 'state' }) do
+      checks[name](node, own and own.metrics, function(what, todo) add(node, what, todo) end)
     end
     if own and own.differs then clocks[#clocks + 1] = { node = node, differs = own.differs, took = own.took } end
   end
@@ -189,17 +200,17 @@ end
 function doctor.run(options, rest, cli)
   if rest[1] then cli.stop(2, 'doctor takes no words') end
   local timeout = cli.number(options, 'timeout', 1, 600000) or 2000
-  local addresses = call.addresses(options)
-  local nodes, more, unreached = status.examine(addresses, timeout)
-  if not nodes then cli.stop(3, status.nobody(addresses, more, unreached)) end
+  local nodes, more = status.require(call.addresses(options), timeout, cli)
   local said = {}
-  for _, node in ipairs(nodes) do said[node.id] = not node.down and ask(node, timeout) or nil end
+  for _, node in ipairs(nodes) do
+    if not node.down then said[node.id], node.metrics_error = ask(node, timeout) end
+  end
   local findings = doctor.find(nodes, said, keys.own(), overview.of(nodes, more))
   if options.json then
     io.stdout:write(wire.pack_json(wire.pack { nodes = #nodes, findings = findings }), '\n')
   else
     for _, one in ipairs(findings) do
-      io.stdout:write(one.node > 0 and ('node %.0f: '):format(one.node) or '', one.what, '\n    ', one.todo, '\n')
+      io.stdout:write(one.node > 0 and ('node %.0f: '):format(one.node) or '', escape.line(one.what), '\n    ', escape.line(one.todo), '\n')
     end
     if #findings == 0 then io.stdout:write(cli.count(#nodes, 'node'), ', and nothing to do\n') end
   end

@@ -63,11 +63,7 @@ local function ask_all(options, timeout, cli)
   local addresses = call.addresses(options)
   local list, begins, unreached = status.gather(addresses, timeout)
   if not list then
-    local c = assert(client.new(addresses, { timeout = math.min(timeout, 500) }))
-    local _, err = c:status()
-    c:close()
-    if err and err.code == 'DENIED' then return nil, err end
-    return nil, { code = 'NO_LEADER', message = status.nobody(addresses, begins, unreached), definite = true }
+    return nil, { code = unreached.denial and 'DENIED' or 'NO_LEADER', message = status.nobody(addresses, begins, unreached), definite = true }
   end
   local records, ids, silent, up, refusal = {}, {}, {}, {}, nil
   for _, node in ipairs(list) do
@@ -138,7 +134,7 @@ local function print_text(facts, cli)
     facts.clocks_ms)
   for _, node in ipairs(facts.silent) do say('node %d gave no record: %s', node.id, node.why) end
   for _, note in ipairs(facts.notes) do say('note: %s', note) end
-  say('wrote %s and %s; to play it: tidelock sim %s', facts.script, facts.files, require 'cli.sim_script'.quoted(facts.script))
+  say('wrote %s and %s; to play it: tidelock sim %s', facts.script, facts.files, require 'internal.shell'.quote(facts.script))
 end
 
 function incident.run(options, rest, cli)

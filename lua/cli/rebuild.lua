@@ -39,8 +39,7 @@ function rebuild.run(options, rest, cli)
   local id = tonumber(rest[1])
   if not id or rest[2] then cli.stop(2, 'rebuild which node? like: tidelock rebuild 2') end
   local timeout = cli.number(options, 'timeout', 1, 600000) or 600000
-  local list = status.gather(call.addresses(options), 1000)
-  if not list then cli.stop(3, 'no node answers at ', call.addresses(options)) end
+  local list = status.require(call.addresses(options), 1000, cli)
   local address
   for _, node in ipairs(list) do
     if node.id == id then address = node.address end

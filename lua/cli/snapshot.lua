@@ -57,7 +57,10 @@ function snapshot.connect(addresses, cli)
     else c:close() end
     why = problem or why
   end
-  if not best then cli.stop(3, why, '; start a node there (tidelock help running), or name another with --to or TIDELOCK_TO') end
+  if not best then
+    require 'cli.status'.require(addresses, ANSWER_MS, cli) -- says if access is denied, or TLS fails
+    cli.stop(3, why, '; start a node there (tidelock help running), or name another with --to or TIDELOCK_TO')
+  end
   return best, client.new(found, { timeout = ANSWER_MS }), found
 end
 

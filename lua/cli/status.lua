@@ -1,6 +1,7 @@
 -- cli/status.lua: asks every member for its status, and can wait until the cluster is healthy.
 local wire, client, sys = require 'tidelock.wire', require 'tidelock.client', require 'tidelock.sys'
 local call, overview, text = require 'cli.call', require 'cli.overview', require 'cli.status_text'
+local shell = require 'internal.shell'
 
 local status = {
   summary = 'show the leader, missing nodes, and what to do',
@@ -16,12 +17,16 @@ an election it waits for the result, at most half of --timeout.
                   a rolling restart
   --up WHICH      the members that must be up: all; a list (1,3), and --wait ignores the others; or any: wait for no member that is
                   down. Without --wait: look once, and exit 3 if one of them does not answer
+  --allow-waits   with --wait: accept nodes that show WAITS and have stored the log, as in an upgrade to another build of LuaJIT
   --timeout MS    give up after this long (5000)
   --json          print all as JSON; `summary` has leader (0: none), writes (true if they are served), missing (id, address, why), says
 
-exit codes: 0 writes are served; 3 they are not, no node answers, or a member that must be up is not]],
-  options = { to = 'value', wait = 'flag', up = 'value', timeout = 'value', json = 'flag' },
+exit codes: 0 writes are served; 3 they are not, no node answers, or a member that must be up is not; 7 the nodes deny access]],
+  options = { to = 'value', wait = 'flag', ['allow-waits'] = 'flag', up = 'value', timeout = 'value', json = 'flag' },
 }
+
+-- How long --wait goes on while the nodes deny access: a follower may not have heard of a new token yet.
+local DENIED_S = 2
 
 -- Reads from a refusal how far a starting node is; nil: it is another refusal.
 local function starting(err)
@@ -30,8 +35,9 @@ local function starting(err)
 end
 
 -- Returns why a node that runs does not serve this client: it wants a key, a token, or others, it cannot check a token, or a certificate
--- has ended; nil: there is another reason.
+-- has ended; nil: there is another reason. The second result is true if the node denies access.
 local function refusal(c, why)
+  if c.unreached and (c.denials or 0) > 0 then return c.unreached:sub(#c.list[1].name + 3), true end
   if c.unreached then return c.unreached:match 'TLS: .*' end
   if why == nil then return nil end
   local ok, err = wire.unpack(why)
@@ -39,11 +45,11 @@ local function refusal(c, why)
   if err.code == 'NO_LEADER' and not starting(why) then
     return ('it cannot check tokens yet, but takes --cluster-key if the cluster has a key (%s)'):format(err.message)
   end
-  return err.code == 'DENIED' and err.message or nil
+  return err.code == 'DENIED' and err.message or nil, err.code == 'DENIED'
 end
 
 -- Asks all addresses at the same time, each once, so that a dead or hanging node delays nothing. -> the first answer; or nil, the progress of
--- a node that is starting, and for each address that cannot be asked, why
+-- a node that is starting, and for each address that cannot be asked, why; `denial` in that list is the reason of one that denies access
 local function ask(addresses, timeout)
   local asked, first, unreached = {}, nil, {}
   for address in addresses:gmatch('[^,]+') do
@@ -59,8 +65,10 @@ local function ask(addresses, timeout)
     for _, c in ipairs(waiting) do
       local why
       if not first then first, why = c:end_status(0) end
-      local refused = why ~= 'timeout' and not c.unreached and refusal(c, why)
-      if why == 'timeout' then still[#still + 1] = c elseif refused then unreached[#unreached + 1] = c.list[1].name .. ': ' .. refused end
+      local refused, denied = refusal(c, why)
+      if why == 'timeout' then still[#still + 1] = c
+      elseif refused and not c.unreached then unreached[#unreached + 1] = c.list[1].name .. ': ' .. refused end
+      if denied then unreached.denial = c.list[1].name .. ': ' .. refused end
       begins = begins or starting(why)
     end
     waiting = still
@@ -93,7 +101,7 @@ local function ask_members(node, timeout, told)
     local c = asked[member.address]
     if c then
       local answer, err = c:end_status(deadline)
-      told[member.address] = answer or { down = true, starting = starting(err), refuses = refusal(c, err) }
+      told[member.address] = answer or { down = true, starting = starting(err), refuses = (refusal(c, err)) }
       c:close()
     end
     local one = own_word(node, member, told[member.address])
@@ -141,15 +149,24 @@ function status.examine(addresses, timeout)
   return list, confirmed
 end
 
--- Explains why no node gives its status, and what to do. begins, unreached: of status.examine
+-- Explains why no node gives its status, and what to do. begins, unreached: of status.examine. -> a sentence, the exit code
 function status.nobody(addresses, begins, unreached)
-  if begins then return ('no node serves yet; one is starting, and %s'):format(begins) end
-  for _, why in ipairs(unreached) do if not why:find(': %l+: ') then return 'no node can be asked: ' .. why end end
-  return ('no node answers at %s: start the nodes (tidelock help running), or name others with --to or TIDELOCK_TO'):format(addresses)
+  if unreached.denial then return 'no node can be asked: ' .. unreached.denial, 7 end
+  if begins then return ('no node serves yet; one is starting, and %s'):format(begins), 3 end
+  for _, why in ipairs(unreached) do if not why:find(': %l+: ') then return 'no node can be asked: ' .. why, 3 end end
+  return ('no node answers at %s: start the nodes (tidelock help running), or name others with --to or TIDELOCK_TO'):format(addresses), 3
+end
+
+-- Works like status.examine, but ends the command if no node gives its status.
+function status.require(addresses, timeout, cli)
+  local list, more, unreached = status.examine(addresses, timeout)
+  if list then return list, more end
+  local why, code = status.nobody(addresses, more, unreached)
+  cli.stop(code, why)
 end
 
 -- Works like status.examine, and adds the result of cli/overview.lua. Waits for an election in progress, at most `patience` ms. -> list,
--- overview; or nil, why
+-- overview; or nil, why, the exit code
 local function look(addresses, timeout, patience)
   local deadline = sys.now() + patience / 1000
   local list, more, unreached
@@ -165,6 +182,7 @@ end
 local function why_absent(addresses, unreached)
   local others = {}
   for _, why in ipairs(unreached) do
+    if why:find('TLS: ', 1, true) then return 'no node can be asked: ' .. why end
     if why:find('timed out', 1, true) then return nil end
     if not why:find('Connection refused', 1, true) then others[#others + 1] = why end
   end
@@ -207,14 +225,15 @@ local function strangers(list, ids)
   return odd[1] and table.concat(odd, '; ')
 end
 
--- Explains why a node that is up has not settled yet; nil: it has. A node that waits for the leader's version need not have applied everything.
+-- Explains why a node that is up has not settled yet; nil: it has.
 local function why_unsettled(node, leader, goal)
   if (node.damage or '') ~= '' then return 'has a damaged log: ' .. node.damage end
   if node.leader == 0 then return 'knows no leader' end
   if node.leader ~= leader.id then return ('follows node %.0f, and node %.0f leads'):format(node.leader, leader.id) end
-  if node.waits and node.last >= goal then return nil end -- it waits for an upgrade in progress
-  if not node.waits and (node.parked_at or 0) > 0 then return ('is parked at entry %.0f'):format(node.parked_at) end
-  return node.applied < goal and ('has applied %.0f of %.0f entries'):format(math.max(node.applied, node.caught_up_to or 0), goal) or nil
+  if node.waits then return not (goal.allows_waits and node.last >= goal.index) and 'applies nothing: ' .. node.parked_why or nil end
+  if (node.parked_at or 0) > 0 then return ('is parked at entry %.0f'):format(node.parked_at) end
+  if node.applied >= goal.index then return nil end
+  return ('has applied %.0f of %.0f entries'):format(math.max(node.applied, node.caught_up_to or 0), goal.index)
 end
 
 -- Returns the leader of the newest term: a leader that was cut off still believes for a while that it leads.
@@ -242,9 +261,9 @@ function status.has_settled(list, goal, needed, counts)
       if node.full and node.applied < goal.index then
         why = needed(node.id) and 'takes no more entries: its disk is nearly full'
       else
-        why = why_unsettled(node, leader, goal.index)
+        why = why_unsettled(node, leader, goal)
         if not why and not node.waits and (digests[node.applied] or node.digest) ~= node.digest then why = 'has another state than others' end
-        digests[node.applied] = node.digest
+        digests[node.applied] = not node.waits and node.digest or digests[node.applied]
       end
     end
     if why then missing[#missing + 1] = ('node %.0f %s'):format(node.id, why) end
@@ -259,13 +278,15 @@ local function count_up(list)
   return up
 end
 
--- Waits until the cluster has settled and serves writes, or until the deadline. -> list, overview; after the deadline also what is missing
-local function wait(addresses, deadline, needed, counts, ids)
-  local goal, told = {}, nil
+-- Waits until the cluster has settled and serves writes, or until the deadline. -> list, overview; after the deadline also the exit code and
+-- what is missing
+local function wait(addresses, deadline, goal, needed, counts, ids)
+  local told, admitted_at = nil, sys.now()
   while true do
     local began = sys.now()
     local ms = math.max(50, math.min(1000, (deadline - began) * 500))
-    local list, sum = look(addresses, ms, 0)
+    local list, sum, code = look(addresses, ms, 0)
+    if code ~= 7 then admitted_at = sys.now() elseif sys.now() > admitted_at + DENIED_S then return nil, sum, code end
     local done, why = nil, sum
     if list then
       done, why = status.has_settled(list, goal, needed, counts)
@@ -274,14 +295,14 @@ local function wait(addresses, deadline, needed, counts, ids)
     if done and not why then return list, sum end
     -- Near the deadline, nodes get ever less time to answer. One that misses such a look may only be slow, so the look before stands.
     local hurried = ms < 1000 and (sys.now() - began) * 1000 >= ms
-    if not (told and hurried and count_up(list) < count_up(told.list)) then told = { list = list, sum = sum, why = why } end
+    if not (told and hurried and count_up(list) < count_up(told.list)) then told = { list = list, sum = sum, code = code, why = why } end
     sys.sleep(0.05)
-    if sys.now() >= deadline then return told.list, told.sum, told.why end
+    if sys.now() >= deadline then return told.list, told.sum, told.code, told.why end
   end
 end
 
 local function print_json(list, sum)
-  sum.says = table.concat(sum.says, '\n')
+  sum.says = shell.complete(table.concat(sum.says, '\n'))
   io.stdout:write(wire.pack_json(wire.pack({ nodes = list, summary = sum })), '\n')
 end
 
@@ -290,11 +311,12 @@ function status.run(options, rest, cli)
   local timeout = cli.number(options, 'timeout', 1, 600000) or 5000
   local needed, counts, ids = must_be_up(options, cli)
   local addresses, late = call.addresses(options), nil
-  local list, sum
-  if options.wait then list, sum, late = wait(addresses, sys.now() + timeout / 1000, needed, counts, ids)
-  else list, sum = look(addresses, math.max(50, math.min(1000, timeout / 2)), timeout / 2) end
+  local list, sum, code
+  if options.wait then
+    list, sum, code, late = wait(addresses, sys.now() + timeout / 1000, { allows_waits = options['allow-waits'] }, needed, counts, ids)
+  else list, sum, code = look(addresses, math.max(50, math.min(1000, timeout / 2)), timeout / 2) end
   if not list then
-    if not options.json then cli.stop(3, late and 'not settled in time: ' or '', sum) end
+    if not options.json then cli.stop(code, late and 'not settled in time: ' or '', sum) end
     list, sum = {}, { leader = 0, writes = false, missing = {}, says = { sum } }
   end
   local odd = not late and strangers(list, ids)
@@ -304,11 +326,11 @@ function status.run(options, rest, cli)
     sum.late = late
     print_json(list, sum)
   elseif not late then
-    for _, line in ipairs(text.of(list, sum.says)) do io.stdout:write(line, '\n') end
+    for _, line in ipairs(text.of(list, sum.says)) do io.stdout:write(shell.complete(line), '\n') end
   end
   if late then cli.say('tidelock: not settled in time: ', late) end
   if odd then cli.say('tidelock: --up: ', odd) end
-  return ready and 0 or 3
+  return ready and 0 or code or 3
 end
 
 return status

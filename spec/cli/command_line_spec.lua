@@ -494,18 +494,18 @@ describe('status --wait', function()
     says('run ' .. file .. ' 4.5', 3, 'not settled in time: no node answers')
   end)
 
-  it('lets an upgrade go on: who waits for the version of the leader has all in its log', function()
+  it('waits for a node that applies nothing, unless --allow-waits is given and the node has stored the log', function()
     local file = write('settled.lua', [[
       local status = require 'cli.status'
       local function all() return true end
       local leader = { id = 1, role = 'leader', service = { mounts = {} }, leader = 1, last = 9, applied = 9, digest = 'a' }
-      local function settled(more)
-        local node = { id = 2, role = 'follower', service = {}, leader = 1, last = 9, applied = 5, digest = 'b' }
+      local function settled(more, allows_waits)
+        local node = { id = 2, role = 'follower', service = {}, leader = 1, last = 9, applied = 5, digest = 'b', parked_why = '' }
         for k, v in pairs(more) do node[k] = v end
-        return tostring((status.has_settled({ leader, node }, {}, all, nil, false)))
+        return tostring((status.has_settled({ leader, node }, { allows_waits = allows_waits }, all)))
       end
-      print(settled {}, settled { waits = true }, settled { waits = true, last = 8 })]])
-    says('run ' .. file, 0, 'nil\ttrue\tnil\n')
+      print(settled {}, settled { waits = true }, settled({ waits = true }, true), settled({ waits = true, last = 8 }, true))]])
+    says('run ' .. file, 0, 'nil\tnil\ttrue\tnil\n')
   end)
 
   it('waits for a node that holds a removed file, unless --up leaves it out', function()
