@@ -198,6 +198,17 @@ bool client_knows_host(const struct client *client, struct slice name)
     return owner->knows_host(owner->context, name);
 }
 
+bool client_is_refused(const struct client *client)
+{
+    return client->refused;
+}
+
+bool client_node_is_starting(const struct client *client)
+{
+    const struct clients_owner *owner = &client->clients->owner;
+    return owner->is_starting(owner->context);
+}
+
 bool client_is_query(const struct client *client, struct slice name, struct slice *optional)
 {
     const struct clients_owner *owner = &client->clients->owner;

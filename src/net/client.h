@@ -88,6 +88,8 @@ struct clients_owner {
     void (*ends)(void *context, const struct client_mark *mark, const struct client_answer *answer);
     /* Called in place of `request` for a client that clients_adopt took to refuse it. Answer the call with an error. */
     void (*refuse)(void *context, uint64_t call, const struct connection *connection);
+    /* True while the node reads its log, and therefore refuses all requests. */
+    bool (*is_starting)(void *context);
     /* True if the nodes of this cluster are known by this host name. */
     bool (*knows_host)(void *context, struct slice name);
     /* True if pages of this site may call this node: "https://shop.example". `encrypted`: the call comes by TLS. */
@@ -193,6 +195,12 @@ struct buffer *client_scratch(struct client *client);
 
 /* True if the nodes of this cluster are known by this host name. */
 bool client_knows_host(const struct client *client, struct slice name);
+
+/* True if clients_adopt took the client only to refuse it. */
+bool client_is_refused(const struct client *client);
+
+/* See is_starting of struct clients_owner. */
+bool client_node_is_starting(const struct client *client);
 
 /* See is_query of struct clients_owner. */
 bool client_is_query(const struct client *client, struct slice name, struct slice *optional);

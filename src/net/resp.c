@@ -10,6 +10,8 @@
 #include "net/resp_private.h"
 #include "wire/error.h"
 
+enum { SETINFO_BYTES_MAX = 1024 }; /* of the CLIENT SETINFO requests of a refused client */
+
 static void begin(struct client *client)
 {
     struct resp *resp = client_state(client);
@@ -74,10 +76,41 @@ static void refuse(struct client *client, struct slice bytes, const char *why)
     client_stop(client, "refused");
 }
 
+static bool is_setinfo(struct resp_words words)
+{
+    return words.left == 4 && resp_is(resp_next(&words), "CLIENT") && resp_is(resp_next(&words), "SETINFO");
+}
+
+/* Answers the first request of a refused client with the reason, and closes the connection. CLIENT SETINFO does not count,
+ * because libraries ignore its errors. It stays in the input, so that the time limit for incomplete requests applies. */
+static void take_refused(struct client *client, struct slice bytes)
+{
+    struct resp *resp = client_state(client);
+    while (bytes.size <= SETINFO_BYTES_MAX) {
+        const struct slice rest = slice_make(bytes.data + resp->answered_bytes, bytes.size - resp->answered_bytes);
+        struct resp_walk walk = {0};
+        const char *why = NULL;
+        size_t need = 0;
+        const enum status status = resp_read(rest, &walk, &need, &why);
+        if (status == STATUS_INCOMPLETE)
+            return;
+        if (status != STATUS_OK || !is_setinfo(resp_words_make(rest, &walk)))
+            break;
+        resp_say(client, "OK");
+        resp->answered_bytes += walk.passed;
+    }
+    resp_refuse(client);
+    client_stop(client, "refused");
+}
+
 static size_t take(struct client *client, struct slice bytes, size_t *need)
 {
     struct resp *resp = client_state(client);
     const char *why = NULL;
+    if (client_is_refused(client)) {
+        take_refused(client, bytes);
+        return 0;
+    }
     enum status status = resp_read(bytes, &resp->walk, need, &why);
     if (status == STATUS_INCOMPLETE)
         return 0;

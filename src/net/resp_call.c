@@ -162,6 +162,14 @@ void resp_request(struct client *client, uint64_t place, struct slice name, stru
         &request);
 }
 
+void resp_refuse(struct client *client)
+{
+    static const uint8_t no_args[1] = {0x90};
+    struct resp *resp = client_state(client);
+    resp_request(client, ordered_begin(&resp->ordered), slice_text("ping"), slice_make(no_args, 1), 0,
+                 RESP_FORM_VALUE, 1);
+}
+
 enum resp_form resp_form_of(const struct client_call *call)
 {
     return (enum resp_form)(call->flags & (HAS_TURN - 1));

@@ -12,7 +12,9 @@ static void ping(struct client *client, struct slice name, struct resp_words *wo
     const struct resp *resp = client_state(client);
     uint64_t place = 0;
     (void)name;
-    if (resp->version == RESP2 && resp->channels != NULL) { /* a subscriber expects lists alone */
+    if (client_node_is_starting(client)) { /* health checks rely on PING */
+        resp_refuse(client);
+    } else if (resp->version == RESP2 && resp->channels != NULL) { /* a subscriber expects lists alone */
         struct buffer *out = resp_begin(client, &place);
         resp_array(out, 2);
         resp_text(out, slice_text("pong"));

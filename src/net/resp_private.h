@@ -83,6 +83,7 @@ struct resp {
     struct ordered ordered;
     struct resp_walk walk; /* over the request that is being received */
     uint64_t number;       /* CLIENT ID */
+    size_t answered_bytes; /* of a refused client: its requests that were answered, and are still in its input */
     enum resp_version version;
     enum resp_effect effect; /* of the requests in progress */
     struct resp_order order;
@@ -145,6 +146,9 @@ void resp_send(struct client *client, struct resp_ask *ask, enum resp_form form)
 /* Sends one request, whatever MULTI says. `args`: a MessagePack list. parts > 1: the answer will be a list of so many. */
 void resp_request(struct client *client, uint64_t place, struct slice name, struct slice args, uint32_t args_count,
                   enum resp_form form, uint32_t parts);
+
+/* Answers the next request with the reason why the node refuses this client, or all clients while it starts. */
+void resp_refuse(struct client *client);
 
 /* Return what resp_request put into the call: the form, the parts, and whether the answer's index tells when a command
  * ran. */

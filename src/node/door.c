@@ -208,6 +208,11 @@ static enum client_token knows_token(void *context, const uint8_t hash[CLIENT_TO
     return CLIENT_TOKEN_UNKNOWN;
 }
 
+static bool is_starting(void *context)
+{
+    return ((const struct node *)context)->replica == NULL;
+}
+
 static bool take_leave(void *context, struct client *client)
 {
     return watch_gone(context, client);
@@ -220,6 +225,7 @@ void door_take_clients(struct node *node)
         .begins = count_request,
         .ends = count_answer,
         .refuse = refuse,
+        .is_starting = is_starting,
         .knows_host = knows_host,
         .allows_origin = allows_origin,
         .gone = take_leave,
