@@ -84,7 +84,7 @@ end
 function checks.memory(_, m, say)
   local used, all = m.process_resident_memory_bytes, m.tidelock_machine_memory_bytes
   if used and all and used > all / 2 then
-    say(('it uses %s of the %s that its machine has'):format(bytes(used), bytes(all)),
+    say(('it uses %s of the %s of memory that it may use'):format(bytes(used), bytes(all)),
       'the state has to fit into memory, with room for a snapshot of it: add memory, or set a quota (tidelock limits quota)')
   end
 end

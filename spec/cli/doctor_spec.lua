@@ -38,7 +38,7 @@ for _, one in ipairs(doctor.find(nodes, said, own, sum)) do print(one.node, one.
       ['nodes[3].full = true'] = '3\tit takes no more entries: its disk has too little room for them and the next snapshot\n',
       ['said[1].metrics.process_open_fds = 19000'] = '1\tit has 19000 files open, and may open 20000\n',
       ['said[1].metrics.tidelock_clients_max = 300'] = '1\tit takes at most 300 clients, for it may open only 20000 files\n',
-      ['said[1].metrics.process_resident_memory_bytes = 2^33.5'] = '1\tit uses 11.3 GiB of the 16.0 GiB that its machine has\n',
+      ['said[1].metrics.process_resident_memory_bytes = 2^33.5'] = '1\tit uses 11.3 GiB of the 16.0 GiB of memory that it may use\n',
       ['said[1].metrics.tidelock_certificate_end_seconds = sys.wall() + 86400 * 3.2'] = '1\tits certificate ends in 3 days\n',
       ['said[2].metrics.tidelock_keys_not_read = 1'] = '2\tit could not read its keys again, and goes on with the older ones\n',
       ['said[2].metrics.tidelock_keys_exposed = 1'] = '2\tthe mode of its key file lets every user read it\n',

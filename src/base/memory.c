@@ -13,6 +13,7 @@
 #endif
 
 #include "base/check.h"
+#include "base/memory_budget.h"
 
 /* Where malloc's own adjustment of both ends. */
 enum { MAPPED_BYTES = 32 * 1024 * 1024, KEPT_BYTES = 64 * 1024 * 1024 };
@@ -20,6 +21,8 @@ enum { MAPPED_BYTES = 32 * 1024 * 1024, KEPT_BYTES = 64 * 1024 * 1024 };
 /* A step stays below MAPPED_BYTES, so it comes from the heap. Two fill one of malloc's heaps of 64 MiB. */
 enum { RUN_BEGINS_BYTES = 4 * 1024 * 1024, RUN_STEP_BYTES = MAPPED_BYTES - 64 * 1024 };
 enum { CLAIM_STEP_BYTES = 8 * 1024 * 1024, CLAIM_BYTES_LEAST = 64 * 1024 * 1024 };
+
+enum { SCARCE_MAPPED_BYTES = 256 * 1024, SCARCE_KEPT_BYTES = 2 * 1024 * 1024 };
 
 extern inline void *mem_reserve(void *list, size_t *capacity, size_t count, size_t size);
 
@@ -126,7 +129,7 @@ void mem_prefer_huge(void *block, size_t size)
  * and takes the block from the main thread's heap. */
 void mem_run_reach(struct mem_run *run, size_t bytes)
 {
-    if (bytes < RUN_BEGINS_BYTES || bytes < run->until)
+    if (memory_is_scarce() || bytes < RUN_BEGINS_BYTES || bytes < run->until)
         return;
     mem_run_close(run);
     void *step = mem_alloc(RUN_STEP_BYTES);
@@ -143,7 +146,7 @@ void mem_run_close(struct mem_run *run)
 struct mem_claim mem_claim(size_t bytes, const _Atomic bool *cancel)
 {
     bytes -= bytes % CLAIM_STEP_BYTES;
-    if (bytes < CLAIM_BYTES_LEAST)
+    if (memory_is_scarce() || bytes < CLAIM_BYTES_LEAST)
         return (struct mem_claim){0};
     uint8_t *pages = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (pages == MAP_FAILED)
@@ -165,8 +168,11 @@ void mem_claim_keep(struct mem_claim *claim, size_t bytes)
 
 void mem_keep_freed(void)
 {
-    (void)mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES);
-    (void)mallopt(M_TRIM_THRESHOLD, KEPT_BYTES);
+    const bool scarce = memory_is_scarce();
+    if (scarce)
+        (void)mallopt(M_ARENA_MAX, 1);
+    (void)mallopt(M_MMAP_THRESHOLD, scarce ? SCARCE_MAPPED_BYTES : MAPPED_BYTES);
+    (void)mallopt(M_TRIM_THRESHOLD, scarce ? SCARCE_KEPT_BYTES : KEPT_BYTES);
 }
 
 void mem_give_back_own(void)

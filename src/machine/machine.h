@@ -14,8 +14,9 @@
 struct machine;
 
 struct machine_options {
-    size_t lua_bytes_max; /* 0: default 1 GiB; beyond it the node parks, for what did not fit depends on history */
-    bool invariants;      /* hold the state against the modules' invariants after each entry: machine_broken */
+    size_t
+        lua_bytes_max; /* 0: the share MEMORY_LUA; beyond it the node parks, for what did not fit depends on history */
+    bool invariants; /* hold the state against the modules' invariants after each entry: machine_broken */
     /* snapshot_build alone: a bundle of kind "format" that reads in place of the file's own; empty: the file's */
     struct slice format;
     /* Called for each timer that runs, also of a schedule, and for on_expire and on_session_end by these names, also

@@ -10,8 +10,6 @@
 #include "script/host/vm.h"
 #include "state/tree.h"
 
-static const size_t machine_lua_bytes_default = (size_t)1 << 30;
-
 /* The snapshot format in force, as its row says; name[0] 0: no module, so rows. */
 struct machine_format {
     char name[FORMAT_NAME_BYTES];

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "machine/apply/run_entry.h"
 #include "machine/apply/session.h"
@@ -106,7 +107,7 @@ struct reader *reader_new(size_t lua_bytes_max)
 {
     struct reader *reader = mem_zalloc(1, sizeof *reader);
     reader->tree = tree_new();
-    reader->lua_bytes_max = lua_bytes_max > 0 ? lua_bytes_max : machine_lua_bytes_default;
+    reader->lua_bytes_max = lua_bytes_max > 0 ? lua_bytes_max : memory_share(MEMORY_SIDE_LUA);
     return reader;
 }
 

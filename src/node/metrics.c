@@ -10,6 +10,7 @@
 
 #include "base/checksum.h"
 #include "base/memory.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "net/http.h"
 #include "net/resp.h"
@@ -269,8 +270,9 @@ static void write_machine(struct buffer *out)
     (void)clock_gettime(CLOCK_REALTIME, &now);
     metrics_gauge(out, "tidelock_time_seconds", "This machine's clock, since the Unix epoch.",
                   (double)now.tv_sec + (double)now.tv_nsec / 1e9);
-    metrics_gauge(out, "tidelock_machine_memory_bytes", "Memory that this machine has.",
-                  (double)sysconf(_SC_PHYS_PAGES) * (double)sysconf(_SC_PAGESIZE));
+    metrics_gauge(out, "tidelock_machine_memory_bytes",
+                  "Memory of the node: the smallest of machine, cgroup and resource limits.",
+                  (double)memory_budget().bytes);
 }
 
 /* By the names that all programs have for Prometheus. */

@@ -5,15 +5,20 @@
 #include <time.h>
 
 #include "base/check.h"
+#include "base/memory_budget.h"
 
 pthread_t thread_start(const char *name, void *(*run)(void *argument), void *argument)
 {
     pthread_t thread;
+    pthread_attr_t attributes;
     sigset_t all;
     sigset_t old;
+    CHECK_EQ(pthread_attr_init(&attributes), 0);
+    CHECK_EQ(pthread_attr_setstacksize(&attributes, memory_stack_bytes()), 0);
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &old); /* the thread inherits it */
-    CHECK_EQ(pthread_create(&thread, NULL, run, argument), 0);
+    CHECK_EQ(pthread_create(&thread, &attributes, run, argument), 0);
+    (void)pthread_attr_destroy(&attributes);
     pthread_sigmask(SIG_SETMASK, &old, NULL);
     (void)pthread_setname_np(thread, name);
     return thread;

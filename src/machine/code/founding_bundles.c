@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
 #include "machine/apply/refused.h"
@@ -61,7 +62,7 @@ void machine_put_bundle(struct machine *machine, struct slice mount, struct slic
 enum status machine_note_format(struct machine *machine, struct slice bundle, uint64_t rules, struct buffer *why)
 {
     struct format *format = NULL;
-    enum status status = format_open(bundle, machine_lua_bytes_default, rules, &format, why);
+    enum status status = format_open(bundle, memory_share(MEMORY_SIDE_LUA), rules, &format, why);
     if (status != STATUS_OK)
         return status;
     snprintf(machine->format.name, sizeof machine->format.name, "%s", format_name(format));
@@ -106,7 +107,7 @@ enum vm_outcome machine_take_format(struct machine *machine, struct slice bundle
     struct buffer key = {0};
     enum vm_outcome outcome = VM_OK;
     const bool good =
-        machine->limits.runtime < 2 || format_try(bundle, machine_lua_bytes_default, &why) == STATUS_OK;
+        machine->limits.runtime < 2 || format_try(bundle, memory_share(MEMORY_SIDE_LUA), &why) == STATUS_OK;
     if (good && machine_note_format(machine, bundle, machine->limits.runtime, &why) == STATUS_OK) {
         host_key(&key, HOST_FORMAT, slice_text("format"), slice_make(NULL, 0));
         (void)tree_put(machine->tree, buffer_slice(&key), bundle);

@@ -2,6 +2,7 @@
  * into it. See machine/machine_private.h. */
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/memory_budget.h"
 #include "machine/apply/changes.h"
 #include "machine/apply/limits.h"
 #include "machine/apply/live.h"
@@ -17,7 +18,7 @@ uint64_t machine_runtime_newest(const struct machine_options *options)
 
 size_t machine_lua_bytes(const struct machine_options *options)
 {
-    return options->lua_bytes_max > 0 ? options->lua_bytes_max : machine_lua_bytes_default;
+    return options->lua_bytes_max > 0 ? options->lua_bytes_max : memory_share(MEMORY_LUA);
 }
 
 struct machine *machine_new_empty(const struct machine_options *options)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "machine/snapshot/default_format.h"
 #include "machine/snapshot/check_host_rows.h"
@@ -239,7 +240,7 @@ static enum status read_by(struct slice bundle, size_t lua_bytes_max, const stru
     struct format *format = NULL;
     if (bundle.size == 0)
         return format_rows_read(reading, why);
-    enum status status = format_open(bundle, lua_bytes_max > 0 ? lua_bytes_max : machine_lua_bytes_default,
+    enum status status = format_open(bundle, lua_bytes_max > 0 ? lua_bytes_max : memory_share(MEMORY_SIDE_LUA),
                                      RUNTIME_NEWEST, &format, why);
     if (status == STATUS_OK)
         status = format_read(format, reading, why);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "machine/snapshot/default_format.h"
 #include "rows/host_rows.h"
@@ -245,8 +246,8 @@ enum status snapshot_take(const struct machine_frozen *frozen, const struct snap
                             .progress = progress,
                             .why = why,
                             .head = frozen->head,
-                            .lua_bytes_max =
-                                options->lua_bytes_max > 0 ? options->lua_bytes_max : machine_lua_bytes_default};
+                            .lua_bytes_max = options->lua_bytes_max > 0 ? options->lua_bytes_max
+                                                                        : memory_share(MEMORY_SIDE_LUA)};
     atomic_store(&progress->rows, frozen->head.rows * (options->lossy ? 1 : 2));
     enum status status = choose_format(&taking);
     if (status == STATUS_OK)

@@ -1,0 +1,54 @@
+-- The memory of a node: which limit counts, and how it is divided (src/base/memory_budget.h).
+local core = require 'spec.support.core'
+local ffi = core.ffi
+local C = core.load('base/memory_budget.h')
+local MIB = 2^20
+
+-- Finds the limit in a directory that holds these files in place of /proc and /sys.
+local function limit_with(files)
+  local root = io.popen('mktemp -d'):read '*l'
+  for path, text in pairs(files) do
+    os.execute(('mkdir -p %s%s'):format(root, path:match '^(.*)/'))
+    local file = assert(io.open(root .. path, 'w'))
+    file:write(text, '\n')
+    file:close()
+  end
+  local limit = C.memory_limit_find(root)
+  os.execute('rm -r ' .. root)
+  return tonumber(limit.bytes) / MIB, ffi.string(limit.source)
+end
+
+local function share(name) return tonumber(C.memory_share(C[name])) / MIB end
+
+describe('the memory of a node', function()
+  after_each(function() C.memory_budget_adopt { 0 } end)
+
+  it('is the smallest limit of its cgroup and the ancestors, in version 2', function()
+    assert.same({ 200, 'cgroup' }, { limit_with { ['/proc/self/cgroup'] = '0::/a/b/c', ['/sys/fs/cgroup/a/b/c/memory.max'] = 'max',
+      ['/sys/fs/cgroup/a/b/memory.max'] = 300 * MIB, ['/sys/fs/cgroup/a/memory.max'] = 200 * MIB,
+      ['/sys/fs/cgroup/other/memory.max'] = 100 * MIB } })
+  end)
+
+  it('is found at the mount point in a container that sees the path of its host, in version 1', function()
+    assert.same({ 128, 'cgroup' }, { limit_with { ['/proc/self/cgroup'] = '5:cpu:/x\n4:memory:/docker/1f\n0::/',
+      ['/sys/fs/cgroup/memory/memory.limit_in_bytes'] = 128 * MIB } })
+  end)
+
+  it('ignores a cgroup without a limit', function()
+    assert.same({ limit_with {} }, { limit_with { ['/proc/self/cgroup'] = '4:memory:/',
+      ['/sys/fs/cgroup/memory/memory.limit_in_bytes'] = '9223372036854771712' } })
+  end)
+
+  it('gives full shares to a large machine, and to a process that is no node', function()
+    assert.equal(1024, share 'MEMORY_LUA')
+    C.memory_budget_adopt { 32768 * MIB }
+    assert.equal(1024, share 'MEMORY_LUA')
+    assert.is_true(share 'MEMORY_STATE' > 24576)
+  end)
+
+  it('leaves a small node room for a state', function()
+    C.memory_budget_adopt { 256 * MIB }
+    assert.is_true(share 'MEMORY_LUA' < 64)
+    assert.is_true(share 'MEMORY_STATE' >= 32)
+  end)
+end)

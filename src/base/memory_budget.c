@@ -1,0 +1,149 @@
+/* base/memory_budget.c - see base/memory_budget.h. */
+#include "base/memory_budget.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+
+#define MIB ((uint64_t)1024 * 1024)
+
+/* Set aside before the memory is divided: the program, its libraries, thread stacks and fixed tables. */
+#define RESERVED_BYTES (48 * MIB)
+
+/* Below this resource limit, the address space that threads only reserve is worth saving. */
+#define TIGHT_BYTES (16384 * MIB)
+
+/* Below this limit of any kind, so is the memory that the allocator keeps for speed. */
+#define SCARCE_BYTES (1536 * MIB)
+
+/* A share is `permille` thousandths of the memory, but at least `least` and at most `most` bytes. A node has `count` of
+ * them. All rows together should stay below 750 thousandths, because the state gets the rest. */
+static const struct {
+    uint64_t permille, least, most, count;
+} shares[MEMORY_SHARES] = {
+    [MEMORY_LUA] = {160, 8 * MIB, 1024 * MIB, 1},
+    [MEMORY_SIDE_LUA] = {50, 4 * MIB, 1024 * MIB, 3},
+    [MEMORY_STATE] = {0, 4 * MIB, SIZE_MAX, 0},
+};
+
+static struct memory_limit adopted;
+static bool scarce;
+
+/* --- finding the limit ------------------------------------------------------------------------------------------------ */
+
+static void lower(struct memory_limit *limit, uint64_t bytes, const char *source)
+{
+    if (bytes > 0 && bytes < limit->bytes)
+        *limit = (struct memory_limit){bytes, source};
+}
+
+static uint64_t resource_limit(int resource)
+{
+    struct rlimit limit;
+    return getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY ? limit.rlim_cur : UINT64_MAX;
+}
+
+/* Reads the file `name` of a group and of all its ancestors. A container often sees its own group at the mount point, under
+ * a path that does not exist there, so missing directories are passed over. */
+static void lower_by_group(struct memory_limit *limit, const char *root, const char *mount, const char *group,
+                           const char *name)
+{
+    for (size_t size = strlen(group);; size--) {
+        char path[PATH_MAX];
+        unsigned long long bytes = 0;
+        const bool is_directory = group[size] == '/' || group[size] == 0;
+        const int length = snprintf(path, sizeof path, "%s%s%.*s/%s", root, mount, (int)size, group, name);
+        FILE *file = is_directory && length < (int)sizeof path ? fopen(path, "re") : NULL;
+        if (file != NULL) {
+            if (fscanf(file, "%llu", &bytes) == 1) /* "max" means no limit */
+                lower(limit, bytes, "cgroup");
+            (void)fclose(file);
+        }
+        if (size == 0)
+            return;
+    }
+}
+
+/* Each line of /proc/self/cgroup is "ID:CONTROLLERS:PATH". Version 2 names no controllers (cgroups(7)). */
+static void lower_by_groups(struct memory_limit *limit, const char *root)
+{
+    char line[PATH_MAX];
+    snprintf(line, sizeof line, "%s/proc/self/cgroup", root);
+    FILE *file = fopen(line, "re");
+    if (file == NULL)
+        return;
+    while (fgets(line, sizeof line, file) != NULL) {
+        line[strcspn(line, "\n")] = 0;
+        char *controllers = strchr(line, ':');
+        char *group = controllers != NULL ? strchr(++controllers, ':') : NULL;
+        if (group == NULL)
+            continue;
+        *group++ = 0;
+        if (controllers[0] == 0) {
+            lower_by_group(limit, root, "/sys/fs/cgroup", group, "memory.max");
+            lower_by_group(limit, root, "/sys/fs/cgroup", group, "memory.high");
+        } else if (strstr(controllers, "memory") != NULL) {
+            lower_by_group(limit, root, "/sys/fs/cgroup/memory", group, "memory.limit_in_bytes");
+        }
+    }
+    (void)fclose(file);
+}
+
+struct memory_limit memory_limit_find(const char *root)
+{
+    struct memory_limit limit = {(uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE), "machine"};
+    lower_by_groups(&limit, root);
+    lower(&limit, resource_limit(RLIMIT_AS), "ulimit -v");
+    lower(&limit, resource_limit(RLIMIT_DATA), "ulimit -d");
+    return limit;
+}
+
+/* --- dividing it ------------------------------------------------------------------------------------------------------ */
+
+static bool is_tight(void)
+{
+    return resource_limit(RLIMIT_AS) < TIGHT_BYTES || resource_limit(RLIMIT_DATA) < TIGHT_BYTES;
+}
+
+void memory_budget_adopt(struct memory_limit limit)
+{
+    adopted = limit;
+    scarce = limit.bytes > 0 && (is_tight() || limit.bytes < SCARCE_BYTES);
+    mem_keep_freed();
+}
+
+bool memory_is_scarce(void)
+{
+    return scarce;
+}
+
+struct memory_limit memory_budget(void)
+{
+    return adopted;
+}
+
+size_t memory_share(enum memory_share share)
+{
+    if (adopted.bytes == 0)
+        return shares[share].most;
+    const uint64_t usable = adopted.bytes > RESERVED_BYTES ? adopted.bytes - RESERVED_BYTES : 0;
+    uint64_t bytes = usable / 1000 * shares[share].permille;
+    if (share == MEMORY_STATE) {
+        uint64_t others = 0;
+        for (enum memory_share other = 0; other < MEMORY_STATE; other++)
+            others += memory_share(other) * shares[other].count;
+        bytes = usable > others ? usable - others : 0;
+    }
+    if (bytes < shares[share].least)
+        return shares[share].least;
+    return bytes < shares[share].most ? bytes : shares[share].most;
+}
+
+size_t memory_stack_bytes(void)
+{
+    return is_tight() ? 2 * MIB : 8 * MIB;
+}

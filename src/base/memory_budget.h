@@ -1,0 +1,50 @@
+/* base/memory_budget.h - how much memory a node has, and how it is divided.
+ *
+ * A node's memory is the smallest of the machine's memory, the limits of its control group and of that group's ancestors,
+ * and its resource limits on address space and data. Every large cap of a node is a share of that number. The table in
+ * memory_budget.c has one row for each share, and the state gets what the others leave.
+ *
+ * Only a real node adopts a budget. In every other process (the simulator, specs, tools) each share has its full size, so
+ * their results do not depend on the machine.
+ */
+#ifndef BASE_MEMORY_BUDGET_H
+#define BASE_MEMORY_BUDGET_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum memory_share {
+    MEMORY_LUA,      /* the Lua state that applies commands */
+    MEMORY_SIDE_LUA, /* each other Lua state: those of the reader threads and of snapshot formats */
+    MEMORY_STATE,    /* the rows of the state: all that the other shares leave */
+    MEMORY_SHARES
+};
+
+struct memory_limit {
+    uint64_t bytes;
+    const char *source; /* "machine", "cgroup", "ulimit -v" or "ulimit -d" */
+};
+
+/* Finds the smallest limit of this process. The files of /proc and /sys are read below the directory `root`, which is ""
+ * except in specs. */
+struct memory_limit memory_limit_find(const char *root);
+
+/* Makes `limit` the budget of this process. Call it before any thread starts. */
+void memory_budget_adopt(struct memory_limit limit);
+
+/* Returns the adopted limit. Its `bytes` are 0 if there is none. */
+struct memory_limit memory_budget(void);
+
+/* Returns the bytes of a share. It is cheap, and any thread may call it. */
+size_t memory_share(enum memory_share share);
+
+/* True if the allocator should trade some speed for a small footprint (base/memory.c). All threads then share one heap, so
+ * none reserves 64 MiB of address space for its own. Large blocks go back to the system when they are freed, and nothing is
+ * allocated in advance. */
+bool memory_is_scarce(void);
+
+/* Returns the size for a thread's stack. Resource limits count a whole stack, whether it is used or not. */
+size_t memory_stack_bytes(void);
+
+#endif
