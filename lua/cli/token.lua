@@ -23,6 +23,9 @@ The first token needs the cluster's key: --cluster-key FILE.]],
   options = { role = 'many', days = 'value', to = 'value', timeout = 'value', json = 'flag' },
 }
 
+-- The name of the admin token that `tidelock dev` makes for itself.
+token.DEV = 'tidelock-dev'
+
 local LOOK_MS = 2000 -- to look for the services of roles
 local ROLES = { none = true, read = true, write = true, deploy = true, admin = true }
 
@@ -80,10 +83,11 @@ local function leaves_admin(c, name, roles)
   if not list then return nil, err end
   local valid = {}
   for _, one in ipairs(list) do
-    if one.ends_ms == 0 or one.ends_ms > sys.wall() * 1000 then valid[one.name] = one.roles end
+    valid[one.name] = (one.ends_ms == 0 or one.ends_ms > sys.wall() * 1000) and one.roles or {}
   end
+  valid[token.DEV] = nil -- only `tidelock dev` knows that token
   if name ~= 'anonymous' and (valid[name] or {})['*'] ~= 'admin' then return true end -- it takes nothing from an administrator
-  valid[name] = roles
+  valid[name] = roles or {}
   for _, one in pairs(valid) do
     if one['*'] == 'admin' then return true end
   end
@@ -110,7 +114,7 @@ function actions.add(name, options, cli)
   local secret = anonymous and '' or sys.secret()
   local ends = days and math.floor(sys.wall() * 1000) + days * 24 * 3600 * 1000 or 0
   local roles = roles_of(options.role, cli)
-  local refused = anonymous and refuse_lockout(name, roles, options, cli)
+  local refused = anonymous and refuse_lockout(name, not days and roles or nil, options, cli) -- a row that expires keeps nobody in
   if refused then return refused end
   local value, index = ask(options, { name, anonymous and '' or hash.sha256(secret), roles, ends }, cli)
   if not value then return index end
@@ -120,7 +124,10 @@ function actions.add(name, options, cli)
   return 0
 end
 
-local function described(one)
+--- Describes a row of tidelock.tokens in one line.
+---@param one { name: string, roles: table<string, string>, ends_ms: integer }
+---@return string
+function token.describe(one)
   local list = {}
   for mount, role in pairs(one.roles) do list[#list + 1] = (mount == '*' and '' or mount .. '=') .. role end
   table.sort(list)
@@ -135,7 +142,7 @@ function actions.list(name, options, cli)
   if not value then return index end
   if options.json then call.print_answer(options, value, index) return 0 end
   local _, list = wire.unpack(value)
-  for _, one in ipairs(list) do io.stdout:write(described(one), '\n') end
+  for _, one in ipairs(list) do io.stdout:write(token.describe(one), '\n') end
   if #list == 0 then cli.say('there are no tokens yet: tidelock token add NAME --role ROLE') end
   return 0
 end
@@ -148,6 +155,17 @@ function actions.revoke(name, options, cli)
   if not value then return index end
   if options.json then call.print_answer(options, value, index) else cli.say(name, ' is revoked') end
   return 0
+end
+
+--- Makes the admin token of `tidelock dev`, in a cluster that is still open to all.
+---@param to string the addresses of the nodes
+---@return string secret
+function token.add_for_dev(to)
+  local c, secret = assert(require 'tidelock.client'.new(to, { timeout = 20000 })), sys.secret()
+  local added, err = c:call('tidelock.tokens', token.DEV, hash.sha256(secret), { ['*'] = 'admin' }, 0)
+  c:close()
+  if not added then error('dev could not make its token: ' .. tostring(err), 0) end
+  return secret
 end
 
 function token.run(options, rest, cli)

@@ -16,7 +16,17 @@ local REQUESTS = {
   { 'tidelock.notable', '[]', 'admin' }, -- or a role in all services
   { 'tidelock.past', '[]', 'admin' }, { 'tidelock.past_log', '[]', 'admin' }, { 'tidelock.past_snapshot', '[]', 'admin' },
   { 'tidelock.past_digest', '[]', 'admin' }, { 'tidelock.rows', '["kv","rows"]', 'admin' }, { 'tidelock.ready', '[]', 'none' },
+  { 'tidelock.code', '[""]', 'admin' }, { 'tidelock.code', '["(format)"]', 'admin' }, { 'tidelock.code', '["(policy)"]', 'admin' },
+  { 'tidelock.code', '["kv","interface"]', 'read' }, { 'tidelock.code', '["other","interface"]', 'admin' },
+  { 'tidelock.deploy', '[{"kind":"format"},"x"]', 'admin' }, { 'tidelock.deploy', '[{"mount":"kv2"},"x"]', 'admin' },
+  { 'tidelock.undeploy', '[{"mount":"other"}]', 'admin' }, { 'tidelock.undeploy', '[{"kind":"policy"}]', 'admin' },
+  { 'tidelock.batch', '[["kv.get",["a"]]]', 'read' }, { 'tidelock.batch', '[["kv.get",["a"]],["other.get",["a"]]]', 'admin' },
+  { 'tidelock.session_keep', '[]', 'write' }, { 'tidelock.session_end', '[]', 'write' }, { 'tidelock.members_history', '[]', 'read' },
+  { 'tidelock.metrics', '[]', 'read' }, { 'tidelock.openapi', '[]', 'read' }, { 'tidelock.join', '[]', 'admin' },
+  { 'tidelock.recorded', '[1]', 'admin' }, { 'tidelock.auth', '[]', 'none' }, { 'tidelock.unwatch', '[]', 'none' },
 }
+-- spec/live/isolation_spec.lua tries these: they begin a stream, or change a node whatever their arguments are.
+local ELSEWHERE = { 'tidelock.watch', 'tidelock.live', 'tidelock.snapshot', 'tidelock.rebuild' }
 local ROLES = { 'none', 'read', 'write', 'deploy', 'admin' } -- each includes those before it
 
 -- Prints for each role and request whether it was denied. arg: addresses, certificates, folder of tokens, requests as JSON
@@ -92,6 +102,15 @@ describe('a token', function()
     local _, said = p:run(("run %s %s %s %s '{\"roles\":[\"%s\"],\"requests\":[%s]}'"):format(p:path 'by_rpc.lua', to, p:path 'crt', p.dir,
       table.concat(ROLES, '","'), table.concat(list, ',')))
     assert.equal(table.concat(expected, '\n') .. '\n', said)
+  end)
+
+  it('has a role stated above for every request that a node knows', function()
+    local listed = {}
+    for _, one in ipairs(REQUESTS) do listed[one[1]] = true end
+    for _, name in ipairs(ELSEWHERE) do listed[name] = true end
+    local _, said = P.sh(('curl -sS -m 60 --cacert %s -b tidelock_token=%s --json [] https://127.0.0.1:%d/v1/tidelock/nothing'):format(
+      p:path 'crt', of 'admin', p.ports[1]))
+    for name in assert(said:match 'available are(.*)', said):gmatch 'tidelock%.[%l_]+' do assert.is_true(listed[name], name) end
   end)
 
   it('may do the same by HTTP', function()

@@ -76,5 +76,4 @@ return {
   { 'each_terminal_shows_a_token', 'a node prints a token that the cluster has refused', 'spec/live/first_token_spec.lua' },
   { 'follower_loses_the_first_token', 'a node that applies its token late never shows it', 'spec/live/first_token_spec.lua' },
   { 'restarted_node_prints_a_token', 'a node that starts again makes another first token', 'spec/live/first_token_spec.lua' },
-  { 'sessions_serve_every_token', "a client reads the answers of another one's session, or ends it", 'spec/sim/replica_access_spec.lua' },
 }

@@ -289,24 +289,91 @@ describe('a node that mends its log', function()
 end)
 
 describe('a session', function()
-  it('serves the token that opened it, and who needs none', function()
-    local w = W.formed {}
-    local leader = w:leader()
+  local NO_KEY = {}
+  local function token(byte) return { closed = true, token = core.ffi.new('uint8_t[32]', byte:rep(32)) } end
+  local ANNA, BEN, KEY = token '\171', token '\203', { proven = true }
+
+  local function world(runtime)
+    local w = W.new {}
+    for node = 0, 2 do C.replica_world_rules(w.world, node, runtime or 0) end
+    w:start_all()
+    w:ready()
     for name, hash in pairs { anna = HASH, ben = HASH:gsub('a', 'c') } do
-      assert.is_true(w:call(leader, 'tidelock.tokens', name, hash, { counter = 'write' }, 0).ok)
+      assert.is_true(w:call(w:leader(), 'tidelock.tokens', name, hash, { counter = 'write' }, 0).ok)
     end
-    local function ask(how, ...) return w:wait(w:ask(leader, how, ...), 3000) end
-    local session = ask({ user = 'anna' }, 'tidelock.session_open', 30000).value
-    local function add(user) return ask({ user = user, session = session, seq = 1 }, 'counter.add', 'x') end
-    assert.equal(1, add('anna').value)
-    assert.equal('SESSION_EXPIRED', add('ben').code)
-    assert.equal('SESSION_EXPIRED', ask({ user = 'ben' }, 'tidelock.session_end', session).code)
-    assert.equal(1, add('anna').value)
-    assert.equal(1, add(nil).value)
-    assert.is_true(ask({ user = 'anna' }, 'tidelock.session_end', session).ok)
-    local free = ask({}, 'tidelock.session_open', 30000).value
-    assert.equal(2, ask({ user = 'ben', session = free, seq = 1 }, 'counter.add', 'x').value)
+    w:run(500)
+    return w
+  end
+
+  -- W:ask adds the session after the follower has admitted the request, so the leader's own check decides.
+  local function ask(w, caller, session, ...)
+    return w:wait(w:ask((w:leader() + 1) % 3, { caller = core.ffi.new('struct replica_caller', caller), session = session, seq = 1 }, ...), 3000)
+  end
+
+  it('is refused by the leader to other clients, whatever the node that forwards has checked', function()
+    local w = world()
+    for i, owner in ipairs { ANNA, KEY, NO_KEY } do
+      local session = ask(w, owner, nil, 'tidelock.session_open', 30000).value
+      for _, other in ipairs { ANNA, BEN, NO_KEY } do
+        if other ~= owner then assert.equal('SESSION_EXPIRED', ask(w, other, session, 'counter.add', 'x').code) end
+      end
+      for _ = 1, 2 do assert.equal(i, ask(w, owner, session, 'counter.add', 'x').value) end
+    end
     w:equal()
+  end)
+
+  it('of runtime 2 serves the name of its token, or the clients without one', function()
+    local w = world(2)
+    local annas, keys = ask(w, ANNA, nil, 'tidelock.session_open', 30000).value, ask(w, KEY, nil, 'tidelock.session_open', 30000).value
+    assert.matches('^%x+%-' .. ('%x'):rep(8) .. '$', annas)
+    for node = 0, 2 do
+      w:crash(node)
+      C.replica_world_rules(w.world, node, 0)
+      w:start(node)
+      w:ready()
+    end
+    w:until_true('the cluster has runtime 3', function() return tonumber(w:status(0).runtime) >= 3 end)
+    w:run(500)
+    assert.equal('SESSION_EXPIRED', ask(w, BEN, annas, 'counter.add', 'x').code)
+    assert.equal('SESSION_EXPIRED', ask(w, NO_KEY, annas, 'counter.add', 'x').code)
+    assert.equal('SESSION_EXPIRED', ask(w, BEN, keys, 'counter.add', 'x').code)
+    assert.equal(1, ask(w, ANNA, annas, 'counter.add', 'x').value)
+    assert.equal(2, ask(w, KEY, keys, 'counter.add', 'x').value)
+  end)
+end)
+
+describe('a row that expires', function()
+  it('leaves clients without a token no rights, and moves the time of an idle cluster past its expiry', function()
+    local w = W.formed {}
+    local ends_ms = w:query(w:leader(), 'counter.now').value + 5000
+    assert.is_true(w:call(w:leader(), 'tidelock.tokens', 'anonymous', '', { counter = 'read' }, ends_ms).ok)
+    w:run(1000)
+    assert.is_nil(refused(w, 0, nil, 'counter.value', W.pack { 'x' }))
+    w:run(5000)
+    for node = 0, 2 do
+      assert.equal(tonumber(C.ERROR_DENIED), (refused(w, node, nil, 'counter.value', W.pack { 'x' })))
+      assert.equal(tonumber(C.ERROR_DENIED), (refused(w, node, nil, 'tidelock.tokens', W.pack {})))
+      assert.is_true(w:report(node).now >= ends_ms)
+    end
+  end)
+end)
+
+describe('a node that has just joined', function()
+  it('does not take its cluster for open to all while it has no state', function()
+    local w = W.new { nodes = 4, founders = 3 }
+    for node = 0, 2 do w:start(node) end
+    w:ready()
+    assert.is_true(w:call(w:leader(), 'tidelock.tokens', 'anonymous', '', { counter = 'read' }, 0).ok)
+    assert.is_true(w:change(w:leader(), { { op = 'add', id = 4, address = 'h:7303' } }).ok)
+    local joined = w:join(3, w:leader())
+    assert.is_true(joined.ok, joined.message)
+    for _, name in ipairs { 'tidelock.past_log', 'tidelock.snapshot_read', 'tidelock.watch' } do
+      assert.equal(tonumber(C.ERROR_NO_LEADER), (refused(w, 3, nil, name, W.pack { 'counter' })), name)
+    end
+    w:until_true('it knows the row', function()
+      return assert(refused(w, 3, nil, 'tidelock.past_log', W.pack {}), 'admitted') == tonumber(C.ERROR_DENIED)
+    end)
+    assert.is_nil(refused(w, 3, nil, 'tidelock.watch', W.pack { 'counter' }))
   end)
 end)
 

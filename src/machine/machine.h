@@ -125,6 +125,10 @@ void machine_query(struct machine *machine, struct slice name, struct slice args
  * for none. */
 void machine_ask_for(struct machine *machine, struct slice ticket);
 
+/* The lists of services that follow (tidelock.code, commands and openapi) have only those that these roles may read
+ * (rows/roles.h). They are borrowed until the next call. Empty: all services. */
+void machine_show_only(struct machine *machine, struct slice roles);
+
 /* Runs a command, or a batch (`name` empty), as if it were the next entry, at cluster time now_ms (0: the last stamp),
  * and takes everything back: a dry run. `ticket` is empty, or [session, seq, done_below]. Adds one answer, whose index
  * is `applied`: an error as it would be, or the map {answer, events}, events being a list of [topic, key, data],

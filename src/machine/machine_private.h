@@ -93,8 +93,9 @@ struct machine {
     bool (*timer_is_new)(const void *context, uint64_t id);
     const void *timer_context;
     struct buffer result;
-    struct slice user; /* for whom queries run; empty: nobody */
-    bool debugged;     /* a debugger hears of its lines, so no command runs twice for them */
+    struct slice user;    /* for whom queries run; empty: nobody */
+    struct slice visible; /* machine_show_only */
+    bool debugged;        /* a debugger hears of its lines, so no command runs twice for them */
     bool invariants;
     bool query_timed;
     raft_index broken_at; /* 0: the invariants have held */

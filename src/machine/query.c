@@ -34,6 +34,11 @@ void machine_ask_for(struct machine *machine, struct slice ticket)
     machine->user = session_read_ticket(ticket, &from) ? from.user : (struct slice){0};
 }
 
+void machine_show_only(struct machine *machine, struct slice roles)
+{
+    machine->visible = roles;
+}
+
 enum vm_outcome machine_ask(struct machine *machine, const struct vm_limits *limits, struct slice name,
                             struct slice args, uint64_t now_ms)
 {

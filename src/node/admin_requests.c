@@ -5,8 +5,10 @@
 #include <string.h>
 
 #include "base/planted_bug.h"
+#include "machine/apply/tokens.h"
 #include "node/metrics.h"
 #include "node/node_private.h"
+#include "node/visible.h"
 #include "node/watch.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -66,8 +68,8 @@ static void take_metrics(struct node *node, uint64_t call, const struct request 
 {
     struct buffer text = {0};
     struct buffer value = {0};
-    (void)request;
     metrics_write(node, &text);
+    visible_filter_metrics(replica_visible(node->replica, request), &text);
     pack_text(&value, buffer_slice(&text));
     clients_reply(node->clients, call, &(struct client_answer){.ok = true, .value = buffer_slice(&value)});
     buffer_close(&text);
@@ -96,8 +98,8 @@ static void take_ready(struct node *node, uint64_t call, const struct request *r
 static void take_status(struct node *node, uint64_t call, const struct request *request)
 {
     struct buffer value = {0};
-    (void)request;
     replica_pack_status(node->replica, &value);
+    visible_filter_status(replica_visible(node->replica, request), &value);
     clients_reply(node->clients, call, &(struct client_answer){.ok = true, .value = buffer_slice(&value)});
     buffer_close(&value);
 }
@@ -209,6 +211,9 @@ void admin_requests_take(struct node *node, uint64_t call, struct request *reque
         buffer_close(&error);
         return;
     }
+    /* Where clients need no token, deleting the row "anonymous" would give them every right. */
+    if (!caller.closed && slice_equal(request->name, slice_text("tidelock.tokens")))
+        request->args = tokens_keep_anonymous(request->args);
     bool ours = request->name.size > sizeof host - 1 && memcmp(request->name.data, host, sizeof host - 1) == 0;
     if (!ours || slice_equal(request->name, slice_text("tidelock.batch")) || replica_takes(request->name)) {
         replica_request(node->replica, call, request, arrival_time(node));

@@ -108,10 +108,10 @@ static void take_turn(struct node *node)
     metrics_time_passes(node->metrics);
     clients_resume(node->clients);
     const struct replica_time now = node_time(); /* behind those above, which read the clocks themselves */
-    door_turn(node, now.boot_ms);
     service_manager_turn(&node->service_manager, node->replica, now);
     first_token_turn(&node->first_token, node->replica, now);
     replica_turn(node->replica, now);
+    door_turn(node, now.boot_ms); /* before events are sent: a token may have expired in this turn */
     peers_follow(node);
     watch_turn(node);
 }

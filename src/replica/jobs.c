@@ -218,8 +218,10 @@ static void run_query(struct machine_job *job, struct machine_query_item *item, 
         return;
     }
     machine_ask_for(machine, ticket);
+    machine_show_only(machine, slice_make(ticket.data + ticket.size, item->roles_size));
     item->later = item->live ? !machine_query_live(machine, item->live_number, name, args, used, &job->results)
                              : !machine_query_briefly(machine, name, args, item->now_ms, used, &job->results);
+    machine_show_only(machine, (struct slice){0});
     if (item->later && machine_frozen_bytes(machine) <= QUERY_VIEW_BYTES)
         item->frozen = machine_share(machine);
 }

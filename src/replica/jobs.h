@@ -151,6 +151,7 @@ struct machine_query_item {
     size_t name_offset, name_size; /* in machine_job.bytes */
     size_t args_offset, args_size;
     size_t ticket_size; /* behind the arguments; 0: none */
+    size_t roles_size;  /* behind the ticket: for machine_show_only */
     bool live;          /* clients follow it: it is the live query `live_number` */
     uint32_t live_number;
     bool later;                    /* set: it takes longer than a slice */

@@ -162,6 +162,7 @@ struct replica_self {
 
 struct replica_options {
     uint64_t seed;
+    uint64_t secret[2]; /* random bits that nothing else uses: the ids of sessions derive from them */
     uint32_t election_timeout_ms;
     uint32_t heartbeat_ms;
     const char *address; /* where this node listens: HOST:PORT */
@@ -240,9 +241,13 @@ const uint8_t *replica_token_hash(const struct replica *replica, struct slice na
 /* Tells apart what the row "anonymous" allows; 0: there is none. */
 uint64_t replica_anonymous(const struct replica *replica);
 
+/* Returns the roles (rows/roles.h) by which an admitted request sees services in lists, status and metrics: it sees those
+ * that it may read. Empty: it sees all. Borrowed until the next turn. */
+struct slice replica_visible(const struct replica *replica, const struct request *request);
+
 /* Why a request is refused. */
 struct replica_refusal {
-    enum error_code code; /* DENIED; NO_LEADER: this node does not know yet */
+    enum error_code code; /* DENIED; SESSION_EXPIRED: not its session; NO_LEADER: this node does not know yet */
     char why[ERROR_TEXT_BYTES];
 };
 

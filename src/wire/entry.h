@@ -30,7 +30,8 @@ enum entry_kind {
     ENTRY_BUNDLE = 3,        /* a module and all that it requires (script/module/bundle.h) */
     ENTRY_COMMAND = 4,       /* text "mount.command", list of raw arguments [, ticket] */
     ENTRY_BATCH = 5,         /* list of [name, args] lists [, ticket]; all or nothing */
-    /* list ["open", ttl_ms], ["keep", session] or ["end", session]; behind it the name of the client's token, if it has one */
+    /* list ["open", ttl_ms], ["keep", session] or ["end", session]; then the name of the client's token, if it has one.
+     * From runtime 3 on: ["open", ttl_ms, name or "", suffix of the id] (machine/apply/session_id.h) */
     ENTRY_SESSION = 6,
     /* no payload: runs everything that is due at this entry's stamp (machine/apply/due.h) */
     ENTRY_DUE = 7,

@@ -22,7 +22,10 @@ struct access {
     size_t count;
 };
 
-static const char *const words[ACCESS_ROLES] = {"none", "read", "write", "deploy", "admin"};
+static const uint8_t empty_map = 0x80;
+static const struct access_user expired_anonymous = {
+    .name = {.data = (const uint8_t *)ACCESS_ANONYMOUS, .size = sizeof ACCESS_ANONYMOUS - 1},
+    .roles = {.data = &empty_map, .size = 1}};
 
 struct access *access_new(struct slice packed)
 {
@@ -70,10 +73,23 @@ const struct access_user *access_by_hash(const struct access *access, const uint
 
 const struct access_user *access_by_name(const struct access *access, struct slice name, uint64_t now_ms)
 {
-    for (size_t i = 0; i < access->count; i++)
-        if (slice_equal(access->users[i].name, name))
-            return is_valid(&access->users[i], now_ms) ? &access->users[i] : NULL;
+    for (size_t i = 0; i < access->count; i++) {
+        if (!slice_equal(access->users[i].name, name))
+            continue;
+        if (is_valid(&access->users[i], now_ms))
+            return &access->users[i];
+        return slice_equal(name, expired_anonymous.name) ? &expired_anonymous : NULL;
+    }
     return NULL;
+}
+
+uint64_t access_next_expiry(const struct access *access, uint64_t after_ms)
+{
+    uint64_t first = UINT64_MAX;
+    for (size_t i = 0; i < access->count; i++)
+        if (access->users[i].ends_ms > after_ms && access->users[i].ends_ms < first)
+            first = access->users[i].ends_ms;
+    return first;
 }
 
 struct slice access_name(const struct access_user *user)
@@ -91,22 +107,14 @@ uint64_t access_roles_hash(const struct access_user *user)
     return hash64(user->roles.data, user->roles.size) | 1;
 }
 
+struct slice access_roles(const struct access_user *user)
+{
+    return user->roles;
+}
+
 enum access_role access_role_in(const struct access_user *user, struct slice mount)
 {
-    struct pack_reader reader = pack_reader_make(user->roles);
-    enum access_role best = ACCESS_NONE;
-    uint32_t count = 0;
-    CHECK(pack_read_map(&reader, &count) == STATUS_OK);
-    for (uint32_t i = 0; i < count; i++) {
-        enum access_role role = ACCESS_NONE;
-        struct slice name;
-        struct slice word;
-        CHECK(pack_read_text(&reader, &name) == STATUS_OK && pack_read_text(&reader, &word) == STATUS_OK);
-        CHECK(access_role_read(word, &role));
-        if (role > best && (mount.size == 0 || slice_equal(name, mount) || slice_equal(name, slice_text("*"))))
-            best = role;
-    }
-    return best;
+    return roles_find(user->roles, mount);
 }
 
 bool access_only_reads_some(const struct access_user *user)
@@ -119,22 +127,7 @@ bool access_only_reads_some(const struct access_user *user)
         struct slice name;
         struct slice word;
         CHECK(pack_read_text(&reader, &name) == STATUS_OK && pack_read_text(&reader, &word) == STATUS_OK);
-        reads = slice_equal(word, slice_text(words[ACCESS_READ]));
+        reads = slice_equal(word, slice_text(access_role_word(ACCESS_READ)));
     }
     return reads && access_role_in(user, slice_text("*")) < ACCESS_WRITE;
-}
-
-const char *access_role_word(enum access_role role)
-{
-    return words[role];
-}
-
-bool access_role_read(struct slice word, enum access_role *role)
-{
-    for (int i = 0; i < ACCESS_ROLES; i++)
-        if (slice_equal(slice_text(words[i]), word)) {
-            *role = (enum access_role)i;
-            return true;
-        }
-    return false;
 }

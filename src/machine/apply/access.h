@@ -5,17 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/slice.h"
-
-/* Each includes those before it. */
-enum access_role {
-    ACCESS_NONE,
-    ACCESS_READ,
-    ACCESS_WRITE,
-    ACCESS_DEPLOY,
-    ACCESS_ADMIN, /* of the whole cluster */
-    ACCESS_ROLES
-};
+#include "rows/roles.h"
 
 enum { ACCESS_HASH_BYTES = 32 };
 
@@ -28,15 +18,22 @@ struct access_user;
 struct access *access_new(struct slice packed);
 void access_free(struct access *access);
 
-/* Finds the row of a token by its SHA-256, or by its name. NULL: there is none, or it has ended at now_ms. */
+/* Finds the row of a token by its SHA-256, or by its name. NULL: there is none, or it has expired at now_ms. An expired row
+ * "anonymous" is found, and has no roles: without that row, a cluster without a key would be open to all. */
 const struct access_user *access_by_hash(const struct access *access, const uint8_t hash[ACCESS_HASH_BYTES],
                                          uint64_t now_ms);
 const struct access_user *access_by_name(const struct access *access, struct slice name, uint64_t now_ms);
+
+/* Returns the first time after `after_ms` at which a row expires; UINT64_MAX: none does. */
+uint64_t access_next_expiry(const struct access *access, uint64_t after_ms);
 
 struct slice access_name(const struct access_user *user);
 
 /* The SHA-256 of its token; empty: it is "anonymous". */
 struct slice access_hash(const struct access_user *user);
+
+/* Its roles (rows/roles.h). */
+struct slice access_roles(const struct access_user *user);
 
 /* A hash of its roles, which is not 0. */
 uint64_t access_roles_hash(const struct access_user *user);
@@ -46,9 +43,5 @@ enum access_role access_role_in(const struct access_user *user, struct slice mou
 
 /* Whether there is a mount that it may read and not write. */
 bool access_only_reads_some(const struct access_user *user);
-
-/* The role's word: "read"; and the role of a word. Returns false if there is no such role. */
-const char *access_role_word(enum access_role role);
-bool access_role_read(struct slice word, enum access_role *role);
 
 #endif

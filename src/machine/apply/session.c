@@ -181,29 +181,13 @@ static enum vm_outcome refuse(struct buffer *result, enum error_code code, const
     return VM_REFUSED;
 }
 
-/* Writes the text by which a client knows a session: the entry that opened it, and a sign of who did. */
-static void write_name(const struct machine *machine, uint64_t index, struct slice user,
-                       char text[SESSION_TEXT_MAX])
-{
-    const uint64_t parts[3] = {machine->cluster_id, index, user.size > 0 ? hash64(user.data, user.size) : 0};
-    snprintf(text, SESSION_TEXT_MAX, "%llx-%08x", (unsigned long long)index,
-             (unsigned)hash64(parts, user.size > 0 ? sizeof parts : 2 * sizeof parts[0]));
-}
-
-/* A session that a token opened serves clients with this token alone, and those that need none. */
+/* The rule of runtimes 1 and 2, for ids of the short form. Nodes check ownership before they propose an entry
+ * (replica/requests/session_owner.h). */
 static bool is_open_to(const struct machine *machine, struct slice session, struct slice user)
 {
-    char copy[SESSION_TEXT_MAX + 1];
-    char text[SESSION_TEXT_MAX];
-    if (user.size == 0 || session.size > SESSION_TEXT_MAX || PLANTED_BUG(sessions_serve_every_token))
-        return true;
-    snprintf(copy, sizeof copy, "%.*s", (int)session.size, (const char *)session.data);
-    const uint64_t index = strtoull(copy, NULL, 16);
-    write_name(machine, index, user, text);
-    if (strcmp(text, copy) == 0)
-        return true;
-    write_name(machine, index, (struct slice){0}, text);
-    return strcmp(text, copy) == 0;
+    return user.size == 0 || session_id_is_long(session) ||
+           session_id_has_user(session, machine->cluster_id, user) ||
+           session_id_has_user(session, machine->cluster_id, (struct slice){0});
 }
 
 /* Loads a session that lives; else packs the reason why it does not. */
@@ -477,14 +461,18 @@ static enum vm_outcome make_rooms(struct machine *machine)
 /* --- entries ---------------------------------------------------------------------------------------------------------- */
 
 static enum vm_outcome open_session(struct machine *machine, const struct entry *entry, uint64_t ttl_ms,
-                                    struct slice user, struct buffer *result)
+                                    struct slice user, struct slice suffix, struct buffer *result)
 {
     char text[SESSION_TEXT_MAX];
     if (ttl_ms < SESSION_TTL_MIN_MS || ttl_ms > SESSION_TTL_MAX_MS)
         return refuse(result, ERROR_BAD_ARGS, "ttl_ms must be a whole number from 100 to 604800000, seven days");
     if (make_rooms(machine) == VM_PARK)
         return VM_PARK;
-    write_name(machine, entry->index, user, text);
+    if (suffix.size == SESSION_SUFFIX_DIGITS)
+        snprintf(text, sizeof text, "%llx-%.*s", (unsigned long long)entry->index, SESSION_SUFFIX_DIGITS,
+                 (const char *)suffix.data);
+    else
+        session_id_short(machine->cluster_id, entry->index, user, text);
     struct session_facts facts = {.ttl_ms = ttl_ms, .seen_ms = machine->now_ms};
     facts.due_ms = end_of(machine, &facts);
     facts.id = deadline_arm(machine->tree, DEADLINE_SESSION, facts.due_ms, slice_text(text));
@@ -508,17 +496,14 @@ static enum vm_outcome keep_or_end(struct machine *machine, struct slice session
     return VM_OK;
 }
 
-void session_add_user(struct slice ticket, struct buffer *payload)
+void session_add_owner(struct slice user, struct slice suffix, struct buffer *payload)
 {
-    struct session_ticket from;
-    if (!session_read_ticket(ticket, &from) || from.user.size == 0)
+    if (user.size + suffix.size == 0)
         return;
-    struct buffer longer = {0};
-    pack_array(&longer, 3);
-    buffer_append(&longer, payload->data + 1, payload->size - 1); /* behind the head of a list of two */
-    pack_text(&longer, from.user);
-    buffer_close(payload);
-    *payload = longer;
+    payload->data[0] = suffix.size > 0 ? 0x94 : 0x93; /* the head of a list of four, or three */
+    pack_text(payload, user);
+    if (suffix.size > 0)
+        pack_text(payload, suffix);
 }
 
 bool session_only_keeps(struct slice payload)
@@ -537,16 +522,19 @@ enum vm_outcome session_apply(struct machine *machine, const struct entry *entry
     struct slice verb = {0};
     struct slice session = {0};
     struct slice user = {0};
+    struct slice suffix = {0};
     uint64_t ttl_ms = 0;
-    if (pack_read_array(&reader, &count) != STATUS_OK || (count != 2 && count != 3) ||
-        pack_read_text(&reader, &verb) != STATUS_OK)
+    if (pack_read_array(&reader, &count) != STATUS_OK || count < 2 ||
+        count > (machine->limits.runtime >= 3 ? 4u : 3u) || pack_read_text(&reader, &verb) != STATUS_OK)
         return refuse(result, ERROR_BAD_ARGS, "a session's entry is [verb, session or ttl_ms]");
     if (slice_equal(verb, slice_text("open"))) {
         if (pack_read_u64(&reader, &ttl_ms) != STATUS_OK)
             ttl_ms = 0;
-        if (count == 3 && pack_read_text(&reader, &user) != STATUS_OK)
+        if (count >= 3 && pack_read_text(&reader, &user) != STATUS_OK)
             user = (struct slice){0};
-        return open_session(machine, entry, ttl_ms, user, result);
+        if (count == 4 && pack_read_text(&reader, &suffix) != STATUS_OK)
+            suffix = (struct slice){0};
+        return open_session(machine, entry, ttl_ms, user, suffix, result);
     }
     bool ends = slice_equal(verb, slice_text("end"));
     if (!ends && !slice_equal(verb, slice_text("keep")))

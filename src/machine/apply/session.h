@@ -1,6 +1,6 @@
 /* machine/apply/session.h - clients' sessions: a command runs exactly once, however often it is sent.
  *
- * A session is opened by an entry and has a text for its name. A command that carries a ticket [session, seq,
+ * A session is opened by an entry and has an id (session_id.h). A command that carries a ticket [session, seq,
  * done_below] runs when (session, seq) comes for the first time. Its answer, also an error, is kept, and each
  * repetition gets the same bytes. With done_below the client says that it has all answers below, and these are dropped.
  * A seq below the highest done_below that was seen, and any ticket of a session that is unknown, ended or out of time,
@@ -17,10 +17,11 @@
 #ifndef MACHINE_APPLY_SESSION_H
 #define MACHINE_APPLY_SESSION_H
 
+#include "machine/apply/session_id.h"
 #include "machine/machine.h"
 #include "script/host/vm.h"
 
-enum { SESSION_TEXT_MAX = 64, SESSION_TTL_MIN_MS = 100, SESSION_TTL_MAX_MS = 7 * 24 * 3600 * 1000 };
+enum { SESSION_TTL_MIN_MS = 100, SESSION_TTL_MAX_MS = 7 * 24 * 3600 * 1000 };
 
 /* The facts of a session, as its row holds them. */
 struct session_facts {
@@ -61,8 +62,9 @@ void session_keep_answer(struct machine *machine, const struct session_ticket *t
 /* Applies an entry SESSION. Answers: "open" the session's text, "keep" and "end" true. */
 enum vm_outcome session_apply(struct machine *machine, const struct entry *entry, struct buffer *result);
 
-/* Adds the user of a request's ticket, if it has one, to the payload of a SESSION without a user. */
-void session_add_user(struct slice ticket, struct buffer *payload);
+/* Extends the payload [verb, argument] of a SESSION by the name of the client's token and the suffix of a new session's id.
+ * Both may be empty. A suffix needs runtime 3. */
+void session_add_owner(struct slice user, struct slice suffix, struct buffer *payload);
 
 /* Whether the payload of a SESSION keeps a session, and so runs nothing of a service's. */
 bool session_only_keeps(struct slice payload);

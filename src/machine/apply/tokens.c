@@ -73,6 +73,15 @@ static bool is_anonymous(const struct token *token)
     return slice_equal(token->name, slice_text(ACCESS_ANONYMOUS));
 }
 
+struct slice tokens_keep_anonymous(struct slice args)
+{
+    /* ["anonymous", "", {"*": "none"}, 0]: the string's terminator is the 0 */
+    static const char without_roles[] = "\x94\xA9" ACCESS_ANONYMOUS "\xA0\x81\xA1*\xA4none";
+    struct token token;
+    const bool revokes = read_token(args, &token) && token.roles.size == 0 && is_anonymous(&token);
+    return revokes ? slice_make(without_roles, sizeof without_roles) : args;
+}
+
 static int digit(uint8_t byte)
 {
     static const char digits[] = "0123456789abcdef";
@@ -108,6 +117,20 @@ const char *tokens_encode(struct slice args, struct buffer *payload)
     return NULL;
 }
 
+uint64_t tokens_count(const struct machine *machine)
+{
+    return row_count(machine->tree, HOST_MEMBERSHIP, slice_text(TOKEN));
+}
+
+void tokens_drop(struct machine *machine, struct slice name)
+{
+    struct buffer key = {0};
+    host_key(&key, HOST_MEMBERSHIP, slice_text(TOKEN), name);
+    (void)tree_del(machine->tree, buffer_slice(&key));
+    tree_commit(machine->tree);
+    buffer_close(&key);
+}
+
 static enum vm_outcome put(struct machine *machine, const struct token *token, struct slice key,
                            struct buffer *result)
 {
@@ -117,7 +140,7 @@ static enum vm_outcome put(struct machine *machine, const struct token *token, s
     if (replaces && !is_anonymous(token))
         return machine_refuse(result, ERROR_EXISTS,
                               "there is a token of this name: revoke it first, or choose another");
-    if (!replaces && row_count(machine->tree, HOST_MEMBERSHIP, slice_text(TOKEN)) >= TOKENS_MAX)
+    if (!replaces && tokens_count(machine) >= TOKENS_MAX)
         return machine_refuse(result, ERROR_BUSY, "there are 1,000 tokens, the most: revoke some");
     pack_array(&value, 3);
     pack_text(&value, token->hash);

@@ -17,8 +17,16 @@ enum { TOKENS_MAX = 1000, TOKEN_MOUNTS_MAX = 64 };
  * or [name]. Returns why it cannot, or NULL. */
 const char *tokens_encode(struct slice args, struct buffer *payload);
 
+/* If these arguments revoke "anonymous", returns static ones that leave it a row with the role none. Otherwise returns `args`. */
+struct slice tokens_keep_anonymous(struct slice args);
+
 /* Applies an entry TOKEN: the answer is true. */
 enum vm_outcome tokens_change(struct machine *machine, struct slice payload, struct buffer *result);
+
+/* Removes a token outside the log, from the state that a new cluster begins with. */
+void tokens_drop(struct machine *machine, struct slice name);
+
+uint64_t tokens_count(const struct machine *machine);
 
 /* Appends a list of maps {ends_ms, name, roles}, without hashes. */
 void tokens_list(const struct machine *machine, struct buffer *result);

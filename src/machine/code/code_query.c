@@ -6,6 +6,7 @@
 #include "machine/apply/sweep.h"
 #include "machine/code/deploy_private.h"
 #include "rows/host_rows.h"
+#include "rows/roles.h"
 #include "machine/membership/membership_private.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -61,6 +62,8 @@ static void tell_rows(struct telling *telling, const char *mount)
 static void tell_mount(void *context, const char *mount, const char *module, double version, struct hash128 hash)
 {
     struct telling *telling = context;
+    if (!roles_show(telling->machine->visible, slice_text(mount)))
+        return;
     const bool migrating = strcmp(mount, telling->machine->migration.mount) == 0 &&
                            !PLANTED_BUG(code_of_a_migration_counts_as_in_force);
     tell(telling, "machine", mount, module, version, hash, 2);

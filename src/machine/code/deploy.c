@@ -18,6 +18,7 @@
 #include "machine/apply/schedule.h"
 #include "machine/apply/sweep.h"
 #include "rows/deadlines.h"
+#include "rows/roles.h"
 #include "state/key.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -159,6 +160,18 @@ static enum vm_outcome check_upgrade(const struct machine *machine, const struct
     return refuse(result, ERROR_CONFLICT, text);
 }
 
+/* The row changes together with the bundle, so a deploy that is rolled back restores both. */
+static void set_reach(struct machine *machine, struct slice mount, struct slice roles)
+{
+    struct buffer key = {0};
+    roles_reach_key(&key, mount);
+    if (roles.size > 0)
+        (void)tree_put(machine->tree, buffer_slice(&key), roles);
+    else
+        (void)tree_del(machine->tree, buffer_slice(&key));
+    buffer_close(&key);
+}
+
 /* The module was mounted in place of `old` (none: name[0] 0); its rows follow. *waits: its indexes lack more rows than
  * this entry may add, so it must wait. */
 static enum vm_outcome take_over(struct machine *machine, const struct entry *entry, const struct deploy *deploy,
@@ -174,6 +187,7 @@ static enum vm_outcome take_over(struct machine *machine, const struct entry *en
     if (outcome != VM_OK)
         return outcome;
     machine_put_bundle(machine, deploy->mount, deploy->bundle);
+    set_reach(machine, deploy->mount, deploy->reach);
     outcome =
         old_name[0] != 0 ? check_upgrade(machine, deploy, old_name, old_version, name, version, result) : VM_OK;
     if (outcome != VM_OK)
@@ -301,6 +315,7 @@ static enum vm_outcome remove_machine(struct machine *machine, const struct depl
     else
         refused_forget(machine, deploy->mount);
     failures_forget(machine, deploy->mount);
+    set_reach(machine, deploy->mount, (struct slice){0});
     deadline_each_timer(machine->tree, drop_timer, &dropping);
     schedule_follow(machine, deploy->mount);
     migration_drop_maps(machine, deploy->mount, false);

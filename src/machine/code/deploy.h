@@ -1,6 +1,6 @@
 /* machine/code/deploy.h - code that changes after formation: entries DEPLOY and MIGRATE.
  *
- * The payload of DEPLOY is a map {kind, mount, expect[, budget][, any_version][, undeploy][, abort]} and, unless one of
+ * The payload of DEPLOY is a map {kind, mount, expect[, budget][, any_version][, reach][, undeploy][, abort]} and, unless one of
  * the last two is true, a bundle (script/module/bundle.h). `expect` is the hash of the bundle in force that it was made
  * against, "" for none. If another is in force by then, the answer is CONFLICT and nothing happens. The new module
  * takes its place at this one index: entries before ran the old code, entries behind run the new one, on every node and
@@ -24,6 +24,9 @@ enum {
 /* Makes the payload of a request's arguments: tidelock.deploy [{kind, mount, expect[, budget][, any_version]}, bundle],
  * or tidelock.undeploy [{kind, mount, expect[, abort]}]. NULL, or why not. */
 const char *deploy_from_request(struct slice args, bool undeploy, struct buffer *payload);
+
+/* Limits ctx.call of the service in this payload to the deployer's roles; empty: no limit. Needs runtime 3. */
+void deploy_add_reach(struct slice roles, struct buffer *payload);
 
 /* The mount that a request with these arguments changes; empty: that of no service alone. It is read as the deploy itself
  * reads it, so that nobody may deploy elsewhere than they seem to. */

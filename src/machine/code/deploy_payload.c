@@ -1,10 +1,13 @@
 /* machine/code/deploy_payload.c - the payload of an entry DEPLOY: made of a request, read, written. See
  * machine/code/deploy.h. */
 #include "machine/apply/limits.h"
+#include "machine/apply/tokens.h"
 #include "machine/code/deploy_private.h"
 #include "wire/pack.h"
 
 enum { MOUNT_TEXT = 60 };
+
+static const char reach_is_internal[] = "reach cannot be given: the leader takes it from the roles of the deployer";
 
 static const char *read_field(struct pack_reader *reader, struct deploy *deploy)
 {
@@ -22,6 +25,11 @@ static const char *read_field(struct pack_reader *reader, struct deploy *deploy)
         return pack_read_text(reader, &deploy->mount) == STATUS_OK ? NULL : "mount must be text";
     if (slice_equal(key, slice_text("expect")))
         return pack_read_text(reader, &deploy->expect) == STATUS_OK ? NULL : "expect must be text";
+    if (slice_equal(key, slice_text("reach")))
+        return pack_skip(reader, PACK_DEPTH_MAX, &deploy->reach) == STATUS_OK &&
+                       token_roles_are_sound(deploy->reach)
+                   ? NULL
+                   : reach_is_internal;
     if (slice_equal(key, slice_text("budget")))
         return pack_read_u64(reader, &deploy->budget) == STATUS_OK && deploy->budget > 0 &&
                        deploy->budget <= MIGRATE_BUDGET_MAX
@@ -74,13 +82,17 @@ const char *deploy_read(struct slice payload, struct deploy *deploy)
 
 void deploy_pack(const struct deploy *deploy, bool undeploy, struct buffer *payload)
 {
-    pack_map(payload, 5 + (deploy->budget > 0));
+    pack_map(payload, 5 + (deploy->budget > 0 ? 1u : 0u) + (deploy->reach.size > 0 ? 1u : 0u));
     pack_field_boolean(payload, "any_version", deploy->any_version);
     if (deploy->budget > 0)
         pack_field_u64(payload, "budget", deploy->budget);
     pack_field_text(payload, "expect", deploy->expect);
     pack_field_text(payload, "kind", slice_text(bundle_kind_name(deploy->kind)));
     pack_field_text(payload, "mount", deploy->mount);
+    if (deploy->reach.size > 0) {
+        pack_name(payload, "reach");
+        buffer_append(payload, deploy->reach.data, deploy->reach.size);
+    }
     pack_text(payload, slice_text(deploy->verb == DEPLOY_ABORT ? "abort" : "undeploy"));
     pack_boolean(payload, undeploy);
     buffer_append(payload, deploy->bundle.data, deploy->bundle.size);
@@ -94,6 +106,8 @@ const char *deploy_from_request(struct slice args, bool undeploy, struct buffer 
     if (pack_read_array(&reader, &count) != STATUS_OK || count != (undeploy ? 1u : 2u))
         return undeploy ? "the arguments are one map" : "the arguments are a map and a bundle";
     const char *why = read_fields(&reader, &deploy);
+    if (why == NULL && deploy.reach.size > 0)
+        why = reach_is_internal;
     if (why == NULL && !undeploy && deploy.verb != DEPLOY_PUT)
         why = "undeploy and abort are asked of tidelock.undeploy";
     if (why == NULL && !undeploy && pack_read_text(&reader, &deploy.bundle) != STATUS_OK)
@@ -103,6 +117,18 @@ const char *deploy_from_request(struct slice args, bool undeploy, struct buffer 
     if (why == NULL)
         deploy_pack(&deploy, undeploy, payload);
     return why;
+}
+
+void deploy_add_reach(struct slice roles, struct buffer *payload)
+{
+    struct deploy deploy;
+    struct buffer limited = {0};
+    if (roles.size == 0 || deploy_read(buffer_slice(payload), &deploy) != NULL || deploy.verb != DEPLOY_PUT)
+        return;
+    deploy.reach = roles;
+    deploy_pack(&deploy, false, &limited);
+    buffer_close(payload);
+    *payload = limited;
 }
 
 struct slice deploy_mount(struct slice args)

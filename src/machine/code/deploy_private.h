@@ -15,6 +15,7 @@ struct deploy {
     struct slice expect; /* the hash of the bundle in force, as text; empty: no bundle */
     uint64_t budget;     /* of each step of migrate; 0: the limit's */
     bool any_version;    /* the version need not be raised; if it stays, migrate does not run */
+    struct slice reach;  /* the roles that limit ctx.call of this code (rows/roles.h); empty: no limit */
     struct slice bundle;
 };
 

@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "machine/code/deploy_private.h"
+#include "rows/roles.h"
 #include "wire/openapi.h"
 #include "wire/pack.h"
 
@@ -14,6 +15,7 @@ struct service {
 
 struct services {
     const struct vm *vm;
+    struct slice visible;
     struct service *list;
     size_t count;
     size_t capacity;
@@ -25,6 +27,8 @@ static void add(void *context, const char *mount, const char *module, double ver
     (void)module;
     (void)version;
     (void)hash;
+    if (!roles_show(services->visible, slice_text(mount)))
+        return;
     MEM_RESERVE(services->list, services->capacity, services->count + 1);
     struct service *service = &services->list[services->count++];
     *service = (struct service){.mount = mount};
@@ -45,7 +49,7 @@ static void close_services(struct services *services)
 
 enum vm_outcome deploy_list_commands(const struct machine *machine, struct buffer *result)
 {
-    struct services services = {.vm = machine->vm};
+    struct services services = {.vm = machine->vm, .visible = machine->visible};
     vm_mounts(machine->vm, add, &services);
     if (services.count > 1)
         qsort(services.list, services.count, sizeof *services.list, by_mount);
@@ -60,7 +64,7 @@ enum vm_outcome deploy_list_commands(const struct machine *machine, struct buffe
 
 enum vm_outcome deploy_describe_services(const struct machine *machine, struct buffer *result)
 {
-    struct services services = {.vm = machine->vm};
+    struct services services = {.vm = machine->vm, .visible = machine->visible};
     struct buffer text = {0};
     vm_mounts(machine->vm, add, &services);
     openapi_begin(&text, TIDELOCK_VERSION);

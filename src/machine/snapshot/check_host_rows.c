@@ -75,6 +75,7 @@ static const struct form forms[] = {
     {HOST_MEMBERSHIP, "memory", "tt*", "l"},
     {HOST_MEMBERSHIP, "policy", "t", "*"},
     {HOST_MEMBERSHIP, "policy_facts", "t", "3pnU"},
+    {HOST_MEMBERSHIP, "reach", "tt", "r"},
     {HOST_MEMBERSHIP, "steady", "t", "U"},
     {HOST_MEMBERSHIP, "token", "tt", "3trU"},
     {HOST_MEMBERSHIP, "waiting", "t", "v"},

@@ -70,6 +70,7 @@ void log_restore_notes(struct replica *replica, struct storage *storage)
     raft_index next = storage_next_notable(storage, replica->applied > base ? replica->applied + 1 : base + 1);
     replica->last_token = PLANTED_BUG(restart_overlooks_a_token) ? 0 : storage_last_token(storage);
     replica->last_token_at_start = replica->last_token;
+    replica->tokens_unseen = replica->identity.joined && replica->last_index == 0;
     while (next != 0) {
         raft_index got = 0;
         struct entry entry;

@@ -13,6 +13,7 @@
 #include "base/planted_bug.h"
 #include "machine/code/deploy.h"
 #include "replica/replica_private.h"
+#include "replica/requests/session_owner.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "wire/pack.h"
@@ -23,14 +24,6 @@ struct need {
     struct slice mount;
 };
 
-static struct slice mount_of(struct slice name)
-{
-    size_t size = 0;
-    while (size < name.size && name.data[size] != '.')
-        size++;
-    return slice_make(name.data, size);
-}
-
 static struct need of_service(const struct replica *replica, const struct request *request, struct slice name)
 {
     const enum catalog_kind kind = catalog_find(replica->catalog, name);
@@ -39,18 +32,20 @@ static struct need of_service(const struct replica *replica, const struct reques
     const bool as_query =
         request->query_only && (!request->dry_run || PLANTED_BUG(reader_tries_a_command_as_a_query));
     const bool reads = kind == CATALOG_QUERY || (kind != CATALOG_COMMAND && as_query);
-    return (struct need){reads ? ACCESS_READ : ACCESS_WRITE, mount_of(name)};
+    return (struct need){reads ? ACCESS_READ : ACCESS_WRITE, roles_mount_of(name)};
 }
 
-/* The text with which the arguments begin: of a watch, or of code, the mount; of a live query, its name. */
-static struct slice first_text(struct slice args)
+/* Returns the mount that the first argument names; empty: that is no string. An empty mount, which stands for the snapshot
+ * format, needs a role in all services. */
+static struct slice named_mount(struct slice args)
 {
     struct pack_reader reader = pack_reader_make(args);
     struct slice text = {0};
     uint32_t count = 0;
     if (pack_read_array(&reader, &count) != STATUS_OK || count == 0 || pack_read_text(&reader, &text) != STATUS_OK)
         return (struct slice){0};
-    return text;
+    text = roles_mount_of(text);
+    return text.size > 0 ? text : slice_text("*");
 }
 
 /* A format or a policy is the whole cluster's. */
@@ -100,7 +95,7 @@ static struct need of_host(const struct request *request)
         if (host_needs[i].where == EVERYWHERE)
             need.mount = admin.mount;
         if (host_needs[i].where == FIRST_TEXT)
-            need.mount = mount_of(first_text(request->args));
+            need.mount = named_mount(request->args);
         if (host_needs[i].where == DEPLOYED)
             need.mount = deployed_mount(request->args);
         if (host_needs[i].where == WITHOUT_ARGUMENTS && !slice_equal(request->args, slice_make(&no_arguments, 1)))
@@ -156,15 +151,18 @@ static bool may_all(const struct replica *replica, const struct access_user *use
     return has(user, need) || refuse(user, need, why, size);
 }
 
+static bool is_for_host(const struct request *request)
+{
+    static const char host[] = "tidelock.";
+    return request->name.size >= sizeof host - 1 && memcmp(request->name.data, host, sizeof host - 1) == 0;
+}
+
 static bool may(const struct replica *replica, const struct access_user *user, const struct request *request,
                 bool batch, char *why, size_t size)
 {
-    static const char host[] = "tidelock.";
     if (batch)
         return may_all(replica, user, request, why, size);
-    const bool ours =
-        request->name.size >= sizeof host - 1 && memcmp(request->name.data, host, sizeof host - 1) == 0;
-    const struct need need = ours ? of_host(request) : of_service(replica, request, request->name);
+    const struct need need = is_for_host(request) ? of_host(request) : of_service(replica, request, request->name);
     return has(user, need) || refuse(user, need, why, size);
 }
 
@@ -229,6 +227,40 @@ static bool is_for_any_role(const struct request *request)
     return need.role <= ACCESS_READ && need.mount.size == 0;
 }
 
+/* True for requests that a node answers from its own state or files, without the leader. */
+static bool is_local(const struct request *request)
+{
+    static const char *const names[] = {"tidelock.notable",  "tidelock.past",          "tidelock.past_digest",
+                                        "tidelock.past_log", "tidelock.past_snapshot", "tidelock.rebuild",
+                                        "tidelock.recorded", "tidelock.snapshot",      "tidelock.snapshot_read",
+                                        "tidelock.watch"};
+    bool found = request->read == READ_STALE;
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        found = found || slice_equal(request->name, slice_text(names[i]));
+    return found;
+}
+
+/* True while a new member replays the cluster's history: its rows "anonymous" and tokens are those of any earlier time. */
+static bool has_outdated_tokens(const struct replica *replica)
+{
+    return replica->tokens_unseen && !replica_is_parked(replica);
+}
+
+uint64_t access_turn(struct replica *replica)
+{
+    struct token_expiry *expiry = &replica->expiry;
+    const uint64_t now_ms = present(replica);
+    if (replica->tokens_unseen && trust_in_tokens(replica) == TRUST_ALL)
+        replica->tokens_unseen = false;
+    if (expiry->here_ms != 0 && now_ms >= expiry->here_ms)
+        replica->access_version++;
+    if (expiry->access_version != replica->access_version || replica->machine.now_ms >= expiry->in_log_ms)
+        *expiry = (struct token_expiry){.access_version = replica->access_version,
+                                        .here_ms = access_next_expiry(replica->access, now_ms),
+                                        .in_log_ms = access_next_expiry(replica->access, replica->machine.now_ms)};
+    return expiry->here_ms > RAFT_NUMBER_MAX ? UINT64_MAX : replica->now.boot_ms + (expiry->here_ms - now_ms);
+}
+
 bool replica_has_token(const struct replica *replica, const uint8_t *hash)
 {
     return access_by_hash(replica->access, hash, present(replica)) != NULL;
@@ -258,8 +290,8 @@ static uint64_t mark_of(const struct access_user *user)
     return hash64(access_hash(user).data, access_hash(user).size) | 1;
 }
 
-bool replica_admits(const struct replica *replica, const struct replica_caller *caller, struct request *request,
-                    struct replica_refusal *refusal)
+static bool has_role(const struct replica *replica, const struct replica_caller *caller, struct request *request,
+                     struct replica_refusal *refusal)
 {
     const uint64_t now_ms = present(replica);
     const struct access_user *user = NULL;
@@ -270,7 +302,7 @@ bool replica_admits(const struct replica *replica, const struct replica_caller *
     if (caller->proven)
         return true;
     const enum trust trust = trust_in_tokens(replica);
-    if (trust == TRUST_NONE && !is_for_any_role(request))
+    if ((trust == TRUST_NONE && !is_for_any_role(request)) || (has_outdated_tokens(replica) && is_local(request)))
         return refuse_as_behind(replica, refusal);
     if (caller->token != NULL) {
         user = access_by_hash(replica->access, caller->token, now_ms);
@@ -292,6 +324,23 @@ bool replica_admits(const struct replica *replica, const struct replica_caller *
            (user == NULL && trust != TRUST_ALL && refuse_as_behind(replica, refusal));
 }
 
+/* The message does not repeat the id, because tidelock.notable shows refusals to other clients. */
+static const char not_owner[] =
+    "there is no such session for this client: a session serves only the token, or the key, "
+    "that opened it; open another";
+
+bool replica_admits(const struct replica *replica, const struct replica_caller *caller, struct request *request,
+                    struct replica_refusal *refusal)
+{
+    if (!has_role(replica, caller, request, refusal))
+        return false;
+    if (session_owner_matches(replica, request))
+        return true;
+    refusal->code = ERROR_SESSION_EXPIRED;
+    (void)snprintf(refusal->why, sizeof refusal->why, "%s", not_owner);
+    return false;
+}
+
 /* Returns the request as its client made it, as far as rights depend on it. */
 static struct request as_asked(const struct pending *pending)
 {
@@ -299,7 +348,8 @@ static struct request as_asked(const struct pending *pending)
                               .args = request_args(pending),
                               .query_only = pending->query_only,
                               .dry_run = pending->dry_run,
-                              .anonymous = pending->anonymous};
+                              .anonymous = pending->anonymous,
+                              .user_mark = pending->user_mark};
     (void)request_read_ticket(request_ticket(pending), &request); /* request_add has packed it */
     return request;
 }
@@ -314,6 +364,49 @@ static const struct access_user *user_of(const struct replica *replica, const st
 {
     return access_by_name(replica->access, request->user.size > 0 ? request->user : slice_text(ACCESS_ANONYMOUS),
                           present(replica));
+}
+
+/* Returns the client's roles; empty: it may do everything. */
+static struct slice roles_of(const struct replica *replica, const struct request *request)
+{
+    static const uint8_t no_roles = 0x80;
+    if (!is_without_key(request))
+        return (struct slice){0};
+    const struct access_user *user = user_of(replica, request);
+    if (user != NULL)
+        return access_roles(user);
+    const bool is_open = request->anonymous == REQUEST_ANONYMOUS_OPEN && !has_outdated_tokens(replica) &&
+                         trust_in_tokens(replica) != TRUST_NONE;
+    return is_open ? (struct slice){0} : slice_make(&no_roles, 1);
+}
+
+/* Returns the client's roles if they lack `role` in some service, else an empty slice. */
+static struct slice roles_below(const struct replica *replica, const struct request *request, enum access_role role)
+{
+    const struct slice roles = roles_of(replica, request);
+    return roles.size > 0 && roles_find(roles, slice_text("*")) < role ? roles : (struct slice){0};
+}
+
+struct slice replica_visible(const struct replica *replica, const struct request *request)
+{
+    return roles_below(replica, request, ACCESS_READ);
+}
+
+struct slice access_visible(const struct replica *replica, const struct pending *pending)
+{
+    if (pending->host == NULL)
+        return (struct slice){0};
+    const struct request request = as_asked(pending);
+    return replica_visible(replica, &request);
+}
+
+void access_complete_entry(const struct replica *replica, const struct pending *pending, struct buffer *payload)
+{
+    const struct request request = as_asked(pending);
+    if (pending->host->kind == ENTRY_SESSION)
+        session_owner_add(replica, &request, pending->number, payload);
+    if (pending->host->kind == ENTRY_DEPLOY && replica->machine.runtime >= 3)
+        deploy_add_reach(roles_below(replica, &request, ACCESS_WRITE), payload);
 }
 
 static bool may_still(const struct replica *replica, const struct pending *pending, char *why, size_t size)
@@ -340,9 +433,13 @@ bool access_admits_still(struct replica *replica, struct pending *request)
     if (request->access_version == replica->access_version)
         return true;
     request->access_version = replica->access_version;
-    if (may_still(replica, request, why, sizeof why))
+    const struct request asked = as_asked(request);
+    if (!may_still(replica, request, why, sizeof why))
+        request_fail(replica, request, ERROR_DENIED, why);
+    else if (is_without_key(&asked) && !session_owner_matches(replica, &asked))
+        request_fail(replica, request, ERROR_SESSION_EXPIRED, not_owner);
+    else
         return true;
-    request_fail(replica, request, ERROR_DENIED, why);
     return false;
 }
 
@@ -352,8 +449,24 @@ static bool proposes(const struct replica *replica, enum entry_kind kind)
     return (replica->batch_kinds >> kind & 1) != 0 && !PLANTED_BUG(rights_overlook_the_proposal_of_this_turn);
 }
 
+/* True if the request's entry needs runtime 3 to be secure, and the log may raise the runtime before that entry. */
+static bool awaits_runtime(const struct replica *replica, const struct pending *request)
+{
+    if (replica->machine.runtime >= 3 || replica->running.newest < 3 || request->host == NULL ||
+        (request->host->kind != ENTRY_DEPLOY &&
+         !slice_equal(request_name(request), slice_text("tidelock.session_open"))))
+        return false;
+    return replica_leads(replica) && !replica_is_parked(replica) &&
+           (raft_term_at(replica->raft, replica->applied) != replica->effects.term ||
+            proposes(replica, ENTRY_RUNTIME) ||
+            (replica->running.proposed_in == replica->effects.term &&
+             replica->applied < replica->running.proposed));
+}
+
 bool access_is_undecided(const struct replica *replica, const struct pending *request)
 {
+    if (awaits_runtime(replica, request))
+        return true;
     const bool tokens_change = replica->last_token > replica->applied || proposes(replica, ENTRY_TOKEN);
     const bool code_changes = replica->last_code > replica->applied || proposes(replica, ENTRY_DEPLOY) ||
                               proposes(replica, ENTRY_MIGRATE);
@@ -395,7 +508,7 @@ bool access_holds(struct replica *replica, struct pending *request)
     const bool undecided = access_is_undecided(replica, request);
     if (!undecided && !access_is_deferred(replica, request))
         return false;
-    uint64_t *oldest = undecided ? &replica->undecided : &replica->deferred;
+    uint64_t *oldest = undecided && !awaits_runtime(replica, request) ? &replica->undecided : &replica->deferred;
     if (!waits_before(replica, *oldest, request))
         *oldest = request_token(replica, request);
     request_wait(replica, request);

@@ -6,6 +6,16 @@
 
 struct pending;
 
+/* Call it once a turn. When a token expires, it raises the access version, so that waiting requests and open streams are checked
+ * again. Returns the boot_ms of the next expiry; UINT64_MAX: there is none. */
+uint64_t access_turn(struct replica *replica);
+
+/* Like replica_visible; empty for a request to a service. */
+struct slice access_visible(const struct replica *replica, const struct pending *request);
+
+/* Adds to the payload of a request to the host what depends on the client: the owner of a session, the reach of deployed code. */
+void access_complete_entry(const struct replica *replica, const struct pending *request, struct buffer *payload);
+
 /* Decides again about a request that was forwarded, or that has waited while tokens changed. False: it has ended with DENIED. */
 bool access_admits_still(struct replica *replica, struct pending *request);
 

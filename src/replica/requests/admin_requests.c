@@ -20,6 +20,8 @@
 #include "replica/members/joining.h"
 #include "replica/members/leadership_transfer.h"
 #include "replica/replica_private.h"
+#include "replica/requests/access.h"
+#include "replica/requests/session_owner.h"
 #include "replica/shared/clock.h"
 #include "replica/shared/formation.h"
 #include "replica/shared/questions.h"
@@ -27,32 +29,11 @@
 #include "replica/state/migrating.h"
 #include "wire/pack.h"
 
-/* Reads the only argument, by place, or by its name in a map. False: it is missing, or there is another. */
-static bool read_argument(struct slice args, const char *name, struct pack_reader *at)
-{
-    struct slice key;
-    uint32_t count = 0;
-    struct pack_item item;
-    *at = pack_reader_make(args);
-    if (pack_read_array(at, &count) != STATUS_OK || count != 1)
-        return false;
-    struct pack_reader map = *at;
-    if (pack_read(&map, &item) != STATUS_OK || item.type != PACK_MAP)
-        return true;
-    map = *at;
-    *at = (struct pack_reader){0};
-    if (pack_read_map(&map, &count) != STATUS_OK || count != 1 || pack_read_text(&map, &key) != STATUS_OK ||
-        !slice_equal(key, slice_text(name)))
-        return false;
-    *at = map;
-    return true;
-}
-
 static const char *encode_open(struct slice args, struct buffer *payload)
 {
     struct pack_reader reader;
     uint64_t ttl_ms = 0;
-    if (!read_argument(args, "ttl_ms", &reader) || pack_read_u64(&reader, &ttl_ms) != STATUS_OK ||
+    if (!session_read_argument(args, "ttl_ms", &reader) || pack_read_u64(&reader, &ttl_ms) != STATUS_OK ||
         ttl_ms < SESSION_TTL_MIN_MS || ttl_ms > SESSION_TTL_MAX_MS)
         return "tidelock.session_open takes ttl_ms, a whole number from 100 to 604800000";
     pack_array(payload, 2);
@@ -65,7 +46,7 @@ static const char *encode_of_session(const char *verb, struct slice args, struct
 {
     struct pack_reader reader;
     struct slice session;
-    if (!read_argument(args, "session", &reader) || pack_read_text(&reader, &session) != STATUS_OK ||
+    if (!session_read_argument(args, "session", &reader) || pack_read_text(&reader, &session) != STATUS_OK ||
         session.size == 0 || session.size > SESSION_TEXT_MAX)
         return "it takes the text that tidelock.session_open gave";
     pack_array(payload, 2);
@@ -321,6 +302,11 @@ bool replica_takes(struct slice name)
     return admin_request_find(name) != NULL;
 }
 
+static void wake_at(struct replica *replica, uint64_t boot_ms)
+{
+    replica->due_at = boot_ms < replica->due_at ? boot_ms : replica->due_at;
+}
+
 /* When a stamp given here may be that late: clocks are slewed by a tenth at most (clock.c). */
 static uint64_t reaches(const struct replica *replica, uint64_t stamp, uint64_t due)
 {
@@ -345,10 +331,12 @@ static void propose_step(struct replica *replica)
 }
 
 /* If timers are due, the leader proposes that they fire, one entry at a time, once it has applied the entries before
- * its term. */
+ * its term. It also proposes such an entry when a token expires. The entry moves cluster time past the expiry, so the token
+ * stays expired on a node whose clock is behind or is set back. */
 static void propose_due(struct replica *replica)
 {
     uint64_t due = replica->machine.next_due_ms;
+    due = replica->expiry.in_log_ms < due ? replica->expiry.in_log_ms : due;
     if (due == UINT64_MAX || raft_term_at(replica->raft, replica->applied) != replica->effects.term)
         return;
     if ((replica->due_term == replica->effects.term || PLANTED_BUG(wait_for_a_lost_due_entry)) &&
@@ -358,16 +346,16 @@ static void propose_due(struct replica *replica)
     if (stamp >= due || PLANTED_BUG(propose_due_before_anything_is_due))
         requests_propose_own(replica, ENTRY_DUE, slice_make(NULL, 0));
     else
-        replica->due_at = reaches(replica, stamp, due);
+        wake_at(replica, reaches(replica, stamp, due));
 }
 
 void admin_requests_turn(struct replica *replica)
 {
-    replica->due_at = UINT64_MAX;
+    replica->due_at = access_turn(replica);
     if (!replica_leads(replica) || replica->machine.parked_at != 0 || replica->stopping)
         return;
     if (compact_is_full(replica, 0) || peer_disks_block_writes(replica) != 0) { /* due timers wait for room */
-        replica->due_at = replica->now.boot_ms + replica->raft_options.election_timeout_ms;
+        wake_at(replica, replica->now.boot_ms + replica->raft_options.election_timeout_ms);
         return;
     }
     if ((replica->machine.migrating || replica->machine.sweeping) && !PLANTED_BUG(leader_abandons_a_migration))

@@ -41,6 +41,13 @@ struct admin_request {
         struct buffer *payload); /* makes the payload of the entry; returns why it cannot, or NULL */
 };
 
+/* When the next token expires (requests/access.c). UINT64_MAX: none does. */
+struct token_expiry {
+    uint64_t access_version; /* of the rows from which these were computed */
+    uint64_t here_ms;        /* the first that is still valid by this node's clock */
+    uint64_t in_log_ms;      /* the first that is still valid at the last applied entry */
+};
+
 #define ACCESS_UNSEEN UINT64_MAX
 
 /* A request in progress (shared/request_table.h). */

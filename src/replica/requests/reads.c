@@ -21,7 +21,8 @@
 #include "replica/state/apply.h"
 #include "replica/state/long_query.h"
 
-static void add_query(struct machine_job *job, uint64_t token, const struct pending *request, uint64_t now_ms)
+static void add_query(struct machine_job *job, uint64_t token, const struct pending *request, struct slice roles,
+                      uint64_t now_ms)
 {
     MEM_RESERVE(job->queries, job->queries_capacity, job->queries_count + 1);
     struct machine_query_item *item = &job->queries[job->queries_count++];
@@ -33,9 +34,11 @@ static void add_query(struct machine_job *job, uint64_t token, const struct pend
                                         .args_offset = job->bytes.size + request->name_size,
                                         .args_size = request->args_size,
                                         .ticket_size = request_ticket(request).size,
+                                        .roles_size = roles.size,
                                         .live = request->live != 0,
                                         .live_number = request->live};
     buffer_append(&job->bytes, request->bytes.data, request->bytes.size);
+    buffer_append(&job->bytes, roles.data, roles.size);
 }
 
 /* Asks the core once for all reads of each sort that came in before this turn began. A lease serves only reads that
@@ -100,7 +103,7 @@ void reads_turn(struct replica *replica)
             continue;
         if (job == NULL)
             job = job_memory_machine(replica, MACHINE_JOB_QUERY);
-        add_query(job, wait->token, request,
+        add_query(job, wait->token, request, access_visible(replica, request),
                   request->stale                                                       ? 0
                   : wait->now_ms != 0 && !PLANTED_BUG(repeated_query_forgets_its_time) ? wait->now_ms
                                                                                        : now_ms);

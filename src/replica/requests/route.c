@@ -9,7 +9,6 @@
 
 #include "base/check.h"
 #include "base/planted_bug.h"
-#include "machine/apply/session.h"
 #include "replica/log/admission.h"
 #include "replica/log/proposals.h"
 #include "replica/log/skip.h"
@@ -121,8 +120,8 @@ static void serve_host(struct replica *replica, struct pending *request)
         observations_before_request(replica);
     struct buffer payload = {0};
     const char *why = request->host->encode(request_args(request), &payload);
-    if (why == NULL && request->host->kind == ENTRY_SESSION)
-        session_add_user(request_ticket(request), &payload);
+    if (why == NULL)
+        access_complete_entry(replica, request, &payload);
     if (why != NULL)
         request_fail(replica, request, ERROR_BAD_ARGS, why);
     else

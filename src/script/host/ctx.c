@@ -22,7 +22,6 @@
 
 enum {
     MESSAGE_BYTES = 1024,
-    CALLS_MAX = 64,
     CHARGE_CAUGHT = 100,
     CHARGE_LOG = 5,
     CHARGE_UUID = 20,
@@ -206,6 +205,8 @@ static int ctx_call(lua_State *L)
     struct slice name;
     name.data = (const uint8_t *)lua_tolstring(L, 1, &name.size);
     struct vm_function *function = vm_function_find(vm, name);
+    if (runtime_version(L) >= 3)
+        ctx_check_reach(L, name, function);
     if (function == NULL)
         return luaL_error(L, "ctx.call: there is no %s", lua_tostring(L, 1));
     if (vm->migrating)
@@ -222,7 +223,7 @@ static int ctx_call(lua_State *L)
         return luaL_error(L, "ctx.call: %s is a command, and a query does not call commands", lua_tostring(L, 1));
     if (function->demands_session && vm->entry.session.data == NULL)
         return fail(L, "NO_SESSION", "ctx.call: %s takes a session", lua_tostring(L, 1));
-    if (vm->calls_open >= CALLS_MAX)
+    if (vm->calls_open >= VM_CALLS_MAX)
         budget_too_deep(L);
     /* The arguments go through the declaration, as from any door. */
     struct buffer *list = &vm->value;

@@ -172,6 +172,10 @@ static inline void ctx_push(lua_State *L, struct vm_mount *mount, bool query)
 /* Each function of ctx calls this first. Raises outside of a call. `name` is the function's, for errors. */
 struct vm *ctx_begin(lua_State *L, const char *name);
 
+/* ctx_reach.c: raises DENIED unless the running code, and all code that has called it, may call this name. `function`: what has
+ * the name; NULL: nothing. */
+void ctx_check_reach(lua_State *L, struct slice name, const struct vm_function *function);
+
 /* Collects all garbage, also outside of any pcall. The collector takes memory to make its table of texts smaller, so the
  * bound does not hold for it: an error there would end the process. */
 void vm_collect(struct vm *vm);

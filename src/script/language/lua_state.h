@@ -27,6 +27,8 @@ struct map_loop;
 struct vm_function;
 struct vm_mount;
 
+enum { VM_CALLS_MAX = 64 }; /* nesting of ctx.call */
+
 struct vm {
     lua_State *L;
     const struct stack_table *registry; /* of L */
@@ -78,12 +80,13 @@ struct vm {
     uint32_t calls_open; /* nesting of vm_call and ctx.call */
     int entered_ref;     /* the function that it began with */
     struct vm_mount *current;
-    struct vm_mount *rows_of;          /* the mount whose rows a map's method is at: map_mount */
-    bool querying;                     /* it must not write */
-    bool migrating;                    /* it is the module's migrate, or a call from there */
-    struct map_loop *filter;           /* the loop whose `where` looks for a row; NULL: none */
-    const char *index_runs;            /* the name of the index whose function runs; NULL: none does */
-    const struct vm_old_map *old_maps; /* maps of the module before, which migrate and on_expire see */
+    struct vm_mount *callers[VM_CALLS_MAX]; /* at n, the mount that made the open ctx.call of nesting n + 1 */
+    struct vm_mount *rows_of;               /* the mount whose rows a map's method is at: map_mount */
+    bool querying;                          /* it must not write */
+    bool migrating;                         /* it is the module's migrate, or a call from there */
+    struct map_loop *filter;                /* the loop whose `where` looks for a row; NULL: none */
+    const char *index_runs;                 /* the name of the index whose function runs; NULL: none does */
+    const struct vm_old_map *old_maps;      /* maps of the module before, which migrate and on_expire see */
     size_t old_maps_count;
     /* Called when the budget ends while `filter` looks for a row: says so in budget.text (map_filter.c). */
     void (*explain_filter)(lua_State *L);

@@ -1,0 +1,145 @@
+/* node/visible.c - see node/visible.h. */
+#include "node/visible.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "rows/roles.h"
+#include "wire/pack.h"
+
+/* The node itself has packed all values that this file reads. */
+static struct slice next_value(struct pack_reader *reader)
+{
+    struct slice value;
+    CHECK(pack_skip(reader, PACK_SKIP_DEPTH, &value) == STATUS_OK);
+    return value;
+}
+
+/* Returns the string in a packed value; empty: it is none. */
+static struct slice string_of(struct slice value)
+{
+    struct pack_reader reader = pack_reader_make(value);
+    struct slice text;
+    return pack_read_text(&reader, &text) == STATUS_OK ? text : (struct slice){0};
+}
+
+/* Returns the packed value of a field; empty: `map` is no map, or lacks the field. */
+static struct slice field_of(struct slice map, const char *name)
+{
+    struct pack_reader reader = pack_reader_make(map);
+    uint32_t count = 0;
+    if (pack_read_map(&reader, &count) != STATUS_OK)
+        return (struct slice){0};
+    for (uint32_t i = 0; i < count; i++) {
+        const struct slice key = string_of(next_value(&reader));
+        const struct slice value = next_value(&reader);
+        if (slice_equal(key, slice_text(name)))
+            return value;
+    }
+    return (struct slice){0};
+}
+
+/* Whether the client may see a migration, or the failure of a timer. The `what` of a failure ends with MOUNT or MOUNT.NAME. */
+static bool shows_item(struct slice roles, struct slice item)
+{
+    const struct slice what = string_of(field_of(item, "what"));
+    struct slice mount = string_of(field_of(item, "mount"));
+    if (mount.size == 0)
+        mount = string_of(field_of(field_of(item, "failed"), "mount"));
+    if (what.size > 0) {
+        size_t at = what.size;
+        while (at > 0 && what.data[at - 1] != ' ')
+            at--;
+        mount = roles_mount_of(slice_make(what.data + at, what.size - at));
+    }
+    return mount.size > 0 && roles_show(roles, mount);
+}
+
+/* Appends the visible part of a list of such items, or of a map whose keys are mounts. */
+static void filter_items(struct slice roles, struct slice all, bool is_map, struct buffer *out)
+{
+    struct pack_reader reader = pack_reader_make(all);
+    struct buffer kept = {0};
+    uint32_t count = 0;
+    uint32_t kept_count = 0;
+    CHECK((is_map ? pack_read_map(&reader, &count) : pack_read_array(&reader, &count)) == STATUS_OK);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct slice first = next_value(&reader);
+        const size_t size = first.size + (is_map ? next_value(&reader).size : 0);
+        if (!(is_map ? roles_show(roles, string_of(first)) : shows_item(roles, first)))
+            continue;
+        buffer_append(&kept, first.data, size);
+        kept_count++;
+    }
+    if (is_map)
+        pack_map(out, kept_count);
+    else
+        pack_array(out, kept_count);
+    buffer_append(out, kept.data, kept.size);
+    buffer_close(&kept);
+}
+
+/* Appends the visible part of what machine_pack_info has packed. */
+static void filter_service(struct slice roles, struct slice service, struct buffer *out)
+{
+    struct pack_reader reader = pack_reader_make(service);
+    uint32_t count = 0;
+    CHECK(pack_read_map(&reader, &count) == STATUS_OK);
+    pack_map(out, count);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct slice key = string_of(next_value(&reader));
+        const struct slice value = next_value(&reader);
+        pack_text(out, key);
+        if (slice_equal(key, slice_text("mounts")) || slice_equal(key, slice_text("refused")))
+            filter_items(roles, value, true, out);
+        else if (slice_equal(key, slice_text("failures")) || slice_equal(key, slice_text("migrations")))
+            filter_items(roles, value, false, out);
+        else if (slice_equal(key, slice_text("migration")) && !shows_item(roles, value))
+            pack_nil(out);
+        else
+            buffer_append(out, value.data, value.size);
+    }
+}
+
+void visible_filter_status(struct slice roles, struct buffer *status)
+{
+    if (roles.size == 0)
+        return;
+    const struct slice service = field_of(buffer_slice(status), "service");
+    const size_t before = (size_t)(service.data - status->data);
+    struct buffer filtered = {0};
+    buffer_append(&filtered, status->data, before);
+    filter_service(roles, service, &filtered);
+    buffer_append(&filtered, service.data + service.size, status->size - before - service.size);
+    buffer_close(status);
+    *status = filtered;
+}
+
+/* A line concerns a service if its label `command` is MOUNT.NAME. */
+static bool shows_line(struct slice roles, struct slice line)
+{
+    static const char label[] = "{command=\"";
+    const uint8_t *found = memmem(line.data, line.size, label, sizeof label - 1);
+    if (found == NULL)
+        return true;
+    const uint8_t *name = found + sizeof label - 1;
+    const uint8_t *end = memchr(name, '"', line.size - (size_t)(name - line.data));
+    const struct slice mount = roles_mount_of(slice_make(name, end != NULL ? (size_t)(end - name) : 0));
+    return name + mount.size == end || slice_equal(mount, slice_text("tidelock")) || roles_show(roles, mount);
+}
+
+void visible_filter_metrics(struct slice roles, struct buffer *text)
+{
+    size_t kept = 0;
+    if (roles.size == 0)
+        return;
+    for (size_t at = 0, size = 0; at < text->size; at += size) {
+        const uint8_t *end = memchr(text->data + at, '\n', text->size - at);
+        size = end != NULL ? (size_t)(end - text->data) + 1 - at : text->size - at;
+        if (!shows_line(roles, slice_make(text->data + at, size)))
+            continue;
+        memmove(text->data + kept, text->data + at, size);
+        kept += size;
+    }
+    text->size = kept;
+}

@@ -1,0 +1,36 @@
+/* rows/roles.h - roles as rows store them: a MessagePack map from a mount, or "*" for all, to the name of a role. */
+#ifndef ROWS_ROLES_H
+#define ROWS_ROLES_H
+
+#include <stdbool.h>
+
+#include "base/slice.h"
+
+/* Each includes those before it. */
+enum access_role {
+    ACCESS_NONE,
+    ACCESS_READ,
+    ACCESS_WRITE,
+    ACCESS_DEPLOY,
+    ACCESS_ADMIN, /* of the whole cluster */
+    ACCESS_ROLES
+};
+
+/* Returns the role that a valid map gives in a mount; for an empty name, the highest role that it gives anywhere. */
+enum access_role roles_find(struct slice roles, struct slice mount);
+
+/* Whether a client sees a mount in lists: it may read it. Here an empty slice stands for all roles. */
+bool roles_show(struct slice roles, struct slice mount);
+
+/* Returns the mount of "mount.name": the bytes before the first dot, or all of them. */
+struct slice roles_mount_of(struct slice name);
+
+/* Convert between a role and its name, such as "read". access_role_read returns false for an unknown name. */
+const char *access_role_word(enum access_role role);
+bool access_role_read(struct slice word, enum access_role *role);
+
+/* Makes the key of the row that limits ctx.call for the code at a mount. Its value is the roles that the deployer had. Code
+ * without this row may call every service. */
+void roles_reach_key(struct buffer *key, struct slice mount);
+
+#endif
