@@ -180,6 +180,7 @@ tidelock dev [NAME=]FILE... [--nodes 3] [--http-files PATH]
 The nodes listen on 127.0.0.1:7301 and the next ports, where commands look for nodes. If another process uses these ports, the nodes take
 others, and dev prints what to type. When you save the file, dev deploys it again, whatever its version; its migrate runs if the version has
 changed. Without a migrate, rows stay as the version before left them. Ctrl-C ends the nodes and deletes their data.
+dev deploys with an admin token of its own, tidelock-dev, so you can limit what clients without a token may do.
 
   --nodes N            how many nodes run, 1 to 9 (3)
   --http-files PATH    a page of your own, or a folder with its files. The nodes show it to browsers below /files/, as you saved it last]],
@@ -193,6 +194,7 @@ changed. Without a migrate, rows stay as the version before left them. Ctrl-C en
     for i, word in ipairs(files) do machines[i] = word end
     local path, pages = options['http-files'], http_files.of(options, cli)
     sys.on_interrupt()
+    client.token = '' -- TIDELOCK_TOKEN is of another cluster
     local c, found, why = begin(nodes, machines, path and { '--http-files', path }, default_ports(nodes))
     if not c then cli.stop(sys.interrupted() and 130 or 1, cli.lines(why)) end
     local trials = dev_trials.new(files)
@@ -202,7 +204,10 @@ changed. Without a migrate, rows stay as the version before left them. Ctrl-C en
       return code
     end
     c:wait_equal()
-    local watches, watch = pcall(watcher, c.to, files, trials, cli) -- before printing that the cluster is up
+    local watches, watch = pcall(function() -- before printing that the cluster is up
+      client.token = require('cli.token').add_for_dev(c.to)
+      return watcher(c.to, files, trials, cli)
+    end)
     if not watches then
       finish()
       cli.stop(sys.interrupted() and 130 or 1, cli.lines(watch))

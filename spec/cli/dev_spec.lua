@@ -78,4 +78,12 @@ describe('dev', function()
     save(5, '', 'note: price: version 4 changes rows in its migrate, and version 5 has none')
     save(6, '', 'note: version 6 has no migrate: rows stay as version 5 left them')
   end)
+
+  it('still deploys after the rights of clients without a token were limited', function()
+    assert.matches('CONFLICT', run 'token add anonymous --role price=write') -- the token of dev does not count as an administrator's
+    run 'token add boss --role admin'
+    assert.equal('', run 'token add anonymous --role price=write')
+    save(9, 'function m.queries.fresh() return 22 end', 'deployed again')
+    assert.equal('22\n', run 'query price.fresh')
+  end)
 end)
