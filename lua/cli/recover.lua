@@ -82,6 +82,9 @@ function recover.run(options, rest, cli)
     cli.say(('%.0f entries of the log after the last snapshot were applied; whether the last of them were ever committed '
       .. 'cannot be known here'):format(report.replayed))
   end
+  if report.tokens > 0 then
+    cli.say('a token whose revocation only other nodes had is valid again: check tidelock token list after the start')
+  end
   cli.say('start it as before, without --cluster; if it starts by --config, without the key cluster in that file')
   return 0
 end

@@ -1,11 +1,11 @@
 -- cli/restore.lua: makes a directory for a node of a new cluster from a snapshot's file.
-local files, wire = require 'tidelock.files', require 'tidelock.wire'
-local start = require 'cli.start'
+local files, sys, wire = require 'tidelock.files', require 'tidelock.sys', require 'tidelock.wire'
+local start, token = require 'cli.start', require 'cli.token'
 
 local restore = {
   summary = "make a data directory for a new cluster from a snapshot file",
   usage = [[
-tidelock restore FILE --data DIR [--format F]
+tidelock restore FILE --data DIR [--format F] [--drop-tokens | --drop-token NAME... | --keep-tokens]
 
 Run it once for each node of the new cluster, always with the same file. Then start each node:
 
@@ -16,28 +16,95 @@ restore reads the whole file and compares its digest before it writes anything. 
 --machine. Nodes refuse each other if their directories come from different files. The new cluster has its own id, and its entries
 begin 4294967296 after those of the old one.
 
-  --data DIR       an empty directory, or one that does not exist yet
-  --format F       read the file with this Lua module instead of the format in the file
-  --json           what was restored, as JSON]],
-  options = { data = 'value', format = 'value', json = 'flag' },
+The tokens in the file are valid again, also those that were revoked after the backup. restore lists them, and at a terminal it asks
+whether to drop them. Make the same choice for every directory.
+
+  --data DIR          an empty directory, or one that does not exist yet
+  --format F          read the file with this Lua module instead of the format in the file
+  --drop-tokens       drop all tokens; the row anonymous stays
+  --drop-token NAME   drop this token. May be given more than once
+  --keep-tokens       keep all tokens, and do not ask
+  --json              what was restored, as JSON]],
+  options = { data = 'value', format = 'value', json = 'flag', ['drop-tokens'] = 'flag', ['drop-token'] = 'many', ['keep-tokens'] = 'flag' },
 }
 
 -- 6: the target exists; 5: the file does not exist; 78: the directory is in use; 1: other errors of the file or the disk.
 restore.exit_codes = { EXISTS = 6, NOT_FOUND = 5, LOCKED = 78 }
 
+-- Returns whether to drop all tokens. It asks only at a terminal, and only if no option has decided.
+local function drops_all(valid, options, cli)
+  if options['drop-tokens'] then return true end
+  if #valid == 0 or options['drop-token'] or options['keep-tokens'] or options.json or not (sys.isatty(0) and sys.isatty(2)) then return false end
+  cli.say('the file has these tokens, which may have been revoked since:')
+  for _, one in ipairs(valid) do cli.say('  ', token.describe(one)) end
+  io.stderr:write('drop them all? [y/N] ')
+  return (io.stdin:read('*l') or ''):lower():find('^%s*y') ~= nil
+end
+
+-- Sorts the file's tokens into `found`: { kept = rows that are valid again, dropped = names, anonymous = its row }. The row anonymous is never
+-- dropped, because a cluster without a key is open to all without it. -> the names to drop, packed
+local function review(list, found, options, cli)
+  local rows, valid, named, packed = {}, {}, {}, {}
+  for _, one in ipairs(list) do
+    if one.name == 'anonymous' then found.anonymous = one
+    else
+      rows[one.name] = one
+      if one.ends_ms == 0 or one.ends_ms > sys.wall() * 1000 then valid[#valid + 1] = one end
+    end
+  end
+  for _, name in ipairs(options['drop-token'] or {}) do
+    if not rows[name] then error(('--drop-token %s: the file has no token of this name; nothing was restored'):format(name), 0) end
+    named[name] = true
+  end
+  local all = drops_all(valid, options, cli)
+  for _, one in ipairs(list) do
+    if rows[one.name] and (all or named[one.name]) then
+      named[one.name] = true
+      table.insert(found.dropped, one.name)
+      packed[#packed + 1] = wire.pack(one.name)
+    end
+  end
+  for _, one in ipairs(valid) do
+    if not named[one.name] then table.insert(found.kept, one) end
+  end
+  return table.concat(packed)
+end
+
+local function tell_tokens(found, cli)
+  if #found.dropped > 0 then
+    cli.say('dropped tokens: ', table.concat(found.dropped, ', '), '. Drop the same ones in every directory. The key of the cluster makes '
+      .. 'new tokens; for a cluster without a key, see tidelock help security')
+  end
+  if #found.kept > 0 then
+    cli.say('these tokens are VALID AGAIN, even if they were revoked after the backup. To drop them, restore into an empty directory with '
+      .. '--drop-tokens or --drop-token NAME:')
+  end
+  for _, one in ipairs(found.kept) do cli.say('  ', token.describe(one)) end
+  if found.anonymous then cli.say('clients without a token have the roles that they had at the backup: ', token.describe(found.anonymous))
+  else cli.say('the file has no row anonymous: unless the nodes start with a key, clients without a token may do everything') end
+end
+
 function restore.run(options, rest, cli)
   local path = rest[1]
   if not path or rest[2] then cli.stop(2, 'restore which file, and where? like: tidelock restore FILE --data DIR') end
   if not options.data then cli.stop(2, 'restore needs --data DIR') end
-  local report, why, status = files.restore(path, options.data, start.other('format', options.format, cli))
+  if options['keep-tokens'] and (options['drop-tokens'] or options['drop-token']) then
+    cli.stop(2, '--keep-tokens cannot be combined with --drop-tokens or --drop-token')
+  end
+  local found = { kept = {}, dropped = {} }
+  local report, why, status = files.restore(path, options.data, start.other('format', options.format, cli), function(list)
+    return review(select(2, wire.unpack(list)), found, options, cli)
+  end)
   if not report then cli.stop(restore.exit_codes[status] or 1, why) end
   if options.json then
     io.stdout:write(wire.pack_json(wire.pack {
       bytes = report.bytes, digest = report.digest, from_cluster = report.old_cluster, from_index = report.from,
-      hash = report.hash, index = report.index, rows = report.rows, term = report.term }), '\n')
+      hash = report.hash, index = report.index, rows = report.rows, term = report.term, tokens = found.kept, dropped_tokens = found.dropped,
+      anonymous = found.anonymous }), '\n')
   else
     io.stdout:write(('%s holds the state of cluster %s at entry %.0f: %.0f rows, %.0f bytes, digest %s\n'):format(
       options.data, report.old_cluster, report.from, report.rows, report.bytes, report.digest))
+    tell_tokens(found, cli)
     cli.say(('restore every directory of the new cluster from this file, then start each with --cluster; its first entry '
       .. 'will be %.0f'):format(report.index + 1))
   end

@@ -334,6 +334,7 @@ static int push_report(lua_State *L, const struct restore_report *report)
     bind_set_number(L, "rows", report->rows);
     bind_set_number(L, "bytes", report->bytes);
     bind_set_number(L, "replayed", report->replayed);
+    bind_set_number(L, "tokens", report->tokens);
     bind_set_number(L, "aside", report->aside);
     if (report->owes)
         bind_set_number(L, "owes_after", report->from);
@@ -346,7 +347,34 @@ static int push_report(lua_State *L, const struct restore_report *report)
     return 1;
 }
 
-/* restore(path, directory, format's bundle or nil) -> report (replica/restore/restore.h) */
+struct restoring {
+    lua_State *L;
+    struct snapshot_progress *progress;
+    struct progress_printer *printer;
+    struct buffer *why;
+};
+
+/* Calls the fourth argument of files_restore, which may ask a question: no progress is printed meanwhile. */
+static bool review_tokens(void *context, struct slice list, struct buffer *drop)
+{
+    struct restoring *restoring = context;
+    lua_State *L = restoring->L;
+    size_t size = 0;
+    if (lua_isnoneornil(L, 4))
+        return true;
+    progress_printer_stop(restoring->printer);
+    lua_pushvalue(L, 4);
+    lua_pushlstring(L, (const char *)list.data, list.size);
+    const bool proceeds = lua_pcall(L, 1, 1, 0) == 0;
+    const char *text = lua_tolstring(L, -1, &size);
+    buffer_append(proceeds ? drop : restoring->why, text, size);
+    lua_pop(L, 1);
+    restoring->printer = progress_printer_start("restoring", restoring->progress);
+    return proceeds;
+}
+
+/* restore(path, directory, format's bundle or nil [, review]) -> report (replica/restore/restore.h). `review` gets the packed list
+ * of tokens, and returns the packed names to drop, or raises a message. */
 static int files_restore(lua_State *L)
 {
     struct disk *source = NULL;
@@ -361,9 +389,10 @@ static int files_restore(lua_State *L)
     if (status == STATUS_OK)
         status = disk_posix_open(luaL_checkstring(L, 2), true, true, &target, &why);
     if (status == STATUS_OK) {
-        struct progress_printer *progress_printer = progress_printer_start("restoring", &progress);
-        status = restore_file(source, name, &how, target, &progress, &report, &why);
-        progress_printer_stop(progress_printer);
+        struct restoring restoring = {L, &progress, progress_printer_start("restoring", &progress), &why};
+        const struct restore_review review = {review_tokens, &restoring};
+        status = restore_file_reviewed(source, name, &how, target, &review, &progress, &report, &why);
+        progress_printer_stop(restoring.printer);
     }
     if (target != NULL)
         target->free(target);

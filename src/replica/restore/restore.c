@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/planted_bug.h"
+#include "machine/apply/tokens.h"
 #include "replica/restore/restore_private.h"
 #include "wire/pack.h"
 
@@ -40,6 +41,7 @@ enum status restore_write(struct machine *machine, struct disk *disk, uint64_t s
     report->rows = head->rows;
     report->bytes = head->bytes;
     report->digest = head->digest;
+    report->tokens = tokens_count(machine);
     atomic_store(&progress->rows_done, 0);
     enum status status = snapshot_take(frozen, &options, disk, SNAPSHOT_NEW, progress, &seal, why);
     report->hash = seal.hash;
@@ -121,16 +123,24 @@ static enum status publish(struct disk *disk, const struct restore_report *repor
     return status;
 }
 
-enum status restore_file(struct disk *source, const char *name, const struct machine_options *options,
-                         struct disk *target, struct snapshot_progress *progress, struct restore_report *report,
-                         struct buffer *why)
+static bool review_tokens(struct machine *machine, const struct restore_review *review)
 {
-    return restore_file_near(source, name, options, target, SNAPSHOT_ANEW_STEP, progress, report, why);
+    struct buffer list = {0};
+    struct buffer drop = {0};
+    struct slice name;
+    tokens_list(machine, &list);
+    const bool proceeds = review->tokens(review->context, buffer_slice(&list), &drop);
+    struct pack_reader reader = pack_reader_make(buffer_slice(&drop));
+    while (pack_read_text(&reader, &name) == STATUS_OK)
+        tokens_drop(machine, name);
+    buffer_close(&list);
+    buffer_close(&drop);
+    return proceeds;
 }
 
-enum status restore_file_near(struct disk *source, const char *name, const struct machine_options *options,
-                              struct disk *target, uint64_t step, struct snapshot_progress *progress,
-                              struct restore_report *report, struct buffer *why)
+static enum status restore(struct disk *source, const char *name, const struct machine_options *options,
+                           struct disk *target, uint64_t step, const struct restore_review *review,
+                           struct snapshot_progress *progress, struct restore_report *report, struct buffer *why)
 {
     struct machine *machine = NULL;
     struct snapshot_head head = {0};
@@ -139,10 +149,12 @@ enum status restore_file_near(struct disk *source, const char *name, const struc
     enum status status = check_empty(target, why);
     if (status == STATUS_OK)
         status = snapshot_build(source, name, options, progress, &machine, &head, &configuration, why);
+    if (status == STATUS_OK && review != NULL && !review_tokens(machine, review))
+        status = STATUS_CANCELLED;
     if (status == STATUS_OK) {
         report->old_cluster = head.cluster_id;
         status = restore_write(machine, target, step, progress, report, why);
-        if (status == STATUS_OK)
+        if (status == STATUS_OK && report->rows == head.rows)
             CHECK(report->digest.hi == head.digest.hi && report->digest.lo == head.digest.lo);
     }
     if (status == STATUS_OK)
@@ -151,6 +163,28 @@ enum status restore_file_near(struct disk *source, const char *name, const struc
         machine_free(machine);
     buffer_close(&configuration);
     return status;
+}
+
+enum status restore_file(struct disk *source, const char *name, const struct machine_options *options,
+                         struct disk *target, struct snapshot_progress *progress, struct restore_report *report,
+                         struct buffer *why)
+{
+    return restore_file_near(source, name, options, target, SNAPSHOT_ANEW_STEP, progress, report, why);
+}
+
+enum status restore_file_reviewed(struct disk *source, const char *name, const struct machine_options *options,
+                                  struct disk *target, const struct restore_review *review,
+                                  struct snapshot_progress *progress, struct restore_report *report,
+                                  struct buffer *why)
+{
+    return restore(source, name, options, target, SNAPSHOT_ANEW_STEP, review, progress, report, why);
+}
+
+enum status restore_file_near(struct disk *source, const char *name, const struct machine_options *options,
+                              struct disk *target, uint64_t step, struct snapshot_progress *progress,
+                              struct restore_report *report, struct buffer *why)
+{
+    return restore(source, name, options, target, step, NULL, progress, report, why);
 }
 
 enum status restore_read_mark(struct disk *disk, struct hash128 *hash, struct buffer *why)

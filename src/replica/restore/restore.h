@@ -22,14 +22,23 @@
 
 #define RESTORE_ASIDE "before-recover."
 
+/* Decides which tokens of a backup stay valid. */
+struct restore_review {
+    /* Gets the tokens as tidelock.tokens lists them, before anything is written. Appends the names to revoke to `drop`, as
+     * MessagePack strings. False: the restore is cancelled. */
+    bool (*tokens)(void *context, struct slice list, struct buffer *drop);
+    void *context;
+};
+
 struct restore_report {
     raft_index from;       /* the last entry that the state includes, as the old cluster counted */
     raft_index index;      /* and as the new one does: its first entry follows */
     raft_term term;        /* of the old cluster */
     uint64_t old_cluster;  /* its id */
     uint64_t rows, bytes;  /* of the state */
-    struct hash128 digest; /* of the state: as the old head's */
+    struct hash128 digest; /* of the state: as the old head's, unless tokens were dropped */
     struct hash128 hash;   /* of the new file: the same for all directories that were restored from the same one */
+    uint64_t tokens;       /* rows of tokens in the state */
     uint64_t replayed;     /* entries of the log behind the old snapshot */
     uint64_t aside;        /* files that were put aside */
     uint64_t cluster;      /* restore_alone: the new cluster's id */
@@ -44,6 +53,12 @@ struct restore_report {
 enum status restore_file(struct disk *source, const char *name, const struct machine_options *options,
                          struct disk *target, struct snapshot_progress *progress, struct restore_report *report,
                          struct buffer *why) MUST_USE;
+
+/* Like restore_file, with a review of the tokens. CANCELLED: the review has returned false. */
+enum status restore_file_reviewed(struct disk *source, const char *name, const struct machine_options *options,
+                                  struct disk *target, const struct restore_review *review,
+                                  struct snapshot_progress *progress, struct restore_report *report,
+                                  struct buffer *why) MUST_USE;
 
 /* Like restore_file, for a cluster that begins only `step` entries after the old one: a simulator's checks count every
  * entry. */

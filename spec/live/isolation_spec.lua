@@ -1,0 +1,54 @@
+-- What one credential can reach of another's: sessions, services, and lists of them. The cases are in isolation.lua.
+local P = require 'spec.support.processes'
+
+describe('a cluster with a key', function()
+  local p, key
+
+  local function start(data, words)
+    p:start(1, data, ('--key %s %s'):format(p:path 'key', words or ''))
+    p:says('status --wait --timeout 60000' .. key, 0)
+  end
+  local function passes(case) p:says(('run spec/live/isolation.lua %s 127.0.0.1:%d %s'):format(case, p.ports[1], p.dir), 0, 'passed') end
+
+  before_each(function()
+    p = P.new(1)
+    p:says('key new ' .. p:path 'key', 0)
+    p:write('crt', p:says('key cert ' .. p:path 'key', 0))
+    key = ' --cluster-key ' .. p:path 'key'
+    start('n1', '--machine examples/kv.lua --machine vault=examples/kv.lua --cluster ' .. p.line)
+  end)
+  after_each(function() p:close() end)
+
+  it('lets only the credential that opened a session use, keep and end it', function() passes 'sessions' end)
+
+  it('lets code call only the services that its deployer could use', function()
+    passes 'reach'
+    p:stop(1)
+    start('n1')
+    passes 'reach_after_restart'
+  end)
+
+  it('shows a client only the services that it may read', function() passes 'lists' end)
+
+  it('sends no event from after the expiry of a token', function() passes 'expiry' end)
+
+  it('is restored with the tokens that the operator keeps', function()
+    local shown = {}
+    for _, name in ipairs { 'anna', 'eve' } do
+      local file = p:write(name, p:says(('token add %s --role admin%s'):format(name, key), 0))
+      shown[name] = (' --token-file %s --tls-ca %s'):format(file, p:path 'crt')
+    end
+    p:says('token add anonymous --role kv=read' .. key, 0)
+    p:says('backup ' .. p:path 'backup' .. key, 0)
+    p:stop(1)
+    local function restore(data, words) return ('restore %s --data %s %s < /dev/null'):format(p:path 'backup', p:path(data), words) end
+    p:says(restore('all', ''), 0, 'VALID AGAIN', 'anna', 'eve', '--drop-tokens', 'kv=read')
+    p:says(restore('none', '--drop-tokens --json'), 0, '"dropped_tokens":["anna","eve"]', '"tokens":[]', '"kv":"read"')
+    p:says(restore('some', '--drop-token evie'), 1, 'the file has no token of this name')
+    p:says(restore('some', '--drop-token eve --keep-tokens'), 2)
+    p:says(restore('some', '--drop-token eve'), 0, 'dropped tokens: eve')
+    start('some', '--cluster ' .. p.line)
+    p:says('token list' .. shown.anna, 0, 'anonymous')
+    p:says('token list' .. shown.eve, 7, 'DENIED')
+  end)
+end)
