@@ -97,15 +97,17 @@ function backup.run(options, rest, cli)
     there:close()
     cli.stop(6, path, ' is there already: give another name, or remove it')
   end
+  local target, why = sys.follow_links(path)
+  if not target then cli.stop(1, why) end
   local timeout = cli.number(options, 'timeout', 1, 600000)
   local format = start.other('format', options.format, cli)
   for attempt = 1, ATTEMPTS do
-    local facts, got = copy(options, path, timeout, cli)
+    local facts, got = copy(options, target, timeout, cli)
     if not facts then
       got.definite = true -- no file was made, whether or not the snapshot exists
       return call.refused(options, got, cli, true)
     end
-    local bytes, damage = keep(got, path, format, cli)
+    local bytes, damage = keep(got, target, format, cli)
     if bytes then
       facts.bytes, facts.file = bytes, path
       call.print_answer(options, wire.pack(facts), facts.index)

@@ -25,7 +25,7 @@ local function read(path, cli)
 end
 
 local function save(path, text, replace, cli)
-  local saved, why = keys.save(path, text, true, replace)
+  local saved, why = keys.save(path, text, replace)
   if saved then return end
   local there = io.open(path, 'rb')
   if there then there:close() end

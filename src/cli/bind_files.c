@@ -145,9 +145,17 @@ static enum status put_in_place(struct disk *disk, const char *from, const char 
 struct part {
     struct disk *disk; /* NULL: closed */
     struct disk_file *file;
-    char name[PATH_BYTES];
+    char name[DISK_NAME_MAX];
     uint64_t size;
 };
+
+/* The name is random, because the directory is the operator's: FILE.part or FILE.new may exist there. */
+static void temporary_name(char name[DISK_NAME_MAX])
+{
+    uint64_t random = 0;
+    CHECK(getrandom(&random, sizeof random, 0) == (ssize_t)sizeof random);
+    snprintf(name, DISK_NAME_MAX, "tidelock-%016llx.part", (unsigned long long)random);
+}
 
 static struct part *check_part(lua_State *L)
 {
@@ -180,7 +188,7 @@ static int part_close(lua_State *L)
 }
 
 /* begin(path) -> a part: a new file without a name, with the access rights of a data directory's files. Unless it is
- * kept, nothing of it stays, however the process ends. On file systems that do not support this, it is PATH.part. */
+ * kept, nothing of it stays, however the process ends. On file systems that do not support this, it has a temporary name. */
 static int files_begin(lua_State *L)
 {
     const char *path = luaL_checkstring(L, 1);
@@ -194,8 +202,7 @@ static int files_begin(lua_State *L)
     if (status != STATUS_OK)
         return fail(L, status, &why);
     disk_posix_scratch(part->disk);
-    snprintf(part->name, sizeof part->name, "%s.part", name);
-    (void)part->disk->remove(part->disk, part->name);
+    temporary_name(part->name);
     status = part->disk->open(part->disk, part->name, DISK_CREATE | DISK_EXCLUSIVE, &part->file);
     return status == STATUS_OK ? 1 : fail(L, say_io(part->disk, status, &why), &why);
 }
@@ -268,9 +275,9 @@ static int part_export(lua_State *L)
     struct buffer configuration = {0};
     const char *to = luaL_checkstring(L, 2);
     struct slice format = {0};
-    char made[PATH_BYTES];
+    char made[DISK_NAME_MAX];
     format.data = (const uint8_t *)luaL_checklstring(L, 3, &format.size);
-    snprintf(made, sizeof made, "%s.new", to);
+    temporary_name(made);
     struct progress_printer *progress_printer = progress_printer_start("rewriting", &progress);
     enum status status = end_part(part, &why);
     if (status == STATUS_OK)

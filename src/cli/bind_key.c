@@ -1,21 +1,14 @@
 /* cli/bind_key.c - tidelock.cluster_key: the texts of key files of clusters (net/cluster_key.h). See cli/bind.h. */
 #include <errno.h>
-#include <fcntl.h>
 #include <stdbool.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include <lauxlib.h>
 #include <lua.h>
 
-#include "base/planted_bug.h"
 #include "cli/bind.h"
+#include "cli/paths.h"
 #include "net/cluster_key.h"
-
-enum { PATH_BYTES = 4096 };
 
 static int push(lua_State *L, bool good, struct buffer *text)
 {
@@ -58,38 +51,16 @@ static int key_part(lua_State *L)
     return 2;
 }
 
-/* Lets those read the new file who may read the one that it replaces: the user of a node, while root changes the key. */
-static bool keep_readers(int fd, const char *path)
-{
-    struct stat old;
-    if (stat(path, &old) != 0 || PLANTED_BUG(new_key_shuts_out_its_readers))
-        return true;
-    return fchown(fd, old.st_uid, old.st_gid) == 0 && fchmod(fd, old.st_mode & 0777) == 0;
-}
-
-/* save(path, text, secret, replace) -> true; or nil, why. Writes a file that is there whole or not at all; `secret`: that
- * its owner alone may read. Without `replace` an existing file stays; a new one that takes its place has its owner and mode. */
+/* save(path, text, replace) -> true; or false, why. See path_write_atomically; only its owner may read a new file. */
 static int key_save(lua_State *L)
 {
-    size_t size = 0;
-    char draft[PATH_BYTES];
+    struct slice text;
     const char *path = luaL_checkstring(L, 1);
-    const char *text = luaL_checklstring(L, 2, &size);
-    const bool secret = lua_toboolean(L, 3) != 0;
-    const bool replace = lua_toboolean(L, 4) != 0;
-    const int length = snprintf(draft, sizeof draft, "%s.XXXXXX", path);
-    errno = ENAMETOOLONG;
-    const int fd = length > 0 && (size_t)length < sizeof draft ? mkostemp(draft, O_CLOEXEC) : -1;
-    bool good = fd >= 0 && fchmod(fd, secret ? 0600 : 0644) == 0 && (!replace || keep_readers(fd, path)) &&
-                write(fd, text, size) == (ssize_t)size && fsync(fd) == 0 &&
-                (replace ? rename(draft, path) : link(draft, path)) == 0;
-    const int error = errno;
-    if (fd >= 0) {
-        close(fd);
-        (void)unlink(draft);
-    }
-    lua_pushboolean(L, good);
-    lua_pushstring(L, good ? "" : strerror(error));
+    text.data = (const uint8_t *)luaL_checklstring(L, 2, &text.size);
+    const bool saved = path_write_atomically(path, text, 0600, lua_toboolean(L, 3) != 0);
+    const char *why = saved ? "" : strerror(errno);
+    lua_pushboolean(L, saved);
+    lua_pushstring(L, why);
     return 2;
 }
 

@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "base/planted_bug.h"
 #include "cli/bind.h"
+#include "cli/paths.h"
 #include "machine/code/deploy.h"
 #include "node/node.h"
 #include "script/extension/bundle_build.h"
@@ -22,10 +23,29 @@
 
 enum { READ_BYTES = 65536, MOUNTS_MAX = 64 };
 
+static int directory_length(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return slash != NULL ? (int)(slash + 1 - path) : 0;
+}
+
+/* Opens a file of the module whose main file is `main_file`. If that is a symbolic link, required files that are not beside
+ * the link may be beside its target. */
+static FILE *open_source(const char *main_file, const char *path)
+{
+    char target[PATH_MAX];
+    char beside[2 * PATH_MAX];
+    FILE *file = fopen(path, "rb");
+    const int length = directory_length(main_file);
+    if (file != NULL || strncmp(path, main_file, (size_t)length) != 0 || !path_follow_links(main_file, target))
+        return file;
+    snprintf(beside, sizeof beside, "%.*s%s", directory_length(target), target, path + length);
+    return fopen(beside, "rb");
+}
+
 static enum status read_file(void *context, const char *path, struct buffer *content)
 {
-    (void)context;
-    FILE *file = fopen(path, "rb");
+    FILE *file = open_source(*(const char **)context, path);
     if (file == NULL)
         return STATUS_NOT_FOUND;
     size_t got = 1;
@@ -61,7 +81,7 @@ static int node_bundle(lua_State *L)
         lua_pushfstring(L, "%s: this is a directory; name a file in it, like kv.lua", path);
         return 2;
     }
-    if (bundle_build(kind, mount, path, read_file, NULL, &bundle, &why) == STATUS_OK) {
+    if (bundle_build(kind, mount, path, read_file, &path, &bundle, &why) == STATUS_OK) {
         lua_pushlstring(L, (const char *)bundle.data, bundle.size);
         buffer_close(&bundle);
         return 1;

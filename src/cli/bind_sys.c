@@ -26,6 +26,7 @@
 #include "base/secret.h"
 #include "base/trace.h"
 #include "cli/bind.h"
+#include "cli/paths.h"
 
 extern char **environ;
 
@@ -289,12 +290,36 @@ static int sys_private_directory(lua_State *L)
     return 1;
 }
 
-/* Adds the plain files below `path`, which is on top of the stack, to the list at 2. Goes at most `depth` directories
- * down [-1, +0]. */
-static bool add_files(lua_State *L, int depth)
+/* A directory that is being listed, and those that contain it. */
+struct visit {
+    const struct visit *parent;
+    struct stat directory;
+};
+
+static bool is_visited(const struct visit *visit, const struct stat *directory)
+{
+    for (; visit != NULL; visit = visit->parent)
+        if (visit->directory.st_dev == directory->st_dev && visit->directory.st_ino == directory->st_ino)
+            return true;
+    return false;
+}
+
+/* True if `path` leads to a place below the directory `root`, which is a real path. */
+static bool stays_below(const char *path, const char *root)
+{
+    char real[PATH_MAX];
+    const size_t size = strcmp(root, "/") == 0 ? 0 : strlen(root);
+    return realpath(path, real) != NULL && strncmp(real, root, size) == 0 && (real[size] == '/' || real[size] == 0);
+}
+
+/* Adds the regular files below `path`, which is on top of the stack, to the list at 2. Goes at most `depth` directories
+ * down. Paths that leave `root` go to the list at 3 instead; NULL: no limit. Pops the path if it returns true. */
+static bool add_files(lua_State *L, int depth, const char *root, const struct visit *parent)
 {
     const char *path = lua_tostring(L, -1);
-    DIR *directory = opendir(path);
+    struct visit visit = {.parent = parent};
+    DIR *directory =
+        stat(path, &visit.directory) == 0 && !is_visited(parent, &visit.directory) ? opendir(path) : NULL;
     if (directory == NULL)
         return false;
     luaL_checkstack(L, 8, "too deep");
@@ -302,12 +327,13 @@ static bool add_files(lua_State *L, int depth)
         struct stat found;
         if (entry->d_name[0] == '.')
             continue;
-        lua_pushfstring(L, "%s/%s", path, entry->d_name);
-        if (lstat(lua_tostring(L, -1), &found) == 0 && S_ISREG(found.st_mode)) {
+        const char *child = lua_pushfstring(L, "%s/%s", path, entry->d_name);
+        const bool exists = stat(child, &found) == 0;
+        if (exists && root != NULL && !stays_below(child, root))
+            lua_rawseti(L, 3, (int)lua_objlen(L, 3) + 1);
+        else if (exists && S_ISREG(found.st_mode))
             lua_rawseti(L, 2, (int)lua_objlen(L, 2) + 1);
-            continue;
-        }
-        if (!S_ISDIR(found.st_mode) || depth == 0 || !add_files(L, depth - 1))
+        else if (!exists || !S_ISDIR(found.st_mode) || depth == 0 || !add_files(L, depth - 1, root, &visit))
             lua_pop(L, 1);
     }
     closedir(directory);
@@ -315,18 +341,33 @@ static bool add_files(lua_State *L, int depth)
     return true;
 }
 
-/* files(directory[, deep]) -> the paths of all files in it, and at most `deep` (16) directories down, in no order;
- * files that begin with a dot are left out; or nil, why */
+/* files(directory[, deep[, confined]]) -> the paths of all files in it, and at most `deep` (16) directories down, in no
+ * order; or nil, why. Follows symbolic links, and leaves out names that begin with a dot. `confined`: it also leaves out
+ * links that lead out of the directory, and returns those as a second list. */
 static int sys_files(lua_State *L)
 {
     enum { DEEP = 16 };
-    luaL_checkstring(L, 1);
+    char root[PATH_MAX];
+    const char *path = luaL_checkstring(L, 1);
     const int deep = (int)luaL_optinteger(L, 2, DEEP);
+    const bool confined = lua_toboolean(L, 3) != 0;
     lua_settop(L, 1);
     lua_newtable(L);
+    lua_newtable(L);
     lua_pushvalue(L, 1);
-    if (!add_files(L, deep))
+    if ((confined && realpath(path, root) == NULL) || !add_files(L, deep, confined ? root : NULL, NULL))
+        return fail(L, path);
+    lua_settop(L, confined ? 3 : 2);
+    return confined ? 2 : 1;
+}
+
+/* follow_links(path) -> the path of the file that it leads to, which need not exist; or nil, why */
+static int sys_follow_links(lua_State *L)
+{
+    char target[PATH_MAX];
+    if (!path_follow_links(luaL_checkstring(L, 1), target))
         return fail(L, lua_tostring(L, 1));
+    lua_pushstring(L, target);
     return 1;
 }
 
@@ -493,6 +534,7 @@ int bind_sys(lua_State *L)
                                          {"mkdir", sys_mkdir},
                                          {"private_directory", sys_private_directory},
                                          {"files", sys_files},
+                                         {"follow_links", sys_follow_links},
                                          {"exe", sys_exe},
                                          {"isatty", sys_isatty},
                                          {"say", sys_say},

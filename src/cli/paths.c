@@ -1,0 +1,78 @@
+/* cli/paths.c - see cli/paths.h. */
+#include "cli/paths.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/planted_bug.h"
+
+enum { LINKS_MAX = 40 }; /* as in Linux */
+
+bool path_follow_links(const char *path, char target[PATH_MAX])
+{
+    char link[PATH_MAX];
+    size_t kept = 0; /* bytes of `target` that name the directory of the last link */
+    for (int links = 0; links <= LINKS_MAX; links++) {
+        if ((size_t)snprintf(target + kept, PATH_MAX - kept, "%s", path) >= PATH_MAX - kept) {
+            errno = ENAMETOOLONG;
+            return false;
+        }
+        const ssize_t size = readlink(target, link, sizeof link - 1);
+        if (size < 0)
+            return true; /* not a link; the caller meets any other error when it uses the path */
+        link[size] = 0;
+        path = link;
+        const char *slash = strrchr(target, '/');
+        kept = link[0] == '/' || slash == NULL ? 0 : (size_t)(slash + 1 - target);
+    }
+    errno = ELOOP;
+    return false;
+}
+
+/* Root may change a file that a node reads as another user, so the new file must keep its readers. */
+static bool copy_owner_and_mode(int fd, const char *path)
+{
+    struct stat old;
+    if (stat(path, &old) != 0 || PLANTED_BUG(new_key_shuts_out_its_readers))
+        return true;
+    return fchown(fd, old.st_uid, old.st_gid) == 0 && fchmod(fd, old.st_mode & 0777) == 0;
+}
+
+/* Overwrites `path`. The file is in place already, and some directories cannot be synced, so a failure is ignored. */
+static void sync_directory_of(char *path)
+{
+    const int fd = open(dirname(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return;
+    (void)fsync(fd);
+    close(fd);
+}
+
+bool path_write_atomically(const char *path, struct slice content, mode_t mode, bool replace)
+{
+    char target[PATH_MAX];
+    char draft[PATH_MAX + sizeof ".XXXXXX"];
+    if (!path_follow_links(path, target))
+        return false;
+    snprintf(draft, sizeof draft, "%s.XXXXXX", target);
+    const int fd = mkostemp(draft, O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    errno = ENOSPC; /* a short write sets none */
+    const bool written = fchmod(fd, mode) == 0 && (!replace || copy_owner_and_mode(fd, target)) &&
+                         write(fd, content.data, content.size) == (ssize_t)content.size && fsync(fd) == 0 &&
+                         (replace ? rename(draft, target) : link(draft, target)) == 0;
+    const int error = errno;
+    close(fd);
+    (void)unlink(draft);
+    if (written)
+        sync_directory_of(target);
+    errno = error;
+    return written;
+}
