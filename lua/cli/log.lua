@@ -124,6 +124,8 @@ local function verify(dir)
         found.lines[1] = ('%s; %s: the last write is not whole: a crash cut it short, and it was never acknowledged, or it was damaged since')
           :format(found.lines[1], found.torn)
       end
+      local foreign = node.foreign_files(dir)
+      if foreign ~= '' then found.lines[#found.lines + 1] = 'foreign files, which a node ignores: ' .. escape.line(foreign) end
       return { report = table.concat(found.lines, '\n') .. '\n' }
     end
     before = { wrong = found.wrong, torn = found.torn or before.torn }

@@ -267,11 +267,28 @@ static int node_whole_up_to(lua_State *L)
     return 2;
 }
 
+/* foreign_files(dir) -> the names of the first foreign files (storage/names.h), separated by commas; "": there are none */
+static int node_foreign_files(lua_State *L)
+{
+    struct disk *disk = NULL;
+    struct buffer ignored = {0};
+    struct buffer names = {0};
+    if (disk_posix_open(luaL_checkstring(L, 1), false, false, &disk, &ignored) == STATUS_OK) {
+        names_describe_foreign(disk, &names);
+        disk->free(disk);
+    }
+    lua_pushlstring(L, (const char *)names.data, names.size);
+    buffer_close(&ignored);
+    buffer_close(&names);
+    return 1;
+}
+
 void bind_directory(lua_State *L)
 {
     static const luaL_Reg functions[] = {{"walk_log", node_walk_log},
                                          {"snapshots", node_snapshots},
                                          {"whole_up_to", node_whole_up_to},
+                                         {"foreign_files", node_foreign_files},
                                          {NULL, NULL}};
     luaL_register(L, NULL, functions);
 }

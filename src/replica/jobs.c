@@ -17,6 +17,7 @@
 #include "replica/mend/mend_jobs.h"
 #include "replica/replica.h"
 #include "replica/shared/log_cache.h"
+#include "storage/names.h"
 #include "storage/removed.h"
 
 static void drop(struct log_job *job, struct disk *disk, const char *name)
@@ -151,6 +152,8 @@ static void run_log_job(struct log_job *job, struct storage *storage, struct dis
                  job->status == STATUS_OK ? storage_why_unnamed(storage) : disk->error(disk));
         if (job->status == STATUS_OK)
             look_at_identity(job, disk);
+        if (job->status == STATUS_OK && job->lists_foreign)
+            names_describe_foreign(disk, &job->records);
         return;
     case LOG_JOB_PACK:
         pack_log_run(job, storage, disk);

@@ -81,6 +81,7 @@ struct log_job {
     struct log_job *next;     /* in the replica's queue */
     char why[640];            /* the sentence, if not OK; else of MEASURE and LOOK: storage_why_unnamed */
     raft_index removed;       /* LOOK, and a job that misses entries: as storage_removed_up_to returns it */
+    bool lists_foreign;       /* LOOK: `records` gets the result of names_describe_foreign */
     uint64_t identity_missed; /* LOOK: as in struct keeping; the job counts it on. If not 0, `identity` is set */
     /* WRITE */
     bool vote_is_lost; /* set, if not OK: as storage_vote_is_lost returns it */

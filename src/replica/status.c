@@ -234,7 +234,7 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     char text[MEND_TEXT_BYTES];
     if (replica->raft != NULL)
         raft_get_status(replica->raft, &raft);
-    pack_map(out, 41);
+    pack_map(out, 42);
     pack_name(out, "agreed");
     pack_agreement(replica, out);
     pack_field_u64(out, "applied", replica->applied);
@@ -253,6 +253,7 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     pack_field_text(out, "digest", slice_text(text));
     /* it takes no more requests */
     pack_field_boolean(out, "ending", replica->stopping && !PLANTED_BUG(ending_node_counts_as_up));
+    pack_field_text(out, "foreign_files", slice_text(replica->snapshots.keeping.foreign_files));
     /* its disk nearly is: it takes no more entries */
     const bool tells_full = replica->raft != NULL && !PLANTED_BUG(status_does_not_show_full_disk);
     pack_field_boolean(out, "full", tells_full && compact_refuses(replica));

@@ -31,7 +31,8 @@ struct disk {
     /* Opens a file for reading and writing. Returns OK, NOT_FOUND, EXISTS or IO. */
     enum status (*open)(struct disk *disk, const char *name, unsigned flags, struct disk_file **file);
     void (*close)(struct disk *disk, struct disk_file *file);
-    /* Reads up to `size` bytes. `got` is less only at the end of the file. */
+    /* Reads up to `size` bytes. `got` is less only at the end of the file. Returns OK; CORRUPT: the disk cannot read a
+     * block in that range (EIO), which is damage of that block; or IO. */
     enum status (*read_at)(struct disk *disk, struct disk_file *file, uint64_t offset, void *data, size_t size,
                            size_t *got);
     /* Writes all bytes. Returns OK, NO_SPACE or IO. After an error, the contents of the range are unknown, and so is
@@ -39,8 +40,8 @@ struct disk {
     enum status (*write_at)(struct disk *disk, struct disk_file *file, uint64_t offset, const void *data,
                             size_t size);
     /* Makes the whole file durable, whichever process wrote it. If the file was not written through this opening, later
-     * reads return what is on the disk. After the first error of any call on the open file, every sync returns that
-     * error. Do not trust the file after an error, even if it is opened again: reads may return data from the page
+     * reads return what is on the disk. After the first error on the open file, other than an unreadable block, every
+     * sync returns that error. Do not trust the file after an error, even if it is opened again: reads may return data from the page
      * cache that never reached the disk. */
     enum status (*sync)(struct disk *disk, struct disk_file *file);
     enum status (*size)(struct disk *disk, struct disk_file *file, uint64_t *bytes);
@@ -55,7 +56,11 @@ struct disk {
      * Both return OK or IO; the second also NOT_FOUND. */
     enum status (*id_of_file)(struct disk *disk, struct disk_file *file, uint64_t *id);
     enum status (*id_of_name)(struct disk *disk, const char *name, uint64_t *id);
-    /* Calls `each` for every file name, in byte order. If the directory cannot be read completely, makes no calls. */
+    /* True if nobody else can see the bytes of this closed file: it has no other name, is not a symbolic link, and is not
+     * open anywhere. False if that is unknown. Only such a file may be truncated or overwritten to free or reuse it. */
+    bool (*is_private)(struct disk *disk, const char *name);
+    /* Calls `each` for every file name, in byte order; that of a subdirectory ends in a slash. If the directory cannot be read
+     * completely, makes no calls. storage/names.h says which of the files are the node's own. */
     enum status (*list)(struct disk *disk, void (*each)(void *context, const char *name), void *context);
     /* Makes all creations, renames and removals durable. */
     enum status (*sync_directory)(struct disk *disk);

@@ -27,6 +27,8 @@ enum status storage_put_file(struct disk *disk, const char *name, struct slice c
     memcpy(bytes.data, &crc, 4);
 
     struct disk_file *file = NULL;
+    if (!disk->is_private(disk, beside))
+        (void)disk->remove(disk, beside);
     enum status status = disk->open(disk, beside, DISK_CREATE, &file);
     if (status == STATUS_OK) {
         status = disk->resize(disk, file, 0);

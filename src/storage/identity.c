@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
+#include "storage/names.h"
 #include "storage/storage.h"
 #include "wire/members.h"
 #include "wire/pack.h"
@@ -151,11 +152,11 @@ struct beside {
     bool recovering;
 };
 
-static void note_file(void *context, const char *name)
+static void note_file(void *context, const char *name, enum file_kind kind)
 {
     struct beside *beside = context;
-    beside->log |= strcmp(name, "vote") == 0 || strncmp(name, "log-", 4) == 0;
-    beside->snapshot |= strncmp(name, "snapshot-", 9) == 0;
+    beside->log |= kind == FILE_LOG;
+    beside->snapshot |= kind == FILE_SNAPSHOT;
     beside->restored |= strcmp(name, IDENTITY_RESTORED) == 0;
     beside->recovering |= strcmp(name, IDENTITY_RECOVERING) == 0;
 }
@@ -173,33 +174,26 @@ static bool ends_in(const char *name, const char *end)
     return size >= strlen(end) && strcmp(name + size - strlen(end), end) == 0;
 }
 
-/* True for files of a node, complete or still being written, and for logs and pid files that operators keep beside
- * them. */
-static bool is_nodes(const char *name)
+/* True for the logs, rotated logs and pid files that operators keep in a data directory. */
+static bool is_tolerated(const char *name)
 {
-    static const char *const names[] = {"LOCK", "bundles", "committed",       "moved",
-                                        "vote", file_name, IDENTITY_RESTORED, IDENTITY_RECOVERING,
-                                        "log",  "pid",     IDENTITY_NEXT};
-    const size_t size = strlen(name) - (ends_in(name, ".new") ? 4 : 0);
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
-        if (strlen(names[i]) == size && strncmp(name, names[i], size) == 0)
-            return true;
-    return strncmp(name, "log-", 4) == 0 || strncmp(name, "snapshot-", 9) == 0 ||
-           strncmp(name, "snapshot.", 9) == 0 || ends_in(name, ".log") || ends_in(name, ".pid");
+    return strcmp(name, "log") == 0 || strcmp(name, "pid") == 0 || strncmp(name, "log-", 4) == 0 ||
+           ends_in(name, ".log") || ends_in(name, ".pid");
 }
 
-static void note_place(void *context, const char *name)
+static void note_place(void *context, const char *name, enum file_kind kind)
 {
     struct place *place = context;
-    place->begun |= strcmp(name, file_name) == 0 || strcmp(name, "vote") == 0;
-    if (place->other[0] == 0 && !is_nodes(name))
-        snprintf(place->other, sizeof place->other, "%s", name);
+    place->begun |=
+        strcmp(name, file_name) == 0 || strcmp(name, "vote") == 0 || strcmp(name, IDENTITY_RESTORED) == 0;
+    if (place->other[0] == 0 && kind == FILE_FOREIGN && !is_tolerated(name))
+        snprintf(place->other, sizeof place->other, "%.*s", (int)strcspn(name, "/"), name);
 }
 
 enum status identity_check_place(struct disk *disk, struct buffer *why)
 {
     struct place place = {0};
-    enum status status = disk->list(disk, note_place, &place);
+    enum status status = names_list(disk, note_place, &place);
     if (status != STATUS_OK)
         say(why, disk->error(disk));
     if (status != STATUS_OK || place.begun || place.other[0] == 0 || PLANTED_BUG(start_among_foreign_files))
@@ -245,7 +239,7 @@ enum status identity_load(struct disk *disk, struct identity *identity, struct b
     struct buffer content = {0};
     struct beside beside = {0};
     memset(identity, 0, sizeof *identity);
-    enum status status = disk->list(disk, note_file, &beside);
+    enum status status = names_list(disk, note_file, &beside);
     if (status == STATUS_OK && beside.recovering) {
         say(why, "a recover of this directory was interrupted: run tidelock recover --data DIR --force-new-cluster "
                  "again");

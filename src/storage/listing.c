@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -31,22 +32,26 @@ static struct outputs find_outputs(void)
     return outputs;
 }
 
-static bool is_own_output(const struct outputs *outputs, int directory, const char *name)
+static bool is_own_output(const struct outputs *outputs, const struct stat *file)
 {
-    struct stat file;
-    if (fstatat(directory, name, &file, 0) != 0)
-        return false;
     for (size_t i = 0; i < outputs->count; i++)
-        if (outputs->files[i].st_dev == file.st_dev && outputs->files[i].st_ino == file.st_ino)
+        if (outputs->files[i].st_dev == file->st_dev && outputs->files[i].st_ino == file->st_ino)
             return true;
     return false;
 }
 
-/* True for files that belong to the data directory. lost+found belongs to the file system. */
-static bool is_ours(const struct outputs *outputs, int directory, const char *name)
+/* Returns the name as it is listed, which the caller frees; NULL: it is left out. lost+found belongs to the file system. */
+static char *listed_name(const struct outputs *outputs, int directory, const char *name)
 {
-    return name[0] != '.' && strlen(name) < DISK_NAME_MAX && strcmp(name, "lost+found") != 0 &&
-           !is_own_output(outputs, directory, name);
+    struct stat file;
+    if (name[0] == '.' || strlen(name) >= DISK_NAME_MAX || strcmp(name, "lost+found") == 0)
+        return NULL;
+    const bool known = fstatat(directory, name, &file, 0) == 0;
+    if (known && is_own_output(outputs, &file))
+        return NULL;
+    char *listed = mem_alloc(DISK_NAME_MAX);
+    snprintf(listed, DISK_NAME_MAX, "%.*s%s", DISK_NAME_MAX - 2, name, known && S_ISDIR(file.st_mode) ? "/" : "");
+    return listed;
 }
 
 bool listing_read(int of, void (*each)(void *context, const char *name), void *context)
@@ -71,11 +76,11 @@ bool listing_read(int of, void (*each)(void *context, const char *name), void *c
             error = errno;
         if (entry == NULL)
             break;
-        if (!is_ours(&outputs, fd, entry->d_name))
+        char *name = listed_name(&outputs, fd, entry->d_name);
+        if (name == NULL)
             continue;
         names = mem_realloc(names, (count + 1) * sizeof *names);
-        names[count] = mem_alloc(DISK_NAME_MAX);
-        memcpy(names[count++], entry->d_name, strlen(entry->d_name) + 1);
+        names[count++] = name;
     }
     closedir(directory);
     if (count > 0)

@@ -42,13 +42,16 @@
  * storage/last_frame.h tells that from damage, and repairs single bytes. A torn frame, and one that was written beside it,
  * are overwritten with zeros before anything else is written; in a reused file, only up to the last of their headers.
  * Everything else is damage: the log does not open, and the error names file and offset (storage/mend.h mends it). A
- * missing first segment is detected only by comparing the log with the snapshot (storage_settle_snapshot).
+ * missing first segment is detected only by comparing the log with the snapshot (storage_settle_snapshot). A block that the
+ * disk cannot read is damage if a frame is there, or if the next frame belongs there.
  */
 #ifndef STORAGE_LOG_H
 #define STORAGE_LOG_H
 
 #include "raft/types.h"
+#include "storage/names.h"
 #include "storage/storage.h"
+#include "storage/unreadable.h"
 #include "wire/entry.h"
 
 enum { FRAME_HEADER_BYTES = 72, FRAME_BYTES_MAX = 4 * 1024 * 1024 };
@@ -110,19 +113,12 @@ struct log_end {
 enum status log_scan(struct disk *disk, const struct log_visitor *visitor, struct log_end *end,
                      struct buffer *why) MUST_USE;
 
-struct segment_numbers {
-    uint64_t *list; /* rising; the caller frees it */
-    size_t count;
-};
-
-/* Finds the files whose names are `prefix` and a number: "log-" for the segments. Returns OK or IO. */
-enum status segment_list(struct disk *disk, const char *prefix, struct segment_numbers *numbers) MUST_USE;
-
 /* Gives the id of the file that has a segment's name, or 0. Returns OK, NOT_FOUND or IO. */
 enum status segment_file_id(struct disk *disk, uint64_t number, uint64_t *id);
 
 /* Reads the whole blocks of a segment, after a sync if `sync`. The caller frees *bytes, also after an error. */
-enum status segment_read(struct disk *disk, uint64_t number, bool sync, uint8_t **bytes, uint64_t *size) MUST_USE;
+enum status segment_read(struct disk *disk, uint64_t number, bool sync, uint8_t **bytes, uint64_t *size,
+                         struct unreadable *unreadable) MUST_USE;
 
 void segment_name(char name[DISK_NAME_MAX], uint64_t number);
 void segment_encode(uint8_t block[DISK_BLOCK_BYTES], const struct segment *segment);

@@ -154,7 +154,8 @@ static enum status read_blocks(struct storage *storage, const char *name, const 
         return status;
     status = tell_disk(storage, disk->size(disk, file, file_bytes));
     if (status == STATUS_OK)
-        status = tell_disk(storage, disk->read_at(disk, file, pass->offset, packing->blocks, size, &got));
+        status =
+            tell_disk(storage, unreadable_read_around(disk, file, pass->offset, packing->blocks, size, &got, NULL));
     disk->close(disk, file);
     *blocks = slice_make(packing->blocks, got - got % DISK_BLOCK_BYTES);
     return status;

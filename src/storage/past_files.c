@@ -69,8 +69,7 @@ struct past_file past_files_take_oldest(struct past_files *files)
     return file;
 }
 
-/* Takes only names that past_file_name gives. */
-static bool read_name(const char *name, struct past_file *file)
+bool past_file_of_name(const char *name, struct past_file *file)
 {
     char same[DISK_NAME_MAX];
     char *rest = NULL;
@@ -88,7 +87,7 @@ static bool read_name(const char *name, struct past_file *file)
 static void note_name(void *context, const char *name)
 {
     struct past_file file;
-    if (read_name(name, &file))
+    if (past_file_of_name(name, &file))
         past_files_add(context, &file);
 }
 
@@ -115,7 +114,7 @@ static void see_name(void *context, const char *name)
 {
     const struct past_files *files = context;
     struct past_file file;
-    if (!read_name(name, &file))
+    if (!past_file_of_name(name, &file))
         return;
     struct past_file *known = bsearch(&file, files->list, files->count, sizeof file, compare_ages);
     if (known != NULL)

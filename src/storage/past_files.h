@@ -23,6 +23,8 @@ struct past_files {
 };
 
 void past_file_name(char name[DISK_NAME_MAX], const struct past_file *file);
+/* The reverse. False: past_file_name never gives this name. */
+bool past_file_of_name(const char *name, struct past_file *file);
 
 /* Returns the size of a file; 0 if it cannot be opened. */
 uint64_t past_file_bytes(struct disk *disk, const char *name);

@@ -52,7 +52,7 @@ static enum status read_blocks(struct past_reader *reader, struct disk *disk, st
         reader->capacity = size;
         reader->blocks = mem_alloc_aligned(DISK_BLOCK_BYTES, size);
     }
-    return disk->read_at(disk, file, offset, reader->blocks, size, got);
+    return unreadable_read_around(disk, file, offset, reader->blocks, size, got, NULL);
 }
 
 /* --- finding the frames of a segment ------------------------------------------------------------------------------------- */

@@ -65,6 +65,8 @@ static enum status copy_bytes(struct disk *disk, const struct held_file *held, s
         const size_t size = held->written - at < COPY_BYTES ? (size_t)(held->written - at) : COPY_BYTES;
         size_t got = 0;
         status = disk->read_at(disk, *held->file, at, blocks, size, &got);
+        if (status == STATUS_CORRUPT) /* zeros in the copy could hide the last write, so the copy fails */
+            status = STATUS_IO;
         if (status == STATUS_OK)
             status = got == size ? disk->write_at(disk, copy, at, blocks, size) : STATUS_CORRUPT;
     }

@@ -16,16 +16,25 @@ static void name_of(char name[DISK_NAME_MAX], const char *prefix, uint64_t numbe
     snprintf(name, DISK_NAME_MAX, "%s%08llx", prefix, (unsigned long long)number);
 }
 
-/* Removes the files with this prefix and a number below `below`. */
-static enum status remove_all(struct disk *disk, const char *prefix, uint64_t below)
+/* Removes the listed files that have a number below `below`. */
+static enum status remove_listed(struct disk *disk, const char *prefix, const struct segment_numbers *numbers,
+                                 uint64_t below)
 {
     char name[DISK_NAME_MAX];
-    struct segment_numbers numbers = {0};
-    enum status status = segment_list(disk, prefix, &numbers);
-    for (size_t i = 0; i < numbers.count && numbers.list[i] < below && status == STATUS_OK; i++) {
-        name_of(name, prefix, numbers.list[i]);
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < numbers->count && numbers->list[i] < below && status == STATUS_OK; i++) {
+        name_of(name, prefix, numbers->list[i]);
         status = disk->remove(disk, name);
     }
+    return status;
+}
+
+static enum status remove_all(struct disk *disk, const char *prefix)
+{
+    struct segment_numbers numbers = {0};
+    enum status status = segment_list(disk, prefix, &numbers);
+    if (status == STATUS_OK)
+        status = remove_listed(disk, prefix, &numbers, UINT64_MAX);
     mem_free(numbers.list);
     return status;
 }
@@ -35,7 +44,10 @@ static enum status put_in_place(struct disk *disk, uint64_t first)
     char from[DISK_NAME_MAX];
     char to[DISK_NAME_MAX];
     struct segment_numbers numbers = {0};
-    enum status status = segment_list(disk, new_prefix, &numbers);
+    struct segment_numbers old = {0}; /* listed first: beside the new log, a destroyed segment would look foreign */
+    enum status status = segment_list(disk, "log-", &old);
+    if (status == STATUS_OK)
+        status = segment_list(disk, new_prefix, &numbers);
     for (size_t i = 0; i < numbers.count && status == STATUS_OK; i++) {
         name_of(from, new_prefix, numbers.list[i]);
         segment_name(to, numbers.list[i]);
@@ -43,7 +55,8 @@ static enum status put_in_place(struct disk *disk, uint64_t first)
     }
     mem_free(numbers.list);
     if (status == STATUS_OK)
-        status = remove_all(disk, "log-", first);
+        status = remove_listed(disk, "log-", &old, first);
+    mem_free(old.list);
     if (status == STATUS_OK && !PLANTED_BUG(rewrite_ends_before_names_are_durable))
         status = disk->sync_directory(disk);
     if (status == STATUS_OK)
@@ -65,7 +78,7 @@ enum status rewrite_finish(struct disk *disk, struct buffer *why)
         buffer_append_text(why, "file log-rewritten, offset 0: it is damaged, so this node cannot know which of "
                                 "its logs counts: set the directory aside and let the node join anew");
     if (status == STATUS_NOT_FOUND)
-        return remove_all(disk, new_prefix, UINT64_MAX);
+        return remove_all(disk, new_prefix);
     return status == STATUS_OK ? put_in_place(disk, first) : status;
 }
 
@@ -136,7 +149,7 @@ enum status rewrite_begin(struct rewrite *rewrite, struct disk *disk, const stru
     past_files_remove_all(disk);
     enum status status = disk->remove(disk, "log-spare");
     if (status == STATUS_OK || status == STATUS_NOT_FOUND)
-        status = remove_all(disk, "log-free-", UINT64_MAX);
+        status = remove_all(disk, "log-free-");
     return status;
 }
 

@@ -14,7 +14,8 @@ static enum status load(struct salvage *salvage, uint64_t number)
     if (salvage->loaded == number)
         return STATUS_OK;
     mem_free(salvage->bytes);
-    const enum status status = segment_read(salvage->disk, number, true, &salvage->bytes, &salvage->size);
+    const enum status status =
+        segment_read(salvage->disk, number, true, &salvage->bytes, &salvage->size, &salvage->unreadable);
     salvage->loaded = status == STATUS_OK ? number : 0;
     return status;
 }
@@ -238,7 +239,7 @@ static bool guess_salt(const struct salvage *salvage, uint64_t *salt)
 static bool is_blank(const struct salvage *salvage)
 {
     return salvage->size >= SEGMENT_BLOCKS_LEAST * DISK_BLOCK_BYTES &&
-           log_is_zeros(salvage->bytes, DISK_BLOCK_BYTES);
+           log_is_zeros(salvage->bytes, DISK_BLOCK_BYTES) && !unreadable_at(&salvage->unreadable, DISK_BLOCK_BYTES);
 }
 
 static struct slice bytes_from(const struct salvage *salvage, uint64_t offset)
@@ -371,12 +372,15 @@ static void see_file(struct survey *survey, bool adjacent)
     salvage->end_known = (!survey->next || PLANTED_BUG(missing_last_segment_ends_the_log)) &&
                          (whole || PLANTED_BUG(short_segment_ends_the_log));
     if (misplaced || has_damaged_header(salvage, next_frame, &segment) ||
+        unreadable_at(&salvage->unreadable, next_frame) ||
         (segment.packed && !PLANTED_BUG(mended_log_ends_with_a_packed_segment)))
         salvage->end_known = false;
     if (salvage->end_known && survey->flawed != 0 && behind < salvage->size)
         judge_newest(survey, &segment, behind);
     if (salvage->end_known && behind > 0 && (header || ended_before) && !is_proven_whole(salvage, behind, salt))
         judge_overlap(survey, &segment);
+    if (unreadable_first(&salvage->unreadable, survey->steps[1].behind, next_frame) < next_frame)
+        salvage->may_be_torn = false; /* the zeros are not those of a torn write */
     leave_over(salvage, next_frame);
 }
 
@@ -406,6 +410,7 @@ void salvage_close(struct salvage *salvage)
     mem_free(salvage->runs);
     mem_free(salvage->flaws);
     mem_free(salvage->bytes);
+    mem_free(salvage->unreadable.offsets);
     buffer_close(&salvage->configuration);
     *salvage = (struct salvage){0};
 }

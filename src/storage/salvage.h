@@ -5,7 +5,7 @@
  *
  * The frame with the highest write number says where the log ended, also if its records are damaged. The end is unknown
  * if later frames may have gone without a trace: the last file is too short, is missing, is packed, or belongs to another
- * log. It is unknown, too, if a frame with a damaged header follows (storage/last_frame.h), if garbage goes up to the
+ * log. It is unknown, too, if an unreadable block or a damaged header follows (storage/last_frame.h), if garbage goes up to the
  * end of the last frame, or if the disk has put that frame in a wrong place: nothing shows what followed the right one.
  */
 #ifndef STORAGE_SALVAGE_H
@@ -48,6 +48,7 @@ struct salvage {
     uint64_t loaded;                 /* the segment in `bytes`; 0: none */
     uint8_t *bytes;
     uint64_t size;
+    struct unreadable unreadable;
 };
 
 /* Reads all segments, and changes none. Returns OK, or the disk's error. Close `salvage` in either case. */

@@ -1,6 +1,5 @@
 /* storage/scan.c - reads the log, and finds its end or its first damage. See storage/log.h. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/memory.h"
@@ -8,6 +7,8 @@
 #include "base/trace.h"
 #include "storage/last_frame.h"
 #include "storage/log.h"
+
+static const char unreadable_text[] = "the disk cannot read this block (input/output error)";
 
 struct scan {
     struct disk *disk;
@@ -18,38 +19,13 @@ struct scan {
     uint8_t *bytes; /* the whole segment */
     size_t capacity;
     uint64_t size;
+    struct unreadable unreadable;
     struct segment segment;
     uint64_t chain;  /* of the last entry so far */
     uint64_t second; /* offset of an append that began beside the invalid frame; 0: none */
     bool stopped;
     bool absurd; /* the last frame or record is whole, but has impossible values: this is damage, not a torn end */
 };
-
-struct listing {
-    const char *prefix;
-    struct segment_numbers *numbers;
-};
-
-static void note_name(void *context, const char *name)
-{
-    const struct listing *listing = context;
-    struct segment_numbers *numbers = listing->numbers;
-    const size_t prefix = strlen(listing->prefix);
-    char *rest = NULL;
-    if (strncmp(name, listing->prefix, prefix) != 0 || strlen(name) != prefix + 8)
-        return;
-    uint64_t number = strtoull(name + prefix, &rest, 16);
-    if (*rest != 0 || number == 0)
-        return;
-    numbers->list = mem_realloc(numbers->list, (numbers->count + 1) * sizeof *numbers->list);
-    numbers->list[numbers->count++] = number;
-}
-
-enum status segment_list(struct disk *disk, const char *prefix, struct segment_numbers *numbers)
-{
-    struct listing listing = {.prefix = prefix, .numbers = numbers};
-    return disk->list(disk, note_name, &listing);
-}
 
 enum status segment_file_id(struct disk *disk, uint64_t number, uint64_t *id)
 {
@@ -197,6 +173,13 @@ static void end_at(struct scan *scan, uint64_t offset)
     while (end->dirty > 0 && log_is_zeros(scan->bytes + offset + end->dirty - DISK_BLOCK_BYTES, DISK_BLOCK_BYTES))
         end->dirty -= DISK_BLOCK_BYTES;
     end->torn = end->dirty > 0 && (header || !scan->segment.reused || scan->second > 0);
+    /* Writing repairs an unused block. Left alone, it would hide the end of the log once the log has grown up to it. */
+    const uint64_t bad = scan->unreadable.count > 0 ? scan->unreadable.offsets[scan->unreadable.count - 1] : 0;
+    if (bad < offset + end->dirty || end->next || !scan->visitor->relied_on)
+        return;
+    end->dirty = bad + DISK_BLOCK_BYTES - offset;
+    LOG(LOG_WARN, "log", "file %s, offset %llu: %s; it is unused, and is overwritten: check the disk", scan->file,
+        (unsigned long long)bad, unreadable_text);
 }
 
 /* Passes the records of the frame at `offset` that end before `bad` to the visitor. A packed frame has thousands. */
@@ -214,10 +197,19 @@ static enum status scan_frames(struct scan *scan)
         struct frame frame;
         uint64_t bad = offset;
         const char *what = "a frame's header does not agree with its checksum";
+        uint64_t behind = offset + DISK_BLOCK_BYTES;
         if (frame_decode(scan->bytes + offset, &frame) && is_next(scan, offset, &frame)) {
+            behind = offset + frame_space(frame.bytes);
             if (!frame_makes_sense(&frame))
                 return damaged(scan, offset, "a frame is whole, but its header is impossible");
             what = scan_records(scan, offset, &frame, false, &bad);
+        }
+        /* An unreadable block may hold an acknowledged write, so it never counts as torn or unused. */
+        const uint64_t unreadable = end->next ? behind : unreadable_first(&scan->unreadable, offset, behind);
+        if (unreadable < behind) {
+            if (bad > offset && scan->visitor->up_to_damage)
+                show_intact(scan, offset, frame, bad);
+            return damaged(scan, unreadable, unreadable_text);
         }
         if (what != NULL) {
             bool repaired = false;
@@ -252,11 +244,12 @@ static enum status scan_frames(struct scan *scan)
 
 /* Like segment_read, but uses *bytes again if its *capacity is enough. Fresh pages cost more than the read. */
 static enum status read_into(struct disk *disk, uint64_t number, bool sync, uint8_t **bytes, size_t *capacity,
-                             uint64_t *size)
+                             uint64_t *size, struct unreadable *unreadable)
 {
     struct disk_file *file = NULL;
     char name[DISK_NAME_MAX];
     *size = 0;
+    unreadable->count = 0;
     segment_name(name, number);
     enum status status = disk->open(disk, name, DISK_DIRECT, &file);
     if (status != STATUS_OK)
@@ -274,18 +267,19 @@ static enum status read_into(struct disk *disk, uint64_t number, bool sync, uint
         mem_prefer_huge(*bytes, *capacity);
     }
     if (status == STATUS_OK && *size > 0) {
-        status = disk->read_at(disk, file, 0, *bytes, (size_t)*size, &got);
+        status = unreadable_read_around(disk, file, 0, *bytes, (size_t)*size, &got, unreadable);
         *size = got - got % DISK_BLOCK_BYTES;
     }
     disk->close(disk, file);
     return status;
 }
 
-enum status segment_read(struct disk *disk, uint64_t number, bool sync, uint8_t **bytes, uint64_t *size)
+enum status segment_read(struct disk *disk, uint64_t number, bool sync, uint8_t **bytes, uint64_t *size,
+                         struct unreadable *unreadable)
 {
     size_t capacity = 0;
     *bytes = NULL;
-    return read_into(disk, number, sync, bytes, &capacity, size);
+    return read_into(disk, number, sync, bytes, &capacity, size, unreadable);
 }
 
 /* True if the last segment's header was never written, so the segment holds no acknowledged entries. If the header was
@@ -299,7 +293,7 @@ static bool is_headless(const struct scan *scan, uint64_t number)
         return false;
     if (scan->size < DISK_BLOCK_BYTES) /* a file has its size before it gets its name */
         return end->segment == 0 || PLANTED_BUG(emptied_segment_was_never_begun);
-    if (!log_is_zeros(scan->bytes, DISK_BLOCK_BYTES))
+    if (!log_is_zeros(scan->bytes, DISK_BLOCK_BYTES) || unreadable_at(&scan->unreadable, DISK_BLOCK_BYTES))
         return false;
     if (PLANTED_BUG(damaged_header_ends_the_log))
         return true;
@@ -314,8 +308,8 @@ static enum status scan_segment(struct scan *scan, uint64_t number, bool last_se
 {
     static const char cut_text[] = "the file is shorter than its header says";
     struct log_end *end = scan->end;
-    enum status status =
-        read_into(scan->disk, number, scan->visitor->relied_on, &scan->bytes, &scan->capacity, &scan->size);
+    enum status status = read_into(scan->disk, number, scan->visitor->relied_on, &scan->bytes, &scan->capacity,
+                                   &scan->size, &scan->unreadable);
     if (status != STATUS_OK)
         return status;
     bool whole = scan->size >= DISK_BLOCK_BYTES && segment_decode(scan->bytes, &scan->segment);
@@ -325,6 +319,8 @@ static enum status scan_segment(struct scan *scan, uint64_t number, bool last_se
     }
     if (scan->size == 0)
         return damaged(scan, 0, "the file is empty, or cut within its header");
+    if (unreadable_at(&scan->unreadable, 0))
+        return damaged(scan, 0, unreadable_text);
     if (!whole || scan->segment.number != number)
         return damaged(scan, 0, "the segment's header does not agree with its checksum");
     if (scan->segment.base.index > RAFT_NUMBER_MAX || scan->segment.base.term > RAFT_NUMBER_MAX)
@@ -367,6 +363,7 @@ enum status log_scan(struct disk *disk, const struct log_visitor *visitor, struc
             status = scan_segment(&scan, numbers.list[i], i + 1 == numbers.count);
     }
     mem_free(scan.bytes);
+    mem_free(scan.unreadable.offsets);
     if (status == STATUS_OK && !scan.stopped && end->next && !end->headless) {
         segment_name(scan.file, end->segment + 1);
         status = damaged(&scan, 0, "the log goes on in this file, and it is missing");

@@ -1,7 +1,6 @@
 /* storage/snapshot_file.c - writes a snapshot, publishes it, and finds the published ones. See
  * storage/snapshot_file.h. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <zstd.h>
 #include <zstd_errors.h>
@@ -9,6 +8,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/planted_bug.h"
+#include "storage/names.h"
 #include "storage/snapshot_private.h"
 
 enum { ZSTD_LEVEL = 1 }; /* enough for repeated rows; higher levels cost more time than the disk space is worth */
@@ -49,12 +49,8 @@ struct found {
 static void note_snapshot(void *context, const char *name)
 {
     struct found *found = context;
-    size_t prefix = sizeof name_prefix - 1;
-    char *rest = NULL;
-    if (strncmp(name, name_prefix, prefix) != 0 || strlen(name) != prefix + 16)
-        return;
-    raft_index index = strtoull(name + prefix, &rest, 16);
-    if (*rest != 0 || index == 0 || found->max == 0)
+    const raft_index index = names_snapshot_index(name);
+    if (index == 0 || found->max == 0)
         return;
     size_t keep = found->count < found->max ? found->count++ : found->max - 1;
     memmove(found->indexes + 1, found->indexes, keep * sizeof *found->indexes);
@@ -71,6 +67,19 @@ enum status snapshot_list(struct disk *disk, raft_index *indexes, size_t max, si
 
 enum { REMOVE_STEP = 2 * 1024 * 1024 };
 
+/* Truncates SNAPSHOT_OLD in steps, until little of it is left. */
+static enum status shrink_old(struct disk *disk, uint64_t bytes)
+{
+    struct disk_file *file = NULL;
+    enum status status = disk->open(disk, SNAPSHOT_OLD, 0, &file);
+    if (status != STATUS_OK)
+        return status;
+    for (; status == STATUS_OK && bytes > REMOVE_STEP; bytes -= REMOVE_STEP)
+        status = disk->resize(disk, file, bytes - REMOVE_STEP);
+    disk->close(disk, file);
+    return status;
+}
+
 enum status snapshot_remove(struct disk *disk, const char *name)
 {
     struct disk_file *file = NULL;
@@ -79,16 +88,15 @@ enum status snapshot_remove(struct disk *disk, const char *name)
     if (status != STATUS_OK)
         return status == STATUS_NOT_FOUND ? STATUS_OK : status;
     status = disk->size(disk, file, &bytes);
-    if (status != STATUS_OK || bytes <= REMOVE_STEP) {
-        disk->close(disk, file);
+    disk->close(disk, file);
+    if (status != STATUS_OK || bytes <= REMOVE_STEP)
         return status == STATUS_OK ? disk->remove(disk, name) : status;
-    }
     status = disk->rename(disk, name, SNAPSHOT_OLD);
     if (status == STATUS_OK)
-        status = disk->sync_directory(disk); /* make the new name durable before cutting the file */
-    for (; status == STATUS_OK && bytes > REMOVE_STEP; bytes -= REMOVE_STEP)
-        status = disk->resize(disk, file, bytes - REMOVE_STEP);
-    disk->close(disk, file);
+        status = disk->sync_directory(disk); /* make the new name durable before truncating the file */
+    /* The steps only spread the work. If one fails, as it may at an unreadable block, the rest is freed at once. */
+    if (status == STATUS_OK && disk->is_private(disk, SNAPSHOT_OLD))
+        (void)shrink_old(disk, bytes);
     return status == STATUS_OK ? disk->remove(disk, SNAPSHOT_OLD) : status;
 }
 

@@ -59,8 +59,8 @@ uint64_t snapshot_reserve(uint64_t volume);
 enum status snapshot_list(struct disk *disk, raft_index *indexes, size_t max, size_t *count) MUST_USE;
 
 /* Removes a file; a large one in steps, because freeing a gigabyte at once delays synced writes of other files by some
- * 50 ms (ext4). The file is renamed first, so a crash never leaves a part of it under `name`. Returns OK, also if there
- * is no such file, or IO. */
+ * 50 ms (ext4). The file is renamed first, so a crash never leaves a part of it under `name`. A file that has another
+ * name or a reader keeps its bytes. Returns OK, also if there is no such file, or IO. */
 enum status snapshot_remove(struct disk *disk, const char *name) MUST_USE;
 
 /* --- writing -------------------------------------------------------------------------------------------------------- */

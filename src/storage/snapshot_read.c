@@ -469,6 +469,10 @@ enum status snapshot_resume_at(struct disk *disk, uint64_t *offset, struct buffe
     struct slice bytes;
     while (status == STATUS_OK && !end)
         status = snapshot_reader_next(reader, &section, &bytes, &end);
+    if (status == STATUS_CORRUPT && reader->unreadable) { /* appending to a part of a bad block would fail, too */
+        snapshot_reader_close(reader);
+        return disk->remove(disk, SNAPSHOT_IN);
+    }
     if (status == STATUS_OK || status == STATUS_CORRUPT) {
         *offset = end && status == STATUS_OK ? reader->file_bytes : reader->offset;
         if (PLANTED_BUG(resume_after_a_torn_chunk))

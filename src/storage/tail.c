@@ -3,7 +3,6 @@
 
 #include <stdatomic.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/memory.h"
@@ -69,6 +68,10 @@ static enum status reuse(struct tail *tail)
     /* even if this fails, this process does not try the file again */
     free_name(name, tail->free[--tail->free_count]);
     enum status status = disk->rename(disk, name, spare_name);
+    if (status == STATUS_OK && !disk->is_private(disk, spare_name)) {
+        (void)disk->remove(disk, spare_name); /* an operator's link or reader keeps the old segment */
+        return STATUS_REFUSED;
+    }
     if (status == STATUS_OK)
         status = disk->open(disk, spare_name, DISK_DIRECT, &tail->spare);
     if (status != STATUS_OK)
@@ -103,6 +106,8 @@ enum status tail_prepare(struct tail *tail, uint64_t bytes, bool *more)
         if (reuse(tail) != STATUS_OK)
             tail->spare_failed = false; /* try another free file, or make a new one */
     if (tail->spare == NULL) {
+        if (!disk->is_private(disk, spare_name))
+            (void)disk->remove(disk, spare_name);
         enum status status = disk->open(disk, spare_name, DISK_CREATE | DISK_DIRECT, &tail->spare);
         if (status != STATUS_OK)
             return status;
@@ -216,22 +221,13 @@ enum status tail_resume(struct tail *tail, const struct log_end *end, const stru
     return begin_segment(tail, file, &next);
 }
 
-static void note_free(void *context, const char *name)
-{
-    struct tail *tail = context;
-    size_t prefix = sizeof free_prefix - 1;
-    char *rest = NULL;
-    if (tail->free_count == TAIL_FREE_FOUND_MAX || strncmp(name, free_prefix, prefix) != 0 ||
-        strlen(name) != prefix + 8)
-        return;
-    uint64_t number = strtoull(name + prefix, &rest, 16);
-    if (*rest == 0)
-        tail->free[tail->free_count++] = number;
-}
-
 enum status tail_find_free(struct tail *tail)
 {
-    enum status status = tail->disk->list(tail->disk, note_free, tail);
+    struct segment_numbers found = {0};
+    const enum status status = segment_list(tail->disk, free_prefix, &found);
+    for (size_t i = 0; i < found.count && tail->free_count < TAIL_FREE_FOUND_MAX; i++)
+        tail->free[tail->free_count++] = found.list[i];
+    mem_free(found.list);
     while (status == STATUS_OK && tail->free_count > TAIL_FREE_MAX)
         if (tail_drop_free(tail) != STATUS_OK)
             continue; /* the next start tries again */

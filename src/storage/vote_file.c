@@ -84,9 +84,9 @@ static enum status read_slots(struct disk *disk, struct vote_file *vote, struct 
         uint64_t counter = 0;
         enum status status =
             disk->read_at(disk, vote->file, slot * DISK_BLOCK_BYTES, vote->block, DISK_BLOCK_BYTES, &got);
-        if (status != STATUS_OK)
+        if (status != STATUS_OK && status != STATUS_CORRUPT)
             return status;
-        bool whole = got == DISK_BLOCK_BYTES && take(vote->block, vote);
+        bool whole = status == STATUS_OK && got == DISK_BLOCK_BYTES && take(vote->block, vote);
         memcpy(&counter, vote->block + 8, sizeof counter);
         good += whole;
         if (vote->counter > before)
@@ -180,6 +180,7 @@ enum status storage_check_vote(struct disk *disk, struct storage_vote_report *re
         size_t got = 0;
         status = disk->read_at(disk, vote.file, slot * DISK_BLOCK_BYTES, vote.block, DISK_BLOCK_BYTES, &got);
         whole[slot] = status == STATUS_OK && got == DISK_BLOCK_BYTES && take(vote.block, &vote);
+        status = status == STATUS_CORRUPT ? STATUS_OK : status; /* an unreadable slot is a damaged one */
     }
     if (status == STATUS_OK && !whole[0] && !whole[1]) {
         status = both_damaged(why);

@@ -419,14 +419,17 @@ static void measured(struct replica *replica, const struct log_job *job)
 
 void compact_submit_look(struct replica *replica)
 {
+    enum { LOOKS_PER_LISTING = 20 }; /* the archive may have thousands of files */
+    struct keeping *keeping = &replica->snapshots.keeping;
     struct log_job *job = mem_zalloc(1, sizeof *job);
     job->type = LOG_JOB_LOOK;
     job->room = ask_room(replica);
     job->room.tends_past &= !replica->stopping; /* that would list the directory */
-    job->identity_missed = replica->snapshots.keeping.identity_missed;
+    job->lists_foreign = keeping->looks++ % LOOKS_PER_LISTING == 0 || keeping->foreign_files[0] != 0;
+    job->identity_missed = keeping->identity_missed;
     if (job->identity_missed > 0)
         job->identity = replica->identity;
-    replica->snapshots.keeping.looking = true;
+    keeping->looking = true;
     log_submit(replica, job);
 }
 
@@ -441,6 +444,9 @@ void compact_looked(struct replica *replica, const struct log_job *job)
     struct keeping *keeping = &replica->snapshots.keeping;
     keeping->looking = false;
     keeping->identity_missed = job->identity_missed;
+    if (job->lists_foreign)
+        snprintf(keeping->foreign_files, sizeof keeping->foreign_files, "%.*s", (int)job->records.size,
+                 job->records.size > 0 ? (const char *)job->records.data : "");
     if (job->status == STATUS_OK) {
         see(keeping, job);
         keeping->shrunk |= job->room.unnamed != keeping->room.unnamed;

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "base/planted_bug.h"
+#include "base/trace.h"
 #include "replica/log/own_files.h"
 #include "replica/replica.h"
 #include "storage/log.h"
@@ -184,11 +185,22 @@ static enum status open_damaged(const struct mend_start *start, raft_index commi
     return status;
 }
 
+static void log_foreign_files(struct disk *disk)
+{
+    struct buffer names = {0};
+    names_describe_foreign(disk, &names);
+    if (names.size > 0)
+        LOG(LOG_WARN, "log", "the data directory has foreign files, which this node ignores: %.*s", (int)names.size,
+            (const char *)names.data);
+    buffer_close(&names);
+}
+
 enum status mend_open_state(const struct mend_start *start, struct storage **storage,
                             struct replica_recovered *recovered, struct buffer *why)
 {
     *storage = NULL;
     struct committed_entry noted;
+    log_foreign_files(start->disk);
     enum status status = read_note(start->disk, &noted, why);
     if (status == STATUS_OK)
         status = own_files_check(start->disk, start->identity, start->log->progress, why);

@@ -196,13 +196,13 @@ static bool ends_in_new(const char *name)
     return size > 4 && strcmp(name + size - 4, ".new") == 0;
 }
 
-static void note_file(void *context, const char *name)
+static void note_file(void *context, const char *name, enum file_kind kind)
 {
     struct listing *listing = context;
     if (strncmp(name, RESTORE_ASIDE, sizeof RESTORE_ASIDE - 1) == 0)
         listing->aside = true;
-    else if (strcmp(name, "LOCK") != 0 && strcmp(name, IDENTITY_NEXT) != 0 && !ends_in_new(name) &&
-             strlen(name) + sizeof RESTORE_ASIDE <= DISK_NAME_MAX) {
+    else if (kind != FILE_FOREIGN && strcmp(name, "LOCK") != 0 && strcmp(name, IDENTITY_NEXT) != 0 &&
+             !ends_in_new(name)) {
         pack_text(&listing->names, slice_text(name));
         listing->count++;
     }
@@ -213,7 +213,7 @@ static enum status put_plan(struct disk *disk, raft_index index, struct buffer *
 {
     struct listing listing = {0};
     struct buffer plan = {0};
-    enum status status = restore_io(disk, disk->list(disk, note_file, &listing), why);
+    enum status status = restore_io(disk, names_list(disk, note_file, &listing), why);
     if (status == STATUS_OK) {
         pack_array(&plan, 3);
         pack_u64(&plan, PLAN_VERSION);
@@ -348,7 +348,7 @@ static enum status make_identity(const struct identity *old, const char *address
 static enum status check_aside(struct disk *disk, struct buffer *why)
 {
     struct listing listing = {0};
-    enum status status = restore_io(disk, disk->list(disk, note_file, &listing), why);
+    enum status status = restore_io(disk, names_list(disk, note_file, &listing), why);
     buffer_close(&listing.names);
     if (status != STATUS_OK || !listing.aside)
         return status;

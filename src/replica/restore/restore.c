@@ -57,23 +57,23 @@ struct content {
     bool restored;
 };
 
-static void note_file(void *context, const char *name)
+static void note_file(void *context, const char *name, enum file_kind kind)
 {
     struct content *content = context;
     if (strcmp(name, IDENTITY_RESTORED) == 0)
         content->restored = true;
-    else if (strncmp(name, "snapshot-", 9) == 0)
+    else if (kind == FILE_SNAPSHOT)
         snprintf(content->stale, sizeof content->stale, "%s", name);
     else if (strcmp(name, "LOCK") != 0 && strcmp(name, SNAPSHOT_NEW) != 0 &&
              strcmp(name, IDENTITY_RESTORED ".new") != 0 && content->found[0] == 0)
-        snprintf(content->found, sizeof content->found, "%s", name);
+        snprintf(content->found, sizeof content->found, "%.*s", (int)strcspn(name, "/"), name);
 }
 
 /* Nothing is there, or what a restore left that did not end. */
 static enum status check_empty(struct disk *disk, struct buffer *why)
 {
     struct content content = {0};
-    enum status status = disk->list(disk, note_file, &content);
+    enum status status = names_list(disk, note_file, &content);
     if (status != STATUS_OK)
         return restore_io(disk, status, why);
     if (content.found[0] == 0 && !content.restored)
@@ -91,7 +91,7 @@ static enum status remove_stale(struct disk *disk, struct buffer *why)
 {
     for (;;) {
         struct content content = {0};
-        enum status status = disk->list(disk, note_file, &content);
+        enum status status = names_list(disk, note_file, &content);
         if (status == STATUS_OK && content.stale[0] != 0)
             status = disk->remove(disk, content.stale);
         if (status != STATUS_OK || content.stale[0] == 0)

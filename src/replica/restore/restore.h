@@ -18,9 +18,10 @@
 
 #include "machine/snapshot/snapshot.h"
 #include "storage/identity.h"
+#include "storage/names.h"
 #include "storage/storage.h"
 
-#define RESTORE_ASIDE "before-recover."
+#define RESTORE_ASIDE NAMES_ASIDE
 
 /* Decides which tokens of a backup stay valid. */
 struct restore_review {

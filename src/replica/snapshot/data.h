@@ -141,6 +141,8 @@ struct keeping {
     uint64_t handed_at;       /* boot_ms when leadership was last given up (members/give_way.h); 0: never */
     uint64_t identity_missed; /* looks in a row that have left the directory without the file identity */
     char why_unnamed[400];    /* storage_why_unnamed, as of `seen` */
+    uint64_t looks;           /* LOOK jobs so far */
+    char foreign_files[600];  /* names_describe_foreign, as of the last look that listed the directory */
 };
 
 /* Packing the log (replica/log/pack_log.h). */

@@ -30,10 +30,29 @@ void inode_note_harm(struct inode *inode, uint64_t offset, const uint8_t *good, 
     inode_set_bytes(&inode->harmed, offset + size, NULL, 0);
     inode_set_bytes(&inode->good, offset + size, NULL, 0);
     for (size_t i = 0; i < size; i++) {
-        if (inode->harmed.data[offset + i] == 0)
-            inode->good.data[offset + i] = good[i];
-        inode->harmed.data[offset + i] = 1;
+        if (inode->harmed.data[offset + i] != 0)
+            continue;
+        inode->good.data[offset + i] = good[i];
+        inode->harmed.data[offset + i] = HARM_DESTROYED;
     }
+}
+
+void inode_lose_block(struct inode *inode, uint64_t offset)
+{
+    static const uint8_t zeros[DISK_BLOCK_BYTES];
+    const size_t left = inode->durable.size - (size_t)offset;
+    const size_t size = left < sizeof zeros ? left : sizeof zeros;
+    inode_note_harm(inode, offset, inode->durable.data + offset, size);
+    memset(inode->harmed.data + offset, HARM_UNREADABLE, size);
+    inode_set_bytes(&inode->durable, offset, zeros, size);
+    inode_set_bytes(&inode->now, offset, zeros, size);
+}
+
+bool inode_is_unreadable(const struct inode *inode, uint64_t offset, size_t size)
+{
+    const size_t end = inode->harmed.size < inode->now.size ? inode->harmed.size : inode->now.size;
+    return offset < end && memchr(inode->harmed.data + offset, HARM_UNREADABLE,
+                                  size < end - offset ? size : end - (size_t)offset) != NULL;
 }
 
 void inode_forget_harm(struct inode *inode, uint64_t offset, uint64_t size)
@@ -108,6 +127,19 @@ void directory_copy(struct directory *to, const struct directory *from)
     if (from->count > 0)
         memcpy(to->names, from->names, from->count * sizeof *to->names);
     to->count = from->count;
+}
+
+void directory_list(const struct directory *directory, void (*each)(void *context, const char *name), void *context)
+{
+    const char *last = "";
+    for (size_t round = 0; round < directory->count; round++) {
+        const char *next = NULL;
+        for (const struct name *name = directory->names; name < directory->names + directory->count; name++)
+            if (strcmp(name->text, last) > 0 && (next == NULL || strcmp(name->text, next) < 0))
+                next = name->text;
+        each(context, next);
+        last = next;
+    }
 }
 
 void directory_close(struct directory *directory)

@@ -10,6 +10,7 @@
 #include "storage/disk.h"
 
 enum { SECTOR = 512 };
+enum { HARM_DESTROYED = 1, HARM_UNREADABLE = 2 }; /* values in `harmed` */
 
 struct inode {
     uint64_t id;
@@ -73,6 +74,9 @@ void inode_set_bytes(struct buffer *to, uint64_t offset, const uint8_t *data, si
 
 /* Notes the bytes that belong at `offset`, before they are destroyed. An earlier note of a byte stays. */
 void inode_note_harm(struct inode *inode, uint64_t offset, const uint8_t *good, size_t size);
+/* Destroys the block at `offset`, which must be within the file. Reads of it fail until it is written again. */
+void inode_lose_block(struct inode *inode, uint64_t offset);
+bool inode_is_unreadable(const struct inode *inode, uint64_t offset, size_t size);
 /* Drops the notes of bytes that are written anew, or cut off. */
 void inode_forget_harm(struct inode *inode, uint64_t offset, uint64_t size);
 /* Puts all noted bytes back, durably. */
@@ -85,6 +89,9 @@ struct name *directory_find(struct directory *directory, const char *text);
 void directory_set(struct directory *directory, const char *text, struct inode *inode);
 void directory_drop(struct directory *directory, struct name *name);
 void directory_copy(struct directory *to, const struct directory *from);
+/* Calls `each` with the names, in byte order. */
+void directory_list(const struct directory *directory, void (*each)(void *context, const char *name),
+                    void *context);
 void directory_close(struct directory *directory);
 
 /* Remembers a change that was made to `now`, or forgets all, because they are durable or void. */

@@ -273,12 +273,13 @@ static enum status sim_read_at(struct disk *disk, struct disk_file *file, uint64
                                size_t *got)
 {
     const struct buffer *now = &file->inode->now;
-    if (sim(disk)->crashed || (sim(disk)->fail_read > 0 && --sim(disk)->fail_read == 0) ||
-        (file->inode->lost_first_sector && offset < SECTOR)) {
+    const bool fails = sim(disk)->crashed || (sim(disk)->fail_read > 0 && --sim(disk)->fail_read == 0) ||
+                       (file->inode->lost_first_sector && offset < SECTOR);
+    if (fails || inode_is_unreadable(file->inode, offset, size)) {
         snprintf(sim(disk)->error, sizeof sim(disk)->error, "%s: read: simulated failure",
                  name_of(sim(disk), file->inode));
-        sim(disk)->failed = true;
-        return STATUS_IO;
+        sim(disk)->failed |= fails;
+        return fails ? STATUS_IO : STATUS_CORRUPT;
     }
     *got = offset >= now->size ? 0 : now->size - offset < size ? (size_t)(now->size - offset) : size;
     if (*got > 0)
@@ -431,18 +432,17 @@ static enum status sim_id_of_name(struct disk *disk, const char *text, uint64_t 
     return sim(disk)->crashed ? STATUS_IO : name != NULL ? STATUS_OK : STATUS_NOT_FOUND;
 }
 
+/* The simulated disk has no links, and no other process. */
+static bool sim_is_private(struct disk *disk, const char *text)
+{
+    (void)disk;
+    (void)text;
+    return true;
+}
+
 static enum status sim_list(struct disk *disk, void (*each)(void *context, const char *name), void *context)
 {
-    const struct directory *now = &sim(disk)->names.now;
-    const char *last = "";
-    for (size_t round = 0; round < now->count; round++) {
-        const char *next = NULL;
-        for (size_t i = 0; i < now->count; i++)
-            if (strcmp(now->names[i].text, last) > 0 && (next == NULL || strcmp(now->names[i].text, next) < 0))
-                next = now->names[i].text;
-        each(context, next);
-        last = next;
-    }
+    directory_list(&sim(disk)->names.now, each, context);
     return sim(disk)->crashed ? STATUS_IO : STATUS_OK;
 }
 
@@ -499,6 +499,7 @@ struct disk *sim_disk_new(uint64_t seed)
                                .remove = sim_remove,
                                .id_of_file = sim_id_of_file,
                                .id_of_name = sim_id_of_name,
+                               .is_private = sim_is_private,
                                .list = sim_list,
                                .sync_directory = sim_sync_directory,
                                .room = sim_room,

@@ -79,12 +79,15 @@ static bool flip(struct inode *inode, uint64_t bytes, struct prng *prng)
     return true;
 }
 
-static bool zero(struct inode *inode, uint64_t bytes, struct prng *prng)
+static bool strike_blocks(struct inode *inode, uint64_t bytes, enum wear wear, struct prng *prng)
 {
     static const uint8_t zeros[DISK_BLOCK_BYTES];
     uint64_t at = prng_below(prng, bytes / DISK_BLOCK_BYTES) * DISK_BLOCK_BYTES;
     for (uint64_t left = prng_between(prng, 1, ZEROED_BLOCKS_MAX); left > 0 && at < bytes; left--) {
-        set_bytes(inode, at, zeros, sizeof zeros);
+        if (wear == WEAR_UNREADABLE)
+            inode_lose_block(inode, at);
+        else
+            set_bytes(inode, at, zeros, sizeof zeros);
         at += sizeof zeros;
     }
     return true;
@@ -192,7 +195,7 @@ static bool strike(struct disk *disk, const struct segment_numbers *all, enum we
     bytes -= bytes % DISK_BLOCK_BYTES;
     if (bytes == 0 || wear == WEAR_CUT)
         return false;
-    return wear == WEAR_FLIP ? flip(inode, bytes, prng) : zero(inode, bytes, prng);
+    return wear == WEAR_FLIP ? flip(inode, bytes, prng) : strike_blocks(inode, bytes, wear, prng);
 }
 
 bool worn_log_strike(struct disk *disk, enum wear wear, struct prng *prng)
@@ -202,6 +205,11 @@ bool worn_log_strike(struct disk *disk, enum wear wear, struct prng *prng)
         segment_list(disk, "log-", &all) == STATUS_OK && all.count > 0 && strike(disk, &all, wear, prng);
     mem_free(all.list);
     return struck;
+}
+
+void worn_file_lose_block(struct disk *disk, const char *name, uint64_t offset)
+{
+    inode_lose_block(directory_find(&sim_disk_names(disk)->now, name)->inode, offset - offset % DISK_BLOCK_BYTES);
 }
 
 bool worn_log_is_unmarked(struct disk *disk)
@@ -239,6 +247,8 @@ bool worn_snapshot_strike(struct disk *disk, enum wear wear, struct prng *prng)
         set_bytes(inode, at, &flipped, 1);
     else if (wear == WEAR_ZEROS)
         set_bytes(inode, at, zeros, size - at < sizeof zeros ? (size_t)(size - at) : sizeof zeros);
+    else if (wear == WEAR_UNREADABLE)
+        inode_lose_block(inode, at - at % DISK_BLOCK_BYTES);
     else if (wear == WEAR_CUT)
         return cut(inode, at);
     else

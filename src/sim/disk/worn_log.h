@@ -14,6 +14,7 @@
 enum wear {
     WEAR_FLIP,        /* a bit that is not padding */
     WEAR_ZEROS,       /* some blocks */
+    WEAR_UNREADABLE,  /* some blocks, whose reads fail until they are written again */
     WEAR_LAST_BIT,    /* of the newest frame, if that has entries and is whole */
     WEAR_LAST_HEADER, /* some bytes of its header, likewise */
     WEAR_CUT,         /* a file becomes shorter; from here on, the node must be down */
@@ -27,6 +28,9 @@ bool worn_log_strike(struct disk *disk, enum wear wear, struct prng *prng);
 
 /* Strikes any part of the newest snapshot. Returns false if there is none. */
 bool worn_snapshot_strike(struct disk *disk, enum wear wear, struct prng *prng);
+
+/* Makes the block at `offset` of a file unreadable. The file must exist, and be durable up to that block. */
+void worn_file_lose_block(struct disk *disk, const char *name, uint64_t offset);
 
 /* True if the newest frame has entries. */
 bool worn_log_is_unmarked(struct disk *disk);

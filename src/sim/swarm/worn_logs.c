@@ -1,5 +1,5 @@
 /* sim/swarm/worn_logs.c - in seeds with `wear`, the logs of all nodes are damaged again and again, beside the other
- * faults: flipped bits, zeroed blocks, lost and misdirected writes, files that are cut or gone. In two seeds of three
+ * faults: flipped bits, zeroed and unreadable blocks, lost and misdirected writes, files that are cut or gone. In two seeds of three
  * the snapshots are damaged, too, and at times all but one are removed. A node may end for that only as swarm_wear_ends
  * says. All must heal: by themselves, or, if replica_world_is_beyond_repair, once their files are put back. See
  * sim/swarm/swarm.h. */
@@ -101,7 +101,7 @@ static bool strike(struct swarm *swarm, uint32_t node, bool ends, bool restart)
     static const enum wear of_ends[] = {WEAR_CUT, WEAR_TAIL, WEAR_REMOVE, WEAR_REMOVE_ALL};
     struct disk *disk = replica_world_disk(swarm->world, node);
     const uint64_t kind = prng_below(&swarm->wear_prng, KINDS);
-    enum wear wear = kind % 2 == 0 ? WEAR_FLIP : WEAR_ZEROS;
+    enum wear wear = kind % 2 == 0 ? WEAR_FLIP : kind % 4 == 1 ? WEAR_ZEROS : WEAR_UNREADABLE;
     if (kind < 4 && ends)
         wear = of_ends[kind];
     if (kind >= 8 && worn_log_is_unmarked(disk))
@@ -161,7 +161,7 @@ static uint32_t find_keeper(struct swarm *swarm)
 
 static void strike_snapshots(struct swarm *swarm)
 {
-    static const enum wear kinds[] = {WEAR_FLIP, WEAR_FLIP, WEAR_ZEROS, WEAR_ZEROS, WEAR_CUT, WEAR_REMOVE};
+    static const enum wear kinds[] = {WEAR_FLIP, WEAR_FLIP, WEAR_ZEROS, WEAR_UNREADABLE, WEAR_CUT, WEAR_REMOVE};
     struct prng *prng = &swarm->wear_prng;
     const bool all_but_one = swarm->options.seed % 5 < 2 && prng_below(prng, 2) == 0;
     const uint32_t keeper = all_but_one ? find_keeper(swarm) : REPLICA_WORLD_NOBODY;
