@@ -34,7 +34,8 @@ restore.exit_codes = { EXISTS = 6, NOT_FOUND = 5, LOCKED = 78 }
 -- Returns whether to drop all tokens. It asks only at a terminal, and only if no option has decided.
 local function drops_all(valid, options, cli)
   if options['drop-tokens'] then return true end
-  if #valid == 0 or options['drop-token'] or options['keep-tokens'] or options.json or not (sys.isatty(0) and sys.isatty(2)) then return false end
+  if #valid == 0 or options['drop-token'] or options['keep-tokens'] then return false end
+  if options.json or not (sys.isatty(0) and sys.isatty(2)) then return false end
   cli.say('the file has these tokens, which may have been revoked since:')
   for _, one in ipairs(valid) do cli.say('  ', token.describe(one)) end
   io.stderr:write('drop them all? [y/N] ')
@@ -73,7 +74,7 @@ end
 local function tell_tokens(found, cli)
   if #found.dropped > 0 then
     cli.say('dropped tokens: ', table.concat(found.dropped, ', '), '. Drop the same ones in every directory. The key of the cluster makes '
-      .. 'new tokens; for a cluster without a key, see tidelock help security')
+      .. 'new tokens; a cluster without a key may need one for that (tidelock help security)')
   end
   if #found.kept > 0 then
     cli.say('these tokens are VALID AGAIN, even if they were revoked after the backup. To drop them, restore into an empty directory with '

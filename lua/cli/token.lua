@@ -27,7 +27,7 @@ The first token needs the cluster's key: --cluster-key FILE.]],
 token.DEV = 'tidelock-dev'
 
 local LOOK_MS = 2000 -- to look for the services of roles
-local ROLES = { none = true, read = true, write = true, deploy = true, admin = true }
+local ROLES = { none = 0, read = 1, write = 2, deploy = 3, admin = 4 }
 
 -- Reads the words of --role. -> { mount = role }
 local function roles_of(words, cli)
@@ -40,6 +40,11 @@ local function roles_of(words, cli)
     roles[mount] = role
   end
   if next(roles) == nil then cli.stop(2, 'token add needs --role: read, write, deploy or admin, or MOUNT=read for one service') end
+  for mount, role in pairs(roles) do
+    if ROLES[role] < ROLES[roles['*'] or 'none'] then
+      cli.say(('--role %s=%s has no effect: roles add up, and --role %s covers %s too'):format(mount, role, roles['*'], mount))
+    end
+  end
   return roles
 end
 

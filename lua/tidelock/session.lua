@@ -41,7 +41,7 @@ if jit then jit.off(session.ticket) end -- a compiled loop over pairs() can miss
 
 function session:done(ticket) self.waiting[ticket.seq] = nil end
 
--- Works like client:call. `client`: may be another client than the one that opened the session.
+-- Works like client:call. `client`: may be another client than the one that opened the session, with the same token or key.
 function session:call_by(client, name, ...)
   local before, ticket = client.ticket, self:ticket()
   client.ticket = ticket

@@ -167,13 +167,20 @@ function cases.expiry()
     function m.commands.start(ctx) ctx.after(10, 'tick') end
     function m.timers.tick(ctx) ctx.emit('tick', 'k', ctx.now) ctx.after(10, 'tick') end]]))
   expect('ok', 'the command', holder:call 'clock.start')
-  local ends_ms = math.floor(sys.wall() * 1000) + 700
-  local watch = token('brief', { clock = 'read' }, ends_ms):watch 'clock.tick'
-  repeat
-    local event, err = watch and watch:next(60000)
-    assert(not event or event.data < ends_ms, 'an event from after the expiry')
-    assert(event or not err or err.code == 'DENIED', err)
-  until not event
+  local events, lifetime_ms = 0, 300
+  while events == 0 do -- on a busy machine, the token may expire before the watch begins
+    lifetime_ms = 2 * lifetime_ms
+    local ends_ms = math.floor(sys.wall() * 1000) + lifetime_ms
+    local event, err
+    local watch = token('short' .. lifetime_ms, { clock = 'read' }, ends_ms):watch 'clock.tick'
+    while watch do
+      event, err = watch:next(60000)
+      if not event then break end
+      assert(event.data < ends_ms, 'an event from after the expiry')
+      events = events + 1
+    end
+    assert(not watch or err.code == 'DENIED', err)
+  end
 end
 
 cases[case]()

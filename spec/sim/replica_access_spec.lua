@@ -307,7 +307,8 @@ describe('a session', function()
 
   -- W:ask adds the session after the follower has admitted the request, so the leader's own check decides.
   local function ask(w, caller, session, ...)
-    return w:wait(w:ask((w:leader() + 1) % 3, { caller = core.ffi.new('struct replica_caller', caller), session = session, seq = 1 }, ...), 3000)
+    local how = { caller = core.ffi.new('struct replica_caller', caller), session = session, seq = 1 }
+    return w:wait(w:ask((w:leader() + 1) % 3, how, ...), 3000)
   end
 
   it('is refused by the leader to other clients, whatever the node that forwards has checked', function()
@@ -355,6 +356,24 @@ describe('a row that expires', function()
       assert.equal(tonumber(C.ERROR_DENIED), (refused(w, node, nil, 'tidelock.tokens', W.pack {})))
       assert.is_true(w:report(node).now >= ends_ms)
     end
+  end)
+end)
+
+describe('a parked node', function()
+  it('gives its log to no token once that log has a change of tokens that it cannot apply', function()
+    local w = W.formed {}
+    local leader = w:leader()
+    local node = (leader + 1) % 3
+    assert.is_true(w:call(leader, 'tidelock.tokens', 'anna', HASH, { ['*'] = 'admin' }, 0).ok)
+    w:run(500)
+    C.machine_park(w.world.nodes[node].machine, 'for this spec')
+    assert.is_true(w:call(leader, 'counter.add', 'x').ok)
+    w:until_true('it is parked', function() return w:report(node).parked_at > 0 end)
+    assert.is_nil(refused(w, node, HASH, 'tidelock.past_log', W.pack {}))
+    assert.is_true(w:call(leader, 'tidelock.tokens', 'anna').ok)
+    w:run(100)
+    assert.equal(tonumber(C.ERROR_NO_LEADER), (refused(w, node, HASH, 'tidelock.past_log', W.pack {})))
+    assert.is_nil(refused(w, node, HASH, 'tidelock.rebuild', W.pack {}))
   end)
 end)
 

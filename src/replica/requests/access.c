@@ -227,23 +227,23 @@ static bool is_for_any_role(const struct request *request)
     return need.role <= ACCESS_READ && need.mount.size == 0;
 }
 
-/* True for requests that a node answers from its own state or files, without the leader. */
+/* True for requests that read from the state or the files of a node, without the leader. */
 static bool is_local(const struct request *request)
 {
     static const char *const names[] = {"tidelock.notable",  "tidelock.past",          "tidelock.past_digest",
-                                        "tidelock.past_log", "tidelock.past_snapshot", "tidelock.rebuild",
-                                        "tidelock.recorded", "tidelock.snapshot",      "tidelock.snapshot_read",
-                                        "tidelock.watch"};
+                                        "tidelock.past_log", "tidelock.past_snapshot", "tidelock.recorded",
+                                        "tidelock.snapshot", "tidelock.snapshot_read", "tidelock.watch"};
     bool found = request->read == READ_STALE;
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
         found = found || slice_equal(request->name, slice_text(names[i]));
     return found;
 }
 
-/* True while a new member replays the cluster's history: its rows "anonymous" and tokens are those of any earlier time. */
+/* True if the node's tokens may stay out of date for long: a new member replays the cluster's history, or a parked node has a change
+ * of tokens in its log that it does not apply. */
 static bool has_outdated_tokens(const struct replica *replica)
 {
-    return replica->tokens_unseen && !replica_is_parked(replica);
+    return replica_is_parked(replica) ? replica->last_token > replica->applied : replica->tokens_unseen;
 }
 
 uint64_t access_turn(struct replica *replica)
