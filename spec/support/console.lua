@@ -55,7 +55,7 @@ function console.prepare(p)
   P.sh(('chmod +x %s/bin/*'):format(p.dir))
 end
 
-local ID = '%x+%-' .. ('%x'):rep(8)
+local ID = '%x+%-' .. ('%x'):rep(8) .. '%x*'
 
 -- Entries, events and sessions have other numbers in each run.
 local function comparable(text)
