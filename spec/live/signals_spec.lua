@@ -60,6 +60,31 @@ describe('SIGHUP', function()
   end)
 end)
 
+describe('process 1', function()
+  -- Each command blocks while it reads a FIFO. Opening that for writing returns once the command has got there.
+  for words, code in pairs { ['start --config'] = 0, ['restore backup --data new --format'] = 143 } do
+    it('stops on SIGTERM while no event loop runs: ' .. words, function()
+      p = P.new(0)
+      if P.sh('unshare -rpf true 2> /dev/null') ~= 0 then return pending('no process namespace may be made here') end
+      local status, said = P.sh(([[(bin=$(realpath %s); cd %s; mkfifo fifo; timeout -s KILL 20 unshare -rpf --kill-child $bin %s fifo &
+        exec 3> fifo; read -r unshare < /proc/$!/task/$!/children; kill -TERM $(cat /proc/$unshare/task/$unshare/children); wait $!) 2>&1]])
+        :format(P.BIN, p.dir, words))
+      assert.equal(code, status, said)
+    end)
+  end
+
+  it('stops on SIGINT while it asks to join', function()
+    p = P.new(2)
+    if P.sh('unshare -rpf true 2> /dev/null') ~= 0 then return pending('no process namespace may be made here') end
+    p.binary = 'unshare -rpf --kill-child ' .. P.BIN
+    p:start(1, 'n1', '--join 127.0.0.1:' .. p.ports[2])
+    p:wait('it asks', function() return p:read('n1.log'):find 'asking again' end)
+    P.sh(('node=$(cat /proc/%d/task/*/children); kill -INT $node'):format(p.pids[1].pid))
+    p:wait('it stops', function() return P.sh('test -s ' .. p:path 'n1.ended') == 0 end)
+    assert.equal('0\n', p:read 'n1.ended')
+  end)
+end)
+
 describe('the first Ctrl-C', function()
   it('ends a script in a compiled loop, too', function()
     p = P.new(0)

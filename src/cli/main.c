@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <lauxlib.h>
 #include <lua.h>
@@ -11,6 +12,7 @@
 #include "base/embed.h"
 #include "base/planted_bug.h"
 #include "cli/bind.h"
+#include "node/exit_signal.h"
 
 enum { EXIT_BUG = 70 };
 
@@ -97,6 +99,10 @@ static int traceback(lua_State *L)
 
 int main(int count, char **words)
 {
+    if (count > 1 && strcmp(words[1], "start") == 0)
+        exit_signal_install_for_node(EXIT_SUCCESS);
+    else if (getpid() == 1)
+        exit_signal_install(EXIT_SIGNAL_AS_SHELL);
     lua_State *L = luaL_newstate();
     if (L == NULL) {
         fputs("tidelock: out of memory\n", stderr);
