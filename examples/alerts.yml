@@ -49,6 +49,14 @@ groups:
           summary: 'the disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for a write'
           description: 'One in a hundred writes takes longer than that. Each command waits for the disks of a majority.'
 
+      - alert: TidelockMemberNotReached
+        expr: tidelock_member_linked == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} has no connection to member {{ $labels.member }}'
+          description: 'The member is down or cut off, or TLS fails. `tidelock doctor` says which.'
+
       - alert: TidelockMemberBehind
         expr: max by (job, member) (tidelock_member_lag_entries) > 10000
         for: 5m

@@ -14,6 +14,22 @@ end)
 after_each(function() p:close() end)
 
 describe('status', function()
+  it('leaves the lag of a dead leader unknown, and does not take it for the whole log', function()
+    p:transfer(1)
+    p:says([[run -e "for i = 1, 40 do require('tidelock.client').new():call('kv.set', 'k', i) end"]], 0)
+    p:stop(1) -- hands over first, so no election time-out passes
+    p:wait('a leader that has never heard from node 1', function() return p:run 'transfer' == 0 end)
+    local lags = {}
+    for id = 2, 3 do
+      local metrics = p:says('query tidelock.metrics --to 127.0.0.1:' .. p.ports[id], 0)
+      for member in metrics:gmatch '\ntidelock_member_lag_entries{member="(%d)"}' do lags[#lags + 1] = member end
+    end
+    assert.truthy(#lags == 1 and lags[1] ~= '1', table.concat(lags, ' '))
+    p:says('members add 4=127.0.0.1:1', 0) -- the leader logs what it observes before it decides
+    local lag = tonumber(p:says('members --json', 0):match '"id":1,.-"lag":(%d+)')
+    assert.truthy(lag < 40, lag)
+  end)
+
   it('says first who leads, who is missing, and that writes stop; its exit code says that too', function()
     p:transfer(1)
     p:says('status', 0, ' leads; all 3 nodes are up\n')

@@ -47,7 +47,7 @@ static void write_members(const struct replica *replica, const struct raft_statu
     static const char differs[] = "tidelock_member_differs";
     metrics_head(out, lag, "gauge", "Entries that a member has not acknowledged; told by the leader alone.");
     for (size_t i = 0; i < raft->peers_count; i++)
-        if (raft->peers[i].id != replica->identity.id)
+        if (raft->peers[i].id != replica->identity.id && raft->peers[i].match_index > 0) /* 0: not known */
             write_member(out, lag, raft->peers[i].id, (double)(raft->last_log_index - raft->peers[i].match_index));
     metrics_head(out, linked, "gauge", "1 if this node has a connection to the member.");
     for (size_t i = 0; i < replica->peers_count; i++)

@@ -30,11 +30,11 @@ function roleOf(member, status) {
   return member.voter ? '○ follower' : '△ learner'
 }
 
-// How many entries a member lacks. The leader knows it exactly; the others know what it has told them of those that it reaches.
+// How many entries a member lacks. The leader knows it once the member has acknowledged an entry; the others know what it has told them.
 function lagOf(member, status, facts) {
   if (member.id === status.id) return number(status.commit - status.applied)
-  if (status.role === 'leader') return number(Math.max(0, status.last - member.match))
-  return member.linked && facts ? number(facts.lag) : '?'
+  if (status.role === 'leader') return member.match > 0 ? number(Math.max(0, status.last - member.match)) : '?'
+  return member.linked && facts?.silent_ms === 0 ? number(facts.lag) : '?'
 }
 
 function stateOf(member, status, facts) {

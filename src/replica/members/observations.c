@@ -27,6 +27,18 @@ static const struct seen *find_seen(const struct observing *all, node_id id)
     return NULL;
 }
 
+/* Until a member acknowledges an entry, a new leader does not know its log. It lacks at least what it lacked before, and
+ * the entries that this leader is trying to send. Only a learner that was never observed has an empty log. */
+static uint64_t lag_of(const struct replica *replica, const struct raft_status *status,
+                       const struct raft_peer_status *peer)
+{
+    const struct seen *before = find_seen(&replica->observing, peer->id);
+    const bool is_known = peer->match_index > 0 || (!peer->voter && before == NULL);
+    const raft_index stored = is_known ? peer->match_index : peer->next_index - 1;
+    const uint64_t lag = status->last_log_index > stored ? status->last_log_index - stored : 0;
+    return !is_known && before != NULL && before->lag > lag ? before->lag : lag;
+}
+
 /* As this leader sees it now. */
 static struct seen look(const struct replica *replica, const struct raft_status *status, node_id id, uint64_t stamp)
 {
@@ -45,7 +57,7 @@ static struct seen look(const struct replica *replica, const struct raft_status 
         const struct raft_peer_status *peer = &status->peers[i];
         if (peer->id != id)
             continue;
-        seen.lag = status->last_log_index > peer->match_index ? status->last_log_index - peer->match_index : 0;
+        seen.lag = lag_of(replica, status, peer);
         seen.caught_up = peer->caught_up;
     }
     return seen;
