@@ -103,7 +103,7 @@ checks.keys = keys.check
 function checks.state(node, _, say)
   local holds, advice = overview.why_holds(node)
   if holds then say('it ' .. holds, advice) end
-  if node.waits then say('it applies nothing: ' .. node.parked_why, 'run the same version of tidelock on all nodes (tidelock help running)')
+  if node.waits then say('it applies nothing: ' .. node.parked_why, 'run the same version of tidelock on all nodes')
   elseif node.parked_at > 0 then say('it is parked: ' .. node.parked_why, 'see tidelock status') end
   if overview.misses_file(node) then
     say(node.damage, 'if all members are up and this lasts, put the missing file back, and restart the node (tidelock help disks)')
@@ -120,20 +120,22 @@ end
 
 -- --- what all say together ---------------------------------------------------------------------------------------------------------
 
--- Each member dials every other, so a link can fail in one direction alone. Nodes that have not formed a cluster yet have no links, but do dial.
-local function check_links(nodes, add)
+-- Each member dials every other, so a link can fail in one direction alone. Nodes that have not formed a cluster yet have no links,
+-- but they dial.
+local function check_links(nodes, said, add)
   for _, node in ipairs(nodes) do
     for _, member in ipairs(node.down and {} or node.members) do
       local other = nil
       for _, one in ipairs(nodes) do if one.id == member.id then other = one end end
-      local runs, why = other and other ~= node and not other.down, member.link_error or ''
-      if runs and why:find '^TLS: ' then
-        add(node, ('its link to node %.0f at %s fails: %s'):format(member.id, member.address, why),
-          'correct the keys or certificates of these two nodes, and send them SIGHUP (tidelock help security)')
-      elseif runs and not member.linked and (member.complaint or '') ~= '' then
-        add(node, ('its link to node %.0f at %s is refused: %s'):format(member.id, member.address, member.complaint), 'see the logs of both')
+      local runs, why = other and other ~= node and not other.down, keys.tls_error(said[node.id], member.id)
+      if why and other and (runs or other.refuses) then
+        add(node, ('TLS fails on its link to node %.0f at %s: %s'):format(member.id, member.address, why),
+          "correct the keys or certificates of these nodes, and send them SIGHUP; a member's certificate must be valid for servers and "
+          .. 'for clients (tidelock help security)')
+      elseif runs and (member.complaint or '') ~= '' and (not member.linked or node.role == 'forming') then
+        add(node, ('its link to node %.0f is refused: %s'):format(member.id, member.complaint), 'see the logs of both nodes')
       elseif runs and not member.linked and node.role ~= 'forming' and other.role ~= 'forming' then
-        add(node, ('it does not reach node %.0f at %s, which runs%s'):format(member.id, member.address, why ~= '' and ': ' .. why or ''),
+        add(node, ('it does not reach node %.0f at %s, which runs'):format(member.id, member.address),
           'both have to reach each other: look at firewalls, routes and the name server of this machine')
       end
     end
@@ -174,7 +176,9 @@ end
 -- sum: the result of overview.of. -> a list of { node = id, or 0 for the cluster, what, todo }
 function doctor.find(nodes, said, own_keys, sum)
   local findings, clocks = {}, {}
-  local function add(node, what, todo) findings[#findings + 1] = { node = node.id, what = shell.complete(what), todo = shell.complete(todo) } end
+  local function add(node, what, todo)
+    findings[#findings + 1] = { node = node.id, what = shell.complete(what), todo = shell.complete(todo) }
+  end
   if not sum.writes then add({ id = 0 }, sum.says[1], 'until then no command runs; tidelock status shows each member') end
   for _, node in ipairs(nodes) do
     local own = said[node.id]
@@ -183,14 +187,14 @@ function doctor.find(nodes, said, own_keys, sum)
       add(node, 'it ' .. why, todo or node.refuses and 'compare its keys and certificates with those of this command (tidelock help security)'
         or 'tidelock status says more')
     elseif node.metrics_error then
-      add(node, 'most checks were skipped, because its metrics cannot be read: ' .. node.metrics_error.message, 'correct that, and ask again')
+      add(node, 'it was not checked, because its metrics cannot be read: ' .. node.metrics_error.message, 'correct that, and ask again')
     end
-    for _, name in ipairs(own and { 'state', 'disk', 'files', 'memory', 'certificate', 'keys' } or node.down and {} or { 'state' }) do
-      checks[name](node, own and own.metrics, function(what, todo) add(node, what, todo) end)
+    for _, name in ipairs(own and { 'state', 'disk', 'files', 'memory', 'certificate', 'keys' } or {}) do
+      checks[name](node, own.metrics, function(what, todo) add(node, what, todo) end)
     end
     if own and own.differs then clocks[#clocks + 1] = { node = node, differs = own.differs, took = own.took } end
   end
-  check_links(nodes, add)
+  check_links(nodes, said, add)
   check_clocks(clocks, add)
   check_versions(nodes, add)
   keys.compare(nodes, said, own_keys, add)

@@ -25,6 +25,14 @@ function keys.check(_, metrics, say)
   end
 end
 
+-- Returns why TLS fails on a node's link to a member; nil: it does not, or the node does not say.
+function keys.tls_error(said, member)
+  for name in pairs(said and said.metrics or {}) do
+    local id, reason = name:match '^tidelock_member_tls_error{member="(%d+)",reason="(.*)"}$'
+    if tonumber(id) == member then return reason end
+  end
+end
+
 -- Returns the keys of a node, the oldest first.
 local function of_node(said)
   local list = {}
@@ -90,7 +98,7 @@ local function check_plain(nodes, said, own, add)
         or last == 0 and 'no client has used that since it started ' .. ago(metrics.process_start_time_seconds)
         or 'a client used that ' .. ago(last)
       add(node, 'it takes connections without TLS (--allow-plain), and ' .. clients,
-        without[1] and ('first start node %s with --key FILE --allow-plain'):format(table.concat(without, ', '))
+        without[1] and ('first start node %s with --key FILE --allow-plain, and its other options as before'):format(table.concat(without, ', '))
           or own.plain and 'ask again with --cluster-key or --tls-ca, to see whether others use it'
           or last == 0 and 'start it without --allow-plain'
           or 'give all clients the certificates (tidelock help security), then start it without --allow-plain')

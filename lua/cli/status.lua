@@ -102,6 +102,10 @@ local function ask_members(node, timeout, told)
     if c then
       local answer, err = c:end_status(deadline)
       told[member.address] = answer or { down = true, starting = starting(err), refuses = (refusal(c, err)) }
+      -- Outside of a container network, the names of members that run are often unknown.
+      if member.linked and (c.unreached or ''):find(c.list[1].host .. ': ', 1, true) == 1 then
+        told[member.address].refuses = 'this machine cannot look up ' .. c.unreached
+      end
       c:close()
     end
     local one = own_word(node, member, told[member.address])
@@ -180,6 +184,7 @@ end
 
 -- Explains why no address accepts a connection; nil: one does, or it may only be slow. unreached: of `ask`
 local function why_absent(addresses, unreached)
+  if unreached.denial then return 'no node can be asked: ' .. unreached.denial end
   local others = {}
   for _, why in ipairs(unreached) do
     if why:find('TLS: ', 1, true) then return 'no node can be asked: ' .. why end

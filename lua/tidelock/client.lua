@@ -344,7 +344,9 @@ function client:raw(name, args, options, is_query)
         return nil, unsure and of_all(last, options.session) or last
       end
       self:close()
-    elseif how == 'unreached' then last = refused or failure('NO_LEADER', err, true)
+    elseif how == 'unreached' then
+      last = refused or failure('NO_LEADER', err, true)
+      if err:find(': TLS: ', 1, true) then refused = last end -- the last attempt has little time, and its time-out would hide this
     else
       last = failure(how == 'timeout' and 'TIMEOUT' or 'LOST', 'no answer: ' .. tostring(err), is_query == true)
       if how ~= 'unsent' and not again then return nil, last end

@@ -46,16 +46,18 @@ describe('a node whose clock differs', function()
   end)
 end)
 
-describe('a member whose certificate has ended', function()
+describe('a member whose certificate has ended, or is for servers only', function()
   it('is said to run, and to be refused for that', function()
     local p = P.new(3)
     finally(function() p:close() end)
     p:write('names', 'subjectAltName=IP:127.0.0.1')
+    p:write('server', 'subjectAltName=IP:127.0.0.1\nextendedKeyUsage=serverAuth')
     p:write('offset', ('%d\n'):format(-40 * DAY))
     local status, said = P.sh(([[cc -std=gnu11 -O1 -shared -fPIC -o %s/clock.so spec/support/clock.c && cd %s &&
       new='-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes' sign='openssl x509 -req -in node.csr -CA ca.crt -CAkey ca.key -CAcreateserial' &&
       openssl req -x509 $new -keyout ca.key -out ca.crt -subj /CN=authority -days 30 2>&1 &&
       openssl req $new -keyout node.key -out node.csr -subj /CN=node 2>&1 && $sign -days 30 -extfile names -out node.crt 2>&1 &&
+      $sign -days 30 -extfile server -out server.crt 2>&1 &&
       LD_PRELOAD=./clock.so CLOCK_FILE=offset $sign -days 30 -extfile names -out ended.crt 2>&1]]):format(p.dir, p.dir))
     assert.equal(0, status, said)
     local function start(id, certificate)
@@ -72,5 +74,11 @@ describe('a member whose certificate has ended', function()
     end)
     p:says('doctor' .. with, 1, 'node 3: it runs, and cannot be asked: TLS: certificate has expired')
     assert.truthy(p:read 'n3.log':find('ended.crt has ended on', 1, true))
+    p:stop(3)
+    start(3, 'server.crt')
+    p:wait('doctor names the certificate, and no firewall', function()
+      local findings = select(2, p:run('doctor' .. with))
+      return findings:find 'node 3: TLS fails on its link to node 1 [^\n]*certificate' and not findings:find 'firewall'
+    end)
   end)
 end)

@@ -236,6 +236,20 @@ static double open_files(void)
     return count > 3 ? count - 3 : 0; /* without ".", ".." and the list itself */
 }
 
+static void write_tls_errors(const struct node *node, struct buffer *out)
+{
+    static const char name[] = "tidelock_member_tls_error";
+    metrics_head(out, name, "gauge", "1 while TLS fails on this node's connections to the member.");
+    for (size_t i = 0; i < REPLICA_PEERS_MAX; i++) {
+        const struct node_peer *peer = &node->peers[i];
+        char id[24];
+        snprintf(id, sizeof id, "%llu", (unsigned long long)peer->id);
+        const struct metrics_label labels[] = {{"member", slice_text(id)}, {"reason", slice_text(peer->tls_error)}};
+        if (peer->tls_error[0] != 0)
+            metrics_sample(out, name, labels, 2, 1);
+    }
+}
+
 static void write_keys(const struct node *node, struct buffer *out)
 {
     static const char name[] = "tidelock_cluster_key";
@@ -319,6 +333,7 @@ void metrics_write(const struct node *node, struct buffer *out)
     write_requests(node->metrics, out);
     write_clients(node, out);
     write_keys(node, out);
+    write_tls_errors(node, out);
     write_machine(out);
     write_process(node->metrics, out);
 }

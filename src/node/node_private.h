@@ -34,6 +34,8 @@ struct node_peer {
     struct dial *bulk_dial; /* for a bulk link, which carries pieces of snapshots */
     struct connection *connection;
     struct node_link *node_link; /* the link of `connection` */
+    char tls_error[160];         /* why TLS failed on the last attempt; "": it did not */
+    bool said_tls_error;
     ev_timer retry;
     bool plain;          /* the next connection is tried without TLS */
     bool silent;         /* a log line has reported that it does not answer */

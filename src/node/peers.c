@@ -40,12 +40,14 @@ static void say_back(struct node_peer *peer)
 {
     if (peer->silent)
         LOG(LOG_INFO, "net", "node %llu answers at %s", (unsigned long long)peer->id, peer->address);
-    peer->silent = false;
+    peer->silent = peer->said_tls_error = false;
 }
 
 /* A connection has ended before the peer accepted it. `problem`: why TLS failed; "" if it did not. */
 static void say_refused(struct node_peer *peer, const char *problem)
 {
+    if (!peer->plain)
+        snprintf(peer->tls_error, sizeof peer->tls_error, "%s", problem);
     secure_dial_failed(peer->node, peer);
     if (++peer->hung_up == HUNG_UP_MAX && !secure_members(peer->node->options) && !peer->silent) {
         LOG(LOG_WARN, "net",
@@ -54,11 +56,11 @@ static void say_refused(struct node_peer *peer, const char *problem)
             (unsigned long long)peer->id, peer->address);
         peer->silent = true;
     }
-    if (problem[0] == 0 || peer->silent || peer->plain)
+    if (problem[0] == 0 || peer->said_tls_error || peer->plain)
         return;
     LOG(LOG_WARN, "net", "node %llu at %s: %s; this node goes on trying", (unsigned long long)peer->id,
         peer->address, problem);
-    peer->silent = true;
+    peer->silent = peer->said_tls_error = true;
 }
 
 /* A member that dials this node has started. So the pause before the next attempt to reach it ends. */
@@ -89,6 +91,7 @@ static size_t on_received(void *owner, struct connection *connection, struct sli
     if (!link->answered)
         snprintf(peer->known, sizeof peer->known, "%s", connection_name(connection));
     link->answered = true;
+    peer->tls_error[0] = 0;
     say_back(peer);
     return used;
 }
@@ -127,6 +130,7 @@ static void on_dialled(void *context, int fd, const char *why)
     struct node *node = peer->node;
     peer->dial = NULL;
     if (fd < 0) {
+        peer->tls_error[0] = 0;
         if (!peer->silent)
             LOG(LOG_INFO, "net", "node %llu does not answer at %s%s%s; this node goes on trying",
                 (unsigned long long)peer->id, peer->address, why != NULL ? ": " : "", why != NULL ? why : "");
