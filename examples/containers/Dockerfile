@@ -1,8 +1,11 @@
 # An image of tidelock, from its Debian package:
 #
 #   make deb
-#   docker build -t tidelock -f examples/containers/Dockerfile build/release/deb
-FROM debian:12-slim
+#   docker build -t tidelock -f examples/containers/Dockerfile --build-arg DEBIAN=$(. /etc/os-release; echo $VERSION_ID) build/release/deb
+#
+# The package needs the release of Debian that built it.
+ARG DEBIAN=12
+FROM debian:${DEBIAN}-slim
 
 COPY tidelock_*.deb /tmp/
 # curl is for the health check of compose.yaml.

@@ -3,6 +3,7 @@
 #   tidelock key new cluster.key
 #   kubectl create secret generic tidelock --from-file=cluster.key
 #   kubectl apply -f statefulset.yaml
+#   kubectl rollout status statefulset/tidelock
 #   kubectl exec tidelock-0 -- tidelock token add anna --role admin
 #
 # A node that has lost its volume joins anew when it is invited. For node 3, which is tidelock-2:
@@ -63,7 +64,8 @@ spec:
         - name: tidelock
           image: tidelock
           imagePullPolicy: IfNotPresent
-          # exec: the signal to end goes to the node. --http-host: clients call it by the name of the service, too.
+          # exec: the signal to end goes to the node. --http-host: the names of both services and of the pod, in each form that
+          # the cluster's DNS resolves. They go into the node's certificate, too.
           command:
             - sh
             - -c
@@ -71,8 +73,11 @@ spec:
               exec tidelock start --id $((${HOSTNAME##*-} + 1)) --data /var/lib/tidelock --listen 0.0.0.0:7301
               --key /run/secrets/tidelock/cluster.key --http-host tidelock --machine /usr/share/tidelock/examples/kv.lua
               --cluster 1=tidelock-0.tidelock-nodes:7301,2=tidelock-1.tidelock-nodes:7301,3=tidelock-2.tidelock-nodes:7301
-              --join $TIDELOCK_TO
+              --join $TIDELOCK_TO --http-host tidelock-nodes
+              $(for name in tidelock tidelock-nodes ${HOSTNAME}.tidelock-nodes; do for domain in '' .svc .svc.cluster.local; do
+              echo --http-host $name.${POD_NAMESPACE:-default}$domain; done; done)
           env: # also for commands that are run in the container
+            - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
             - { name: TIDELOCK_KEY, value: /run/secrets/tidelock/cluster.key }
             - { name: TIDELOCK_TO, value: 'tidelock-0.tidelock-nodes:7301,tidelock-1.tidelock-nodes:7301,tidelock-2.tidelock-nodes:7301' }
           ports: [{ name: tidelock, containerPort: 7301 }]

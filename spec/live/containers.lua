@@ -37,7 +37,8 @@ local count = #names
 local function start(id)
   sh('mkdir -p %s', path('data' .. id))
   pids[id] = machines.spawn(id, 'log' .. id, 'unshare', '-m', 'env', 'HOSTNAME=' .. names[id]:match '^[^.]+', 'TIDELOCK_KEY=' .. key,
-    'TIDELOCK_TO=' .. all, 'PATH=' .. sys.exe():match '^(.*)/' .. ':' .. os.getenv 'PATH', 'sh', '-c', ('mount -t tmpfs none /var/lib && '
+    'POD_NAMESPACE=shop', 'TIDELOCK_TO=' .. all,
+    'PATH=' .. sys.exe():match '^(.*)/' .. ':' .. os.getenv 'PATH', 'sh', '-c', ('mount -t tmpfs none /var/lib && '
     .. 'mkdir /var/lib/tidelock && mount --bind %s /var/lib/tidelock && %s'):format(path('data' .. id), command))
 end
 
@@ -64,9 +65,12 @@ assert(asked == 2, 'the probes were not found')
 local function operate(words) return inside(1, ('env TIDELOCK_KEY=%s TIDELOCK_TO=%s %s %s'):format(key, all, sys.exe(), words)) end
 local token = operate 'token add anna --role admin':match '%S+'
 local service = command:match '%-%-http%-host (%S+)'
-if service then machines.call(service, 2) end
-assert(inside(3, ('curl -sS --cacert %s -H "Authorization: Bearer %s" https://%s:7301/v1/status'):format(path 'crt', token,
-  service or hosts:match '^[^,]+')):find '"leader"')
+for _, host in ipairs(service and { service, 'tidelock.shop', 'tidelock.shop.svc', 'tidelock.shop.svc.cluster.local', 'tidelock-nodes',
+  'tidelock-nodes.shop.svc.cluster.local', 'tidelock-1.tidelock-nodes.shop.svc.cluster.local' } or { names[2] }) do
+  machines.call(host, 2)
+  local said = inside(3, ('curl -sS --cacert %s -H "Authorization: Bearer %s" https://%s:7301/v1/status'):format(path 'crt', token, host))
+  assert(said:find '"leader"', host .. ': ' .. said)
+end
 
 -- A container is started again until its node may join in place of the one whose volume was lost.
 sys.kill(pids[3], 'KILL')

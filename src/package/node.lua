@@ -6,9 +6,13 @@ return {
 
   -- id = 1,                               -- another number on each machine
   -- listen = '0.0.0.0:7301',              -- all addresses of this machine
+  -- advertise = 'db1.example:7301',       -- where the others find this node; needed with join, if listen is 0.0.0.0
   -- key = '/etc/tidelock/cluster.key',    -- the same file on all machines: tidelock key new
 
   -- For the first start alone, the same on all machines:
   -- cluster = '1=db1.example:7301,2=db2.example:7301,3=db3.example:7301',
   -- machine = { '/usr/share/tidelock/examples/kv.lua' },
+
+  -- In place of these two, for a node that joins a running cluster (tidelock members add):
+  -- join = 'db1.example:7301,db2.example:7301,db3.example:7301',
 }
