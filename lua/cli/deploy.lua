@@ -86,8 +86,8 @@ local function stands_beside(c, built, path, cli)
     end
   end
   likely = cli.nearest(built.mount, names) or likely
-  return likely and ('there is no mount %s: this deploy makes one, and %s stays as it is; to replace it: tidelock deploy %s=%s'):format(
-    built.mount, likely, likely, path)
+  return likely and ('there is no mount %s: this deploy makes one, and %s stays as it is; to replace it: tidelock deploy %s'):format(
+    built.mount, likely, require 'internal.shell'.quote(likely .. '=' .. path))
 end
 
 -- How many rows each map of a mount has; nil: no node says so.

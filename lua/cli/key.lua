@@ -1,5 +1,5 @@
 -- cli/key.lua: makes and changes the key file of a cluster. Sends no requests.
-local keys = require 'tidelock.cluster_key'
+local keys, quote = require 'tidelock.cluster_key', require 'internal.shell'.quote
 
 local key = {
   summary = "make or change a cluster's key, which its nodes prove to each other",
@@ -45,25 +45,25 @@ function actions.new(path, cli)
   local text, why = keys.new()
   if not text then cli.stop(1, why) end
   save(path, text, false, cli)
-  cli.say(path, ' has the key: copy it to all nodes, and start them with --key ', path)
+  cli.say(path, ' has the key: copy it to all nodes, and start them with --key ', quote(path))
   cli.say('Clients need a token. When the cluster forms, a node that runs at a terminal prints the first one there. This makes others: '
-    .. 'tidelock token add NAME --role admin --cluster-key ', path)
+    .. 'tidelock token add NAME --role admin --cluster-key ', quote(path))
 end
 
 function actions.rotate(path, cli)
   local text, count = part(path, read(path, cli), 0, false, cli)
-  if count >= 4 then cli.stop(1, path, ' has 4 keys, the most: tidelock key retire ', path, ' removes the oldest') end
+  if count >= 4 then cli.stop(1, path, ' has 4 keys, the most: tidelock key retire ', quote(path), ' removes the oldest') end
   local more, why = keys.new()
   if not more then cli.stop(1, why) end
   save(path, text .. more, true, cli)
-  cli.say(path, ' has ', count + 1, ' keys: copy it to all nodes, and send each SIGHUP. When tidelock doctor --cluster-key ', path,
-    ' finds no node with other keys: tidelock key retire ', path)
+  cli.say(path, ' has ', count + 1, ' keys: copy it to all nodes, and send each SIGHUP. When tidelock doctor --cluster-key ', quote(path),
+    ' finds no node with other keys: tidelock key retire ', quote(path))
 end
 
 function actions.retire(path, cli)
   local text = read(path, cli)
   local _, count = part(path, text, 0, false, cli)
-  if count < 2 then cli.stop(1, path, ' has one key alone: tidelock key rotate ', path, ' adds one first') end
+  if count < 2 then cli.stop(1, path, ' has one key alone: tidelock key rotate ', quote(path), ' adds one first') end
   save(path, part(path, text, 1, false, cli), true, cli)
   cli.say(path, ' has ', count - 1, count == 2 and ' key' or ' keys', ': copy it to all nodes, and send each SIGHUP')
 end

@@ -148,10 +148,9 @@ function cli.number(options, name, low, high)
   return n
 end
 
--- Has clients use the key, certificates and token of --cluster-key, --tls-ca and --token-file, or of the environment.
-function cli.encrypt(options)
-  local client, transport = require 'tidelock.client', require 'tidelock.transport'
-  shell.remember(options)
+-- Has clients use the token of --token-file, if that is given.
+function cli.use_token(options)
+  local client = require 'tidelock.client'
   if options['token-file'] then
     local file, why = io.open(options['token-file'], 'rb')
     if not file then cli.stop(78, '--token-file ', why) end
@@ -165,6 +164,13 @@ function cli.encrypt(options)
     client.token = (text or ''):match('%S+') or cli.stop(78, '--token-file ', options['token-file'], ': it is empty')
     file:close()
   end
+end
+
+-- Has clients use the key, certificates and token of --cluster-key, --tls-ca and --token-file, or of the environment.
+function cli.encrypt(options)
+  local transport = require 'tidelock.transport'
+  shell.remember(options)
+  cli.use_token(options)
   if (options['tls-cert'] == nil) ~= (options['tls-key'] == nil) then cli.stop(2, '--tls-cert and --tls-key go together') end
   if options['cluster-key'] or options['tls-ca'] or options['tls-cert'] then
     transport.files = { key = options['cluster-key'], ca = options['tls-ca'] or os.getenv 'TIDELOCK_TLS_CA' or options['tls-cert'] and 'system',

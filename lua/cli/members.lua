@@ -1,7 +1,7 @@
 -- cli/members.lua: lists the members, and changes them: sends one request and waits for the decision to take effect.
 local wire, client, sys = require 'tidelock.wire', require 'tidelock.client', require 'tidelock.sys'
 local call, status, text = require 'cli.call', require 'cli.status', require 'cli.members_text'
-local membership = require 'internal.members'
+local membership, join_options, shell = require 'internal.members', require 'cli.join_options', require 'internal.shell'
 
 local members = {
   summary = 'list the members; let nodes join, vote, leave',
@@ -60,7 +60,7 @@ local function print_read(name, options, c, cli)
   local all, lines = select(2, wire.unpack(value)), {}
   if name == 'tidelock.members' then lines = text.table_of(all, ask_all(options, c.timeout))
   else for i, line in ipairs(all) do lines[i] = text.line_of(line) end end
-  for _, line in ipairs(lines) do io.stdout:write(line, '\n') end
+  for _, line in ipairs(lines) do io.stdout:write(shell.complete(line), '\n') end
   if #lines == 0 then cli.say('no change was decided yet') end
   return 0
 end
@@ -126,8 +126,10 @@ local function change(options, words, c, deadline, cli)
   elseif options.json then call.print_answer(options, wire.pack(answer), index)
   elseif answer.invited then
     local line, address = text.join_line(changes, answer.invited, all, call.addresses(options))
-    cli.say(('node %.0f may join. Start it where %s leads to it:'):format(answer.invited, address))
-    io.stdout:write(line, '\n')
+    local words_needed, notes = join_options(wide:query 'tidelock.metrics' or '', address, options)
+    table.insert(notes, 1, ('Start it where %s leads to it'):format(address))
+    cli.say(('node %.0f may join. %s:'):format(answer.invited, table.concat(notes, '; ')))
+    io.stdout:write(line, words_needed, '\n')
   elseif answer.withdrawn then cli.say(('node %.0f is not invited any more'):format(answer.withdrawn))
   elseif answer.member then cli.say(('node %.0f is a member already'):format(answer.member))
   else cli.say(('decided at entry %.0f'):format(answer.decision)) end

@@ -1,5 +1,6 @@
 -- cli/members_text.lua: reads the words of `tidelock members` as changes, and formats members as lines for people. Sends no requests.
 local addresses, lacks_room = require 'tidelock.address', require 'cli.overview'.lacks_room
+local quote = require 'internal.shell'.quote
 
 local text = {}
 
@@ -184,8 +185,8 @@ function text.join_line(changes, id, all, otherwise)
     local leaves = mine.with and m.id == mine.id
     if #list < 3 and not leaves and not m.old and not m.parked and m.silent_ms == 0 then list[#list + 1] = m.address end
   end
-  return ('tidelock start --id %.0f --data DIR --listen %s --join %s'):format(id, mine.address,
-    #list > 0 and table.concat(list, ',') or otherwise), mine.address
+  return ('tidelock start --id %.0f --data DIR --listen %s --join %s'):format(id, quote(mine.address),
+    quote(#list > 0 and table.concat(list, ',') or otherwise)), mine.address
 end
 
 -- Returns advice if an address that commands ask by default is no member's after the changes; nil: all still are. was, all: the results of
@@ -204,7 +205,7 @@ function text.moved(changes, was, all, given, done)
   table.sort(list)
   local advice = done and 'no member is left at %s, where commands look without --to; type: export TIDELOCK_TO=%s'
     or 'once this is done, no member is left at %s, where commands look without --to; type then: export TIDELOCK_TO=%s'
-  return advice:format(clean(table.concat(left, ',')), clean(table.concat(list, ',')))
+  return advice:format(clean(table.concat(left, ',')), clean(quote(table.concat(list, ','))))
 end
 
 -- Says what to do about a learner that cannot vote yet. all: the last result of tidelock.members, or nil

@@ -205,7 +205,7 @@ return {
     local made, why = write_all(files, name)
     if not made then cli.stop(1, cli.lines(why)) end
     io.stdout:write(table.concat(made, '\n'), '\n')
-    cli.say('next: tidelock test ', files[2].path, '; tidelock sim ', files[3].path, '; tidelock dev ',
-      files[1].path)
+    local quote = require 'internal.shell'.quote
+    cli.say('next: tidelock test ', quote(files[2].path), '; tidelock sim ', quote(files[3].path), '; tidelock dev ', quote(files[1].path))
   end,
 }

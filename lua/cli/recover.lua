@@ -85,7 +85,7 @@ function recover.run(options, rest, cli)
   if report.tokens > 0 then
     cli.say('a token whose revocation only other nodes had is valid again: check tidelock token list after the start')
   end
-  cli.say('start it as before, without --cluster; if it starts by --config, without the key cluster in that file')
+  cli.say('start it as before, without --cluster; if it starts by --config, without the key cluster in that file. Leave out --join, too')
   return 0
 end
 

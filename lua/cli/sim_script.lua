@@ -35,8 +35,8 @@ function sim_script.seeds(script, from, to)
     if code ~= 0 then
       local why
       code, why = sim_script.once(script)
-      return code, ('%sseed %.0f fails; repeat it by: tidelock sim %s --seed %.0f'):format(why and why .. '\n' or '', seed,
-        shell.quote(script.name), seed)
+      return code, ('%sseed %.0f fails; repeat it by: tidelock sim %s --seed %.0f%s'):format(why and why .. '\n' or '', seed,
+        shell.quote(script.name), seed, script.nodes and (' --nodes %d'):format(script.nodes) or '')
     end
   end
   io.stdout:write(('%s: %s, %.0f..%.0f, none failed\n'):format(script.name, require 'cli.cli'.count(to - from + 1, 'seed'), from, to))

@@ -1,6 +1,6 @@
 -- cli/start.lua: runs one node.
 local node, check, sys = require 'tidelock.node', require 'cli.check', require 'tidelock.sys'
-local transport = require 'tidelock.transport'
+local shell, transport = require 'internal.shell', require 'tidelock.transport'
 local join, text_file, wire = require 'cli.join', require 'tidelock.text_file', require 'tidelock.wire'
 local http_files, data_files = require 'cli.http_files', require 'tidelock.files'
 
@@ -18,6 +18,7 @@ needs --join instead: it becomes a learner when an operator (tidelock members ad
   --listen H:P           the address where it listens, for members and clients
   --join H:P,...         members that it asks to let it join; later, members that it tells its new address. With --cluster, too, one line fits
                          every start: a new directory joins if the cluster has formed already, and forms it otherwise
+  --token-file FILE      with --join: an admin token (or TIDELOCK_TOKEN), if the cluster has no key and limits clients without a token
   --advertise H:P        the address where other nodes reach it, if that is not --listen (behind a proxy or NAT); --cluster has it, too
   --zone Z   --tag K=V   its location and other facts, for policies; --tag may be given more than once
   --priority N (0)       0 to 100; the voter with the highest priority that has caught up leads
@@ -44,11 +45,11 @@ needs --join instead: it becomes a learner when an operator (tidelock members ad
   --key FILE             the cluster's key (tidelock key): connections are encrypted, and members prove to each other that they have it
   --tls-cert FILE   --tls-key FILE   a certificate for clients, with its key, in place of the node's own
   --tls-ca FILE          without --key: who signed the certificates of the members
-  --allow-plain          take connections without encryption, too: while a running cluster gets its key, node by node
+  --allow-plain          take connections without encryption, too: while a running cluster gets its key; beyond loopback with --insecure
   --insecure             listen beyond loopback without a key: anybody who reaches the port may do everything]],
   options = { id = 'value', data = 'value', listen = 'value', advertise = 'value', cluster = 'value', machine = 'many', config = 'value',
     heartbeat = 'value', election = 'value', format = 'value', policy = 'value', join = 'value', zone = 'value', tag = 'many',
-    priority = 'value', ['snapshot-bytes'] = 'value', ['snapshot-entries'] = 'value',
+    priority = 'value', ['token-file'] = 'value', ['snapshot-bytes'] = 'value', ['snapshot-entries'] = 'value',
     ['snapshot-every'] = 'value', ['snapshot-keep'] = 'value', ['snapshot-chunk'] = 'value', ['snapshot-rate'] = 'value',
     ['snapshot-zstd'] = 'flag', ['scrub-rate'] = 'value', ['log-level'] = 'value', ['log-format'] = 'value', resp = 'value',
     insecure = 'flag', key = 'value', ['tls-cert'] = 'value', ['tls-key'] = 'value', ['tls-ca'] = 'value', ['allow-plain'] = 'flag',
@@ -63,7 +64,13 @@ local function warn_in(format)
   end
 end
 
-local function is_first_start(data) return next(data and sys.files(data) or {}) == nil end
+local function has_file(data, name)
+  local file = data and io.open(data .. '/' .. name)
+  return file and file:close() or false
+end
+
+-- The directory need not be empty: it may hold the node's own log file, or lost+found.
+local function is_first_start(data) return not has_file(data, 'identity') and not has_file(data, 'restored') end
 
 -- The configuration is a plain table: its file has no functions, and cannot run for ever. Version 0.1.0 accepted any encoding, so files that it
 -- accepted still work.
@@ -209,9 +216,10 @@ end
 -- With --cluster and --join, one line fits every start of a node. A new directory joins the cluster if that has formed: the node has lost its
 -- old one. Otherwise it forms the cluster with the others, or is a member already, and --join is left out.
 local function choose_way(options, id, cli)
-  local is_new = is_first_start(options.data)
-  local who = not is_new and data_files.who(options.data)
-  if is_new and join.has_formed(options.join, cli) or who and who.joins then
+  local who = has_file(options.data, 'identity') and data_files.who(options.data)
+  -- A directory stays new if its first start found no member to ask, and so waited in vain for the cluster to form.
+  local is_new = is_first_start(options.data) or who and who.cluster == ('0'):rep(16) and not has_file(options.data, 'restored')
+  if who and who.joins or is_new and join.has_formed(options.join, cli) then
     options.advertise = options.advertise or (',' .. options.cluster):match((',%d=([^,]+)'):format(id))
     options.cluster, options.machine, options.format, options.policy = nil, nil, nil, nil
   else
@@ -270,6 +278,9 @@ function start.run(options, rest, cli)
     -- With --tls-cert alone, the members show certificates of an authority that this machine trusts.
     local trusted = options['tls-ca'] or options['tls-cert'] and not options.key and (os.getenv 'TIDELOCK_TLS_CA' or 'system') or nil
     transport.files = { key = options.key, ca = trusted, cert = options['tls-cert'], cert_key = options['tls-key'] }
+    cli.use_token(options)
+    shell.remember { to = options.join, ['cluster-key'] = options.key, ['tls-ca'] = trusted, ['token-file'] = options['token-file'],
+      ['tls-cert'] = options['tls-ca'] and options['tls-cert'], ['tls-key'] = options['tls-ca'] and options['tls-key'] }
     if options.cluster then choose_way(options, id, cli) end
   end
   local self, told = self_of(options, id, cli), false

@@ -13,7 +13,8 @@ end
 local function stop_idle(files, cli)
   for _, path in ipairs(files) do
     if require 'tidelock.node'.bundle('', path) then
-      cli.stop(1, 'nothing ran: ', path, ' is a service, not a spec; tidelock test --check-determinism ', path, ' tries it')
+      cli.stop(1, 'nothing ran: ', path, ' is a service, not a spec; tidelock test --check-determinism ',
+        require 'internal.shell'.quote(path), ' tries it')
     end
   end
   cli.stop(1, 'nothing ran')

@@ -67,7 +67,8 @@ function shell.complete(text)
     local is_example = text:sub(math.max(1, from - 6), from - 1) == 'like: '
     local at = CONNECTS[command] and not is_example and from >= done and skip_arguments(text, command, after)
     if at then
-      parts[#parts + 1], done = text:sub(done, at - 1), at
+      -- Nodes do not quote ID=[IPV6]:PORT, which a shell takes for a pattern.
+      parts[#parts + 1], done = text:sub(done, after - 1) .. text:sub(after, at - 1):gsub('%d+=%[%S+', shell.quote), at
       local rest = text:match('^[^;\n]*', at)
       for _, name in ipairs(shell.CONNECTION_OPTIONS) do
         local option = (' --%s '):format(name)

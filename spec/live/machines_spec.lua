@@ -17,6 +17,8 @@ describe('a cluster on several machines', function()
   it('changes machines, addresses, key and certificates without a failed request, and keeps out who lacks the key', function()
     try 'machines.lua'
   end)
+
+  it('is operated by the commands that the manual and the messages print', function() try 'procedures.lua' end)
 end)
 
 describe('the examples for containers', function()

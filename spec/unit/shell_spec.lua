@@ -18,7 +18,7 @@ describe('shell.complete', function()
     shell.remember { to = '[::1]:7301', ['token-file'] = 'my token', timeout = '5' }
     for _, text in ipairs {
       'see tidelock status@', 'tidelock status@ says why; tidelock rebuild 2@: it helps', '(tidelock members@ lists them)',
-      'To let it join: tidelock members add 4=[::1]:7304@', 'run tidelock skip 12@.', 'tidelock code kv@ lists what there is',
+      'To let it join: tidelock members add 4=h:7304@', 'run tidelock skip 12@.', 'tidelock code kv@ lists what there is',
       'tidelock code@ lists them', 'end it with tidelock undeploy kv --abort@', 'tidelock token add NAME@ --role ROLE',
       "tidelock deploy@ 'kv=my kv.lua'", "tidelock deploy@ kv='my kv.lua'", 'see tidelock status@\ntidelock members history@',
       'tidelock help running', 'tidelock key retire FILE', 'tidelock snapshot inspect FILE', 'tidelock bench --local',
@@ -26,6 +26,10 @@ describe('shell.complete', function()
     } do
       assert.equal((text:gsub('@', " --to '[::1]:7301' --token-file 'my token'")), shell.complete((text:gsub('@', ''))))
     end
+  end)
+
+  it('quotes the IPv6 address in a hint of a node', function()
+    assert.equal("run tidelock members add '4=[::1]:7304'.", shell.complete 'run tidelock members add 4=[::1]:7304.')
   end)
 
   it('does not repeat an option, and changes nothing if none was given', function()

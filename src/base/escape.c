@@ -56,3 +56,21 @@ size_t escape_json(char *to, size_t room, const char *text, size_t size)
 {
     return escape(to, room, text, size, true);
 }
+
+const char *escape_shell(char *to, size_t room, const char *text)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_./+,:@%=-";
+    if (text[0] != 0 && text[strspn(text, plain)] == 0) {
+        snprintf(to, room, "%s", text);
+        return to;
+    }
+    size_t used = 0;
+    to[used++] = '\'';
+    for (; *text != 0 && used + sizeof "'\\'''" <= room; text++) {
+        if (*text == '\'')
+            used += (size_t)snprintf(to + used, room - used, "'\\'");
+        to[used++] = *text;
+    }
+    snprintf(to + used, room - used, "'");
+    return to;
+}

@@ -15,4 +15,8 @@ size_t escape_line(char *to, size_t room, const char *text, size_t size);
 /* Works like escape_line, for the inside of a JSON string: control characters become \u00NN. */
 size_t escape_json(char *to, size_t room, const char *text, size_t size);
 
+/* Writes `text` as one word for a POSIX shell, quoted if it needs that. A text that does not fit is truncated; `room`
+ * is at least 3. Returns `to`. */
+const char *escape_shell(char *to, size_t room, const char *text);
+
 #endif

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/escape.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
 #include "wire/pack.h"
@@ -111,25 +112,30 @@ void first_token_answer(struct first_token *first, const struct replica_reply *r
 }
 
 /* Returns the command by which a person on this machine makes a token. */
-static const char *command(const struct node_keys *keys, char *text, size_t size)
+static const char *command(const struct node_keys *keys, const char *address, char *text, size_t size)
 {
+    char words[4][PATH_BYTES];
+    const char *to = escape_shell(words[0], PATH_BYTES, address);
     if (keys->cluster_key != NULL)
-        snprintf(text, size, "tidelock token add NAME --role admin --cluster-key %s", keys->cluster_key);
+        snprintf(text, size, "tidelock token add NAME --role admin --cluster-key %s --to %s",
+                 escape_shell(words[1], PATH_BYTES, keys->cluster_key), to);
     else
-        snprintf(text, size, "tidelock token add NAME --role admin --tls-ca %s --tls-cert %s --tls-key %s",
-                 keys->trusted, keys->certificate, keys->private_key);
+        snprintf(text, size, "tidelock token add NAME --role admin --tls-ca %s --tls-cert %s --tls-key %s --to %s",
+                 escape_shell(words[1], PATH_BYTES, keys->trusted),
+                 escape_shell(words[2], PATH_BYTES, keys->certificate),
+                 escape_shell(words[3], PATH_BYTES, keys->private_key), to);
     return text;
 }
 
 /* Writes what clients need beside a token. They check a certificate of the node's own, or one that the operator gave it. */
 static void add_certificates(const struct node_keys *keys, char *text, size_t size)
 {
+    char quoted[PATH_BYTES];
     if (keys->certificate != NULL)
         snprintf(text, size, "--tls-ca FILE, the certificate of who signed %.*s", PATH_BYTES, keys->certificate);
     else
-        snprintf(text, size,
-                 "--tls-ca cluster.crt, the cluster's certificates: tidelock key cert %.*s > cluster.crt",
-                 PATH_BYTES, keys->cluster_key);
+        snprintf(text, size, "--tls-ca cluster.crt, the cluster's certificates: tidelock key cert %s > cluster.crt",
+                 escape_shell(quoted, sizeof quoted, keys->cluster_key));
 }
 
 /* Returns false if the terminal is stopped, and nothing was written. The loop never waits for it. */
@@ -155,7 +161,8 @@ static bool print(const struct first_token *first, const char *how)
     return true;
 }
 
-void first_token_turn(struct first_token *first, struct replica *replica, struct replica_time now)
+void first_token_turn(struct first_token *first, struct replica *replica, const char *address,
+                      struct replica_time now)
 {
     char text[1024];
     if (first->loop == NULL || first->asking || ev_is_active(&first->pause) || replica_raft(replica) == NULL)
@@ -164,7 +171,7 @@ void first_token_turn(struct first_token *first, struct replica *replica, struct
         ask(first, replica, now, false);
         return;
     }
-    const char *how = command(first->keys, text, sizeof text);
+    const char *how = command(first->keys, address, text, sizeof text);
     if (!first->some && first->terminal >= 0) {
         ask(first, replica, now, true);
         return;

@@ -36,7 +36,8 @@ void first_token_open(struct first_token *first, struct ev_loop *loop, const str
 void first_token_close(struct first_token *first);
 
 /* Once a turn, before the replica's. */
-void first_token_turn(struct first_token *first, struct replica *replica, struct replica_time now);
+void first_token_turn(struct first_token *first, struct replica *replica, const char *address,
+                      struct replica_time now);
 
 /* Takes the answer to FIRST_TOKEN_CALL. */
 void first_token_answer(struct first_token *first, const struct replica_reply *reply);

@@ -18,10 +18,13 @@ static int make_identity(struct node *node, const struct node_options *options, 
 {
     const char *address = options->advertise != NULL ? options->advertise : options->listen;
     enum status status = identity_load(node->disk, identity, node->why);
-    if (status == STATUS_OK)
+    /* A directory that only waited for a cluster to form has promised nothing, so it can join one instead. */
+    const bool is_unused = status == STATUS_OK && identity->formation == FORMATION_NEW && identity->restored == 0 &&
+                           identity->id == options->id;
+    if (status == STATUS_OK && !is_unused)
         return formation_check(identity, options->id, NULL, 0, node->why) == STATUS_OK ? NODE_EXIT_OK
                                                                                        : NODE_EXIT_CONFIG;
-    if (status != STATUS_NOT_FOUND)
+    if (status != STATUS_NOT_FOUND && !is_unused)
         return NODE_EXIT_CONFIG;
     struct hash128 file = {0};
     if (restore_read_mark(node->disk, &file, node->why) != STATUS_NOT_FOUND)
@@ -33,6 +36,8 @@ static int make_identity(struct node *node, const struct node_options *options, 
         return exit_code;
     if (formation_joiner(options->id, address, node_random(), identity, node->why) != STATUS_OK)
         return NODE_EXIT_CONFIG;
+    if (is_unused)
+        (void)node->disk->remove(node->disk, REPLICA_BUNDLES_FILE);
     return save(node, identity);
 }
 

@@ -109,7 +109,7 @@ static void take_turn(struct node *node)
     clients_resume(node->clients);
     const struct replica_time now = node_time(); /* behind those above, which read the clocks themselves */
     service_manager_turn(&node->service_manager, node->replica, now);
-    first_token_turn(&node->first_token, node->replica, now);
+    first_token_turn(&node->first_token, node->replica, node->address, now);
     replica_turn(node->replica, now);
     door_turn(node, now.boot_ms); /* before events are sent: a token may have expired in this turn */
     peers_follow(node);

@@ -6,6 +6,7 @@
 #include <sys/random.h>
 
 #include "base/check.h"
+#include "base/escape.h"
 #include "base/memory.h"
 #include "base/planted_bug.h"
 #include "node/node_private.h"
@@ -74,13 +75,19 @@ int node_check_address(struct node *node, const struct node_options *options)
     if (address_split(options->listen, host, &port) != STATUS_OK)
         return node_refuse(node, NODE_EXIT_USAGE,
                            "--listen: write HOST:PORT, or [IPV6]:PORT, with a port up to 65535");
-    if (!options->insecure && !secure_is_closed(options) && !address_is_loopback(host))
+    if (options->insecure || secure_is_closed(options) || address_is_loopback(host))
+        return NODE_EXIT_OK;
+    if (secure_members(options))
         return node_refuse(
             node, NODE_EXIT_CONFIG,
-            "--listen is beyond loopback, so this node needs a key, or anybody who reaches the port can do "
-            "everything: give --key FILE (tidelock key new FILE makes one), or --insecure if you trust "
-            "all who can reach the port, or listen on 127.0.0.1 (tidelock help security)");
-    return NODE_EXIT_OK;
+            "--listen is beyond loopback, and with --allow-plain anybody who reaches the port can do "
+            "everything without the key: add --insecure to accept that, or leave out --allow-plain "
+            "(tidelock help security)");
+    return node_refuse(
+        node, NODE_EXIT_CONFIG,
+        "--listen is beyond loopback, so this node needs a key, or anybody who reaches the port can do "
+        "everything: give --key FILE (tidelock key new FILE makes one), or --insecure if you trust "
+        "all who can reach the port, or listen on 127.0.0.1 (tidelock help security)");
 }
 
 const char *node_own_address(const struct identity *identity)
@@ -168,13 +175,15 @@ int node_check_place(struct node *node, const struct node_options *options, cons
         follow_address(node, here);
         return NODE_EXIT_OK;
     }
+    char quoted[MEMBER_ADDRESS_BYTES + 8];
+    escape_shell(quoted, sizeof quoted, address);
     snprintf(
         why, sizeof why,
         "node %llu is registered at %s, but would listen at %s: start it with --listen %s if it has not moved; if "
         "the first address forwards to the second, add --advertise %s; if the node has moved, add --join "
         "HOST:PORT; if all nodes have moved, start each with --cluster and the new addresses of all; else this "
         "directory is a copy, which must not run (tidelock help members)",
-        (unsigned long long)identity->id, address, options->listen, address, address);
+        (unsigned long long)identity->id, address, options->listen, quoted, quoted);
     return node_refuse(node, NODE_EXIT_CONFIG, why);
 }
 
@@ -231,13 +240,15 @@ static bool is_in_place(struct node *node, const struct node_options *options, c
 {
     const char *address = node_own_address(identity);
     char why[900];
+    char quoted[MEMBER_ADDRESS_BYTES + 8];
     if (node_leads_here(options->advertise != NULL ? options->advertise : options->listen, address) ||
         PLANTED_BUG(wrong_first_address_is_stored))
         return true;
     snprintf(why, sizeof why,
              "--cluster has node %llu at %s, but --listen is %s: give both the same address, or, if the first "
              "forwards to the second, add --advertise %s",
-             (unsigned long long)identity->id, address, options->listen, address);
+             (unsigned long long)identity->id, address, options->listen,
+             escape_shell(quoted, sizeof quoted, address));
     (void)node_refuse(node, NODE_EXIT_CONFIG, why);
     return false;
 }

@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/escape.h"
 #include "base/planted_bug.h"
 #include "net/tls.h"
 #include "node/node_private.h"
@@ -77,9 +78,11 @@ static void find_names(const struct node *node, struct buffer *names)
 static bool is_exposed(const char *path)
 {
     struct stat file;
+    char quoted[512];
     if (path == NULL || stat(path, &file) != 0 || (file.st_mode & S_IROTH) == 0)
         return false;
-    LOG(LOG_WARN, "net", "the mode of %s lets every user read the private key in it: chmod o= %s", path, path);
+    LOG(LOG_WARN, "net", "the mode of %s lets every user read the private key in it: chmod o= %s", path,
+        escape_shell(quoted, sizeof quoted, path));
     return true;
 }
 
