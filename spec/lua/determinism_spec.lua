@@ -190,6 +190,14 @@ describe('one text in several places (bug 107)', function()
   it('shows no address, and no path (26, 27, 29)', function()
     assert.equal('table table userdata function function table', everywhere [[return table.concat({ tostring(ctx), tostring({}),
       tostring(ctx.db.rows), tostring(pairs), tostring(function() end), ('%s'):format({}) }, ' ') ]])
+    assert.equal('"table" "function" "userdata" "table" "5" "nil" "a\\"b"', everywhere [[
+      local function shown_as(value) return setmetatable({}, { __tostring = function() return value end }) end
+      return ('%q %q %q %q %q %q %q'):format({}, function() end, ctx.db.rows, shown_as {}, shown_as(5), nil, shown_as 'a"b') ]])
+    for runtime = 1, 2 do
+      local old = machine.new { runtime = runtime,
+        t = "return { name = 't', version = 1, commands = { quote = function(_, value) return ('%q'):format(value) end } }" }
+      assert.equal('"table"', old:call('t.quote', { 'a' }))
+    end
     fails("return ('%p'):format({})", 'string.format: there are %d')
     fails("return ('%a'):format(1)", 'string.format: there are %d')
     fails('return tostring(setmetatable({}, { __tostring = function() return 5 end }))', '__tostring must give text')

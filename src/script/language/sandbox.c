@@ -194,6 +194,22 @@ static int sandbox_select(lua_State *L)
 
 /* --- string --------------------------------------------------------------------------------------------------------------------- */
 
+/* LuaJIT's %q prints the address of a table or function, also of one that __tostring returns. Addresses differ between
+ * replicas, so the name of the type takes their place, as with %s. This holds for every runtime, because replicas never
+ * agreed on the old result. */
+static void hide_address(lua_State *L, int at)
+{
+    if (lua_istable(L, at) || lua_isuserdata(L, at)) {
+        budget_check_depth(L);
+        if (luaL_callmeta(L, at, "__tostring"))
+            lua_replace(L, at);
+    }
+    if (lua_isnil(L, at) || lua_isboolean(L, at) || lua_isstring(L, at))
+        return;
+    lua_pushstring(L, luaL_typename(L, at));
+    lua_replace(L, at);
+}
+
 /* string.format without addresses and without surprises of size. */
 static int sandbox_format(lua_State *L)
 {
@@ -231,6 +247,8 @@ static int sandbox_format(lua_State *L)
             total += bytes;
         } else if (format[i] == 'q' && lua_type(L, arg) == LUA_TSTRING) {
             quoted += lua_objlen(L, arg);
+        } else if (format[i] == 'q') {
+            hide_address(L, arg);
         }
         if (strchr("eEfgG", format[i]) != NULL) {
             floats++;
