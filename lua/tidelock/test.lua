@@ -61,12 +61,18 @@ local function refuse(name, err)
   return nil, err
 end
 
+-- Unpacks a list that the host made, in which an element may be nil: the answers of a batch, or the parts of an event.
+local function unpack_sparse(bytes)
+  local list = {}
+  for i, part in ipairs(wire.parts(bytes)) do list[i] = unpack_value(part) end
+  return list
+end
+
 -- Converts a host's answer to its value; or nil and { code, message, data }. name: the command or query
-local function answer(name, ok, bytes)
-  local value = unpack_value(bytes)
-  if not ok then return refuse(name, value) end
+local function answer(name, ok, bytes, unpack_answer)
+  if not ok then return refuse(name, unpack_value(bytes)) end
   test.refused = nil
-  return value
+  return (unpack_answer or unpack_value)(bytes)
 end
 
 -- --- making a host -------------------------------------------------------------------------------------------------------------
@@ -161,10 +167,7 @@ function host:apply(kind, payload)
   if ok == nil and bytes ~= nil then error('the service made its nodes park: ' .. bytes, 0) end
   self.last_events = events
   for _, event in ipairs(events and wire.parts(events) or {}) do
-    local e = {} -- key and data may be nil, which a list cannot hold
-    for i, part in ipairs(wire.parts(event)) do
-      if part ~= packed.NIL then e[i] = unpack_value(part) end
-    end
+    local e = unpack_sparse(event)
     self.seen[#self.seen + 1] = { index = e[1], n = e[2], topic = e[3], key = e[4], data = e[5] }
   end
   return ok, bytes
@@ -228,7 +231,7 @@ function host:run(step, what)
   local ok, bytes = self:step(step)
   self:look(what)
   if ok == nil then return nil end
-  return answer(what, ok, bytes)
+  return answer(what, ok, bytes, step.op == 'batch' and unpack_sparse or nil)
 end
 
 -- Calls a command. -> its value; or nil and { code, message, data }. If there is only one mount, its name may be omitted.
@@ -263,7 +266,7 @@ function host:dry_run(name, ...)
   end)
 end
 
--- Runs { { name, args... }, ... } in one entry, all or nothing.
+-- Runs { { name, args... }, ... } in one entry, all or nothing. -> the list of answers, with nil where a command answered nil
 function host:batch(list)
   return from_spec(function()
     local out = {}

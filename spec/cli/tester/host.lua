@@ -27,6 +27,10 @@ describe('a host', function()
     assert.equal(1, #h:events())
   end)
 
+  it('keeps the place of nil in the answers of a batch', function()
+    assert.same({ nil, 1 }, h:batch { { 'kv.set', 'a', 1 }, { 'kv.get', 'a' }, { 'kv.set', 'b', 2 } })
+  end)
+
   it('has the time that it is given, and random numbers of its seed', function()
     local function token(seed)
       local s = test.host('examples/session_store.lua', { seed = seed, now = 5000 })
