@@ -171,6 +171,7 @@ describe('tidelock at', function()
   end)
 
   it('completes files and variables on a terminal', function()
+    if not P.has_terminals() then return pending 'no pseudo-terminal can be made here' end
     local t = pty.start(p, ('TIDELOCK_HISTORY= %s at %d --data %s'):format(P.BIN, anna - 1, p:path 'n1'))
     finally(function() t:close() end)
     t:expect('', ('at %d> '):format(anna - 1))

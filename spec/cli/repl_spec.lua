@@ -138,6 +138,7 @@ describe('tidelock repl', function()
   end)
 
   it('completes, hints and remembers on a terminal, and Ctrl-C ends a line', function()
+    if not P.has_terminals() then return pending 'no pseudo-terminal can be made here' end
     lines 'kv.set colour teal\nkv.set "cold tea" é'
     local start = ('TIDELOCK_HISTORY=%s %s repl --to 127.0.0.1:%d'):format(p:path 'history', P.BIN, p.ports[1])
     local t = pty.start(p, start)
@@ -163,6 +164,7 @@ describe('tidelock repl', function()
   end)
 
   it('says that an outcome is unknown, and outlives the leader', function()
+    if not P.has_terminals() then return pending 'no pseudo-terminal can be made here' end
     local t = pty.start(p, ('TIDELOCK_HISTORY= %s repl --to 127.0.0.1:%d --timeout 50000'):format(P.BIN, p.ports[1]))
     finally(function() t:close() end)
     t:expect('', 'tidelock> ')

@@ -31,6 +31,7 @@ describe('the first admin token', function()
   after_each(function() p:close() end)
 
   it('is shown at one terminal, once, also if a node dies while the cluster forms', function()
+    if not P.has_terminals() then return pending 'no pseudo-terminal can be made here' end
     setup_nodes(3)
     start(1, '--cluster ' .. p.line) -- at a terminal it might lead, and have its token stored, before it is killed
     for id = 2, 3 do start_at_terminal(id, '--cluster ' .. p.line) end
@@ -66,6 +67,7 @@ describe('the first admin token', function()
   end)
 
   it('is shown by a follower that applies it only after the leader has listed it', function()
+    if not P.has_terminals() then return pending 'no pseudo-terminal can be made here' end
     setup_nodes(3)
     assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/sleeping_machine.c'):format(p:path 'sleeping.so'))))
     for id = 1, 2 do start(id, '--cluster ' .. p.line) end
@@ -83,6 +85,7 @@ describe('the first admin token', function()
   end)
 
   it('goes on in a cluster that is restored, which shows no other', function()
+    if not P.has_terminals() then return pending 'no pseudo-terminal can be made here' end
     setup_nodes(1)
     start_at_terminal(1, '--cluster ' .. p.line)
     shows(1, 'The first admin token of this cluster')
@@ -111,6 +114,7 @@ describe('the first admin token', function()
   end)
 
   it("is not shown at a container's terminal, which the container's log keeps", function()
+    if not P.has_terminals() then return pending 'no pseudo-terminal can be made here' end
     if P.sh('unshare -rp --fork true 2> /dev/null') ~= 0 then return pending('no process namespace may be made here') end
     setup_nodes(1)
     start_at_terminal(1, '--cluster ' .. p.line, 'unshare -rp --fork --kill-child ')

@@ -48,7 +48,7 @@ local function form(binary)
   p.binary = P.BIN
 end
 
-local RELEASED = 'build/released/02f887f/tidelock'
+local RELEASED = P.released '0.1.0'
 
 describe('real nodes with damaged logs', function()
   it('mend what a reader of their past has found, and the reader goes on with another node', function()

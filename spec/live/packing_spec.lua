@@ -6,7 +6,7 @@ describe('a node that gets one small command at a time', function()
   after_each(function() p:close() end)
 
   it('packs a full file of its log, reads its past there, starts from it, and says how far a damaged copy is whole', function()
-    local released = assert(select(2, P.sh 'ls build/released/*/tidelock'):match '%S+', 'the released version is not built: make released')
+    local released = P.released '0.1.0'
     p = P.new(1)
     local words = '--machine examples/kv.lua --cluster ' .. p.line
     p:start(1, 'n1', words)

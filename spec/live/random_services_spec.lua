@@ -33,7 +33,11 @@ local function differing(all)
 end
 
 describe('a service made at random', function()
-  it('gives the same in every process', function() assert.same({}, (differing(run(P.BIN, 2, 3)))) end)
+  it('gives the same in every process', function() assert.same({}, (differing(run(P.BIN, 3, 3)))) end)
+
+  it('gives under runtime 2 what version 0.2.0 gives', function()
+    assert.same(run_once(P.released '0.2.0', 2, 1, SERVICES), run_once(P.BIN, 2, 1, SERVICES))
+  end)
 
   -- Some services depend on chance there, and a few processes may agree by chance: then it is asked again.
   local function may_give(binary, service, line)
@@ -42,8 +46,7 @@ describe('a service made at random', function()
   end
 
   it('gives by the rules of 0.1.0 what that version gives', function()
-    local released = select(2, P.sh('ls build/released/*/tidelock')):match('%S+')
-    assert(released, 'the released version is not built: make released')
+    local released = P.released '0.1.0'
     local old = run(released, 1, PROCESSES)
     local list, of = differing(old)
     assert.is_true(#list > SERVICES / 20, 'these services find nothing') -- that version depends on hash order and on tables' pasts

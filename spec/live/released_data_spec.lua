@@ -1,16 +1,18 @@
--- Directories that the released version wrote (spec/fixtures) open whole: the same state, and then they serve and take writes.
+-- Directories that released versions wrote (spec/fixtures) open whole: the same state, and then they serve and take writes.
 local P = require 'spec.support.processes'
 
-local VERSION = 'spec/fixtures/0.1.0/'
-local facts = dofile(VERSION .. 'facts.lua')
+local p, fixtures, facts
 
-local p
+local function use(version)
+  fixtures = 'spec/fixtures/' .. version .. '/'
+  facts = dofile(fixtures .. 'facts.lua')
+end
 
 before_each(function() p = P.new(1) end)
 after_each(function() p:close() end)
 
 local function unpack_to(name, directory)
-  assert.equal(0, (P.sh(('mkdir %s && tar -C %s --strip-components=1 -xzf %s%s.tar.gz'):format(p:path(directory), p:path(directory), VERSION,
+  assert.equal(0, (P.sh(('mkdir %s && tar -C %s --strip-components=1 -xzf %s%s.tar.gz'):format(p:path(directory), p:path(directory), fixtures,
     name))))
 end
 
@@ -51,18 +53,21 @@ end
 -- Where the node was when it was packed.
 local elsewhere = '--advertise 127.0.0.1:27301'
 
-describe('a directory of 0.1.0', function()
-  -- One of the two jobs in the queue was to be ready an hour after it was packed.
+for version, snapshot in pairs { ['0.1.0'] = '10', ['0.2.0'] = '11' } do describe('a directory of ' .. version, function()
+  before_each(function() use(version) end)
+
   it('of one node of three, with a snapshot and a torn end', function()
     unpack_to('cluster', 'node')
     p:says('log verify ' .. p:path('node'), 0, 'all whole', '1 snapshots')
     same_state 'cluster'
     serves('copy', '', 'kv.set new row', { { 'kv.get key1', 'value one' }, { 'kv.get key2', 'value 2' }, { 'kv.get after', 'the snapshot' },
-      { 'kv.get long', 'there' }, { 'queue.count mail', '"ready":2' }, { 'lock.waiting door', '0' } })
+      { 'kv.get long', 'there' }, { 'lock.waiting door', '0' } })
+    p:says('call queue.pull mail', 0, 'ann')
+    if version == '0.1.0' then p:says('call queue.pull mail', 0, 'bob') end -- its timer was due an hour after the fixture was made
   end)
 
   it('whose snapshot is damaged, by its log', function()
-    same_state('cluster', 'snapshot-0000000000000010')
+    same_state('cluster', 'snapshot-00000000000000' .. snapshot)
     serves('copy', '', 'kv.set new row', { { 'kv.get key1', 'value one' }, { 'kv.get after', 'the snapshot' } })
   end)
 
@@ -116,4 +121,22 @@ describe('a directory of 0.1.0', function()
     serves('node', elsewhere, 'stock.put new 77', answers)
     p:says('code', 0, 'stock', '2')
   end)
+end) end
+
+it('a directory of 0.2.0 keeps its tokens, sessions, indexes, packed segments and archive', function()
+  use '0.2.0'
+  same_state 'features'
+  unpack_to('features', 'node')
+  p:says('log verify ' .. p:path 'node', 0, 'all whole')
+  p:start(1, 'node', elsewhere)
+  p:ready()
+  local admin, shop = ' --token-file ' .. p:write('admin', facts.secrets.admin), ' --token-file ' .. p:write('shop', facts.secrets.shop)
+  p:wait('runtime 3', function() return select(2, p:run 'limits runtime') == '3\n' end)
+  p:says('query orders.of bob', 0, '[2]')
+  p:says('call kv.set colour teal', 7, 'DENIED')
+  p:says('call kv.set colour teal' .. shop, 0)
+  p:says('why orders.orders 1' .. admin, 0, 'orders.place')
+  local retry = ('call --session %s --seq 1 kv.incr visits 5'):format(facts.secrets.session)
+  assert.equal('5\n', p:says(retry .. shop, 0))
+  assert.equal('5\n', p:says('query kv.get visits', 0))
 end)

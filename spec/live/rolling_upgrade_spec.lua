@@ -1,19 +1,18 @@
--- An operator upgrades a cluster of the released version node by node, the leader last, while clients read and write.
+-- An operator upgrades a cluster of a released version node by node, the leader last, while clients read and write.
 local P = require 'spec.support.processes'
-local RELEASED = P.sh('ls build/released/*/tidelock') == 0 and select(2, P.sh('ls build/released/*/tidelock')):match('%S+')
 
-local p, clients
+local p, clients, RELEASED
 
-before_each(function()
-  assert(RELEASED, 'the released version is not built: make released')
+local function form(version)
+  RELEASED = P.released(version)
   p, clients = P.new(3), {}
   p.binary = RELEASED
   for id = 1, 3 do
-    p:start(id, 'n' .. id, ('--machine @/kv.lua --machine @/queue.lua --machine @/counter.lua '):gsub('@', 'spec/fixtures/0.1.0/examples')
+    p:start(id, 'n' .. id, ('--machine @/kv.lua --machine @/queue.lua --machine @/counter.lua '):gsub('@', ('spec/fixtures/%s/examples'):format(version))
       .. '--snapshot-entries 300 --snapshot-keep 100 --cluster ' .. p.line)
   end
   p:ready()
-end)
+end
 
 -- Clients of both versions read and write a few keys, and write down what they were told.
 local function begin_clients()
@@ -68,7 +67,7 @@ local function upgrade(id)
   p:ready()
 end
 
-it('goes node by node under load, and loses nothing', function()
+local function upgrades_under_load()
   p:says('call kv.set colour teal --ttl 1h', 0)
   p:says('call counter.add apples 3', 0)
   p:says('call queue.push letters hello', 0)
@@ -103,9 +102,9 @@ it('goes node by node under load, and loses nothing', function()
   p:says('query counter.value pears', 0, '2')
   P.sh(('cat %s > %s'):format(p:path('history.*'), p:path('history')))
   p:says('history check ' .. p:path('history'), 0, 'linearizable')
-end)
+end
 
-it('keeps the old version from a state that it cannot compute', function()
+local function keeps_old_version_out()
   p:says('call counter.add apples 1', 0)
   p:says('limits', 0)
   local last = leader()
@@ -122,4 +121,12 @@ it('keeps the old version from a state that it cannot compute', function()
   upgrade(back)
   equal()
   p:says('query counter.value apples --read stale --to 127.0.0.1:' .. p.ports[back], 0, '5')
-end)
+end
+
+for _, version in ipairs { '0.1.0', '0.2.0' } do
+  describe('an upgrade from ' .. version, function()
+    before_each(function() form(version) end)
+    it('goes node by node under load, and loses nothing', upgrades_under_load)
+    it('keeps the old version from a state that it cannot compute', keeps_old_version_out)
+  end)
+end

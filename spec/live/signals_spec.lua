@@ -47,6 +47,7 @@ describe('SIGHUP', function()
   end)
 
   it('ends a node whose terminal is gone, in order and with a word', function()
+    if not P.has_terminals() then return pending 'no pseudo-terminal can be made here' end
     p = P.new(1)
     local plain = p.binary
     p.binary = ([[sh -c 'exec script -qec "$(printf "%%s " "$0" "$@") 2>> %s" /dev/null < /dev/null > /dev/null' %s]]):format(

@@ -228,7 +228,7 @@ describe('the past of a node', function()
   end)
 
   it('does not keep version 0.1.0 from its directory', function()
-    local released = select(2, P.sh 'ls build/released/*/tidelock'):match '%S+'
+    local released = P.released '0.1.0'
     p.binary, p.ports[2] = released, require 'spec.support.closed_port'()
     p.line = ('%s,2=127.0.0.1:%d'):format(p.line, p.ports[2])
     local words = ('--cluster %s --machine %s --snapshot-keep 0'):format(p.line, p:write('shop.lua', SHOP))

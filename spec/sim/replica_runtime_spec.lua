@@ -3,6 +3,8 @@ local core = require 'spec.support.core'
 local W = require 'spec.support.replicas'
 local seeds = require 'spec.support.seeds'
 
+local NEWEST = core.load 'script/language/runtime.h'.RUNTIME_NEWEST
+
 local function restart(w, node, version)
   w:crash(node)
   w.C.replica_world_runtime(w.world, node, version)
@@ -136,8 +138,8 @@ describe('the rules that the state is computed by', function()
     for seed = 1, seeds.some(20) do
       local w = W.formed { seed = seed, keep_log = true }
       assert.truthy(kinds(w):find('^configuration noop [noop ]*runtime [noop ]*bundle'), kinds(w))
-      assert.is_true(all(w, 2))
-      assert.equal(2, w:query(0, 'tidelock.limits').value.runtime)
+      assert.is_true(all(w, NEWEST))
+      assert.equal(NEWEST, w:query(0, 'tidelock.limits').value.runtime)
       assert.equal('BAD_ARGS', w:call(0, 'tidelock.limits', 'runtime', 3).code)
       assert.equal('BAD_ARGS', w:call(0, 'tidelock.limits', 'runtime', 1).code)
     end
@@ -153,7 +155,7 @@ describe('the rules that the state is computed by', function()
       assert.is_true(hello_of(w, 0).fingerprint == hello_of(w, 0).build)
       upgrade(w, (leader + step) % 3)
     end
-    w:until_true('the next rules hold', function() return all(w, 2) end)
+    w:until_true('the next rules hold', function() return all(w, NEWEST) end)
     w:equal()
 
     -- Version 0.1.0 compares the fingerprint alone.
@@ -166,7 +168,7 @@ describe('the rules that the state is computed by', function()
     upgrade(w, old, 1)
     w:until_true('it waits', function() return w:status(old).parked end)
     local why = core.ffi.string(w:status(old).parked_why)
-    assert.truthy(why:find('newer version of tidelock (runtime 2; this one knows 1)', 1, true), why)
+    assert.truthy(why:find(('newer version of tidelock (runtime %d; this one knows 1)'):format(NEWEST), 1, true), why)
     w:crash((old + 1) % 3 == w:leader() and (old + 2) % 3 or (old + 1) % 3)
     for i = 4, 10 do assert.equal(i, w:call(w:leader(), 'counter.add', 'a').value) end -- it takes its disk
     assert.is_true(tonumber(w:status(old).applied) <= applied)
@@ -179,7 +181,7 @@ describe('the rules that the state is computed by', function()
   it('cannot be skipped by an older version that comes back on all nodes', function()
     local w = old_cluster { nodes = 1 }
     upgrade(w, 0)
-    w:until_true('the next rules hold', function() return all(w, 2) end)
+    w:until_true('the next rules hold', function() return all(w, NEWEST) end)
     assert.equal(1, w:call(0, 'counter.add', 'a').value)
     upgrade(w, 0, 1)
     w:until_true('it waits', function() return w:status(0).parked_at ~= 0 end)
@@ -208,7 +210,7 @@ describe('the rules that the state is computed by', function()
     w:run(2000)
     assert.is_true(all(w, 1)) -- the learner
     upgrade(w, 3)
-    w:until_true('the next rules hold', function() return all(w, 2) end)
+    w:until_true('the next rules hold', function() return all(w, NEWEST) end)
     w:equal()
   end)
 
@@ -242,7 +244,7 @@ describe('the rules that the state is computed by', function()
         w:start(i)
       end
       w:ready()
-      w:until_true('the next rules hold', function() return all(w, 2) end)
+      w:until_true('the next rules hold', function() return all(w, NEWEST) end)
       assert.is_true(w:call(w:leader(), 'counter.add', 'a').ok)
       w:equal()
       for i = 0, 2 do assert.is_false(w:status(i).parked) end

@@ -36,6 +36,18 @@ end
 
 function P.release(fd) ffi.C.close(fd) end
 
+local RELEASES = { ['0.1.0'] = '02f887f', ['0.2.0'] = '21ac385f' }
+
+-- Returns the binary of a released version, which `make released` builds.
+function P.released(version)
+  local path = ('build/released/%s/tidelock'):format(RELEASES[version])
+  assert(sh('test -x ' .. path) == 0, 'the released versions are not built: make released')
+  return path
+end
+
+-- Containers and chroots without /dev/pts cannot make a pseudo-terminal.
+function P.has_terminals() return sh 'script -qec true /dev/null < /dev/null > /dev/null 2>&1' == 0 end
+
 function P.new(nodes)
   local dir = select(2, sh('mktemp -d')):gsub('%s', '')
   local self = setmetatable({ dir = dir, ports = {}, pids = {}, begun = {}, binary = BIN, times = '--heartbeat 20 --election 150' }, P)

@@ -14,6 +14,7 @@
 set -u
 gcc=${GCC:-gcc}; clang=${CLANG:-clang}; make=${MAKE:-make}; busted=$(command -v busted)
 passed=0; failed=0; reports=build/suite.failed # what failed, with its output: shown again at the end
+skipped=build/suite.skipped # the specs that this machine cannot try, and why
 cores=$(nproc)
 logs=build/suite.logs
 times=build/suite.times # what each job took, by its name: hundredths of a second of CPU, or seconds of a job that mostly waits
@@ -117,6 +118,7 @@ count() { # count JOB STATUS
   line=$(grep -aE '^[0-9]+ success(es)? / [0-9]+ failures? / [0-9]+ errors?' "$log" | tail -n 1)
   read -r ok bad pending <<< "$(awk '{ print $1 + 0, $4 + $7, $10 + 0 }' <<< "$line")"
   passed=$((passed + ok)); failed=$((failed + bad))
+  [ "${pending:-0}" = 0 ] || sed -n '/^Pending -> /{n;N;s/\n.*\.lua:[0-9]*: /: /;p}' "$log" >> "$skipped"
   if [ -z "$line" ] || [ "$((ok + bad + pending))" = 0 ] || { [ "$2" != 0 ] && [ "$bad" = 0 ]; }; then
     fail "$1 died (status $2), or ran nothing"; tail -n 15 "$log" | show
   elif [ "$bad" != 0 ]; then { say "$1"; cat "$log"; } | show; fi; }
@@ -165,9 +167,9 @@ run_all() {
 
 # --- what there is to do ---------------------------------------------------------------------------------------------------------------
 
-rm -rf "$logs" "$reports"; mkdir -p "$logs" "$times"
+rm -rf "$logs" "$reports" "$skipped"; mkdir -p "$logs" "$times"
 add computes build:asan build:checked build:tsan
-say 'builds the release, and the one that upgrades begin with'
+say 'builds the release, and the released versions that upgrades begin with'
 $make -s -k -j"$cores" CC="$gcc" MODE=release all released > "$logs/build.release" 2>&1
 count build:release $?
 run_all
@@ -178,6 +180,7 @@ for what in swarm.hashes swarm.transcripts service.transcripts script.outputs; d
     then pass; else fail "$what: a simulated seed differs between the builds checked and $dir"; fi
   done
 done
+if [ -s "$skipped" ]; then say 'skipped on this machine:'; sort -u "$skipped" | sed 's/^/   /'; fi
 if [ -s "$reports" ]; then say 'what failed, once more:'; tail -n 200 "$reports"; fi
 say "done, with $(($(computed) / 100)) s of CPU"
 echo "$passed passed, $failed failed"
