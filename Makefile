@@ -24,11 +24,19 @@ endif
 # --- what the machine needs: what says that it is there, and the Debian package that brings it -----------------------
 # NAME.pc is asked of pkg-config, NAME.h of the compiler (a header in some folder under /usr/include proves nothing),
 # a library of the file system, anything else is a command.
-# Debian has the C source of llhttp, and no library: it is compiled as it is.
-LLHTTP      ?= /usr/share/llhttp
+# Debian 12 has the C source of llhttp and no library, so the source is compiled. Later releases have the library.
+LLHTTP ?= /usr/share/llhttp
+ifneq (,$(wildcard $(LLHTTP)/llhttp.c)$(shell grep -s =bookworm /etc/os-release))
+LLHTTP_NEEDS  := $(LLHTTP)/llhttp.c:node-llhttp
+LLHTTP_CFLAGS ?= -I/usr/share/include/llhttp
+LLHTTP_SRC    := api.c http.c llhttp.c
+else
+LLHTTP_NEEDS  := llhttp.h:libllhttp-dev
+LLHTTP_LIBS   ?= -lllhttp
+endif
 BUILD_NEEDS := pkg-config:pkg-config luajit.pc:libluajit-5.1-dev msgpack.h:libmsgpack-dev ev.h:libev-dev \
                libxxhash.pc:libxxhash-dev libzstd.pc:libzstd-dev libcrypto.pc:libssl-dev \
-               $(LLHTTP)/llhttp.c:node-llhttp histedit.h:libedit-dev libaio.h:libaio-dev
+               $(LLHTTP_NEEDS) histedit.h:libedit-dev libaio.h:libaio-dev
 LAB_NEEDS   := clang:clang wasm-ld:lld /usr/lib/wasm32-wasi/libc.a:wasi-libc libclang_rt.builtins-wasm32.a:libclang-rt-dev-wasm32
 TEST_NEEDS  := gcc:gcc curl:curl luajit:luajit busted:lua-busted luacheck:lua-check clang:clang clang-format:clang-format \
                clang-tidy:clang-tidy libclang_rt.asan-x86_64.a:libclang-rt-dev nm:binutils \
@@ -52,8 +60,6 @@ AIO_LIBS      ?= -laio
 XXHASH_CFLAGS  = $(call once,XXHASH_CFLAGS,pkg-config --cflags libxxhash)
 ZSTD_CFLAGS    = $(call once,ZSTD_CFLAGS,pkg-config --cflags libzstd)
 ZSTD_LIBS      = $(call once,ZSTD_LIBS,pkg-config --libs libzstd)
-LLHTTP_CFLAGS ?= -I/usr/share/include/llhttp
-LLHTTP_SRC    := api.c http.c llhttp.c
 CRYPTO_CFLAGS  = $(call once,CRYPTO_CFLAGS,pkg-config --cflags libssl libcrypto)
 CRYPTO_LIBS    = $(call once,CRYPTO_LIBS,pkg-config --libs libssl libcrypto)
 
@@ -88,7 +94,7 @@ WARN := -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-protot
 CFLAGS_ALL = -std=c11 -D_GNU_SOURCE -DTIDELOCK_VERSION='"$(VERSION)"' -fPIC -pthread -ffp-contract=off -ffunction-sections \
              -fdata-sections $(OPT_$(MODE)) $(WARN) -Isrc $(LUAJIT_CFLAGS) $(LUAJIT_LAYOUT) $(MSGPACK_CFLAGS) $(EV_CFLAGS) \
              $(XXHASH_CFLAGS) $(ZSTD_CFLAGS) $(CRYPTO_CFLAGS) $(LLHTTP_CFLAGS) $(CFLAGS)
-LIBS = $(LUAJIT_LIBS) $(EV_LIBS) $(AIO_LIBS) $(ZSTD_LIBS) $(CRYPTO_LIBS) -lm -ldl
+LIBS = $(LUAJIT_LIBS) $(EV_LIBS) $(AIO_LIBS) $(ZSTD_LIBS) $(CRYPTO_LIBS) $(LLHTTP_LIBS) -lm -ldl
 
 SRC      := $(sort $(shell find src -name '*.c'))
 CORE_SRC := $(filter-out src/net/% src/node/% src/cli/%,$(SRC)) src/net/ordered.c
@@ -182,6 +188,8 @@ FORCE:
 
 # --- missing packages -------------------------------------------------------------------------------------------------
 # need: checks a list of FILE:PACKAGE; installs what is missing, or says how. A stamp makes it free from then on. INSTALL=no: it only says.
+# Debian starts a server when it installs one. The specs run their own, so a server that make installed is stopped and disabled.
+SERVERS := nginx haproxy redis-server
 define need
 	@mkdir -p build; missing=; for pair in $(1); do what=$${pair%%:*}; pkg=$${pair##*:}; case $$what in \
 	  *.pc) pkg-config --exists $${what%.pc} 2>/dev/null;; \
@@ -196,7 +204,9 @@ define need
 	    echo "These packages are missing:$$missing"; echo "Install them: sudo $$run"; exit 2; fi; \
 	  echo "installing$$missing"; \
 	  { $$sudo apt-get update && $$sudo env DEBIAN_FRONTEND=noninteractive $$run; } > build/packages.log 2>&1 \
-	    || { tail -n 5 build/packages.log; echo "could not install; run: sudo $$run"; exit 2; }; fi; touch $@
+	    || { tail -n 5 build/packages.log; echo "could not install; run: sudo $$run"; exit 2; }; \
+	  for pkg in $$missing; do case " $(SERVERS) " in *" $$pkg "*) \
+	    $$sudo systemctl disable --now $$pkg >> build/packages.log 2>&1;; esac; done; fi; touch $@
 endef
 
 # Who is to test is told of everything at once; and never two apt-get at the same time, whatever -j says.
@@ -291,20 +301,23 @@ RUN_SPEC = TIDELOCK_BUILD=$(BUILD) CC='$(CC)' $(SPEC_ENV) $(BUSTED)
 spec: test-deps core $(if $(findstring live,$(SPEC))$(findstring cli,$(SPEC))$(findstring scenario,$(SPEC))$(findstring script,$(SPEC))$(findstring tidy,$(SPEC)),all) $(if $(findstring live,$(SPEC)),released) ## run specs: make spec SPEC=spec/unit/x_spec.lua [MODE=asan]
 	@$(RUN_SPEC) $(or $(SPEC),spec/unit)
 
-# The release that a rolling upgrade begins with, built from this repository's history: specs run it beside this build.
-RELEASED := 02f887f
+# The releases 0.1.0 and 0.2.0, built from this repository's history: specs run them beside this build.
+RELEASED := 02f887f 21ac385f
+# They were written for Debian 12. These flags let them build with the packages and the compiler of this machine.
+RELEASED_FLAGS = CFLAGS='-O0 -g0 -Wno-implicit-function-declaration' WERROR= BUILD_NEEDS= LAB=no \
+                 LLHTTP_SRC='$(LLHTTP_SRC)' EV_LIBS='$(EV_LIBS) $(LLHTTP_LIBS)'
 
-build/released/$(RELEASED)/tidelock:
+build/released/%/tidelock: | deps
 	@echo "BUILD $@"
-	@git cat-file -e $(RELEASED) 2>/dev/null || { echo "this clone lacks commit $(RELEASED), which specs of upgrades build: \
+	@git cat-file -e $* 2>/dev/null || { echo "this clone lacks commit $*, which specs of upgrades build: \
 	git fetch --unshallow"; exit 1; }
-	@rm -rf $(@D) && mkdir -p $(@D)/source && git archive $(RELEASED) | tar -x -C $(@D)/source
-	@env -u MAKEFLAGS -u MAKELEVEL -u MAKEOVERRIDES -u MODE $(MAKE) -j2 -C $(@D)/source CC=$(GCC) CFLAGS='-O0 -g0' WERROR= \
-	  build/release/tidelock > build/released.log 2>&1 \
-	  || { tail -n 20 build/released.log; exit 1; }
+	@rm -rf $(@D) && mkdir -p $(@D)/source && git archive $* | tar -x -C $(@D)/source
+	@env -u MAKEFLAGS -u MAKELEVEL -u MAKEOVERRIDES -u MODE $(MAKE) -j2 -C $(@D)/source CC=$(GCC) $(RELEASED_FLAGS) \
+	  build/release/tidelock > $(@D).log 2>&1 \
+	  || { tail -n 20 $(@D).log; exit 1; }
 	@mv $(@D)/source/build/release/tidelock $@ && rm -rf $(@D)/source
 
-released: build/released/$(RELEASED)/tidelock
+released: $(RELEASED:%=build/released/%/tidelock)
 
 golden: test-deps all ## write the expected transcripts of spec/scenario anew; review the diff
 	@GOLDEN=rewrite $(RUN_SPEC) spec/scenario

@@ -20,6 +20,8 @@
 #define msgpack_pack_inline_func_fixint(name)        static inline __attribute__((unused)) int raw_pack_fix##name
 #define msgpack_pack_user                            struct buffer *
 #define msgpack_pack_append_buffer(user, data, size) return (buffer_append((user), (data), (size)), 0)
+/* The template of msgpack-c 6 calls this function by its public name. */
+#define msgpack_pack_ext raw_pack_ext
 
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wconversion"
