@@ -58,6 +58,20 @@ describe('the manual', function()
     end
   end)
 
+  it('has figures in README.md that are those of the benchmarks', function()
+    local claims, measured = read 'README.md':match '\nOn two cores(.-)%[Benchmarks%]', read 'spec/bench/README.md'
+    local function row(outstanding)
+      local pattern = '\n| ' .. outstanding .. ' | ([%d,]+) .-%*%*([%d.]+)%*%*.-%*%*[%d.]+%*%*.-%*%*([%d.]+)%*%*'
+      return measured:match(pattern)
+    end
+    local rate, etcd, redis = row '64'
+    local most, most_etcd, most_redis = row '4,096'
+    local seconds, ms = measured:match '| leader killed | tidelock | [%d.]+ | (%d)(%d%d%d)'
+    local figures = {}
+    for figure in claims:gmatch '%f[%w-]%d[%d,.]*%d' do figures[#figures + 1] = figure end
+    assert.same({ rate, '64', etcd, redis, '4,096', most, most_etcd, most_redis, select(3, row '1'), seconds .. ',' .. ms }, figures)
+  end)
+
   it('prints every page', function()
     for name, text in pairs(pages) do
       local status, said = sh(('%s help %s'):format(P.BIN, name))
