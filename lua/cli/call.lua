@@ -320,6 +320,8 @@ function call.go(list, cli, is_query)
   if options.batch then
     if name or is_query then cli.stop(2, '--batch goes with call, and without the name of a command') end
     name, packed = 'tidelock.batch', call.read_batch(options.batch, cli)
+  elseif not name and given.named[1] then
+    cli.stop(2, 'unknown option --', given.named[1].name, ' (tidelock help ', is_query and 'query' or 'call', ')')
   elseif not name or #given.arguments + #given.named == 0 and name:find '^[^.]+%.?$' then
     return list_offers(name, options, cli, is_query)
   elseif not name:find('.', 1, true) then
