@@ -1,5 +1,7 @@
 /* resp.c - requests of Redis clients (wire/resp_read.h), in pieces: how one arrives must not change what it is; and answers of any
  * value (wire/resp_write.h). */
+#include <stdio.h>
+
 #include "fuzz.h"
 #include "wire/pack.h"
 #include "wire/resp_read.h"
@@ -9,6 +11,7 @@ static void honest(void)
 {
     fuzz_honest_text("\003*3\r\n$3\r\nSET\r\n$6\r\ncolour\r\n$4\r\nteal\r\n*1\r\n$4\r\nPING\r\n");
     fuzz_honest_text("\001*0\r\n*2\r\n$4\r\nMGET\r\n$0\r\n\r\n");
+    fuzz_honest_text("\002SET 'it\\'s' \"a\\x41\\n\"\r\n\r\nINCRBY n -9223372036854775808\n*1\r\n$4\r\nPING\r\n");
     struct buffer out = {0};
     buffer_append_byte(&out, 255); /* an answer */
     pack_map(&out, 2);
@@ -24,6 +27,27 @@ static void honest(void)
     buffer_close(&out);
 }
 
+/* Reads either kind of request, and checks the words of an inline one. */
+static enum status read_request(struct slice bytes, struct resp_walk *walk, size_t *need, const char **why)
+{
+    if (bytes.data[0] == '*')
+        return resp_read(bytes, walk, need, why);
+    struct buffer encoded = {0};
+    const enum status status = resp_read_inline(bytes, walk, &encoded, why);
+    struct resp_words words = {encoded.data, status == STATUS_OK ? walk->words : 0};
+    while (words.left > 0) {
+        const struct slice word = resp_next(&words);
+        int64_t number = 0;
+        char printed[24];
+        CHECK(word.size < walk->passed && words.at <= encoded.data + encoded.size);
+        if (resp_parse_integer(word, &number))
+            CHECK(slice_equal(
+                word, slice_make(printed, (size_t)snprintf(printed, sizeof printed, "%lld", (long long)number))));
+    }
+    buffer_close(&encoded);
+    return status;
+}
+
 static void read_requests(struct slice input, size_t piece)
 {
     struct resp_walk walk = {0};
@@ -32,8 +56,8 @@ static void read_requests(struct slice input, size_t piece)
         struct resp_walk again = {0};
         size_t need = 0, need_again = 0;
         const char *why = NULL, *why_again = NULL;
-        const enum status status = resp_read(there, &walk, &need, &why);
-        CHECK(resp_read(there, &again, &need_again, &why_again) == status);
+        const enum status status = read_request(there, &walk, &need, &why);
+        CHECK(read_request(there, &again, &need_again, &why_again) == status);
         CHECK_EQ(need, need_again);
         CHECK((status == STATUS_OK || status == STATUS_INCOMPLETE) == (why == NULL));
         CHECK(walk.passed <= there.size && (why != NULL || walk.words <= RESP_WORDS_MAX));
@@ -41,7 +65,7 @@ static void read_requests(struct slice input, size_t piece)
             continue;
         if (status != STATUS_OK)
             break;
-        struct resp_words words = resp_words_make(there, &walk);
+        struct resp_words words = there.data[0] == '*' ? resp_words_make(there, &walk) : (struct resp_words){0};
         while (words.left > 0) {
             const struct slice word = resp_next(&words);
             CHECK(word.data + word.size + 2 <= there.data + walk.passed);

@@ -6,6 +6,7 @@ local npm = require 'spec.support.npm'
 local SERVICE = [[
 return { name = 't', version = 1, state = { rows = 'map' },
   commands = { say = function(ctx, text) ctx.emit('said', text) return text end,
+    refuse = function(ctx, code) return ctx.fail(code, 'no') end,
     take = { session = true, run = function() return 'taken' end },
     add = { args = 'a:int b:number c:flag rest:int...', run = function(_, a, b, c, ...) return { a + b, c, { ... } } end } },
   queries = { slow = function(ctx) for _ = 1, 300000 do ctx.db.rows:get('none') end return 'at last' end,
@@ -115,7 +116,7 @@ describe('a Redis client', function()
     assert(left > 40 and left <= 100, left) -- some of them may have passed
     for _, case in ipairs { { 'set n 5 ex 100', 'OK' }, { 'incrby n 10', '(integer) 15' }, { 'decr n', '(integer) 14' },
       { 'get n', '"14"' }, { 'set n 1 nx', '(nil)' }, { 'mset a 1 b x', 'OK' },
-      { 'mget a none b', '1) "1"\n2) (nil)\n3) "x"' }, { 'incr b', '(error) ERR the value is not a whole number' },
+      { 'mget a none b', '1) "1"\n2) (nil)\n3) "x"' }, { 'incr b', '(error) ERR value is not an integer or out of range' },
       { 'exists a b none a', '(integer) 3' }, { 'expire none 5', '(integer) 0' }, { 'ttl none', '(integer) -2' }, { 'ttl a', '(integer) -1' },
       { 'expire a 0', '(integer) 1' }, { 'del a b n', '(integer) 2' }, { 'get a', '(nil)' },
       { 'set a 1 xx', '(error) ERR syntax error: SET takes a key, a value, NX, and EX seconds or PX milliseconds' },
@@ -130,10 +131,9 @@ describe('a Redis client', function()
     assert.equal('1) "t.add"\n2) 1) "summary"\n   2) ""\n   3) "since"\n   4) "0.2.0"\n   5) "group"\n   6) "generic"\n   7) "arguments"\n   '
       .. '8) 1) 1) "name"\n         2) "a b [c] rest..."\n         3) "type"\n         4) "string"\n', cli('command docs t.add', '--no-raw'))
     assert.truthy(cli 'command docs kv.set':find('store a value\n.*\nkey value %[NX%] %[TTL ms%]\n'))
-    assert.equal('1) 1) "kv.get"\n   2) (integer) 2\n   3) 1) readonly\n   4) (integer) 0\n   5) (integer) 0\n   6) (integer) 0\n',
-      cli('command info KV.GET', '--no-raw'))
+    assert.equal('*2|$-1|*10|$6|kv.get|:2|*1|+readonly|:0|:0|:0|*0|*0|*0|*0|', ask(1, request 'command info kv.none KV.GET'))
     local all = cli 'command list'
-    for name in ('GET EXEC SUBSCRIBE HELLO COMMAND kv.mget t.slow'):gmatch '%S+' do assert(all:find(name, 1, true), name) end
+    for name in ('get exec subscribe hello command kv.mget t.slow'):gmatch '%S+' do assert(all:find(name, 1, true), name) end
     assert.equal(select(2, all:gsub('%S+', '')), tonumber(cli 'command count'))
   end)
 
@@ -170,7 +170,7 @@ describe('a Redis client', function()
       ask(2, request 'MULTI' .. request 'SET m 1' .. request 'INCR m' .. request 'GET none' .. request 'EXEC'))
     assert.equal('+OK|+QUEUED|+QUEUED|-EXISTS command 2 of the transaction: the key is taken|$1|2|',
       ask(2, request 'MULTI' .. request 'DEL m none' .. request 'SET order 2 NX' .. request 'EXEC' .. request 'GET m'))
-    assert.equal("+OK|-ERR wrong number of arguments for 'GET' command|-EXECABORT Transaction discarded because of previous errors.|"
+    assert.equal("+OK|-ERR wrong number of arguments for 'get' command|-EXECABORT Transaction discarded because of previous errors.|"
       .. '-ERR EXEC without MULTI|', ask(2, request 'MULTI' .. request 'GET' .. request 'EXEC' .. request 'EXEC'))
   end)
 
@@ -193,11 +193,37 @@ describe('a Redis client', function()
     assert.same({ 'last', 'subscribe', 'said', 'message' }, { unpack(marks, 1, 4) })
   end)
 
-  it('that types lines, or sends what is no request, is told what to do', function()
+  it('that sends what is no request is told what is wrong', function()
     assert.equal('-ERR Protocol error: each word of a request begins with $ and its size in bytes|(closed)', talk(1, '*1\r\n+x\r\n'))
-    assert.equal('+PONG|-ERR Protocol error: typed lines are no requests here: use redis-cli, or another Redis client|(closed)',
-      talk(1, request 'PING' .. 'PING\r\n'))
+    assert.equal('+PONG|-ERR Protocol error: an inline request has at most 32 KiB|(closed)', talk(1, 'PING\n' .. ('x'):rep(32768)))
     assert.equal('+OK|(closed)', talk(1, request 'QUIT' .. request 'PING'))
+  end)
+
+  it('cannot be a browser, which a page has made send inline commands', function()
+    for _, head in ipairs { 'POST / HTTP/1.1', '\r\nPOST / HTTP/1.1', 'set / HTTP/1.1', '* / HTTP/1.1', 'POST / HTTP/1.1 x' } do
+      assert.truthy(talk(1, head .. '\r\nConnection: close\r\n\r\nSET forged 1\r\nQUIT\r\n'):find '%(closed%)$')
+    end
+    assert.equal(':0|', ask(1, 'EXISTS forged\r\n'))
+  end)
+
+  it('cannot take a refusal of a service for an unknown outcome', function()
+    assert.equal('-REFUSED UNKNOWN: no|-UNKNOWN_USER no|+OK|+QUEUED|-REFUSED UNKNOWN: command 1 of the transaction: no|',
+      ask(2, 't.refuse UNKNOWN\nt.refuse UNKNOWN_USER\nMULTI\nt.refuse UNKNOWN\nEXEC\n'))
+    p:says('call t.refuse UNKNOWN', 1)
+    for _, code in ipairs { 'TIMEOUT', 'LOST', 'NO_LEADER' } do p:says('call t.refuse ' .. code, 1, 'SCRIPT_ERROR') end
+    assert.equal('422', select(2, P.sh(([[curl -s -o /dev/null -w '%%{http_code}' -H 'Content-Type: application/json' -d '["UNKNOWN"]' ]]
+      .. 'http://127.0.0.1:%d/v1/t/refuse'):format(p.ports[1]))))
+  end)
+
+  it('gets no event within the answer to EXEC, and no effect of a transaction that was undone', function()
+    local said = ask(1, 'HELLO 3\nSUBSCRIBE t.said\nMULTI\nt.say one\nCOMMAND COUNT\nPING\nEXEC\nUNSUBSCRIBE\n')
+    assert(said:find '|%*3|%$3|one|:%d+|%+PONG|' and said:find '|message|', said)
+    assert.equal('+OK|+QUEUED|+QUEUED|-NO command 2 of the transaction: no|$-1|',
+      ask(1, 'MULTI\nCLIENT SETNAME x\nt.refuse NO\nEXEC\nCLIENT GETNAME\n'))
+  end)
+
+  it('gets one error, and no channel, for a SUBSCRIBE with a wrong name', function()
+    assert.equal('-ERR a channel is MOUNT.TOPIC: the events that a service emits as this topic|+PONG|', ask(1, 'SUBSCRIBE t.said a b\nPING\n'))
   end)
 
   it('is refused with a line where it is switched off', function()
@@ -224,7 +250,7 @@ python ["ResponseError: EXISTS command 2 of the transaction: the key is taken",n
 python ["ResponseError: there is no WATCH: a command of your service reads and writes in one step; kv.cas replaces a value that is as expected"]
 python [true]
 python [true,true,2]
-python [true,{"appendonly":"yes"},""]
+python [true,{"appendonly":"yes"},null,0]
 python ["pmessage","kv.expired","1"]
 ]==], select(2, P.sh(('/usr/bin/python3 spec/live/redis/client.py %d 2>&1'):format(p.ports[2]))))
   end)

@@ -191,5 +191,8 @@ describe('an answer to a Redis client', function()
     assert.equal('-UNKNOWN no answer in time\r\n', refusal('TIMEOUT', 'no answer in time', false))
     assert.equal('-TIMEOUT no answer in time\r\n', refusal('TIMEOUT', 'no answer in time', true))
     assert.equal('-CLUSTERDOWN no leader\r\n', refusal('NO_LEADER', 'no leader', true))
+    for code in ('UNKNOWN CLUSTERDOWN MOVED NOPERM SCRIPT LOADING READONLY'):gmatch '%u+' do -- as a service's own codes
+      assert.equal(('-REFUSED %s: no\r\n'):format(code), refusal(code, 'no', true))
+    end
   end)
 end)

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/memory.h"
 #include "base/planted_bug.h"
@@ -18,6 +19,7 @@ static void begin(struct client *client)
     resp->version = RESP2;
     resp->order.least_early = UINT64_MAX;
     resp->number = client_number(client);
+    resp->connected_at = time(NULL);
     if (client_settings(client)->resp_mount == NULL) {
         resp_wrong(client, "this node takes no Redis clients: start it with --resp MOUNT (tidelock help redis)");
         client_stop(client, "Redis clients are off");
@@ -39,40 +41,82 @@ static void end(struct client *client)
 
 /* --- requests ---------------------------------------------------------------------------------------------------------------- */
 
-/* Returns false if the request must wait. */
-static bool run(struct client *client, struct resp_words *words)
+/* Finds the row of a command, and takes its subcommand from `words`. Answers with an error if there is none. */
+static const struct resp_command *look_up(struct client *client, struct slice name, struct resp_words *words)
+{
+    const struct resp_command *command = resp_find_command(name);
+    if (command == NULL) {
+        resp_wrong(client, "unknown command '%.*s': services are called as MOUNT.NAME (tidelock help redis)",
+                   resp_shown(name), (const char *)name.data);
+        return NULL;
+    }
+    if ((command->flags & RESP_SUBCOMMANDS) == 0 || words->left == 0)
+        return command;
+    const struct slice word = resp_next(words);
+    const struct resp_command *subcommand = resp_find_subcommand(command, word);
+    if (subcommand == NULL)
+        resp_wrong(client, "unknown subcommand '%.*s'. This node has %s %s (tidelock help redis)", resp_shown(word),
+                   (const char *)word.data, command->name, command->words);
+    return subcommand;
+}
+
+/* Makes the checks that Redis makes before it runs or queues a command of `count` words. Answers with an error if one fails. */
+static bool check(struct client *client, const struct resp_command *command, int count)
+{
+    struct resp *resp = client_state(client);
+    const bool is_exec = command->effect == RESP_EXECUTES;
+    const char *lead = is_exec ? "Transaction discarded because of: " : "";
+    char text[200];
+    if (command->arity > 0 ? count != command->arity : count < -command->arity)
+        snprintf(text, sizeof text, "%swrong number of arguments for '%s' command", lead, command->name);
+    else if (resp->version == RESP2 && resp->channels != NULL && (command->flags & RESP_SUBSCRIBER) == 0)
+        snprintf(text, sizeof text,
+                 "%sCan't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed "
+                 "in this context",
+                 lead, command->name);
+    else
+        return true;
+    if (is_exec)
+        resp_multi_forget(resp);
+    resp->multi.broken = resp->multi.open;
+    resp_say_error(client, is_exec ? "EXECABORT" : "ERR", text);
+    return false;
+}
+
+/* Returns false if the request must wait; then it is taken again. */
+static bool run(struct client *client, struct resp_words words)
 {
     const struct resp *resp = client_state(client);
-    const struct slice name = resp_next(words);
-    const int size = (int)(name.size < 128 ? name.size : 128);
+    const int count = (int)words.left;
+    if (resp->subscribing > 0 || (resp->multi.executing && client_calls(client) > 0)) {
+        client_hold(client);
+        return false;
+    }
+    if (resp->multi.executing) {
+        resp_multi_finish(client);
+        return true;
+    }
+    const struct slice name = resp_next(&words);
     if (name.size > 0 && memchr(name.data, '.', name.size) != NULL)
-        return resp_call_service(client, name, words);
-    const struct resp_command *command = resp_find_command(name);
-    if (command == NULL)
-        resp_wrong(client, "unknown command '%.*s': services are called as MOUNT.NAME (tidelock help redis)", size,
-                   (const char *)name.data);
-    else if (words->left < command->least || words->left > command->most)
-        resp_wrong(client, "wrong number of arguments for '%.*s' command", size, (const char *)name.data);
-    else if (resp->in_multi && !command->in_multi)
-        resp_wrong(client, "%s cannot be part of a transaction: MULTI takes commands and queries of services",
-                   command->name);
+        return resp_call_service(client, name, &words);
+    const struct resp_command *command = look_up(client, name, &words);
+    if (command == NULL || !check(client, command, count))
+        return true;
+    if (resp->multi.open && (command->flags & (RESP_BATCHED | RESP_IMMEDIATE)) == 0)
+        resp_multi_defer(client, command, words);
     else if (resp_may_begin(client, command->effect))
-        command->run(client, name, words);
+        command->run(client, slice_text(command->name), &words);
     else
         return false;
-    return true;
+    return !resp->multi.executing;
 }
 
 /* Answers what is no request, and closes the connection. */
-static void refuse(struct client *client, struct slice bytes, const char *why)
+static void refuse(struct client *client, const char *why)
 {
     LOG(LOG_INFO, "net", "client %s: bad request: %s; its connection is closed",
         connection_name(client_connection(client)), why);
-    if (bytes.data[0] != '*')
-        resp_wrong(client,
-                   "Protocol error: typed lines are no requests here: use redis-cli, or another Redis client");
-    else
-        resp_wrong(client, "Protocol error: %s", why);
+    resp_wrong(client, "Protocol error: %s", why);
     client_stop(client, "refused");
 }
 
@@ -111,18 +155,24 @@ static size_t take(struct client *client, struct slice bytes, size_t *need)
         take_refused(client, bytes);
         return 0;
     }
-    enum status status = resp_read(bytes, &resp->walk, need, &why);
-    if (status == STATUS_INCOMPLETE)
-        return 0;
-    if (status != STATUS_OK) {
-        refuse(client, bytes, why);
-        return 0;
+    if (resp->closing)
+        return bytes.size;
+    struct buffer encoded = {0};
+    const bool is_inline = bytes.data[0] != '*';
+    const enum status status = is_inline ? resp_read_inline(bytes, &resp->walk, &encoded, &why)
+                                         : resp_read(bytes, &resp->walk, need, &why);
+    size_t size = 0;
+    if (status == STATUS_OK) {
+        const struct resp_words words =
+            is_inline ? (struct resp_words){encoded.data, resp->walk.words} : resp_words_make(bytes, &resp->walk);
+        if (words.left == 0 || run(client, words)) {
+            size = resp->walk.passed;
+            resp->walk = (struct resp_walk){0};
+        }
+    } else if (status != STATUS_INCOMPLETE) {
+        refuse(client, why);
     }
-    const size_t size = resp->walk.passed;
-    struct resp_words words = resp_words_make(bytes, &resp->walk);
-    if (words.left > 0 && !run(client, &words))
-        return 0;
-    resp->walk = (struct resp_walk){0};
+    buffer_close(&encoded);
     return size;
 }
 
@@ -158,17 +208,17 @@ static void write_answer(struct client *client, const struct client_call *call, 
     case RESP_FORM_SILENT:
         return;
     case RESP_FORM_EXEC:
-        resp_multi_answer(client, call->id, answer);
+    case RESP_FORM_EXEC_DEFERRED:
+        resp_multi_answer(client, call, answer);
         return;
     case RESP_FORM_SUBSCRIBED:
-    case RESP_FORM_UNSUBSCRIBED:
         resp_channel_answer(client, call, answer);
         return;
     case RESP_FORM_COMMANDS:
         resp_commands_answer(client, call, answer);
         return;
     case RESP_FORM_INFO:
-        resp_info_answer(client, call->id, answer);
+        resp_info_answer(client, call, answer);
         return;
     default:
         break;

@@ -5,6 +5,7 @@
  *     MULTI ... EXEC         one tidelock.batch (net/resp_multi.c)
  *     SUBSCRIBE MOUNT.TOPIC  events (net/resp_channel.c)
  *     HELLO, CLIENT, ...     what clients ask for when they connect (net/resp_courtesy.c)
+ *     INFO, CONFIG GET       what they ask about the server (net/resp_server.c)
  */
 #ifndef NET_RESP_H
 #define NET_RESP_H

@@ -6,9 +6,13 @@
 
 #include "base/planted_bug.h"
 #include "net/resp_private.h"
-#include "wire/scalar.h"
 
 enum { MOUNT_NAME_BYTES = 256 };
+
+/* Services compute with doubles, which are exact up to 2^53. */
+static const int64_t INCREMENT_MAX = INT64_C(1) << 53;
+/* A deadline, which is the present time plus this, must stay below 2^53, too. */
+static const int64_t TTL_MS_MAX = INT64_C(9000000000000000);
 
 /* Writes MOUNT.NAME, for a command that the service has under `name`. Returns `to`. */
 static struct slice name_of(struct client *client, const char *name, char to[MOUNT_NAME_BYTES])
@@ -17,16 +21,20 @@ static struct slice name_of(struct client *client, const char *name, char to[MOU
     return slice_make(to, (size_t)size);
 }
 
-/* Reads a word as a whole number. */
-static bool read_whole(struct slice word, double *number)
+static bool has_query(struct client *client, const char *name)
 {
-    const struct pack_item item = {.type = PACK_STR, .bytes = word};
-    return convert_int(&item, number) == NULL;
+    char text[MOUNT_NAME_BYTES];
+    struct slice optional;
+    return client_is_query(client, name_of(client, name, text), &optional);
 }
 
-static void wrong_number(struct client *client)
+/* True within MULTI if the service has the query `quiet`, which answers for a missing key where the usual one refuses. A
+ * refusal would undo the whole transaction. A node that has not loaded the service yet knows neither, and assumes that it has. */
+static bool needs_quiet(struct client *client, const char *usual, const char *quiet)
 {
-    resp_wrong(client, "value is not an integer or out of range");
+    const struct resp *resp = client_state(client);
+    return resp->multi.open && (has_query(client, quiet) || !has_query(client, usual)) &&
+           !PLANTED_BUG(missing_key_refuses_the_transaction);
 }
 
 /* --- those that hand their words on ---------------------------------------------------------------------------------------- */
@@ -41,12 +49,10 @@ static void pass_on(struct client *client, const char *name, struct resp_words *
     resp_send(client, &ask, form);
 }
 
-/* Within MULTI, a missing key must not refuse all: `mget` answers a list. */
 static void get(struct client *client, struct slice name, struct resp_words *words)
 {
-    const struct resp *resp = client_state(client);
     (void)name;
-    if (resp->in_multi && !PLANTED_BUG(missing_key_refuses_the_transaction))
+    if (needs_quiet(client, "get", "mget"))
         pass_on(client, "mget", words, RESP_FORM_FIRST);
     else
         pass_on(client, "get", words, RESP_FORM_TEXT);
@@ -66,43 +72,51 @@ static void exists(struct client *client, struct slice name, struct resp_words *
 
 static void ttl(struct client *client, struct slice name, struct resp_words *words)
 {
-    pass_on(client, "ttl", words, resp_is(name, "PTTL") ? RESP_FORM_MS : RESP_FORM_SECONDS);
+    pass_on(client, needs_quiet(client, "ttl", "pttl") ? "pttl" : "ttl", words,
+            resp_is(name, "PTTL") ? RESP_FORM_MS : RESP_FORM_SECONDS);
 }
 
 /* --- writing --------------------------------------------------------------------------------------------------------------- */
 
 struct set_options {
     bool nx;
-    double ttl_ms; /* 0: the row stays */
+    int64_t ttl_ms; /* 0: the row stays */
 };
 
-/* Reads a time in the unit of EX or PX. */
-static bool read_time(struct slice unit, struct slice word, double *ms)
+/* Reads a time to live in units of `unit_ms`. Answers with an error if it is below `least` or too long. */
+static bool read_ttl(struct client *client, struct slice name, struct slice word, int64_t unit_ms, int64_t least,
+                     int64_t *ms)
 {
-    if (!read_whole(word, ms) || *ms < 1)
+    if (!resp_take_integer(client, word, ms))
         return false;
-    *ms *= resp_is(unit, "EX") || resp_is(unit, "EXPIRE") ? 1000 : 1;
-    return *ms <= 9007199254740992.0;
+    if (*ms < least || *ms > TTL_MS_MAX / unit_ms) {
+        resp_wrong(client, "invalid expire time in '%.*s' command", resp_shown(name), (const char *)name.data);
+        return false;
+    }
+    *ms *= unit_ms;
+    return true;
 }
 
-/* Reads [EX s | PX ms] [NX]. Answers what is wrong. */
-static bool read_set_options(struct client *client, struct resp_words *words, struct set_options *options)
+/* Reads [EX s | PX ms] [NX]. As in Redis, an option may be repeated, and the last one counts. Answers what is wrong. */
+static bool read_set_options(struct client *client, struct slice name, struct resp_words *words,
+                             struct set_options *options)
 {
+    struct slice ttl_word = {0};
+    int64_t unit_ms = 0;
     while (words->left > 0) {
         const struct slice word = resp_next(words);
+        const int64_t unit = resp_is(word, "EX") ? 1000 : resp_is(word, "PX") ? 1 : 0;
         if (resp_is(word, "NX")) {
             options->nx = true;
-        } else if ((resp_is(word, "EX") || resp_is(word, "PX")) && words->left > 0 && options->ttl_ms == 0) {
-            if (!read_time(word, resp_next(words), &options->ttl_ms)) {
-                resp_wrong(client, "invalid expire time in 'set' command");
-                return false;
-            }
+        } else if (unit != 0 && words->left > 0 && (unit_ms == 0 || unit_ms == unit)) {
+            unit_ms = unit;
+            ttl_word = resp_next(words);
         } else {
             resp_wrong(client, "syntax error: SET takes a key, a value, NX, and EX seconds or PX milliseconds");
             return false;
         }
     }
-    return true;
+    return unit_ms == 0 || read_ttl(client, name, ttl_word, unit_ms, 1, &options->ttl_ms);
 }
 
 /* The options go by name, so a service may declare them in any order. */
@@ -113,8 +127,7 @@ static void set(struct client *client, struct slice name, struct resp_words *wor
     char text[MOUNT_NAME_BYTES];
     const struct slice key = resp_next(words);
     const struct slice value = resp_next(words);
-    (void)name;
-    if (!read_set_options(client, words, &options))
+    if (!read_set_options(client, name, words, &options))
         return;
     const uint32_t pairs = (options.nx ? 1U : 0U) + (options.ttl_ms > 0 ? 1U : 0U);
     resp_ask(&ask, name_of(client, "set", text), pairs > 0 ? 3 : 2);
@@ -163,20 +176,20 @@ static void expire(struct client *client, struct slice name, struct resp_words *
 {
     struct resp_ask ask = resp_ask_make(client);
     char text[MOUNT_NAME_BYTES];
-    double ms = 0;
+    const int64_t unit_ms = resp_is(name, "PEXPIRE") ? 1 : 1000;
     const struct slice key = resp_next(words);
-    if (!read_whole(resp_next(words), &ms)) {
-        wrong_number(client);
+    const struct slice ttl_word = resp_next(words);
+    int64_t ms = 0;
+    if (words->left > 0) {
+        const struct slice option = resp_next(words);
+        resp_wrong(client, "Unsupported option %.*s", resp_shown(option), (const char *)option.data);
         return;
     }
-    ms = ms <= 0 ? 0 : resp_is(name, "PEXPIRE") ? ms : ms * 1000;
-    if (ms > 9007199254740992.0) {
-        resp_wrong(client, "invalid expire time in 'expire' command");
+    if (!read_ttl(client, name, ttl_word, unit_ms, INT64_MIN / unit_ms, &ms))
         return;
-    }
     resp_ask(&ask, name_of(client, "expire", text), 2);
     pack_text(ask.bytes, key);
-    pack_u64(ask.bytes, (uint64_t)ms);
+    pack_i64(ask.bytes, ms < 0 ? 0 : ms);
     resp_send(client, &ask, RESP_FORM_COUNT);
 }
 
@@ -185,33 +198,33 @@ static void incr(struct client *client, struct slice name, struct resp_words *wo
 {
     struct resp_ask ask = resp_ask_make(client);
     char text[MOUNT_NAME_BYTES];
-    double by = 1;
+    int64_t by = 1;
     const struct slice key = resp_next(words);
-    if (words->left > 0 && !read_whole(resp_next(words), &by)) {
-        wrong_number(client);
+    if (words->left > 0 && !resp_take_integer(client, resp_next(words), &by))
+        return;
+    if (by > INCREMENT_MAX || by < -INCREMENT_MAX) {
+        resp_wrong(client, "increment or decrement would overflow");
         return;
     }
-    if (name.data[0] == 'D' || name.data[0] == 'd')
-        by = -by;
     resp_ask(&ask, name_of(client, "incr", text), 2);
     pack_text(ask.bytes, key);
-    pack_i64(ask.bytes, (int64_t)by);
+    pack_i64(ask.bytes, name.data[0] == 'd' ? -by : by);
     resp_send(client, &ask, RESP_FORM_VALUE);
 }
 
 const struct resp_command resp_aliases[] = {
-    {"GET", "key", 1, 1, true, RESP_READS, get},
-    {"SET", "key value [NX] [EX seconds|PX milliseconds]", 2, 8, true, RESP_WRITES, set},
-    {"DEL", "key [key ...]", 1, RESP_WORDS_MAX, true, RESP_WRITES, del},
-    {"INCR", "key", 1, 1, true, RESP_WRITES, incr},
-    {"MGET", "key [key ...]", 1, RESP_WORDS_MAX, true, RESP_READS, mget},
-    {"MSET", "key value [key value ...]", 2, RESP_WORDS_MAX, true, RESP_WRITES, mset},
-    {"EXISTS", "key [key ...]", 1, RESP_WORDS_MAX, true, RESP_READS, exists},
-    {"EXPIRE", "key seconds", 2, 2, true, RESP_WRITES, expire},
-    {"TTL", "key", 1, 1, true, RESP_READS, ttl},
-    {"INCRBY", "key increment", 2, 2, true, RESP_WRITES, incr},
-    {"DECR", "key", 1, 1, true, RESP_WRITES, incr},
-    {"DECRBY", "key decrement", 2, 2, true, RESP_WRITES, incr},
-    {"PEXPIRE", "key milliseconds", 2, 2, true, RESP_WRITES, expire},
-    {"PTTL", "key", 1, 1, true, RESP_READS, ttl},
+    {"get", "key", 2, RESP_BATCHED, RESP_READS, get},
+    {"set", "key value [NX] [EX seconds|PX milliseconds]", -3, RESP_BATCHED, RESP_WRITES, set},
+    {"del", "key [key ...]", -2, RESP_BATCHED, RESP_WRITES, del},
+    {"incr", "key", 2, RESP_BATCHED, RESP_WRITES, incr},
+    {"mget", "key [key ...]", -2, RESP_BATCHED, RESP_READS, mget},
+    {"mset", "key value [key value ...]", -3, RESP_BATCHED, RESP_WRITES, mset},
+    {"exists", "key [key ...]", -2, RESP_BATCHED, RESP_READS, exists},
+    {"expire", "key seconds", -3, RESP_BATCHED, RESP_WRITES, expire},
+    {"ttl", "key", 2, RESP_BATCHED, RESP_READS, ttl},
+    {"incrby", "key increment", 3, RESP_BATCHED, RESP_WRITES, incr},
+    {"decr", "key", 2, RESP_BATCHED, RESP_WRITES, incr},
+    {"decrby", "key decrement", 3, RESP_BATCHED, RESP_WRITES, incr},
+    {"pexpire", "key milliseconds", -3, RESP_BATCHED, RESP_WRITES, expire},
+    {"pttl", "key", 2, RESP_BATCHED, RESP_READS, ttl},
     {0}};

@@ -1,4 +1,5 @@
 /* net/resp_call.c - answers in their places, and requests to services. See net/resp_private.h. */
+#include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -25,7 +26,8 @@ void resp_end(struct client *client, uint64_t place)
     ordered_written(&resp->ordered, place, true, connection_output(connection));
     connection_queued(connection);
     /* The commands that MULTI keeps count, too, so that all clients together have a bound. */
-    client_waits(client, ordered_count(&resp->ordered), resp->ordered.bytes + resp->batch.size + resp->queued.size);
+    client_waits(client, ordered_count(&resp->ordered),
+                 resp->ordered.bytes + resp->multi.batch.size + resp->multi.queued.size + resp->multi.words.size);
 }
 
 struct buffer *resp_begin(struct client *client, uint64_t *place)
@@ -42,25 +44,31 @@ void resp_say(struct client *client, const char *word)
     resp_end(client, place);
 }
 
+void resp_say_error(struct client *client, const char *prefix, const char *text)
+{
+    uint64_t place = 0;
+    resp_error(resp_begin(client, &place), slice_text(prefix), slice_text(text));
+    resp_end(client, place);
+}
+
 void resp_wrong(struct client *client, const char *format, ...)
 {
     struct resp *resp = client_state(client);
     char text[400];
-    uint64_t place = 0;
     va_list list;
     va_start(list, format);
     vsnprintf(text, sizeof text, format, list);
     va_end(list);
-    resp->multi_broken = resp->in_multi;
-    resp_error(resp_begin(client, &place), slice_text("ERR"), slice_text(text));
-    resp_end(client, place);
+    resp->multi.broken = resp->multi.open;
+    resp_say_error(client, "ERR", text);
 }
 
 struct buffer *resp_between(struct client *client, uint64_t after, uint64_t *place)
 {
     struct resp *resp = client_state(client);
     *place = UINT64_MAX;
-    if (after < resp->ordered.first || PLANTED_BUG(event_before_its_subscription))
+    if ((after < resp->ordered.first && resp->exec_end < resp->ordered.first) ||
+        PLANTED_BUG(event_before_its_subscription))
         return connection_output(client_connection(client));
     return resp_begin(client, place);
 }
@@ -103,7 +111,7 @@ bool resp_may_begin(struct client *client, enum resp_effect effect)
     struct resp *resp = client_state(client);
     if (effect == RESP_ALONE && client_calls(client) == 0)
         return true;
-    if (effect == RESP_NOTHING || (resp->in_multi && effect != RESP_EXECUTES && effect != RESP_ALONE))
+    if (effect == RESP_NOTHING || (resp->multi.open && effect != RESP_EXECUTES && effect != RESP_ALONE))
         return true;
     if (effect == RESP_EXECUTES)
         effect = RESP_WRITES;
@@ -185,20 +193,23 @@ uint32_t resp_parts_of(const struct client_call *call)
     return call->flags >> 8;
 }
 
-/* Keeps the commands for EXEC. */
-static void queue(struct client *client, const struct resp_ask *ask, enum resp_form form)
+void resp_queue(struct client *client, const struct resp_queued *queued, struct buffer *to, struct slice bytes)
 {
     struct resp *resp = client_state(client);
-    const struct resp_queued queued = {.form = form, .parts = ask->parts};
-    if (resp->batch.size + ask->bytes->size > REQUEST_ARGS_MAX ||
-        resp->batch_count + ask->parts > RESP_QUEUED_MAX) {
+    struct resp_transaction *multi = &resp->multi;
+    const uint32_t deferred_count = multi->deferred_count + (queued->deferred != NULL);
+    if (multi->batch.size + multi->words.size + bytes.size > REQUEST_ARGS_MAX ||
+        multi->batch_count + queued->parts > RESP_QUEUED_MAX || deferred_count > RESP_DEFERRED_MAX) {
         resp_wrong(client,
-                   "too much for one MULTI: it has at most 1 MiB, and as many commands as the limit `batch` says");
+                   "too much for one MULTI: it has at most 1 MiB, as many commands of services as the limit "
+                   "`batch` says, and %d others",
+                   RESP_DEFERRED_MAX);
         return;
     }
-    buffer_append(&resp->batch, ask->bytes->data, ask->bytes->size);
-    buffer_append(&resp->queued, &queued, sizeof queued);
-    resp->batch_count += ask->parts;
+    buffer_append(to, bytes.data, bytes.size);
+    buffer_append(&multi->queued, queued, sizeof *queued);
+    multi->batch_count += queued->parts;
+    multi->deferred_count = deferred_count;
     resp_say(client, "QUEUED");
 }
 
@@ -215,8 +226,9 @@ static void send_batch(struct client *client, uint64_t place, const struct resp_
 void resp_send(struct client *client, struct resp_ask *ask, enum resp_form form)
 {
     struct resp *resp = client_state(client);
-    if (resp->in_multi) {
-        queue(client, ask, form);
+    if (resp->multi.open) {
+        resp_queue(client, &(struct resp_queued){.form = form, .parts = ask->parts}, &resp->multi.batch,
+                   buffer_slice(ask->bytes));
     } else {
         const uint64_t place = ordered_begin(&resp->ordered);
         if (ask->parts == 1)
@@ -228,12 +240,23 @@ void resp_send(struct client *client, struct resp_ask *ask, enum resp_form form)
     }
 }
 
-bool resp_is(struct slice word, const char *upper)
+bool resp_is(struct slice word, const char *name)
 {
-    for (size_t i = 0; i < word.size; i++) {
-        const uint8_t byte = word.data[i];
-        if (upper[i] == 0 || (byte >= 'a' && byte <= 'z' ? byte - 32 : byte) != upper[i])
+    for (size_t i = 0; i < word.size; i++)
+        if (name[i] == 0 || tolower(word.data[i]) != tolower((uint8_t)name[i]))
             return false;
-    }
-    return upper[word.size] == 0;
+    return name[word.size] == 0;
+}
+
+bool resp_take_integer(struct client *client, struct slice word, int64_t *number)
+{
+    if (resp_parse_integer(word, number))
+        return true;
+    resp_wrong(client, "value is not an integer or out of range");
+    return false;
+}
+
+int resp_shown(struct slice word)
+{
+    return (int)(word.size < 128 ? word.size : 128);
 }

@@ -2,27 +2,44 @@
  * net/resp_private.h.
  *
  * A message is a JSON object: {"data":DATA,"id":ID,"key":KEY}.
+ *
+ * Client libraries subscribe again after they have lost a connection, and at no other time. Some forget a channel when they get an
+ * error for it, or fail at an error that answers no request. So when a watch ends, or is refused for a temporary reason, the
+ * connection is closed without an error.
  */
 #include <string.h>
 
 #include "base/memory.h"
 #include "net/resp_private.h"
+#include "wire/error.h"
 #include "wire/json_write.h"
 
 static struct resp_channel *find(struct resp *resp, struct slice name, bool by_pattern)
 {
     for (struct resp_channel *channel = resp->channels; channel != NULL; channel = channel->next)
-        if (channel->end == 0 && channel->by_pattern == by_pattern && slice_equal(channel->name, name))
+        if (channel->by_pattern == by_pattern && slice_equal(channel->name, name))
             return channel;
     return NULL;
 }
 
-static uint32_t count_confirmed(const struct resp *resp)
+uint32_t resp_channels_count(const struct resp *resp, bool by_pattern)
 {
     uint32_t count = 0;
     for (const struct resp_channel *channel = resp->channels; channel != NULL; channel = channel->next)
-        count += channel->confirmed && channel->end == 0;
+        count += channel->by_pattern == by_pattern;
     return count;
+}
+
+static uint32_t count_all(const struct resp *resp)
+{
+    return resp_channels_count(resp, true) + resp_channels_count(resp, false);
+}
+
+static void disconnect(struct client *client, const char *why)
+{
+    struct resp *resp = client_state(client);
+    resp->closing = true;
+    client_end(client, why);
 }
 
 static void drop(struct resp *resp, struct resp_channel *channel)
@@ -34,26 +51,24 @@ static void drop(struct resp *resp, struct resp_channel *channel)
     mem_free(channel);
 }
 
-/* Writes what a client expects for each channel; `name` without data: none. */
-static void confirm(struct buffer *out, const struct resp *resp, const char *what, struct slice name,
-                    bool by_pattern)
+/* Writes what a client expects for each channel of `command`; `name` without data: none. */
+static void confirm(struct buffer *out, const struct resp *resp, struct slice command, struct slice name,
+                    uint32_t count)
 {
-    char word[16] = "p";
-    strcat(word, what);
     resp_push(out, 3, resp->version);
-    resp_text(out, slice_text(word + (by_pattern ? 0 : 1)));
+    resp_text(out, command);
     if (name.data == NULL)
         resp_null(out, resp->version);
     else
         resp_text(out, name);
-    resp_integer(out, count_confirmed(resp));
+    resp_integer(out, count);
 }
 
-static void confirm_at_once(struct client *client, const char *what, struct slice name, bool by_pattern)
+static void confirm_at_once(struct client *client, struct slice command, struct slice name, uint32_t count)
 {
     uint64_t place = 0;
     struct buffer *out = resp_begin(client, &place);
-    confirm(out, client_state(client), what, name, by_pattern);
+    confirm(out, client_state(client), command, name, count);
     resp_end(client, place);
 }
 
@@ -70,103 +85,113 @@ static bool split(struct slice name, bool by_pattern, struct slice *mount, struc
     return by_pattern ? slice_equal(*topic, slice_text("*")) : topic->size > 0;
 }
 
-static void begin_one(struct client *client, struct slice name, bool by_pattern)
+/* Checks all channels of a command before any begins, because a client expects only one error. */
+static bool check_names(struct client *client, struct resp_words words, bool by_pattern)
+{
+    struct resp *resp = client_state(client);
+    uint32_t count = count_all(resp);
+    while (words.left > 0) {
+        const struct slice name = resp_next(&words);
+        struct slice mount, topic;
+        if (!split(name, by_pattern, &mount, &topic)) {
+            resp_wrong(client, by_pattern
+                                   ? "a pattern is MOUNT.*, all events of a service"
+                                   : "a channel is MOUNT.TOPIC: the events that a service emits as this topic");
+            return false;
+        }
+        count += find(resp, name, by_pattern) == NULL;
+    }
+    if (count > RESP_CHANNELS_MAX)
+        resp_wrong(client, "a client has at most %d channels: PSUBSCRIBE MOUNT.* has all of a service",
+                   RESP_CHANNELS_MAX);
+    return count <= RESP_CHANNELS_MAX;
+}
+
+/* Adds a channel, and asks for its watch. The confirmation is written now, with the present count, and kept for the answer. */
+static void begin_one(struct client *client, struct slice command, struct slice name, bool by_pattern,
+                      uint64_t first_place)
 {
     struct resp *resp = client_state(client);
     struct slice mount = {0};
     struct slice topic = {0};
-    size_t count = 0;
-    for (const struct resp_channel *other = resp->channels; other != NULL; other = other->next)
-        count++;
-    if (!split(name, by_pattern, &mount, &topic)) {
-        resp_wrong(client, by_pattern ? "a pattern is MOUNT.*, all events of a service"
-                                      : "a channel is MOUNT.TOPIC: the events that a service emits as this topic");
-        return;
-    }
-    if (count >= RESP_CHANNELS_MAX) {
-        resp_wrong(client, "a client has at most %d channels: PSUBSCRIBE MOUNT.* has all of a service",
-                   RESP_CHANNELS_MAX);
-        return;
-    }
+    struct buffer bytes = {0};
     struct resp_channel *channel = mem_zalloc(1, sizeof *channel + name.size);
     memcpy(channel + 1, name.data, name.size);
-    channel->name = slice_make(channel + 1, name.size);
-    channel->by_pattern = by_pattern;
-    channel->next = resp->channels;
+    *channel = (struct resp_channel){.id = ordered_begin(&resp->ordered),
+                                     .command = first_place,
+                                     .by_pattern = by_pattern,
+                                     .name = slice_make(channel + 1, name.size),
+                                     .next = resp->channels};
     resp->channels = channel;
-    channel->id = ordered_begin(&resp->ordered);
-    struct buffer args = {0};
+    resp->subscribing++;
+    confirm(&bytes, resp, command, name, count_all(resp));
+    resp_keep(client, channel->id, &bytes);
     const uint32_t args_count = by_pattern ? 1 : 2;
-    pack_array(&args, args_count);
-    pack_text(&args, mount);
+    (void)split(name, by_pattern, &mount, &topic);
+    pack_array(&bytes, args_count);
+    pack_text(&bytes, mount);
     if (!by_pattern)
-        pack_text(&args, topic);
-    resp_request(client, channel->id, slice_text("tidelock.watch"), buffer_slice(&args), args_count,
+        pack_text(&bytes, topic);
+    resp_request(client, channel->id, slice_text("tidelock.watch"), buffer_slice(&bytes), args_count,
                  RESP_FORM_SUBSCRIBED, 1);
-    buffer_close(&args);
+    buffer_close(&bytes);
 }
 
 static void subscribe(struct client *client, struct slice command, struct resp_words *words)
 {
+    struct resp *resp = client_state(client);
     const bool by_pattern = resp_is(command, "PSUBSCRIBE");
-    while (words->left > 0) {
+    const uint64_t first_place = resp->ordered.next;
+    if (!check_names(client, *words, by_pattern))
+        return;
+    while (words->left > 0 && !resp->closing && resp->refused_subscribe != first_place + 1) {
         const struct slice name = resp_next(words);
-        if (find(client_state(client), name, by_pattern) != NULL)
-            confirm_at_once(client, "subscribe", name, by_pattern);
+        if (find(resp, name, by_pattern) != NULL)
+            confirm_at_once(client, command, name, count_all(resp));
         else
-            begin_one(client, name, by_pattern);
+            begin_one(client, command, name, by_pattern, first_place);
     }
 }
 
 /* --- ending ------------------------------------------------------------------------------------------------------------------ */
 
-/* Asks the node to end a watch. Returns the place of the answer. */
-static void end_watch(struct client *client, uint64_t id, uint64_t place, enum resp_form form)
+/* Ends a watch. The node sends its remaining events during this call. */
+static void end_watch(struct client *client, const struct resp_channel *channel)
 {
     struct buffer args = {0};
     pack_array(&args, 1);
-    pack_u64(&args, id);
-    resp_request(client, place, slice_text("tidelock.unwatch"), buffer_slice(&args), 1, form, 1);
+    pack_u64(&args, channel->id);
+    resp_request(client, 0, slice_text("tidelock.unwatch"), buffer_slice(&args), 1, RESP_FORM_SILENT, 1);
     buffer_close(&args);
 }
 
-static void end_one(struct client *client, struct resp_channel *channel)
+static void end_one(struct client *client, struct slice command, struct resp_channel *channel)
 {
     struct resp *resp = client_state(client);
-    channel->end = ordered_begin(&resp->ordered);
-    end_watch(client, channel->id, channel->end, RESP_FORM_UNSUBSCRIBED);
-}
-
-static void end_all(struct client *client, bool by_pattern)
-{
-    struct resp *resp = client_state(client);
-    struct resp_channel *channel = resp->channels;
-    bool any = false;
-    while (channel != NULL) {
-        if (channel->end != 0 || channel->by_pattern != by_pattern) {
-            channel = channel->next;
-            continue;
-        }
-        any = true;
-        end_one(client, channel);
-        channel = resp->channels; /* the answer may have come, and changed the list */
-    }
-    if (!any)
-        confirm_at_once(client, "unsubscribe", (struct slice){0}, by_pattern);
+    end_watch(client, channel);
+    confirm_at_once(client, command, channel->name, count_all(resp) - 1);
+    drop(resp, channel);
 }
 
 static void unsubscribe(struct client *client, struct slice command, struct resp_words *words)
 {
+    struct resp *resp = client_state(client);
     const bool by_pattern = resp_is(command, "PUNSUBSCRIBE");
-    if (words->left == 0)
-        end_all(client, by_pattern);
+    if (words->left == 0 && resp_channels_count(resp, by_pattern) == 0)
+        confirm_at_once(client, command, (struct slice){0}, count_all(resp));
+    for (struct resp_channel *channel = resp->channels, *next = NULL; words->left == 0 && channel != NULL;
+         channel = next) {
+        next = channel->next;
+        if (channel->by_pattern == by_pattern)
+            end_one(client, command, channel);
+    }
     while (words->left > 0) {
         const struct slice name = resp_next(words);
-        struct resp_channel *channel = find(client_state(client), name, by_pattern);
+        struct resp_channel *channel = find(resp, name, by_pattern);
         if (channel == NULL)
-            confirm_at_once(client, "unsubscribe", name, by_pattern);
+            confirm_at_once(client, command, name, count_all(resp));
         else
-            end_one(client, channel);
+            end_one(client, command, channel);
     }
 }
 
@@ -174,32 +199,51 @@ void resp_channels_end(struct client *client)
 {
     struct resp *resp = client_state(client);
     while (resp->channels != NULL) {
-        if (resp->channels->end == 0)
-            end_watch(client, resp->channels->id, 0, RESP_FORM_SILENT);
+        end_watch(client, resp->channels);
         drop(resp, resp->channels);
     }
 }
 
 /* --- answers and events --------------------------------------------------------------------------------------------------------- */
 
+static struct resp_channel *find_by_id(const struct resp *resp, uint64_t id)
+{
+    struct resp_channel *channel = resp->channels;
+    while (channel != NULL && channel->id != id)
+        channel = channel->next;
+    return channel;
+}
+
+/* True if the same request may succeed later, or at another node. */
+static bool is_temporary(struct slice error)
+{
+    struct slice code, message, data;
+    if (error_unpack(error, &code, &message, &data) != STATUS_OK)
+        return false;
+    const struct error_row *row = error_row_named((const char *)code.data, code.size);
+    return row != NULL && (!row->definite || row->http_status == 503);
+}
+
 void resp_channel_answer(struct client *client, const struct client_call *call, const struct client_answer *answer)
 {
     struct resp *resp = client_state(client);
-    const bool begins = resp_form_of(call) == RESP_FORM_SUBSCRIBED;
-    struct resp_channel *channel = resp->channels;
-    while (channel != NULL && (begins ? channel->id : channel->end) != call->id)
-        channel = channel->next;
+    struct resp_channel *channel = find_by_id(resp, call->id); /* NULL: the same transaction has unsubscribed */
+    struct buffer confirmation = resp_release(client, call->id);
     struct buffer *out = resp_at(client, call->id);
-    if (!answer->ok) {
-        resp_refusal(out, answer->value, answer->definite);
-    } else if (channel == NULL) { /* RESET came first */
-        resp_simple(out, "OK");
+    resp->subscribing--;
+    if (answer->ok || channel == NULL) {
+        buffer_append(out, confirmation.data, confirmation.size);
+    } else if (is_temporary(answer->value)) {
+        buffer_close(&confirmation);
+        disconnect(client, "this node cannot begin a subscription now");
+        return; /* the place stays open, so that no later answer is taken for this one */
     } else {
-        channel->confirmed = begins;
-        confirm(out, resp, begins ? "subscribe" : "unsubscribe", channel->name, channel->by_pattern);
-    }
-    if (channel != NULL && (!begins || !answer->ok))
+        if (resp->refused_subscribe != channel->command + 1)
+            resp_refusal(out, answer->value, answer->definite);
+        resp->refused_subscribe = channel->command + 1;
         drop(resp, channel);
+    }
+    buffer_close(&confirmation);
     resp_end(client, call->id);
 }
 
@@ -241,30 +285,17 @@ static void write_event(struct buffer *out, const struct resp *resp, const struc
     buffer_close(&text);
 }
 
-/* Writes why the node ends a watch: [error]. Then it closes the connection. */
-static void write_end(struct buffer *out, struct slice params)
-{
-    struct pack_reader reader = pack_reader_make(params);
-    uint32_t count = 0;
-    if (pack_read_array(&reader, &count) == STATUS_OK && count == 1)
-        resp_refusal(out, pack_rest(&reader), true);
-}
-
 void resp_channel_tell(struct client *client, const struct client_notice *notice)
 {
-    struct resp *resp = client_state(client);
-    const struct resp_channel *channel = resp->channels;
+    const struct resp *resp = client_state(client);
+    const struct resp_channel *channel = find_by_id(resp, notice->id);
     uint64_t place = 0;
-    while (channel != NULL && channel->id != notice->id)
-        channel = channel->next;
-    if (channel == NULL)
-        return;
-    struct buffer *out = resp_between(client, channel->id, &place);
-    if (strcmp(notice->method, "tidelock.event") == 0)
-        write_event(out, resp, channel, notice->params);
-    else
-        write_end(out, notice->params);
-    resp_between_end(client, place);
+    if (strcmp(notice->method, "tidelock.watch_end") == 0) {
+        disconnect(client, "its subscription cannot continue");
+    } else if (channel != NULL && strcmp(notice->method, "tidelock.event") == 0) {
+        write_event(resp_between(client, channel->id, &place), resp, channel, notice->params);
+        resp_between_end(client, place);
+    }
 }
 
 void resp_channels_close(struct resp *resp)
@@ -274,8 +305,8 @@ void resp_channels_close(struct resp *resp)
 }
 
 const struct resp_command resp_channel_commands[] = {
-    {"SUBSCRIBE", "mount.topic [mount.topic ...]", 1, RESP_WORDS_MAX, false, RESP_READS, subscribe},
-    {"PSUBSCRIBE", "mount.* [mount.* ...]", 1, RESP_WORDS_MAX, false, RESP_READS, subscribe},
-    {"UNSUBSCRIBE", "[mount.topic ...]", 0, RESP_WORDS_MAX, false, RESP_READS, unsubscribe},
-    {"PUNSUBSCRIBE", "[mount.* ...]", 0, RESP_WORDS_MAX, false, RESP_READS, unsubscribe},
+    {"subscribe", "mount.topic [mount.topic ...]", -2, RESP_SUBSCRIBER, RESP_READS, subscribe},
+    {"psubscribe", "mount.* [mount.* ...]", -2, RESP_SUBSCRIBER, RESP_READS, subscribe},
+    {"unsubscribe", "[mount.topic ...]", -1, RESP_SUBSCRIBER, RESP_READS, unsubscribe},
+    {"punsubscribe", "[mount.* ...]", -1, RESP_SUBSCRIBER, RESP_READS, unsubscribe},
     {0}};

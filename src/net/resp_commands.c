@@ -3,18 +3,19 @@
  * redis-cli makes its hints and its help of it.
  */
 #include <stdio.h>
+#include <string.h>
 
 #include "net/resp_private.h"
 
-enum { NAMES_MAX = 100 }; /* each is held against all commands there are */
+enum { NAMES_MAX = 100 }; /* each is compared with all commands */
 
-enum subject { SUBJECT_ALL, SUBJECT_COUNT, SUBJECT_INFO, SUBJECT_DOCS, SUBJECT_LIST };
+enum subject { SUBJECT_COUNT, SUBJECT_INFO, SUBJECT_DOCS, SUBJECT_LIST };
 
 /* The answer while it is made. */
 struct listing {
     enum subject subject;
     enum resp_version version;
-    struct slice wanted; /* names, each behind a byte with its size; empty: all */
+    struct slice wanted; /* the name that is being looked for; without data: all */
     struct buffer items;
     uint32_t count;
 };
@@ -24,61 +25,74 @@ struct entry {
     struct slice name;
     struct slice summary;
     struct slice words;
-    int arity; /* as Redis counts: with the name; negative: at least */
-    bool reads;
-    int last_key; /* 0: none; -1: all words are keys */
+    int arity;        /* as Redis counts: with the name; negative: at least */
+    const char *flag; /* NULL: none */
+    int last_key;     /* 0: none; -1: all words are keys */
     int key_step;
 };
 
 static void command(struct client *client, struct slice name, struct resp_words *words);
 
 static const struct resp_command own[] = {
-    {"COMMAND", "[COUNT|DOCS|INFO|LIST [name ...]]", 0, 1 + NAMES_MAX, false, RESP_NOTHING, command}, {0}};
+    {"command", "[COUNT|LIST|DOCS [name ...]|INFO [name ...]]", -1, RESP_SUBCOMMANDS, RESP_NOTHING, command},
+    {"command|count", "", 2, 0, RESP_NOTHING, command},
+    {"command|list", "", -2, 0, RESP_NOTHING, command},
+    {"command|docs", "[name ...]", -2, 0, RESP_NOTHING, command},
+    {"command|info", "[name ...]", -2, 0, RESP_NOTHING, command},
+    {0}};
 
-static const struct resp_command *const tables[] = {resp_aliases, resp_multi_commands, resp_channel_commands,
-                                                    resp_courtesies, own};
+static const struct resp_command *const tables[] = {resp_aliases,    resp_multi_commands,  resp_channel_commands,
+                                                    resp_courtesies, resp_server_commands, own};
 
 enum { TABLES = sizeof tables / sizeof tables[0] };
+
+static bool is_subcommand(const struct resp_command *row)
+{
+    return row->name != NULL && strchr(row->name, '|') != NULL;
+}
 
 const struct resp_command *resp_find_command(struct slice name)
 {
     for (size_t i = 0; i < TABLES; i++)
         for (const struct resp_command *row = tables[i]; row->name != NULL; row++)
-            if (resp_is(name, row->name))
+            if (resp_is(name, row->name) && !is_subcommand(row))
                 return row;
+    return NULL;
+}
+
+/* The rows of subcommands follow that of their command. */
+const struct resp_command *resp_find_subcommand(const struct resp_command *command, struct slice word)
+{
+    for (const struct resp_command *row = command + 1; is_subcommand(row); row++)
+        if (resp_is(word, row->name + strlen(command->name) + 1))
+            return row;
     return NULL;
 }
 
 /* --- the request ------------------------------------------------------------------------------------------------------------- */
 
-static bool read_subject(struct slice word, enum subject *subject)
-{
-    static const char *const names[] = {"", "COUNT", "INFO", "DOCS", "LIST"};
-    for (size_t i = 1; i < sizeof names / sizeof names[0]; i++)
-        if (resp_is(word, names[i])) {
-            *subject = (enum subject)i;
-            return true;
-        }
-    return false;
-}
-
 static void command(struct client *client, struct slice name, struct resp_words *words)
 {
-    struct resp *resp = client_state(client);
-    struct buffer wanted = {0};
-    enum subject subject = SUBJECT_ALL;
     static const uint8_t no_args[1] = {0x90};
-    (void)name;
-    if (words->left > 0 && !read_subject(resp_next(words), &subject)) {
-        resp_wrong(client, "COMMAND takes nothing, or COUNT, LIST, and INFO or DOCS with names");
+    struct resp *resp = client_state(client);
+    struct buffer wanted = {0}; /* the names, each behind a byte with its size */
+    const enum subject subject = resp_is(name, "command|count")  ? SUBJECT_COUNT
+                                 : resp_is(name, "command|list") ? SUBJECT_LIST
+                                 : resp_is(name, "command|docs") ? SUBJECT_DOCS
+                                                                 : SUBJECT_INFO;
+    if (subject == SUBJECT_LIST && words->left > 0) {
+        resp_wrong(client, "syntax error: COMMAND LIST takes no filter");
+        return;
+    }
+    if (words->left > NAMES_MAX) {
+        resp_wrong(client, "COMMAND takes at most %d names; without names it lists all commands", NAMES_MAX);
         return;
     }
     while (words->left > 0) {
         const struct slice word = resp_next(words);
-        if (word.size > UINT8_MAX)
-            continue;
-        buffer_append_byte(&wanted, (uint8_t)word.size);
-        buffer_append(&wanted, word.data, word.size);
+        const uint8_t size = word.size > UINT8_MAX ? 0 : (uint8_t)word.size; /* no command has such a name */
+        buffer_append_byte(&wanted, size);
+        buffer_append(&wanted, word.data, size);
     }
     const uint64_t place = ordered_begin(&resp->ordered);
     resp_keep(client, place, &wanted);
@@ -88,20 +102,9 @@ static void command(struct client *client, struct slice name, struct resp_words 
 
 /* --- the answer -------------------------------------------------------------------------------------------------------------- */
 
-static bool same_name(struct slice left, struct slice right)
+static bool is_wanted(const struct listing *listing, const char *name)
 {
-    bool same = left.size == right.size;
-    for (size_t i = 0; i < left.size && same; i++)
-        same = (left.data[i] | 32) == (right.data[i] | 32);
-    return same;
-}
-
-static bool is_wanted(const struct listing *listing, struct slice name)
-{
-    bool wanted = listing->wanted.size == 0;
-    for (size_t at = 0; at < listing->wanted.size && !wanted; at += 1 + listing->wanted.data[at])
-        wanted = same_name(slice_make(listing->wanted.data + at + 1, listing->wanted.data[at]), name);
-    return wanted;
+    return listing->wanted.data == NULL || resp_is(listing->wanted, name);
 }
 
 static void write_docs(struct listing *listing, const struct entry *entry)
@@ -129,20 +132,21 @@ static void write_docs(struct listing *listing, const struct entry *entry)
 static void write_info(struct listing *listing, const struct entry *entry)
 {
     struct buffer *out = &listing->items;
-    resp_array(out, 6);
+    resp_array(out, 10);
     resp_text(out, entry->name);
     resp_integer(out, entry->arity);
-    resp_array(out, 1);
-    resp_simple(out, entry->reads ? "readonly" : "write");
+    resp_set(out, entry->flag != NULL, listing->version);
+    if (entry->flag != NULL)
+        resp_simple(out, entry->flag);
     resp_integer(out, entry->last_key != 0);
     resp_integer(out, entry->last_key);
     resp_integer(out, entry->key_step);
+    for (int i = 0; i < 4; i++) /* ACL categories, tips, key specifications and subcommands */
+        resp_set(out, 0, listing->version);
 }
 
 static void add(struct listing *listing, const struct entry *entry)
 {
-    if (!is_wanted(listing, entry->name))
-        return;
     listing->count++;
     if (listing->subject == SUBJECT_DOCS)
         write_docs(listing, entry);
@@ -156,18 +160,19 @@ static void add_tables(struct listing *listing)
 {
     for (size_t i = 0; i < TABLES; i++)
         for (const struct resp_command *row = tables[i]; row->name != NULL; row++) {
-            const bool has_keys = tables[i] == resp_aliases;
-            const struct entry entry = {.name = slice_text(row->name),
-                                        .summary = slice_text("tidelock help redis"),
-                                        .words = slice_text(row->words),
-                                        .arity = row->least == row->most ? row->least + 1 : -(row->least + 1),
-                                        .reads = row->effect != RESP_WRITES,
-                                        .last_key = !has_keys                     ? 0
-                                                    : row->most == RESP_WORDS_MAX ? -1
-                                                                                  : 1,
-                                        .key_step = !has_keys                                ? 0
-                                                    : resp_is(slice_text("MSET"), row->name) ? 2
-                                                                                             : 1};
+            /* Subcommands are listed only by their names. */
+            if (!is_wanted(listing, row->name) || (is_subcommand(row) && listing->wanted.data == NULL))
+                continue;
+            struct entry entry = {.name = slice_text(row->name),
+                                  .summary = slice_text("tidelock help redis"),
+                                  .words = slice_text(row->words),
+                                  .arity = row->arity};
+            if (strncmp(row->words, "key", 3) == 0) {
+                entry.last_key = strstr(row->words, "...") != NULL ? -1 : 1;
+                entry.key_step = strstr(row->words, "value ...") != NULL ? 2 : 1;
+            }
+            if (row->flags & RESP_BATCHED)
+                entry.flag = row->effect == RESP_WRITES ? "write" : "readonly";
             add(listing, &entry);
         }
 }
@@ -242,7 +247,8 @@ static void add_function(struct listing *listing, struct slice name, struct slic
 {
     struct pack_reader args = pack_reader_make(field_of(about, "args"));
     struct buffer words = {0};
-    struct entry entry = {.name = name, .summary = text_of(about, "help"), .arity = -1, .reads = reads};
+    struct entry entry = {
+        .name = name, .summary = text_of(about, "help"), .arity = -1, .flag = reads ? "readonly" : "write"};
     struct slice arg;
     uint32_t count = 0;
     if (pack_read_array(&args, &count) == STATUS_OK) {
@@ -277,7 +283,8 @@ static void add_functions(struct listing *listing, struct slice mount, struct sl
             return;
         snprintf(text, sizeof text, "%.*s.%.*s", (int)mount.size, (const char *)mount.data, (int)key.size,
                  (const char *)key.data);
-        add_function(listing, slice_text(text), about, reads);
+        if (is_wanted(listing, text))
+            add_function(listing, slice_text(text), about, reads);
     }
 }
 
@@ -299,16 +306,30 @@ static void add_services(struct listing *listing, struct slice services)
     }
 }
 
+static void add_all(struct listing *listing, const struct client_answer *answer)
+{
+    add_tables(listing);
+    if (answer->ok) /* without a leader, a client still learns the others */
+        add_services(listing, answer->value);
+}
+
 void resp_commands_answer(struct client *client, const struct client_call *call, const struct client_answer *answer)
 {
     const struct resp *resp = client_state(client);
     struct buffer wanted = resp_release(client, call->id);
-    struct listing listing = {
-        .subject = (enum subject)resp_parts_of(call), .version = resp->version, .wanted = buffer_slice(&wanted)};
+    struct listing listing = {.subject = (enum subject)resp_parts_of(call), .version = resp->version};
     struct buffer *out = resp_at(client, call->id);
-    add_tables(&listing);
-    if (answer->ok) /* without a leader, a client still learns the others */
-        add_services(&listing, answer->value);
+    if (wanted.size == 0)
+        add_all(&listing, answer);
+    for (size_t at = 0; at < wanted.size; at += 1 + listing.wanted.size) {
+        const uint32_t before = listing.count;
+        listing.wanted = slice_make(wanted.data + at + 1, wanted.data[at]);
+        add_all(&listing, answer);
+        if (listing.count == before && listing.subject == SUBJECT_INFO) {
+            resp_null(&listing.items, resp->version);
+            listing.count++;
+        }
+    }
     if (listing.subject == SUBJECT_COUNT)
         resp_integer(out, listing.count);
     else if (listing.subject == SUBJECT_DOCS)

@@ -59,7 +59,8 @@ static bool write_time(struct buffer *out, struct slice value, int64_t divisor)
     struct pack_item item;
     if (pack_read(&reader, &item) != STATUS_OK || (item.type != PACK_NIL && item.type != PACK_INT))
         return false;
-    resp_integer(out, item.type == PACK_NIL ? -1 : (item.integer + divisor / 2) / divisor);
+    const int64_t ms = item.type == PACK_NIL ? -1 : item.integer;
+    resp_integer(out, ms < 0 ? ms : (ms + divisor / 2) / divisor);
     return true;
 }
 

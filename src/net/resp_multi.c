@@ -1,4 +1,8 @@
-/* net/resp_multi.c - MULTI and EXEC: one batch, all or nothing. See net/resp_private.h. */
+/* net/resp_multi.c - MULTI and EXEC: one batch, all or nothing. See net/resp_private.h.
+ *
+ * Commands that reach no service, such as PING, are deferred until the batch has succeeded. The EXEC of such a transaction stays
+ * in the input and holds the client, so that the elements of its answer can take consecutive places when it is taken again.
+ */
 #include <stdio.h>
 
 #include "base/check.h"
@@ -7,10 +11,10 @@
 
 void resp_multi_forget(struct resp *resp)
 {
-    buffer_close(&resp->batch);
-    buffer_close(&resp->queued);
-    resp->batch_count = 0;
-    resp->in_multi = resp->multi_broken = false;
+    buffer_close(&resp->multi.batch);
+    buffer_close(&resp->multi.queued);
+    buffer_close(&resp->multi.words);
+    resp->multi = (struct resp_transaction){0};
 }
 
 static void multi(struct client *client, struct slice name, struct resp_words *words)
@@ -18,11 +22,11 @@ static void multi(struct client *client, struct slice name, struct resp_words *w
     struct resp *resp = client_state(client);
     (void)name;
     (void)words;
-    if (resp->in_multi) {
-        resp_wrong(client, "MULTI calls can not be nested");
+    if (resp->multi.open) {
+        resp_say_error(client, "ERR", "MULTI calls can not be nested");
         return;
     }
-    resp->in_multi = true;
+    resp->multi.open = true;
     resp_say(client, "OK");
 }
 
@@ -31,7 +35,7 @@ static void discard(struct client *client, struct slice name, struct resp_words 
     struct resp *resp = client_state(client);
     (void)name;
     (void)words;
-    if (!resp->in_multi) {
+    if (!resp->multi.open) {
         resp_wrong(client, "DISCARD without MULTI");
         return;
     }
@@ -39,40 +43,87 @@ static void discard(struct client *client, struct slice name, struct resp_words 
     resp_say(client, "OK");
 }
 
+void resp_multi_defer(struct client *client, const struct resp_command *command, struct resp_words words)
+{
+    struct resp *resp = client_state(client);
+    const struct resp_queued queued = {
+        .deferred = command, .words_at = (uint32_t)resp->multi.words.size, .words_count = words.left};
+    const uint8_t *first = words.at;
+    while (words.left > 0)
+        (void)resp_next(&words);
+    resp_queue(client, &queued, &resp->multi.words, slice_make(first, (size_t)(words.at - first)));
+}
+
 static void send_batch(struct client *client)
 {
     struct resp *resp = client_state(client);
     struct buffer list = {0};
     const uint64_t place = ordered_begin(&resp->ordered);
-    const uint32_t count = resp->batch_count;
+    const uint32_t count = resp->multi.batch_count;
+    const enum resp_form form = resp->multi.executing ? RESP_FORM_EXEC_DEFERRED : RESP_FORM_EXEC;
     pack_array(&list, count);
-    buffer_append(&list, resp->batch.data, resp->batch.size);
-    resp_keep(client, place, &resp->queued);
-    resp_multi_forget(resp);
-    resp_request(client, place, slice_text("tidelock.batch"), buffer_slice(&list), count, RESP_FORM_EXEC, 1);
+    buffer_append(&list, resp->multi.batch.data, resp->multi.batch.size);
+    buffer_close(&resp->multi.batch);
+    if (form == RESP_FORM_EXEC) {
+        resp_keep(client, place, &resp->multi.queued);
+        resp_multi_forget(resp);
+    }
+    resp_request(client, place, slice_text("tidelock.batch"), buffer_slice(&list), count, form, 1);
     buffer_close(&list);
 }
 
 static void exec(struct client *client, struct slice name, struct resp_words *words)
 {
     struct resp *resp = client_state(client);
-    uint64_t place = 0;
     (void)name;
     (void)words;
-    if (!resp->in_multi) {
+    if (!resp->multi.open) {
         resp_wrong(client, "EXEC without MULTI");
-    } else if (resp->multi_broken) {
-        resp_multi_forget(resp);
-        resp_error(resp_begin(client, &place), slice_text("EXECABORT"),
-                   slice_text("Transaction discarded because of previous errors."));
-        resp_end(client, place);
-    } else if (resp->batch_count == 0) {
-        resp_multi_forget(resp);
-        resp_array(resp_begin(client, &place), 0);
-        resp_end(client, place);
-    } else {
-        send_batch(client);
+        return;
     }
+    if (resp->multi.broken) {
+        resp_multi_forget(resp);
+        resp_say_error(client, "EXECABORT", "Transaction discarded because of previous errors.");
+        return;
+    }
+    resp->multi.open = false;
+    resp->multi.executing = resp->multi.deferred_count > 0 || resp->multi.batch_count == 0;
+    if (resp->multi.batch_count > 0)
+        send_batch(client);
+    else
+        pack_array(&resp->multi.batch, 0);
+    if (resp->multi.executing)
+        client_hold(client);
+}
+
+void resp_multi_finish(struct client *client)
+{
+    struct resp *resp = client_state(client);
+    const struct resp_queued *queued = (const void *)resp->multi.queued.data;
+    const size_t count = resp->multi.queued.size / sizeof *queued;
+    struct pack_reader values = pack_reader_make(buffer_slice(&resp->multi.batch));
+    uint32_t parts = 0;
+    uint64_t place = 0;
+    if (pack_read_array(&values, &parts) == STATUS_OK) {
+        resp_array(resp_begin(client, &place), (uint32_t)count);
+        resp_end(client, place);
+        resp->exec_end = UINT64_MAX;
+        for (size_t i = 0; i < count; i++) {
+            const struct resp_command *command = queued[i].deferred;
+            if (command == NULL) {
+                resp_form_write(resp_begin(client, &place), queued[i].form, queued[i].parts, &values,
+                                resp->version);
+                resp_end(client, place);
+                continue;
+            }
+            struct resp_words words = {.left = queued[i].words_count};
+            if (words.left > 0)
+                words.at = resp->multi.words.data + queued[i].words_at;
+            command->run(client, slice_text(command->name), &words);
+        }
+        resp->exec_end = resp->ordered.next - 1;
+    }
+    resp_multi_forget(resp);
 }
 
 static void watch(struct client *client, struct slice name, struct resp_words *words)
@@ -139,31 +190,35 @@ static void refuse(struct buffer *out, const struct client_answer *answer, const
     buffer_close(&error);
 }
 
-void resp_multi_answer(struct client *client, uint64_t place, const struct client_answer *answer)
+void resp_multi_answer(struct client *client, const struct client_call *call, const struct client_answer *answer)
 {
     struct resp *resp = client_state(client);
-    struct buffer kept = resp_release(client, place);
-    const struct resp_queued *queued = (const void *)kept.data;
-    const size_t count = kept.size / sizeof *queued;
-    struct buffer *out = resp_at(client, place);
+    const bool deferred = resp_form_of(call) == RESP_FORM_EXEC_DEFERRED;
+    struct buffer kept = deferred ? (struct buffer){0} : resp_release(client, call->id);
+    const struct buffer *list = deferred ? &resp->multi.queued : &kept;
+    const struct resp_queued *queued = (const void *)list->data;
+    const size_t count = list->size / sizeof *queued;
+    struct buffer *out = resp_at(client, call->id);
     struct pack_reader values = pack_reader_make(answer->value);
     uint32_t parts = 0;
     if (!answer->ok) {
         refuse(out, answer, queued, count);
+    } else if (deferred) {
+        buffer_append(&resp->multi.batch, answer->value.data, answer->value.size);
     } else {
         CHECK(pack_read_array(&values, &parts) == STATUS_OK);
         resp_array(out, (uint32_t)count);
         for (size_t i = 0; i < count; i++)
             resp_form_write(out, queued[i].form, queued[i].parts, &values, resp->version);
     }
-    resp_end(client, place);
+    resp_end(client, call->id);
     buffer_close(&kept);
 }
 
 const struct resp_command resp_multi_commands[] = {
-    {"MULTI", "", 0, 0, true, RESP_NOTHING, multi},
-    {"EXEC", "", 0, 0, true, RESP_EXECUTES, exec},
-    {"DISCARD", "", 0, 0, true, RESP_NOTHING, discard},
-    {"WATCH", "key [key ...]", 1, RESP_WORDS_MAX, true, RESP_NOTHING, watch},
-    {"UNWATCH", "", 0, 0, true, RESP_NOTHING, unwatch},
+    {"multi", "", 1, RESP_IMMEDIATE, RESP_NOTHING, multi},
+    {"exec", "", 1, RESP_IMMEDIATE, RESP_EXECUTES, exec},
+    {"discard", "", 1, RESP_IMMEDIATE, RESP_NOTHING, discard},
+    {"watch", "key [key ...]", -2, RESP_IMMEDIATE, RESP_NOTHING, watch},
+    {"unwatch", "", 1, 0, RESP_NOTHING, unwatch},
     {0}};

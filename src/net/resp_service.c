@@ -192,7 +192,7 @@ static bool call_once(struct client *client, struct resp_words *words)
 {
     struct resp *resp = client_state(client);
     double seq = 0;
-    if (resp->in_multi || words->left < 3) {
+    if (resp->multi.open || words->left < 3) {
         resp_wrong(client,
                    "tidelock.once takes a session, a number and MOUNT.NAME with its words, and not within MULTI");
         return true;

@@ -1,6 +1,7 @@
 /* net/sniff.c - see net/sniff.h. */
 #include "net/sniff.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #include <ev.h>
@@ -48,17 +49,30 @@ static enum sniff_protocol sniff_peer(struct slice bytes)
     return size > HELLO_BYTES_MAX ? SNIFF_UNKNOWN : SNIFF_MORE;
 }
 
-/* A request of HTTP has a line "GET /v1/kv/get?key=a HTTP/1.1". */
-static enum sniff_protocol sniff_line(struct slice bytes)
+/* Detects the protocols that begin with text, perhaps after empty lines. A request of HTTP has a line
+ * "GET /v1/kv/get?key=a HTTP/1.1". No first line that names HTTP is taken for an inline command of Redis, so a web page cannot
+ * make a browser send such commands. */
+static enum sniff_protocol sniff_text(struct slice bytes)
 {
     static const char version[] = " HTTP/";
+    const size_t word = sizeof version - 1;
+    const enum sniff_protocol incomplete = bytes.size > LINE_BYTES_MAX ? SNIFF_UNKNOWN : SNIFF_MORE;
+    while (bytes.size > 0 && (bytes.data[0] == '\r' || bytes.data[0] == '\n'))
+        bytes = slice_make(bytes.data + 1, bytes.size - 1);
+    if (bytes.size == 0)
+        return incomplete;
+    if (bytes.data[0] == '*')
+        return SNIFF_RESP;
+    if (!isalpha(bytes.data[0]))
+        return SNIFF_UNKNOWN;
     const uint8_t *end = memchr(bytes.data, '\n', bytes.size);
     if (end == NULL)
-        return bytes.size > LINE_BYTES_MAX ? SNIFF_UNKNOWN : SNIFF_MORE;
+        return incomplete;
     size_t size = (size_t)(end - bytes.data);
+    if (memmem(bytes.data, size, version, word) == NULL)
+        return SNIFF_RESP;
     while (size > 0 && strchr("\r0123456789.", bytes.data[size - 1]) != NULL)
         size--;
-    const size_t word = sizeof version - 1;
     return size > word && memcmp(bytes.data + size - word, version, word) == 0 ? SNIFF_HTTP : SNIFF_UNKNOWN;
 }
 
@@ -75,10 +89,8 @@ enum sniff_protocol sniff(struct slice bytes)
     case 0xDC:
     case 0xDD:
         return SNIFF_RPC;
-    case '*':
-        return SNIFF_RESP;
     default:
-        return bytes.data[0] >= 'A' && bytes.data[0] <= 'Z' ? sniff_line(bytes) : SNIFF_UNKNOWN;
+        return sniff_text(bytes);
     }
 }
 

@@ -9,7 +9,7 @@ enum sniff_protocol {
     SNIFF_PEER, /* C1 and a whole first frame: a peer link */
     SNIFF_RPC,  /* 93 94 95 DC DD: MessagePack-RPC */
     SNIFF_HTTP, /* a line that ends in HTTP/1.1, or another version */
-    SNIFF_RESP, /* *: a Redis client */
+    SNIFF_RESP, /* *, or any other line that begins with a letter: a Redis client */
     SNIFF_UNKNOWN
 };
 

@@ -2,7 +2,9 @@
  *
  *     *3\r\n $3\r\nSET\r\n $6\r\ncolour\r\n $4\r\nteal\r\n        (without the spaces)
  *
- * Nothing is copied or allocated.
+ * Nothing is copied or allocated for those. A request that does not begin with * is an inline command: one line.
+ *
+ *     SET colour "light blue"\r\n
  */
 #ifndef WIRE_RESP_READ_H
 #define WIRE_RESP_READ_H
@@ -11,6 +13,7 @@
 #include "base/status.h"
 
 enum {
+    RESP_INLINE_BYTES_MAX = 32 * 1024,       /* of an inline command */
     RESP_WORDS_MAX = 4096,                   /* of one request */
     RESP_REQUEST_BYTES_MAX = 2 * 1024 * 1024 /* the limit on arguments, and room for names and lengths */
 };
@@ -37,6 +40,14 @@ struct resp_words {
 };
 
 struct resp_words resp_words_make(struct slice bytes, const struct resp_walk *walk);
+
+/* Like resp_read, for an inline command. OK: the empty buffer `encoded` has received the words, for
+ * (struct resp_words){encoded->data, walk->words}. The caller closes the buffer in any case. */
+enum status resp_read_inline(struct slice bytes, struct resp_walk *walk, struct buffer *encoded,
+                             const char **why) MUST_USE;
+
+/* Parses a 64-bit integer as Redis does: only in the form in which it is printed, so not 007, +1 or -0. */
+bool resp_parse_integer(struct slice word, int64_t *number);
 
 /* Returns the next word, borrowed. Call it at most `left` times. */
 struct slice resp_next(struct resp_words *words);

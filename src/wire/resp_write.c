@@ -51,6 +51,20 @@ void resp_map(struct buffer *out, uint32_t pairs, enum resp_version version)
     line(out, version == RESP3 ? '%' : '*', version == RESP3 ? pairs : 2 * (int64_t)pairs);
 }
 
+void resp_set(struct buffer *out, uint32_t count, enum resp_version version)
+{
+    line(out, version == RESP3 ? '~' : '*', count);
+}
+
+void resp_verbatim(struct buffer *out, struct slice text, enum resp_version version)
+{
+    const struct slice format = slice_text(version == RESP3 ? "txt:" : "");
+    line(out, version == RESP3 ? '=' : '$', (int64_t)(format.size + text.size));
+    buffer_append(out, format.data, format.size);
+    buffer_append(out, text.data, text.size);
+    buffer_append(out, "\r\n", 2);
+}
+
 void resp_push(struct buffer *out, uint32_t count, enum resp_version version)
 {
     line(out, version == RESP3 ? '>' : '*', count);
@@ -83,6 +97,20 @@ void resp_error(struct buffer *out, struct slice prefix, struct slice message)
     buffer_append(out, "\r\n", 2);
 }
 
+/* True for the prefixes of the host's codes, and for those of Redis at which clients retry, reconnect or go elsewhere. */
+static bool is_reserved(struct slice code)
+{
+    static const char *const of_redis[] = {"ASK",      "EXECABORT", "LOADING",  "MASTERDOWN", "NOAUTH",
+                                           "READONLY", "REDIRECT",  "TRYAGAIN", "WRONGPASS"};
+    for (size_t i = 0; i < sizeof of_redis / sizeof of_redis[0]; i++)
+        if (slice_equal(code, slice_text(of_redis[i])))
+            return true;
+    for (int i = 0; i < ERROR_CODES; i++)
+        if (slice_equal(code, slice_text(error_row((enum error_code)i)->resp_prefix)))
+            return !slice_equal(code, slice_text("ERR"));
+    return false;
+}
+
 void resp_refusal(struct buffer *out, struct slice error, bool definite)
 {
     struct slice code = {0};
@@ -94,6 +122,11 @@ void resp_refusal(struct buffer *out, struct slice error, bool definite)
     struct buffer text = {0};
     if (row == error_row(ERROR_UNKNOWN_COMMAND)) /* clients look for these words */
         buffer_append_text(&text, "unknown command: ");
+    if (row == NULL && is_reserved(code)) {
+        buffer_append(&text, code.data, code.size);
+        buffer_append_text(&text, ": ");
+        code = slice_text("REFUSED");
+    }
     buffer_append(&text, message.data, message.size);
     if (row != NULL)
         code = slice_text(definite && !row->definite ? "TIMEOUT" : row->resp_prefix);

@@ -23,6 +23,10 @@ void resp_integer(struct buffer *out, int64_t number);
 void resp_text(struct buffer *out, struct slice text);
 void resp_array(struct buffer *out, uint32_t count);
 void resp_map(struct buffer *out, uint32_t pairs, enum resp_version version);
+/* Begins a set: in RESP2 an array. */
+void resp_set(struct buffer *out, uint32_t count, enum resp_version version);
+/* Appends plain text that clients show without quotes: in RESP2 a bulk string. */
+void resp_verbatim(struct buffer *out, struct slice text, enum resp_version version);
 /* Begins a message that answers nothing: in RESP2 an array. */
 void resp_push(struct buffer *out, uint32_t count, enum resp_version version);
 /* `word` is static: "OK". */
@@ -31,7 +35,8 @@ void resp_simple(struct buffer *out, const char *word);
 /* Appends an error line: -PREFIX message. Control characters of the message become spaces. */
 void resp_error(struct buffer *out, struct slice prefix, struct slice message);
 
-/* Appends the error map of an answer, with the prefix of its code (wire/error.h). */
+/* Appends the error map of an answer, with the prefix of its code (wire/error.h). A service's own code is its own prefix,
+ * unless clients would take it for one of the server's: that becomes -REFUSED CODE. */
 void resp_refusal(struct buffer *out, struct slice error, bool definite);
 
 /* Appends one MessagePack value. */

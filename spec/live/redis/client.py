@@ -36,7 +36,8 @@ for i in range(3000):
 say(pipe.execute() == list(range(1, 3001)))
 big = 'x' * 700000
 say(client.set('big', big), client.get('big') == big, client.delete('big', 'n'))
-say(client.info()['tidelock_role'] in ('leader', 'follower'), client.config_get('appendonly'), client.client_getname())
+say(client.info()['tidelock_role'] in ('leader', 'follower'), client.config_get('appendonly'), client.client_getname(),
+    client.client_info()['db'])
 heard = client.pubsub(ignore_subscribe_messages=True)
 heard.psubscribe('kv.*')
 heard.get_message(timeout=5)
