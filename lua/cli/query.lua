@@ -30,6 +30,7 @@ end
 -- Prints the answers of a live query. -> exit status, once it cannot go on, or if its arguments are refused at once
 function query.follow(c, name, packed, options, cli)
   c.read = options.read
+  function c.waits(err) cli.say('tidelock: ', err.message, '; trying again') end
   local live, err = require 'tidelock.live'.new(c, name, packed)
   c:close()
   local answer

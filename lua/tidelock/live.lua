@@ -12,8 +12,7 @@ local subscription, wire = require 'tidelock.subscription', require 'tidelock.wi
 
 ---@class tidelock.live
 ---@field close fun(self: tidelock.live) ends it
-local live = subscription.kind { request = 'tidelock.live', notice = 'tidelock.live', ending = 'tidelock.live_end',
-  nothing = 'the answer has not changed' }
+local live = subscription.kind { request = 'tidelock.live', ending = 'tidelock.live_end', nothing = 'the answer has not changed' }
 
 ---@class tidelock.live_answer
 ---@field value tidelock.value? the query's answer
@@ -24,7 +23,7 @@ local live = subscription.kind { request = 'tidelock.live', notice = 'tidelock.l
 
 -- Follows a query. `args` is the packed list of its arguments. -> a tidelock.live; nil, error: it is invalid, or no node answered in time
 function live.new(client, name, args, from)
-  return subscription.new(live, client, { name = name, packed_args = args, from = from, answer_ms = client.timeout })
+  return subscription.new(live, client, { name = name, packed_args = args, from = from, answer_ms = client.timeout / #client.list })
 end
 
 function live:args()
@@ -47,7 +46,7 @@ function live:began(answer)
     error = err and wire.error(unpacked(err)) }
 end
 
-function live:take(parts) return self:began(parts[1]) end
+function live:take(method, parts) return method == 'tidelock.live' and self:began(parts[1]) or nil end
 
 function live.ended(_, parts) return unpacked(field(parts[1], 'error')) end
 

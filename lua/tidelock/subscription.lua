@@ -4,15 +4,15 @@
 --   request, ending            names of the request, and of the notification with which a node ends it
 --   args(self)                 its packed arguments, from self.from on
 --   began(self, packed answer) -> a first item, if the answer has one
---   take(self, parts)          the parameters of a notification, packed -> an item
+--   take(self, method, parts)  a notification and its packed parameters -> an item, if it has one
 --   is_final(self, err)        true: no other node would do better
 --   nothing                    the sentence for a time-out
---   answer_ms                  the longest time to wait for the answer to the request
+--   answer_ms                  how long one node may take to answer the request, if that is more than ANSWER_MS
 local wire = require 'tidelock.wire'
 
 local subscription = {}
 
-local QUIET_MS, ANSWER_MS, RETRY_MS = 2000, 2000, 100
+local QUIET_MS, ANSWER_MS, PATIENCE_MS, RETRY_MS = 2000, 2000, 250, 100
 
 local function unpacked(bytes) return select(2, wire.unpack(bytes)) end
 
@@ -29,27 +29,36 @@ local function judge(self, err)
   return self:is_final(err) and err or nil
 end
 
--- Begins at the current node. -> true, a first item if there is one; nil, an error for the caller, or nil to try the next node
+-- Begins at the current node. The attempt gets self.patience even if the deadline is nearer, and that doubles with each attempt that uses it
+-- up: so a caller that polls with short waits resumes, too. -> true, a first item if there is one; nil, an error for the caller, or nil to try
+-- the next node
 local function begin(self, deadline)
-  local within = math.min(deadline, self.client.now() + (self.answer_ms or ANSWER_MS))
-  local how, err, value = self.client:subscribe(self.request, self:args(), within)
+  local now = self.client.now
+  local began = now()
+  local within = math.max(self.patience, math.min(deadline - began, math.max(self.answer_ms or 0, ANSWER_MS)))
+  local how, err, value = self.client:subscribe(self.request, self:args(), began + within)
   if how == 'answered' and not err then
-    self.open = true
+    self.open, self.heard_at, self.patience = true, now(), PATIENCE_MS
     return true, self:began(value)
   end
-  if how == 'answered' then return nil, judge(self, wire.error(unpacked(err))) end
-  leave(self)
+  if now() - began >= self.patience then self.patience = math.min(2 * self.patience, math.max(self.client.timeout, PATIENCE_MS)) end
+  self.reached = self.reached or how ~= 'unreached'
+  if how ~= 'answered' then return leave(self) end
+  self.refusal = wire.error(unpacked(err))
+  return nil, judge(self, self.refusal)
 end
 
--- Begins one of this kind, with these fields. -> it; nil, error: the request is invalid, or no node answered within the client's time-out
+-- Begins one of this kind, with these fields. It gives up after the client's time-out. Exception: the client has a function `waits`, and a node
+-- is there but cannot serve yet; then it calls that once with the error, and keeps trying. -> it; nil, error
 function subscription.new(kind, client, self)
   -- A separate client, because this connection receives notifications.
   self.client = setmetatable({ list = client.list, at = client.at, id = 0, timeout = client.timeout, read = client.read,
     dial = client.dial, token = client.token, now = client.now, sleep = client.sleep }, getmetatable(client))
+  self.patience = PATIENCE_MS
   setmetatable(self, kind)
   local own = self.client
   local deadline = own.now() + own.timeout
-  repeat
+  while true do
     local began, item = begin(self, deadline)
     if began then
       self.first = item
@@ -57,17 +66,28 @@ function subscription.new(kind, client, self)
     end
     if item then return nil, item end
     own.sleep(RETRY_MS)
-  until own.now() >= deadline
-  return nil, wire.error { code = 'NO_LEADER', message = 'no node could be watched', definite = true }
+    if own.now() >= deadline then
+      local why = self.refusal and ': ' .. tostring(self.refusal.message) or ''
+      local err = wire.error { code = 'NO_LEADER', message = 'no node could be watched' .. why, definite = true }
+      if not (client.waits and self.reached) then return nil, err end
+      client.waits(err)
+      deadline = math.huge
+    end
+  end
 end
 
--- Waits for a notification. -> an item; nil, an error for the caller, or nil to continue
+-- Waits for a notification. A node ends a stream that it cannot keep current, but not if it hangs: so this checks a node that was silent for
+-- QUIET_MS, over however many calls. -> an item; nil, an error for the caller, or nil to continue
 local function hear(self, deadline)
   local now = self.client.now
-  local method, params = self.client:hear(math.min(deadline, now() + QUIET_MS))
+  local method, params = self.client:hear(math.min(deadline, math.max(self.heard_at + QUIET_MS, now() + 1)))
   if method == self.ending then return nil, judge(self, wire.error(self:ended(wire.parts(params)))) end
-  if method then return method == self.notice and self:take(wire.parts(params)) or nil end
-  if params ~= 'timeout' or now() < deadline and not self.client:is_well(now() + ANSWER_MS) then leave(self) end
+  if method then
+    self.heard_at = now()
+    return self:take(method, wire.parts(params))
+  end
+  if params == 'timeout' and now() < self.heard_at + QUIET_MS then return nil end
+  if params == 'timeout' and self.client:is_well(now() + ANSWER_MS) then self.heard_at = now() else leave(self) end
 end
 
 -- Returns the next item, within ms; without an argument, it waits without limit. -> item; nil, error

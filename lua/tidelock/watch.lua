@@ -18,8 +18,7 @@ local subscription, wire = require 'tidelock.subscription', require 'tidelock.wi
 ---@class tidelock.watch
 ---@field next fun(self: tidelock.watch, ms?: number): tidelock.event?, tidelock.error? waits for an event; without ms: without limit
 ---@field close fun(self: tidelock.watch) ends it
-local watch = subscription.kind { request = 'tidelock.watch', notice = 'tidelock.event', ending = 'tidelock.watch_end',
-  nothing = 'no event came' }
+local watch = subscription.kind { request = 'tidelock.watch', ending = 'tidelock.watch_end', nothing = 'no event came' }
 
 -- Begins a watch. -> a watch; nil, error: the request is invalid, or no node answered within the client's time-out
 function watch.new(client, what, options)
@@ -30,9 +29,12 @@ end
 
 local nothing = string.char(0xC0)
 
+-- The last argument asks for positions. A node before version 0.3.0 refuses it, and is asked again without (self.plain).
 function watch:args()
   local function word(text) return text and wire.pack(text) or nothing end
-  return string.char(0x94) .. word(self.mount) .. word(self.topic) .. word(self.prefix) .. word(self.from)
+  local four = word(self.mount) .. word(self.topic) .. word(self.prefix) .. word(self.from)
+  self.asked_plain, self.plain = self.plain, nil
+  return self.asked_plain and string.char(0x94) .. four or string.char(0x95) .. four .. wire.pack(true)
 end
 
 local function unpacked(bytes) return select(2, wire.unpack(bytes)) end
@@ -47,11 +49,16 @@ function watch:is_final(err)
     self.gone = self.gone + 1
     return self.gone >= #self.client.list
   end
-  self.gone = 0
+  if err.code == 'BAD_ARGS' and not self.asked_plain then
+    self.plain, self.client.at = true, (self.client.at - 2) % #self.client.list + 1
+    return false
+  end
   return err.code == 'BAD_ARGS' or err.code == 'UNKNOWN_COMMAND' or err.code == 'DENIED'
 end
 
-function watch:take(parts)
+function watch:take(method, parts)
+  if method == 'tidelock.position' then self.from = unpacked(parts[1]) end
+  if method ~= 'tidelock.event' then return nil end
   self.from = unpacked(parts[1])
   return { id = self.from, topic = unpacked(parts[2]), key = unpacked(parts[3]), data = unpacked(parts[4]), packed = parts[4] }
 end

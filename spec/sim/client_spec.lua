@@ -113,3 +113,40 @@ describe('a client that every node puts off', function()
     assert.is_true(tonumber(said) > 100 and tonumber(said) <= 1000, said)
   end)
 end)
+
+describe('a client whose command a deposed leader refuses', function()
+  it('sends it again at once', function()
+    play [[
+      local old = c:wait_leader()
+      c:partition({ old }, 'rest')
+      local put = c:go(function() return c:with { node = old, timeout = 30000 }:call('kv.set', 'a', 2) end)
+      assert(c:with { node = c:wait_leader { not_node = old } }:call('kv.set', 'a', 3))
+      c:heal()
+      local healed = c:time()
+      assert(put:wait())
+      assert(c:time() - healed < 3000, c:time() - healed)
+    ]]
+  end)
+end)
+
+describe('a client that polls a stream with short waits', function()
+  for _, fault in ipairs { 'c:node(1):pause()', "c:partition({ c:node(1) }, 'rest')" } do
+    it('resumes at another node after ' .. fault, function()
+      play([[
+        assert(c:call('kv.set', 'a', 1))
+        local live, watch = assert(c:live('kv.get', 'a')), assert(c:watch('kv'))
+        assert(live:next().value == 1)
+        ]] .. fault .. [[
+
+        repeat until c:with { node = 2, timeout = 1000 }:call('kv.set', 'a', 2)
+        repeat until c:with { node = 2, timeout = 1000 }:call('kv.set', 'b', 2, { ttl = 1 })
+        local from, answer, event = c:time(), nil, nil
+        repeat
+          answer, event = answer or live:next(20), event or watch:next(20)
+          assert(c:time() - from < 15000, 'a stream is stale')
+        until answer and event
+        assert(answer.value == 2 and event.key == 'b')
+      ]])
+    end)
+  end
+end)

@@ -17,7 +17,6 @@ return {
     'a request that comes in pieces is parsed from its beginning with each piece', 'spec/unit/wire_spec.lua' },
   { 'redis_cli_waits_for_a_majority',
     'without a majority, redis-cli waits for the list of commands before it sends anything', 'spec/live/doors_spec.lua' },
-  { 'ended_watch_goes_on', 'a watch that its client has ended goes on', 'spec/live/rpc_spec.lua' },
   { 'answer_a_request_without_an_id', 'a request without a readable id is answered with id 0', 'spec/live/rpc_spec.lua', places = 2 },
   { 'connect_to_itself',
     'a node that dials a dead one on this machine may connect to itself, and keep its port', 'spec/live/network_spec.lua' },

@@ -4,7 +4,7 @@ local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local ffi = core.ffi
 local C = core.load('base/trace.h', 'storage/identity.h', 'sim/cluster/world.h',
-  'sim/cluster/followers.h', 'sim/disk/sim_disk.h',
+  'sim/cluster/followers.h', 'sim/cluster/watchers.h', 'sim/disk/sim_disk.h',
   'wire/message.h', 'wire/entry.h', 'wire/request.h')
 
 local W = { C = C, LEADER = 3, NOBODY = 255 }
@@ -188,24 +188,33 @@ function W:ask(node, how, name, ...)
   return C.replica_world_ask(self.world, node, request)
 end
 
--- Watches events of a node: -> its number; nil, the error map
+-- Watches events of a node, and waits until the watch has started: -> its number, the id where; nil, the error map
 function W:watch(node, ...)
   local out = core.buffer()
-  local number = C.replica_world_watch(self.world, node, core.slice(machine.pack { n = select('#', ...), ... }), out)
-  if number == 4294967295 then return nil, (machine.unpack(core.buffer_text(out))) end
-  return number
+  local number = C.replica_world_watch(self.world, node, core.slice(machine.pack { n = select('#', ...), ... }), 5000, out)
+  local told = C.REPLICA_WORLD_ENDED
+  if number ~= 4294967295 then
+    self:until_true('the watch is answered', function()
+      told = C.replica_world_next(self.world, number, out)
+      return told ~= C.REPLICA_WORLD_NOTHING
+    end, 6000)
+  end
+  local answer = machine.unpack(core.buffer_text(out))
+  if told ~= C.REPLICA_WORLD_STARTED then return nil, answer end
+  return number, answer.from
 end
 
--- Returns the new events of a watch: a list of { id, topic, key, data }; and if it ended, how: an error map, or 'gone'
+-- Returns the new events of a watch: a list of { id, topic, key, data }; if it ended, how: an error map, or 'gone'; its last new position
 function W:events(watch)
-  local list = {}
+  local list, position = {}, nil
   while true do
     local out = core.buffer()
     local told = tonumber(C.replica_world_next(self.world, watch, out))
-    if told == C.REPLICA_WORLD_NOTHING then return list end
-    if told == C.REPLICA_WORLD_GONE then return list, 'gone' end
-    if told == C.REPLICA_WORLD_ENDED then return list, (machine.unpack(core.buffer_text(out))) end
-    list[#list + 1] = machine.unpack(core.buffer_text(out))
+    if told == C.REPLICA_WORLD_NOTHING then return list, nil, position end
+    if told == C.REPLICA_WORLD_GONE then return list, 'gone', position end
+    local value = machine.unpack(core.buffer_text(out))
+    if told == C.REPLICA_WORLD_ENDED then return list, value, position end
+    if told == C.REPLICA_WORLD_POSITION then position = value[1] else list[#list + 1] = value end
   end
 end
 

@@ -18,6 +18,7 @@
 #include "script/testing/debugger.h"
 #include "script/testing/instrument.h"
 #include "sim/cluster/followers.h"
+#include "sim/cluster/watchers.h"
 #include "sim/cluster/steering.h"
 #include "sim/cores/stepper.h"
 #include "sim/disk/corrupt_file.h"

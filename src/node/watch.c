@@ -1,11 +1,10 @@
 /* node/watch.c - see node/watch.h. */
 #include "node/watch.h"
 
-#include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "node/live.h"
 #include "node/node_private.h"
+#include "replica/watch.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 
@@ -15,12 +14,13 @@ enum {
     PENDING_BYTES_MAX = 1024 * 1024 /* unread bytes of a client; with more, its events stay in the ring */
 };
 
-static uint64_t cluster_of(const struct node *node)
-{
-    return replica_identity(node->replica)->cluster_id;
-}
-
-/* --- starting a watch --------------------------------------------------------------------------------------------- */
+struct watch {
+    struct owned owned; /* by the client; no owner: the client went before its request was answered */
+    uint64_t id;        /* of its request */
+    uint64_t call;      /* of its request, which is answered when the watch starts */
+    struct replica_watch state;
+    struct watch *next, *before; /* NULL: none */
+};
 
 static void refuse(struct node *node, uint64_t call, enum error_code code, const char *why)
 {
@@ -30,137 +30,115 @@ static void refuse(struct node *node, uint64_t call, enum error_code code, const
     buffer_close(&error);
 }
 
-static void refuse_compacted(struct node *node, uint64_t call, const char *why, struct event_id first)
-{
-    struct buffer error = {0};
-    events_pack_compacted(why, first, cluster_of(node), &error);
-    clients_refuse(node->clients, call, buffer_slice(&error));
-    buffer_close(&error);
-}
-
-static void answer(struct node *node, uint64_t call, struct event_id from)
-{
-    struct buffer value = {0};
-    char id[EVENTS_ID_BYTES];
-    events_print_id(from, cluster_of(node), id);
-    pack_map(&value, 1);
-    pack_field_text(&value, "from", slice_text(id));
-    clients_reply(node->clients, call, &(struct client_answer){.ok = true, .value = buffer_slice(&value)});
-    buffer_close(&value);
-}
-
 static void add(struct watches *watches, struct watch *watch, struct client *client)
 {
-    owners_add(&watches->clients, &watch->owned, client);
-    watch->next = watches->list;
-    if (watch->next != NULL)
-        watch->next->before = watch;
-    watches->list = watch;
+    if (client != NULL)
+        owners_add(&watches->clients, &watch->owned, client);
+    watch->before = watches->last;
+    *(watch->before != NULL ? &watch->before->next : &watches->first) = watch;
+    watches->last = watch;
     watches->count++;
     watches->more = true;
 }
 
-static void drop(struct watches *watches, struct watch *watch)
+static void drop(struct node *node, struct watch *watch)
 {
-    if (watch->before != NULL)
-        watch->before->next = watch->next;
-    else
-        watches->list = watch->next;
-    if (watch->next != NULL)
-        watch->next->before = watch->before;
-    owners_remove(&watch->owned);
+    struct watches *watches = &node->watches;
+    *(watch->before != NULL ? &watch->before->next : &watches->first) = watch->next;
+    *(watch->next != NULL ? &watch->next->before : &watches->last) = watch->before;
+    if (watches->next == watch)
+        watches->next = watch->next;
+    if (watch->owned.owner != NULL)
+        owners_remove(&watch->owned);
     watches->count--;
+    replica_watch_close(node->replica);
     mem_free(watch);
+}
+
+/* Answers the request once the watch has started or failed. The answer may end the client, and so free the watch.
+ * `cancelled`: the client no longer wants the watch, so it is answered at once, and dropped. */
+static void start(struct node *node, struct watch *watch, bool cancelled)
+{
+    const uint64_t call = watch->call;
+    struct buffer value = {0};
+    enum watch_step step = WATCH_ENDED;
+    if (cancelled)
+        replica_watch_start_here(node->replica, &watch->state);
+    if (watch->owned.owner != NULL)
+        step = replica_watch_next(node->replica, &watch->state, &value);
+    else
+        error_pack(&value, ERROR_NO_LEADER, "this connection ends before the watch has started; connect again");
+    if (step == WATCH_NOTHING)
+        return;
+    const bool ok = step == WATCH_STARTED;
+    if (!ok || cancelled)
+        drop(node, watch);
+    node->watches.more = true;
+    clients_reply(node->clients, call,
+                  &(struct client_answer){.ok = ok, .definite = true, .value = buffer_slice(&value)});
+    buffer_close(&value);
 }
 
 void watch_begin(struct node *node, uint64_t call, const struct request *request)
 {
-    struct watch *watch = mem_zalloc(1, sizeof *watch);
-    struct client *client = NULL;
-    const struct events *events = replica_events(node->replica);
-    struct event_id from = {0};
-    struct event_id first = {0};
-    bool from_now = false;
-    bool compacted = false;
-    const char *why =
-        events_read_watch(request->args, cluster_of(node), &watch->filter, &from, &from_now, &compacted);
-    if (from_now)
-        from = (struct event_id){.index = replica_applied(node->replica) + 1};
-    if (why != NULL && !compacted) {
-        refuse(node, call, ERROR_BAD_ARGS, why);
-    } else if (replica_raft(node->replica) == NULL) {
-        refuse(node, call, ERROR_NO_LEADER, "the cluster has not formed yet");
-    } else if (replica_parked_at(node->replica) != 0) {
-        refuse(node, call, ERROR_PARKED, "this node is parked (see tidelock status); watch another");
-    } else if (node->watches.count >= WATCHES_MAX) {
+    if (node->watches.count >= WATCHES_MAX) {
         refuse(node, call, ERROR_BUSY, "this node has too many watches; try another node");
-    } else if (compacted || !events_seek(events, from, &watch->cursor, &first)) {
-        (void)events_seek(events, (struct event_id){0}, &watch->cursor, &first);
-        refuse_compacted(node, call, compacted ? why : "events after this id are no longer here", first);
-    } else {
-        client = clients_listen(node->clients, call, &watch->id);
-        answer(node, call, from);
+        return;
     }
-    if (client != NULL)
-        add(&node->watches, watch, client);
-    else
+    struct watch *watch = mem_zalloc(1, sizeof *watch);
+    struct buffer error = {0};
+    if (replica_watch_open(node->replica, &watch->state, request, node_time(), &error)) {
+        watch->call = call;
+        add(&node->watches, watch, clients_listen(node->clients, call, &watch->id));
+        start(node, watch, false);
+    } else {
         mem_free(watch);
+        clients_refuse(node->clients, call, buffer_slice(&error));
+    }
+    buffer_close(&error);
 }
 
-/* --- sending events ----------------------------------------------------------------------------------------------- */
-
-static void notify(struct watch *watch, const char *method, struct slice params)
+static void notify(struct watch *watch, const char *method, const struct buffer *params)
 {
-    client_tell(watch->owned.owner, &(struct client_notice){.id = watch->id, .method = method, .params = params});
+    client_tell(watch->owned.owner,
+                &(struct client_notice){.id = watch->id, .method = method, .params = buffer_slice(params)});
 }
 
-/* Ends a watch with an error; `error` holds its map. */
 static void end(struct watch *watch, const struct buffer *error)
 {
     struct buffer params = {0};
     pack_array(&params, 1);
     buffer_append(&params, error->data, error->size);
-    notify(watch, "tidelock.watch_end", buffer_slice(&params));
+    notify(watch, "tidelock.watch_end", &params);
     client_end(watch->owned.owner, "its watch cannot go on");
     buffer_close(&params);
 }
 
-static void end_lost(struct node *node, struct watch *watch, struct event_id first)
-{
-    struct buffer error = {0};
-    events_pack_compacted("this client was too slow, or the state came from a snapshot: events are no longer here",
-                          first, cluster_of(node), &error);
-    end(watch, &error);
-    buffer_close(&error);
-}
-
-/* Sends a client the events that it has not received. Returns false if the watch had to end. */
+/* Sends a client what it has not received. Returns false if the watch had to end. */
 static bool tell(struct node *node, struct watch *watch)
 {
-    struct buffer params = {0};
-    struct event event;
-    struct event_id first;
-    enum event_next next = EVENT_NONE;
-    uint32_t count = 0;
-    while (count < EVENTS_A_TURN && client_pending(watch->owned.owner) <= PENDING_BYTES_MAX) {
-        next = events_next(replica_events(node->replica), &watch->cursor, &event, &first);
-        if (next != EVENT_FOUND)
+    struct buffer out = {0};
+    enum watch_step step = WATCH_SKIPPED;
+    for (uint32_t count = 0; step != WATCH_NOTHING && step != WATCH_ENDED; count++) {
+        if (client_pending(watch->owned.owner) > PENDING_BYTES_MAX) {
+            node->watches.blocked = true;
             break;
-        count++;
-        if (!events_wanted(&watch->filter, &event))
-            continue;
-        buffer_clear(&params);
-        events_pack(&event, cluster_of(node), &params);
-        notify(watch, "tidelock.event", buffer_slice(&params));
+        }
+        if (count == EVENTS_A_TURN) {
+            node->watches.more = true;
+            break;
+        }
+        buffer_clear(&out);
+        step = replica_watch_next(node->replica, &watch->state, &out);
+        if (step == WATCH_EVENT)
+            notify(watch, "tidelock.event", &out);
+        else if (step == WATCH_POSITION)
+            notify(watch, "tidelock.position", &out);
+        else if (step == WATCH_ENDED)
+            end(watch, &out);
     }
-    buffer_close(&params);
-    if (next == EVENT_LOST)
-        end_lost(node, watch, first);
-    else if (client_pending(watch->owned.owner) > PENDING_BYTES_MAX)
-        node->watches.blocked = true;
-    else if (next == EVENT_FOUND)
-        node->watches.more = true;
-    return next != EVENT_LOST;
+    buffer_close(&out);
+    return step != WATCH_ENDED;
 }
 
 /* A client's watches, one after the other, from NULL to NULL. */
@@ -185,53 +163,45 @@ void watch_end(struct node *node, uint64_t call, const struct request *request)
     while (watch != NULL && watch->id != id)
         watch = next_of(node, client, watch);
     pack_boolean(&value, watch != NULL || live_stop(node, client, id));
-    if (watch != NULL && !PLANTED_BUG(ended_watch_goes_on)) {
+    if (watch != NULL && !watch->state.started) {
+        start(node, watch, true);
+    } else if (watch != NULL) {
         (void)tell(node, watch); /* the events of what the client was told before */
-        drop(&node->watches, watch);
+        drop(node, watch);
     }
     clients_reply(node->clients, call, &(struct client_answer){.ok = true, .value = buffer_slice(&value)});
     buffer_close(&value);
 }
 
-static void end_all_parked(struct node *node)
-{
-    struct buffer error = {0};
-    error_pack(&error, ERROR_PARKED, "this node is parked (see tidelock status); watch another");
-    while (node->watches.list != NULL) {
-        end(node->watches.list, &error);
-        drop(&node->watches, node->watches.list);
-    }
-    buffer_close(&error);
-}
-
 void watch_turn(struct node *node)
 {
     struct watches *watches = &node->watches;
-    if (watches->list == NULL)
-        return;
-    const uint64_t version = events_version(replica_events(node->replica));
-    if (replica_parked_at(node->replica) != 0) {
-        end_all_parked(node);
-        return;
-    }
+    const uint64_t version = replica_watch_version(node->replica);
     if (version == watches->version && !watches->more && !watches->blocked)
         return;
     watches->version = version;
     watches->more = watches->blocked = false;
-    for (struct watch *watch = watches->list, *next = NULL; watch != NULL; watch = next) {
-        next = watch->next;
-        if (!tell(node, watch))
-            drop(watches, watch);
+    for (struct watch *watch = watches->first; watch != NULL; watch = watches->next) {
+        watches->next = watch->next;
+        if (!watch->state.started)
+            start(node, watch, false);
+        else if (!tell(node, watch))
+            drop(node, watch);
     }
 }
 
 bool watch_gone(struct node *node, struct client *client)
 {
     bool found = live_stop(node, client, REPLICA_LIVE_ALL);
-    for (struct watch *watch = next_of(node, client, NULL), *next = NULL; watch != NULL; watch = next) {
-        next = next_of(node, client, watch);
-        drop(&node->watches, watch);
-        found = true;
+    for (struct watch *watch = NULL; (watch = next_of(node, client, NULL)) != NULL; found = true) {
+        if (watch->state.started) {
+            drop(node, watch);
+            continue;
+        }
+        /* The next turn answers its call: an answer now could free the client under the caller. */
+        owners_remove(&watch->owned);
+        watch->owned.owner = NULL;
+        node->watches.more = true;
     }
     return found;
 }

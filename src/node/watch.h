@@ -1,39 +1,32 @@
 /* node/watch.h - clients that watch events: tidelock.watch and its notifications. Private to node/.
  *
- *     [0, id, "tidelock.watch", [mount, topic?, prefix?, from?]] -> [1, id, nil, {from: ID}]
- *     then, in order, each once                                  -> [2, "tidelock.event", [ID, topic, key, data]]
- *     if it must end, before the connection is closed    -> [2, "tidelock.watch_end", [{code, message, data}]]
+ *     [0, id, "tidelock.watch", [mount, topic?, prefix?, from?, positions?]] -> [1, id, nil, {from: ID}]
+ *     then, in order, each once                       -> [2, "tidelock.event", [ID, topic, key, data]]
+ *     with `positions`, as the log grows              -> [2, "tidelock.position", [ID]]
+ *     if it must end, before the connection is closed -> [2, "tidelock.watch_end", [{code, message, data}]]
  *
- *     [0, id, "tidelock.unwatch", [ID OF THE REQUEST]]            -> [1, id, nil, true]; false: there was no such watch
+ *     [0, id, "tidelock.unwatch", [ID OF THE REQUEST]] -> [1, id, nil, true]; false: there was no such watch
  *
- * `from` in the answer is the start of the watch. A client that has received no event yet can use it to continue at
- * another node. All watches read the replica's one ring of events (replica/state/events.h). Events for a slow client
- * wait in this ring, not here. A watch ends with its connection at the latest.
+ * The replica decides what a watch is told (replica/watch.h). This file passes that on as fast as the client reads. Watches
+ * are served in the order of their requests. A watch ends with its connection at the latest.
  */
 #ifndef NODE_WATCH_H
 #define NODE_WATCH_H
 
 #include "base/owners.h"
 #include "net/client.h"
-#include "replica/state/events.h"
 
 struct node;
-
-struct watch {
-    struct owned owned; /* by the client */
-    uint64_t id;        /* of its request */
-    struct event_filter filter;
-    struct event_cursor cursor;
-    struct watch *next, *before; /* NULL: none */
-};
+struct watch;
 
 /* All watches of a node. Zero it before first use. */
 struct watches {
-    struct watch *list;
+    struct watch *first, *last;
+    struct watch *next; /* the one that watch_turn serves next; an answer to a client may drop any watch */
     struct owners clients;
     size_t count;
-    uint64_t version; /* the ring's version when all watches had read it to its end */
-    bool more;        /* a watch has more events to send at once */
+    uint64_t version; /* replica_watch_version when all watches were last served */
+    bool more;        /* a watch has more to send at once */
     bool blocked;     /* a watch waits until its client has read more */
 };
 

@@ -32,7 +32,6 @@
 
 struct replica;
 struct link;
-struct events; /* replica/state/events.h */
 
 enum {
     REPLICA_REQUESTS_MAX = 65536,                 /* in progress at this node; beyond it: BUSY */
@@ -263,8 +262,8 @@ const char *replica_takes_name(size_t at); /* those names, one by one; NULL afte
  * (machine/catalog.h), borrowed until the next turn. */
 bool replica_has_query(const struct replica *replica, struct slice name, struct slice *optional);
 
-/* The latest events, for subscribers; read-only. */
-const struct events *replica_events(const struct replica *replica);
+/* Live queries and watches end if this node has not been current for so many ms (replica/requests/streams.h). */
+uint32_t replica_stream_stale_ms(const struct replica *replica);
 
 /* Begins tidelock.ready: answers "ready" once this node has applied what was acknowledged before, on any node. An argument,
  * whichever: the answer has a line for each check. */

@@ -279,6 +279,7 @@ struct replica {
 
     struct leasing leasing;
     struct living living;
+    struct streams streams;
 
     struct views views;
     struct diverging diverging;

@@ -75,16 +75,18 @@ local function as_sent(packed, index, definite)
 end
 
 function own:receive(id, deadline)
-  local entry, began = self.asked[id], driver.now()
-  local reply = tasks.wait(deadline, function()
+  local entry = self.asked[id]
+  local function outcome()
     -- A restore begins another world, which does not know the request.
     if entry.died or entry.world and entry.world ~= self.to.world then return { 'died' } end
-    if driver.now() == began then return nil end -- an answer takes some time
     if entry.said then return { 'ok', entry.said, 0 } end
     if not entry.number then return nil end
     local kind, value, index, definite = self.to.world:reply(entry.number)
     return kind and { kind, value, index, definite }
-  end)
+  end
+  -- An answer takes some time. One that is there already needs a timer, because the world has no news of it.
+  local reply = outcome()
+  if reply then tasks.sleep(1) else reply = tasks.wait(deadline, outcome) end
   if not reply then return nil, 'timeout' end
   self.asked[id], self.sign_at = nil, driver.now()
   if reply[1] == 'ok' then return true, nil, reply[2], reply[3] end
@@ -93,6 +95,16 @@ function own:receive(id, deadline)
 end
 
 -- --- watches ---
+
+-- Waits for the next step of the watch. -> its kind, its packed value; nil: there was none in time
+local function watch_step(self, deadline)
+  local got = tasks.wait(deadline, function()
+    if self.seen_world ~= self.list[1].world then return { 'gone' } end
+    local what, bytes = self.seen_world:next_event(self.seen)
+    return what and { what, bytes }
+  end)
+  if got then return got[1], got[2] end
+end
 
 function own:subscribe(name, args, deadline)
   local one = self.list[self.at]
@@ -105,10 +117,13 @@ function own:subscribe(name, args, deadline)
     self.answers = 1
     return client.subscribe(self, name, args, deadline)
   end
-  local number, err = one.world:watch(one.id, args)
+  local number, err = one.world:watch(one.id, args, math.max(1, math.floor(deadline - driver.now())))
   if not number then return 'answered', err end
   self.seen, self.seen_world = number, one.world
-  return 'answered', nil, wire.pack { from = one.world:watch_from(number) }
+  local what, bytes = watch_step(self, deadline)
+  if what == 'started' then return 'answered', nil, bytes end
+  if what == 'ended' then return 'answered', bytes end
+  return what and 'lost' or 'timeout', what and 'the node died' or 'timeout'
 end
 
 -- Waits for the next answer of the live query that was asked last.
@@ -127,15 +142,10 @@ end
 
 function own:hear(deadline)
   if self.followed then return hear_live(self, deadline) end
-  local got = tasks.wait(deadline, function()
-    if self.seen_world ~= self.list[1].world then return { 'gone' } end
-    local what, bytes = self.seen_world:next_event(self.seen)
-    return what and { what, bytes }
-  end)
-  if not got then return nil, 'timeout' end
-  if got[1] == 'event' then return 'tidelock.event', got[2] end
-  if got[1] == 'ended' then return 'tidelock.watch_end', string.char(0x91) .. got[2] end
-  return nil, 'the node died'
+  local what, bytes = watch_step(self, deadline)
+  if what == 'event' or what == 'position' then return 'tidelock.' .. what, bytes end
+  if what == 'ended' then return 'tidelock.watch_end', string.char(0x91) .. bytes end
+  return nil, what and 'the node died' or 'timeout'
 end
 
 function own:is_well()
@@ -143,7 +153,12 @@ function own:is_well()
   return status ~= nil and status.leader ~= 0
 end
 
-function own.unwatch() end
+function own:unwatch()
+  local current = open and open.world -- an earlier world is freed
+  if self.seen and self.seen_world == current then current:unwatch(self.seen) end
+  if self.followed and self.followed_world == current then current:unfollow(self.followed) end
+  self.seen_world, self.followed_world = nil, nil
+end
 
 function own:status() return self.list[self.at]:status() end
 

@@ -159,23 +159,18 @@ function methods:reply(number)
 end
 
 -- Begins a watch with the packed arguments of tidelock.watch. Returns its number; or nil, the packed error.
-function methods:watch(id, args)
+function methods:watch(id, args, timeout_ms)
   local wrong = native.buffer()
-  local number = C.replica_world_watch(self.w, node_of(self, id), native.slice(args), wrong)
+  local number = C.replica_world_watch(self.w, node_of(self, id), native.slice(args), whole('timeout', timeout_ms, 0, 4e9), wrong)
   if number == 2 ^ 32 - 1 then return nil, native.text(wrong) end
   return number
 end
 
--- Returns the id of the event after which a watch began.
-function methods:watch_from(number)
-  local out = native.buffer()
-  C.replica_world_watch_from(self.w, number, out)
-  return native.text(out)
-end
+function methods:unwatch(number) C.replica_world_unwatch(self.w, number) end
 
-local kinds = { 'event', 'ended', 'gone' }
+local kinds = { 'started', 'event', 'position', 'ended', 'gone' }
 
--- Returns 'event', packed [id, topic, key, data]; 'ended', packed error; 'gone'; or nothing yet.
+-- Returns one of these kinds and its packed value (sim/cluster/watchers.h); or nothing yet.
 function methods:next_event(number)
   local out = native.buffer()
   local kind = kinds[tonumber(C.replica_world_next(self.w, number, out))]
@@ -189,6 +184,8 @@ function methods:follower(number)
   if not C.replica_world_follower(self.w, number, follower) or follower[0].gone then return nil end
   return follower[0].answers, follower[0].ended, native.text(follower[0].told)
 end
+
+function methods:unfollow(number) C.replica_world_follower_leaves(self.w, number) end
 
 -- --- faults of links, disks, clocks and threads ---
 

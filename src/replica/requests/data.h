@@ -77,6 +77,7 @@ struct pending {
     bool snapshot;       /* tidelock.snapshot: it reads first, so that the snapshot has what was acknowledged */
     bool by_name;        /* its argument is a map of all arguments by name, and not placed yet (requests/names.h) */
     bool ready;          /* tidelock.ready: a read that this node alone answers */
+    bool probe;          /* the same read on behalf of this node's streams (streams.h) */
     bool maybe_executed; /* an earlier attempt of it may have had an effect */
     bool crossed;        /* forwarded: `peer` has made a new link since, and may have answered on the old one */
     /* Forwarded, and the link to `peer` broke: its answer may still come until then (boot_ms); 0: it did not break */
@@ -183,6 +184,19 @@ struct living {
     /* Called in place of env.reply when a request for a live query ends */
     void (*answered)(struct replica *replica, const struct pending *request, bool ok, uint64_t index,
                      struct slice value);
+};
+
+/* Whether this node is current enough for its live queries and watches (streams.c). Times are boot_ms. */
+struct streams {
+    size_t watches;             /* that are open */
+    uint64_t probe_at;          /* when the next probe begins */
+    uint64_t stale_at;          /* when the streams end, unless a probe succeeds first */
+    uint64_t timeout_at;        /* the earliest deadline of a watch that waits for a probe */
+    uint64_t confirmed;         /* the request number of the latest probe that succeeded */
+    raft_index confirmed_index; /* its read index */
+    uint64_t ends;              /* how often the streams were ended */
+    bool ended_parked;          /* the last time, it was because this node parked */
+    uint64_t version;           /* grows when watches have to look at these fields again */
 };
 
 /* A query that waits until it may go to the machine (reads.c). */

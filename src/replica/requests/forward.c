@@ -267,6 +267,12 @@ static bool refuse_snapshot(struct replica *replica, struct read_wait *wait, str
     return true;
 }
 
+/* The first run of a live query stays here: it tells this node's machine which rows to follow. */
+static bool any_node_answers(const struct pending *request)
+{
+    return request->forward && !request->snapshot && !request->ready && request->live == 0;
+}
+
 void read_pass_on(struct replica *replica)
 {
     const node_id leader = replica->effects.leader;
@@ -278,7 +284,7 @@ void read_pass_on(struct replica *replica)
             continue;
         struct pending *request = request_of(replica, wait->token);
         if (request == NULL || request->state != REQUEST_READING || refuse_snapshot(replica, wait, request) ||
-            !request->forward || request->snapshot || request->ready)
+            !any_node_answers(request))
             continue;
         wait->token = UINT64_MAX;
         forward_request(replica, request, leader);

@@ -10,7 +10,7 @@
 #include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/requests/route.h"
-#include "replica/shared/questions.h"
+#include "replica/requests/streams.h"
 #include "replica/shared/request_table.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -21,8 +21,6 @@ enum {
     LIVE_ASK_MS = 50,            /* between two looks at followers that are behind */
     LIVE_RUN_TIMEOUT_MS = 600000 /* a run that is so late is begun anew */
 };
-
-static const char parked[] = "this node is parked (see tidelock status); ask another for this live query";
 
 static struct live_query *query_of(const struct replica *replica, uint32_t number)
 {
@@ -262,6 +260,7 @@ static void begin_follower(struct replica *replica, const struct pending *reques
         follower->next->before = follower;
     query->followers = follower;
     owners_add(&replica->living.clients, &follower->owned, context);
+    streams_begin(replica);
     replica->living.followers++;
 }
 
@@ -371,10 +370,10 @@ static void hit_all(struct replica *replica)
         hit(replica, number);
 }
 
-static void end_parked(struct replica *replica)
+static void end_all(struct replica *replica)
 {
     struct buffer error = {0};
-    error_pack(&error, ERROR_PARKED, parked);
+    streams_pack_end(replica, &error);
     for (uint32_t number = 1; number < replica->living.count && replica->living.followers > 0; number++) {
         if (query_of(replica, number)->followers == NULL)
             continue;
@@ -418,10 +417,10 @@ static void ask_those_behind(struct replica *replica)
 void live_turn(struct replica *replica)
 {
     struct living *living = &replica->living;
+    if (streams_turn(replica))
+        end_all(replica);
     if (living->count == 0)
         return;
-    if (living->followers > 0 && replica_is_parked(replica))
-        end_parked(replica);
     tell_ended(replica);
     if (living->all_hit)
         hit_all(replica);
@@ -441,7 +440,9 @@ void live_turn(struct replica *replica)
 uint64_t live_wake_at(const struct replica *replica)
 {
     const struct living *living = &replica->living;
-    uint64_t at = living->behind > 0 ? living->ask_at : UINT64_MAX;
+    uint64_t at = streams_wake_at(replica);
+    if (living->behind > 0 && living->ask_at < at)
+        at = living->ask_at;
     if (living->pausing.first != 0 && query_of(replica, living->pausing.first)->pause_until < at)
         at = query_of(replica, living->pausing.first)->pause_until;
     return at;

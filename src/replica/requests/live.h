@@ -7,7 +7,7 @@
  * state that was replaced, hit all queries. A client that reads slowly misses answers in between, and costs no memory.
  *
  * An answer's index never decreases for a follower. A refusal by the service is an answer, too. If the query is gone, or
- * this node parks, the followers hear an error, and are forgotten.
+ * this node is no longer current (replica/requests/streams.h), the followers hear an error, and are forgotten.
  *
  * Private to replica/.
  */
@@ -24,7 +24,7 @@ void live_free_all(struct replica *replica);
 /* The machine has named the queries that were hit. */
 void live_hits(struct replica *replica, const struct machine_job *job);
 
-/* Once a turn, before the reads: lets hit queries run. */
+/* Once a turn, before the reads: takes the turn of the streams, and lets hit queries run. */
 void live_turn(struct replica *replica);
 
 /* The boot_ms at which live_turn has something to do; UINT64_MAX: never. */

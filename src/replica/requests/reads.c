@@ -13,6 +13,7 @@
 #include "replica/requests/follower_read.h"
 #include "replica/requests/forward.h"
 #include "replica/requests/names.h"
+#include "replica/requests/streams.h"
 #include "replica/shared/clock.h"
 #include "replica/shared/job_memory.h"
 #include "replica/shared/questions.h"
@@ -87,6 +88,10 @@ void reads_turn(struct replica *replica)
             (wait->index > replica->applied && !PLANTED_BUG(read_before_its_index_is_applied) &&
              !(PLANTED_BUG(follower_answers_before_it_has_applied) && wait->leader != 0))) {
             replica->reads[kept++] = *wait;
+            continue;
+        }
+        if (request->probe) {
+            streams_confirmed(replica, request, wait->index);
             continue;
         }
         if (!PLANTED_BUG(waiting_query_keeps_a_revoked_token) && !access_admits_still(replica, request))

@@ -224,7 +224,7 @@ void request_route(struct replica *replica, uint64_t token)
         request_fail(replica, request, ERROR_NO_LEADER, MEND_ASK_ANOTHER);
     else if (request->ready && PLANTED_BUG(ready_without_asking_the_leader))
         ready_answer(replica, request);
-    else if (request->ready)
+    else if (request->ready || request->probe)
         route_own(replica, request, leader);
     else if (request->snapshot && !PLANTED_BUG(manual_snapshot_lacks_acknowledged_writes))
         route_own(replica, request, leader);

@@ -226,7 +226,8 @@ void replica_take_no_more(struct replica *replica)
     replica->route_again = true;
     for (uint32_t i = 0; i < replica->requests_capacity; i++)
         if (replica->requests[i].state == REQUEST_WAITING || replica->requests[i].state == REQUEST_SNAPSHOT ||
-            replica->requests[i].state == REQUEST_REBUILD)
+            replica->requests[i].state == REQUEST_REBUILD ||
+            (replica->requests[i].state == REQUEST_READING && replica->requests[i].probe))
             request_fail(replica, &replica->requests[i], ERROR_NO_LEADER, "this node is ending; ask another");
 }
 

@@ -80,7 +80,7 @@ static void add_block(struct events *events)
     *block_of(events, events->end++) = (struct block){0};
 }
 
-static struct event read_event(struct pack_reader *reader)
+struct event events_read(struct pack_reader *reader)
 {
     struct event event;
     uint32_t parts = 0;
@@ -102,7 +102,7 @@ void events_add(struct events *events, struct slice list, raft_index lost)
     struct pack_reader reader = pack_reader_make(list);
     size_t block_bytes = events->bytes_max / 8 < BLOCK_BYTES ? events->bytes_max / 8 : BLOCK_BYTES;
     for (struct slice rest = list; rest.size > 0; rest = pack_rest(&reader)) {
-        struct event event = read_event(&reader);
+        struct event event = events_read(&reader);
         size_t size = rest.size - pack_rest(&reader).size;
         if (events->first == events->end || block_of(events, events->end - 1)->bytes.size >= block_bytes)
             add_block(events);
@@ -171,7 +171,7 @@ enum event_next events_next(const struct events *events, struct event_cursor *cu
         while (cursor->offset < bytes.size) {
             struct pack_reader reader =
                 pack_reader_make(slice_make(bytes.data + cursor->offset, bytes.size - cursor->offset));
-            *event = read_event(&reader);
+            *event = events_read(&reader);
             cursor->offset = bytes.size - pack_rest(&reader).size;
             if (!is_after(event->id, cursor->after))
                 continue;
@@ -243,8 +243,18 @@ static bool read_text(struct pack_reader *reader, uint32_t *left, struct slice *
     return pack_read_text(reader, text) == STATUS_OK;
 }
 
+/* An optional boolean. */
+static bool read_flag(struct pack_reader *reader, uint32_t left, bool *flag)
+{
+    struct pack_item item = {.type = PACK_NIL};
+    if (left > 0 && pack_read(reader, &item) != STATUS_OK)
+        return false;
+    *flag = item.type == PACK_BOOLEAN && item.boolean;
+    return item.type == PACK_BOOLEAN || item.type == PACK_NIL;
+}
+
 const char *events_read_watch(struct slice args, uint64_t cluster_id, struct event_filter *filter,
-                              struct event_id *from, bool *from_now, bool *compacted)
+                              struct event_id *from, bool *from_now, bool *positions, bool *compacted)
 {
     struct pack_reader reader = pack_reader_make(args);
     struct slice mount, topic, prefix, id;
@@ -252,10 +262,12 @@ const char *events_read_watch(struct slice args, uint64_t cluster_id, struct eve
     char own[CLUSTER_DIGITS + 1];
     uint32_t left = 0;
     *compacted = false;
-    if (pack_read_array(&reader, &left) != STATUS_OK || left < 1 || left > 4 ||
+    if (pack_read_array(&reader, &left) != STATUS_OK || left < 1 || left > 5 ||
         !read_text(&reader, &left, &mount) || mount.size == 0 || !read_text(&reader, &left, &topic) ||
-        !read_text(&reader, &left, &prefix) || !read_text(&reader, &left, &id))
-        return "tidelock.watch takes a mount, and a topic, a prefix of keys and an id, each text or nil";
+        !read_text(&reader, &left, &prefix) || !read_text(&reader, &left, &id) ||
+        !read_flag(&reader, left, positions))
+        return "tidelock.watch takes a mount, and a topic, a prefix of keys and an id, each text or nil; then "
+               "true, if you want positions";
     if (mount.size + 1 + topic.size > EVENTS_NAME_MAX)
         return "there are no mounts and topics with such long names";
     if (prefix.size > EVENTS_PREFIX_MAX)

@@ -14,6 +14,7 @@
 #include "raft/types.h"
 
 struct events;
+struct pack_reader;
 
 enum {
     EVENTS_BYTES = 16 * 1024 * 1024, /* kept; at least the last block of them */
@@ -59,6 +60,9 @@ void events_free(struct events *events);
  * are not among them; 0: all are. */
 void events_add(struct events *events, struct slice list, raft_index lost);
 
+/* Reads the next event of such a list. */
+struct event events_read(struct pack_reader *reader);
+
 /* The state was replaced, at `floor`: events before that are not known here. */
 void events_reset(struct events *events, raft_index floor);
 
@@ -79,10 +83,10 @@ enum event_next events_next(const struct events *events, struct event_cursor *cu
 
 /* --- what is asked for, and told --------------------------------------------------------------------------------------- */
 
-/* Reads the arguments of tidelock.watch, [mount, topic or nil, prefix or nil, from or nil]. `from_now` is set where no
+/* Reads the arguments of tidelock.watch, [mount, topic?, prefix?, from?, positions?]. `from_now` is set where no
  * id is given. NULL; or why not, a sentence; *compacted: it is an id of another cluster. */
 const char *events_read_watch(struct slice args, uint64_t cluster_id, struct event_filter *filter,
-                              struct event_id *from, bool *from_now, bool *compacted);
+                              struct event_id *from, bool *from_now, bool *positions, bool *compacted);
 bool events_wanted(const struct event_filter *filter, const struct event *event);
 
 /* "INDEX.N-CCCCCCCC" */

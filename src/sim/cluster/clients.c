@@ -1,13 +1,10 @@
-/* sim/cluster/clients.c - clients that send requests to a world's nodes, and subscribers to their events. See
- * sim/cluster/world.h. */
+/* sim/cluster/clients.c - clients that send requests to a world's nodes. See sim/cluster/world.h. */
 #include <string.h>
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "replica/state/events.h"
+#include "replica/watch.h"
 #include "sim/cluster/world_private.h"
-#include "wire/error.h"
-#include "wire/pack.h"
 
 /* --- requests --------------------------------------------------------------------------------------------------------------- */
 
@@ -75,100 +72,20 @@ uint32_t replica_world_rebuild(struct replica_world *world, uint32_t node, uint3
     return ask_bare(world, node, "tidelock.rebuild", timeout_ms);
 }
 
-/* --- events ----------------------------------------------------------------------------------------------------------------- */
-
-struct world_watch {
-    uint32_t node;
-    uint32_t life;
-    char from[EVENTS_ID_BYTES];
-    struct event_filter filter;
-    struct event_cursor cursor;
-};
-
-/* As node/watch.c begins one. */
-uint32_t replica_world_watch(struct replica_world *world, uint32_t number, struct slice args, struct buffer *error)
-{
-    const struct world_node *node = &world->nodes[number];
-    struct world_watch watch = {.node = number, .life = node->life};
-    struct event_id from = {0};
-    struct event_id first = {0};
-    bool from_now = false;
-    bool compacted = false;
-    if (node->replica == NULL || replica_raft(node->replica) == NULL) {
-        error_pack(error, ERROR_NO_LEADER, "the node is down, or forms");
-        return UINT32_MAX;
-    }
-    uint64_t cluster_id = replica_identity(node->replica)->cluster_id;
-    const char *why = events_read_watch(args, cluster_id, &watch.filter, &from, &from_now, &compacted);
-    if (from_now)
-        from = (struct event_id){.index = replica_applied(node->replica) + 1};
-    if (why != NULL && !compacted) {
-        error_pack(error, ERROR_BAD_ARGS, why);
-    } else if (replica_parked_at(node->replica) != 0) {
-        error_pack(error, ERROR_PARKED, "this node is parked; watch another");
-    } else if (compacted || !events_seek(replica_events(node->replica), from, &watch.cursor, &first)) {
-        events_pack_compacted("events after this id are no longer here", first, cluster_id, error);
-    } else {
-        events_print_id(from, cluster_id, watch.from);
-        world->watches = mem_realloc(world->watches, (world->watches_count + 1) * sizeof *world->watches);
-        world->watches[world->watches_count] = watch;
-        return (uint32_t)world->watches_count++;
-    }
-    return UINT32_MAX;
-}
-
-void replica_world_watch_from(const struct replica_world *world, uint32_t number, struct buffer *out)
-{
-    CHECK(number < world->watches_count);
-    buffer_append_text(out, world->watches[number].from);
-}
-
-enum replica_world_told replica_world_next(struct replica_world *world, uint32_t number, struct buffer *out)
-{
-    CHECK(number < world->watches_count);
-    struct world_watch *watch = &world->watches[number];
-    const struct world_node *node = &world->nodes[watch->node];
-    struct event event;
-    struct event_id first;
-    if (node->replica == NULL || node->life != watch->life)
-        return REPLICA_WORLD_GONE;
-    uint64_t cluster_id = replica_identity(node->replica)->cluster_id;
-    if (replica_parked_at(node->replica) != 0) {
-        error_pack(out, ERROR_PARKED, "this node is parked; watch another");
-        return REPLICA_WORLD_ENDED;
-    }
-    for (;;) {
-        switch (events_next(replica_events(node->replica), &watch->cursor, &event, &first)) {
-        case EVENT_NONE:
-            return REPLICA_WORLD_NOTHING;
-        case EVENT_LOST:
-            events_pack_compacted("events are no longer here", first, cluster_id, out);
-            return REPLICA_WORLD_ENDED;
-        default:
-            if (!events_wanted(&watch->filter, &event))
-                continue;
-            events_pack(&event, cluster_id, out);
-            return REPLICA_WORLD_EVENT;
-        }
-    }
-}
-
-uint64_t replica_world_events_told(const struct replica_world *world)
-{
-    return world->told_events;
-}
-
 /* --- scripts ---------------------------------------------------------------------------------------------------------------- */
 
 static bool has_news(struct replica_world *world)
 {
-    struct world_news now = {.ended_requests = world->ended_requests, .told_events = world->told_events};
+    struct world_news now = {.ended_requests = world->ended_requests};
     for (uint32_t i = 0; i < world->options.nodes; i++) {
         const struct replica_world_look look = replica_world_look(world, i);
         now.nodes[i].up = look.up;
         now.nodes[i].paused = look.paused;
         now.nodes[i].role = look.role;
         now.nodes[i].term = look.term;
+        now.nodes[i].watches =
+            look.up && world->watches_count > 0 ? replica_watch_version(world->nodes[i].replica) : 0;
+        now.nodes[i].answers = world->nodes[i].live_answers;
     }
     const bool news = memcmp(&now, &world->news, sizeof now) != 0;
     world->news = now;

@@ -1,7 +1,9 @@
 /* sim/cluster/cluster_checks.c - checks that the invariant checker cannot make alone: they compare several nodes at one
  * moment, and the data that these keep. See sim/cluster/world.h. */
 #include "base/check.h"
+#include "replica/state/events.h"
 #include "sim/cluster/world_private.h"
+#include "wire/pack.h"
 
 /* --- all that there is, from time to time --------------------------------------------------------------------------------------- */
 
@@ -51,18 +53,38 @@ void world_hold_leases(struct world_node *node)
     }
 }
 
+/* --- streams -------------------------------------------------------------------------------------------------------------------- */
+
+bool world_goal_is_overdue(const struct world_node *node, struct world_goal *goal, raft_index reached,
+                           uint64_t limit_ms)
+{
+    const struct replica_world *world = node->world;
+    if (reached >= goal->index)
+        *goal = (struct world_goal){.index = replica_world_committed(world), .since = world->now};
+    if (node->paused_until >= world->now)
+        goal->since = world->now;
+    return world->now > goal->since + limit_ms;
+}
+
 /* --- the applied entries, for who judges them later ------------------------------------------------------------------------------ */
 
 void world_keep_log(struct replica_world *world, const struct machine_job *job)
 {
     struct slice rest = job->records;
     struct entry entry;
+    const raft_index before = world->log_last;
     for (; rest.size > 0; rest.data += entry.size, rest.size -= entry.size) {
         CHECK(entry_peek(rest, &entry) == STATUS_OK);
         if (entry.index != world->log_last + 1 || entry.index > job->applied)
             continue;
         buffer_append(&world->log, rest.data, entry.size);
         world->log_last = entry.index;
+    }
+    struct pack_reader reader = pack_reader_make(buffer_slice(&job->results.events));
+    while ((rest = pack_rest(&reader)).size > 0) {
+        const raft_index index = events_read(&reader).id.index;
+        if (index > before && index <= world->log_last)
+            buffer_append(&world->log_events, rest.data, rest.size - pack_rest(&reader).size);
     }
 }
 

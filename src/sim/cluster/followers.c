@@ -24,6 +24,8 @@ struct world_follower {
     bool ok;
     raft_index index;
     char id[REPLICA_LIVE_ID_BYTES];
+    struct world_goal goal;
+    uint64_t right_at; /* when it was last told an answer, had the right one, or had an excuse */
     struct buffer value;
     struct buffer told; /* as clients get it */
     struct buffer call; /* name and arguments, packed */
@@ -88,6 +90,7 @@ static void take(struct world_follower *follower, const struct replica_live *ans
     follower->ok = answer->ok;
     follower->index = answer->index;
     follower->answers++;
+    follower->right_at = world->now;
     memcpy(follower->id, answer->id, sizeof follower->id);
     buffer_clear(&follower->value);
     buffer_append(&follower->value, answer->value.data, answer->value.size);
@@ -108,7 +111,7 @@ void *world_followers_begin(struct world_node *node, uint32_t at, const struct r
     CHECK(follower != NULL);
     replica_live_pack(answer, value);
     take(follower, answer);
-    return follower;
+    return follower->left ? NULL : follower;
 }
 
 static bool takes(void *context, void *follower)
@@ -123,6 +126,7 @@ static void tell(void *context, void *to, const struct replica_live *answer)
     struct world_follower *follower = to;
     if (node->life != follower->life || answer->request != follower->request || follower->ended || follower->left)
         wrong(node->world, follower, "is told one of somebody else, or after the end");
+    node->live_answers++;
     if (answer->ended) {
         follower->ended = true;
         buffer_clear(&follower->told);
@@ -194,6 +198,7 @@ bool replica_world_follower(const struct replica_world *world, uint32_t request,
     *out = (struct replica_world_follower){.answers = follower->answers,
                                            .gone = is_gone(follower),
                                            .ended = follower->ended,
+                                           .reads = follower->reads,
                                            .ok = follower->ok,
                                            .index = follower->index,
                                            .id = slice_text(follower->id),
@@ -213,7 +218,7 @@ void replica_world_follower_leaves(struct replica_world *world, uint32_t request
 {
     struct world_follower *follower = find(world, request);
     CHECK(follower != NULL);
-    if (!is_gone(follower) && !follower->ended)
+    if (follower->answers > 0 && !is_gone(follower) && !follower->ended)
         CHECK(replica_live_stop(follower->node->replica, follower, REPLICA_LIVE_ALL));
     follower->left = true;
 }
@@ -273,15 +278,71 @@ static void hold_against_log(struct replica_world *world)
     mem_free(results.list);
 }
 
+/* Whether the machine gives an answer other than the one that the follower has. */
+static bool differs(struct machine *machine, const struct world_follower *follower)
+{
+    uint64_t hash = 0;
+    bool ok = false;
+    return query(machine, follower, &ok, &hash) &&
+           (hash ^ (ok ? 0 : 1)) != strtoull(strchr(follower->id, '-') + 1, NULL, 16);
+}
+
+static bool is_open(const struct world_follower *follower)
+{
+    return follower->answers > 0 && !follower->ended && !is_gone(follower);
+}
+
+/* The machine of the node that has applied most. NULL: none is up, or that one migrates, and so answers no query. */
+static struct machine *newest_machine(const struct replica_world *world)
+{
+    struct machine *machine = NULL;
+    raft_index most = 0;
+    for (uint32_t i = 0; i < world->options.nodes; i++) {
+        struct replica_world_status status;
+        replica_world_status(world, i, &status);
+        if (status.up && !status.parked && status.applied > most) {
+            most = status.applied;
+            machine = status.migrating ? NULL : world->nodes[i].machine;
+        }
+    }
+    return machine;
+}
+
+/* A paused node runs no query, and a long one may wait behind many others. */
+static bool delays_queries(const struct world_node *node)
+{
+    for (size_t i = 0; i < REPLICA_READERS; i++)
+        if (node->readers[i].job != NULL && node->readers[i].job->type == VIEW_JOB_QUERY)
+            return true;
+    return node->paused_until >= node->world->now;
+}
+
+const char *replica_world_stale_follower(struct replica_world *world, uint64_t limit_ms)
+{
+    struct world_followers *followers = all(world);
+    struct machine *newest = newest_machine(world);
+    for (struct world_follower *follower = followers->list; follower != NULL; follower = follower->next) {
+        if (!is_open(follower))
+            continue;
+        const struct world_node *node = follower->node;
+        if (!follower->reads || newest == NULL || delays_queries(node) || !differs(newest, follower))
+            follower->right_at = world->now;
+        if (world_goal_is_overdue(node, &follower->goal, replica_applied(node->replica), limit_ms))
+            say(followers->late, follower, "is stale: its node lacks committed entries, and has not ended it");
+        else if (world->now > follower->right_at + limit_ms)
+            say(followers->late, follower, "is stale: the query answers something else");
+        else
+            continue;
+        return followers->late;
+    }
+    return NULL;
+}
+
 const char *replica_world_late_follower(struct replica_world *world)
 {
     struct world_followers *followers = all(world);
     for (const struct world_follower *follower = followers->list; follower != NULL; follower = follower->next) {
-        uint64_t hash = 0;
-        bool ok = false;
-        if (follower->answers == 0 || follower->ended || !follower->reads || is_gone(follower) ||
-            !query(follower->node->machine, follower, &ok, &hash) ||
-            (hash ^ (ok ? 0 : 1)) == strtoull(strchr(follower->id, '-') + 1, NULL, 16))
+        if (!is_open(follower) || !follower->reads || !differs(follower->node->machine, follower))
             continue;
         say(followers->late, follower, "was not told of a newer one");
         return followers->late;

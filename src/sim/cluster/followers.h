@@ -12,6 +12,7 @@ struct replica_world_follower {
     uint32_t answers; /* with the first one */
     bool gone;        /* its node's life has ended, or it has left */
     bool ended;       /* the node ended the live query: `value` is the error map */
+    bool reads;
     bool ok;
     uint64_t index;
     struct slice id;    /* as text; this and `value` are valid until the world runs on */
@@ -32,6 +33,11 @@ void replica_world_follower_leaves(struct replica_world *world, uint32_t request
 /* Describes a follower that reads and does not have the answer that its query gives at its node now; NULL: there is none.
  * When all is at rest, there is none soon. Valid until the next call. */
 const char *replica_world_late_follower(struct replica_world *world);
+
+/* Call it regularly. Describes a follower that was not ended, although for `limit_ms` its node has lacked a committed entry,
+ * or it has had an answer other than that of the node that is furthest ahead. NULL: there is none. Valid until the next
+ * call. */
+const char *replica_world_stale_follower(struct replica_world *world, uint64_t limit_ms);
 
 /* Returns NULL, or what is wrong with the answers that followers were told: one is older than the one before, the same, or
  * for nobody. With options.keep_log, each must be the query's answer over the state at its index. Valid until the world is

@@ -457,10 +457,8 @@ static void machine_done(struct world_node *node)
     }
     if (job->type == MACHINE_JOB_PARK)
         checker_distrusts(node->world->checker, node->number);
-    if (job->type == MACHINE_JOB_APPLY) {
+    if (job->type == MACHINE_JOB_APPLY)
         look_at_applied(node, job);
-        node->world->told_events += job->results.events.size > 0;
-    }
     replica_machine_done(node->replica, job, world_time(node));
 }
 
@@ -588,6 +586,7 @@ void replica_world_free(struct replica_world *world)
     world_followers_free(world);
     mem_free(world->watches);
     buffer_close(&world->log);
+    buffer_close(&world->log_events);
     checker_free(world->checker);
     mem_free(world->heap);
     mem_free(world);

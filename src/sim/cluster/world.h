@@ -152,7 +152,7 @@ struct transcript *replica_world_transcript(struct replica_world *world);
 
 /* Runs for `ms`. NULL, or what was found broken (valid until the world is freed). */
 const char *replica_world_run(struct replica_world *world, uint64_t ms);
-/* Like replica_world_run, but ends earlier when a script may want to look: a request ended, a node told an event, or a
+/* Like replica_world_run, but ends earlier when a script may want to look: a request ended, a stream may have news, or a
  * node started, ended, paused, or changed its role or term. */
 const char *replica_world_run_to_news(struct replica_world *world, uint64_t ms);
 uint64_t replica_world_now(const struct replica_world *world);
@@ -187,23 +187,6 @@ uint32_t replica_world_rebuild(struct replica_world *world, uint32_t node, uint3
 /* Memory rots: a bit of a row of a node's state flips, about the one of this rank; `what` names it. False: none
  * could. */
 bool replica_world_rot(struct replica_world *world, uint32_t node, uint64_t rank, struct buffer *what);
-
-/* Watches events of a node, as tidelock.watch with these arguments does: -> a number, or UINT32_MAX and `error` gets
- * the map. */
-uint32_t replica_world_watch(struct replica_world *world, uint32_t node, struct slice args, struct buffer *error);
-
-/* Where it began: an id as text. */
-void replica_world_watch_from(const struct replica_world *world, uint32_t watch, struct buffer *out);
-
-enum replica_world_told {
-    REPLICA_WORLD_NOTHING, /* yet */
-    REPLICA_WORLD_EVENT,   /* `out` got the list [id, topic, key, data] */
-    REPLICA_WORLD_ENDED,   /* `out` got an error map */
-    REPLICA_WORLD_GONE     /* the node's life has ended */
-};
-enum replica_world_told replica_world_next(struct replica_world *world, uint32_t watch, struct buffer *out);
-/* Grows whenever some node has told new events. */
-uint64_t replica_world_events_told(const struct replica_world *world);
 
 /* Asks a node's machine at once, past consensus: for verdicts when all is at rest. The bytes are a MessagePack value
  * (or the error map), at the end of `out`; true: it is an answer. */

@@ -122,9 +122,10 @@ struct world_node {
     bool dying;
     bool ended; /* by itself, and no fault of its disk: not told yet */
     bool stopping;
-    bool again;        /* it stops to start again */
-    bool ends_well;    /* it has answered everything, and said so: its messages arrive */
-    char leaving[256]; /* it was removed, and ends with this line once it has answered; else empty */
+    bool again;            /* it stops to start again */
+    bool ends_well;        /* it has answered everything, and said so: its messages arrive */
+    char leaving[256];     /* it was removed, and ends with this line once it has answered; else empty */
+    uint64_t live_answers; /* that it has told followers, ends included */
     struct world_told told;
     int fatal_code;
     char fatal[1000];
@@ -140,6 +141,12 @@ struct world_request {
     struct buffer name;
 };
 
+/* An entry that a stream has to reach, and since when it is known as committed. */
+struct world_goal {
+    raft_index index;
+    uint64_t since;
+};
+
 struct world_replies; /* reply_checker.c */
 
 struct world_watch;
@@ -147,9 +154,9 @@ struct world_followers; /* followers.c */
 
 /* A script looks again when any of this changes (clients.c). */
 struct world_news {
-    uint64_t ended_requests, told_events;
+    uint64_t ended_requests;
     struct {
-        uint64_t up, paused, role, term;
+        uint64_t up, paused, role, term, watches, answers;
     } nodes[REPLICA_WORLD_NODES_MAX];
 };
 
@@ -172,14 +179,15 @@ struct replica_world {
     uint64_t ended_requests; /* with a reply, or by the end of their node */
     struct world_news news;
     struct replica_world_loss loss;
-    struct world_watch *watches; /* clients.c */
-    size_t watches_count;
+    struct world_watch *watches; /* watchers.c */
+    size_t watches_count, watches_capacity;
+    char wrong_watch[300];
     struct world_followers *followers; /* NULL: nobody followed anything yet */
-    uint64_t told_events;              /* jobs whose entries told some */
     struct invariant_checker *checker;
     struct world_replies *replies;
     struct transcript transcript;
-    struct buffer log; /* the applied entries, if they are kept */
+    struct buffer log;        /* the applied entries, if they are kept */
+    struct buffer log_events; /* and their events (replica/state/events.h) */
     raft_index log_last;
     uint64_t events; /* that were run */
     uint64_t taken, installed;
@@ -202,6 +210,10 @@ void world_after(struct world_node *node);
 /* cluster_checks.c: all logs; a node that begins to lead. */
 void world_compare_all(struct replica_world *world);
 void world_hold_leases(struct world_node *node);
+/* True if a stream at this node has not reached its goal for `limit_ms`, while the node ran. A stream that has reached it
+ * gets the present commit index as its next goal. */
+bool world_goal_is_overdue(const struct world_node *node, struct world_goal *goal, raft_index reached,
+                           uint64_t limit_ms);
 /* Adds the entries that were applied first here to world.log. */
 void world_keep_log(struct replica_world *world, const struct machine_job *job);
 

@@ -99,7 +99,8 @@ static void draw_own(struct swarm *swarm, struct replica_world_options *how)
         return;
     how->distrusts_log_end = swarm_distrusts_log_end(swarm);
     how->scrub_rate = prng_below(prng, 2) == 0 ? 0 : prng_between(prng, 1000, 1000000);
-    swarm->limps = prng_below(prng, 4) == 0 && swarm->field.nodes >= 3 && swarm->options.churn == 0;
+    swarm->limps = prng_below(prng, swarm->options.streams ? 2 : 4) == 0 && swarm->field.nodes >= 3 &&
+                   swarm->options.churn == 0;
     swarm->puts_back = swarm->options.seed % 4 == 3 && swarm->field.nodes >= 3 && swarm->options.churn == 0;
     swarm->priorities = prng_below(prng, 4) == 0;
     swarm->small_disks = prng_below(prng, 4) == 0;
@@ -122,7 +123,7 @@ static void make_world(struct swarm *swarm, struct prng *prng)
         .election_ms = (uint32_t)prng_between(prng, 150, 1000),
         .lua_bytes_max = SWARM_LUA_BYTES_MAX,
         .invariants = swarm->options.invariants,
-        .keep_log = swarm->options.workload.begun != NULL || swarm_follows(swarm),
+        .keep_log = swarm->options.workload.begun != NULL || swarm_has_streams(swarm),
         .cache_bytes = prng_below(prng, 2) == 0 ? 0 : (size_t)1 << prng_between(prng, 8, 16)};
     swarm_draw_snapshots(&how, prng);
     draw_own(swarm, &how);
@@ -175,7 +176,7 @@ struct swarm *swarm_new(const struct swarm_options *options)
     swarm->leases = options->workload.begun == NULL && options->seed % 3 == 0;
     prng_seed(&swarm->prng, prng_next(&prng));
     prng_seed(&swarm->watch_prng, ~options->seed);
-    prng_seed(&swarm->follow_prng, options->seed);
+    prng_seed(&swarm->streams.prng, options->seed);
     prng_seed(&swarm->field.prng, prng_next(&prng));
     prng_seed(&swarm->own_prng, options->seed ^ UINT64_C(0x6f776e)); /* "own" */
     swarm->field.workload = &swarm->options.workload;
@@ -259,7 +260,7 @@ void swarm_run_to(struct swarm *swarm, uint64_t at)
 {
     if (at <= swarm_now(swarm) || swarm->report->broken != NULL)
         return;
-    const char *broken = replica_world_run(swarm->world, at - swarm_now(swarm));
+    const char *broken = swarm_run_with_streams(swarm, at);
     if (broken != NULL)
         swarm_broke(swarm, broken);
     hold_ends(swarm);
@@ -328,7 +329,6 @@ static void watch(struct swarm *swarm, uint32_t chance)
         if (swarm->field.destroyed[i] && !names_a_file(why))
             say_unsettled(swarm, "a node with a damaged disk does not name the file");
     }
-    swarm_follow(swarm, chance == 1);
     swarm->watch_at = swarm_now(swarm) + WATCH_MS;
 }
 
@@ -566,7 +566,7 @@ static void run_phases(struct swarm *swarm, struct swarm_report *report)
         liveness_phase(swarm);
     }
     enter_phase(swarm, "verdict");
-    const char *wrong = report->broken == NULL ? swarm_hold_followers(swarm) : NULL;
+    const char *wrong = report->broken == NULL ? swarm_settle_streams(swarm) : NULL;
     if (wrong != NULL)
         swarm_broke(swarm, wrong);
     verdicts(swarm);

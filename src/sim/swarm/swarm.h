@@ -77,6 +77,7 @@ struct swarm_options {
     uint32_t fault_ms;            /* length of the first phase */
     uint32_t churn;  /* 0; or members come and go, of 7 nodes: 1: as operators want, 2: a policy decides, too */
     uint32_t wear;   /* not 0: logs and snapshots of all nodes are damaged, again and again */
+    bool streams;    /* clients have live queries and watches; else only in every tenth seed */
     uint64_t faults; /* one bit a fault: those that may be on */
     struct slice bundles; /* the service: a MessagePack list; borrowed */
     bool invariants;      /* hold every machine against the modules' invariants */
@@ -101,12 +102,14 @@ struct swarm_report {
     uint64_t committed;        /* the last index */
     uint64_t taken, installed; /* snapshots */
     uint32_t asked, granted, joined, removed,
-        lost;          /* with churn: changes asked for, granted; nodes that came, went, lost their disks */
-    uint32_t worn;     /* with wear: strikes on logs */
-    uint32_t rotted;   /* and on snapshots */
-    uint32_t refusals; /* a node refused to start, and its files were put back */
-    uint32_t rescues;  /* too much was destroyed, and the files of all nodes were put back */
-    uint64_t hash;     /* of everything that happened */
+        lost;               /* with churn: changes asked for, granted; nodes that came, went, lost their disks */
+    uint32_t worn;          /* with wear: strikes on logs */
+    uint32_t rotted;        /* and on snapshots */
+    uint32_t refusals;      /* a node refused to start, and its files were put back */
+    uint32_t rescues;       /* too much was destroyed, and the files of all nodes were put back */
+    uint32_t streams_ended; /* live queries that a node ended because it was not current */
+    uint32_t events_watched;
+    uint64_t hash; /* of everything that happened */
 };
 
 struct swarm;

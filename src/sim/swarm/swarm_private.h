@@ -57,7 +57,20 @@ struct churn {
     uint32_t asked, granted, joined, removed, lost;
 };
 
-enum { SWARM_FOLLOWERS = 12, SWARM_BROKEN_BYTES = 3000 };
+enum { SWARM_FOLLOWERS = 12, SWARM_WATCHERS = 6, SWARM_STREAMS_STEP_MS = 100, SWARM_BROKEN_BYTES = 3000 };
+
+/* Clients with live queries and watches (swarm_streams.c). */
+struct swarm_streams {
+    struct prng prng;
+    uint64_t step_at;                  /* UINT64_MAX: never */
+    bool resting;                      /* all followers read, and none leaves */
+    uint32_t follows[SWARM_FOLLOWERS]; /* the last request of each, plus 1; 0: none yet */
+    struct swarm_watcher {
+        uint32_t watch; /* its last one */
+        bool open;
+        bool resumes; /* its next one starts at the position of `watch` */
+    } watchers[SWARM_WATCHERS];
+};
 
 struct swarm {
     struct swarm_options options;
@@ -106,8 +119,7 @@ struct swarm {
     struct buffer made;
     struct swarm_request *requests; /* swarm_requests */
     struct churn churn;
-    struct prng follow_prng;           /* of followers */
-    uint32_t follows[SWARM_FOLLOWERS]; /* the last request of each, plus 1; 0: none yet */
+    struct swarm_streams streams;
     struct swarm_report *report;
     char broken[SWARM_BROKEN_BYTES];
 };
@@ -170,12 +182,11 @@ void swarm_client_step(struct swarm *swarm, uint32_t number, bool may_begin);
 bool swarm_clients_busy(const struct swarm *swarm);
 void swarm_clients_free(struct swarm *swarm);
 
-/* swarm_followers.c: whether this seed has clients that follow live queries. Looks after them; `all_read`: none is slow any
- * more. When all is at rest, swarm_hold_followers waits until each
- * has the present answer, and returns what was wrong with any; NULL: nothing. */
-bool swarm_follows(const struct swarm *swarm);
-void swarm_follow(struct swarm *swarm, bool all_read);
-const char *swarm_hold_followers(struct swarm *swarm);
+/* swarm_streams.c: whether this seed has clients with streams. Runs the world until `at`, while they act and are checked.
+ * When all is at rest, waits until each has the present answer. Both return what is wrong; NULL: nothing. */
+bool swarm_has_streams(const struct swarm *swarm);
+const char *swarm_run_with_streams(struct swarm *swarm, uint64_t at);
+const char *swarm_settle_streams(struct swarm *swarm);
 
 /* churn.c */
 void swarm_members_begin(struct swarm *swarm, uint32_t founders);

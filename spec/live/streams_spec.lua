@@ -1,0 +1,77 @@
+-- The contract of streams at real nodes, on every protocol ("Streams" in lua/help/sessions.md).
+local P = require 'spec.support.processes'
+
+local SHOP = [[
+return { name = 'shop', version = 1, state = { rows = 'map' },
+  commands = { put = { args = 'value', run = function(ctx, value) ctx.db.rows:put('a', value) ctx.emit('put', 'a', value) end },
+    rest = function() end },
+  queries = { get = function(ctx) return ctx.db.rows:get('a') end } }]]
+
+local function cluster(nodes)
+  local p = P.new(nodes)
+  p.times = '--heartbeat 50 --election 300'
+  p:write('shop.lua', SHOP)
+  for id = 1, nodes do p:start(id, 'n' .. id, ('--machine %s --cluster %s'):format(p:path 'shop.lua', p.line)) end
+  p:ready()
+  return p
+end
+
+-- Starts a client, and reads its output up to a line that matches. -> the pipe, which ends with the client's exit status
+local function open(command, pattern)
+  local pipe = assert(io.popen(('timeout 60 %s 2>&1; echo "exit $?"'):format(command)))
+  for line in pipe:lines() do if line:find(pattern) then return pipe end end
+  error(command .. ' ended before ' .. pattern)
+end
+
+local function rest_of(pipe)
+  local text = pipe:read '*a'
+  pipe:close()
+  return text
+end
+
+local function shows(p, name, text) p:wait(name .. ' shows ' .. text, function() return p:read(name .. '.said'):find(text, 1, true) end) end
+
+-- A watch prints nothing when it starts, so this writes until it prints an event.
+local function start_watch(p, words)
+  p:background('watch shop ' .. words, 'watch')
+  p:wait('the watch has started', function()
+    p:run 'call shop.put first'
+    return p:read('watch.said'):find 'first'
+  end)
+end
+
+describe('streams', function()
+  local p
+  after_each(function() p:close() end)
+
+  it('end at a node that has lost its majority, and the commands resume when it is back', function()
+    p = cluster(3)
+    local to, url = '--to 127.0.0.1:' .. p.ports[3], ("curl -sN 'http://127.0.0.1:%d/v1/%%s'"):format(p.ports[3])
+    start_watch(p, to)
+    p:background('query --live shop.get ' .. to, 'live')
+    shows(p, 'live', 'first')
+    local live, watch = open(url:format 'shop/get?live', '^data'), open(url:format 'watch?mount=shop', '^id')
+    local redis = open(('redis-cli -p %d subscribe shop.put'):format(p.ports[3]), '^1$')
+    p:stop(1, 'KILL')
+    p:stop(2, 'KILL')
+    p:background('query --live shop.get --timeout 200 ' .. to, 'late')
+    for _, pipe in ipairs { live, watch } do assert.matches('"code":"NO_LEADER".*exit 0\n$', rest_of(pipe)) end
+    assert.matches('cut off from a leader.*exit [01]\n$', rest_of(redis))
+    shows(p, 'late', 'trying again')
+    p:start(1, 'n1')
+    p:wait('a write', function() return p:run 'call shop.put second' == 0 end)
+    for _, name in ipairs { 'watch', 'live', 'late' } do shows(p, name, 'second') end
+  end)
+
+  it('that are quiet advance their position, and resume after a snapshot and a restart', function()
+    p = cluster(1)
+    start_watch(p, '')
+    p:says('call shop.rest', 0)
+    p:says('snapshot', 0)
+    p:stop(1)
+    p:start(1, 'n1')
+    p:ready()
+    p:says('call shop.put second', 0)
+    shows(p, 'watch', 'second')
+  end)
+end)

@@ -1,0 +1,144 @@
+-- The contract of streams, case by case: a live query or a watch is current, or it is ended (replica/requests/streams.h).
+local W = require 'spec.support.replicas'
+local C = W.C
+
+local bundles = W.bundles { shop = [[
+return { name = 'shop', version = 1, state = { rows = 'map' },
+  commands = { put = function(ctx, k, v) ctx.db.rows:put(k, v) ctx.emit('put', k, v) end, rest = function() end },
+  queries = { get = function(ctx, k) return ctx.db.rows:get(k) end } }]] }
+
+local ELECTION_MS = 300
+local STALE_MS = 4 * ELECTION_MS + 1000
+
+-- -> a world that serves, its leader, a follower
+local function formed(options)
+  options = options or {}
+  options.bundles, options.keep_log, options.election_ms = bundles, true, ELECTION_MS
+  local w = W.new(options)
+  w:start_all()
+  w:until_true('the service answers', function()
+    return w:leader() ~= W.NOBODY and w:wait(w:ask(w:leader(), { timeout = 400 }, 'shop.put', 'a', 1)).ok
+  end)
+  w:run(100)
+  return w, w:leader(), (w:leader() + 1) % 3
+end
+
+local function open_both(w, node)
+  local live = w:follow(node, {}, 'shop.get', 'a')
+  assert.is_true(w:wait(live).ok)
+  return live, (assert(w:watch(node, 'shop')))
+end
+
+local function put(w, not_at, value)
+  w:until_true('another node takes a write', function()
+    return w:wait(w:ask((not_at + 1) % 3, { timeout = 200 }, 'shop.put', 'a', value)).ok
+  end)
+end
+
+local function each_other(node, f) for other = 0, 2 do if other ~= node then f(other) end end end
+
+describe('the streams of a node', function()
+  for _, case in ipairs {
+    { 'is cut off', function(w, node) w:isolate(node) end },
+    { 'is cut off while it leads', function(w, node) w:isolate(node) end, leads = true },
+    { 'hears nothing', function(w, node) each_other(node, function(other) w:cut(other, node) end) end },
+    { 'is not heard', function(w, node) each_other(node, function(other) w:cut(node, other) end) end },
+    { 'cannot apply entries', function(w, node) C.replica_world_hang_machine(w.world, node, 60000) end },
+    { 'was paused, and is cut off', function(w, node)
+      w:isolate(node)
+      C.replica_world_pause(w.world, node, STALE_MS)
+    end },
+  } do
+    it('end if it ' .. case[1], function()
+      local w, leader, follower = formed()
+      local node = case.leads and leader or follower
+      local live, watch = open_both(w, node)
+      local from = tonumber(C.replica_world_now(w.world))
+      case[2](w, node)
+      put(w, node, 2)
+      w:run(math.max(1, from + STALE_MS + 100 - tonumber(C.replica_world_now(w.world))))
+      assert.same({ true, 'NO_LEADER' }, { w:follower(live).ended, w:follower(live).value.code })
+      assert.equal('NO_LEADER', select(2, w:events(watch)).code)
+    end)
+  end
+
+  it('outlast an election, and a long time without writes', function()
+    local w, leader, follower = formed()
+    local live, watch = open_both(w, follower)
+    w:crash(leader)
+    w:run(5 * STALE_MS)
+    put(w, leader, 2)
+    w:run(200)
+    assert.same({ false, 2 }, { w:follower(live).ended, w:follower(live).value })
+    local events, ending = w:events(watch)
+    assert.same({ 1, nil }, { #events, ending })
+  end)
+
+  it('do not delay its stop while it is cut off', function()
+    local w, _, follower = formed()
+    open_both(w, follower)
+    w:isolate(follower)
+    C.replica_world_stall(w.world, follower, w:leader(), true)
+    w:run(ELECTION_MS)
+    C.replica_world_stop(w.world, follower)
+    w:until_true('it has stopped', function() return not w:status(follower).up end, 100)
+  end)
+end)
+
+describe('at a node that is behind', function()
+  local function lagging()
+    local w, leader, follower = formed()
+    C.replica_world_follower_leaves(w.world, (open_both(w, follower))) -- the first live query of a node runs twice
+    w:run(100)
+    C.replica_world_hang_machine(w.world, follower, 3 * ELECTION_MS)
+    for value = 2, 5 do w:call(leader, 'shop.put', 'a', value) end
+    return w, leader, follower
+  end
+
+  it('a live query starts with the present answer, and follows every change', function()
+    local w, leader, follower = lagging()
+    local live = w:follow(follower, { timeout = 5000 }, 'shop.get', 'a')
+    assert.equal(5, w:wait(live).value.value)
+    w:run(3 * ELECTION_MS)
+    w:call(leader, 'shop.put', 'a', 6)
+    w:run(200)
+    assert.equal(6, w:follower(live).value)
+  end)
+
+  it('a watch starts at the present', function()
+    local w, leader, follower = lagging()
+    local watch = assert(w:watch(follower, 'shop'))
+    w:call(leader, 'shop.put', 'a', 6)
+    w:run(3 * ELECTION_MS)
+    local events = w:events(watch)
+    assert.same({ 1, 6 }, { #events, events[1][4] })
+  end)
+
+  it('a watch is refused if the node cannot learn what the present is, but one with a position gets what the node has', function()
+    local w, _, follower = formed()
+    w:isolate(follower)
+    assert.equal('NO_LEADER', select(2, w:watch(follower, 'shop')).code)
+    local watch = assert(w:watch(follower, 'shop', nil, nil, '0'))
+    assert.equal(1, #w:events(watch))
+    w:run(STALE_MS + 10)
+    assert.equal('NO_LEADER', select(2, w:events(watch)).code)
+  end)
+end)
+
+describe('the position of a quiet watch', function()
+  it('advances, so that it resumes after a snapshot and a restart', function()
+    local w, leader, follower = formed()
+    local watch, from = w:watch(follower, 'shop', 'never', nil, nil, true)
+    local plain = w:watch(follower, 'shop', 'never')
+    w:call(leader, 'shop.put', 'a', 2)
+    w:call(leader, 'shop.rest')
+    assert.is_true(w:wait(C.replica_world_snapshot(w.world, follower, 5000)).ok)
+    w:run(ELECTION_MS)
+    local position = select(3, w:events(watch))
+    assert.is_nil((select(3, w:events(plain))))
+    w:crash(follower)
+    w:start(follower)
+    assert.equal('COMPACTED', select(2, w:watch(follower, 'shop', 'never', nil, from)).code)
+    assert.truthy(w:watch(follower, 'shop', 'never', nil, (assert(position))))
+  end)
+end)

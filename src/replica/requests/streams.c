@@ -1,0 +1,92 @@
+/* replica/requests/streams.c - see replica/requests/streams.h. */
+#include "replica/requests/streams.h"
+
+#include "replica/replica_private.h"
+#include "replica/requests/route.h"
+#include "replica/shared/questions.h"
+#include "replica/shared/request_table.h"
+
+/* Long enough for an ordinary election, and for a short stall of the machine when the election timeout is small. */
+enum { STALE_ELECTIONS = 4, STALE_EXTRA_MS = 1000 };
+
+uint32_t replica_stream_stale_ms(const struct replica *replica)
+{
+    return STALE_ELECTIONS * replica->raft_options.election_timeout_ms + STALE_EXTRA_MS;
+}
+
+static bool has_streams(const struct replica *replica)
+{
+    return replica->streams.watches > 0 || replica->living.followers > 0;
+}
+
+void streams_begin(struct replica *replica)
+{
+    if (!has_streams(replica))
+        replica->streams.stale_at = replica->now.boot_ms + replica_stream_stale_ms(replica);
+}
+
+/* A probe does not wait for earlier ones, whose messages may be lost. It times out when its success would no longer keep
+ * the streams open. */
+static void probe(struct replica *replica)
+{
+    replica->streams.probe_at = replica->now.boot_ms + replica->raft_options.election_timeout_ms / 2;
+    struct pending *request =
+        request_add_own(replica, REPLICA_NOBODY, "tidelock.probe", replica_stream_stale_ms(replica));
+    if (request == NULL)
+        return;
+    request->is_query = request->probe = true;
+    request_route(replica, request_token(replica, request));
+}
+
+void streams_confirmed(struct replica *replica, struct pending *probe, raft_index index)
+{
+    struct streams *streams = &replica->streams;
+    if (probe->deadline > streams->stale_at)
+        streams->stale_at = probe->deadline;
+    if (probe->number > streams->confirmed) {
+        streams->confirmed = probe->number;
+        streams->confirmed_index = index;
+        streams->version++;
+    }
+    request_end(replica, probe, true, true, index, slice_make(NULL, 0));
+}
+
+bool streams_turn(struct replica *replica)
+{
+    struct streams *streams = &replica->streams;
+    const uint64_t now = replica->now.boot_ms;
+    if (!has_streams(replica))
+        return false;
+    const bool ends = replica_is_parked(replica) || now >= streams->stale_at;
+    if (ends) {
+        streams->ends++;
+        streams->ended_parked = replica_is_parked(replica);
+        streams->stale_at = now + replica_stream_stale_ms(replica);
+    }
+    if (ends || replica->stopping || now >= streams->timeout_at) {
+        streams->timeout_at = UINT64_MAX;
+        streams->version++;
+    }
+    if (now >= streams->probe_at)
+        probe(replica);
+    return ends;
+}
+
+void streams_pack_end(const struct replica *replica, struct buffer *error)
+{
+    if (replica->streams.ended_parked)
+        error_pack(error, ERROR_PARKED, "this node is parked (see tidelock status); resume at another node");
+    else
+        error_pack(error, ERROR_NO_LEADER,
+                   "this node is cut off from a leader, or too far behind it (see tidelock status); resume at "
+                   "another node");
+}
+
+uint64_t streams_wake_at(const struct replica *replica)
+{
+    const struct streams *streams = &replica->streams;
+    if (!has_streams(replica))
+        return UINT64_MAX;
+    const uint64_t at = streams->probe_at < streams->stale_at ? streams->probe_at : streams->stale_at;
+    return streams->timeout_at < at ? streams->timeout_at : at;
+}
