@@ -9,6 +9,9 @@ static void honest(void)
         "\3GET /v1/kv/get?key=a%20b&n=5&args=[1] HTTP/1.1\r\nHost: localhost:7301\r\nTidelock-Read: stale\r\n\r\n",
         "\20GET /v1/kv/get?args=%5B%22a%22,null%5D&live&read=lease HTTP/1.1\r\nHost: a\r\nConnection: "
         "close\r\n\r\n",
+        "\5\r\nGET HTTP://[::1]:7301?live&tidelock_token=a HTTP/1.1\r\nHost: a\r\nAccept: "
+        "text/html;x=\"a,\\\"\";q=0.5\r\n"
+        "Accept: */*\r\nCookie: a=b\r\nCookie: tidelock_token=\"c\"\r\nAuthorization: Bearer  d\r\n\r\n",
         "\7POST /v1/kv/set HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: "
         "17\r\n\r\n[\"a\",{\"b\":[1.5]}]",
         "\50POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\nExpect: "
@@ -23,11 +26,9 @@ static void read_args(const struct http_request *request)
     struct buffer args = {0};
     struct http_options options;
     char why[HTTP_WHY_BYTES] = "";
-    struct slice path, query;
     bool by_name = false;
-    http_split(request->target, &path, &query);
-    CHECK(path.size + query.size <= request->target.size + 1);
-    if (http_args_of_query(query, &options, &args, why))
+    CHECK(request->path.size > 0);
+    if (http_args_of_query(request->query, &options, &args, why))
         CHECK(pack_check(buffer_slice(&args)) == STATUS_OK);
     else
         CHECK(why[0] != 0);
@@ -37,6 +38,17 @@ static void read_args(const struct http_request *request)
         CHECK(pack_skip(&reader, PACK_DEPTH_MAX + 1, NULL) == STATUS_OK && pack_rest(&reader).size == 0);
     }
     buffer_close(&args);
+}
+
+static void read_field(struct slice value)
+{
+    struct slice part;
+    (void)http_prefers_html(value);
+    (void)http_host_name(value, &part);
+    CHECK(part.size <= value.size);
+    CHECK(http_bearer_token(value).size + http_cookie(value, HTTP_TOKEN_NAME).size <= 2 * value.size);
+    for (struct slice list = value; http_next_element(&list, ',', &part);)
+        CHECK(part.size > 0 && part.data >= value.data && part.data + part.size <= value.data + value.size);
 }
 
 /* Both readers have read the same bytes, `pieces` in several pieces. */
@@ -52,9 +64,12 @@ static void compare(struct http_reader *pieces, struct http_reader *whole, struc
     http_read_request(pieces, bytes, &one);
     http_read_request(whole, bytes, &other);
     CHECK(one.method == other.method && one.keep_alive == other.keep_alive);
-    CHECK(slice_equal(one.target, other.target) && slice_equal(one.body, other.body));
-    for (size_t i = 0; i < HTTP_FIELDS; i++)
+    CHECK(slice_equal(one.path, other.path) && slice_equal(one.query, other.query) &&
+          slice_equal(one.body, other.body));
+    for (size_t i = 0; i < HTTP_FIELDS; i++) {
         CHECK(slice_equal(one.fields[i], other.fields[i]));
+        read_field(one.fields[i]);
+    }
     read_args(&one);
 }
 

@@ -1,22 +1,7 @@
 -- HTTP at real nodes, as curl speaks it, and as bytes that curl would not send.
+local exchange = require 'spec.support.exchange'
 local npm = require 'spec.support.npm'
 local P = require 'spec.support.processes'
-
--- Sends the bytes of a file on one connection, in pieces if a size is given; prints what comes back until it is closed.
-local TALK = [[
-local sys = require 'tidelock.sys'
-local socket = assert(sys.connect('127.0.0.1', tonumber(arg[1]), 1))
-local bytes, piece = io.open(arg[2], 'rb'):read('*a'), tonumber(arg[3])
-for at = 1, #bytes, piece do
-  socket:send(bytes:sub(at, at + piece - 1))
-  sys.sleep(tonumber(arg[4]))
-end
-while true do
-  local got = socket:receive(60)
-  if not got or got == '' then io.write(got and '<closed>' or '<nothing came for a minute>') break end
-  io.write(got)
-end
-]]
 
 -- An answer in JSON ends its line, for the prompt of a shell. The cases below leave that out.
 local function without_end(head, body)
@@ -64,7 +49,6 @@ return { name = 'shop', version = 1, state = { rows = 'map' },
     for id = 1, 3 do p:start(id, 'n' .. id, ('--machine %s --cluster %s%s'):format(p:path 'shop.lua', p.line,
       id == 3 and ' --http-host shop.example --http-origin https://shop.example' or '')) end
     p:ready()
-    p:write('talk.lua', TALK)
   end)
   teardown(function() p:close() end)
 
@@ -89,11 +73,7 @@ return { name = 'shop', version = 1, state = { rows = 'map' },
     return { status, body }
   end
 
-  local function talk(bytes, piece, pause)
-    p:write('bytes', bytes)
-    return select(2, P.sh(('%s run %s %d %s %d %g'):format(P.BIN, p:path 'talk.lua', p.ports[2], p:path 'bytes', piece or #bytes,
-      pause or 0)))
-  end
+  local function talk(bytes, piece, pause) return exchange(p, p.ports[2], bytes, piece, pause) end
 
   -- The bodies in a text of answers.
   local function bodies(text)
@@ -163,7 +143,7 @@ return { name = 'shop', version = 1, state = { rows = 'map' },
       { '', '/v1/shop/put?key=a&value=1', 405, 'BAD_REQUEST', 'use POST', 'Allow: POST' },
       { '', '/v1/tidelock/rebuild', 405, 'BAD_REQUEST', 'use POST', 'Allow: POST' },
       { '', '/v1/batch', 405, 'BAD_REQUEST', 'this address takes POST', 'Allow: POST' },
-      { '-X DELETE', '/v1/shop/put', 405, 'BAD_REQUEST', 'use POST', 'Allow: GET, HEAD, POST' },
+      { '-X DELETE', '/v1/shop/put', 405, 'BAD_REQUEST', 'use POST', 'Allow: GET, HEAD, POST, OPTIONS\r' },
       { '--json 5', '/v1/shop/put', 400, 'BAD_ARGS', 'the body must be a list of arguments' },
       { [[--json '["a",}']], '/v1/shop/put', 400, 'BAD_ARGS', 'the body must be JSON' },
       { '--json []', '/v1/shop/put?key=a', 400, 'BAD_ARGS', 'give the arguments in the body' },
@@ -287,7 +267,7 @@ return { name = 'shop', version = 1, state = { rows = 'map' },
       assert.equal(200, (curl('-H "Host: ' .. host .. '"', '/livez')), host)
     end
     local status, _, head = curl('-X OPTIONS -H "Origin: http://evil.example" -H "Access-Control-Request-Method: POST"', '/v1/shop/put')
-    assert.equal(405, status)
+    assert.equal(403, status)
     assert.is_nil(head:find('Access-Control', 1, true), head)
     status, _, head = curl('-H "Origin: http://evil.example"', '/v1/shop/get?key=b', 3)
     assert.equal(200, status)
@@ -300,8 +280,7 @@ return { name = 'shop', version = 1, state = { rows = 'map' },
     assert.equal(200, (curl('-H "Host: Shop.example:80"', '/v1/shop/get?key=b', 3)))
     local status, _, head = curl('-X OPTIONS -H "Origin: https://shop.example" -H "Access-Control-Request-Method: POST"', '/v1/shop/put', 3)
     assert.equal(204, status)
-    assert.truthy(head:find('Access%-Control%-Allow%-Origin: %*\r\n.*Allow%-Methods: GET, POST\r\n.*Allow%-Headers: Authorization, '
-      .. 'Content%-Type'), head)
+    assert.truthy(head:find('Allow%-Methods: GET, POST\r\n.*Allow%-Headers: Authorization, Content%-Type.*Allow%-Origin: %*\r\n'), head)
     head = select(3, curl('-H "Origin: https://shop.example"', '/v1/shop/get?key=b', 3))
     assert.truthy(head:find('Access-Control-Allow-Origin: *\r\n', 1, true), head)
     assert.equal(421, (curl('-H "Host: shop.example"', '/v1/shop/get?key=b', 1)))
@@ -336,7 +315,7 @@ local rest = document.paths['/v1/shop/rest'].get.parameters[3].name
 print(count, put.summary, table.concat(put.requestBody.content['application/json'].schema.required, ' '),
   table.concat(said, ' '), rest)
 ]=])
-    assert.same({ 0, '15\tstores a value\tkey value\t  text! n flag tags{}\targs\n' },
+    assert.same({ 0, '27\tstores a value\tkey value\t  text! n flag tags{}\targs\n' },
       { P.sh(('%s run %s %s 2>&1'):format(P.BIN, p:path 'look.lua', p:path 'openapi.json')) })
   end)
 
@@ -365,8 +344,6 @@ print(count, put.summary, table.concat(put.requestBody.content['application/json
     assert.is_nil(said:find('"key":"e"', 1, true), said)
     assert.equal(400, (curl('', '/v1/watch?mout=shop')))
     assert.truthy(select(2, curl('', '/v1/watch')):find("the argument 'mount' is missing", 1, true))
-    assert.equal(405, (curl('-I', '/v1/watch?mount=shop')))
-    assert.equal(405, (curl('-I', '/v1/shop/get?key=a&live')))
     assert.equal(410, (curl('-H "Last-Event-ID: 9.0-00000000"', '/v1/watch?mount=shop')))
   end)
 

@@ -59,7 +59,10 @@ describe('the page', function()
   it('names only files that are there, and no other site', function()
     for name, text in pairs(files) do
       for file in text:gmatch("from '%./([^']+)'") do assert.truthy(files[file], name .. ' imports ' .. file) end
-      for file in text:gmatch('"/page/([^"]+)"') do assert.truthy(files[file], name .. ' names ' .. file) end
+      for file in text:gmatch(' [hs]r[ec]f?="([^"#]+)"') do
+        assert.truthy(file == '../' or files[name == 'index.html' and file:match '^page/(.*)' or file], name .. ' names ' .. file)
+      end
+      assert.is_nil(text:match '[(,=] ?[\'"`]/[vpm][1ae][^\n]*', name) -- lost below the prefix of a proxy
       for address in text:gmatch('%w+://[^\'"`%s]+') do
         assert.truthy(address == 'http://www.w3.org/2000/svg' or address:find('^http://%${'), name .. ' names ' .. address)
       end

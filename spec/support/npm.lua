@@ -1,11 +1,17 @@
--- spec/support/npm.lua: programs of npm in build/, for specs that run at once: Redis clients, and a check of OpenAPI documents.
-local MODULES = 'build/npm'
+-- spec/support/npm.lua: installs programs from npm into build/, for specs that may run at the same time. All run on Node 18 and 20.
+local SETS = {
+  npm = 'redis@6 ioredis@6 @seriousme/openapi-schema-validator@2',
+  typescript = 'openapi-typescript@7 openapi-fetch@0.14 typescript@5',
+}
 
--- Installs what is missing. -> the folder; nil: there is no npm
-return function(sh)
+---@param sh fun(command: string): integer, string
+---@param set? 'typescript' by default, Redis clients and a validator of OpenAPI documents
+---@return string? folder it contains node_modules; nil if there is no npm
+return function(sh, set)
   if sh('command -v npm > /dev/null') ~= 0 then return nil end
-  local status, said = sh(('mkdir -p %s && flock %s sh -c "test -e %s/node_modules/@seriousme || npm install --no-audit --no-fund '
-    .. '--prefix %s redis@6 ioredis@6 @seriousme/openapi-schema-validator@2" 2>&1'):format(MODULES, MODULES, MODULES, MODULES))
+  local folder = set and 'build/npm-' .. set or 'build/npm'
+  local status, said = sh(('mkdir -p %s && flock %s sh -c "test -e %s/package-lock.json || npm install --no-audit --no-fund '
+    .. '--prefer-offline --prefix %s %s" 2>&1'):format(folder, folder, folder, folder, SETS[set or 'npm']))
   assert(status == 0, said)
-  return select(2, sh('pwd')):gsub('\n', '/') .. MODULES
+  return select(2, sh('pwd')):gsub('\n', '/') .. folder
 end

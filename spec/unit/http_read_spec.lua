@@ -23,7 +23,8 @@ local function read(bytes, piece)
       end
       if state ~= C.HTTP_AT_END then break end
       C.http_read_request(reader, slice, request)
-      found[#found + 1] = { method = tonumber(request.method), target = text(request.target), body = text(request.body),
+      found[#found + 1] = { method = tonumber(request.method), target = text(request.path) .. '?' .. text(request.query),
+        body = text(request.body),
         host = text(request.fields[C.FIELD_HOST]), session = text(request.fields[C.FIELD_SESSION]), keeps = request.keep_alive }
       at = at + tonumber(used[0])
       C.http_read_begin(reader)
@@ -88,7 +89,7 @@ describe('requests of HTTP', function()
     assert.equal(1, #read(head .. ('x'):rep(16384 - #head) .. '\r\n\r\n', whole))
     assert.equal(431, status_of(head .. ('x'):rep(16385 - #head) .. '\r\n\r\n'))
     assert.equal(431, select(2, read(head .. ('x'):rep(20000), function() return 100 end)))
-    assert.equal(431, status_of('GET /' .. ('x'):rep(20000) .. ' HTTP/1.1\r\nHost: a\r\n\r\n'))
+    assert.equal(414, status_of('GET /' .. ('x'):rep(20000) .. ' HTTP/1.1\r\nHost: a\r\n\r\n'))
     assert.equal(413, status_of 'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2097153\r\n\r\n')
     assert.is_nil(status_of 'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2097152\r\n\r\n')
     local chunk = '100000\r\n' .. ('x'):rep(0x100000) .. '\r\n'
@@ -129,8 +130,8 @@ describe('requests of HTTP', function()
 
   it('of other versions and methods are told so', function()
     assert.same({ {}, 505, 'this port speaks HTTP/1.1' }, { read('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', whole) })
-    assert.equal(400, status_of 'FETCH / HTTP/1.1\r\n\r\n')
-    assert.equal(400, status_of 'CONNECT a:80 HTTP/1.1\r\nHost: a\r\n\r\n')
+    assert.equal(501, status_of 'FETCH / HTTP/1.1\r\n\r\n')
+    assert.equal(501, status_of 'CONNECT a:80 HTTP/1.1\r\nHost: a\r\n\r\n')
     assert.equal(400, status_of 'GET / HTTP/1.1\r\n\r\n')
     local upgrade = 'GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AA\r\n\r\n'
     assert.equal(2, #read(upgrade .. upgrade, whole))

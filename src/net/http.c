@@ -6,37 +6,11 @@
 #include "base/embed.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
+#include "net/http_access.h"
+#include "net/http_private.h"
 #include "net/http_route.h"
-#include "net/ordered.h"
-#include "wire/http_read.h"
-#include "wire/http_write.h"
 #include "wire/json_write.h"
 #include "wire/pack.h"
-
-/* Data of one client. */
-struct http_client {
-    struct http_reader reader;
-    struct ordered ordered;
-    uint64_t place; /* of the answer to the request that is being received, if `placed`; else to the last one */
-    bool placed;
-    bool writes;  /* its last request may have written */
-    bool streams; /* the answer at `place` is a stream of events, or will be one: no request after it is answered */
-    bool flows;   /* that stream has its head, and no event `end` yet */
-};
-
-/* Flags of a call. The lowest bits are an enum http_kind. */
-enum {
-    KIND_BITS = 7,
-    BODILESS = 8, /* HEAD */
-    CLOSES = 16,
-    ONLY_READS = 32, /* GET */
-    SHARED = 64      /* a page of an allowed site asks */
-};
-
-enum { RESULT_BYTES_MAX = 24 * 1024 * 1024 }; /* as JSON, with the head */
-
-static const char result_too_large[] =
-    "the result is larger than 24 MiB as JSON: ask for less at a time, or by MessagePack-RPC";
 
 static const char json_type[] = "application/json";
 
@@ -51,81 +25,107 @@ static void end(struct client *client)
     struct http_client *state = client_state(client);
     http_read_close(&state->reader);
     ordered_close(&state->ordered);
+    buffer_close(&state->origin);
+    buffer_close(&state->position);
 }
 
 /* --- answers ----------------------------------------------------------------------------------------------------------- */
 
-static struct buffer *output_at(struct client *client, uint64_t place)
+struct buffer *http_output(struct client *client, uint64_t place)
 {
     struct http_client *state = client_state(client);
     return ordered_at(&state->ordered, place, connection_output(client_connection(client)));
 }
 
-static void written(struct client *client, uint64_t place, bool complete)
+void http_written(struct client *client, uint64_t place, bool complete)
 {
     struct http_client *state = client_state(client);
     ordered_written(&state->ordered, place, complete, connection_output(client_connection(client)));
     client_waits(client, ordered_count(&state->ordered), state->ordered.bytes);
 }
 
+struct http_head http_head_of(struct client *client, const struct client_call *call, int status, const char *type)
+{
+    const struct http_client *state = client_state(client);
+    const bool last = call->id == state->place && (state->dismissed || client_is_refused(client));
+    return (struct http_head){.status = status,
+                              .type = type,
+                              .closes = last || (call->flags & CALL_CLOSES) != 0,
+                              .shared = (call->flags & CALL_SHARED) != 0,
+                              .origin = (call->flags & CALL_WITH_COOKIES) != 0 ? buffer_slice(&state->origin)
+                                                                               : (struct slice){0}};
+}
+
+static bool is_stream(const struct client_call *call)
+{
+    const enum http_kind kind = call->flags & CALL_KIND_BITS;
+    return kind == KIND_EVENTS || kind == KIND_LIVE;
+}
+
+/* Writes a response without content: status 204 or 304. */
+static void write_empty(struct client *client, const struct client_call *call, int status, const char *field)
+{
+    struct http_head head = http_head_of(client, call, status, NULL);
+    head.field = field;
+    (void)http_write_head(http_output(client, call->id), &head);
+    http_written(client, call->id, true);
+}
+
 static void write_file(struct client *client, const struct client_call *call, int status,
                        const struct page_file *file)
 {
-    struct buffer *out = output_at(client, call->id);
-    const size_t place = http_write_head(out, &(struct http_head){.status = status,
-                                                                  .type = file->type,
-                                                                  .policy = file->policy,
-                                                                  .closes = (call->flags & CLOSES) != 0,
-                                                                  .shared = (call->flags & SHARED) != 0,
-                                                                  .retry = status == 503});
+    struct buffer *out = http_output(client, call->id);
+    struct http_head head = http_head_of(client, call, status, file->type);
+    head.policy = file->policy;
+    const size_t place = http_write_head(out, &head);
     buffer_append(out, file->bytes.data, file->bytes.size);
     if (file->embedded)
         embed_give_back();
     if (file->policy == NULL && file->bytes.size > 0 && file->bytes.data[file->bytes.size - 1] != '\n')
         buffer_append_byte(out, '\n'); /* so that a shell's prompt begins a line */
-    http_write_end(out, place, (call->flags & BODILESS) != 0);
-    written(client, call->id, true);
+    http_write_end(out, place, (call->flags & CALL_BODILESS) != 0);
+    http_written(client, call->id, true);
 }
 
-static void write_text(struct client *client, const struct client_call *call, int status, struct slice text)
-{
-    write_file(client, call, status, &(struct page_file){.type = HTTP_TEXT_TYPE, .bytes = text});
-}
-
-/* `allow`: the methods that there are, if the error is about the method. */
-static void write_error(struct client *client, const struct client_call *call, int status, const char *allow,
+/* `field`: a header line that the status requires, such as Allow; NULL: none. */
+static void write_error(struct client *client, const struct client_call *call, int status, const char *field,
                         const struct client_answer *answer)
 {
+    if (is_stream(call) && http_is_temporary(status)) {
+        http_stream_postpone(client, call, answer->value);
+        return;
+    }
+    struct buffer *out = http_output(client, call->id);
+    struct http_head head = http_head_of(client, call, status, json_type);
     struct slice code;
     struct slice message;
     struct slice data;
-    if ((call->flags & KIND_BITS) == KIND_TEXT &&
-        error_unpack(answer->value, &code, &message, &data) == STATUS_OK) {
-        write_text(client, call, status == 504 ? 503 : status, message); /* not ready, which is certain */
-        return;
+    const bool plain = (call->flags & CALL_KIND_BITS) == KIND_TEXT &&
+                       error_unpack(answer->value, &code, &message, &data) == STATUS_OK;
+    head.field = field;
+    head.index = answer->index;
+    if (plain) {
+        head.type = HTTP_TEXT_TYPE;
+        head.status = status == 504 ? 503 : status; /* not ready, which is certain */
     }
-    struct buffer *out = output_at(client, call->id);
-    const size_t place = http_write_head(out, &(struct http_head){.status = status,
-                                                                  .type = json_type,
-                                                                  .allow = allow,
-                                                                  .closes = (call->flags & CLOSES) != 0,
-                                                                  .shared = (call->flags & SHARED) != 0,
-                                                                  .retry = status == 503,
-                                                                  .has_index = answer->index > 0,
-                                                                  .index = answer->index});
-    http_write_error(out, answer->value, answer->definite, answer->index);
-    buffer_append_byte(out, '\n');
-    http_write_end(out, place, (call->flags & BODILESS) != 0);
-    written(client, call->id, true);
+    const size_t place = http_write_head(out, &head);
+    if (plain)
+        buffer_append(out, message.data, message.size);
+    else
+        http_write_error(out, answer->value, answer->definite, answer->index);
+    if (!plain || (message.size > 0 && message.data[message.size - 1] != '\n'))
+        buffer_append_byte(out, '\n');
+    http_write_end(out, place, (call->flags & CALL_BODILESS) != 0);
+    http_written(client, call->id, true);
 }
 
 /* Refuses a request that does not reach the node. */
 static void refuse(struct client *client, const struct client_call *call, int status, enum error_code code,
-                   const char *allow, const char *why)
+                   const char *field, const char *why)
 {
     struct buffer error = {0};
     error_pack(&error, code, why);
-    write_error(client, call, status, allow,
+    write_error(client, call, status, field,
                 &(struct client_answer){.definite = true, .value = buffer_slice(&error)});
     buffer_close(&error);
 }
@@ -147,9 +147,9 @@ static const char *explain_option(struct slice message, bool in_address)
 
 static void answer_error(struct client *client, const struct client_call *call, const struct client_answer *answer)
 {
-    const enum http_kind kind = call->flags & KIND_BITS;
+    const enum http_kind kind = call->flags & CALL_KIND_BITS;
     const int status = http_status_of(answer->value);
-    const bool in_address = (call->flags & ONLY_READS) != 0;
+    const bool in_address = (call->flags & CALL_ONLY_READS) != 0;
     struct client_answer explained = *answer;
     struct buffer error = {0};
     struct slice code = {0};
@@ -163,210 +163,61 @@ static void answer_error(struct client *client, const struct client_call *call, 
     }
     /* The fields were checked here. So the node says "bad request" of a GET only if it is no query. */
     if (known && in_address && kind == KIND_JSON && slice_equal(code, slice_text("BAD_REQUEST")))
-        refuse(client, call, 405, ERROR_BAD_REQUEST, "POST", "this is a command, not a query: use POST");
+        refuse(client, call, 405, ERROR_BAD_REQUEST, HTTP_ALLOW_POST, "this is a command, not a query: use POST");
     else
         write_error(client, call, status, NULL, &explained);
     buffer_close(&error);
-    if (kind == KIND_EVENTS || kind == KIND_LIVE)
+    if (is_stream(call))
         client_stop(client, "refused");
 }
-
-static void begin_stream(struct client *client, const struct client_call *call, const struct client_answer *answer);
 
 /* Appends the result as JSON. An answer of 8 MiB can be six times as long as that, for each byte of a text may need an
  * escape. Such a one would close the connection, so an error takes its place. */
 static void write_result(struct client *client, const struct client_call *call, const struct client_answer *answer)
 {
-    struct buffer *out = output_at(client, call->id);
+    struct buffer *out = http_output(client, call->id);
     const size_t start = out->size;
-    const size_t place = http_write_head(out, &(struct http_head){.status = 200,
-                                                                  .type = json_type,
-                                                                  .closes = (call->flags & CLOSES) != 0,
-                                                                  .shared = (call->flags & SHARED) != 0,
-                                                                  .has_index = answer->index > 0,
-                                                                  .index = answer->index});
+    struct http_head head = http_head_of(client, call, 200, json_type);
+    head.index = answer->index;
+    const size_t place = http_write_head(out, &head);
     struct pack_reader reader = pack_reader_make(answer->value);
     struct slice text;
-    if ((call->flags & KIND_BITS) == KIND_DOCUMENT && pack_read_text(&reader, &text) == STATUS_OK)
+    if ((call->flags & CALL_KIND_BITS) == KIND_DOCUMENT && pack_read_text(&reader, &text) == STATUS_OK)
         buffer_append(out, text.data, text.size);
     else if (json_write(out, answer->value) != STATUS_OK)
         buffer_append_text(out, "null");
-    if (out->size - start > RESULT_BYTES_MAX && !PLANTED_BUG(long_result_closes_the_connection)) {
+    if (out->size - start > HTTP_RESULT_BYTES_MAX && !PLANTED_BUG(long_result_closes_the_connection)) {
         struct buffer error = {0};
         out->size = start;
-        error_pack(&error, ERROR_TOO_LARGE, result_too_large);
+        error_pack(&error, ERROR_TOO_LARGE, HTTP_RESULT_TOO_LARGE);
         write_error(client, call, 500, NULL,
-                    &(struct client_answer){.definite = (call->flags & ONLY_READS) != 0,
+                    &(struct client_answer){.definite = (call->flags & CALL_ONLY_READS) != 0,
                                             .index = answer->index,
                                             .value = buffer_slice(&error)});
         buffer_close(&error);
         return;
     }
     buffer_append_byte(out, '\n'); /* so that a shell's prompt begins a line */
-    http_write_end(out, place, (call->flags & BODILESS) != 0);
-    written(client, call->id, true);
+    http_write_end(out, place, (call->flags & CALL_BODILESS) != 0);
+    http_written(client, call->id, true);
 }
 
 static void answer_call(struct client *client, const struct client_call *call, const struct client_answer *answer)
 {
-    const enum http_kind kind = call->flags & KIND_BITS;
+    const enum http_kind kind = call->flags & CALL_KIND_BITS;
     struct pack_reader reader = pack_reader_make(answer->value);
     struct slice text;
     if (!answer->ok) {
         answer_error(client, call, answer);
-    } else if (kind == KIND_EVENTS || kind == KIND_LIVE) {
-        begin_stream(client, call, answer);
+    } else if (is_stream(call)) {
+        http_stream_begin(client, call, answer);
+    } else if ((call->flags & CALL_NOT_MODIFIED) != 0) {
+        write_empty(client, call, 304, NULL);
     } else if (kind == KIND_TEXT && pack_read_text(&reader, &text) == STATUS_OK) {
-        write_text(client, call, 200, text);
+        write_file(client, call, 200, &(struct page_file){.type = HTTP_TEXT_TYPE, .bytes = text});
     } else {
         write_result(client, call, answer);
     }
-}
-
-/* --- streams ----------------------------------------------------------------------------------------------------------- */
-
-/* Finds a field of a map. */
-static struct slice field_of(struct slice map, const char *name)
-{
-    struct pack_reader reader = pack_reader_make(map);
-    uint32_t pairs = 0;
-    struct slice key;
-    struct slice value;
-    if (pack_read_map(&reader, &pairs) != STATUS_OK)
-        return (struct slice){0};
-    for (uint32_t i = 0; i < pairs; i++) {
-        if (pack_read_text(&reader, &key) != STATUS_OK || pack_skip(&reader, PACK_DEPTH_MAX, &value) != STATUS_OK)
-            break;
-        if (slice_equal(key, slice_text(name)))
-            return value;
-    }
-    return (struct slice){0};
-}
-
-static struct slice text_in(struct slice value)
-{
-    struct pack_reader reader = pack_reader_make(value);
-    struct slice text;
-    return value.size > 0 && pack_read_text(&reader, &text) == STATUS_OK ? text : (struct slice){0};
-}
-
-static void write_id(struct buffer *out, struct slice id)
-{
-    buffer_append_text(out, "id: ");
-    buffer_append(out, id.data, id.size);
-    buffer_append_text(out, "\n\n");
-}
-
-/* An answer of a live query is its value, behind its id. If the service refused, it is an event "refused" with the error.
- * So it is if the value is too long as JSON. Of an answer that the client has already there is the id alone. */
-static void write_live(struct buffer *out, struct slice answer)
-{
-    const size_t start = out->size;
-    const struct slice id = text_in(field_of(answer, "id"));
-    const struct slice value = field_of(answer, "value");
-    const struct slice error = field_of(answer, "error");
-    if (value.size > 0 || error.size > 0)
-        http_write_event(out, id, value.size > 0 ? NULL : "refused", value.size > 0 ? value : error);
-    else
-        write_id(out, id);
-    if (out->size - start > RESULT_BYTES_MAX && !PLANTED_BUG(long_result_closes_the_connection)) {
-        struct buffer instead = {0};
-        out->size = start;
-        error_pack(&instead, ERROR_TOO_LARGE, result_too_large);
-        http_write_event(out, id, "refused", buffer_slice(&instead));
-        buffer_close(&instead);
-    }
-}
-
-/* The first event of a query's answers has the present one. That of a watch has only an id, which a browser sends when it
- * comes back before it has received an event. */
-static void begin_stream(struct client *client, const struct client_call *call, const struct client_answer *answer)
-{
-    struct http_client *state = client_state(client);
-    struct buffer *out = output_at(client, call->id);
-    state->flows = true;
-    (void)http_write_head(out, &(struct http_head){.status = 200,
-                                                   .type = "text/event-stream",
-                                                   .stream = true,
-                                                   .shared = (call->flags & SHARED) != 0});
-    if ((call->flags & KIND_BITS) == KIND_LIVE) {
-        write_live(out, answer->value);
-    } else {
-        write_id(out, text_in(field_of(answer->value, "from")));
-    }
-    written(client, call->id, false);
-    client_streams(client);
-}
-
-/* A comment, which all readers of such a stream skip. */
-static void quiet(struct client *client)
-{
-    const struct http_client *state = client_state(client);
-    buffer_append_text(output_at(client, state->place), ":\n");
-    written(client, state->place, false);
-}
-
-static void write_stream_end(struct client *client, struct buffer *out, struct slice error)
-{
-    struct http_client *state = client_state(client);
-    state->flows = false;
-    http_write_event(out, (struct slice){0}, "end", error);
-}
-
-static void revoked(struct client *client)
-{
-    const struct http_client *state = client_state(client);
-    struct buffer error = {0};
-    if (!state->flows)
-        return;
-    error_pack(&error, ERROR_DENIED, "this token was revoked, or has ended: ask again with another one");
-    write_stream_end(client, output_at(client, state->place), buffer_slice(&error));
-    written(client, state->place, false);
-    buffer_close(&error);
-}
-
-/* [id, topic, key, data] of an event becomes {"topic", "key", "data"}, behind its id. */
-static void write_event(struct buffer *out, struct slice params)
-{
-    static const char *const names[] = {"topic", "key", "data"};
-    struct pack_reader reader = pack_reader_make(params);
-    struct buffer event = {0};
-    struct slice id = {0};
-    uint32_t count = 0;
-    bool good =
-        pack_read_array(&reader, &count) == STATUS_OK && count == 4 && pack_read_text(&reader, &id) == STATUS_OK;
-    pack_map(&event, 3);
-    for (size_t i = 0; i < 3 && good; i++) {
-        struct slice value;
-        good = pack_skip(&reader, PACK_DEPTH_MAX, &value) == STATUS_OK;
-        pack_name(&event, names[i]);
-        buffer_append(&event, value.data, good ? value.size : 0);
-    }
-    if (good)
-        http_write_event(out, id, NULL, buffer_slice(&event));
-    buffer_close(&event);
-}
-
-static void tell(struct client *client, const struct client_notice *notice)
-{
-    struct buffer *out = output_at(client, notice->id);
-    struct pack_reader reader = pack_reader_make(notice->params);
-    uint32_t count = 0;
-    bool ends = false;
-    if (slice_equal(slice_text(notice->method), slice_text("tidelock.event"))) {
-        write_event(out, notice->params);
-    } else if (pack_read_array(&reader, &count) == STATUS_OK && count == 1) {
-        const struct slice told = pack_rest(&reader);
-        if (slice_equal(slice_text(notice->method), slice_text("tidelock.live"))) {
-            write_live(out, told);
-        } else {
-            ends = slice_equal(slice_text(notice->method), slice_text("tidelock.live_end"));
-            write_stream_end(client, out, ends ? field_of(told, "error") : told);
-        }
-    }
-    written(client, notice->id, false);
-    if (ends)
-        client_end(client, "its live query has ended");
 }
 
 /* --- requests ---------------------------------------------------------------------------------------------------------- */
@@ -380,149 +231,123 @@ static uint64_t take_place(struct http_client *state)
     return state->place;
 }
 
-/* A page of another site can have its own name lead to this node. Then the browser takes the node for part of that site,
- * but the field Host still has the site's name. */
-static void check_host(struct client *client, const struct http_request *http, struct http_route *route)
+static void keep(struct buffer *copy, struct slice value)
 {
-    const struct slice host = http->fields[FIELD_HOST];
-    struct slice name;
-    if (route->status != 0 || host.data == NULL || http_host_is_plain(host, &name) ||
-        client_knows_host(client, name) || PLANTED_BUG(any_host_name_leads_here))
-        return;
-    route->status = 421;
-    route->code = ERROR_DENIED;
-    snprintf(route->why, sizeof route->why,
-             "this node is not known as %.*s: use an IP address or localhost, or start nodes with --http-host",
-             (int)(name.size < 100 ? name.size : 100), (const char *)name.data);
+    buffer_clear(copy);
+    buffer_append(copy, value.data, value.size);
 }
 
-static bool is_stream(const struct http_route *route)
+/* Routes a request by its head, which is all that is needed to refuse it. Returns the call for its response. */
+static struct client_call route_head(struct client *client, const struct http_request *http,
+                                     struct http_route *route)
 {
-    return route->status == 0 && (route->kind == KIND_EVENTS || route->kind == KIND_LIVE);
+    struct http_client *state = client_state(client);
+    http_route_find(http, client_settings(client)->files, route);
+    http_check_host(client, http, route);
+    const enum http_sharing sharing = http_check_origin(client, http, route);
+    if (sharing == SHARING_WITH_COOKIES)
+        keep(&state->origin, http->fields[FIELD_ORIGIN]);
+    return (struct client_call){
+        .id = take_place(state),
+        .flags = (uint32_t)route->kind | (http->method == METHOD_HEAD ? CALL_BODILESS : 0U) |
+                 (http->keep_alive ? 0U : CALL_CLOSES) | (route->request.query_only ? CALL_ONLY_READS : 0U) |
+                 (sharing != SHARING_NONE ? CALL_SHARED : 0U) |
+                 (sharing == SHARING_WITH_COOKIES ? CALL_WITH_COOKIES : 0U) |
+                 (http_list_has(http->fields[FIELD_IF_NONE_MATCH], "*") ? CALL_NOT_MODIFIED : 0U)};
 }
 
-static bool is_shared(const struct client *client, const struct http_request *http)
+/* No route takes OPTIONS, so status 405 means that the address exists, and `route->field` lists its methods. With an
+ * Origin, a browser asks whether a page of another site may send a request. */
+static void answer_options(struct client *client, const struct http_request *http, const struct http_route *route,
+                           struct client_call call)
 {
-    const struct slice origin = http->fields[FIELD_ORIGIN];
-    return (origin.data != NULL && client_allows_origin(client, origin)) ||
-           PLANTED_BUG(pages_of_all_sites_may_call);
-}
-
-static struct client_call call_of(const struct client *client, const struct http_request *http,
-                                  const struct http_route *route, uint64_t place)
-{
-    return (struct client_call){.id = place,
-                                .flags = (uint32_t)route->kind | (http->method == METHOD_HEAD ? BODILESS : 0U) |
-                                         (http->keep_alive && !is_stream(route) ? 0U : CLOSES) |
-                                         (route->request.query_only ? ONLY_READS : 0U) |
-                                         (is_shared(client, http) ? SHARED : 0U)};
-}
-
-/* A browser asks whether a page of another site may send a request. */
-static void answer_preflight(struct client *client, const struct http_request *http)
-{
-    const uint64_t place = take_place(client_state(client));
-    (void)http_write_head(
-        output_at(client, place),
-        &(struct http_head){.status = 204, .shared = true, .preflight = true, .closes = !http->keep_alive});
-    written(client, place, true);
-}
-
-/* The token of "Bearer TOKEN", or of a browser's cookie, which streams of events carry, too. Other schemes are for a proxy
- * before this node. */
-static struct slice token_of(const struct http_request *http)
-{
-    static const char bearer[] = "bearer ";
-    static const char cookie[] = "tidelock_token=";
-    const struct slice field = http->fields[FIELD_AUTHORIZATION];
-    const struct slice cookies = http->fields[FIELD_COOKIE];
-    if (field.size >= sizeof bearer - 1 && http_same_word(slice_make(field.data, sizeof bearer - 1), bearer))
-        return slice_make(field.data + sizeof bearer - 1, field.size - (sizeof bearer - 1));
-    for (size_t at = 0; at + sizeof cookie - 1 <= cookies.size; at++) {
-        if (memcmp(cookies.data + at, cookie, sizeof cookie - 1) != 0 || (at > 0 && cookies.data[at - 1] != ' '))
-            continue;
-        const size_t from = at + sizeof cookie - 1;
-        size_t to = from;
-        while (to < cookies.size && cookies.data[to] != ';')
-            to++;
-        return slice_make(cookies.data + from, to - from);
-    }
-    return (struct slice){0};
-}
-
-static void check_token(struct client *client, const struct http_request *http, struct http_route *route)
-{
-    if (client_authenticate(client, token_of(http)) || route->status != 0)
-        return;
-    route->status = 401;
-    route->code = ERROR_DENIED;
-    snprintf(route->why, sizeof route->why,
-             "this token is not known here: it was revoked, has ended, or is of another "
-             "cluster");
+    call.flags &= ~(uint32_t)CALL_KIND_BITS;
+    if ((call.flags & CALL_SHARED) != 0)
+        write_empty(client, &call, 204,
+                    "Access-Control-Allow-Methods: GET, POST\r\nAccess-Control-Allow-Headers: Authorization, "
+                    "Content-Type, Last-Event-ID, Tidelock-Done-Below, Tidelock-Read, Tidelock-Seq, "
+                    "Tidelock-Session, Tidelock-Timeout\r\nAccess-Control-Max-Age: 600");
+    else if (route->status != 405)
+        refuse(client, &call, route->status, route->code, route->field, route->why);
+    else if (http->fields[FIELD_ORIGIN].data != NULL)
+        refuse(client, &call, 403, ERROR_DENIED, NULL,
+               "pages of this origin may not call this node: start it with --http-origin");
+    else
+        write_empty(client, &call, 204, route->field);
 }
 
 static void serve(struct client *client, const struct http_request *http)
 {
+    struct http_client *state = client_state(client);
     struct http_route route;
     struct buffer options = {0};
-    if (http->method == METHOD_OPTIONS && is_shared(client, http)) {
-        answer_preflight(client, http);
+    struct client_call call = route_head(client, http, &route);
+    if (http->method == METHOD_OPTIONS) {
+        answer_options(client, http, &route, call);
         return;
     }
-    http_route_find(http, client_settings(client)->files, &route);
-    check_host(client, http, &route);
-    if (route.file.type == NULL)
-        check_token(client, http, &route);
+    if (route.file.type == NULL && !http_check_token(client, http, &route))
+        state->dismissed = true;
     if (route.status == 0 && route.file.type == NULL)
         http_route_args(http, &route, client_scratch(client), &options);
-    struct http_client *state = client_state(client);
-    const struct client_call call = call_of(client, http, &route, take_place(state));
-    state->streams = is_stream(&route);
+    if (route.status == 0)
+        http_route_check_conditions(http, &route);
+    state->streams = is_stream(&call) && (route.status == 0 || http_is_temporary(route.status));
+    if (state->streams) {
+        call.flags |= CALL_CLOSES;
+        keep(&state->position, http->fields[FIELD_LAST_EVENT_ID]);
+    }
     if (route.status != 0)
-        refuse(client, &call, route.status, route.code, route.allow, route.why);
-    else if (route.file.type != NULL)
-        write_file(client, &call, 200, &route.file);
-    else
+        refuse(client, &call, route.status, route.code, route.field, route.why);
+    else if (route.file.type == NULL)
         client_request(client, &call, &route.request);
+    else if ((call.flags & CALL_NOT_MODIFIED) != 0)
+        write_empty(client, &call, 304, NULL);
+    else
+        write_file(client, &call, 200, &route.file);
+    if (state->streams && route.status != 0)
+        client_stop(client, "refused");
     buffer_close(&options);
 }
 
 /* A client that expects to be told so sends its body only then. It learns at once if the request would be refused. */
 static void go_on(struct client *client, struct slice bytes)
 {
-    struct http_client *state = client_state(client);
+    const struct http_client *state = client_state(client);
     struct http_request http;
     struct http_route route;
     http_read_request(&state->reader, bytes, &http);
-    if (state->placed || !http_same_word(http.fields[FIELD_EXPECT], "100-continue"))
+    if (state->placed || http.version_1_0 || !http_list_has(http.fields[FIELD_EXPECT], "100-continue"))
         return;
-    http_route_find(&http, client_settings(client)->files, &route);
-    check_host(client, &http, &route);
-    const uint64_t place = take_place(state);
-    if (route.status == 0) {
-        buffer_append_text(output_at(client, place), "HTTP/1.1 100 Continue\r\n\r\n");
-        written(client, place, false);
+    struct client_call call = route_head(client, &http, &route);
+    if (route.status == 0 || http.method == METHOD_OPTIONS) {
+        buffer_append_text(http_output(client, call.id), "HTTP/1.1 100 Continue\r\n\r\n");
+        http_written(client, call.id, false);
         return;
     }
-    const struct client_call call = {.id = place, .flags = CLOSES}; /* the body may come or not */
-    refuse(client, &call, route.status, route.code, route.allow, route.why);
+    call.flags |= CALL_CLOSES; /* the body may come or not */
+    refuse(client, &call, route.status, route.code, route.field, route.why);
     client_stop(client, "refused");
 }
 
-/* Refuses a request whose end is not known. */
-static void refuse_rest(struct client *client, int status, enum error_code code, const char *reason)
+/* Refuses a request whose end is not known. `origin` is empty if it is not known either. */
+static void refuse_rest(struct client *client, int status, struct slice origin, const char *reason)
 {
+    struct http_client *state = client_state(client);
     char why[160];
-    const struct client_call call = {.id = take_place(client_state(client)), .flags = CLOSES};
+    const struct client_call call = {
+        .id = take_place(state),
+        .flags = CALL_CLOSES | (http_read_method(&state->reader) == METHOD_HEAD ? CALL_BODILESS : 0U) |
+                 (origin.size > 0 && client_allows_origin(client, origin) ? CALL_SHARED : 0U)};
     snprintf(why, sizeof why, "%s; after this answer the connection ends", reason);
     LOG(LOG_DEBUG, "net", "client %s: bad request: %s", connection_name(client_connection(client)), reason);
-    refuse(client, &call, status, code, NULL, why);
+    refuse(client, &call, status, status == 413 ? ERROR_TOO_LARGE : ERROR_BAD_REQUEST, NULL, why);
     client_stop(client, "refused");
 }
 
 static void late(struct client *client)
 {
-    refuse_rest(client, 408, ERROR_BAD_REQUEST, "the rest of the request has not come within 30 s");
+    refuse_rest(client, 408, (struct slice){0}, "the rest of the request has not come within 30 s");
 }
 
 static size_t take(struct client *client, struct slice bytes, size_t *need)
@@ -532,6 +357,8 @@ static size_t take(struct client *client, struct slice bytes, size_t *need)
     size_t size = 0;
     if (state->streams)
         return bytes.size;
+    if (http_empty_lines(bytes) == bytes.size)
+        return bytes.size; /* they start no request, so none can be late */
     switch (http_read(&state->reader, bytes, &size)) {
     case HTTP_AT_HEAD:
         return 0;
@@ -540,8 +367,8 @@ static size_t take(struct client *client, struct slice bytes, size_t *need)
         *need = size;
         return 0;
     case HTTP_AT_FAULT:
-        refuse_rest(client, state->reader.status, state->reader.status == 413 ? ERROR_TOO_LARGE : ERROR_BAD_REQUEST,
-                    state->reader.why);
+        http_read_request(&state->reader, bytes, &http);
+        refuse_rest(client, state->reader.status, http.fields[FIELD_ORIGIN], state->reader.why);
         return 0;
     default:
         break;
@@ -570,7 +397,7 @@ const struct client_protocol http_protocol = {
     .take = take,
     .late = late,
     .answer = answer_call,
-    .tell = tell,
-    .quiet = quiet,
-    .revoked = revoked,
+    .tell = http_stream_tell,
+    .quiet = http_stream_quiet,
+    .revoked = http_stream_revoked,
 };

@@ -1,7 +1,6 @@
 /* net/http_route.c - see net/http_route.h. */
 #include "net/http_route.h"
 
-#include <arpa/inet.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -36,12 +35,27 @@ static const struct place {
     {"/v1/batch", "tidelock.batch", NULL, KIND_JSON, true},
 };
 
-static void refuse(struct http_route *route, int status, enum error_code code, const char *why)
+static const char allow_get[] = "Allow: GET, HEAD, OPTIONS";
+static const char allow_all[] = "Allow: GET, HEAD, POST, OPTIONS";
+
+void http_route_refuse(struct http_route *route, int status, enum error_code code, const char *field,
+                       const char *why)
 {
     route->status = status;
     route->code = code;
+    route->field = field;
     if (why != route->why)
         snprintf(route->why, sizeof route->why, "%s", why);
+}
+
+static void refuse(struct http_route *route, int status, enum error_code code, const char *why)
+{
+    http_route_refuse(route, status, code, NULL, why);
+}
+
+bool http_route_is_stream(const struct http_route *route)
+{
+    return route->kind == KIND_EVENTS || route->kind == KIND_LIVE;
 }
 
 /* --- the address ------------------------------------------------------------------------------------------------------- */
@@ -53,8 +67,7 @@ static bool reads(const struct http_request *http)
 
 static void refuse_method(struct http_route *route, const char *allow, const char *why)
 {
-    route->allow = allow;
-    refuse(route, 405, ERROR_BAD_REQUEST, why);
+    http_route_refuse(route, 405, ERROR_BAD_REQUEST, allow, why);
 }
 
 static void take_place(const struct http_request *http, const struct place *place, struct http_route *route)
@@ -67,11 +80,10 @@ static void take_place(const struct http_request *http, const struct place *plac
     if (place->kind == KIND_TEXT)
         route->request.timeout_ms = PROBE_TIMEOUT_MS;
     if (place->post && http->method != METHOD_POST)
-        refuse_method(route, "POST", "this address takes POST, with a list of commands: [[\"kv.set\",[\"a\",1]]]");
+        refuse_method(route, HTTP_ALLOW_POST,
+                      "this address takes POST, with a list of commands: [[\"kv.set\",[\"a\",1]]]");
     else if (!place->post && !reads(http))
-        refuse_method(route, "GET, HEAD", "this address takes GET");
-    else if (place->kind == KIND_EVENTS && http->method != METHOD_GET)
-        refuse_method(route, "GET", "a stream of events has no end, so ask for it by GET");
+        refuse_method(route, allow_get, "this address takes GET");
 }
 
 /* /v1/MOUNT/NAME becomes "MOUNT.NAME". */
@@ -102,10 +114,12 @@ static bool take_name(struct slice path, struct http_route *route)
 static void find_place(const struct http_request *http, const struct operator_files *files,
                        struct http_route *route)
 {
-    struct slice path;
-    struct slice query;
+    const struct slice path = http->path;
     struct page_file file;
-    http_split(http->target, &path, &query);
+    if (http->method == METHOD_OPTIONS && slice_equal(path, slice_text("*"))) {
+        refuse_method(route, allow_all, "");
+        return;
+    }
     const enum page_found found = page_find(files, path, http->fields[FIELD_ACCEPT], &file);
     if (found == PAGE_FOUND) {
         take_place(http, &(struct place){.kind = KIND_TEXT}, route);
@@ -129,7 +143,7 @@ static void find_place(const struct http_request *http, const struct operator_fi
         return;
     }
     if (!reads(http) && http->method != METHOD_POST)
-        refuse_method(route, "GET, HEAD, POST", "use POST for a command, and GET for a query");
+        refuse_method(route, allow_all, "use POST for a command, and GET for a query");
     else if (slice_equal(route->request.name, slice_text("tidelock.watch")) ||
              slice_equal(route->request.name, slice_text("tidelock.live")))
         refuse(route, 404, ERROR_UNKNOWN_COMMAND, "events are at GET /v1/watch?mount=NAME");
@@ -137,36 +151,13 @@ static void find_place(const struct http_request *http, const struct operator_fi
 
 /* --- the head ---------------------------------------------------------------------------------------------------------- */
 
-bool http_host_is_plain(struct slice host, struct slice *name)
+static bool is_encoded(struct slice codings)
 {
-    static const char local[] = "localhost";
-    char text[64];
-    uint8_t address[sizeof(struct in6_addr)];
-    const uint8_t *end = host.size > 0 && host.data[0] == '[' ? memchr(host.data, ']', host.size)
-                                                              : memchr(host.data, ':', host.size);
-    *name = host;
-    if (host.size > 0 && host.data[0] == '[' && end != NULL)
-        *name = slice_make(host.data + 1, (size_t)(end - host.data) - 1);
-    else if (end != NULL)
-        name->size = (size_t)(end - host.data);
-    if (http_same_word(*name, local))
-        return true;
-    if (name->size > sizeof local && name->data[name->size - sizeof local] == '.' &&
-        http_same_word(slice_make(name->data + name->size - (sizeof local - 1), sizeof local - 1), local))
-        return true; /* browsers never ask a name server for names below localhost */
-    if (name->size >= sizeof text)
-        return false;
-    memcpy(text, name->data, name->size);
-    text[name->size] = 0;
-    return inet_pton(AF_INET, text, address) == 1 || inet_pton(AF_INET6, text, address) == 1;
-}
-
-static bool is_json(struct slice type)
-{
-    size_t size = 0;
-    while (size < type.size && strchr("; \t", type.data[size]) == NULL)
-        size++;
-    return http_same_word(slice_make(type.data, size), "application/json");
+    struct slice coding;
+    while (http_next_element(&codings, ',', &coding))
+        if (!http_same_word(coding, "identity"))
+            return true;
+    return false;
 }
 
 void http_route_find(const struct http_request *http, const struct operator_files *files, struct http_route *route)
@@ -174,11 +165,30 @@ void http_route_find(const struct http_request *http, const struct operator_file
     *route = (struct http_route){
         .request = {.timeout_ms = REQUEST_TIMEOUT_MS, .forward = true, .query_only = http->method != METHOD_POST}};
     find_place(http, files, route);
+    if (http->method != METHOD_POST && (route->kind == KIND_JSON || route->kind == KIND_DOCUMENT) &&
+        http_query_is_live(http->query))
+        route->kind = KIND_LIVE;
+    if (route->status != 0 || http->method != METHOD_POST)
+        return;
     /* A page of another site can send a form, but not this type without asking the node first. */
-    if (route->status == 0 && http->method == METHOD_POST && !is_json(http->fields[FIELD_CONTENT_TYPE]) &&
-        !PLANTED_BUG(a_form_can_write))
-        refuse(route, 415, ERROR_BAD_REQUEST,
-               "send Content-Type: application/json, as curl --json '[\"a\",1]' does");
+    if (!http_is_media_type(http->fields[FIELD_CONTENT_TYPE], "application/json") && !PLANTED_BUG(a_form_can_write))
+        http_route_refuse(route, 415, ERROR_BAD_REQUEST, "Accept: application/json",
+                          "send Content-Type: application/json, as curl --json '[\"a\",1]' does");
+    else if (is_encoded(http->fields[FIELD_CONTENT_ENCODING]))
+        http_route_refuse(route, 415, ERROR_BAD_REQUEST, "Accept-Encoding: identity",
+                          "this node does not decompress requests: send the body without Content-Encoding");
+}
+
+/* No response has an entity tag, so only "*" can match (RFC 9110, 13.1). A command whose client relies on a condition
+ * must not run without it. */
+void http_route_check_conditions(const struct http_request *http, struct http_route *route)
+{
+    const struct slice match = http->fields[FIELD_IF_MATCH];
+    if ((match.data != NULL && !http_list_has(match, "*")) ||
+        (http->method == METHOD_POST && http_list_has(http->fields[FIELD_IF_NONE_MATCH], "*")))
+        refuse(route, 412, ERROR_CONFLICT,
+               "this node has no entity tags: leave out If-Match and If-None-Match, and check the condition in a "
+               "command");
 }
 
 /* --- arguments and options --------------------------------------------------------------------------------------------- */
@@ -227,6 +237,8 @@ static void read_watch(const struct http_request *http, struct slice query, stru
     struct slice value;
     while (route->status == 0 && http_next_pair(&query, &name, &value)) {
         size_t i = 0;
+        if (slice_equal(name, slice_text(HTTP_TOKEN_NAME)))
+            continue;
         while (i < 4 && !slice_equal(name, slice_text(names[i])))
             i++;
         if (i == 4 || values[i].size > 0 || !http_decode(value, true, &values[i]))
@@ -262,7 +274,6 @@ static void subscribe(const struct http_request *http, struct http_route *route,
     if (last.size > 0)
         pack_text(args, last);
     buffer_close(&own);
-    route->kind = KIND_LIVE;
     route->request.name = slice_text("tidelock.live");
 }
 
@@ -279,10 +290,8 @@ void http_route_args(const struct http_request *http, struct http_route *route, 
 {
     struct http_options said = {0};
     bool by_name = false;
-    struct slice path;
-    struct slice query;
+    const struct slice query = http->query;
     uint32_t count = 0;
-    http_split(http->target, &path, &query);
     read_fields(http, route, options);
     if (route->status != 0)
         return;
@@ -300,9 +309,7 @@ void http_route_args(const struct http_request *http, struct http_route *route, 
         return;
     if (said.has_read)
         route->request.read = said.read;
-    if (said.live && http->method != METHOD_GET)
-        refuse_method(route, "GET", "a stream of answers has no end, so ask for it by GET");
-    else if (said.live)
+    if (route->kind == KIND_LIVE)
         subscribe(http, route, args);
     struct pack_reader reader = pack_reader_make(buffer_slice(args));
     if (pack_read_array(&reader, &count) == STATUS_OK)

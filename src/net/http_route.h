@@ -10,7 +10,8 @@
 #include "wire/http_read.h"
 #include "wire/request.h"
 
-#define HTTP_TEXT_TYPE "text/plain; charset=utf-8"
+#define HTTP_TEXT_TYPE  "text/plain; charset=utf-8"
+#define HTTP_ALLOW_POST "Allow: POST, OPTIONS"
 
 /* Kind of the answer. */
 enum http_kind {
@@ -26,7 +27,7 @@ struct http_route {
     struct page_file file; /* the whole answer; without a type: `request` is to be done, unless `status` is set */
     int status;            /* not 0: the request is refused with this status, `code` and `why` */
     enum error_code code;
-    const char *allow; /* the methods that there are, for status 405 */
+    const char *field; /* a header line that the status requires, such as Allow; NULL: none */
     char why[HTTP_WHY_BYTES];
     struct request request; /* borrows from `http_request`, and from the two buffers below */
     char name[REQUEST_NAME_MAX];
@@ -40,8 +41,14 @@ void http_route_find(const struct http_request *http, const struct operator_file
 void http_route_args(const struct http_request *http, struct http_route *route, struct buffer *args,
                      struct buffer *options);
 
-/* True if a browser may have sent the request to this node for a page of this node, by the field Host: an IP address, or
- * localhost. For other names the node must know that they are its own. `name` gets the host without the port. */
-bool http_host_is_plain(struct slice host, struct slice *name);
+/* Evaluates If-Match and If-None-Match, for a request that would otherwise be served. */
+void http_route_check_conditions(const struct http_request *http, struct http_route *route);
+
+/* Refuses the request, replacing an earlier refusal. `field` is static. */
+void http_route_refuse(struct http_route *route, int status, enum error_code code, const char *field,
+                       const char *why);
+
+/* True if the address is that of a watch or a live query, also if the request is refused. */
+bool http_route_is_stream(const struct http_route *route);
 
 #endif

@@ -5,12 +5,12 @@
 
 #include "base/embed.h"
 #include "wire/http_args.h"
+#include "wire/http_field.h"
 
 static const char source[] = "src/web/";
 static const char page_folder[] = "/page/";
 static const char files_folder[] = "/files/";
 static const char front[] = "index.html";
-static const char html[] = "text/html";
 
 /* The page runs its own scripts alone, makes no markup of texts, talks to this node alone, and no other site can frame it. */
 #define POLICY(scripts)                                                                                            \
@@ -106,9 +106,7 @@ enum page_found page_find(const struct operator_files *files, struct slice path,
 {
     struct slice rest;
     if (slice_equal(path, slice_text("/")))
-        return accept.size > 0 && memmem(accept.data, accept.size, html, sizeof html - 1) != NULL
-                   ? find_embedded(slice_text(front), file)
-                   : PAGE_ELSEWHERE;
+        return http_prefers_html(accept) ? find_embedded(slice_text(front), file) : PAGE_ELSEWHERE;
     if (below(page_folder, path, &rest))
         return find_embedded(rest, file);
     return below(files_folder, path, &rest) ? find_operators(files, rest, file) : PAGE_ELSEWHERE;

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <sys/socket.h>
+#include <time.h>
 
 #include <openssl/bio.h>
 #include <openssl/err.h>
@@ -12,6 +13,8 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/planted_bug.h"
+#include "base/trace.h"
+#include "net/stream.h"
 #include "net/tls_context.h"
 
 enum {
@@ -20,7 +23,8 @@ enum {
     RECORDS_AT_ONCE = 256, /* records that are read before others get their turn */
     /* Messages about keys on one connection. A change of keys takes two, and is due after some 2^24 records. It is 27 bytes
      * that cost 50 us, and OpenSSL takes one after the other without a pause. */
-    KEY_MESSAGES_MAX = 1000
+    KEY_MESSAGES_MAX = 1000,
+    LOG_SECONDS = 60 /* between two log lines about failed handshakes of one kind */
 };
 
 struct tls {
@@ -29,6 +33,7 @@ struct tls {
     int fd;
     int socket_error;     /* errno of the socket; 0: none */
     unsigned messages;    /* about keys, so far */
+    bool established;     /* the handshake has succeeded */
     bool at_end;          /* the socket has no more input */
     bool has_input;       /* the last read did not tell all */
     struct buffer output; /* encrypted */
@@ -86,6 +91,7 @@ static void on_message(const SSL *ssl, int where, int result)
 {
     struct tls *tls = SSL_get_app_data(ssl);
     (void)result;
+    tls->established = tls->established || (where & SSL_CB_HANDSHAKE_DONE) != 0;
     if ((where & SSL_CB_LOOP) != 0 && !PLANTED_BUG(keys_change_without_end) && ++tls->messages > KEY_MESSAGES_MAX)
         SSL_set_shutdown(tls->ssl, SSL_RECEIVED_SHUTDOWN); /* SSL_read ends */
 }
@@ -172,9 +178,29 @@ static const char *sentence(const SSL *ssl, unsigned long error)
     return text != NULL ? text : "TLS failed";
 }
 
+/* A client whose handshake fails gets only an alert, which a proxy reports as its own 502. Old versions of TLS have
+ * their own rate limit, so that other failures cannot hide them. */
+static void log_failed_handshake(const struct tls *tls, unsigned long error)
+{
+    static time_t due[2];
+    const bool too_old = ERR_GET_REASON(error) == SSL_R_UNSUPPORTED_PROTOCOL;
+    struct timespec now;
+    char peer[64];
+    if (clock_gettime(CLOCK_MONOTONIC, &now) != 0 || now.tv_sec < due[too_old])
+        return;
+    due[too_old] = now.tv_sec + LOG_SECONDS;
+    stream_name(tls->fd, peer, sizeof peer);
+    LOG(LOG_WARN, "net", "the TLS handshake with %s failed: %s; such failures are logged once a minute", peer,
+        too_old
+            ? "it offers only TLS 1.2 or older, and this node needs TLS 1.3 (nginx: proxy_ssl_protocols TLSv1.3)"
+            : sentence(tls->ssl, error));
+}
+
 static ssize_t broken(struct tls *tls)
 {
     const unsigned long error = ERR_peek_error();
+    if (tls->problem[0] == 0 && error != 0 && SSL_is_server(tls->ssl) && !tls->established)
+        log_failed_handshake(tls, error);
     if (tls->problem[0] == 0)
         (void)snprintf(tls->problem, sizeof tls->problem, "%s",
                        error != 0                         ? sentence(tls->ssl, error)

@@ -29,7 +29,7 @@ function begin() {
   const wanted = new URLSearchParams({ mount: mount.value })
   if (topic.value) wanted.set('topic', topic.value)
   said.replaceChildren()
-  stop = follow(`events of ${mount.value}`, `/v1/watch?${wanted}`, {
+  stop = follow(`events of ${mount.value}`, `v1/watch?${wanted}`, {
     message: show,
     end: refusal => { end(); showRefusal(said, refusal, 'not followed') },
     linked: linked => showFollowed(button, true, linked),

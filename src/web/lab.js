@@ -21,7 +21,7 @@ let chosen = {}, beatTimer
 let clock // while the clocks run: { now: the time that is shown, last: that of the last frame, frame }
 
 async function get(name) {
-  const answer = await fetch(`/page/${name}`)
+  const answer = await fetch(name)
   if (answer.ok) return answer
   if (name === 'lab.wasm' && answer.status === 404) throw new Error('This tidelock was built without the lab. In its source, type: make lab')
   throw new Error(answer.status === 404 ? 'There is no such lesson. Choose one under "Lessons".' : await answer.text())

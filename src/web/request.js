@@ -1,4 +1,4 @@
-// Sends requests to the node that the page came from.
+// Sends requests to the node that the page came from. Addresses are relative, because a proxy may add a path prefix.
 
 // What a node answers instead of a result. `definite`: the request certainly had no effect.
 export class Refusal extends Error {
@@ -9,7 +9,7 @@ export class Refusal extends Error {
 }
 
 export function addressOf(mount, name) {
-  return `/v1/${encodeURIComponent(mount)}/${encodeURIComponent(name)}`
+  return `v1/${encodeURIComponent(mount)}/${encodeURIComponent(name)}`
 }
 
 // Calls MOUNT.NAME with `args`, a list in JSON. Returns the result, and the index of the log entry or state that it is from.

@@ -5,7 +5,7 @@ const COOKIE = 'tidelock_token'
 
 function remember(token) {
   const secure = location.protocol === 'https:' ? '; Secure' : ''
-  document.cookie = `${COOKIE}=${token}; Path=/; SameSite=Strict${secure}`
+  document.cookie = `${COOKIE}=${token}; Path=${new URL('.', location).pathname}; SameSite=Strict${secure}`
 }
 
 // Shows a form at the top of the page, with the reason why the node refuses.

@@ -13,7 +13,7 @@ function sentence({ ok, refused, unknown, seconds }) {
 
 // Returns a text for each MOUNT.NAME that was called.
 export async function readUsage() {
-  const response = await fetch('/metrics', { signal: AbortSignal.timeout(3000) })
+  const response = await fetch('metrics', { signal: AbortSignal.timeout(3000) })
   const found = new Map()
   for (const [, , name, result, value] of (await response.text()).matchAll(LINE)) {
     if (!found.has(name)) found.set(name, { ok: 0, refused: 0, unknown: 0, seconds: 0 })

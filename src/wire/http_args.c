@@ -14,25 +14,6 @@ static bool is(struct slice text, const char *word)
     return slice_equal(text, slice_text(word));
 }
 
-void http_split(struct slice target, struct slice *path, struct slice *query)
-{
-    static const char scheme[] = "http://";
-    *path = target;
-    *query = (struct slice){0};
-    if (target.size > sizeof scheme - 1 && memcmp(target.data, scheme, sizeof scheme - 1) == 0) {
-        const uint8_t *host = target.data + sizeof scheme - 1;
-        const size_t rest = target.size - (sizeof scheme - 1);
-        const uint8_t *slash = memchr(host, '/', rest);
-        *path = slash != NULL ? slice_make(slash, rest - (size_t)(slash - host)) : slice_text("/");
-    }
-    const uint8_t *mark = path->size > 0 ? memchr(path->data, '?', path->size) : NULL;
-    if (mark == NULL)
-        return;
-    const size_t before = (size_t)(mark - path->data);
-    *query = slice_make(mark + 1, path->size - before - 1);
-    path->size = before;
-}
-
 static int hex(uint8_t digit)
 {
     return digit >= '0' && digit <= '9'   ? digit - '0'
@@ -77,6 +58,29 @@ bool http_next_pair(struct slice *query, struct slice *name, struct slice *value
     *value = equals != NULL ? slice_make(equals + 1, size - name_size - 1) : (struct slice){0};
     *query = slice_make(query->data + size, query->size - size);
     return true;
+}
+
+bool http_find_pair(struct slice query, const char *name, struct slice *value)
+{
+    struct slice other;
+    while (http_next_pair(&query, &other, value))
+        if (is(other, name))
+            return true;
+    return false;
+}
+
+bool http_query_is_live(struct slice query)
+{
+    struct buffer decoded = {0};
+    struct slice name;
+    struct slice value;
+    bool live = false;
+    while (!live && http_next_pair(&query, &name, &value)) {
+        buffer_clear(&decoded);
+        live = value.data == NULL && http_decode(name, true, &decoded) && is(buffer_slice(&decoded), "live");
+    }
+    buffer_close(&decoded);
+    return live;
 }
 
 /* -?digits, perhaps with a point and digits. */
@@ -212,10 +216,8 @@ static bool read_pair(struct reading *reading, struct slice name, struct slice v
         return wrong(why, name, "has a % that no two hex digits follow; write a % as %25");
     if (is(name, "args") && value.size > 0 && value.data[0] == '[')
         return read_list(reading, value, why);
-    if (is(name, "live") && bare) {
-        reading->options->live = true;
+    if ((is(name, "live") && bare) || (is(name, HTTP_TOKEN_NAME) && reading->options->live))
         return true;
-    }
     if (is(name, "read") && read_mode(reading->options, value))
         return true;
     if (reading->listed)
@@ -244,7 +246,7 @@ bool http_args_of_query(struct slice query, struct http_options *options, struct
     struct slice name;
     struct slice value;
     bool good = true;
-    *options = (struct http_options){0};
+    *options = (struct http_options){.live = http_query_is_live(query)};
     buffer_append(args, heads, HEADS);
     while (good && http_next_pair(&query, &name, &value))
         good = read_pair(&reading, name, value, why);

@@ -8,6 +8,8 @@
 #include "base/slice.h"
 #include "wire/request.h"
 
+#define HTTP_TOKEN_NAME "tidelock_token" /* of the cookie, and of the parameter in the address of a stream */
+
 enum { HTTP_NAMES_MAX = 64, HTTP_WHY_BYTES = 400 };
 
 /* Parts of an address that are no arguments, and how the arguments are given. */
@@ -18,9 +20,6 @@ struct http_options {
     enum request_read read;
 };
 
-/* Splits "/v1/kv/get?key=a", or "http://HOST/v1/kv/get?key=a", at the question mark. */
-void http_split(struct slice target, struct slice *path, struct slice *query);
-
 /* Appends a part of an address with its %XX replaced, and in a query + by a space. Returns false if a % is not followed by
  * two hex digits. */
 bool http_decode(struct slice text, bool query, struct buffer *out);
@@ -28,6 +27,12 @@ bool http_decode(struct slice text, bool query, struct buffer *out);
 /* Takes the next `name=value` from the front of `query`, not decoded. `value` has no data if there is no =. Returns false at
  * the end. */
 bool http_next_pair(struct slice *query, struct slice *name, struct slice *value);
+
+/* Finds the first pair with this name. Neither name nor `value` is decoded. */
+bool http_find_pair(struct slice query, const char *name, struct slice *value);
+
+/* True if the query has `live` without a value. */
+bool http_query_is_live(struct slice query);
 
 /* Appends a word of an address as a value: a plain decimal number that prints back as it is written, true and false as what
  * they mean, all else as text. So an argument that is declared as text gets what was written. */

@@ -16,6 +16,7 @@ enum {
 _Static_assert(sizeof(llhttp_t) <= sizeof((struct http_reader){0}.parser), "room for the parser");
 
 static const char head_too_large[] = "the head of a request is larger than 16 KiB";
+static const char only_chunked[] = "the only Transfer-Encoding here is chunked";
 
 static const char *const field_names[HTTP_FIELDS] = {
     [FIELD_ACCEPT] = "accept",
@@ -23,7 +24,11 @@ static const char *const field_names[HTTP_FIELDS] = {
     [FIELD_COOKIE] = "cookie",
     [FIELD_HOST] = "host",
     [FIELD_CONTENT_TYPE] = "content-type",
+    [FIELD_CONTENT_ENCODING] = "content-encoding",
     [FIELD_EXPECT] = "expect",
+    [FIELD_IF_MATCH] = "if-match",
+    [FIELD_IF_NONE_MATCH] = "if-none-match",
+    [FIELD_TRANSFER_ENCODING] = "transfer-encoding",
     [FIELD_LAST_EVENT_ID] = "last-event-id",
     [FIELD_ORIGIN] = "origin",
     [FIELD_SESSION] = "tidelock-session",
@@ -43,17 +48,42 @@ static struct slice text_of(const struct http_reader *reader, struct http_span s
     return slice_make(reader->base + span.at, span.size);
 }
 
-bool http_same_word(struct slice text, const char *word)
+/* Returns the value of a field; its data is NULL if the request does not have it. */
+static struct slice field_of(const struct http_reader *reader, const uint8_t *base, size_t field)
 {
-    size_t i = 0;
-    for (; i < text.size && word[i] != 0; i++) {
-        uint8_t byte = text.data[i];
-        if (byte >= 'A' && byte <= 'Z')
-            byte = (uint8_t)(byte - 'A' + 'a');
-        if (byte != (uint8_t)word[i])
-            return false;
+    if (field < HTTP_LIST_FIELDS && reader->joined[field].size > 0)
+        return buffer_slice(&reader->joined[field]);
+    const struct http_span span = reader->fields[field];
+    return span.at != 0 ? slice_make(base + span.at, span.size) : (struct slice){0};
+}
+
+/* Removes the lowercase `prefix` from the front of `text`, ignoring case. */
+static bool take_prefix(struct slice *text, const char *prefix)
+{
+    const size_t size = strlen(prefix);
+    if (text->size < size || !http_same_word(slice_make(text->data, size), prefix))
+        return false;
+    *text = slice_make(text->data + size, text->size - size);
+    return true;
+}
+
+/* Splits a target in origin, absolute or asterisk form (RFC 9112, 3.2). Returns false for any other. An https URL on
+ * a plain connection is accepted, because a gateway that terminates TLS may send one. */
+static bool split_target(struct slice target, struct http_request *request)
+{
+    const uint8_t *mark = memchr(target.data, '?', target.size);
+    if (mark != NULL) {
+        request->query = slice_make(mark + 1, target.size - (size_t)(mark + 1 - target.data));
+        target.size = (size_t)(mark - target.data);
     }
-    return i == text.size && word[i] == 0;
+    request->path = target;
+    if (!take_prefix(&target, "https://") && !take_prefix(&target, "http://"))
+        return target.size > 0 && (target.data[0] == '/' || slice_equal(target, slice_text("*")));
+    const uint8_t *slash = memchr(target.data, '/', target.size);
+    const size_t size = slash != NULL ? (size_t)(slash - target.data) : target.size;
+    request->fields[FIELD_HOST] = slice_make(target.data, size);
+    request->path = slash != NULL ? slice_make(slash, target.size - size) : slice_text("/");
+    return http_host_name(request->fields[FIELD_HOST], &request->host) && request->host.size > 0;
 }
 
 static int refuse(struct http_reader *reader, int status, const char *why)
@@ -76,6 +106,8 @@ static int on_url(llhttp_t *parser, const char *at, size_t size)
 {
     struct http_reader *reader = parser->data;
     extend(reader, &reader->target, at, size);
+    if (reader->target.at + reader->target.size > HTTP_HEAD_BYTES_MAX)
+        return refuse(reader, 414, "the address is longer than 16 KiB: send the arguments in the body of a POST");
     return 0;
 }
 
@@ -89,8 +121,20 @@ static int on_name(llhttp_t *parser, const char *at, size_t size)
 static int on_value(llhttp_t *parser, const char *at, size_t size)
 {
     struct http_reader *reader = parser->data;
+    if (reader->value.size > 0 && (const uint8_t *)at != reader->base + reader->value.at + reader->value.size)
+        return refuse(reader, 400, "a field continues on a second line: write it on one line");
     extend(reader, &reader->value, at, size);
     return 0;
+}
+
+/* Appends another line of a list field (RFC 9110, 5.3). */
+static void join(struct http_reader *reader, size_t field, struct slice line)
+{
+    struct buffer *joined = &reader->joined[field];
+    if (joined->size == 0)
+        buffer_append(joined, reader->base + reader->fields[field].at, reader->fields[field].size);
+    buffer_append_byte(joined, field == FIELD_COOKIE ? ';' : ',');
+    buffer_append(joined, line.data, line.size);
 }
 
 static int on_value_complete(llhttp_t *parser)
@@ -108,31 +152,54 @@ static int on_value_complete(llhttp_t *parser)
     for (size_t i = 0; i < HTTP_FIELDS; i++) {
         if (!http_same_word(name, field_names[i]))
             continue;
-        if (reader->fields[i].at != 0)
+        if (reader->fields[i].at == 0)
+            reader->fields[i] = value.size > 0 ? value : (struct http_span){.at = 1}; /* present, but empty */
+        else if (i < HTTP_LIST_FIELDS)
+            join(reader, i, text_of(reader, value));
+        else
             return refuse(reader, 400, "a field of the head is given twice");
-        reader->fields[i] = value;
-        if (value.size == 0) /* it is there, and empty */
-            reader->fields[i].at = 1;
     }
     return 0;
+}
+
+/* llhttp removes the final chunked coding, and would pass on a body that still has the others. */
+static int check_transfer_codings(struct http_reader *reader, const llhttp_t *parser)
+{
+    struct slice codings = field_of(reader, reader->base, FIELD_TRANSFER_ENCODING);
+    struct slice coding;
+    if (codings.data != NULL && parser->http_minor == 0)
+        return refuse(reader, 400, "HTTP/1.0 has no Transfer-Encoding: send Content-Length");
+    if (!http_next_element(&codings, ',', &coding))
+        return 0;
+    const bool chunked_first = http_same_word(coding, "chunked");
+    if ((parser->flags & F_CHUNKED) != 0 && !chunked_first)
+        return refuse(reader, 501, only_chunked);
+    return (parser->flags & F_CHUNKED) == 0 || http_next_element(&codings, ',', &coding)
+               ? refuse(reader, 400, only_chunked)
+               : 0;
 }
 
 static int on_headers_complete(llhttp_t *parser)
 {
     struct http_reader *reader = parser->data;
+    struct http_request request = {0};
+    reader->keep_alive =
+        parser->http_minor > 0 && llhttp_should_keep_alive(parser) != 0; /* trailers do not count */
     parser->upgrade = 0; /* a client that offers HTTP/2 or a web socket is answered by HTTP/1.1 */
     reader->state = HTTP_AT_BODY;
     if (parser->http_major != 1)
         return refuse(reader, 505, "this port speaks HTTP/1.1");
     if (parser->method == HTTP_CONNECT)
-        return refuse(reader, 400, "this is no proxy");
+        return refuse(reader, 501, "this is no proxy");
     if (parser->http_minor > 0 && reader->fields[FIELD_HOST].at == 0)
         return refuse(reader, 400, "HTTP/1.1 wants the field Host");
-    if (reader->target.at + reader->target.size > HTTP_HEAD_BYTES_MAX)
-        return refuse(reader, 431, head_too_large);
+    if (!http_host_name(field_of(reader, reader->base, FIELD_HOST), &request.host))
+        return refuse(reader, 400, "the field Host is invalid: write HOST or HOST:PORT");
+    if (!split_target(text_of(reader, reader->target), &request))
+        return refuse(reader, 400, "begin an address with /, or with http://HOST/");
     if ((parser->flags & F_CHUNKED) == 0 && parser->content_length > HTTP_BODY_BYTES_MAX)
         return refuse(reader, 413, "a request is larger than 2 MiB");
-    return 0;
+    return check_transfer_codings(reader, parser);
 }
 
 /* Keeps the body where it is, as long as its parts lie side by side. */
@@ -174,8 +241,7 @@ static const llhttp_settings_t settings = {
 
 void http_read_begin(struct http_reader *reader)
 {
-    struct buffer chunks = reader->chunks;
-    buffer_close(&chunks);
+    http_read_close(reader);
     *reader = (struct http_reader){0};
     llhttp_init(parser_of(reader), HTTP_REQUEST, &settings);
     parser_of(reader)->data = reader;
@@ -184,6 +250,9 @@ void http_read_begin(struct http_reader *reader)
 void http_read_close(struct http_reader *reader)
 {
     buffer_close(&reader->chunks);
+    for (size_t i = 0; i < HTTP_LIST_FIELDS; i++)
+        if (reader->joined[i].data != NULL)
+            buffer_close(&reader->joined[i]);
 }
 
 /* True if the parser stopped at or behind a line end that is LF alone. */
@@ -213,7 +282,7 @@ static const char *advise(enum llhttp_errno fault, bool bare_line_end)
     case HPE_UNEXPECTED_CONTENT_LENGTH:
         return "give Content-Length once, and not together with Transfer-Encoding";
     case HPE_INVALID_TRANSFER_ENCODING:
-        return "the only Transfer-Encoding here is chunked";
+        return only_chunked;
     case HPE_INVALID_CHUNK_SIZE:
         return "begin each chunk of the body with its size in hex digits";
     default:
@@ -233,7 +302,8 @@ static void explain(struct http_reader *reader, enum llhttp_errno fault, struct 
     if (fault == HPE_INVALID_VERSION || fault == HPE_PAUSED_H2_UPGRADE)
         refuse(reader, 505, "this port speaks HTTP/1.1");
     else if (fault == HPE_INVALID_METHOD)
-        refuse(reader, 400, "there is no such method: use GET or POST");
+        refuse(reader, bytes.data[0] >= 'A' && bytes.data[0] <= 'Z' ? 501 : 400,
+               "there is no such method: use GET or POST");
     else
         refuse(reader, 400, reason != NULL && reason[0] != 0 ? reason : "this is not HTTP/1.1");
 }
@@ -273,20 +343,34 @@ enum http_state http_read(struct http_reader *reader, struct slice bytes, size_t
     return reader->state;
 }
 
+enum http_method http_read_method(const struct http_reader *reader)
+{
+    const llhttp_t *parser = (const llhttp_t *)(const void *)reader->parser;
+    return parser->method == HTTP_GET       ? METHOD_GET
+           : parser->method == HTTP_HEAD    ? METHOD_HEAD
+           : parser->method == HTTP_POST    ? METHOD_POST
+           : parser->method == HTTP_OPTIONS ? METHOD_OPTIONS
+                                            : METHOD_OTHER;
+}
+
 void http_read_request(const struct http_reader *reader, struct slice bytes, struct http_request *request)
 {
     const llhttp_t *parser = (const llhttp_t *)(const void *)reader->parser;
-    *request = (struct http_request){.method = METHOD_OTHER};
-    request->method = parser->method == HTTP_GET       ? METHOD_GET
-                      : parser->method == HTTP_HEAD    ? METHOD_HEAD
-                      : parser->method == HTTP_POST    ? METHOD_POST
-                      : parser->method == HTTP_OPTIONS ? METHOD_OPTIONS
-                                                       : METHOD_OTHER;
-    request->target = slice_make(bytes.data + reader->target.at, reader->target.size);
+    *request = (struct http_request){.method = http_read_method(reader),
+                                     .keep_alive = reader->keep_alive,
+                                     .version_1_0 = parser->http_minor == 0};
     for (size_t i = 0; i < HTTP_FIELDS; i++)
-        if (reader->fields[i].at != 0)
-            request->fields[i] = slice_make(bytes.data + reader->fields[i].at, reader->fields[i].size);
+        request->fields[i] = field_of(reader, bytes.data, i);
+    (void)http_host_name(request->fields[FIELD_HOST], &request->host); /* on_headers_complete has checked both */
+    (void)split_target(slice_make(bytes.data + reader->target.at, reader->target.size), request);
     request->body = reader->chunks.size > 0 ? buffer_slice(&reader->chunks)
                                             : slice_make(bytes.data + reader->body.at, reader->body.size);
-    request->keep_alive = parser->http_minor > 0 && llhttp_should_keep_alive(parser) != 0;
+}
+
+size_t http_empty_lines(struct slice bytes)
+{
+    size_t size = 0;
+    while (size < bytes.size && (bytes.data[size] == '\r' || bytes.data[size] == '\n'))
+        size++;
+    return size;
 }

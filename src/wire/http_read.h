@@ -7,6 +7,7 @@
 #define WIRE_HTTP_READ_H
 
 #include "base/slice.h"
+#include "wire/http_field.h"
 
 enum { HTTP_HEAD_BYTES_MAX = 16 * 1024, HTTP_BODY_BYTES_MAX = 2 * 1024 * 1024 };
 
@@ -15,11 +16,16 @@ enum http_method { METHOD_GET, METHOD_HEAD, METHOD_POST, METHOD_OPTIONS, METHOD_
 /* Fields of the head that the node looks at. */
 enum http_field {
     FIELD_ACCEPT,
-    FIELD_AUTHORIZATION,
+    FIELD_CONTENT_ENCODING,
     FIELD_COOKIE,
+    FIELD_EXPECT,
+    FIELD_IF_MATCH,
+    FIELD_IF_NONE_MATCH,
+    FIELD_TRANSFER_ENCODING,
+    HTTP_LIST_FIELDS, /* the fields above are lists, and may come in several lines */
+    FIELD_AUTHORIZATION = HTTP_LIST_FIELDS,
     FIELD_HOST,
     FIELD_CONTENT_TYPE,
-    FIELD_EXPECT,
     FIELD_LAST_EVENT_ID,
     FIELD_ORIGIN,
     FIELD_SESSION, /* Tidelock-Session; so are those below */
@@ -46,7 +52,7 @@ enum http_state {
 /* Progress of one request. Private to http_read.c, but for `state`, `status` and `why`. */
 struct http_reader {
     enum http_state state;
-    int status;      /* of a wrong request: 400, 413, 431, 505 */
+    int status;      /* of a wrong request: 400, 413, 414, 431, 501, 505 */
     const char *why; /* static */
     uint64_t parser[14];
     const uint8_t *base; /* of the bytes that are being read */
@@ -55,6 +61,8 @@ struct http_reader {
     struct http_span name;
     struct http_span value;
     struct http_span fields[HTTP_FIELDS];
+    struct buffer joined[HTTP_LIST_FIELDS]; /* the lines of a field that has several */
+    bool keep_alive;
     struct http_span body;
     struct buffer chunks; /* the body, if its parts lie apart */
 };
@@ -62,10 +70,13 @@ struct http_reader {
 /* A request, borrowed from the bytes and the reader until http_read_begin. */
 struct http_request {
     enum http_method method;
-    struct slice target; /* "/v1/kv/get?key=a" */
-    struct slice fields[HTTP_FIELDS];
+    struct slice path;                /* "/v1/kv/get" */
+    struct slice query;               /* "key=a" */
+    struct slice host;                /* the name in FIELD_HOST, without the port */
+    struct slice fields[HTTP_FIELDS]; /* the authority of an absolute target replaces FIELD_HOST */
     struct slice body;
     bool keep_alive; /* the client may send more on this connection */
+    bool version_1_0;
 };
 
 /* Call it before each request. A zeroed reader is taken, too. */
@@ -79,10 +90,13 @@ void http_read_close(struct http_reader *reader);
  * HTTP_AT_END, only http_read_begin leads on. */
 enum http_state http_read(struct http_reader *reader, struct slice bytes, size_t *used);
 
-/* Gives the request whose head is complete. `bytes`: as in the last call of http_read. */
+/* Gives the request whose head is complete; after a fault, only its method and fields so far. `bytes`: as in the last call of http_read. */
 void http_read_request(const struct http_reader *reader, struct slice bytes, struct http_request *request);
 
-/* True if both are the same but for the case of ASCII letters. */
-bool http_same_word(struct slice text, const char *word);
+/* The method of the request that is being read; METHOD_OTHER until it is known. */
+enum http_method http_read_method(const struct http_reader *reader);
+
+/* Counts the CR and LF bytes at the front, which may precede a request (RFC 9112, 2.2). */
+size_t http_empty_lines(struct slice bytes);
 
 #endif

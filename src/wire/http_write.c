@@ -19,8 +19,10 @@ static const char *reason(int status)
         const char *words;
     } reasons[] = {{200, "OK"},
                    {204, "No Content"},
+                   {304, "Not Modified"},
                    {307, "Temporary Redirect"},
                    {400, "Bad Request"},
+                   {401, "Unauthorized"},
                    {403, "Forbidden"},
                    {404, "Not Found"},
                    {405, "Method Not Allowed"},
@@ -29,11 +31,13 @@ static const char *reason(int status)
                    {410, "Gone"},
                    {412, "Precondition Failed"},
                    {413, "Content Too Large"},
+                   {414, "URI Too Long"},
                    {415, "Unsupported Media Type"},
                    {421, "Misdirected Request"},
                    {422, "Unprocessable Content"},
                    {431, "Request Header Fields Too Large"},
                    {500, "Internal Server Error"},
+                   {501, "Not Implemented"},
                    {503, "Service Unavailable"},
                    {504, "Gateway Timeout"},
                    {505, "HTTP Version Not Supported"}};
@@ -86,6 +90,15 @@ static void write_number(struct buffer *out, uint64_t number)
     buffer_append(out, from, (size_t)(digits + sizeof digits - from));
 }
 
+/* Only allowed sites get these fields. No cache may keep the response for another site, because of no-store. */
+static void write_sharing(struct buffer *out, struct slice origin)
+{
+    buffer_append_text(out, "Access-Control-Allow-Origin: ");
+    buffer_append(out, origin.data, origin.size);
+    buffer_append_text(out, origin.size > 0 ? "\r\nAccess-Control-Allow-Credentials: true\r\nVary: Origin" : "*");
+    buffer_append_text(out, "\r\nAccess-Control-Expose-Headers: Tidelock-Index\r\n");
+}
+
 size_t http_write_head(struct buffer *out, const struct http_head *head)
 {
     buffer_append_text(out, "HTTP/1.1 ");
@@ -95,27 +108,24 @@ size_t http_write_head(struct buffer *out, const struct http_head *head)
     if (head->type != NULL)
         field(out, "Content-Type: ", head->type);
     buffer_append_text(out, "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n");
-    if (head->has_index) {
+    if (head->index > 0) {
         buffer_append_text(out, "Tidelock-Index: ");
         write_number(out, head->index);
         buffer_append(out, "\r\n", 2);
     }
-    if (head->allow != NULL)
-        field(out, "Allow: ", head->allow);
-    if (head->retry)
+    if (head->field != NULL)
+        field(out, head->field, "");
+    if (head->status == 503)
         field(out, "Retry-After: ", "1");
-    if (head->shared) /* only sites that are allowed are told so; no answer is kept for others */
-        field(out, "Access-Control-Allow-Origin: ", "*\r\nAccess-Control-Expose-Headers: Tidelock-Index");
+    if (head->shared)
+        write_sharing(out, head->origin);
     if (head->policy != NULL && !PLANTED_BUG(page_may_load_from_anywhere))
         field(out, "Content-Security-Policy: ", head->policy);
-    if (head->preflight)
-        field(out, "Access-Control-Allow-Methods: ",
-              "GET, POST\r\nAccess-Control-Allow-Headers: Authorization, Content-Type, Last-Event-ID, "
-              "Tidelock-Done-Below, Tidelock-Read, Tidelock-Seq, Tidelock-Session, "
-              "Tidelock-Timeout\r\nAccess-Control-Max-Age: 600");
+    if (head->stream)
+        field(out, "X-Accel-Buffering: ", "no"); /* otherwise nginx holds events back until its buffer is full */
     if (head->closes || head->stream)
         field(out, "Connection: ", "close");
-    if (head->stream || head->status == 204) {
+    if (head->stream || head->status == 204 || head->status == 304) {
         buffer_append(out, "\r\n", 2);
         return out->size;
     }

@@ -6,16 +6,14 @@
 
 struct http_head {
     int status;
-    const char *type;   /* "application/json" */
-    const char *allow;  /* methods, with status 405; NULL: no such field */
-    bool closes;        /* this answer is the connection's last */
-    bool retry;         /* the client should try again soon */
-    bool stream;        /* the answer ends with the connection, and has no length */
-    bool shared;        /* a page of another site may read the answer */
-    const char *policy; /* what a browser lets the page do (Content-Security-Policy); NULL: no such field */
-    bool preflight;     /* the page's browser asks what it may send */
-    bool has_index;
-    uint64_t index; /* of the entry, or of the state that was read */
+    const char *type;    /* "application/json" */
+    const char *field;   /* more header lines, without the last line end: "Allow: POST"; NULL: none */
+    bool closes;         /* this answer is the connection's last */
+    bool stream;         /* the answer ends with the connection, and has no length */
+    bool shared;         /* a page of another site may read the answer */
+    struct slice origin; /* with `shared`: the origin of a page that may also send cookies; empty: none may */
+    const char *policy;  /* what a browser lets the page do (Content-Security-Policy); NULL: no such field */
+    uint64_t index;      /* of the entry, or of the state that was read; 0: none */
 };
 
 /* Appends the head of an answer. Append the body then, and call http_write_end with the returned place. */

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "wire/http_args.h"
+#include "base/hash_set.h"
 #include "wire/json_write.h"
 #include "wire/pack.h"
 #include "wire/scalar.h"
@@ -132,45 +132,63 @@ static void object(struct buffer *out, struct slice list, bool open)
     text(out, "},\"required\":[");
     properties = (struct properties){.out = out, .required = true};
     visit(list, property, &properties);
-    text(out, open ? "]}" : "],\"additionalProperties\":false}");
+    text(out, open ? "],\"additionalProperties\":true}" : "],\"additionalProperties\":false}");
 }
 
-/* A default is kept as the text that declares it. */
-static void standard(struct buffer *out, struct slice arg)
+/* The interface has a default as the string that declares it. */
+static void default_value(struct buffer *out, struct slice arg)
 {
-    const struct slice words = field_text(arg, "default");
+    const struct pack_item word = {.type = PACK_STR, .bytes = field_text(arg, "default")};
     struct buffer packed = {0};
-    double ms = 0;
+    double number = 0;
     if (!has(arg, "default") || is_of(arg, "json"))
         return;
-    if (words.data == NULL)
+    if (word.bytes.data == NULL)
         buffer_append(&packed, field(arg, "default").data, field(arg, "default").size);
-    else if (is_of(arg, "text") || is_of(arg, "chars") || is_of(arg, "any"))
-        pack_text(&packed, words);
-    else if (is_of(arg, "ms") && convert_ms(&(struct pack_item){.type = PACK_STR, .bytes = words}, &ms) == NULL)
-        pack_number(&packed, ms);
+    else if (is_of(arg, "bool") || is_of(arg, "flag"))
+        pack_boolean(&packed, !slice_equal(word.bytes, slice_text("false")));
+    else if ((is_of(arg, "ms") && convert_ms(&word, &number) == NULL) ||
+             (is_of(arg, "int") && convert_int(&word, &number) == NULL) ||
+             (is_of(arg, "number") && convert_number(&word, &number) == NULL))
+        pack_number(&packed, number);
     else
-        http_pack_word(words, &packed);
+        pack_text(&packed, word.bytes);
     text(out, ",\"default\":");
     if (json_write(out, buffer_slice(&packed)) != STATUS_OK)
         text(out, "null");
     buffer_close(&packed);
 }
 
-/* The schema of one value of the type, whether it comes alone or in a list. */
+/* The bounds of `text` count bytes, and those of JSON Schema count characters, which have one to four bytes. */
+static void text_bounds(struct buffer *out, struct slice of)
+{
+    struct pack_reader reader = pack_reader_make(field(of, "least"));
+    uint64_t least = 0;
+    char keyword[48];
+    if (has(of, "least") && pack_read_u64(&reader, &least) == STATUS_OK) {
+        snprintf(keyword, sizeof keyword, ",\"minLength\":%llu", (unsigned long long)((least + 3) / 4));
+        text(out, keyword);
+    }
+    bound(out, "maxLength", of, "most");
+}
+
+/* The schema of one value of the type, without its closing brace. */
 static void element(struct buffer *out, struct slice of)
 {
     if (is_of(of, "text")) {
-        text(out, "{\"type\":\"string\""); /* bounds are bytes: as many letters fit at most */
-        bound(out, "maxLength", of, "most");
+        text(out, "{\"type\":\"string\"");
+        text_bounds(out, of);
     } else if (is_of(of, "chars")) {
         text(out, "{\"type\":\"string\"");
         bound(out, "minLength", of, "least");
         bound(out, "maxLength", of, "most");
     } else if (is_of(of, "int") || is_of(of, "ms") || is_of(of, "number")) {
-        text(out, is_of(of, "number") ? "{\"type\":\"number\"" : "{\"type\":\"integer\"");
+        text(out, is_of(of, "number") ? "{\"type\":\"number\",\"format\":\"double\""
+                                      : "{\"type\":\"integer\",\"format\":\"int64\"");
         bound(out, "minimum", of, "least");
         bound(out, "maximum", of, "most");
+        if (is_of(of, "ms") && !has(of, "least"))
+            text(out, ",\"minimum\":0");
         if (is_of(of, "ms"))
             text(out, ",\"description\":\"in milliseconds\"");
     } else if (is_of(of, "bool") || is_of(of, "flag")) {
@@ -178,238 +196,360 @@ static void element(struct buffer *out, struct slice of)
     } else if (is_of(of, "map") && has(of, "fields")) {
         object(out, field(of, "fields"), has(of, "open"));
         out->size--; /* the brace, for more keywords */
+    } else if (is_of(of, "map")) {
+        text(out, "{\"type\":\"object\",\"additionalProperties\":true");
+    } else if (is_of(of, "json")) {
+        text(out, "{\"description\":\"any value; a string is parsed as JSON, so it must contain JSON\",\"anyOf\":["
+                  "{\"type\":\"object\",\"additionalProperties\":true},{\"type\":\"array\",\"items\":{}},"
+                  "{\"type\":\"number\"},{\"type\":\"boolean\"},"
+                  "{\"type\":\"string\",\"contentMediaType\":\"application/json\"}]");
     } else {
-        text(out, is_of(of, "map") ? "{\"type\":\"object\"" : "{\"title\":\"any value\"");
+        text(out, "{\"title\":\"any value\"");
     }
 }
 
 static void schema(struct buffer *out, struct slice of)
 {
-    if (!has(of, "list") && !has(of, "rest")) {
-        element(out, of);
-        standard(out, of);
-        text(out, "}");
-        return;
+    if (has(of, "rest"))
+        text(out, "{\"type\":\"array\",\"items\":");
+    if (has(of, "list")) {
+        text(out, "{\"type\":\"array\"");
+        bound(out, "minItems", of, "least_count");
+        bound(out, "maxItems", of, "most_count");
+        text(out, ",\"items\":");
     }
-    text(out, "{\"type\":\"array\"");
-    bound(out, "minItems", of, "least_count");
-    bound(out, "maxItems", of, "most_count");
-    text(out, ",\"items\":");
     element(out, of);
-    text(out, "}}");
+    default_value(out, of);
+    text(out, has(of, "list") ? "}}" : "}");
+    text(out, has(of, "rest") ? "}" : "");
 }
 
-/* --- paths ------------------------------------------------------------------------------------------------------------- */
+/* --- arguments --------------------------------------------------------------------------------------------------------- */
 
-static const char any_list[] = "{\"type\":\"array\",\"items\":{}}";
+#define PARAMETER(name) "{\"$ref\":\"#/components/parameters/" name "\"}"
+#define QUERY_HEADERS   PARAMETER("timeout") "," PARAMETER("read")
+#define COMMAND_HEADERS(prefix)                                                                                    \
+    PARAMETER("timeout") "," PARAMETER(prefix "session") "," PARAMETER(prefix "seq") "," PARAMETER("done_below")
+#define JSON_CONTENT(schema) "\"content\":{\"application/json\":{\"schema\":" schema "}}"
+#define BODY(schema)         "\"requestBody\":{\"required\":true," JSON_CONTENT(schema) "}"
+#define RESPONSES(success)                                                                                         \
+    "\"responses\":{\"200\":" success ",\"default\":{\"$ref\":\"#/components/responses/error\"}}"
+#define RESULT        RESPONSES("{\"$ref\":\"#/components/responses/result\"}")
+#define ANY_LIST      "{\"type\":\"array\",\"items\":{}}"
+#define ALL_ARGUMENTS "{\"in\":\"query\",\"name\":\"args\"," JSON_CONTENT(ANY_LIST) "}"
 
-static void count_places(void *context, struct slice name, struct slice arg)
+/* What decides how the arguments of a function can be sent. */
+struct signature {
+    bool rest; /* the last argument takes all further values */
+    bool
+        typed; /* some argument cannot be a map, so a map in its place holds names (args_names_at, script/module/args.h) */
+    bool reserved; /* some argument has the name of an option in an address */
+};
+
+static void note_argument(void *context, struct slice ignored, struct slice arg)
 {
-    bool *by_name = context;
-    (void)name;
-    *by_name = *by_name || has(arg, "list") || !has(arg, "rest") ||
-               !(is_of(arg, "any") || is_of(arg, "json") || is_of(arg, "map"));
+    struct signature *signature = context;
+    const struct slice name = field_text(arg, "name");
+    (void)ignored;
+    signature->rest |= has(arg, "rest");
+    signature->typed |= has(arg, "list") || !(is_of(arg, "any") || is_of(arg, "json") || is_of(arg, "map"));
+    signature->reserved |= slice_equal(name, slice_text("args")) || slice_equal(name, slice_text("read"));
 }
 
-/* Whether arguments can be given by name (args_names_at, script/module/args.h): not if there is only a rest of any values. */
-static bool takes_names(struct slice args)
+static struct signature signature_of(struct slice args)
 {
-    bool by_name = false;
-    visit(args, count_places, &by_name);
-    return by_name;
+    struct signature signature = {0};
+    visit(args, note_argument, &signature);
+    return signature;
 }
 
-/* One argument in an address. Lists, maps and JSON are written as JSON there. */
+/* One argument in an address. Lists, maps and JSON are written as JSON there, and `any` can only be a scalar. */
 static void parameter(void *context, struct slice ignored, struct slice arg)
 {
     struct buffer *out = context;
-    const bool json = has(arg, "list") || is_of(arg, "json") || is_of(arg, "map");
+    const bool list = has(arg, "list");
+    const bool json = list || is_of(arg, "json") || is_of(arg, "map");
     (void)ignored;
     text(out, ",{\"in\":\"query\",\"name\":");
     quoted(out, field_text(arg, "name"));
     text(out, is_required(arg) ? ",\"required\":true," : ",");
     text(out, json ? "\"content\":{\"application/json\":{\"schema\":" : "\"schema\":");
-    schema(out, arg);
+    if (!list && is_of(arg, "json"))
+        text(out,
+             "{\"title\":\"any value\"}"); /* it is encoded and parsed once, so a string arrives as that string */
+    else if (!list && is_of(arg, "any"))
+        text(out, "{\"type\":[\"string\",\"number\",\"boolean\"]}");
+    else
+        schema(out, arg);
     text(out, json ? "}}}" : "}");
 }
 
-static void find_rest(void *context, struct slice name, struct slice arg)
+/* `args` is empty if the function declares none. */
+static void arguments_in_address(struct buffer *out, struct slice args)
 {
-    bool *rest = context;
-    (void)name;
-    *rest = *rest || has(arg, "rest");
-}
-
-/* An address has no way to write the rest of the arguments by name, so all of them come as a list then. */
-static void query_parameters(struct buffer *out, struct slice args)
-{
-    bool rest = false;
-    visit(args, find_rest, &rest);
-    text(out, ",\"parameters\":[{\"$ref\":\"#/components/parameters/timeout\"},"
-              "{\"$ref\":\"#/components/parameters/read\"}");
-    if (takes_names(args) && !rest) {
+    const struct signature signature = signature_of(args);
+    text(out, ",\"parameters\":[" QUERY_HEADERS);
+    if (args.size == 0 || signature.rest || signature.reserved)
+        text(out, "," ALL_ARGUMENTS);
+    else
         visit(args, parameter, out);
-    } else if (args.size == 0 || args.data[0] != 0x90) { /* a list of none takes none */
-        text(out, ",{\"in\":\"query\",\"name\":\"args\",\"content\":{\"application/json\":{\"schema\":");
-        text(out, any_list);
-        text(out, "}}}");
-    }
     text(out, "]");
 }
 
-static void command_body(struct buffer *out, struct slice args, bool session)
+static void arguments_in_body(struct buffer *out, struct slice args, const char *headers)
 {
-    text(out,
-         ",\"parameters\":[{\"$ref\":\"#/components/parameters/timeout\"},{\"$ref\":\"#/components/parameters/");
-    text(out, session ? "needed_session\"},{\"$ref\":\"#/components/parameters/needed_seq\"}]"
-                      : "session\"},{\"$ref\":\"#/components/parameters/seq\"}]");
-    text(out, ",\"requestBody\":{\"required\":true,\"content\":{\"application/json\":{\"schema\":");
-    if (takes_names(args) || (args.size > 0 && args.data[0] == 0x90))
+    const struct signature signature = signature_of(args);
+    text(out, ",\"parameters\":[");
+    text(out, headers);
+    text(out, "],\"requestBody\":{\"required\":true,\"content\":{\"application/json\":{\"schema\":");
+    if (args.size > 0 && (signature.typed || !signature.rest))
         object(out, args, false);
     else
-        text(out, any_list);
+        text(out, ANY_LIST);
     text(out, "}}}");
 }
 
-struct mount {
+/* --- operations -------------------------------------------------------------------------------------------------------- */
+
+struct writer {
     struct buffer *out;
-    struct slice name;
+    struct slice mount;
     bool queries;
+    struct hash_set reserved; /* the ids MOUNT_NAME of all functions, and the ids with a suffix so far */
+    struct hash_set written;  /* the ids MOUNT_NAME so far */
 };
 
-static void function(void *context, struct slice name, struct slice what)
+static bool add_id(struct hash_set *set, const struct buffer *id)
 {
-    const struct mount *mount = context;
-    struct buffer *out = mount->out;
-    struct buffer path = {0};
-    buffer_append_text(&path, "/v1/");
-    buffer_append(&path, mount->name.data, mount->name.size);
-    buffer_append_byte(&path, '/');
-    buffer_append(&path, name.data, name.size);
-    text(out, ",");
-    quoted(out, buffer_slice(&path));
-    text(out, mount->queries ? ":{\"get\":{\"operationId\":" : ":{\"post\":{\"operationId\":");
-    buffer_consume(&path, 4);
-    path.data[mount->name.size] = '_';
-    quoted(out, buffer_slice(&path));
-    text(out, ",\"tags\":[");
-    quoted(out, mount->name);
-    text(out, "]");
-    if (has(what, "help")) {
-        text(out, ",\"summary\":");
-        quoted(out, field_text(what, "help"));
+    return hash_set_add(set, hash128(id->data, id->size, 0));
+}
+
+/* MOUNT_NAME; either part may be empty. */
+static struct buffer plain_id(struct slice mount, struct slice name)
+{
+    struct buffer id = {0};
+    buffer_append(&id, mount.data, mount.size);
+    text(&id, mount.size > 0 && name.size > 0 ? "_" : "");
+    buffer_append(&id, name.data, name.size);
+    return id;
+}
+
+static void reserve_id(void *context, struct slice name, struct slice ignored)
+{
+    struct writer *writer = context;
+    struct buffer id = plain_id(writer->mount, name);
+    (void)ignored;
+    (void)add_id(&writer->reserved, &id);
+    buffer_close(&id);
+}
+
+/* Appends "METHOD":{"operationId":ID. The id is MOUNT_NAME and `suffix`, followed by a number if that is taken, as
+ * user.role_add takes that of user_role.add. */
+static void begin_operation(struct writer *writer, const char *method, struct slice name, const char *suffix)
+{
+    struct buffer id = plain_id(writer->mount, name);
+    text(&id, suffix);
+    const size_t size = id.size;
+    bool unique = add_id(suffix[0] == 0 ? &writer->written : &writer->reserved, &id);
+    for (unsigned number = 2; !unique; number++) {
+        char digits[16];
+        snprintf(digits, sizeof digits, "_%u", number);
+        id.size = size;
+        text(&id, digits);
+        unique = add_id(&writer->reserved, &id);
     }
-    if (mount->queries)
-        query_parameters(out, field(what, "args"));
-    else
-        command_body(out, field(what, "args"), has(what, "session"));
-    text(out, ",\"responses\":{\"200\":{\"$ref\":\"#/components/responses/result\"},"
-              "\"default\":{\"$ref\":\"#/components/responses/error\"}}}}");
+    quoted(writer->out, slice_text(method));
+    text(writer->out, ":{\"operationId\":");
+    quoted(writer->out, buffer_slice(&id));
+    if (writer->mount.size > 0) {
+        text(writer->out, ",\"tags\":[");
+        quoted(writer->out, writer->mount);
+        text(writer->out, "]");
+    }
+    buffer_close(&id);
+}
+
+static void begin_path(const struct writer *writer, struct slice name)
+{
+    struct buffer path = {0};
+    text(&path, "/v1/");
+    buffer_append(&path, writer->mount.data, writer->mount.size);
+    text(&path, writer->mount.size > 0 ? "/" : "");
+    buffer_append(&path, name.data, name.size);
+    quoted(writer->out, buffer_slice(&path));
+    text(writer->out, ":{");
     buffer_close(&path);
 }
 
-void openapi_begin(struct buffer *out, const char *version)
+static void end_operation(struct buffer *out, struct slice function)
 {
-    text(out, "{\"openapi\":\"3.1.0\",\"info\":{\"title\":\"tidelock\",\"version\":");
-    quoted(out, slice_text(version));
-    text(out,
-         ",\"description\":\"The services of this cluster. Any node takes any request.\"},"
-         "\"servers\":[{\"url\":\"/\"}],\"paths\":{"
-         "\"/v1/batch\":{\"post\":{\"operationId\":\"batch\",\"summary\":\"runs commands as one entry, all or "
-         "none\","
-         "\"requestBody\":{\"required\":true,\"content\":{\"application/json\":{\"schema\":{\"type\":\"array\","
-         "\"items\":{\"type\":\"array\",\"prefixItems\":[{\"type\":\"string\"},{\"type\":\"array\",\"items\":{}}],"
-         "\"minItems\":2,\"maxItems\":2}},\"example\":[[\"kv.set\",[\"a\",1]]]}}},"
-         "\"responses\":{\"200\":{\"$ref\":\"#/components/responses/result\"},"
-         "\"default\":{\"$ref\":\"#/components/responses/error\"}}}},"
-         "\"/v1/status\":{\"get\":{\"operationId\":\"status\",\"summary\":\"the status of this node\","
-         "\"responses\":{\"200\":{\"$ref\":\"#/components/responses/result\"},"
-         "\"default\":{\"$ref\":\"#/components/responses/error\"}}}}");
+    if (has(function, "help")) {
+        text(out, ",\"summary\":");
+        quoted(out, field_text(function, "help"));
+    }
+    text(out, "," RESULT "}");
+}
+
+/* A query also takes POST, where arguments keep their JSON types and need no encoding that a generator may lack. */
+static void function(void *context, struct slice name, struct slice what)
+{
+    struct writer *writer = context;
+    const struct slice args = field(what, "args");
+    text(writer->out, ",");
+    begin_path(writer, name);
+    if (writer->queries) {
+        begin_operation(writer, "get", name, "");
+        arguments_in_address(writer->out, args);
+        end_operation(writer->out, what);
+        text(writer->out, ",");
+    }
+    begin_operation(writer, "post", name, writer->queries ? "_post" : "");
+    arguments_in_body(writer->out, args,
+                      writer->queries        ? QUERY_HEADERS
+                      : has(what, "session") ? COMMAND_HEADERS("needed_")
+                                             : COMMAND_HEADERS(""));
+    end_operation(writer->out, what);
+    text(writer->out, "}");
 }
 
 /* A service that takes any name. */
-static void any_function(struct buffer *out, struct slice mount)
+static void any_function(struct writer *writer)
 {
-    text(out, ",\"/v1/");
-    buffer_append(out, mount.data, mount.size);
-    text(out, "/{name}\":{\"post\":{\"operationId\":");
-    quoted(out, mount);
-    text(out,
-         ",\"parameters\":[{\"in\":\"path\",\"name\":\"name\",\"required\":true,\"schema\":{\"type\":\"string\"}}],"
-         "\"requestBody\":{\"required\":true,\"content\":{\"application/json\":{\"schema\":");
-    text(out, any_list);
-    text(out, "}}},\"responses\":{\"200\":{\"$ref\":\"#/components/responses/result\"},"
-              "\"default\":{\"$ref\":\"#/components/responses/error\"}}}}");
+    const struct slice none = {0};
+    text(writer->out, ",");
+    begin_path(writer, slice_text("{name}"));
+    begin_operation(writer, "post", none, "");
+    arguments_in_body(
+        writer->out, none,
+        "{\"in\":\"path\",\"name\":\"name\",\"required\":true,\"schema\":{\"type\":\"string\"}}," PARAMETER(
+            "read") "," COMMAND_HEADERS(""));
+    end_operation(writer->out, none);
+    text(writer->out, "}");
 }
 
-void openapi_paths(struct buffer *out, struct slice mount, struct slice interface)
+static void service_paths(struct writer *writer, struct slice interface)
 {
-    struct mount context = {.out = out, .name = mount};
     bool open = false;
     struct pack_reader reader = pack_reader_make(field(interface, "open"));
     if (pack_read_boolean(&reader, &open) == STATUS_OK && open)
-        any_function(out, mount);
-    visit(field(interface, "commands"), function, &context);
-    context.queries = true;
-    visit(field(interface, "queries"), function, &context);
+        any_function(writer);
+    writer->queries = false;
+    visit(field(interface, "commands"), function, writer);
+    writer->queries = true;
+    visit(field(interface, "queries"), function, writer);
 }
 
-void openapi_between(struct buffer *out)
-{
-    text(out, "},\"components\":{\"parameters\":{"
-              "\"timeout\":{\"in\":\"header\",\"name\":\"Tidelock-Timeout\",\"description\":\"in milliseconds\","
-              "\"schema\":{\"type\":\"integer\",\"minimum\":1,\"maximum\":600000,\"default\":5000}},"
-              "\"read\":{\"in\":\"header\",\"name\":\"Tidelock-Read\","
-              "\"schema\":{\"type\":\"string\",\"enum\":[\"linearizable\",\"lease\",\"stale\"]}}");
-    for (int needed = 0; needed < 2; needed++) {
-        const char *const prefix = needed ? ",\"needed_" : ",\"";
-        const char *const required = needed ? "\"required\":true," : "";
-        text(out, prefix);
-        text(out, "session\":{\"in\":\"header\",\"name\":\"Tidelock-Session\",");
-        text(out, required);
-        text(out, "\"description\":\"with Tidelock-Seq, the command runs once, however often it is sent\","
-                  "\"schema\":{\"type\":\"string\"}}");
-        text(out, prefix);
-        text(out, "seq\":{\"in\":\"header\",\"name\":\"Tidelock-Seq\",");
-        text(out, required);
-        text(out, "\"schema\":{\"type\":\"integer\",\"minimum\":1}}");
-    }
-    text(out,
-         "},\"responses\":{"
-         "\"result\":{\"description\":\"the result\",\"headers\":{\"Tidelock-Index\":{\"description\":"
-         "\"index of the log entry, or of the state that was read\",\"schema\":{\"type\":\"integer\"}}},"
-         "\"content\":{\"application/json\":{\"schema\":{}}}},"
-         "\"error\":{\"description\":\"a refusal, or an unknown outcome\",\"content\":{\"application/json\":"
-         "{\"schema\":{\"$ref\":\"#/components/schemas/error\"}}}}},"
-         "\"schemas\":{\"error\":{\"type\":\"object\",\"required\":[\"error\"],\"properties\":{\"error\":"
-         "{\"type\":\"object\",\"required\":[\"code\",\"definite\"],\"properties\":{\"code\":{\"type\":\"string\"},"
-         "\"message\":{\"type\":\"string\"},\"data\":{},\"definite\":{\"type\":\"boolean\",\"description\":"
-         "\"the request certainly had no effect\"},\"index\":{\"type\":\"integer\"}}}}}");
-}
+/* clang-format off */
+#define ONE_FIELD(name, schema) \
+    BODY("{\"type\":\"object\",\"properties\":{\"" name "\":" schema "},\"required\":[\"" name "\"],\"additionalProperties\":false}")
+#define STRING "{\"type\":\"string\"}"
+#define STRING_IN(place, name) "{\"in\":\"" place "\",\"name\":\"" name "\",\"schema\":" STRING "}"
+
+/* The operations of the node itself. */
+static const struct {
+    const char *mount;
+    const char *name;
+    const char *method;
+    const char *rest; /* of the operation's object */
+} own_operations[] = {
+    {"", "batch", "post",
+     "\"summary\":\"runs commands as one entry, all or none\",\"parameters\":[" COMMAND_HEADERS("") "],"
+     BODY("{\"type\":\"array\",\"items\":{\"type\":\"array\",\"prefixItems\":[" STRING "," ANY_LIST "],"
+          "\"minItems\":2,\"maxItems\":2},\"examples\":[[[\"kv.set\",[\"a\",1]]]]}") "," RESULT},
+    {"", "status", "get", "\"summary\":\"the status of this node\"," RESULT},
+    {"", "watch", "get",
+     "\"summary\":\"follows the events of a service\",\"parameters\":["
+     "{\"in\":\"query\",\"name\":\"mount\",\"required\":true,\"schema\":" STRING "},"
+     STRING_IN("query", "topic") "," STRING_IN("query", "prefix") "," STRING_IN("query", "from") ","
+     STRING_IN("header", "Last-Event-ID") "],"
+     RESPONSES("{\"description\":\"server-sent events\",\"content\":{\"text/event-stream\":{\"schema\":" STRING "}}}")},
+    {"tidelock", "session_open", "post",
+     "\"summary\":\"opens a session, which expires when it is not used for ttl_ms\","
+     ONE_FIELD("ttl_ms", "{\"type\":\"integer\",\"minimum\":100,\"maximum\":604800000}") ","
+     RESPONSES("{\"description\":\"the value for Tidelock-Session\"," JSON_CONTENT(STRING) "}")},
+    {"tidelock", "session_keep", "post", "\"summary\":\"keeps an idle session open\"," ONE_FIELD("session", STRING) "," RESULT},
+    {"tidelock", "session_end", "post", "\"summary\":\"closes a session\"," ONE_FIELD("session", STRING) "," RESULT},
+};
+
+/* --- the document ------------------------------------------------------------------------------------------------------ */
+
+#define HEADER(key, name, more, schema) "\"" key "\":{\"in\":\"header\",\"name\":\"" name "\"," more "\"schema\":" schema "}"
+#define NUMBER_FROM(least) "{\"type\":\"integer\",\"format\":\"int64\",\"minimum\":" least "}"
+#define SESSION_HEADERS(prefix, required) \
+    HEADER(prefix "session", "Tidelock-Session", \
+           required "\"description\":\"from session_open; with Tidelock-Seq, the command runs once, however often it is sent\",", STRING) "," \
+    HEADER(prefix "seq", "Tidelock-Seq", required "\"description\":\"the number of the command in its session\",", NUMBER_FROM("1"))
+
+/* Up to the schemas of rows. */
+static const char components[] =
+    "\"components\":{\"securitySchemes\":{\"token\":{\"type\":\"http\",\"scheme\":\"bearer\"}},\"parameters\":{"
+    HEADER("timeout", "Tidelock-Timeout", "\"description\":\"in milliseconds\",",
+           "{\"type\":\"integer\",\"minimum\":1,\"maximum\":600000,\"default\":5000}") ","
+    HEADER("read", "Tidelock-Read", "", "{\"type\":\"string\",\"enum\":[\"linearizable\",\"lease\",\"stale\"]}") ","
+    SESSION_HEADERS("", "") "," SESSION_HEADERS("needed_", "\"required\":true,") ","
+    HEADER("done_below", "Tidelock-Done-Below",
+           "\"description\":\"the lowest Tidelock-Seq whose answer is still needed; without it, the session keeps all answers, "
+           "and refuses commands with BUSY when it is full\",", NUMBER_FROM("0"))
+    "},\"responses\":{"
+    "\"result\":{\"description\":\"the result\",\"headers\":{\"Tidelock-Index\":{\"description\":"
+    "\"index of the log entry, or of the state that was read\",\"schema\":" NUMBER_FROM("0") "}}," JSON_CONTENT("{}") "},"
+    "\"error\":{\"description\":\"a refusal, or an unknown outcome\"," JSON_CONTENT("{\"$ref\":\"#/components/schemas/error\"}") "}},"
+    "\"schemas\":{\"error\":{\"type\":\"object\",\"required\":[\"error\"],\"properties\":{\"error\":"
+    "{\"type\":\"object\",\"required\":[\"code\",\"definite\"],\"properties\":{\"code\":" STRING ",\"message\":" STRING ",\"data\":{},"
+    "\"command\":{\"type\":\"integer\",\"description\":\"the command of a batch that was refused, counted from 1\"},"
+    "\"definite\":{\"type\":\"boolean\",\"description\":\"the request certainly had no effect\"},\"index\":" NUMBER_FROM("0") "}}}}";
+/* clang-format on */
 
 static void map_schema(void *context, struct slice name, struct slice map)
 {
-    const struct mount *mount = context;
+    const struct writer *writer = context;
     struct buffer whole = {0};
     if (!has(map, "row"))
         return;
-    buffer_append(&whole, mount->name.data, mount->name.size);
+    buffer_append(&whole, writer->mount.data, writer->mount.size);
     buffer_append_byte(&whole, '.');
     buffer_append(&whole, name.data, name.size);
-    text(mount->out, ",");
-    quoted(mount->out, buffer_slice(&whole));
-    text(mount->out, ":");
-    schema(mount->out, field(map, "row"));
+    text(writer->out, ",");
+    quoted(writer->out, buffer_slice(&whole));
+    text(writer->out, ":");
+    schema(writer->out, field(map, "row"));
     buffer_close(&whole);
 }
 
-void openapi_schemas(struct buffer *out, struct slice mount, struct slice interface)
+void openapi_write(struct buffer *out, const char *version, const struct openapi_service *services, size_t count)
 {
-    struct mount context = {.out = out, .name = mount};
-    visit(field(interface, "maps"), map_schema, &context);
-}
-
-void openapi_end(struct buffer *out)
-{
+    struct writer writer = {.out = out};
+    for (size_t i = 0; i < count; i++) {
+        writer.mount = slice_text(services[i].mount);
+        reserve_id(&writer, (struct slice){0}, (struct slice){0});
+        visit(field(buffer_slice(&services[i].interface), "commands"), reserve_id, &writer);
+        visit(field(buffer_slice(&services[i].interface), "queries"), reserve_id, &writer);
+    }
+    text(out, "{\"openapi\":\"3.1.0\",\"info\":{\"title\":\"tidelock\",\"version\":");
+    quoted(out, slice_text(version));
+    /* The server is relative to /v1/openapi.json, which keeps the path prefix of a proxy. A token is optional. */
+    text(out, ",\"description\":\"The services of this cluster. Any node takes any request.\"},"
+              "\"servers\":[{\"url\":\"..\"}],\"security\":[{\"token\":[]},{}],\"paths\":{");
+    for (size_t i = 0; i < sizeof own_operations / sizeof own_operations[0]; i++) {
+        writer.mount = slice_text(own_operations[i].mount);
+        text(out, i > 0 ? "," : "");
+        begin_path(&writer, slice_text(own_operations[i].name));
+        begin_operation(&writer, own_operations[i].method, slice_text(own_operations[i].name), "");
+        text(out, ",");
+        text(out, own_operations[i].rest);
+        text(out, "}}");
+    }
+    for (size_t i = 0; i < count; i++) {
+        writer.mount = slice_text(services[i].mount);
+        service_paths(&writer, buffer_slice(&services[i].interface));
+    }
+    text(out, "},");
+    text(out, components);
+    for (size_t i = 0; i < count; i++) {
+        writer.mount = slice_text(services[i].mount);
+        visit(field(buffer_slice(&services[i].interface), "maps"), map_schema, &writer);
+    }
     text(out, "}}}");
+    hash_set_close(&writer.reserved);
+    hash_set_close(&writer.written);
 }

@@ -8,15 +8,10 @@
 #include "wire/openapi.h"
 #include "wire/pack.h"
 
-struct service {
-    const char *mount;
-    struct buffer interface;
-};
-
 struct services {
     const struct vm *vm;
     struct slice visible;
-    struct service *list;
+    struct openapi_service *list;
     size_t count;
     size_t capacity;
 };
@@ -30,14 +25,14 @@ static void add(void *context, const char *mount, const char *module, double ver
     if (!roles_show(services->visible, slice_text(mount)))
         return;
     MEM_RESERVE(services->list, services->capacity, services->count + 1);
-    struct service *service = &services->list[services->count++];
-    *service = (struct service){.mount = mount};
+    struct openapi_service *service = &services->list[services->count++];
+    *service = (struct openapi_service){.mount = mount};
     (void)vm_interface(services->vm, slice_text(mount), &service->interface);
 }
 
 static int by_mount(const void *left, const void *right)
 {
-    return strcmp(((const struct service *)left)->mount, ((const struct service *)right)->mount);
+    return strcmp(((const struct openapi_service *)left)->mount, ((const struct openapi_service *)right)->mount);
 }
 
 static void close_services(struct services *services)
@@ -67,13 +62,9 @@ enum vm_outcome deploy_describe_services(const struct machine *machine, struct b
     struct services services = {.vm = machine->vm, .visible = machine->visible};
     struct buffer text = {0};
     vm_mounts(machine->vm, add, &services);
-    openapi_begin(&text, TIDELOCK_VERSION);
-    for (size_t i = 0; i < services.count; i++)
-        openapi_paths(&text, slice_text(services.list[i].mount), buffer_slice(&services.list[i].interface));
-    openapi_between(&text);
-    for (size_t i = 0; i < services.count; i++)
-        openapi_schemas(&text, slice_text(services.list[i].mount), buffer_slice(&services.list[i].interface));
-    openapi_end(&text);
+    if (services.count > 1) /* so that all nodes give the same operation ids */
+        qsort(services.list, services.count, sizeof *services.list, by_mount);
+    openapi_write(&text, TIDELOCK_VERSION, services.list, services.count);
     pack_text(result, buffer_slice(&text));
     close_services(&services);
     buffer_close(&text);

@@ -1,0 +1,32 @@
+-- A TypeScript client that is generated from /v1/openapi.json compiles, and can call a real node (spec/live/openapi/client.mts).
+local npm = require 'spec.support.npm'
+local P = require 'spec.support.processes'
+
+describe('a client generated from OpenAPI', function()
+  it('compiles, sends every type of argument, and keeps a session for more than 1,000 commands', function()
+    local modules = npm(P.sh, 'typescript')
+    if not modules then pending 'npm is not installed' return end
+    local p = P.new(1)
+    finally(function() p:close() end)
+    local machines = '--machine spec/live/openapi/types.lua'
+    for name, functions in pairs { -- their operation ids collide
+      user = "commands = { role_add = function() return 'user' end }",
+      user_role = "commands = { add = function() return 'user_role' end }",
+      user_role_add = 'apply = function(_, ...) return { ... } end' } do
+      machines = machines .. ' --machine ' .. p:write(name .. '.lua', ("return { name = '%s', version = 1, %s }"):format(name, functions))
+    end
+    p:start(1, 'n1', machines .. ' --cluster ' .. p.line)
+    p:ready()
+    local url, token = 'http://127.0.0.1:' .. p.ports[1], p:says('token add anna --role admin', 0):match '%S+'
+    assert.equal(0, (P.sh(('cp spec/live/openapi/client.mts %s && ln -s %s/node_modules %s'):format(p.dir, modules, p.dir))))
+    for _, command in ipairs {
+      'curl -sSf -m 60 -o api.json ' .. url .. '/v1/openapi.json',
+      'node_modules/.bin/openapi-typescript api.json -o api.ts',
+      'node_modules/.bin/tsc --strict --skipLibCheck --target es2022 --module nodenext client.mts',
+      ('node client.mjs %s %s'):format(url, token) } do
+      local status, said = P.sh(('cd %s && %s 2>&1'):format(p.dir, command))
+      assert.equal(0, status, command .. '\n' .. said)
+    end
+    assert.truthy(p:read 'api.json':find('"securitySchemes":{"token":{"type":"http","scheme":"bearer"}}', 1, true))
+  end)
+end)

@@ -1,0 +1,66 @@
+-- Nodes behind a real nginx and a real HAProxy: with their defaults, and with the configurations that lua/help/http.md prints.
+local closed_port = require 'spec.support.closed_port'
+local P = require 'spec.support.processes'
+local proxy = require 'spec.support.proxy'
+
+local DEFAULTS = {
+  nginx = 'upstream the_nodes { server 127.0.0.1:NODE; } server { listen 127.0.0.1:PORT; location / { proxy_pass http://the_nodes; } }',
+  haproxy = 'listen nodes\n  mode http\n  bind 127.0.0.1:PORT\n  option httpchk\n  server one 127.0.0.1:NODE check\n',
+}
+
+local SERVICE = [[
+return { name = 'kv', version = 1, state = { rows = 'map' },
+  commands = { set = { args = 'key value', run = function(ctx, key, value) ctx.db.rows:put(key, value) ctx.emit('set', key) end } },
+  queries = { get = { args = 'key', run = function(ctx, key) return ctx.db.rows:get(key) end } } }]]
+
+local function curl(words) return select(2, P.sh('curl -sS -m 30 ' .. words .. ' 2>&1')) end
+
+-- A live query and a watch each deliver their start, and then a change, while they stay open.
+local function check_streams(p, words, base)
+  local function set(value) return function() curl(([[%s --json '["k","%s"]' %sv1/kv/set]]):format(words, value, base)) end end
+  p:stream(("%s '%sv1/kv/get?live&key=k'"):format(words, base), { { 'data: ', set 'first' }, { 'data: "first"\n\n' } })
+  p:stream(("%s '%sv1/watch?mount=kv'"):format(words, base), { { 'id: ', set 'second' }, { '"key":"k"' } })
+end
+
+for _, name in ipairs { 'nginx', 'haproxy' } do
+  describe('behind ' .. name, function()
+    if not proxy.find(P, name) then pending(name .. ' is not installed') return end
+
+    it('with its defaults, streams deliver at once and the health check passes', function()
+      local p, port = P.new(1), closed_port()
+      finally(function() p:close() end)
+      p:start(1, 'n1', ('--machine %s --cluster %s'):format(p:write('kv.lua', SERVICE), p.line))
+      p:ready()
+      proxy.start(p, name, port, (DEFAULTS[name]:gsub('%u%u%u%u', { NODE = p.ports[1], PORT = port })))
+      check_streams(p, '', ('http://127.0.0.1:%d/'):format(port))
+      assert.is_nil(p:read(name .. port .. '.said'):match '[^\n]*DOWN[^\n]*')
+    end)
+
+    it('as the manual configures it, serves below a prefix over TLS, and keeps an EventSource retrying while no node runs', function()
+      local p, port = P.new(1), closed_port()
+      finally(function() p:close() end)
+      local key = ' --timeout 60000 --cluster-key ' .. p:path 'key'
+      p:says('key new ' .. p:path 'key', 0)
+      p:write('cluster.crt', p:says('key cert ' .. p:path 'key', 0))
+      p:start(1, 'n1', ('--machine %s --cluster %s --key %s --http-host db.example'):format(p:write('kv.lua', SERVICE), p.line,
+        p:path 'key'))
+      p:says('status --wait' .. key, 0)
+      local token = p:says('token add anna --role write' .. key, 0):match '%S+'
+      proxy.start(p, name, port, proxy.of_manual(p, name, port))
+      local base = ('https://db.example:%d/db/'):format(port)
+      local words = ("--noproxy '*' --resolve db.example:%d:127.0.0.1 --cacert %s -H 'Authorization: Bearer %s' "):format(port,
+        p:path 'site.pem.crt', token)
+      p:wait('the proxy has found the node', function() return curl(words .. base .. 'readyz') == 'ready\n' end)
+      check_streams(p, words, base)
+
+      local script = curl(words .. '-H "Accept: text/html" ' .. base):match '<script [^>]*src="([^"]+)"'
+      assert.truthy(curl(words .. base .. script):find('^// Starts the page'), script)
+      assert.truthy(curl(words .. base .. 'v1/openapi.json'):find('"servers":[{"url":".."}]', 1, true))
+
+      p:stop(1, 'KILL')
+      local status = words .. "-o /dev/null -w '%{http_code} %{content_type}' "
+      assert.equal('200 text/event-stream', curl(status .. "-H 'Accept: text/event-stream' " .. base .. 'v1/watch?mount=kv'))
+      assert.matches('^50[23] ', curl(status .. base .. 'v1/kv/get?key=k'))
+    end)
+  end)
+end

@@ -1,0 +1,55 @@
+-- spec/support/proxy.lua: a real nginx or HAProxy in front of the nodes of spec/support/processes.lua.
+local closed_port = require 'spec.support.closed_port'
+
+local proxy = {}
+
+---@param p table
+---@param name 'nginx'|'haproxy'
+---@return string? path nil if it is not installed
+function proxy.find(p, name)
+  return select(2, p.sh('PATH=$PATH:/usr/sbin:/sbin; command -v ' .. name)):match '%S+'
+end
+
+-- Returns the configuration in lua/help/http.md, with only addresses and paths replaced. Nodes that `p` lacks are closed ports.
+---@param p table its directory has cluster.crt
+---@param name 'nginx'|'haproxy'
+---@param port integer
+---@return string
+function proxy.of_manual(p, name, port)
+  local site = p:path 'site.pem'
+  assert(p.sh(('test -e %s || openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=db.example '
+    .. '-addext subjectAltName=DNS:db.example -keyout %s.key -out %s.crt 2> /dev/null && cat %s.crt %s.key > %s'):gsub('%%s', site)) == 0)
+  local text = assert(io.open('lua/help/http.md')):read('*a'):match('```' .. name .. '\n(.-)```')
+  return (text:gsub('10%.0%.0%.(%d):7301', function(id) return '127.0.0.1:' .. (p.ports[tonumber(id)] or closed_port()) end)
+    :gsub(':?443', '127.0.0.1:' .. port, 1)
+    :gsub('/etc/ssl/private/db%.example%.pem', site)
+    :gsub('/etc/tidelock/cluster%.crt', p:path 'cluster.crt'))
+end
+
+-- Starts a proxy, which p:close() stops, and waits until it listens at `port`.
+---@param p table
+---@param name 'nginx'|'haproxy'
+---@param port integer
+---@param config string for nginx, the contents of the http block
+function proxy.start(p, name, port, config)
+  local id = name .. port
+  local words = '-db -f ' .. p:path(id .. '.conf')
+  if name == 'nginx' then
+    local folders = ('client_body proxy fastcgi uwsgi scgi'):gsub('%S+', '%0_temp_path ' .. p:path(id) .. '-%0;')
+    config = ('daemon off; master_process off; pid %s.pid; events {} http { access_log off; %s\n%s}'):format(p:path(id), folders, config)
+    words = '-e stderr -c ' .. p:path(id .. '.conf')
+  else
+    config = 'global\n  maxconn 100\n' .. config
+  end
+  p:write(id .. '.conf', config)
+  local binary = p.binary
+  p.binary = proxy.find(p, name)
+  p:background(words, id)
+  p.binary = binary
+  p:wait(name .. ' listens', function()
+    assert(not io.open(p:path(id .. '.status')), p:read(id .. '.said'))
+    return p.sh(('curl -s -m 10 -o /dev/null http://127.0.0.1:%d/livez'):format(port)) ~= 7
+  end)
+end
+
+return proxy
