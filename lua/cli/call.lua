@@ -224,6 +224,14 @@ local function ask(line, mount, likely, cli)
   for i, to in ipairs(all) do
     local c = call.client(likely, cli, i < #all and math.min(timeout, LOOK_MS) or timeout, to)
     found, err = interface.of(c, mount, reads[likely.read] and likely.read)
+    local told = false
+    -- A live query waits for a cluster that cannot serve yet.
+    while line.options.live and i == #all and c.reached and err and (client.may_pass(err) or err.code == 'PARKED') do
+      if not told then cli.say('tidelock: ', err.message, '; trying again') end
+      told, c.at = true, c.at % #c.list + 1
+      c.sleep(100)
+      found, err = interface.of(c, mount, reads[likely.read] and likely.read)
+    end
     c:close()
     if found then break end
   end

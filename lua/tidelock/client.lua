@@ -128,7 +128,8 @@ end
 local function is_goodbye(bytes) return bytes ~= '' and select(2, wire.response(bytes)) == 'tidelock.goodbye' end
 
 -- Connects to the current server, if there is no connection. The time of the name lookup does not count towards `seconds`; it is added to
--- self.looked_up (ms). self.distrusts: this side does not trust the server's certificate. -> true; nil, why
+-- self.looked_up (ms). self.distrusts: this side does not trust the server's certificate. self.reached: some server has taken a connection.
+-- -> true; nil, why
 function client:connect(seconds)
   if self.socket and not self.left and not is_goodbye(self.input) and self.socket:is_open() then return true end
   self:close()
@@ -140,7 +141,7 @@ function client:connect(seconds)
   if not socket then
     return nil, why:find(address.host .. ':', 1, true) == 1 and why or address.name .. ': ' .. why
   end
-  self.socket, self.input, self.sign_at, self.left = socket, '', nil, nil
+  self.socket, self.input, self.sign_at, self.left, self.reached = socket, '', nil, nil, true
   if not self.token then return true end
   local id = self:post('tidelock.auth', wire.pack { self.token }, { timeout_ms = math.ceil(seconds * 1000) }, seconds * 1000)
   local got, err = self:receive(id, self.now() + seconds * 1000)

@@ -42,7 +42,6 @@ local function begin(self, deadline)
     return true, self:began(value)
   end
   if now() - began >= self.patience then self.patience = math.min(2 * self.patience, math.max(self.client.timeout, PATIENCE_MS)) end
-  self.reached = self.reached or how ~= 'unreached'
   if how ~= 'answered' then return leave(self) end
   self.refusal = wire.error(unpacked(err))
   return nil, judge(self, self.refusal)
@@ -69,7 +68,7 @@ function subscription.new(kind, client, self)
     if own.now() >= deadline then
       local why = self.refusal and ': ' .. tostring(self.refusal.message) or ''
       local err = wire.error { code = 'NO_LEADER', message = 'no node could be watched' .. why, definite = true }
-      if not (client.waits and self.reached) then return nil, err end
+      if not (client.waits and own.reached) then return nil, err end
       client.waits(err)
       deadline = math.huge
     end

@@ -56,7 +56,7 @@ describe('streams', function()
     p:stop(2, 'KILL')
     p:background('query --live shop.get --timeout 200 ' .. to, 'late')
     for _, pipe in ipairs { live, watch } do assert.matches('"code":"NO_LEADER".*exit 0\n$', rest_of(pipe)) end
-    assert.matches('cut off from a leader.*exit [01]\n$', rest_of(redis))
+    assert.matches('exit 1\n$', rest_of(redis))
     shows(p, 'late', 'trying again')
     p:start(1, 'n1')
     p:wait('a write', function() return p:run 'call shop.put second' == 0 end)

@@ -1,5 +1,5 @@
--- Seeds of the simulator in which clients have live queries and watches (sim/swarm/swarm_streams.c). Each stream must stay current, or be ended.
--- SEEDS=A..B runs others.
+-- Seeds of the simulator in which clients have live queries and watches (sim/swarm/swarm_streams.c). Each stream must stay current, or be
+-- ended. SEEDS=A..B runs others.
 local swarm = require 'spec.support.swarm'
 local FIRST, LAST = require 'spec.support.seeds'.range(6)
 
@@ -11,7 +11,7 @@ describe('streams', function()
       if r.broken then failed[#failed + 1] = ('seed %d, %s, at %d ms: %s'):format(seed, r.phase, r.at, r.broken) end
       ended, events = ended + r.streams_ended, events + r.events_watched
     end
-    if os.getenv('SEEDS') then print(('%d events were watched; %d live queries were ended by a node that was not current'):format(events, ended)) end
+    if os.getenv('SEEDS') then print(('%d events watched; %d live queries ended by a node that was not current'):format(events, ended)) end
     if failed[1] then error(table.concat(failed, '\n'), 0) end
     assert.is_true(events > 0)
   end)

@@ -61,17 +61,13 @@ static void start(struct node *node, struct watch *watch, bool cancelled)
 {
     const uint64_t call = watch->call;
     struct buffer value = {0};
-    enum watch_step step = WATCH_ENDED;
     if (cancelled)
         replica_watch_start_here(node->replica, &watch->state);
-    if (watch->owned.owner != NULL)
-        step = replica_watch_next(node->replica, &watch->state, &value);
-    else
-        error_pack(&value, ERROR_NO_LEADER, "this connection ends before the watch has started; connect again");
+    const enum watch_step step = replica_watch_next(node->replica, &watch->state, &value);
     if (step == WATCH_NOTHING)
         return;
     const bool ok = step == WATCH_STARTED;
-    if (!ok || cancelled)
+    if (!ok || cancelled || watch->owned.owner == NULL)
         drop(node, watch);
     node->watches.more = true;
     clients_reply(node->clients, call,
@@ -198,10 +194,8 @@ bool watch_gone(struct node *node, struct client *client)
             drop(node, watch);
             continue;
         }
-        /* The next turn answers its call: an answer now could free the client under the caller. */
-        owners_remove(&watch->owned);
+        owners_remove(&watch->owned); /* its request still gets an answer */
         watch->owned.owner = NULL;
-        node->watches.more = true;
     }
     return found;
 }
