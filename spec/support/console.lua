@@ -70,7 +70,7 @@ function console.run(p, commands, first)
     local line = command.line:gsub('%f[%d]73(%d%d)%f[%D]', function(port)
       return assert(p.ports[port == '12' and #p.ports or tonumber(port) + first - 1], command.line)
     end)
-    line = line:gsub(ID, function(id) return known[id] and ('$(grep -oE "[0-9a-f]+-[0-9a-f]{8}" out.%d)'):format(known[id]) end)
+    line = line:gsub(ID, function(id) return known[id] and ('$(grep -oE "[0-9a-f]+-[0-9a-f]{8,}" out.%d)'):format(known[id]) end)
     for id in (command.prints or ''):gmatch(ID) do known[id] = i end
     script[#script + 1] = ('{ %s\n} > out.%d 2>&1; echo $? > status.%d'):format(line, i, i)
   end
