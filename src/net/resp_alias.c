@@ -112,7 +112,10 @@ static bool read_set_options(struct client *client, struct slice name, struct re
             unit_ms = unit;
             ttl_word = resp_next(words);
         } else {
-            resp_wrong(client, "syntax error: SET takes a key, a value, NX, and EX seconds or PX milliseconds");
+            const bool of_redis = resp_is(word, "XX") || resp_is(word, "GET") || resp_is(word, "KEEPTTL") ||
+                                  resp_is(word, "EXAT") || resp_is(word, "PXAT");
+            resp_wrong(client, "syntax error%s",
+                       of_redis ? ": SET takes a key, a value, NX, and EX seconds or PX milliseconds" : "");
             return false;
         }
     }

@@ -8,7 +8,7 @@ The intended differences are those in lua/help/redis.md, "Differences from Redis
   3. Commands, options, channels and sizes that the manual does not offer are refused. They are not generated.
   4. AUTH takes tokens. Only its syntax is compared.
   5. Replies that describe the server have the same form, and other contents (describe).
-  6. An error may end in advice (same).
+  6. The error for an unknown command ends in other advice (same).
 """
 import random
 import re
@@ -160,7 +160,8 @@ def describe(words, reply):
 
 def same(words, ours, theirs):
     if ours[0] == theirs[0] == '-':
-        return ours[1].startswith(re.split(rb', with args beginning|\. Try ', theirs[1])[0])
+        unknown = re.match(rb"ERR unknown (sub)?command '[^']*'", theirs[1])
+        return ours[1].startswith(unknown[0]) if unknown else ours == theirs
     if words[0] in (b'TTL', b'PTTL') and ours[0] == theirs[0] == ':' and theirs[1] > 0:
         return abs(ours[1] - theirs[1]) < (300 if words[0] == b'TTL' else 300_000)  # time passes
     return describe(words, ours) == describe(words, theirs)

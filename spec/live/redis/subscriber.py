@@ -1,0 +1,16 @@
+"""Like subscriber.mjs, through python3-redis, which subscribes again when it is read after a lost connection. subscriber.py PORT"""
+import json
+import sys
+import time
+import redis
+
+channels = redis.Redis(port=int(sys.argv[1])).pubsub(ignore_subscribe_messages=True)
+channels.subscribe('kv.expired')
+while True:
+    try:
+        message = channels.get_message(timeout=1)
+        if message:
+            print('python', json.loads(message['data'])['key'], flush=True)
+    except redis.ConnectionError:
+        print('python lost', flush=True)
+        time.sleep(0.05)
