@@ -87,6 +87,11 @@ function checks.memory(_, m, say)
     say(('it uses %s of the %s of memory that it may use'):format(bytes(used), bytes(all)),
       'the state has to fit into memory, with room for a snapshot of it: add memory, or set a quota (tidelock limits quota)')
   end
+  local state, limit = m.tidelock_state_memory_bytes, m.tidelock_state_memory_limit_bytes or 0
+  if state and limit > 0 and state > limit * 0.8 then
+    say(('the state takes %s of the %s of memory that the limit state_bytes allows'):format(bytes(state), bytes(limit)),
+      'at the limit, commands that add data are refused: delete rows, or give every voter more memory')
+  end
 end
 
 function checks.certificate(_, m, say)

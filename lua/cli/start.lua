@@ -180,14 +180,14 @@ local function threshold(options, name, low, default, cli)
   return cli.number(options, name, low, 2^50) or default
 end
 
--- Reads TIDELOCK_LUA_BYTES_MAX. -> bytes; nil: it is not set, empty or 0
-local function lua_bytes_max(cli)
-  local text, low, high = os.getenv 'TIDELOCK_LUA_BYTES_MAX' or '', 2^20, 2^50
+-- Reads a size from the environment. -> bytes; nil: it is not set, empty or 0
+local function bytes_from_environment(name, low, cli)
+  local text, high = os.getenv(name) or '', 2^50
   local n = tonumber(text)
   if n == 0 then return nil end
   if text ~= '' and not (n and n % 1 == 0 and n >= low and n <= high) then
-    cli.stop(2, ('TIDELOCK_LUA_BYTES_MAX=%s: wants a whole number of bytes from %.0f to %.0f; without it, Lua has 1 GiB')
-      :format(text, low, high))
+    cli.stop(2, ('%s=%s: wants a whole number of bytes from %.0f to %.0f; without it, the node finds a size itself')
+      :format(name, text, low, high))
   end
   return n
 end
@@ -271,7 +271,8 @@ function start.run(options, rest, cli)
   if options.resp and not options.resp:match('^[a-z][a-z0-9_]*$') then
     cli.stop(2, '--resp ', options.resp, ': wants the name of a mount, like kv, or off')
   end
-  local shown, lua_bytes = http_files.of(options, cli), lua_bytes_max(cli)
+  local shown, lua_bytes = http_files.of(options, cli), bytes_from_environment('TIDELOCK_LUA_BYTES_MAX', 2^20, cli)
+  local memory_bytes = bytes_from_environment('TIDELOCK_MEMORY_BYTES', 2^26, cli)
   check_keys(options, cli)
   sys.end_with_parent()
   if options.join then
@@ -296,7 +297,7 @@ function start.run(options, rest, cli)
     resp = options.resp ~= 'off' and (options.resp or 'kv') or nil,
     http_hosts = options['http-host'] and table.concat(options['http-host'], ','),
     http_origins = options['http-origin'] and table.concat(options['http-origin'], ','), http_files = shown,
-    lua_bytes_max = lua_bytes,
+    lua_bytes_max = lua_bytes, memory_bytes = memory_bytes,
     snapshot_bytes = threshold(options, 'snapshot-bytes', 4096, 64 * 1024 * 1024, cli),
     snapshot_entries = threshold(options, 'snapshot-entries', 1, 0, cli),
     snapshot_every = threshold(options, 'snapshot-every', 100, 0, cli),

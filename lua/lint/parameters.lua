@@ -116,6 +116,7 @@ local options = {
   page = { example = '{ limit = 10 }', limit = is_whole, reverse = is_order, where = is_filter, by = is_text, page = is_text,
     keys = function(one) return selector(one, 'the key') end },
   list = { row = of_type('function', 'a function that gets key and row, and returns what stands in the list') },
+  clear = { example = '{ limit = 1000 }', limit = is_whole },
   sum = { field = is_text },
   selector = { example = '{ from = 1, to = 10 }', from = key, to = key, prefix = key },
 }
@@ -204,7 +205,7 @@ local kinds = {
   number = { is_number, 'the number' }, whole = { is_whole, 'the number' }, id = { is_whole, 'the id' },
   change = { of_type('function', 'a function that gets the row and returns the new one'), 'the change' },
   duration = { duration, 'the time' }, time = { time, 'the time' }, put_options = { checked_options 'put' },
-  loop_options = { checked_options 'loop' }, by_options = { checked_options 'by' },
+  loop_options = { checked_options 'loop' }, by_options = { checked_options 'by' }, clear_options = { checked_options 'clear' },
   page_options = { checked_options 'page' }, list_options = { checked_options 'list' }, sum_options = { checked_options 'sum' },
   add_field = { add_field }, fields = { fields, 'the fields' }, selector = { selector, 'the key' },
   code = { code }, topic = { topic }, event_key = { event_key }, timer = { timer },

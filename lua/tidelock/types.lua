@@ -55,8 +55,9 @@ function map:patch(key, fields) end
 ---@return tidelock.value? new
 function map:update(key, f) end
 ---@param prefix? tidelock.key
+---@param opts? { limit?: integer } removes at most `limit` rows, from the first key on
 ---@return integer count
-function map:clear(prefix) end
+function map:clear(prefix, opts) end
 ---@param prefix? tidelock.key
 ---@return integer count
 function map:len(prefix) end

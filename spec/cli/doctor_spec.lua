@@ -39,6 +39,8 @@ for _, one in ipairs(doctor.find(nodes, said, own, sum)) do print(one.node, one.
       ['said[1].metrics.process_open_fds = 19000'] = '1\tit has 19000 files open, and may open 20000\n',
       ['said[1].metrics.tidelock_clients_max = 300'] = '1\tit takes at most 300 clients, for it may open only 20000 files\n',
       ['said[1].metrics.process_resident_memory_bytes = 2^33.5'] = '1\tit uses 11.3 GiB of the 16.0 GiB of memory that it may use\n',
+      ['local m = said[1].metrics m.tidelock_state_memory_bytes, m.tidelock_state_memory_limit_bytes = 9 * 2^20, 10 * 2^20'] =
+        '1\tthe state takes 9.0 MiB of the 10.0 MiB of memory that the limit state_bytes allows\n',
       ['said[1].metrics.tidelock_certificate_end_seconds = sys.wall() + 86400 * 3.2'] = '1\tits certificate ends in 3 days\n',
       ['said[2].metrics.tidelock_keys_not_read = 1'] = '2\tit could not read its keys again, and goes on with the older ones\n',
       ['said[2].metrics.tidelock_keys_exposed = 1'] = '2\tthe mode of its key file lets every user read it\n',

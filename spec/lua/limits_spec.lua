@@ -51,6 +51,47 @@ describe('a limit', function()
     assert.truthy(why:find('too many arguments', 1, true), why)
   end)
 
+  it('of arguments for `...` is 1,000, and was 256 in runtime 2', function()
+    local module = [[return { name = 'm', version = 1, commands = {
+      count = { args = 'key:text...', run = function(ctx, ...) for _ = 1, 1000 do end return select('#', ...) end } } }]]
+    local keys = {}
+    for i = 1, 1001 do keys[i] = 'k' .. i end
+    local m, old = machine.new { t = module }, machine.new { t = module, runtime = 2 }
+    assert.equal(1000, m:call('t.count', unpack(keys, 1, 1000)))
+    assert.equal(1000, m:call('t.count', { key = { unpack(keys, 1, 1000) } }))
+    assert.equal('too many arguments: at most 1000', select(2, m:call('t.count', unpack(keys))).message)
+    assert.equal(256, old:call('t.count', unpack(keys, 1, 256)))
+    assert.equal('too many arguments: 257', select(2, old:call('t.count', unpack(keys, 1, 257))).message)
+  end)
+
+  it('of answers holds for a whole batch, which then has no effect', function()
+    local module = [[return { name = 'm', version = 1, state = { rows = 'map' }, commands = {
+      add = function(ctx) ctx.db.rows:add(1, 1) return ('x'):rep(500) end }, queries = { sum = function(ctx) return ctx.db.rows:get(1) end } }]]
+    local add = { 't.add', {} }
+    for runtime, sum in pairs { [2] = 5, [3] = 2 } do
+      local m = machine.new { t = module, runtime = runtime }
+      m:limit('answer_bytes', 1024)
+      assert.equal(2, #m:batch { add, add })
+      local _, err = m:batch { add, add, add }
+      assert.equal(runtime == 3 and 'TOO_LARGE' or nil, err and err.code)
+      assert.equal(sum, m:query 't.sum')
+    end
+  end)
+
+  it('is named by its refusal', function()
+    for name, body in pairs {
+      key_bytes = "ctx.db.rows:put(('k'):rep(2000), 1)", row_bytes = "ctx.db.rows:put(1, ('v'):rep(2000))",
+      answer_bytes = "return ('v'):rep(2000)", events = "for _ = 1, 2000 do ctx.emit('e') end",
+      event_bytes = "ctx.emit('e', 'k', ('v'):rep(2000))", timer_bytes = "ctx.after(1, 'tick', ('v'):rep(2000))",
+      timers = "for _ = 1, 2000 do ctx.after(1, 'tick') end", args_bytes = '',
+    } do
+      local m = host(body, 'm.timers = { tick = function() end }')
+      m:limit(name, 1024)
+      local _, err = m:call('t.run', ('a'):rep(2000))
+      assert.truthy(err.message:find('the limit ' .. name, 1, true), err.message)
+    end
+  end)
+
   it('of texts that are made is a size', function()
     limit(1048576, "local s = ('x'):rep(n)", 'TOO_LARGE', 'string.rep: more than 1 MiB')
     limit(1048448 - 2, "local s = ('%s'):format(('x'):rep(n))", 'TOO_LARGE', 'string.format: more than 1 MiB')

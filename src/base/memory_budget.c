@@ -26,12 +26,14 @@ static const struct {
     uint64_t permille, least, most, count;
 } shares[MEMORY_SHARES] = {
     [MEMORY_LUA] = {160, 8 * MIB, 1024 * MIB, 1},
-    [MEMORY_SIDE_LUA] = {50, 4 * MIB, 1024 * MIB, 3},
+    [MEMORY_SIDE_LUA] = {75, 4 * MIB, 1024 * MIB, 2},
     [MEMORY_STATE] = {0, 4 * MIB, SIZE_MAX, 0},
 };
 
 static struct memory_limit adopted;
 static bool scarce;
+static uint64_t state_limit;
+static size_t ceiling = SIZE_MAX;
 
 /* --- finding the limit ------------------------------------------------------------------------------------------------ */
 
@@ -109,9 +111,16 @@ static bool is_tight(void)
     return resource_limit(RLIMIT_AS) < TIGHT_BYTES || resource_limit(RLIMIT_DATA) < TIGHT_BYTES;
 }
 
+static uint64_t usable_bytes(void)
+{
+    return adopted.bytes > 2 * RESERVED_BYTES ? adopted.bytes - RESERVED_BYTES : adopted.bytes / 2;
+}
+
 void memory_budget_adopt(struct memory_limit limit)
 {
     adopted = limit;
+    ceiling = limit.bytes > 0 ? (usable_bytes() * 3 + memory_share(MEMORY_STATE)) / 4 : SIZE_MAX;
+    state_limit = limit.bytes > 0 ? memory_share(MEMORY_STATE) / MIB * MIB : 0;
     scarce = limit.bytes > 0 && (is_tight() || limit.bytes < SCARCE_BYTES);
     mem_keep_freed();
 }
@@ -130,7 +139,7 @@ size_t memory_share(enum memory_share share)
 {
     if (adopted.bytes == 0)
         return shares[share].most;
-    const uint64_t usable = adopted.bytes > RESERVED_BYTES ? adopted.bytes - RESERVED_BYTES : 0;
+    const uint64_t usable = usable_bytes();
     uint64_t bytes = usable / 1000 * shares[share].permille;
     if (share == MEMORY_STATE) {
         uint64_t others = 0;
@@ -141,6 +150,22 @@ size_t memory_share(enum memory_share share)
     if (bytes < shares[share].least)
         return shares[share].least;
     return bytes < shares[share].most ? bytes : shares[share].most;
+}
+
+uint64_t memory_state_limit(void)
+{
+    return state_limit;
+}
+
+bool memory_is_reduced_lua(size_t bytes)
+{
+    return bytes < shares[MEMORY_LUA].most &&
+           (bytes == memory_share(MEMORY_LUA) || bytes == memory_share(MEMORY_SIDE_LUA));
+}
+
+size_t memory_ceiling(void)
+{
+    return ceiling;
 }
 
 size_t memory_stack_bytes(void)

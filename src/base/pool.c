@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/memory_budget.h"
 #include "base/sanitizer.h"
 
 enum {
@@ -75,7 +76,9 @@ void *pool_alloc_any(struct pool *pool, size_t size)
     CHECK(size > 0);
     void **list = lined_list(pool, size);
     const bool lined = list != NULL;
-    if (ADDRESS_SANITIZER || (!lined && size > POOL_SMALL_MAX)) {
+    if (pool->slabs == NULL && !pool->direct)
+        pool->direct = ADDRESS_SANITIZER || memory_is_scarce();
+    if (pool->direct || (!lined && size > POOL_SMALL_MAX)) {
         pool->large_bytes += size + HEAD_BYTES;
         return mem_alloc(size);
     }
@@ -88,7 +91,7 @@ void pool_free_any(struct pool *pool, void *block, size_t size)
 {
     CHECK(size > 0);
     void **list = lined_list(pool, size);
-    if (ADDRESS_SANITIZER || (list == NULL && size > POOL_SMALL_MAX)) {
+    if (pool->direct || (list == NULL && size > POOL_SMALL_MAX)) {
         pool->large_bytes -= size + HEAD_BYTES;
         mem_free(block);
         return;

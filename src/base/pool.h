@@ -4,7 +4,8 @@
  * Larger blocks go to base/memory.h. The caller passes a block's size when it frees the block. The first slabs are
  * small, so a small pool takes little memory; the later ones are huge pages. A pool returns memory to the system only
  * when it is closed. Only one thread at a time may use a pool. Under AddressSanitizer each block is a separate
- * allocation, so that misuse is detected.
+ * allocation, so that misuse is detected. So it is where memory is scarce (base/memory_budget.h): freed blocks of one size
+ * cannot serve another, so the lists could keep many times the memory that is in use.
  */
 #ifndef BASE_POOL_H
 #define BASE_POOL_H
@@ -29,6 +30,7 @@ enum {
 /* A zeroed struct is an empty pool. Set `tight` and `lined_sizes` before the first block. */
 struct pool {
     bool tight;  /* small blocks are aligned to 4 bytes, not to 8 */
+    bool direct; /* it has no slabs: memory was scarce at its first block */
     uint8_t *at; /* the unused part of the newest slab */
     size_t left;
     void *slabs; /* all slabs, newest first */
@@ -90,7 +92,7 @@ inline void *pool_alloc(struct pool *pool, size_t size)
 /* Frees a block that pool_alloc gave for this size. */
 inline void pool_free(struct pool *pool, void *block, size_t size)
 {
-    if (pool_is_short(size))
+    if (pool_is_short(size) && !pool->direct)
         pool_give(pool_small_list(pool, size), block);
     else
         pool_free_any(pool, block, size);

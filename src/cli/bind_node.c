@@ -267,6 +267,7 @@ static int node_start(lua_State *L)
     options.cluster = text_field(L, "cluster");
     options.heartbeat_ms = (uint32_t)number_field(L, "heartbeat");
     options.election_ms = (uint32_t)number_field(L, "election");
+    options.memory_bytes = (uint64_t)number_field(L, "memory_bytes");
     options.lua_bytes_max = (size_t)number_field(L, "lua_bytes_max");
     snapshot_fields(L, &options.snapshots);
     self_fields(L, &options.self);

@@ -25,6 +25,7 @@
 #include "script/language/sandbox.h"
 #include "script/testing/sim_hooks.h"
 #include "script/host/vm.h"
+#include "state/footprint.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 
@@ -53,7 +54,8 @@ static __attribute__((noinline)) void park(struct machine *machine, raft_index i
     char advice[200] = "";
     if (machine->parked_for == PARKED_FOR_MEMORY)
         snprintf(advice, sizeof advice,
-                 ": start it with a larger TIDELOCK_LUA_BYTES_MAX; if all nodes park there, tidelock skip %llu "
+                 ": give it more memory, or a larger TIDELOCK_LUA_BYTES_MAX; if all nodes park there, tidelock "
+                 "skip %llu "
                  "gives the entry up (tidelock help consistency)",
                  (unsigned long long)index);
     LOG(LOG_ERROR, "machine",
@@ -124,12 +126,21 @@ static enum vm_outcome apply_request(struct machine *machine, const struct entry
     if (in_session && session_enter(machine, &request.ticket, &outcome, result) == SESSION_ANSWERED)
         return outcome;
     if (skipped) {
-        outcome = machine_refuse(result, ERROR_SKIPPED, "an operator had this entry skipped");
+        outcome =
+            machine_refuse(result, ERROR_SKIPPED,
+                           machine->limits.runtime < 3 ? "an operator had this entry skipped"
+                                                       : "the command needed more memory than the nodes have, and "
+                                                         "was skipped without effect; do less at a time");
     } else {
         machine_begin(machine, entry, 0, &request.ticket);
+        const struct vm_mark mark = vm_savepoint(machine->vm);
         outcome = entry->kind == ENTRY_COMMAND ? machine_call(machine, request.name, request.args, result)
                                                : machine_call_all(machine, request.args, result);
         vm_end(machine->vm);
+        if (in_session && outcome != VM_PARK && !session_can_keep(machine, result)) {
+            vm_rollback(machine->vm, mark);
+            outcome = VM_REFUSED;
+        }
     }
     if (in_session && outcome != VM_PARK && !(outcome == VM_REFUSED && is_busy(result)))
         session_keep_answer(machine, &request.ticket, outcome, buffer_slice(result));
@@ -432,6 +443,8 @@ void machine_get_status(const struct machine *machine, struct machine_status *st
     status->bytes = tree_bytes(machine->tree);
     status->service_rows = tree_user_rows(machine->tree);
     status->quota_bytes = tree_user_bytes(machine->tree);
+    status->footprint = tree_footprint(machine->tree);
+    status->state_bytes = machine->limits.state_bytes;
     status->migrating = machine->migration.mount[0] != 0;
     status->waiting = machine->waiting.mount[0] != 0;
     memcpy(status->migrating_mount, status->waiting ? machine->waiting.mount : machine->migration.mount,

@@ -50,6 +50,7 @@ struct node_options {
     size_t bundles_count;
     uint32_t heartbeat_ms; /* 0: default */
     uint32_t election_ms;  /* 0: default */
+    uint64_t memory_bytes; /* of the node; 0: its smallest limit (base/memory_budget.h) */
     size_t lua_bytes_max;  /* 0: default */
     struct replica_snapshots snapshots;
     uint64_t scrub_rate;    /* bytes of the state checked per second; 0: off */

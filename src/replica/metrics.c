@@ -69,6 +69,11 @@ static void write_state(const struct replica *replica, struct buffer *out)
                   replica->digests.differs);
     metrics_gauge(out, "tidelock_state_rows", "Rows of the state.", (double)machine->rows);
     metrics_gauge(out, "tidelock_state_bytes", "Bytes of the state's rows.", (double)machine->bytes);
+    metrics_gauge(out, "tidelock_state_memory_bytes", "Estimated memory of the state's rows.",
+                  (double)machine->footprint);
+    metrics_gauge(out, "tidelock_state_memory_limit_bytes",
+                  "The limit state_bytes, which bounds that memory; 0 if there is none.",
+                  (double)machine->state_bytes);
     metrics_gauge(out, "tidelock_quota_used_bytes", "Bytes of the state that the limit quota bounds.",
                   (double)machine->quota_bytes);
     metrics_gauge(out, "tidelock_lua_memory_bytes", "Memory of the services' Lua.", (double)machine->lua_bytes);

@@ -73,6 +73,8 @@ struct peer {
     uint64_t fingerprint;             /* of its runtime; 0: not heard yet */
     uint64_t runtime, runtime_newest; /* as its HELLO said */
     uint64_t lua_bytes;               /* as its HELLO said */
+    uint64_t state_bytes;             /* likewise */
+    struct entry_part starved;        /* likewise */
     bool ending;                      /* it was told to end, and will not lead */
     int64_t wall_offset;              /* its wall clock less this node's boot clock, in ms, when it last spoke */
     bool wall_known;

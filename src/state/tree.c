@@ -457,6 +457,7 @@ static inline void remember(struct tree *tree, struct row *before, struct row *a
     MEM_RESERVE(tree->changes, tree->changes_capacity, tree->changes_count + 1);
     tree->changes[tree->changes_count++] =
         (struct change){.before = before, .after = after, .serial = ++tree->serial};
+    tree->written += row_footprint(after);
 }
 
 /* Gives the previous value. The undo list keeps it alive. */
@@ -565,6 +566,7 @@ void tree_rollback(struct tree *tree, tree_mark mark)
     tree->steps += tree->changes_count - mark;
     while (tree->changes_count > mark) {
         struct change *change = &tree->changes[--tree->changes_count];
+        tree->written -= row_footprint(change->after);
         if (change->after == NULL) {
             struct way way;
             CHECK(find_way(tree, row_key(change->before), &way).leaf == NULL);
@@ -592,4 +594,5 @@ void tree_commit(struct tree *tree)
         if (tree->changes[i].before != NULL)
             tree_drop_row(tree, tree->changes[i].before);
     tree->changes_count = 0;
+    tree->written = 0;
 }

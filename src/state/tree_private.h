@@ -2,6 +2,7 @@
 #ifndef STATE_TREE_PRIVATE_H
 #define STATE_TREE_PRIVATE_H
 
+#include "state/footprint.h"
 #include "state/node.h"
 #include "state/tree.h"
 #include "state/view.h"
@@ -52,6 +53,7 @@ struct tree {
     uint64_t bytes;
     uint64_t user_rows; /* rows whose keys begin with first_user_map or more */
     uint64_t user_bytes;
+    uint64_t written; /* the result of tree_written */
     uint32_t first_user_map;
     uint64_t epoch;        /* grows with each view and each cursor */
     uint64_t version;      /* grows when a node changes; a cursor's path is valid while the version is the same */
@@ -81,6 +83,12 @@ static inline bool tree_is_user_row(const struct tree *tree, const struct row *r
         return false;
     return ((uint32_t)key[0] << 24 | (uint32_t)key[1] << 16 | (uint32_t)key[2] << 8 | key[3]) >=
            tree->first_user_map;
+}
+
+/* Returns what a row counts for in tree_written; NULL counts for nothing. */
+static inline uint64_t row_footprint(const struct row *row)
+{
+    return row != NULL ? row_key(row).size + row_value(row).size + ROW_OVERHEAD_BYTES : 0;
 }
 
 /* Adds a row to the digest and the counts, or takes it out of them. */

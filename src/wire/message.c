@@ -20,7 +20,7 @@ static uint32_t load32(const uint8_t *at)
 
 static void encode_hello(struct buffer *out, const struct message_hello *hello)
 {
-    pack_array(out, 30);
+    pack_array(out, 33);
     pack_u64(out, hello->protocol_min);
     pack_u64(out, hello->protocol_max);
     pack_u64(out, hello->cluster_id);
@@ -51,6 +51,9 @@ static void encode_hello(struct buffer *out, const struct message_hello *hello)
     pack_boolean(out, hello->mends);
     pack_u64(out, hello->last_term);
     pack_u64(out, hello->lua_bytes);
+    pack_u64(out, hello->state_bytes);
+    pack_u64(out, hello->starved_at);
+    pack_u64(out, hello->starved_part);
 }
 
 static void encode_forward(struct buffer *out, const struct message_forward *forward)
@@ -336,6 +339,9 @@ static void decode_hello(struct fields *fields, struct message_hello *hello)
     hello->mends = fields->left > 0 && field_boolean(fields);
     hello->last_term = fields->left > 0 ? field_number(fields) : 0;
     hello->lua_bytes = fields->left > 0 ? field_u64(fields, UINT64_MAX) : 0;
+    hello->state_bytes = fields->left > 0 ? field_number(fields) : 0;
+    hello->starved_at = fields->left > 0 ? field_number(fields) : 0;
+    hello->starved_part = fields->left > 0 ? field_number(fields) : 0;
     if (hello->from == 0 || hello->to == 0 || hello->protocol_min > hello->protocol_max)
         fields->bad = true;
 }

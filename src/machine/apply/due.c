@@ -13,6 +13,7 @@
 #include "machine/apply/session.h"
 #include "machine/apply/sweep.h"
 #include "rows/deadlines.h"
+#include "state/footprint.h"
 #include "wire/pack.h"
 
 /* --- what is due ------------------------------------------------------------------------------------------------------ */
@@ -160,6 +161,8 @@ enum vm_outcome machine_apply_due(struct machine *machine, bool skipped)
         if (machine->limits.runtime >= 2 && vm_spent(machine->vm) - spent >= machine->limits.budget &&
             !PLANTED_BUG(one_entry_spends_all_timer_budgets))
             break; /* and so are its instructions */
+        if (machine->limits.state_bytes > 0 && tree_written(machine->tree) > machine->limits.state_bytes / 16)
+            break; /* and its writes, so that a timer is not refused for those of others */
         outcome = happen(machine, &due, skipped);
     }
     if (machine->sweep.maps > 0 && outcome == VM_OK)

@@ -15,7 +15,8 @@
 
 enum { MIB = 1024 * 1024 };
 
-#define RUNTIME "runtime"
+#define RUNTIME     "runtime"
+#define STATE_BYTES "state_bytes"
 
 static const struct {
     const char *name;
@@ -41,6 +42,7 @@ static const struct {
     {"session_answers", 1000, 1, 100 * 1000, offsetof(struct vm_limits, session_answers)},
     {"session_bytes", 8 * MIB, 1024, 64 * MIB, offsetof(struct vm_limits, session_bytes)},
     {"sessions", 10 * 1000, 1, 1000 * 1000, offsetof(struct vm_limits, sessions)},
+    {STATE_BYTES, 0, 0, STATE_BYTES_MAX, offsetof(struct vm_limits, state_bytes)},
     {"timer_bytes", 64 * 1024, 64, MIB, offsetof(struct vm_limits, timer_bytes)},
     {"timers", 100 * 1000, 0, 10 * 1000 * 1000, offsetof(struct vm_limits, timers)},
 };
@@ -69,7 +71,8 @@ static size_t find(struct slice name)
 /* Whether the limit is the host's own: requests cannot change it by its name. */
 static bool is_own(size_t which)
 {
-    return limit_rows[which].offset == offsetof(struct vm_limits, runtime);
+    return limit_rows[which].offset == offsetof(struct vm_limits, runtime) ||
+           limit_rows[which].offset == offsetof(struct vm_limits, state_bytes);
 }
 
 void limits_standard(struct vm_limits *limits)
@@ -92,7 +95,7 @@ static void put_row(struct tree *tree, size_t which, uint64_t number)
 void limits_put(struct tree *tree, const struct vm_limits *limits)
 {
     for (size_t i = 0; i < LIMITS; i++)
-        if (!is_own(i) || limits->runtime != RUNTIME_FIRST)
+        if (!is_own(i) || limit_value(limits, i) != limit_rows[i].standard)
             put_row(tree, i, limit_value(limits, i));
 }
 
@@ -152,6 +155,9 @@ enum vm_outcome limits_change(struct machine *machine, struct slice payload, str
     if (pack_read_array(&reader, &count) != STATUS_OK || count != 2 || pack_read_text(&reader, &name) != STATUS_OK)
         return refuse(result, "a limit is changed by [name, value]");
     size_t which = find(name);
+    if (which < LIMITS && is_own(which) && which != find(slice_text(RUNTIME)) && machine->limits.runtime >= 3)
+        return refuse(result,
+                      "the cluster derives state_bytes from the memory of its voters; to allow less, set quota");
     if (which == LIMITS || is_own(which))
         return refuse_name(name, result);
     if (pack_read_u64(&reader, &number) != STATUS_OK || number < limit_rows[which].least ||
@@ -172,5 +178,12 @@ void limits_set_runtime(struct machine *machine, uint64_t number)
 {
     machine->limits.runtime = number;
     put_row(machine->tree, find(slice_text(RUNTIME)), number);
+    machine->catalog_version++;
+}
+
+void limits_set_state_bytes(struct machine *machine, uint64_t bytes)
+{
+    machine->limits.state_bytes = bytes;
+    put_row(machine->tree, find(slice_text(STATE_BYTES)), bytes);
     machine->catalog_version++;
 }

@@ -1,9 +1,9 @@
 /* machine/apply/limits.h - the replicated limits: their one table, their rows, and the entry that changes one.
  *
  * Every limit that can change a result is a row of the state, so that no node's own configuration reaches one. Each has
- * a range in which the code around it was shown to hold. One is the host's own: "runtime", by which rules replicated
- * Lua computes (script/language/runtime.h). No row says that it is 1, so that the state of version 0.1.0 has the digest
- * that it had.
+ * a range in which the code around it was shown to hold. Two are the host's own, and an entry RUNTIME sets them:
+ * "runtime", by which rules replicated Lua computes (script/language/runtime.h), and "state_bytes". A new state has no rows
+ * for their defaults, so that the states of earlier versions keep their digests.
  */
 #ifndef MACHINE_APPLY_LIMITS_H
 #define MACHINE_APPLY_LIMITS_H
@@ -11,6 +11,8 @@
 #include "script/host/vm.h"
 
 #define MIGRATE_BUDGET_MAX 100000000000 /* instructions of one step of a migration: minutes */
+
+#define STATE_BYTES_MAX    ((uint64_t)1 << 50)
 
 struct machine;
 
@@ -28,5 +30,6 @@ enum vm_outcome limits_change(struct machine *machine, struct slice payload, str
 
 /* The limit "runtime" becomes this number. Modules must be loaded by those rules (machine/code/reload.c). */
 void limits_set_runtime(struct machine *machine, uint64_t number);
+void limits_set_state_bytes(struct machine *machine, uint64_t bytes);
 
 #endif

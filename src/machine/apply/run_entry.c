@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
 #include "machine/apply/changes.h"
@@ -89,6 +90,25 @@ static enum vm_outcome call_of_batch(struct machine *machine, struct slice name,
     return machine_call(machine, name, args, result);
 }
 
+/* `size`: of a batch's answers so far. A refusal replaces `last`, the last of them. Older runtimes have no limit here, so a
+ * small node parks before the answers take all its memory. */
+static enum vm_outcome check_answers(struct machine *machine, size_t size, struct buffer *last)
+{
+    char text[160];
+    if (size <= machine->limits.answer_bytes || (machine->limits.runtime < 3 && size <= memory_ceiling() / 4))
+        return VM_OK;
+    if (machine->limits.runtime < 3) {
+        snprintf(machine->parked_why, sizeof machine->parked_why, "out of memory for the answers of a batch");
+        return VM_PARK;
+    }
+    snprintf(
+        text, sizeof text,
+        "the answers of the batch have more than %llu bytes together (the limit answer_bytes); split the batch",
+        (unsigned long long)machine->limits.answer_bytes);
+    buffer_clear(last);
+    return machine_refuse(last, ERROR_TOO_LARGE, text);
+}
+
 enum vm_outcome machine_call_all(struct machine *machine, struct slice list, struct buffer *result)
 {
     struct pack_reader reader = pack_reader_make(list);
@@ -114,6 +134,8 @@ enum vm_outcome machine_call_all(struct machine *machine, struct slice list, str
             error_pack(&one, ERROR_BAD_REQUEST, "each command of a batch is [name, [arguments]]");
         else
             outcome = call_of_batch(machine, name, args, &one);
+        if (outcome == VM_OK)
+            outcome = check_answers(machine, result->size - start + one.size, &one);
         if (outcome == VM_REFUSED && machine->limits.runtime >= 2 && !PLANTED_BUG(refused_batch_hides_the_command))
             name_command(&one, i + 1);
         if (outcome != VM_OK) {

@@ -13,6 +13,7 @@
 #include "machine/brief.h"
 #include "machine/machine_private.h"
 #include "rows/deadlines.h"
+#include "state/footprint.h"
 #include "state/key.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -236,16 +237,41 @@ bool session_read_ticket(struct slice rest, struct session_ticket *ticket)
     return ticket->user.size > 0;
 }
 
+static bool fits_state(const struct machine *machine, size_t answer_bytes)
+{
+    const uint64_t limit = machine->limits.state_bytes;
+    return limit == 0 || tree_footprint(machine->tree) + answer_bytes <= limit + limit / 4;
+}
+
+bool session_can_keep(const struct machine *machine, struct buffer *answer)
+{
+    enum { SMALL_ANSWER_BYTES = 512 };
+    if (answer->size <= SMALL_ANSWER_BYTES || fits_state(machine, answer->size))
+        return true;
+    buffer_clear(answer);
+    error_pack(
+        answer, ERROR_QUOTA,
+        "the state is full (the limit state_bytes), so the session cannot keep the answer; the command had no "
+        "effect: delete rows, end sessions, or give the nodes more memory");
+    return false;
+}
+
 /* Whether a seq that comes for the first time may run. */
 static bool has_room(const struct machine *machine, const struct session_ticket *ticket, struct buffer *result)
 {
     char text[200];
     uint64_t count = count_answers(machine->tree, ticket->session);
-    if (count < machine->limits.session_answers && ticket->facts.bytes < machine->limits.session_bytes)
+    if (count < machine->limits.session_answers && ticket->facts.bytes < machine->limits.session_bytes &&
+        (count == 0 || fits_state(machine, 0)))
         return true;
     snprintf(text, sizeof text,
              "%llu answers of %llu bytes are kept for this session: say with done_below which have arrived",
              (unsigned long long)count, (unsigned long long)ticket->facts.bytes);
+    if (machine->limits.runtime >= 3)
+        snprintf(text + strlen(text), sizeof text - strlen(text), " (the limit %s)",
+                 count >= machine->limits.session_answers               ? "session_answers"
+                 : ticket->facts.bytes >= machine->limits.session_bytes ? "session_bytes"
+                                                                        : "state_bytes");
     error_pack(result, ERROR_BUSY, text);
     return false;
 }

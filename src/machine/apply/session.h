@@ -12,7 +12,8 @@
  *
  * Limits: "sessions" (to open one more ends the one that would be out of time first), "session_answers" and
  * "session_bytes" (of kept answers: a new seq beyond them is BUSY until done_below moves). Rows of sessions do not
- * count for the quota.
+ * count for the quota. They may exceed "state_bytes" by a quarter, so that clients can delete rows from a full state. Beyond
+ * that, a session keeps one small answer at a time.
  */
 #ifndef MACHINE_APPLY_SESSION_H
 #define MACHINE_APPLY_SESSION_H
@@ -54,6 +55,10 @@ enum session_verdict {
 /* Call this before a command: decides whether it runs, or has an answer already. */
 enum session_verdict session_enter(struct machine *machine, struct session_ticket *ticket, enum vm_outcome *outcome,
                                    struct buffer *result);
+
+/* Call this after a command. Returns false if the state has no room for its answer; `answer` is then replaced by a refusal,
+ * and the caller undoes the command. */
+bool session_can_keep(const struct machine *machine, struct buffer *answer);
 
 /* Call this after a command: keeps its answer for later attempts. */
 void session_keep_answer(struct machine *machine, const struct session_ticket *ticket, enum vm_outcome outcome,

@@ -106,9 +106,14 @@ enum vm_outcome machine_take_format(struct machine *machine, struct slice bundle
     struct buffer why = {0};
     struct buffer key = {0};
     enum vm_outcome outcome = VM_OK;
-    const bool good =
-        machine->limits.runtime < 2 || format_try(bundle, memory_share(MEMORY_SIDE_LUA), &why) == STATUS_OK;
-    if (good && machine_note_format(machine, bundle, machine->limits.runtime, &why) == STATUS_OK) {
+    enum status status =
+        machine->limits.runtime < 2 ? STATUS_OK : format_try(bundle, memory_share(MEMORY_SIDE_LUA), &why);
+    if (status == STATUS_OK)
+        status = machine_note_format(machine, bundle, machine->limits.runtime, &why);
+    if (status == STATUS_NO_SPACE) { /* it may load on a larger node */
+        snprintf(machine->parked_why, sizeof machine->parked_why, "out of memory for a snapshot format");
+        outcome = VM_PARK;
+    } else if (status == STATUS_OK) {
         host_key(&key, HOST_FORMAT, slice_text("format"), slice_make(NULL, 0));
         (void)tree_put(machine->tree, buffer_slice(&key), bundle);
         pack_nil(result);

@@ -89,14 +89,18 @@ enum vm_outcome machine_raise_runtime(struct machine *machine, struct slice payl
                  (unsigned long long)number, (unsigned long long)machine->runtime_newest);
         return VM_PARK;
     }
-    if (number <= machine->limits.runtime)
-        return VM_OK;
-    if (!PLANTED_BUG(new_rules_do_not_reload_modules) && !reload(machine, number)) {
+    const bool raises = number > machine->limits.runtime;
+    if (raises && !PLANTED_BUG(new_rules_do_not_reload_modules) && !reload(machine, number)) {
         snprintf(machine->parked_why, sizeof machine->parked_why,
                  "the modules cannot be loaded once more, by the rules of runtime %llu: out of memory",
                  (unsigned long long)number);
         return VM_PARK;
     }
+    uint64_t state_bytes = 0;
+    if (number >= 3 && pack_read_u64(&reader, &state_bytes) == STATUS_OK && state_bytes <= STATE_BYTES_MAX)
+        limits_set_state_bytes(machine, state_bytes);
+    if (!raises)
+        return VM_OK;
     limits_set_runtime(machine, number);
     membership_begin_steady(machine);
     return VM_OK;

@@ -385,6 +385,8 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
     peer->ending = hello->ending;
     peer->mends = hello->mends;
     peer->lua_bytes = hello->lua_bytes;
+    peer->state_bytes = hello->state_bytes;
+    peer->starved = (struct entry_part){hello->starved_at, hello->starved_part};
     if (link->outgoing)
         peer->complaint[0] = 0; /* both agree: the next complaint is new */
     if (hello->formation >= peer->formation) {

@@ -9,12 +9,17 @@
  * A start applies old entries again. With less memory, a node may park at one that was acknowledged. No file says in time
  * how far a node has applied. So its identity keeps the most memory that it has had, until it has applied its whole log
  * with less, and its HELLO says that. A leader accepts a skip only if it has parked with as much as any member says.
+ *
+ * The leader skips an entry by itself where it is certain that no member has applied it: every member says in its HELLO that it
+ * has parked there for lack of memory, and that the entry arrived after the member's start. A node whose operator has set the
+ * memory of Lua never says so, and leaves the decision to that operator.
  */
 #include "replica/log/skip.h"
 
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/compact.h"
@@ -23,6 +28,7 @@
 #include "replica/log/notes.h"
 #include "replica/log/proposals.h"
 #include "replica/replica_private.h"
+#include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "replica/shared/say_hello.h"
@@ -55,10 +61,72 @@ static void forget_more_memory(struct replica *replica)
     link_hello_all(replica);
 }
 
+static void pack_skip_entry(const struct replica *replica, struct buffer *payload)
+{
+    const uint64_t part = replica->machine.parked_part;
+    pack_array(payload, part > 0 ? 2 : 1);
+    pack_u64(payload, replica->machine.parked_at);
+    if (part > 0)
+        pack_u64(payload, part);
+}
+
+static bool is_same(struct entry_part one, struct entry_part other)
+{
+    return one.index == other.index && one.part == other.part;
+}
+
+static void announce_starvation(struct replica *replica)
+{
+    const struct machine_status *machine = &replica->machine;
+    struct entry_part starved = {0};
+    if (machine->parked_at > machine->applied && machine->parked_for == PARKED_FOR_MEMORY &&
+        machine->parked_at > replica->running.started_with && memory_budget().bytes > 0 &&
+        replica->snapshots.machine.lua_bytes_max == 0)
+        starved = (struct entry_part){machine->parked_at, machine->parked_part};
+    if (is_same(starved, replica->running.starved))
+        return;
+    replica->running.starved = starved;
+    replica->running.skip_proposed_in = 0;
+    link_hello_all(replica);
+}
+
+/* A node that was a member at that entry, and is none now, may have applied it. */
+static bool all_members_starve(struct replica *replica)
+{
+    const struct members *now = members_now(replica);
+    bool all = now != NULL && now->id < replica->running.starved.index;
+    for (size_t i = 0; all && i < now->count; i++) {
+        const struct peer *peer = replica_peer(replica, now->list[i].id);
+        all = now->list[i].id == replica->identity.id ||
+              (peer != NULL && peer->out != NULL && is_same(peer->starved, replica->running.starved));
+    }
+    return all;
+}
+
+static void skip_unattended(struct replica *replica)
+{
+    struct running *running = &replica->running;
+    struct buffer payload = {0};
+    if (running->starved.index == 0 || !replica_leads(replica) ||
+        running->skip_proposed_in == replica->effects.term || replica->stopping || !all_members_starve(replica))
+        return;
+    for (size_t i = 0; i < replica->skips_count; i++)
+        if (is_same((struct entry_part){replica->skips[i].names, replica->skips[i].part}, running->starved))
+            return;
+    running->skip_proposed_in = replica->effects.term;
+    LOG(LOG_WARN, "replica", "no member has the memory for entry %llu: the cluster skips it",
+        (unsigned long long)running->starved.index);
+    pack_skip_entry(replica, &payload);
+    requests_propose_own(replica, ENTRY_SKIP, buffer_slice(&payload));
+    buffer_close(&payload);
+}
+
 void skip_turn(struct replica *replica)
 {
     size_t gone = 0;
     forget_more_memory(replica);
+    announce_starvation(replica);
+    skip_unattended(replica);
     replica->route_again |= replica->skip_asked;
     while (gone < replica->skips_count && replica->skips[gone].at <= replica->applied)
         gone++;
@@ -223,13 +291,9 @@ static bool refuse(struct replica *replica, struct pending *request)
 void skip_serve(struct replica *replica, struct pending *request)
 {
     struct buffer payload = {0};
-    const uint64_t part = replica->machine.parked_part;
     if (refuse(replica, request))
         return;
-    pack_array(&payload, part > 0 ? 2 : 1);
-    pack_u64(&payload, replica->machine.parked_at);
-    if (part > 0)
-        pack_u64(&payload, part);
+    pack_skip_entry(replica, &payload);
     requests_propose_host(replica, request, buffer_slice(&payload));
     buffer_close(&payload);
 }

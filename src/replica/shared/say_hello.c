@@ -1,6 +1,7 @@
 /* replica/shared/say_hello.c - see replica/shared/say_hello.h. replica/links/hello.c checks a received HELLO. */
 #include "replica/shared/say_hello.h"
 
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/shared/answers.h"
@@ -80,7 +81,10 @@ void link_say_hello(struct replica *replica, struct link *link)
                                .ended = answers_all_sent(replica, link),
                                .mends = mends,
                                .last_term = last_term_of(replica),
-                               .lua_bytes = identity->lua_bytes};
+                               .lua_bytes = identity->lua_bytes,
+                               .state_bytes = memory_state_limit(),
+                               .starved_at = replica->running.starved.index,
+                               .starved_part = replica->running.starved.part};
     (void)link_send_frame(replica, link, &message, NULL, 0, link->outgoing && !link->marked);
     link->marked = true;
 }

@@ -41,6 +41,12 @@ struct digests {
     size_t turn;          /* the place in replica->peers whose wish was served last */
 };
 
+/* An entry, or one of the timers that an entry DUE runs. */
+struct entry_part {
+    raft_index index; /* 0: none */
+    uint64_t part;    /* 0: the whole entry */
+};
+
 /* By which rules the state is computed (runtimes.c, script/language/runtime.h). */
 struct running {
     char why[256];          /* why this node waits for another leader; empty: it does not wait */
@@ -50,6 +56,10 @@ struct running {
     raft_term proposed_in;  /* the term of that entry */
     raft_term awaited_in;   /* the term in which the leader waits for members that have yet to say what they know */
     uint64_t awaited_until; /* boot_ms until which it waits */
+    /* For skipping an entry without an operator (replica/log/skip.c). */
+    raft_index started_with;    /* the last entry of the log when this node started */
+    struct entry_part starved;  /* as the last HELLOs said */
+    raft_term skip_proposed_in; /* the term in which this node proposed to skip it; 0: it has not */
 };
 
 /* A query that takes longer than a slice (long_query.c). */

@@ -10,11 +10,15 @@
  * the older rules. The state says which rules are in force. When all members, learners too, have said in their HELLO
  * that they know newer ones, the leader proposes an entry RUNTIME. No node goes back after it. An older version that
  * returns waits for a leader like itself. If it meets that entry all the same, it parks there.
+ *
+ * From runtime 3 on, that entry also sets the limit state_bytes, to what the voter with the least memory has for the state.
+ * The leader proposes another one when that number changes.
  */
 #include "replica/state/runtimes.h"
 
 #include <stdio.h>
 
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/core_step.h"
@@ -92,20 +96,49 @@ static bool may_raise(const struct replica *replica)
 {
     const struct running *running = &replica->running;
     return replica_leads(replica) && !replica_is_parked(replica) && !replica->stopping &&
-           replica->machine.runtime < running->newest && !leadership_transfer_goes_on(replica) &&
+           (replica->machine.runtime < running->newest || memory_state_limit() > 0) &&
+           !leadership_transfer_goes_on(replica) &&
            raft_term_at(replica->raft, replica->applied) == replica->effects.term &&
            (running->proposed_in != replica->effects.term || replica->applied >= running->proposed);
 }
 
+/* A voter that has not been heard may have as little memory as the present limit says. A learner does not count: a small
+ * one must not stop the cluster's writes. */
+static uint64_t find_state_bytes(struct replica *replica)
+{
+    const struct members *now = members_now(replica);
+    uint64_t least = memory_state_limit();
+    for (size_t i = 0; now != NULL && i < now->count; i++) {
+        if (now->list[i].id == replica->identity.id || (now->list[i].roles & MEMBER_VOTER) == 0)
+            continue;
+        const struct peer *peer = replica_peer(replica, now->list[i].id);
+        const uint64_t bytes =
+            peer != NULL && peer->fingerprint != 0 ? peer->state_bytes : replica->machine.state_bytes;
+        least = bytes > 0 && bytes < least ? bytes : least;
+    }
+    return least;
+}
+
 static void raise_runtime(struct replica *replica)
 {
-    const uint64_t common = may_raise(replica) ? find_common(replica) : 0;
-    struct buffer payload = {0};
-    if (common <= replica->machine.runtime)
+    if (!may_raise(replica))
         return;
-    LOG(LOG_INFO, "replica", "all members know runtime %llu: the cluster switches to it",
-        (unsigned long long)common);
-    pack_u64(&payload, common);
+    const uint64_t common = find_common(replica);
+    const uint64_t runtime = common > replica->machine.runtime ? common : replica->machine.runtime;
+    const uint64_t state_bytes = runtime >= 3 ? find_state_bytes(replica) : 0;
+    struct buffer payload = {0};
+    if (runtime > replica->machine.runtime)
+        LOG(LOG_INFO, "replica", "all members know runtime %llu: the cluster switches to it",
+            (unsigned long long)common);
+    else if (state_bytes > 0 && state_bytes != replica->machine.state_bytes)
+        LOG(LOG_INFO, "replica",
+            "the voter with the least memory has %llu MiB for the state: this becomes the limit state_bytes",
+            (unsigned long long)(state_bytes >> 20));
+    else
+        return;
+    pack_u64(&payload, runtime);
+    if (state_bytes > 0)
+        pack_u64(&payload, state_bytes);
     requests_propose_own(replica, ENTRY_RUNTIME, buffer_slice(&payload));
     buffer_close(&payload);
 }

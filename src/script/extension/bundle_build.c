@@ -78,6 +78,10 @@ static enum status try_policy(struct slice bundle, struct buffer *why)
 enum status bundle_check(struct slice bundle, struct buffer *why)
 {
     enum bundle_kind kind = BUNDLE_MACHINE;
+    if (bundle.size > BUNDLE_BYTES_MAX) {
+        buffer_append_text(why, "a module has at most 8 MiB, with the files that it requires");
+        return STATUS_INVALID;
+    }
     if (bundle_kind(bundle, &kind) == STATUS_OK && kind == BUNDLE_FORMAT)
         return try_format(bundle, why);
     if (kind == BUNDLE_POLICY)
@@ -232,6 +236,22 @@ static void pack_bundle(const struct build *build, enum bundle_kind kind, struct
     }
 }
 
+/* Packed, a bundle also has a head with its kind and its mount. */
+static void check_size(struct build *build)
+{
+    struct buffer bundle = {0};
+    char size[24];
+    pack_bundle(build, BUNDLE_MACHINE, slice_text("unnamed"), &bundle);
+    snprintf(size, sizeof size, "%zu", bundle.size);
+    build->failed = bundle.size > BUNDLE_BYTES_MAX;
+    if (build->failed)
+        say(build->why,
+            "%s: with the files that it requires, it has %s bytes, and a module has at most 8 MiB; store large "
+            "data in maps",
+            build->path, size);
+    buffer_close(&bundle);
+}
+
 /* Loads the module to find out its kind. */
 static enum bundle_kind own_kind(const struct build *build)
 {
@@ -320,6 +340,8 @@ enum status bundle_build(enum bundle_kind kind, const char *mount, const char *p
     note_required(&build, slice_make(file, size), 0);
     for (size_t i = 0; i < build.count && !build.failed; i++)
         read_file(&build, i);
+    if (!build.failed)
+        check_size(&build);
     struct buffer name = {0};
     if (!build.failed && kind == BUNDLE_ANY)
         kind = own_kind(&build);

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "script/module/bundle.h"
 #include "script/language/errors.h"
@@ -101,7 +102,10 @@ static enum status load(struct opening *opening)
         buffer_append(opening->why, text, size);
     }
     lua_settop(vm->L, 0);
-    return status == 0 && !opening->refused ? STATUS_OK : STATUS_INVALID;
+    if (status == 0 && !opening->refused)
+        return STATUS_OK;
+    return vm->budget.fault == BUDGET_MEMORY && memory_is_reduced_lua(vm->whole_bytes_max) ? STATUS_NO_SPACE
+                                                                                           : STATUS_INVALID;
 }
 
 enum status format_open(struct slice bundle, size_t lua_bytes_max, uint64_t rules, struct format **format,

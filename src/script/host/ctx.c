@@ -234,7 +234,8 @@ static int ctx_call(lua_State *L)
         if (vm->test_hooks != NULL)
             vm->test_hooks->note_use(L, 2 + i);
         size_t size = 0;
-        const size_t most = vm->lua_bytes_max - (list->size < vm->lua_bytes_max ? list->size : vm->lua_bytes_max);
+        const size_t all = budget_value_bytes_max(L);
+        const size_t most = all - (list->size < all ? list->size : all);
         const char *why = value_pack_within(L, 2 + i, list, most, &size);
         if (why != NULL)
             return luaL_error(L, "ctx.call: %s: argument %d: %s", lua_tostring(L, 1), i + 1, why);

@@ -84,15 +84,18 @@ int ctx_emit(lua_State *L)
     else if (!lua_isnoneornil(L, 2))
         return luaL_error(L, "ctx.emit: the key must be text, or nil, got %s", luaL_typename(L, 2));
     if (key.size > KEY_BYTES_MAX)
-        return fail(L, "TOO_LARGE", "ctx.emit: a key of %zu bytes", key.size);
+        return fail(L, "TOO_LARGE", "ctx.emit: a key of %zu bytes%s", key.size,
+                    vm->runtime >= 3 ? "; at most 1024" : "");
     if (vm->events_count - vm->events_before.events >= vm->limits.events)
-        return fail(L, "TOO_LARGE", "ctx.emit: more than %.0f events", (double)vm->limits.events);
+        return fail(L, "TOO_LARGE", "ctx.emit: more than %.0f events%s", (double)vm->limits.events,
+                    fail_limit(L, "events", 0));
     budget_charge(L, CHARGE_EVENT);
     struct vm_mark mark = vm_savepoint(vm);
     lua_settop(L, 3);
     if (!pack_event(L, vm, topic, key)) {
         vm_rollback(vm, mark);
-        return fail(L, "TOO_LARGE", "ctx.emit: events of more than %.0f bytes", (double)vm->limits.event_bytes);
+        return fail(L, "TOO_LARGE", "ctx.emit: events of more than %.0f bytes%s", (double)vm->limits.event_bytes,
+                    fail_limit(L, "event_bytes", 0));
     }
     vm->events_count++;
     return 0;

@@ -8,9 +8,11 @@
 #include "base/check.h"
 #include "base/planted_bug.h"
 #include "rows/deadlines.h"
+#include "script/host/state_limit.h"
 #include "script/language/errors.h"
 #include "script/language/value.h"
 #include "script/host/vm_private.h"
+#include "state/footprint.h"
 #include "wire/pack.h"
 
 enum { CHARGE_ARM = 200, CHARGE_BYTES = 16, TIMERS_NAMED = 300 };
@@ -63,8 +65,8 @@ static void pack_what(lua_State *L, struct vm *vm, const char *function, struct 
         used += size;
     }
     if (used > vm->limits.timer_bytes)
-        fail(L, "TOO_LARGE", "ctx.%s: arguments of %zu bytes, and a timer takes at most %.0f", function, used,
-             (double)vm->limits.timer_bytes);
+        fail(L, "TOO_LARGE", "ctx.%s: arguments of %zu bytes, and a timer takes at most %.0f%s", function, used,
+             (double)vm->limits.timer_bytes, fail_limit(L, "timer_bytes", 0));
 }
 
 static int arm(lua_State *L, const char *function, double deadline_ms)
@@ -83,11 +85,13 @@ static int arm(lua_State *L, const char *function, double deadline_ms)
     pack_what(L, vm, function, name);
     budget_charge(L, CHARGE_ARM + vm->value.size / CHARGE_BYTES);
     if (deadline_count(vm->tree, DEADLINE_TIMER) >= vm->limits.timers)
-        return fail(L, "QUOTA", "ctx.%s: %.0f timers wait, and the limit is as many", function,
-                    (double)vm->limits.timers);
+        return fail(L, "QUOTA", "ctx.%s: %.0f timers wait, and the limit is as many%s", function,
+                    (double)vm->limits.timers, fail_limit(L, "timers", 0));
     const struct slice what = buffer_slice(&vm->value);
+    const uint64_t footprint = tree_footprint(vm->tree);
     const uint64_t id = vm->arm_timer != NULL ? vm->arm_timer(vm->arm_context, (uint64_t)deadline_ms, what)
                                               : deadline_arm_timer(vm->tree, (uint64_t)deadline_ms, what);
+    state_limit_check(L, vm, footprint);
     lua_pushnumber(L, (double)id);
     return 1;
 }

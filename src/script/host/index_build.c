@@ -8,6 +8,8 @@
 #include "rows/host_rows.h"
 #include "rows/row_text.h"
 #include "script/host/index.h"
+#include "script/host/state_limit.h"
+#include "state/footprint.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 
@@ -102,7 +104,9 @@ static void add_row(lua_State *L, const struct vm_map *indexed, struct slice key
     struct map map = {.indexed = indexed};
     const struct use use = {.vm = vm_of(L), .map = &map, .method = INDEX_BUILDS};
     snprintf(map.name, sizeof map.name, "%s", indexed->name);
+    const uint64_t footprint = tree_footprint(use.vm->tree);
     index_add(L, &use, key, value);
+    state_limit_check(L, use.vm, footprint);
 }
 
 /* Adds the rows of one map behind the position. False: as much as may be was done before its end. */
@@ -120,7 +124,9 @@ static bool add_rows(lua_State *L, struct index_building *building, const struct
     }
     building->rows = tree_cursor_open(vm->tree, buffer_slice(&building->lo), buffer_slice(&building->hi), false);
     while (tree_cursor_next(building->rows, &key, &value)) {
-        if ((build->rows == 0 || vm->budget.left < least) && !PLANTED_BUG(one_entry_builds_whole_indexes))
+        const bool wrote_enough = vm->limits.state_bytes > 0 && tree_written(vm->tree) > vm->limits.state_bytes / 4;
+        if ((build->rows == 0 || vm->budget.left < least || wrote_enough) &&
+            !PLANTED_BUG(one_entry_builds_whole_indexes))
             return false;
         build->rows -= build->rows > 0;
         buffer_clear(&build->position);

@@ -8,12 +8,15 @@
 #include "base/check.h"
 #include "base/planted_bug.h"
 #include "rows/deadlines.h"
+#include "script/host/map_loop.h"
+#include "script/host/state_limit.h"
 #include "script/language/errors.h"
 #include "script/language/runtime.h"
 #include "script/host/index.h"
 #include "script/host/row_check.h"
 #include "script/host/row_upgrade.h"
 #include "script/language/value_simple.h"
+#include "state/footprint.h"
 #include "state/key.h"
 #include "wire/pack.h"
 
@@ -67,7 +70,8 @@ void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadli
     if (vm->format == NULL && upgrade_is_mark(slice_make(vm->value.data + start, vm->value.size - start)))
         map_refuse(L, use, "a list that begins with the text '\\1v' is the host's own mark");
     if (size > row_bytes)
-        fail(L, "TOO_LARGE", "%s:%s: a row of %zu bytes", use->map->name, use->method, size);
+        fail(L, "TOO_LARGE", "%s:%s: a row of %zu bytes%s", use->map->name, use->method, size,
+             fail_limit(L, "row_bytes", row_bytes));
     map_charge(L, vm, vm->key.size + vm->value.size);
 }
 
@@ -118,6 +122,7 @@ __attribute__((flatten)) void map_put_value(lua_State *L, const struct use *use,
         vm->test_hooks->note_write(vm, key);
     tree_mark mark = tree_savepoint(vm->tree);
     uint64_t before = tree_user_bytes(vm->tree);
+    const uint64_t footprint = tree_footprint(vm->tree);
     bool had = tree_replace(vm->tree, key, buffer_slice(&vm->value), &old);
     if (use->map->indexed != NULL)
         index_put(L, use, had ? &old : NULL);
@@ -127,6 +132,7 @@ __attribute__((flatten)) void map_put_value(lua_State *L, const struct use *use,
         fail(L, "QUOTA", "%s:%s: the state has %.0f bytes, and with this row it would have %.0f; the quota is %.0f",
              use->map->name, use->method, (double)before, (double)after, (double)vm->limits.quota);
     }
+    state_limit_check(L, vm, footprint);
     const uint64_t old_ms = had ? deadline_of(old) : DEADLINE_NEVER;
     if (in_place && old_ms == deadline_ms)
         return;
@@ -210,31 +216,42 @@ static int map_update(lua_State *L)
 
 /* --- many rows ---------------------------------------------------------------------------------------------------------------- */
 
+/* map:clear([prefix][, { limit = n }]). Without a limit, the whole range is charged before any row is removed. */
 static int map_clear(lua_State *L)
 {
-    struct use use = map_use(L, "clear", WRITES, 1);
+    static const char *const names[] = {"limit", NULL};
+    static const char advice[] =
+        "clear removes too many rows at once; remove a portion at a time with clear(prefix, { limit "
+        "= 1000 }), in one command after another, until it returns 0";
+    const bool has_options = runtime_version(L) >= 3;
+    struct use use = map_use(L, "clear", WRITES, has_options ? 2 : 1);
     struct vm *vm = use.vm;
-    lua_settop(L, 2);
+    lua_settop(L, 3);
     struct buffer *bounds = map_push_bounds(L);
     map_prefix(L, &use, 2, &bounds[0], &bounds[1]);
+    const uint64_t limit = map_read_options(L, &use, 3, names, "limit", bounds).limit;
+    const bool whole = limit == UINT64_MAX;
     struct slice lo = buffer_slice(&bounds[0]);
     struct slice hi = buffer_slice(&bounds[1]);
     uint64_t looked = 0;
-    uint64_t count = rows_count(&vm->rows, lo, hi, &looked);
-    uint64_t cost = (tree_count(vm->tree, lo, hi) + looked + 1) * MAP_CHARGE_ROW;
-    bool enough = budget_allows(&vm->budget, cost);
-    struct tree_cursor *cursor = enough ? tree_cursor_open(vm->tree, lo, hi, false) : NULL;
+    uint64_t count = whole ? rows_count(&vm->rows, lo, hi, &looked) : 0;
+    uint64_t cost = ((whole ? tree_count(vm->tree, lo, hi) : 0) + looked + 1) * MAP_CHARGE_ROW;
+    struct tree_cursor *cursor = tree_cursor_open(vm->tree, lo, hi, false);
     struct slice key;
     struct slice value;
-    while (enough && budget_allows(&vm->budget, cost) && tree_cursor_next(cursor, &key, &value)) {
+    while (count < limit && budget_allows(&vm->budget, cost) && tree_cursor_next(cursor, &key, &value)) {
         buffer_clear(&vm->key);
         buffer_append(&vm->key, key.data, key.size);
-        (void)remove_row(&use, buffer_slice(&vm->key), &cost);
+        const bool was_there = remove_row(&use, buffer_slice(&vm->key), &cost);
+        count += !whole && was_there;
+        cost += whole ? 0 : MAP_CHARGE_ROW;
         cost += runtime_version(L) < 2 ? 0 : MAP_CHARGE_WRITE / 2;
     }
-    if (enough)
-        tree_cursor_close(cursor);
-    budget_charge(L, cost);
+    tree_cursor_close(cursor);
+    if (has_options) /* a loop that stopped with the budget exactly spent has left rows behind */
+        budget_charge_advising(L, cost + !budget_allows(&vm->budget, cost), advice);
+    else
+        budget_charge(L, cost);
     lua_pushnumber(L, (double)count);
     return 1;
 }

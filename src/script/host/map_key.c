@@ -31,7 +31,8 @@ static inline void append_element(lua_State *L, const struct use *use, const cha
     case LUA_TSTRING:
         text.data = (const uint8_t *)lua_tolstring(L, at, &text.size);
         if (text.size > 2 * KEY_BYTES_MAX)
-            fail(L, "TOO_LARGE", "%s:%s: %s of %zu bytes", use->map->name, use->method, what, text.size);
+            fail(L, "TOO_LARGE", "%s:%s: %s of %zu bytes%s", use->map->name, use->method, what, text.size,
+                 fail_limit(L, "key_bytes", use->vm->limits.key_bytes));
         if (open_text)
             key_append_text_prefix(key, text);
         else
@@ -93,8 +94,8 @@ __attribute__((flatten)) struct slice map_key(lua_State *L, const struct use *us
     begin_key(&vm->key, use->map);
     (void)map_append_key(L, use, what, at, &vm->key, false);
     if (vm->key.size - use->map->head_size > vm->limits.key_bytes)
-        fail(L, "TOO_LARGE", "%s:%s: %s of more than %d bytes", use->map->name, use->method, what,
-             (int)vm->limits.key_bytes);
+        fail(L, "TOO_LARGE", "%s:%s: %s of more than %d bytes%s", use->map->name, use->method, what,
+             (int)vm->limits.key_bytes, fail_limit(L, "key_bytes", 0));
     return buffer_slice(&vm->key);
 }
 

@@ -11,6 +11,7 @@
 #include "base/planted_bug.h"
 #include "base/trace.h"
 #include "rows/deadlines.h"
+#include "script/host/lua_heap.h"
 #include "script/language/libraries.h"
 #include "script/language/errors.h"
 #include "script/language/heavy.h"
@@ -27,38 +28,6 @@
 /* A collection begins when the heap has grown to so many percent. The rows of a large state push Lua's objects out of the
  * CPU's cache. The sooner garbage is used again, the more of it is still there: that saves more than marking takes. */
 enum { GC_PAUSE = 150 };
-
-/* Apart, so that the allocator saves no registers for what it seldom does. */
-static __attribute__((noinline)) void *resize(struct pool *pool, void *old, size_t old_size, size_t size)
-{
-    if (old_size > POOL_SMALL_MAX && size > POOL_SMALL_MAX)
-        return mem_realloc(old, size); /* neither is the pool's */
-    void *pointer = memcpy(pool_alloc(pool, size), old, size < old_size ? size : old_size);
-    pool_free(pool, old, old_size);
-    return pointer;
-}
-
-/* The allocator's bound: beyond it Lua raises, and the node parks. LuaJIT makes another error of it where a stack must
- * grow, so the fault is noted here. */
-static void *allocate(void *context, void *old, size_t old_size, size_t size)
-{
-    struct vm *vm = context;
-    if (size > old_size && vm->lua_bytes + (size - old_size) > vm->lua_bytes_max) {
-        if (vm->budget.fault == BUDGET_OK)
-            vm->budget.fault = BUDGET_MEMORY;
-        return NULL;
-    }
-    vm->lua_bytes += size - old_size;
-    vm->work.bytes += size > old_size ? size - old_size : 0;
-    if (size >= SLOTS_LARGE_BYTES)
-        vm->gave_large = true;
-    if (old_size == 0)
-        return size > 0 ? pool_alloc(&vm->pool, size) : NULL;
-    if (size > 0)
-        return resize(&vm->pool, old, old_size, size);
-    pool_free(&vm->pool, old, old_size);
-    return NULL;
-}
 
 void vm_set_rules(struct vm *vm, uint64_t rules)
 {
@@ -187,11 +156,12 @@ struct vm *vm_new(struct tree *tree, size_t lua_bytes_max)
     struct vm *vm = mem_zalloc(1, sizeof *vm);
     vm->tree = tree;
     vm->rows.tree = tree;
-    vm->lua_bytes_max = vm->whole_bytes_max = lua_bytes_max;
+    vm->whole_bytes_max = lua_bytes_max;
+    vm->lua_bytes_max = lua_heap_bound(lua_bytes_max);
     vm->runtime = vm->declare_rules = vm->load_rules = RUNTIME_NEWEST;
     vm->idle_budget.left = INT64_MAX;
     vm->idle_budget.depth_max = INT32_MAX;
-    vm->L = lua_newstate(allocate, vm);
+    vm->L = lua_newstate(lua_heap_allocate, vm);
     CHECK(vm->L != NULL);
     luaJIT_setmode(vm->L, 0, LUAJIT_MODE_ENGINE | LUAJIT_MODE_OFF);
     if (lua_cpcall(vm->L, setup, NULL) != 0 && lua_isstring(vm->L, -1))
@@ -355,7 +325,8 @@ static int call_protected(lua_State *L)
     if (why != NULL)
         return luaL_error(L, "the answer: %s", why);
     if (size > vm->limits.answer_bytes)
-        return fail(L, "TOO_LARGE", "an answer of more than %d bytes", (int)vm->limits.answer_bytes);
+        return fail(L, "TOO_LARGE", "an answer of more than %d bytes%s", (int)vm->limits.answer_bytes,
+                    fail_limit(L, "answer_bytes", 0));
     vm->calls_open = 0;
     vm_charge(L, vm, size / 16);
     return 0;
@@ -455,12 +426,21 @@ static __attribute__((noinline)) void refuse_busy(const struct vm_mount *mount, 
     error_pack(result, ERROR_BUSY, text);
 }
 
+static __attribute__((noinline)) void refuse_arguments(const struct vm *vm, struct buffer *result)
+{
+    char text[100] = "the arguments are larger than the limit";
+    if (vm->runtime >= 3)
+        snprintf(text, sizeof text, "the arguments are larger than the limit args_bytes, which is %.0f",
+                 (double)vm->limits.args_bytes);
+    error_pack(result, ERROR_TOO_LARGE, text);
+}
+
 /* Whether a mount takes a call with these arguments. If not, `result` gets the error. */
 static inline bool takes_call(const struct vm *vm, const struct vm_mount *mount, struct slice args,
                               struct buffer *result)
 {
     if (args.size > vm->limits.args_bytes)
-        error_pack(result, ERROR_TOO_LARGE, "the arguments are larger than the limit");
+        refuse_arguments(vm, result);
     else if (mount->busy && !PLANTED_BUG(migrating_mount_answers))
         refuse_busy(mount, result);
     else

@@ -7,6 +7,7 @@
 #include <lua.h>
 
 #include "base/check.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "script/language/place.h"
 #include "script/language/slots.h"
@@ -167,6 +168,16 @@ void budget_charge(lua_State *L, uint64_t units)
     vm_charge(L, vm_of(L), units);
 }
 
+void budget_charge_advising(lua_State *L, uint64_t units, const char *advice)
+{
+    struct budget *budget = budget_of(L);
+    if (budget->fault == BUDGET_OK && budget->left - (int64_t)units < budget->kept) {
+        set_spent(L, budget);
+        snprintf(budget->text, sizeof budget->text, "the budget of instructions is spent: %s", advice);
+    }
+    budget_charge(L, units);
+}
+
 void budget_charge_more(lua_State *L, uint64_t units)
 {
     vm_charge_more(L, vm_of(L), units);
@@ -200,15 +211,26 @@ void budget_leave(lua_State *L)
     budget_rethrow(L);
 }
 
-void budget_lack_memory(lua_State *L)
+void budget_out_of_memory(lua_State *L)
 {
-    const struct vm *vm = vm_of(L);
     struct budget *budget = budget_of(L);
-    if (vm->lua_bytes_max >= vm->whole_bytes_max || PLANTED_BUG(lent_memory_refuses_a_value))
-        return;
     if (budget->fault == BUDGET_OK)
         set_fault(L, budget, BUDGET_MEMORY);
     budget_rethrow(L);
+}
+
+/* As JSON, a packed value can have six times as many bytes. */
+size_t budget_value_bytes_max(lua_State *L)
+{
+    const struct vm *vm = vm_of(L);
+    const size_t most = memory_is_reduced_lua(vm->whole_bytes_max) ? vm->whole_bytes_max / 6 : SIZE_MAX;
+    return vm->lua_bytes_max < most ? vm->lua_bytes_max : most;
+}
+
+void budget_lack_memory(lua_State *L)
+{
+    if (budget_value_bytes_max(L) < vm_of(L)->whole_bytes_max && !PLANTED_BUG(lent_memory_refuses_a_value))
+        budget_out_of_memory(L);
 }
 
 void budget_end_stack(lua_State *L)

@@ -77,7 +77,16 @@ void budget_look_closer(struct lua_State *L, size_t bytes);
 /* Raises what no pcall holds: for the end of a work that is not the script's fault, or is settled already. */
 void budget_stop(struct lua_State *L);
 
-/* A value is larger than all memory. If this call has less of it than others (vm_bound_memory), that says
+/* Like budget_charge. If the charge does not fit, the error BUDGET ends with `advice`. */
+void budget_charge_advising(struct lua_State *L, uint64_t units, const char *advice);
+
+/* Raises what no pcall holds: this node lacks the memory for the call. */
+void budget_out_of_memory(struct lua_State *L);
+
+/* Returns the most bytes that the host packs of one value outside Lua's heap. Beyond it, call budget_lack_memory. */
+size_t budget_value_bytes_max(struct lua_State *L);
+
+/* A value is larger than all memory. If this call has less of it than others (vm_bound_memory, a small node), that says
  * nothing of the value: raises what no pcall holds, and the caller runs it again. Else returns. */
 void budget_lack_memory(struct lua_State *L);
 

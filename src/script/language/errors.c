@@ -87,6 +87,15 @@ int fail(lua_State *L, const char *code, const char *format, ...)
     UNREACHABLE();
 }
 
+const char *fail_limit(lua_State *L, const char *name, uint64_t value)
+{
+    return lua_pushfstring(L,
+                           vm_of(L)->runtime < 3 ? ""
+                           : value > 0           ? " (the limit %s is %d)"
+                                                 : " (the limit %s)",
+                           name, (int)value);
+}
+
 /* A called function that has no name is '?' to LuaJIT, as after a tail call: puts `name` in its place [-0, +0]. */
 static void put_name(lua_State *L, const char *name)
 {

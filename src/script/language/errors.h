@@ -7,6 +7,7 @@
 #define SCRIPT_LANGUAGE_ERRORS_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct lua_State;
 struct vm;
@@ -15,6 +16,10 @@ struct luaL_Reg;
 /* Raises {code, message}, the message with its place. For codes that are the host's; luaL_error is for SCRIPT_ERROR. */
 __attribute__((cold, noreturn, format(printf, 3, 4))) int fail(struct lua_State *L, const char *code,
                                                                const char *format, ...);
+
+/* Returns the end of a message that names a replicated limit, with its `value` unless that is 0. It is empty before runtime
+ * 3 [-0, +1]. */
+const char *fail_limit(struct lua_State *L, const char *name, uint64_t value);
 
 /* Message handlers [-1, +1]: fail_handle of pcall, fail_handle_last of a whole call. The latter also says what is wrong
  * with an error's table. An error that must never become a result, such as the end of the native stack, sets the

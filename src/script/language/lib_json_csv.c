@@ -30,10 +30,12 @@ static void append_json(lua_State *L, int at, struct scratch *scratch, const cha
 {
     buffer_clear(&scratch->packed);
     size_t size = 0;
-    const size_t most = vm_of(L)->lua_bytes_max;
+    const size_t most = budget_value_bytes_max(L);
     const char *why = value_pack_within(L, at, &scratch->packed, most, &size);
-    if (size > most)
+    if (size > most) {
+        budget_lack_memory(L);
         fail(L, "TOO_LARGE", "%s: the value is larger than all memory", function);
+    }
     if (why != NULL || json_write(&scratch->text, buffer_slice(&scratch->packed)) != STATUS_OK)
         luaL_error(L, "%s: %s", function, why != NULL ? why : "no value");
 }
@@ -41,6 +43,8 @@ static void append_json(lua_State *L, int at, struct scratch *scratch, const cha
 static void push_json(lua_State *L, struct slice text, struct scratch *scratch, const char *function)
 {
     buffer_clear(&scratch->packed);
+    if (text.size / 2 > budget_value_bytes_max(L))
+        budget_lack_memory(L);
     const char *why = json_to_pack(text, JSON_NULL_ABSENT, &scratch->packed);
     if (why != NULL && runtime_version(L) >= 2) {
         char said[JSON_WHY_BYTES];

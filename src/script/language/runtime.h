@@ -14,6 +14,7 @@
  *   2   version 0.2.0: by contents alone, and with costs where they arise; utf8 (Unicode 15.0), dates, hashes,
  *       base64, UUIDs
  *   3   version 0.3.0:
+ *       the limit state_bytes; batches obey answer_bytes; clear takes a limit; 1,000 arguments; refusals name limits
  *       random session ids; ctx.call is limited to the roles of the deployer
  *
  * Modules are loaded by the rules of 1, always: a node that restarts loads them anew, long after the entry that brought

@@ -338,9 +338,12 @@ static int push_raw(lua_State *L, struct pack_reader *reader, uint32_t count, ch
     return (int)meant;
 }
 
+/* Arguments of a call whose declaration ends with "...": from runtime 3 on, and before. */
+enum { GIVEN_MAX = 1000, GIVEN_MAX_BEFORE = 256 };
+
 /* The values of a call by place, and the options. */
 struct given {
-    struct slice values[ARGS_MAX * 8];
+    struct slice values[GIVEN_MAX];
     uint32_t count;
     struct slice options;
 };
@@ -354,15 +357,22 @@ static bool none_given_twice(const struct args *args, const struct given *given,
     return true;
 }
 
-static bool read_given(const struct args *args, struct pack_reader *reader, uint32_t count, struct given *given,
-                       char *why)
+static bool read_given(lua_State *L, const struct args *args, struct pack_reader *reader, uint32_t count,
+                       struct given *given, char *why)
 {
     given->count = 0;
     given->options = (struct slice){0};
-    if (count > ARGS_MAX * 8) {
+    const bool open_end = args->count > 0 && args->list[args->count - 1].rest;
+    if (count > GIVEN_MAX_BEFORE && runtime_version(L) < 3) {
         snprintf(why, WHY_BYTES, "too many arguments: %u", count);
         return false;
     }
+    if (count > GIVEN_MAX) {
+        snprintf(why, WHY_BYTES, "too many arguments: at most %zu", open_end ? (size_t)GIVEN_MAX : args->count);
+        return false;
+    }
+    if (count > GIVEN_MAX_BEFORE)
+        luaL_checkstack(L, GIVEN_MAX + 2 * ARGS_MAX, "too many arguments");
     for (uint32_t i = 0; i < count; i++)
         if (pack_skip(reader, PACK_DEPTH_MAX - 1, &given->values[i]) != STATUS_OK) {
             snprintf(why, WHY_BYTES, "argument %u: is no value", i + 1);
@@ -373,7 +383,6 @@ static bool read_given(const struct args *args, struct pack_reader *reader, uint
     if (count > 0 && holds_options(args, count, given->values[count - 1]))
         given->options = given->values[--count];
     given->count = count;
-    bool open_end = args->count > 0 && args->list[args->count - 1].rest;
     if (count > args->count && !open_end) {
         snprintf(why, WHY_BYTES, "too many arguments: at most %zu", args->count);
         return false;
@@ -388,8 +397,12 @@ static bool push_rest(lua_State *L, const struct arg *arg, struct slice list, ch
     uint32_t count = 0;
     if (pack_read_array(&reader, &count) != STATUS_OK)
         return wrong(why, arg, "must be a list");
-    if (count > ARGS_MAX * 8)
+    if (count > GIVEN_MAX_BEFORE && runtime_version(L) < 3)
         return wrong(why, arg, "has too many elements");
+    if (count > GIVEN_MAX)
+        return wrong(why, arg, "has too many elements: at most 1000");
+    if (count > GIVEN_MAX_BEFORE)
+        luaL_checkstack(L, GIVEN_MAX + ARGS_MAX, "too many arguments");
     for (uint32_t i = 0; i < count; i++) {
         struct slice value;
         if (pack_skip(&reader, PACK_DEPTH_MAX - 2, &value) != STATUS_OK)
@@ -480,7 +493,7 @@ static __attribute__((noinline)) int push_converted(lua_State *L, const struct a
                                                     struct pack_reader *reader, uint32_t count, char *why)
 {
     struct given given;
-    if (!read_given(args, reader, count, &given, why))
+    if (!read_given(L, args, reader, count, &given, why))
         return -1;
     int top = lua_gettop(L);
     for (size_t i = 0; i < args->count; i++) {

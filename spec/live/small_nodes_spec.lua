@@ -1,0 +1,65 @@
+-- Three nodes with 256 MiB of address space each: no command ends them, and they keep serving without an operator.
+local P = require 'spec.support.processes'
+
+local GREEDY = [[
+local function strings(count, size) local list, text = {}, ('x'):rep(size) for i = 1, count do list[i] = text .. i end return list end
+return { name = 'm', version = 1, state = { rows = 'map' },
+  commands = {
+    heap = function(ctx) ctx.db.rows:put('heap', #strings(100000, 1000000)) end,
+    rewrite = function(ctx) local text = ('x'):rep(1000000) for _ = 1, 150 do ctx.db.rows:put('one', text) end end,
+    fill = function(ctx, from) local text = ('x'):rep(1000) for i = from, from + 7999 do ctx.db.rows:put(i, text) end end,
+    clear = function(ctx) return ctx.db.rows:clear(nil, { limit = 9000 }) end,
+  },
+  queries = { heap_query = function() return #strings(100000, 1000000) end, has = function(ctx, key) return ctx.db.rows:has(key) end } }
+]]
+
+describe('a cluster of small nodes', function()
+  local p
+
+  local function start(id, limit)
+    p.binary = ('prlimit --core=0 --as=%d %s'):format(limit or 256 * 2^20, P.BIN)
+    p:start(id, 'n' .. id, ('--machine %s --cluster %s'):format(p:path 'm.lua', p.line))
+    p.binary = P.BIN
+  end
+
+  local function state_bytes() return tonumber(p:says('limits state_bytes --timeout 60000', 0)) end
+
+  before_each(function()
+    p = P.new(3)
+    p:write('m.lua', GREEDY)
+    for id = 1, 3 do start(id) end
+    p:ready()
+  end)
+  after_each(function() p:close() end)
+
+  it('refuses or skips what does not fit, and starts again afterwards', function()
+    p:says('query --timeout 60000 m.heap_query', 1, 'more memory')
+    p:says('call --timeout 60000 m.rewrite', 2, 'TOO_LARGE', 'state_bytes')
+    p:run 'call --timeout 60000 m.heap' -- its outcome may be unknown to the client
+    p:wait('the cluster has skipped the command', function() return select(2, p:run 'query m.has heap') == 'false\n' end)
+    local from = 0
+    repeat
+      local status, said = p:run('call --timeout 60000 m.fill ' .. from)
+      assert.is_true(status == 0 or said:find('QUOTA', 1, true) ~= nil, said)
+      from = from + 8000
+      assert.is_true(from < 256000, 'the state has no bound')
+    until status ~= 0
+    for id = 1, 3 do p:stop(id, 'KILL') end
+    for id = 1, 3 do start(id) end
+    p:ready()
+    p:says('query --timeout 60000 m.has 1', 0, 'true')
+    p:says('call --timeout 60000 m.clear', 0, '9000')
+    p:says('call --timeout 60000 m.fill 0', 0)
+  end)
+
+  it('raises the limit of the state once every voter has more memory', function()
+    local small = state_bytes()
+    for id = 1, 3 do
+      assert.equal(small, state_bytes())
+      p:stop(id)
+      start(id, 2^30)
+      p:ready()
+    end
+    p:wait('the limit has grown', function() return state_bytes() > 3 * small end)
+  end)
+end)

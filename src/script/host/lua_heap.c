@@ -1,0 +1,50 @@
+/* script/host/lua_heap.c - see script/host/lua_heap.h. */
+#include "script/host/lua_heap.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+#include "base/memory_budget.h"
+#include "script/language/lua_state.h"
+#include "script/language/slots.h"
+
+/* Apart, so that the allocator saves no registers for what it seldom does. */
+static __attribute__((noinline)) void *resize(struct pool *pool, void *old, size_t old_size, size_t size)
+{
+    if (old_size > POOL_SMALL_MAX && size > POOL_SMALL_MAX)
+        return mem_realloc(old, size); /* neither is the pool's */
+    void *pointer = memcpy(pool_alloc(pool, size), old, size < old_size ? size : old_size);
+    pool_free(pool, old, old_size);
+    return pointer;
+}
+
+/* The allocator's bound: beyond it Lua raises, and the node parks. LuaJIT makes another error of it where a stack must
+ * grow, so the fault is noted here. */
+void *lua_heap_allocate(void *context, void *old, size_t old_size, size_t size)
+{
+    struct vm *vm = context;
+    if (size > old_size && vm->lua_bytes + (size - old_size) > vm->lua_bytes_max) {
+        if (vm->budget.fault == BUDGET_OK)
+            vm->budget.fault = BUDGET_MEMORY;
+        return NULL;
+    }
+    vm->lua_bytes += size - old_size;
+    vm->work.bytes += size > old_size ? size - old_size : 0;
+    if (size >= SLOTS_LARGE_BYTES)
+        vm->gave_large = true;
+    if (old_size == 0)
+        return size > 0 ? pool_alloc(&vm->pool, size) : NULL;
+    if (size > 0)
+        return resize(&vm->pool, old, old_size, size);
+    pool_free(&vm->pool, old, old_size);
+    return NULL;
+}
+
+size_t lua_heap_bound(size_t wanted)
+{
+    enum {
+        EXACT_BYTES = 64 * 1024 * 1024
+    }; /* the bound of a policy decides results, so it is the same on every node */
+    const size_t most = memory_ceiling() / 3 * 2;
+    return wanted <= EXACT_BYTES || wanted < most ? wanted : most;
+}
