@@ -98,7 +98,7 @@ local function check_plain(nodes, said, own, add)
         or last == 0 and 'no client has used that since it started ' .. ago(metrics.process_start_time_seconds)
         or 'a client used that ' .. ago(last)
       add(node, 'it takes connections without TLS (--allow-plain), and ' .. clients,
-        without[1] and ('first start node %s with --key FILE --allow-plain, and its other options as before'):format(table.concat(without, ', '))
+        without[1] and ('first start node %s with --key FILE --allow-plain added'):format(table.concat(without, ', '))
           or own.plain and 'ask again with --cluster-key or --tls-ca, to see whether others use it'
           or last == 0 and 'start it without --allow-plain'
           or 'give all clients the certificates (tidelock help security), then start it without --allow-plain')

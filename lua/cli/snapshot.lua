@@ -58,7 +58,9 @@ function snapshot.connect(addresses, cli)
     why = problem or why
   end
   if not best then
-    require 'cli.status'.require(addresses, ANSWER_MS, cli) -- says if access is denied, or TLS fails
+    local _, _, unreached = require 'cli.status'.gather(addresses, ANSWER_MS)
+    local refusal = unreached and unreached.denial or why:find('TLS: ', 1, true) and why
+    if refusal then cli.stop(unreached and unreached.denial and 7 or 3, 'no node can be asked: ', refusal) end
     cli.stop(3, why, '; start a node there (tidelock help running), or name another with --to or TIDELOCK_TO')
   end
   return best, client.new(found, { timeout = ANSWER_MS }), found
