@@ -296,7 +296,7 @@ local function list_offers(name, options, cli, is_query)
   if found == false then
     cli.stop(2, mount, ': write it with its mount, the name of its service, like kv.', mount, '; tidelock call lists all')
   elseif not found then
-    cli.stop(2, missing, '; this cluster could not list them: ', err.message)
+    cli.stop(err.code == 'DENIED' and 7 or 2, missing, '; this cluster could not list them: ', err.message)
   end
   if options.json then
     call.print_answer(options, wire.pack { commands = not is_query and next(found.commands) and found.commands or nil,

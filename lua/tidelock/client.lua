@@ -227,7 +227,7 @@ function client:look(ms, wants_leader, denied)
   local got, err, value = nil, nil, nil
   if sent then got, err, value = self:receive(id, began + ms) end
   if not got and (self.sign_at or 0) > began then return true end -- a long answer is arriving
-  if not got then return nil, self.list[self.at].name .. ' does not answer' end
+  if not got then return nil, self.list[self.at].name .. (tostring(err):find '^TLS: ' and ': ' .. err or ' does not answer') end
   local _, refused = wire.unpack(err or '')
   if err and refused.code == 'DENIED' then
     -- The next request may be allowed. Or the server accepts no such connection, and closes it.

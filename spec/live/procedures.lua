@@ -66,7 +66,7 @@ run(0, 'tidelock token revoke anonymous ' .. token)
 run(0, "cp cluster.key 'my key' && echo tidelock_0 > unknown")
 
 -- Denied access is not reported as a cluster that is down.
-for _, command in ipairs { 'status', 'status --json', 'doctor', 'rebuild 2', 'snapshot', 'backup b', 'members' } do
+for _, command in ipairs { 'status', 'status --json', 'doctor', 'rebuild 2', 'snapshot', 'backup b', 'call' } do
   for _, options in ipairs { '', '--tls-ca cluster.crt', '--tls-ca cluster.crt --token-file unknown' } do
     run(7, ('tidelock %s %s %s'):format(command, to, options))
   end

@@ -174,6 +174,8 @@ static const char *sentence(const SSL *ssl, unsigned long error)
         return "the other side does not speak TLS 1.3";
     if (reason == SSL_R_TLSV1_ALERT_UNKNOWN_CA || reason == SSL_R_TLSV1_ALERT_DECRYPT_ERROR)
         return "the other side does not trust this side's key or certificate";
+    if (reason == SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE)
+        return "the other side refuses this side's certificate: it must be valid for clients (clientAuth)";
     const char *text = ERR_reason_error_string(error);
     return text != NULL ? text : "TLS failed";
 }
