@@ -7,11 +7,14 @@ return { name = 'shop', version = 1, state = { rows = 'map' },
     rest = function() end },
   queries = { get = function(ctx) return ctx.db.rows:get('a') end } }]]
 
-local function cluster(nodes)
+local function cluster(nodes, binary)
   local p = P.new(nodes)
+  local own = p.binary
+  p.binary = binary or own
   p.times = '--heartbeat 50 --election 300'
   p:write('shop.lua', SHOP)
   for id = 1, nodes do p:start(id, 'n' .. id, ('--machine %s --cluster %s'):format(p:path 'shop.lua', p.line)) end
+  p.binary = own
   p:ready()
   return p
 end
@@ -66,12 +69,19 @@ describe('streams', function()
   it('that are quiet advance their position, and resume after a snapshot and a restart', function()
     p = cluster(1)
     start_watch(p, '')
-    p:says('call shop.rest', 0)
+    local index = tonumber(p:says('call --json shop.rest', 0):match '"index":(%d+)')
+    p:stream(("'http://127.0.0.1:%d/v1/watch?mount=shop&topic=never&from=0'"):format(p.ports[1]), { { ('id: %d.0-'):format(index + 1) } })
     p:says('snapshot', 0)
     p:stop(1)
     p:start(1, 'n1')
     p:ready()
     p:says('call shop.put second', 0)
     shows(p, 'watch', 'second')
+  end)
+
+  it('are followed at a node of version 0.2.0, which knows no positions', function()
+    p = cluster(1, P.released '0.2.0')
+    start_watch(p, '')
+    p:says('watch shop --from nonsense', 2, 'BAD_ARGS')
   end)
 end)

@@ -251,7 +251,7 @@ static void read_watch(const struct http_request *http, struct slice query, stru
         buffer_clear(&values[3]);
         buffer_append(&values[3], http->fields[FIELD_LAST_EVENT_ID].data, http->fields[FIELD_LAST_EVENT_ID].size);
     }
-    pack_array(args, 4);
+    pack_array(args, 5);
     for (size_t i = 0; i < 4; i++) {
         if (values[i].size > 0)
             pack_text(args, buffer_slice(&values[i]));
@@ -259,6 +259,7 @@ static void read_watch(const struct http_request *http, struct slice query, stru
             pack_nil(args);
         buffer_close(&values[i]);
     }
+    pack_boolean(args, true); /* positions */
 }
 
 /* tidelock.live takes the query's name and arguments, and the id of the last answer that the client has. `by_name` of the
