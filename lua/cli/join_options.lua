@@ -17,6 +17,7 @@ return function(metrics, listen, options)
   local function file(path, placeholder) return (path or '') ~= '' and quote(path) or placeholder end
   local function is_set(name) return metrics:find('\n' .. name .. ' 1\n', 1, true) ~= nil end
   local has_key = (files.key or '') ~= '' or metrics:find('\ntidelock_cluster_key{', 1, true) ~= nil
+    or metrics == '' and (files.ca or '') ~= '' -- never suggest --insecure for a cluster that is reached by TLS
   local is_proven, allows_plain = has_key or is_set 'tidelock_members_proven', is_set 'tidelock_plain_allowed'
   if has_key then
     words[#words + 1] = '--key ' .. file(files.key, 'CLUSTER_KEY_FILE')
