@@ -10,7 +10,11 @@ return { name = 'm', version = 1, state = { rows = 'map' },
     fill = function(ctx, from) local text = ('x'):rep(1000) for i = from, from + 7999 do ctx.db.rows:put(i, text) end end,
     clear = function(ctx) return ctx.db.rows:clear(nil, { limit = 9000 }) end,
   },
-  queries = { heap_query = function() return #strings(100000, 1000000) end, has = function(ctx, key) return ctx.db.rows:has(key) end } }
+  queries = {
+    heap_query = function() return #strings(100000, 1000000) end,
+    loops = function(ctx) local open, key = {}, ('k'):rep(1000) for i = 1, 1e6 do open[i] = ctx.db.rows:range(key, key .. 'z') end end,
+    has = function(ctx, key) return ctx.db.rows:has(key) end,
+  } }
 ]]
 
 describe('a cluster of small nodes', function()
@@ -34,6 +38,7 @@ describe('a cluster of small nodes', function()
 
   it('refuses or skips what does not fit, and starts again afterwards', function()
     p:says('query --timeout 60000 m.heap_query', 1, 'more memory')
+    p:says('query --timeout 60000 m.loops', 1, 'more memory')
     p:says('call --timeout 60000 m.rewrite', 2, 'TOO_LARGE', 'state_bytes')
     p:run 'call --timeout 60000 m.heap' -- its outcome may be unknown to the client
     p:wait('the cluster has skipped the command', function() return select(2, p:run 'query m.has heap') == 'false\n' end)

@@ -22,7 +22,7 @@ describe('a limit', function()
     limit(1022, "ctx.db.rows:put(('k'):rep(n), 1)", 'TOO_LARGE', 'rows:put: the key of more than 1024 bytes')
     limit(1048571, "ctx.db.rows:put(1, (('v'):rep(n)))", 'TOO_LARGE', 'rows:put: a row of 1048577 bytes')
     limit(16, 'local k = {} for i = 1, n do k[i] = i end ctx.db.rows:put(k, 1)', 'SCRIPT_ERROR', 'a list has 1 to 16 elements')
-    limit(31, 'local v = 1 for _ = 1, n do v = { v } end ctx.db.rows:put(1, v)', 'SCRIPT_ERROR', 'nested too deep, or a cycle')
+    limit(31, 'local v = 1 for _ = 1, n do v = { v } end ctx.db.rows:put(1, v)', 'SCRIPT_ERROR', 'nested too deep, or a cycle; at most 31 levels')
   end)
 
   it('of arguments and answers is a size too', function()
@@ -48,7 +48,7 @@ describe('a limit', function()
     assert.truthy(machine.bundle('t', head:format(table.concat(names, ' ', 1, 32))))
     local bundle, why = machine.bundle('t', head:format(table.concat(names, ' ')))
     assert.is_nil(bundle)
-    assert.truthy(why:find('too many arguments', 1, true), why)
+    assert.truthy(why:find('too many arguments; at most 32', 1, true), why)
   end)
 
   it('of arguments for `...` is 1,000, and was 256 in runtime 2', function()
@@ -99,7 +99,7 @@ describe('a limit', function()
     limit(8192, "local t = {} for i = 1, n do t[i] = ('y'):rep(1024) end table.concat(t)", 'TOO_LARGE', 'table.concat: more than 8 MiB')
     limit(200, 'local t = {} for i = 1, n do t[i] = i end unpack(t)', 'SCRIPT_ERROR', 'unpack: more than 200 values')
     limit(200, "local a = ('x'):rep(n):byte(1, -1)", 'SCRIPT_ERROR', 'string.byte: more than 200 values')
-    limit(32, "local a = ('x'):rep(n):match(('()'):rep(n))", 'SCRIPT_ERROR', 'too many captures')
+    limit(32, "local a = ('x'):rep(n):match(('()'):rep(n))", 'SCRIPT_ERROR', 'too many captures; at most 32')
     limit(999, "local a = ('x'):rep(n):match(('x?'):rep(n))", 'SCRIPT_ERROR', 'pattern too complex')
   end)
 
@@ -110,6 +110,11 @@ describe('a limit', function()
     local text = 'local function f(n) if n > 0 then return 1 + f(n - 1) end return 0 end return f((...))'
     assert.equal(150, host(text):call('t.run', 150))
     assert.equal('DEPTH', select(2, host(text):call('t.run', 1000)).code)
+  end)
+
+  it('of values in `...` is a number', function()
+    limit(1000, "local function f(...) if select('#', ...) < n then return f(1, ...) end for _ = 1, 999 do end end f()", 'DEPTH',
+      "more than 1000 values in '...'")
   end)
 
   it('of a message cuts it', function()

@@ -210,7 +210,7 @@ static int wire_response(lua_State *L)
 {
     struct pack_reader whole = pack_reader_make(check_slice(L, 1));
     struct slice bytes;
-    enum status status = pack_skip(&whole, PACK_DEPTH_MAX, &bytes);
+    enum status status = pack_skip(&whole, PACK_SKIP_DEPTH, &bytes);
     if (status == STATUS_INCOMPLETE)
         return 0;
     struct pack_reader reader = pack_reader_make(bytes);
@@ -226,8 +226,8 @@ static int wire_response(lua_State *L)
     if (type == 2)
         return notification(L, &reader, count, bytes.size);
     if (count < 4 || type != 1 || pack_read_u64(&reader, &id) != STATUS_OK ||
-        pack_skip(&reader, PACK_DEPTH_MAX - 1, &error) != STATUS_OK ||
-        pack_skip(&reader, PACK_DEPTH_MAX - 1, &value) != STATUS_OK ||
+        pack_skip(&reader, PACK_DEPTH_MAX, &error) != STATUS_OK ||
+        pack_skip(&reader, PACK_DEPTH_MAX, &value) != STATUS_OK ||
         (count > 4 && pack_read_u64(&reader, &index) != STATUS_OK))
         return fail(L, "not an answer");
     lua_pushnumber(L, (double)bytes.size);

@@ -15,6 +15,7 @@
 #include "machine/apply/session.h"
 #include "machine/apply/tokens.h"
 #include "script/host/browse.h"
+#include "script/language/scratch.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 
@@ -26,6 +27,7 @@ void machine_answer_alone(struct machine_results *results, raft_index index, enu
         error_pack(answer, ERROR_SCRIPT_ERROR, "the query needed more memory than a Lua state may have");
     }
     machine_add_result(results, index, outcome == VM_OK, buffer_slice(answer));
+    scratch_release(answer);
 }
 
 void machine_ask_for(struct machine *machine, struct slice ticket)

@@ -224,6 +224,8 @@ int map_count(lua_State *L)
         looked =
             rows_each_expired(&vm->rows, buffer_slice(&vm->key), buffer_slice(&vm->value), take_off, &counting);
     }
+    buffer_close(&bounds[0]); /* the collector does not know how large they are */
+    buffer_close(&bounds[1]);
     budget_charge(L, (looked + 2) * MAP_CHARGE_ROW + 2 * MAP_CHARGE_SEEK + counting.steps);
     lua_pushnumber(L, (double)counting.count);
     return 1;

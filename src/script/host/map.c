@@ -248,6 +248,8 @@ static int map_clear(lua_State *L)
         cost += runtime_version(L) < 2 ? 0 : MAP_CHARGE_WRITE / 2;
     }
     tree_cursor_close(cursor);
+    buffer_close(&bounds[0]); /* the collector does not know how large they are */
+    buffer_close(&bounds[1]);
     if (has_options) /* a loop that stopped with the budget exactly spent has left rows behind */
         budget_charge_advising(L, cost + !budget_allows(&vm->budget, cost), advice);
     else

@@ -230,7 +230,9 @@ struct map_loop *map_open_loop(lua_State *L, const struct use *use, struct buffe
                                const struct loop_options *options, const struct vm_index *index, bool repeats)
 {
     struct vm *vm = use->vm;
-    struct map_loop *loop = lua_newuserdata(L, sizeof *loop);
+    /* The bounds and the cursor's copies of them are outside Lua's heap. The padding makes Lua's limit and its collector count
+     * them. */
+    struct map_loop *loop = lua_newuserdata(L, sizeof *loop + 4 * (bounds[0].size + bounds[1].size));
     *loop = (struct map_loop){.map = use->map,
                               .index = index,
                               .repeats = repeats,

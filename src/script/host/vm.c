@@ -194,6 +194,8 @@ void vm_free(struct vm *vm)
         vm->test_hooks->free(vm);
     buffer_close(&vm->key);
     buffer_close(&vm->value);
+    buffer_close(&vm->scratch.packed);
+    buffer_close(&vm->scratch.text);
     index_work_free(vm->index_work);
     pool_close(&vm->pool);
     mem_free(vm);
@@ -233,6 +235,9 @@ void vm_end(struct vm *vm)
         map_close_loops(vm, 0, true);
     if (vm->has_lent_errors)
         fail_take_back(vm);
+    scratch_release(&vm->value);
+    scratch_release(&vm->scratch.packed);
+    scratch_release(&vm->scratch.text);
     vm->running = false;
     vm->calls_open = 0;
     vm->spent += vm->limits.budget - (uint64_t)vm->budget.left;

@@ -32,7 +32,7 @@ const char *budget_text(const struct budget *budget)
     case BUDGET_SPENT:
         return budget->text[0] != 0 ? budget->text : "the budget of instructions is spent";
     case BUDGET_TOO_DEEP:
-        return "calls are nested too deep";
+        return budget->text[0] != 0 ? budget->text : "calls are nested too deep";
     case BUDGET_STOPPED:
         return "stopped";
     case BUDGET_LENT:
@@ -68,6 +68,15 @@ static void set_fault(lua_State *L, struct budget *budget, enum budget_fault fau
 static void set_spent(lua_State *L, struct budget *budget)
 {
     set_fault(L, budget, budget->kept > 0 && !PLANTED_BUG(lent_budget_shows) ? BUDGET_LENT : BUDGET_SPENT);
+}
+
+static void set_too_wide(lua_State *L, struct budget *budget)
+{
+    set_fault(L, budget, BUDGET_TOO_DEEP);
+    if (vm_of(L)->runtime >= 3)
+        snprintf(budget->text, sizeof budget->text,
+                 "a call has more than %d values in '...', or all open calls more than %d locals and arguments",
+                 EXTRA_ARGUMENTS, STACK_SLOTS);
 }
 
 /* Whether what runs has more values than the stack has room for a few times. The stack itself ends sooner or later, by
@@ -119,7 +128,7 @@ static void on_count(lua_State *L, lua_Debug *debug)
         else if (lua_getstack(L, (int)budget->depth_max, &frame) != 0)
             set_fault(L, budget, BUDGET_TOO_DEEP);
         else if (vm->runtime >= 2 && is_too_wide(L))
-            set_fault(L, budget, BUDGET_TOO_DEEP);
+            set_too_wide(L, budget);
         if (budget->fault == BUDGET_OK) {
             if (vm->gave_large)
                 slots_loosen(L);

@@ -12,7 +12,6 @@
 #include "script/language/lib_utf8.h"
 #include "script/language/runtime.h"
 #include "script/language/sandbox.h"
-#include "script/language/scratch.h"
 
 struct library {
     const char *name;
@@ -48,14 +47,11 @@ const luaL_Reg *library_functions(struct slice module)
 static void push_functions(lua_State *L, const luaL_Reg *functions)
 {
     lua_newtable(L);
-    scratch_push(L);
     for (; functions->name != NULL; functions++) {
-        lua_pushvalue(L, -1);
-        lua_pushcclosure(L, functions->func, 1);
+        lua_pushcfunction(L, functions->func);
         fail_name_function(L, functions->name);
-        lua_setfield(L, -3, strchr(functions->name, '.') + 1);
+        lua_setfield(L, -2, strchr(functions->name, '.') + 1);
     }
-    lua_pop(L, 1);
 }
 
 void library_push_utf8(lua_State *L)

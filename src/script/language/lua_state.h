@@ -16,6 +16,7 @@
 #include "script/language/entry.h"
 #include "script/language/runtime.h"
 #include "script/language/sample.h"
+#include "script/language/scratch.h"
 #include "script/language/stack.h"
 
 struct calling;
@@ -72,8 +73,9 @@ struct vm {
     struct map_loop *loops;       /* open loops over maps, the youngest first */
     struct buffer key;            /* scratch for a row's key, and for a value */
     struct buffer value;
-    char why[256]; /* why the last call parked; "": it did not */
-    bool starved;  /* with `why`: more memory would have helped */
+    struct scratch scratch; /* of the libraries */
+    char why[256];          /* why the last call parked; "": it did not */
+    bool starved;           /* with `why`: more memory would have helped */
 
     /* --- the call in progress --- */
 

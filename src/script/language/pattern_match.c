@@ -12,6 +12,7 @@
 #include <lua.h>
 
 #include "script/language/budget.h"
+#include "script/language/runtime.h"
 
 void match_charge(struct match *match)
 {
@@ -190,7 +191,7 @@ static const uint8_t *begin_capture(struct match *match, const uint8_t *at, cons
                                     enum capture_kind kind)
 {
     if (match->count == MATCH_CAPTURES_MAX)
-        luaL_error(match->L, "too many captures");
+        luaL_error(match->L, runtime_version(match->L) < 3 ? "too many captures" : "too many captures; at most 32");
     match->captures[match->count++] = (struct capture){.at = at, .kind = kind};
     const uint8_t *to = match_from(match, at, rest);
     if (to == NULL)

@@ -1,40 +1,25 @@
 /* script/language/scratch.c - see script/language/scratch.h. */
 #include "script/language/scratch.h"
 
-#include <string.h>
-
 #include <lauxlib.h>
 #include <lua.h>
 
+#include "base/memory_budget.h"
 #include "script/language/budget.h"
 #include "script/language/heavy.h"
+#include "script/language/lua_state.h"
 
-enum { CHARGE_BYTES = 16 };
+enum { CHARGE_BYTES = 16, KEPT_BYTES = 256 * 1024 };
 
-static const char scratch_type[] = "tidelock.scratch";
-
-static int scratch_gc(lua_State *L)
+void scratch_release(struct buffer *buffer)
 {
-    struct scratch *scratch = lua_touserdata(L, 1);
-    buffer_close(&scratch->packed);
-    buffer_close(&scratch->text);
-    return 0;
-}
-
-void scratch_push(lua_State *L)
-{
-    struct scratch *scratch = lua_newuserdata(L, sizeof *scratch);
-    memset(scratch, 0, sizeof *scratch);
-    if (luaL_newmetatable(L, scratch_type)) {
-        lua_pushcfunction(L, scratch_gc);
-        lua_setfield(L, -2, "__gc");
-    }
-    lua_setmetatable(L, -2);
+    if (buffer->capacity > KEPT_BYTES && memory_is_scarce())
+        buffer_close(buffer);
 }
 
 struct scratch *scratch_of(lua_State *L)
 {
-    struct scratch *scratch = lua_touserdata(L, lua_upvalueindex(1));
+    struct scratch *scratch = &vm_of(L)->scratch;
     buffer_clear(&scratch->packed);
     buffer_clear(&scratch->text);
     return scratch;

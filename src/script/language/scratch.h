@@ -1,5 +1,5 @@
 /* script/language/scratch.h - what the functions of a library that modules require have in common: their texts, and
- * memory that lives until Lua has no use for it, whatever is raised. */
+ * buffers that belong to the host, so nothing leaks when they raise. */
 #ifndef SCRIPT_LANGUAGE_SCRATCH_H
 #define SCRIPT_LANGUAGE_SCRATCH_H
 
@@ -12,11 +12,11 @@ struct scratch {
     struct buffer text;
 };
 
-/* Pushes one for all functions of a library: their upvalue 1 [-0, +1]. */
-void scratch_push(struct lua_State *L);
-
-/* The running function's, empty. Such a function calls nothing that could call another one. */
+/* Returns the one of this Lua state, empty. A function that uses it calls nothing that could call another one. */
 struct scratch *scratch_of(struct lua_State *L);
+
+/* Where memory is scarce, frees a buffer that is no longer needed and has grown large. */
+void scratch_release(struct buffer *buffer);
 
 /* Returns the text at `at`, and charges for its bytes. Raises if it is none; `function` is "json.decode". */
 struct slice scratch_take_text(struct lua_State *L, int at, const char *function);

@@ -174,7 +174,9 @@ static bool pack_table(struct packer *packer, int at, int depth)
 {
     lua_State *L = packer->L;
     if (depth >= VALUE_DEPTH_MAX)
-        return refuse(packer, "nested too deep, or a cycle");
+        return refuse(packer, packer->most == SIZE_MAX || runtime_version(L) < 3
+                                  ? "nested too deep, or a cycle"
+                                  : "nested too deep, or a cycle; at most 31 levels");
     if (lua_getmetatable(L, at)) {
         lua_pop(L, 1);
         if (!value_is_map(L, at) && !value_is_frozen(L, at) && !value_is_error(L, at))

@@ -169,7 +169,10 @@ static void check_declared(struct shape *shape, const char *where)
         if (args_parse(text, runtime_declares(L) < 2, &args, &why) == STATUS_OK)
             args_free(args);
         else
-            say(shape, line, "%s%.*s", where, (int)why.size, (const char *)why.data);
+            say(shape, line, "%s%.*s%s", where, (int)why.size, (const char *)why.data,
+                runtime_declares(L) >= 3 && memmem(why.data, why.size, "too many arguments", 18) != NULL
+                    ? "; at most 32"
+                    : "");
         buffer_close(&why);
     } else if (!lua_isnil(L, -1)) {
         say(shape, line, "%sargs must be text", where);
