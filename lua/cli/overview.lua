@@ -37,6 +37,13 @@ function overview.why_holds(node)
   end
 end
 
+-- Explains a node that is at its limit of clients. -> the problem, what to do about it; nil: it is not
+function overview.why_refuses_clients(node)
+  if not node.at_client_limit then return nil end
+  return ('has %.0f clients, and refuses more'):format(node.at_client_limit),
+    'close idle connections, or use the other nodes; tidelock help limits says what decides that number'
+end
+
 -- Counts the voters, those that answer, and of these the ones that accept entries. A write needs a majority of the last group.
 local function count_voters(list)
   local voters, up, taking = 0, 0, 0
@@ -247,6 +254,8 @@ function overview.of(list, confirmed)
       missing[#missing + 1] = { id = node.id, address = node.address, why = why }
       says[#says + 1] = ('%s %s%s'):format(name(node), why, advice and ': ' .. advice or '')
     end
+    local full, remedy = overview.why_refuses_clients(node)
+    if full then says[#says + 1] = ('%s %s: %s'):format(name(node), full, remedy) end
   end
   says[#says + 1] = no_state(list) or no_memory(list)
   if leader == 0 then says[#says + 1] = way_out(list) end

@@ -122,22 +122,14 @@ local function busy(sockets, wanted)
   end
 end
 
--- At a node that finds no leader: ten times as many as may be in progress there, and as many bytes.
-function tries.progress()
-  local sockets, bytes = {}, {}
-  for id = 1, 8192 do bytes[id] = request(id, 'kv.set', { 'a' }, { timeout_ms = 100000 }) end
-  bytes = table.concat(bytes)
-  for i = 1, 80 do
+-- At a node that finds no leader: ten times as many bytes as may be in progress there, each request from another client.
+function tries.arguments()
+  local sockets, bytes = {}, request(1, 'kv.set', { 'a', ('x'):rep(MB) }, { timeout_ms = 100000 })
+  for i = 1, 640 do
     sockets[i] = connect()
     assert(sockets[i]:send(bytes))
   end
-  print(busy(sockets, 80 * 8192 - 65536))
-end
-
-function tries.arguments()
-  local socket, bytes = connect(), request(1, 'kv.set', { 'a', ('x'):rep(MB) }, { timeout_ms = 100000 })
-  for _ = 1, 640 do assert(socket:send(bytes)) end
-  print(busy({ socket }, 640 - 63))
+  print(busy(sockets, 640 - 63))
 end
 
 function tries.watches()

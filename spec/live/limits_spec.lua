@@ -1,6 +1,6 @@
 -- The table of limits in lua/help/limits.md at real nodes: ten times as much as each allows is refused soon and clearly, takes no
 -- more memory than that, and others are served. (Limits of a leader's log: spec/sim/replica_slow_spec.lua; clients:
--- clients_spec.lua; answers that nobody reads: slow_readers.lua; long queries: spec/sim/replica_query_spec.lua.)
+-- clients_spec.lua; pipelines and answers that nobody reads: overload_spec.lua; long queries: spec/sim/replica_query_spec.lua.)
 local P = require 'spec.support.processes'
 
 local FLOOD = [[return { name = 'flood', version = 1, commands = { go = function(ctx)
@@ -33,8 +33,7 @@ describe('ten times as much as a node takes', function()
     assert.is_true(open >= 16 and open <= 32, open .. ' of 320 are kept')
   end)
   it('in requests of one client', function() assert.equal('NOT_FOUND 81920\n', try('calls', 100)) end)
-  it('in requests of all clients', function() assert.equal('589824\n', try('progress', 200, true)) end)
-  it('in their arguments', function() assert.equal('577\n', try('arguments', 200, true)) end)
+  it('in the arguments of all clients', function() assert.equal('577\n', try('arguments', 200, true)) end)
   it('in watches', function() assert.equal('BUSY 90000, ok 10000\n', try('watches', 100)) end)
   it('in events that a watcher does not read', function() assert.equal('1\ttrue\t1\n', try('events', 200)) end)
   it('in invitations', function() assert.equal('CONFLICT 288, ok 32\n', try('members', 100)) end)

@@ -69,7 +69,7 @@ describe('a query that takes long', function()
     end
   end)
 
-  it('is refused with BUSY when too many wait, and what waits in vain is not run', function()
+  it('waits for its turn however many there are, and what waits in vain is not run', function()
     local w = formed { nodes = 1, apply_ms_max = 20 }
     local asked, busy, late, ok = {}, 0, 0, 0
     for i = 1, 2560 do asked[i] = w:ask(0, { query = true, timeout = 1500 }, 'many.sum', 20) end
@@ -83,7 +83,7 @@ describe('a query that takes long', function()
       end
       assert.is_true(reply.ok or reply.definite)
     end
-    assert.is_true(ok > 20 and busy > 50 and late > 20)
+    assert.is_true(ok > 20 and busy == 0 and late > 20)
     assert.is_true(w:query(0, 'many.sum', 20).ok)
   end)
 

@@ -21,12 +21,16 @@
 #define SCARCE_BYTES (1536 * MIB)
 
 /* A share is `permille` thousandths of the memory, but at least `least` and at most `most` bytes. A node has `count` of
- * them. All rows together should stay below 750 thousandths, because the state gets the rest. */
+ * them. All rows together should stay below 800 thousandths, because the state gets the rest. */
 static const struct {
     uint64_t permille, least, most, count;
 } shares[MEMORY_SHARES] = {
-    [MEMORY_LUA] = {160, 8 * MIB, 1024 * MIB, 1},
-    [MEMORY_SIDE_LUA] = {75, 4 * MIB, 1024 * MIB, 2},
+    [MEMORY_LUA] = {160, 8 * MIB, 1024 * MIB, 1},    [MEMORY_SIDE_LUA] = {75, 4 * MIB, 1024 * MIB, 2},
+    [MEMORY_CLIENTS] = {60, 2 * MIB, 256 * MIB, 1},  [MEMORY_INPUT] = {75, 16 * MIB, 256 * MIB, 1},
+    [MEMORY_REQUESTS] = {45, 10 * MIB, 64 * MIB, 1}, [MEMORY_OUTPUT] = {130, 16 * MIB, 512 * MIB, 1},
+    [MEMORY_LOG] = {30, 4 * MIB, 64 * MIB, 1},       [MEMORY_LINK] = {20, 4 * MIB, 64 * MIB, 2},
+    [MEMORY_VIEWS] = {20, 4 * MIB, 512 * MIB, 1},    [MEMORY_EVENTS] = {15, 2 * MIB, 16 * MIB, 1},
+    [MEMORY_STREAMS] = {10, 2 * MIB, 64 * MIB, 2},   [MEMORY_LIVE_READS] = {10, 2 * MIB, 256 * MIB, 1},
     [MEMORY_STATE] = {0, 4 * MIB, SIZE_MAX, 0},
 };
 

@@ -15,9 +15,19 @@
 #include <stdint.h>
 
 enum memory_share {
-    MEMORY_LUA,      /* the Lua state that applies commands */
-    MEMORY_SIDE_LUA, /* each other Lua state: those of the reader threads and of snapshot formats */
-    MEMORY_STATE,    /* the rows of the state: all that the other shares leave */
+    MEMORY_LUA,        /* the Lua state that applies commands */
+    MEMORY_SIDE_LUA,   /* each other Lua state: those of the reader threads and of snapshot formats */
+    MEMORY_CLIENTS,    /* client connections apart from their buffers; it decides how many there may be */
+    MEMORY_INPUT,      /* what clients have sent that is not a request in progress yet */
+    MEMORY_REQUESTS,   /* the arguments of requests in progress; it also decides how many there may be */
+    MEMORY_OUTPUT,     /* answers and notifications that clients have yet to read */
+    MEMORY_LOG,        /* recent log entries, including those that are yet to be written or applied */
+    MEMORY_LINK,       /* messages on their way to one other member */
+    MEMORY_VIEWS,      /* old rows that only long queries still see */
+    MEMORY_EVENTS,     /* events kept for watches */
+    MEMORY_STREAMS,    /* each of: live queries with their followers, and watches */
+    MEMORY_LIVE_READS, /* the keys that live queries have read */
+    MEMORY_STATE,      /* the rows of the state: all that the other shares leave */
     MEMORY_SHARES
 };
 

@@ -33,6 +33,16 @@ void buffer_consume(struct buffer *buffer, size_t size)
     buffer->size -= size;
 }
 
+void buffer_fit(struct buffer *buffer)
+{
+    if (buffer->size == 0) {
+        buffer_close(buffer);
+        return;
+    }
+    buffer->data = mem_realloc(buffer->data, buffer->size);
+    buffer->capacity = buffer->size;
+}
+
 void buffer_close(struct buffer *buffer)
 {
     mem_free(buffer->data);

@@ -93,6 +93,9 @@ inline void buffer_append_byte(struct buffer *buffer, uint8_t byte)
 /* Drops the first `size` bytes (at most buffer->size) and moves the rest to the front. */
 void buffer_consume(struct buffer *buffer, size_t size);
 
+/* Frees the capacity that the bytes do not use. */
+void buffer_fit(struct buffer *buffer);
+
 /* Empties, keeps the memory. */
 inline void buffer_clear(struct buffer *buffer)
 {

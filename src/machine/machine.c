@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
 #include "machine/apply/changes.h"
@@ -29,7 +30,7 @@
 #include "wire/error.h"
 #include "wire/pack.h"
 
-enum { EVENTS_BYTES_MAX = 16 * 1024 * 1024 }; /* of one range: subscribers' rings keep no more */
+enum { SMALL_ANSWER_BYTES = 1024 }; /* is never dropped */
 
 struct machine *machine_new(const struct machine_options *options)
 {
@@ -248,8 +249,12 @@ static void give_results(struct machine *machine, const struct entry *entry, enu
         machine_hash_answer(machine, VM_OK, events);
         buffer_append(&results->events, events.data, events.size);
     }
-    if (answers && want)
-        machine_add_result(results, entry->index, outcome == VM_OK, buffer_slice(&machine->result));
+    if (!answers || !want)
+        return;
+    const bool dropped = machine->result.size > SMALL_ANSWER_BYTES && results->bytes_max > 0 &&
+                         results->bytes.size > results->bytes_max;
+    machine_add_result(results, entry->index, outcome == VM_OK,
+                       dropped ? (struct slice){0} : buffer_slice(&machine->result));
 }
 
 /* Works like apply_payload while changes are watched: a command may run twice (machine/apply/changes.h). */
@@ -391,11 +396,12 @@ __attribute__((flatten)) bool machine_apply_one_briefly(struct machine *machine,
 __attribute__((flatten)) raft_index machine_apply(struct machine *machine, struct slice records, bool want_results,
                                                   struct machine_results *results)
 {
+    const size_t events_max = memory_share(MEMORY_EVENTS); /* no more are kept for watches anyway */
     tree_prepare_page(machine->tree); /* the loop has left this to the thread (machine/brief.h) */
     while (records.size > 0 && machine->parked_at == 0) {
         struct entry entry;
         CHECK(entry_peek(records, &entry) == STATUS_OK);
-        if (results->events.size > EVENTS_BYTES_MAX) {
+        if (results->events.size > events_max) {
             results->events_lost = machine->applied;
             buffer_clear(&results->events);
         }

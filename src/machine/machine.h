@@ -43,6 +43,8 @@ struct machine_results {
     size_t count;
     size_t capacity;
     struct buffer bytes;
+    size_t
+        bytes_max; /* once `bytes` has more, large answers of entries are dropped, and get the size 0; 0: no bound */
     raft_index events_lost; /* there were too many events: those up to this entry are not there; 0: all are */
     /* MessagePack lists [index, n, "mount.topic", key, data], in order; n from 1 in each entry */
     struct buffer events;

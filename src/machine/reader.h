@@ -15,9 +15,8 @@ struct read_notes;
 struct reader;
 
 enum {
-    QUERY_SLICE = 10000,                 /* instructions of a first look */
-    QUERY_SLICE_BYTES = 8 * 1024 * 1024, /* of Lua's memory */
-    QUERY_VIEW_BYTES = 512 * 1024 * 1024 /* that views may hold before no more queries are run over them */
+    QUERY_SLICE = 10000,                /* instructions of a first look */
+    QUERY_SLICE_BYTES = 8 * 1024 * 1024 /* of Lua's memory */
 };
 
 /* Before a query runs, name it and those that follow it to machine_expect_query, until that returns false. Then call

@@ -5,76 +5,20 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "base/sha256.h"
 #include "base/trace.h"
-#include "net/quiet.h"
+#include "net/client_private.h"
+#include "wire/error.h"
 
-struct client {
-    uint64_t number;
-    struct clients *clients;
-    const struct client_protocol *protocol;
-    struct connection *connection; /* NULL: the connection has ended; the client is freed with its last call */
-    size_t calls;
-    size_t waiting; /* answers that client_waits told of; some have no call */
-    bool held;      /* in the list of held clients: nothing is read from it until half of its calls have ended */
-    bool drains;    /* held until all of them have ended */
-    bool finished;  /* it sends no more: close it after its last answer */
-    bool stopped;   /* client_stop was called: nothing more is read */
-    bool listened;  /* clients_listen was called for it */
-    bool refused;   /* its first request is refused */
-    bool has_token;
-    bool token_was_known;              /* so if this node lacks it later, it has applied its end */
-    uint8_t token[CLIENT_TOKEN_BYTES]; /* its SHA-256 */
-    uint32_t changes;                  /* how often its rights may have changed */
-    const char *why;                   /* why it is closed after its last answer */
-    struct client *next;
-    struct client *previous;
-    struct client *next_held;
-    struct quiet_stream stream; /* see client_streams */
-    max_align_t state[];        /* the protocol's */
-};
-
-/* A request in progress. Free ones are chained by `next_free`. */
-struct call {
-    struct client *client;
-    struct client_call own;
-    struct client_mark mark;
-    uint32_t generation; /* detects outdated call numbers */
-    uint32_t changes;    /* client->changes, when the request came */
-    uint32_t next_free;
-};
-
-struct clients {
-    struct net *net;
-    struct clients_owner owner;
-    struct call *calls;
-    uint32_t calls_capacity;
-    uint32_t free_first; /* UINT32_MAX: none */
-    struct client *list;
-    struct client *held;
-    struct quiet_list *quiet;
-    struct buffer scratch;
-    uint64_t adopted;  /* clients so far */
-    uint64_t arrivals; /* of bytes, so far */
-    uint64_t arrival;  /* clients_arrival */
-};
-
-enum {
-    SCRATCH_KEEP_BYTES = 64 * 1024,
-    REFUSED_BYTES_MAX =
-        4096 /* of a request from a client that is refused; a longer one is closed without an answer */
-};
-
-static size_t on_received(void *owner, struct connection *connection, struct slice bytes, size_t *need,
-                          bool *alive);
 static bool on_finished(void *owner, struct connection *connection);
 static bool on_late(void *owner, struct connection *connection);
 static void on_closed(void *owner, struct connection *connection, const char *why);
 static void on_quiet(void *owner);
 
 static const struct connection_owner client_ops = {
-    .received = on_received, .finished = on_finished, .late = on_late, .closed = on_closed};
+    .received = flow_received, .finished = on_finished, .late = on_late, .closed = on_closed};
 
 struct clients *clients_new(struct net *net, const struct clients_owner *owner)
 {
@@ -82,19 +26,11 @@ struct clients *clients_new(struct net *net, const struct clients_owner *owner)
     clients->net = net;
     clients->owner = *owner;
     clients->free_first = UINT32_MAX;
+    clients->held_end = &clients->held;
+    /* A leader also holds the requests that two followers forward to it. */
+    window_init(&clients->window, memory_share(MEMORY_REQUESTS) / 3);
     clients->quiet = quiet_new(net_loop(net), on_quiet);
     return clients;
-}
-
-/* Takes the client out of the list of those that are held. */
-static void let_go(struct client *client)
-{
-    struct client **at = &client->clients->held;
-    while (client->held && *at != client)
-        at = &(*at)->next_held;
-    if (client->held)
-        *at = client->next_held;
-    client->held = false;
 }
 
 static void free_client(struct client *client)
@@ -118,24 +54,27 @@ void clients_free(struct clients *clients)
     mem_free(clients->calls);
     quiet_free(clients->quiet);
     buffer_close(&clients->scratch);
+    buffer_close(&clients->joined);
     mem_free(clients);
 }
 
 void clients_adopt(struct clients *clients, struct connection *connection, const struct client_protocol *protocol,
-                   bool refused)
+                   enum client_admission admission)
 {
     struct client *client = mem_zalloc(1, sizeof *client + protocol->state_bytes);
     client->number = ++clients->adopted;
     client->clients = clients;
     client->protocol = protocol;
     client->connection = connection;
-    client->refused = refused;
+    client->admission = admission;
+    client->newest = NO_CALL;
+    clients->visitors += admission == CLIENT_VISITOR;
     client->why = "closed by the other side";
     client->next = clients->list;
     if (client->next != NULL)
         client->next->previous = client;
     clients->list = client;
-    connection_set_owner(connection, &client_ops, client, CLIENT_OUTPUT_BYTES_MAX);
+    connection_set_owner(connection, &client_ops, client, 0);
     if (protocol->begin != NULL)
         protocol->begin(client);
 }
@@ -163,7 +102,8 @@ static void on_closed(void *owner, struct connection *connection, const char *wh
     struct client *client = owner;
     LOG(LOG_DEBUG, "net", "client %s (%s): %s", connection_name(connection), client->protocol->name, why);
     client->connection = NULL;
-    let_go(client);
+    flow_release(client);
+    client->clients->visitors -= client->admission == CLIENT_VISITOR;
     quiet_end(client->clients->quiet, &client->stream);
     if (client->protocol->end != NULL)
         client->protocol->end(client);
@@ -186,7 +126,7 @@ struct connection *client_connection(const struct client *client)
 struct buffer *client_scratch(struct client *client)
 {
     struct buffer *scratch = &client->clients->scratch;
-    if (scratch->capacity > SCRATCH_KEEP_BYTES)
+    if (scratch->capacity > CLIENT_SCRATCH_KEEP_BYTES)
         buffer_close(scratch);
     buffer_clear(scratch);
     return scratch;
@@ -200,7 +140,7 @@ bool client_knows_host(const struct client *client, struct slice name)
 
 bool client_is_refused(const struct client *client)
 {
-    return client->refused;
+    return client->admission != CLIENT_ADMITTED;
 }
 
 bool client_node_is_starting(const struct client *client)
@@ -242,11 +182,6 @@ void client_waits(struct client *client, size_t answers, size_t bytes)
     connection_waits(client->connection, bytes);
 }
 
-static size_t load(const struct client *client)
-{
-    return client->calls > client->waiting ? client->calls : client->waiting;
-}
-
 /* --- calls --------------------------------------------------------------------------------------------------------- */
 
 static void grow_calls(struct clients *clients)
@@ -260,6 +195,28 @@ static void grow_calls(struct clients *clients)
         clients->free_first = i - 1;
     }
     clients->calls_capacity = grown;
+}
+
+/* A visitor may make requests to tidelock itself, except those by which applications use services. */
+static bool is_administrative(struct slice name)
+{
+    static const char host[] = "tidelock.";
+    static const char *const others[] = {"batch", "live", "watch", "session"};
+    if (name.size < sizeof host || memcmp(name.data, host, sizeof host - 1) != 0)
+        return false;
+    name = slice_make(name.data + sizeof host - 1, name.size - (sizeof host - 1));
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+        if (name.size >= strlen(others[i]) && memcmp(name.data, others[i], strlen(others[i])) == 0)
+            return false;
+    return true;
+}
+
+static void refuse_for_memory(struct clients *clients, uint64_t number)
+{
+    struct buffer error = {0};
+    error_pack(&error, ERROR_BUSY, "this node has no memory for another large answer now; try again");
+    clients_refuse(clients, number, buffer_slice(&error));
+    buffer_close(&error);
 }
 
 void client_request(struct client *client, const struct client_call *own, struct request *request)
@@ -281,13 +238,17 @@ void client_request(struct client *client, const struct client_call *own, struct
     request->proven = connection_is_proven(client->connection);
     request->encrypted = connection_is_encrypted(client->connection);
     request->token = client->has_token ? client->token : NULL;
-    if (client->refused)
+    const bool has_memory = flow_begin(client, slot, request);
+    client->visits = client->admission == CLIENT_VISITOR && is_administrative(request->name);
+    if (client->admission != CLIENT_ADMITTED && !client->visits)
         clients->owner.refuse(clients->owner.context, number, client->connection);
+    else if (!has_memory)
+        refuse_for_memory(clients, number);
     else
         clients->owner.request(clients->owner.context, number, request);
 }
 
-static struct call *find_call(struct clients *clients, uint64_t number)
+struct call *clients_find_call(struct clients *clients, uint64_t number)
 {
     uint32_t slot = (uint32_t)number;
     CHECK(slot < clients->calls_capacity);
@@ -325,7 +286,7 @@ bool client_authenticate(struct client *client, struct slice token)
 
 bool clients_authenticate(struct clients *clients, uint64_t number, struct slice token)
 {
-    struct client *client = find_call(clients, number)->client;
+    struct client *client = clients_find_call(clients, number)->client;
     return client->connection != NULL && client_authenticate(client, token);
 }
 
@@ -368,10 +329,11 @@ void clients_end_anonymous(struct clients *clients)
 
 void clients_reply(struct clients *clients, uint64_t number, const struct client_answer *answer)
 {
-    struct call *call = find_call(clients, number);
+    struct call *call = clients_find_call(clients, number);
     struct client *client = call->client;
     const struct client_call own = call->own;
     clients->owner.ends(clients->owner.context, &call->mark, answer);
+    flow_end(client, call, answer);
     call->client = NULL;
     call->next_free = clients->free_first;
     clients->free_first = (uint32_t)number;
@@ -381,7 +343,8 @@ void clients_reply(struct clients *clients, uint64_t number, const struct client
             free_client(client);
         return;
     }
-    client->protocol->answer(client, &own, answer);
+    if (!connection_is_broken(client->connection))
+        client->protocol->answer(client, &own, answer);
     if (client->finished && client->calls == 0)
         connection_close(client->connection, client->why);
 }
@@ -395,7 +358,7 @@ void clients_refuse(struct clients *clients, uint64_t call, struct slice error)
 
 struct client *clients_listen(struct clients *clients, uint64_t number, uint64_t *id)
 {
-    const struct call *call = find_call(clients, number);
+    const struct call *call = clients_find_call(clients, number);
     struct client *client = call->client;
     *id = call->own.id;
     if (client->connection == NULL || client->stopped)
@@ -406,13 +369,6 @@ struct client *clients_listen(struct clients *clients, uint64_t number, uint64_t
     }
     client->listened = true;
     return client;
-}
-
-void client_tell(struct client *client, const struct client_notice *notice)
-{
-    CHECK(client->connection != NULL);
-    client->protocol->tell(client, notice);
-    quiet_sent(client->clients->quiet, &client->stream);
 }
 
 /* Once the kernel waits for an acknowledgement, it no longer asks by itself whether the other machine is alive. */
@@ -456,83 +412,30 @@ void client_stop(struct client *client, const char *why)
         connection_close(client->connection, why);
 }
 
-static void hold(struct client *client)
-{
-    if (client->held)
-        return;
-    client->held = true;
-    client->next_held = client->clients->held;
-    client->clients->held = client;
-    connection_pause(client->connection, true);
-}
-
-void client_hold(struct client *client)
-{
-    client->drains = true;
-    hold(client);
-}
-
-static size_t on_received(void *owner, struct connection *connection, struct slice bytes, size_t *need, bool *alive)
-{
-    struct client *client = owner;
-    struct clients *clients = client->clients;
-    size_t used = 0;
-    (void)alive;
-    clients->arrival = ++clients->arrivals;
-    while (used < bytes.size && !client->stopped) {
-        if (load(client) >= client->protocol->calls_max ||
-            connection_unread(connection) > CLIENT_OUTPUT_BYTES_MAX / 2) {
-            hold(client);
-            break;
-        }
-        size_t size = client->protocol->take(client, slice_make(bytes.data + used, bytes.size - used), need);
-        used += size;
-        if (client->refused && !client->stopped && (size > 0 || bytes.size > REFUSED_BYTES_MAX))
-            client_stop(client, "refused");
-        if (size == 0)
-            break;
-    }
-    clients->arrival = 0;
-    return client->stopped ? bytes.size : used;
-}
-
 uint64_t clients_arrival(const struct clients *clients)
 {
     return clients->arrival;
 }
 
-static bool can_resume(const struct client *client)
+size_t clients_visitors(const struct clients *clients)
 {
-    /* A place for an answer may be taken already for the request that waits, so only calls count then. */
-    return (client->drains
-                ? (PLANTED_BUG(held_request_waits_for_its_own_answer) ? load(client) : client->calls) == 0
-                : load(client) <= client->protocol->calls_max / 2) &&
-           connection_unread(client->connection) <= CLIENT_OUTPUT_BYTES_MAX / 4;
+    return clients->visitors;
 }
 
-bool clients_can_resume(const struct clients *clients)
+bool clients_drop_visitor(struct clients *clients)
 {
-    const struct client *client = clients->held;
-    while (client != NULL && !can_resume(client))
-        client = client->next_held;
-    return client != NULL;
-}
-
-void clients_resume(struct clients *clients)
-{
-    struct client *list = clients->held;
-    clients->held = NULL; /* resuming may hold a client again */
-    while (list != NULL) {
-        struct client *client = list;
-        list = client->next_held;
-        if (can_resume(client)) {
-            client->held = client->drains = false;
-            connection_pause(client->connection, false);
-        } else {
-            client->next_held = clients->held;
-            clients->held = client;
-        }
+    struct client *oldest = NULL;
+    size_t left = clients->visitors;
+    for (struct client *client = clients->list; left > 0; client = client->next) {
+        if (client->admission != CLIENT_VISITOR || client->connection == NULL)
+            continue;
+        left--;
+        if (client->calls == 0 && connection_pending(client->connection) == 0)
+            oldest = client;
     }
+    if (oldest != NULL)
+        connection_abort(oldest->connection, "makes way for another connection to a full node");
+    return oldest != NULL;
 }
 
 size_t clients_count(const struct clients *clients, const struct client_protocol *protocol)

@@ -1,9 +1,12 @@
 /* net/client.h - what clients of all protocols share: requests in progress, bounds, subscriptions.
  *
  * A protocol is a table of functions that turn bytes into requests (wire/request.h), and answers into bytes. Each request
- * gets a call number. The answer comes back under this number, at any time and in any order. While a client has too many
- * requests in progress, nothing more is read from it. A client that does not read its answers is closed. clients_listen
- * allows notifications to a client, until `gone`.
+ * gets a call number. The answer comes back under this number, at any time and in any order. clients_listen allows
+ * notifications to a client, until `gone`.
+ *
+ * Pipelines get backpressure in two places. Each request in progress is charged its arguments and the expected size of its
+ * answer, and nothing more is read from a client that has used up its part of the total. And answers that can wait, those of
+ * queries and subscriptions, are produced only when the client has room for them (clients_has_room, client_has_room).
  */
 #ifndef NET_CLIENT_H
 #define NET_CLIENT_H
@@ -16,8 +19,6 @@ struct clients;
 struct client;
 
 enum {
-    /* unread answers of one client, and those that wait for an earlier one; with more, it is closed */
-    CLIENT_OUTPUT_BYTES_MAX = 32 * 1024 * 1024,
     CLIENT_TOKEN_BYTES = 32, /* of a token's SHA-256 */
     CLIENT_STREAM_LOST_MS =
         60 * 1000 /* a stream ends if the other side acknowledges or takes nothing for so long */
@@ -32,7 +33,7 @@ struct client_call {
 /* The owner's notes of a request, until its answer. */
 struct client_mark {
     uint64_t at;
-    uint32_t what;
+    uint32_t what; /* a small number; requests that share it are expected to have answers of similar size */
 };
 
 struct client_answer {
@@ -45,7 +46,18 @@ struct client_answer {
 struct client_notice {
     uint64_t id;         /* of the request that began the subscription */
     const char *method;  /* "tidelock.event" */
-    struct slice params; /* a MessagePack list */
+    struct slice params; /* a MessagePack list; with a `tail`, its beginning */
+    struct slice
+        tail; /* the rest of the list, which is the same for all clients that get this `key`; may be empty */
+    struct output_key key;
+};
+
+/* The encodings of a notice. */
+enum client_form {
+    CLIENT_FORM_NONE, /* not to be shared */
+    CLIENT_FORM_TAIL, /* the tail as it is */
+    CLIENT_FORM_HTTP,
+    CLIENT_FORM_RESP /* and the following numbers */
 };
 
 struct client_protocol {
@@ -61,7 +73,12 @@ struct client_protocol {
     /* The rest of a request has not come in time. Writes a refusal, and calls client_stop. May be NULL. */
     void (*late)(struct client *client);
     void (*answer)(struct client *client, const struct client_call *call, const struct client_answer *answer);
+    /* The notice has no `tail` unless `tells_tail` is set: it is joined to `params`. */
     void (*tell)(struct client *client, const struct client_notice *notice);
+    bool tells_tail;
+    /* If not NULL: `tell` writes the same bytes for all notices with one key for which this returns the same number, so it is
+     * called only for the first. The numbers are enum client_form. */
+    uint32_t (*form)(struct client *client, const struct client_notice *notice);
     /* Sends a sign of life on a stream (client_streams) on which nothing was sent for QUIET_MS. NULL: there are no streams. */
     void (*quiet)(struct client *client);
     /* Tells a client that its token is valid no more. The connection ends next. May be NULL. */
@@ -74,6 +91,12 @@ struct client_protocol {
 struct client_settings {
     const char *resp_mount; /* the mount that GET and SET of Redis clients mean; NULL: such clients are refused */
     const struct operator_files *files; /* the operator's files for browsers; they may be others at each request */
+};
+
+enum client_admission {
+    CLIENT_ADMITTED,
+    CLIENT_VISITOR, /* beyond the limit of clients: it may administer the node, and is otherwise refused */
+    CLIENT_REFUSED  /* its first request is refused, and its connection closed */
 };
 
 enum client_token {
@@ -117,13 +140,21 @@ struct clients *clients_new(struct net *net, const struct clients_owner *owner);
 /* All connections must have ended. */
 void clients_free(struct clients *clients);
 
-/* Becomes the owner of a connection whose first bytes look like this protocol. `refused`: this one's first
- * request is refused, and its connection closed. */
+/* Becomes the owner of a connection whose first bytes look like this protocol. */
 void clients_adopt(struct clients *clients, struct connection *connection, const struct client_protocol *protocol,
-                   bool refused);
+                   enum client_admission admission);
+
+/* Number of connected visitors. */
+size_t clients_visitors(const struct clients *clients);
+
+/* Closes the oldest idle visitor at once. Returns false if there is none. */
+bool clients_drop_visitor(struct clients *clients);
 
 /* Ends a call. If the client is gone, the answer is dropped. */
 void clients_reply(struct clients *clients, uint64_t call, const struct client_answer *answer);
+
+/* True if the call's client has room for an answer of `bytes` now; 0: the size is not known yet. Also true if it has gone. */
+bool clients_has_room(struct clients *clients, uint64_t call, size_t bytes);
 
 /* Ends a call with an error that had no effect; `error` is its map. */
 void clients_refuse(struct clients *clients, uint64_t call, struct slice error);
@@ -139,7 +170,7 @@ void clients_resume(struct clients *clients);
  * at another time. */
 uint64_t clients_arrival(const struct clients *clients);
 
-/* True if clients_resume would have something to do: do not sleep before the next turn. */
+/* True if clients_resume would have something to do, or if answers that had no room may have it now: do not sleep before the next turn. */
 bool clients_can_resume(const struct clients *clients);
 
 /* Ends every client after its answers were sent. A client without requests in progress gets the protocol's `goodbye` last:
@@ -164,6 +195,9 @@ void client_tell(struct client *client, const struct client_notice *notice);
 
 /* Bytes that the client has yet to read, with those that wait for an earlier answer. */
 size_t client_pending(const struct client *client);
+
+/* True if the client has room for a notification of about `bytes` now. `key`, if not NULL, is that of its tail. */
+bool client_has_room(struct client *client, size_t bytes, const struct output_key *key);
 
 /* Ends the client's connection after the queued output was sent. `gone` follows. `why` is static. */
 void client_end(struct client *client, const char *why);
@@ -223,6 +257,9 @@ void client_waits(struct client *client, size_t answers, size_t bytes);
 /* From here on the client's connection is a stream of notifications. While there are none, the protocol's `quiet` is called
  * (net/quiet.h). Call it once. */
 void client_streams(struct client *client);
+
+/* For a protocol with `tells_tail`: appends the notice's tail to the connection's output. */
+void client_append_tail(struct client *client, const struct client_notice *notice);
 
 /* Number of the client's requests in progress. */
 size_t client_calls(const struct client *client);

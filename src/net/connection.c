@@ -7,55 +7,14 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/planted_bug.h"
+#include "net/connection_private.h"
 #include "net/parting.h"
 #include "net/tls.h"
 
 enum {
-    OUTPUT_KEEP_BYTES = 64 * 1024, /* an empty output buffer larger than this is freed */
+    /* Of a shared block, encrypted at once. Each connection has its own copy of these bytes until the socket takes them. */
+    SHARED_TLS_BYTES = 8 * 1024,
     BEGINNINGS_MAX = 8 /* new connections that are read in a turn of the loop: they may have to agree on keys */
-};
-
-struct net {
-    struct ev_loop *loop;
-    uint8_t *scratch;
-    size_t input_bytes;  /* unfinished frames of all connections */
-    size_t answer_bytes; /* unsent answers of all connections */
-    size_t connections;
-    size_t beginnings;        /* in this turn */
-    struct connection *dirty; /* connections with output to write, or that end at the next flush */
-    struct connection *all;
-    struct partings *partings; /* sockets whose connections have ended */
-};
-
-struct connection {
-    struct net *net;
-    struct stream stream;
-    const struct connection_owner *ops;
-    void *owner;
-    size_t queue_max;
-    struct buffer input; /* the unfinished frame */
-    size_t need;         /* size of the unfinished frame; 0: unknown */
-    struct buffer output;
-    size_t written; /* bytes of `output` that were sent */
-    /* This connection's part of net->answer_bytes: unsent bytes that were reported to connection_queued. Output to
-     * members has its own bounds. */
-    size_t answer_bytes;
-    size_t waiting_bytes; /* output that the owner keeps until an earlier answer is there */
-    ev_io reader;
-    ev_io writer;
-    ev_timer stall;
-    ev_timer more; /* runs when input waits in the stream, where the loop does not see it */
-    bool paused;
-    bool closing;   /* ends once its output is sent */
-    bool ended;     /* ends at the next flush */
-    bool parts;     /* after its end, the socket goes to net->partings */
-    bool receiving; /* inside ops->received */
-    bool is_dirty;
-    const char *why;
-    struct connection *dirty_next;
-    struct connection *next; /* in the list of all connections */
-    struct connection *previous;
-    char name[64];
 };
 
 static void on_readable(struct ev_loop *loop, ev_io *watcher, int events);
@@ -70,12 +29,14 @@ struct net *net_new(struct ev_loop *loop)
     net->loop = loop;
     net->scratch = mem_alloc(NET_READ_BYTES);
     net->partings = partings_new(loop, net->scratch, NET_READ_BYTES);
+    net_memory_open(net);
     return net;
 }
 
 void net_free(struct net *net)
 {
     CHECK_EQ(net->connections, 0);
+    net_memory_close(net);
     partings_free(net->partings);
     mem_free(net->scratch);
     mem_free(net);
@@ -89,6 +50,11 @@ struct ev_loop *net_loop(const struct net *net)
 size_t net_connections(const struct net *net)
 {
     return net->connections;
+}
+
+uint64_t net_progress(const struct net *net)
+{
+    return net->progress;
 }
 
 /* --- life ------------------------------------------------------------------------------------------------------- */
@@ -138,6 +104,11 @@ void connection_set_owner(struct connection *connection, const struct connection
     connection->queue_max = queue_max;
 }
 
+void connection_bound_unsent(struct connection *connection, size_t bytes)
+{
+    stream_bound_unsent(connection->stream.fd, bytes);
+}
+
 const char *connection_name(const struct connection *connection)
 {
     return connection->name;
@@ -167,8 +138,7 @@ static void mark_dirty(struct connection *connection)
     connection->net->dirty = connection;
 }
 
-/* Marks the connection as ended. The next flush ends it, so `closed` is never called inside a call of the owner. */
-static void break_connection(struct connection *connection, const char *why)
+void connection_break(struct connection *connection, const char *why)
 {
     if (connection->ended)
         return;
@@ -177,7 +147,16 @@ static void break_connection(struct connection *connection, const char *why)
         connection->why = why;
     ev_io_stop(connection->net->loop, &connection->reader);
     ev_io_stop(connection->net->loop, &connection->writer);
+    output_close(&connection->output);
+    if (!connection->receiving) /* else the owner still reads it, and the caller of deliver frees it */
+        buffer_close(&connection->input);
+    connection_uncount(connection);
     mark_dirty(connection);
+}
+
+bool connection_is_broken(const struct connection *connection)
+{
+    return connection->ended;
 }
 
 static void end_connection(struct connection *connection)
@@ -190,12 +169,10 @@ static void end_connection(struct connection *connection)
     connection->ended = true;
     connection->ops->closed(connection->owner, connection, connection->why != NULL ? connection->why : "closed");
     if (connection->parts)
-        parting_begin(net->partings, &connection->stream, &connection->output, connection->written);
+        parting_begin(net->partings, &connection->stream, &connection->output);
     else
         stream_close(&connection->stream);
-    CHECK(net->input_bytes >= connection->input.size);
-    net->input_bytes -= connection->input.size;
-    net->answer_bytes -= connection->answer_bytes;
+    connection_uncount(connection);
     net->connections--;
     if (connection->previous != NULL)
         connection->previous->next = connection->next;
@@ -204,7 +181,7 @@ static void end_connection(struct connection *connection)
     if (connection->next != NULL)
         connection->next->previous = connection->previous;
     buffer_close(&connection->input);
-    buffer_close(&connection->output);
+    output_close(&connection->output);
     mem_free(connection);
 }
 
@@ -268,6 +245,8 @@ static size_t deliver(struct connection *connection, struct slice bytes)
     size_t used = connection->ops->received(connection->owner, connection, bytes, &connection->need, &alive);
     connection->receiving = false;
     CHECK(used <= bytes.size);
+    if (connection->ended)
+        buffer_close(&connection->input);
     if (!alive)
         connection_close(connection, "refused");
     return used;
@@ -295,50 +274,29 @@ static void watch_stall(struct connection *connection)
         ev_timer_again(connection->net->loop, &connection->stall);
 }
 
-/* Keeps the bytes that the owner did not use. */
-static void keep_rest(struct connection *connection, struct slice rest)
-{
-    struct net *net = connection->net;
-    if (rest.size == 0)
-        return;
-    if (net->input_bytes + rest.size > NET_INPUT_BYTES_MAX && rest.size > NET_INPUT_FREE_BYTES) {
-        break_connection(connection, "too many unfinished requests in all");
-        return;
-    }
-    buffer_append(&connection->input, rest.data, rest.size);
-    net->input_bytes += rest.size;
-}
-
 /* Passes the kept bytes to the owner, and drops those that it used. */
 static void deliver_kept(struct connection *connection)
 {
-    size_t used = deliver(connection, buffer_slice(&connection->input));
-    connection->net->input_bytes -= used;
+    const size_t used = deliver(connection, buffer_slice(&connection->input));
+    if (used == 0 || connection->ended)
+        return;
     buffer_consume(&connection->input, used);
-    if (connection->input.size == 0 && connection->input.capacity > NET_INPUT_FREE_BYTES)
-        buffer_close(&connection->input);
-    if (used > 0)
-        ev_timer_stop(connection->net->loop, &connection->stall);
+    ev_timer_stop(connection->net->loop, &connection->stall);
+    if (!connection->paused || connection->input.size <= NET_SMALL_BYTES)
+        connection_end_upload(connection);
 }
 
-/* Appends input to the kept bytes. If the size of the unfinished frame is known, reads no more than it needs. */
-static ssize_t read_kept(struct connection *connection)
+/* Passes new bytes in the scratch buffer to the owner, and keeps those that it did not use. */
+static void deliver_new(struct connection *connection, struct slice bytes)
 {
-    struct net *net = connection->net;
-    size_t room = NET_READ_BYTES;
-    if (connection->need > connection->input.size && connection->need - connection->input.size < room)
-        room = connection->need - connection->input.size;
-    if (net->input_bytes + room > NET_INPUT_BYTES_MAX && connection->input.size > NET_INPUT_FREE_BYTES) {
-        break_connection(connection, "too many unfinished requests in all");
-        return 0;
+    if (connection->input.size > 0) {
+        buffer_append(&connection->input, bytes.data, bytes.size);
+        deliver_kept(connection);
+        return;
     }
-    uint8_t *at = buffer_reserve(&connection->input, room);
-    ssize_t got = stream_read(&connection->stream, at, room);
-    if (got > 0) {
-        connection->input.size += (size_t)got;
-        net->input_bytes += (size_t)got;
-    }
-    return got;
+    const size_t used = deliver(connection, bytes);
+    if (!connection->closing && !connection->ended)
+        buffer_append(&connection->input, bytes.data + used, bytes.size - used);
 }
 
 static void take_end(struct connection *connection)
@@ -349,33 +307,37 @@ static void take_end(struct connection *connection)
     connection_close(connection, "closed by the other side");
 }
 
+/* The rest of a frame of known size is read straight into the input buffer, and nothing beyond it. */
 static void read_input(struct connection *connection)
 {
-    if (connection->ended || connection->closing || connection->paused)
+    struct buffer *input = &connection->input;
+    if (connection->ended || connection->closing || connection->paused || connection->queued)
         return;
-    bool kept = connection->input.size > 0;
-    ssize_t got =
-        kept ? read_kept(connection) : stream_read(&connection->stream, connection->net->scratch, NET_READ_BYTES);
-    if (connection->ended)
+    size_t most = connection_read_allowance(connection);
+    if (most == 0)
         return;
+    const bool direct = input->size > 0 && connection->need > input->size;
+    if (direct && connection->need - input->size < most)
+        most = connection->need - input->size;
+    uint8_t *to = direct ? buffer_reserve(input, most) : connection->net->scratch;
+    const ssize_t got = stream_read(&connection->stream, to, most);
     if (got == 0) {
         take_end(connection);
         return;
     }
     if (got < 0) {
         if (errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR)
-            break_connection(connection, stream_problem(&connection->stream));
+            connection_break(connection, stream_problem(&connection->stream));
         return;
     }
-    if (kept) {
-        if (connection->need <= connection->input.size)
-            deliver_kept(connection);
-    } else {
-        struct slice bytes = slice_make(connection->net->scratch, (size_t)got);
-        size_t used = deliver(connection, bytes);
-        if (!connection->closing)
-            keep_rest(connection, slice_make(bytes.data + used, bytes.size - used));
-    }
+    connection->moved += (size_t)got;
+    if (direct)
+        input->size += (size_t)got;
+    else
+        deliver_new(connection, slice_make(to, (size_t)got));
+    if (direct && connection->need <= input->size)
+        deliver_kept(connection);
+    connection_count_input(connection);
     watch_stall(connection);
 }
 
@@ -383,7 +345,8 @@ static void read_input(struct connection *connection)
 static void read_on(struct connection *connection)
 {
     read_input(connection);
-    if (stream_has_input(&connection->stream) && !connection->ended && !connection->closing && !connection->paused)
+    if (stream_has_input(&connection->stream) && !connection->ended && !connection->closing &&
+        !connection->paused && !connection->queued)
         ev_timer_start(connection->net->loop, &connection->more);
     /* Output that waited until both sides had agreed on keys can leave. */
     if (unsent(connection) > 0)
@@ -416,9 +379,12 @@ void connection_pause(struct connection *connection, bool paused)
         ev_io_stop(connection->net->loop, &connection->reader);
         return;
     }
-    ev_io_start(connection->net->loop, &connection->reader);
-    if (connection->input.size > 0 && !connection->receiving)
+    if (!connection->queued)
+        ev_io_start(connection->net->loop, &connection->reader);
+    if (connection->input.size > 0 && !connection->receiving) {
         deliver_kept(connection);
+        connection_count_input(connection);
+    }
     if (stream_has_input(&connection->stream))
         ev_timer_start(connection->net->loop, &connection->more);
     watch_stall(connection);
@@ -432,7 +398,7 @@ static void on_stall(struct ev_loop *loop, ev_timer *watcher, int events)
     if (unsent(connection) == 0 && !connection->closing && connection->ops->late != NULL &&
         connection->ops->late(connection->owner, connection))
         return;
-    break_connection(connection, unsent(connection) > 0 ? "does not read what it is sent"
+    connection_break(connection, unsent(connection) > 0 ? "does not read what it is sent"
                                                         : "did not finish what it began to send");
 }
 
@@ -440,7 +406,7 @@ static void on_stall(struct ev_loop *loop, ev_timer *watcher, int events)
 
 size_t connection_pending(const struct connection *connection)
 {
-    return connection->output.size - connection->written;
+    return output_pending(&connection->output);
 }
 
 size_t connection_unread(const struct connection *connection)
@@ -456,48 +422,15 @@ void connection_waits(struct connection *connection, size_t bytes)
 
 struct buffer *connection_output(struct connection *connection)
 {
-    return &connection->output;
-}
-
-static void count_answers(struct connection *connection, size_t bytes)
-{
-    connection->net->answer_bytes += bytes - connection->answer_bytes;
-    connection->answer_bytes = bytes;
-}
-
-/* All clients together have too many unread answers: closes the one with the most. */
-static void break_slowest(struct net *net)
-{
-    struct connection *slowest = net->all;
-    for (struct connection *at = net->all; at != NULL; at = at->next)
-        if (at->answer_bytes > slowest->answer_bytes)
-            slowest = at;
-    count_answers(slowest, 0);
-    break_connection(slowest, "does not read what it is sent, and is the slowest of many");
+    return &connection->output.own;
 }
 
 void connection_queued(struct connection *connection)
 {
-    if (connection_unread(connection) > connection->queue_max)
-        break_connection(connection, "does not read what it is sent");
-    count_answers(connection, connection->ended ? 0 : connection_unread(connection));
-    if (connection->net->answer_bytes > NET_ANSWER_BYTES_MAX && !PLANTED_BUG(unread_answers_have_no_common_bound))
-        break_slowest(connection->net);
+    if (connection->ended)
+        output_close(&connection->output);
+    connection_count_output(connection);
     mark_dirty(connection);
-}
-
-/* Drops output that was sent, so that the buffer does not grow without bound. */
-static void trim_output(struct connection *connection)
-{
-    if (connection_pending(connection) == 0) {
-        connection->written = 0;
-        buffer_clear(&connection->output);
-        if (connection->output.capacity > OUTPUT_KEEP_BYTES)
-            buffer_close(&connection->output);
-    } else if (connection->written >= connection->output.size / 2) {
-        buffer_consume(&connection->output, connection->written);
-        connection->written = 0;
-    }
 }
 
 /* Writes the queued output as far as the stream takes it. */
@@ -506,19 +439,25 @@ static void write_queued(struct connection *connection)
     const size_t before = unsent(connection);
     bool sound = stream_flush(&connection->stream);
     while (sound && connection_pending(connection) > 0) {
-        ssize_t put = stream_write(&connection->stream, connection->output.data + connection->written,
-                                   connection_pending(connection));
+        bool shared = false;
+        struct slice next = output_next(&connection->output, &shared);
+        if (shared && connection->stream.tls != NULL && next.size > SHARED_TLS_BYTES)
+            next.size = SHARED_TLS_BYTES;
+        const ssize_t put = stream_write(&connection->stream, next.data, next.size);
         if (put < 0 && errno == EINTR)
             continue;
         if (put < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
             break;
         sound = put >= 0;
-        connection->written += sound ? (size_t)put : 0;
+        output_sent(&connection->output, sound ? (size_t)put : 0);
     }
-    if (unsent(connection) < before)
+    if (unsent(connection) < before) {
+        connection->moved += before - unsent(connection);
+        connection->net->progress += connection->queue_max == 0;
         ev_timer_stop(connection->net->loop, &connection->stall);
+    }
     if (!sound)
-        break_connection(connection, stream_problem(&connection->stream));
+        connection_break(connection, stream_problem(&connection->stream));
 }
 
 static void write_output(struct connection *connection)
@@ -526,9 +465,10 @@ static void write_output(struct connection *connection)
     write_queued(connection);
     if (connection->ended)
         return;
-    trim_output(connection);
-    if (connection->answer_bytes > 0)
-        count_answers(connection, connection_unread(connection));
+    output_trim(&connection->output, connection_output_keep(connection));
+    connection_count_output(connection);
+    if (connection->ended)
+        return;
     const bool waits = stream_is_beginning(&connection->stream); /* for input */
     if (stream_pending(&connection->stream) > 0 || (unsent(connection) > 0 && !waits))
         ev_io_start(connection->net->loop, &connection->writer);
@@ -536,7 +476,7 @@ static void write_output(struct connection *connection)
         ev_io_stop(connection->net->loop, &connection->writer);
     if (connection->closing && (waits || unsent(connection) == 0)) {
         connection->parts = !waits;
-        break_connection(connection, connection->why);
+        connection_break(connection, connection->why);
     }
     watch_stall(connection);
 }
@@ -555,7 +495,7 @@ static size_t write_parts(struct connection *connection, const struct slice *par
 {
     const ssize_t put = stream_write_parts(&connection->stream, parts, parts_count);
     if (put < 0 && errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR)
-        break_connection(connection, stream_problem(&connection->stream));
+        connection_break(connection, stream_problem(&connection->stream));
     return put < 0 ? 0 : (size_t)put;
 }
 
@@ -564,7 +504,9 @@ bool connection_send(struct connection *connection, const struct slice *parts, s
     size_t size = 0;
     for (size_t i = 0; i < parts_count; i++)
         size += parts[i].size;
-    if (connection->ended || connection->closing || connection_pending(connection) + size > connection->queue_max)
+    const size_t pending = connection_pending(connection);
+    if (connection->ended || connection->closing ||
+        (pending + size > connection->queue_max && pending > connection->queue_max / 2))
         return false;
     size_t put = 0;
     if (connection_pending(connection) == 0 && size >= NET_AT_ONCE_BYTES)
@@ -573,7 +515,7 @@ bool connection_send(struct connection *connection, const struct slice *parts, s
         return false;
     for (size_t i = 0; i < parts_count; i++) {
         size_t skip = put < parts[i].size ? put : parts[i].size;
-        buffer_append(&connection->output, parts[i].data + skip, parts[i].size - skip);
+        buffer_append(&connection->output.own, parts[i].data + skip, parts[i].size - skip);
         put -= skip;
     }
     if (connection_pending(connection) > 0)

@@ -4,23 +4,25 @@
  * use yet. net_flush writes the output that was queued during a turn with one system call. Only connection_send writes
  * at once, and only what is large. The owner, the other side, an error or an exceeded bound closes a connection; it is
  * never left half closed.
+ *
+ * The buffers of all connections but links between members count towards two shares of the memory budget, one for input and
+ * one for output (net/connection_memory.c).
  */
 #ifndef NET_CONNECTION_H
 #define NET_CONNECTION_H
 
 #include "base/slice.h"
+#include "net/output.h"
 #include "net/stream.h"
 
 struct ev_loop;
 struct connection;
 
 enum {
-    NET_READ_BYTES = 256 * 1024,              /* most bytes read at once */
-    NET_AT_ONCE_BYTES = 16 * 1024,            /* a smaller message is copied, and shares a system call */
-    NET_INPUT_BYTES_MAX = 256 * 1024 * 1024,  /* unfinished frames of all connections together */
-    NET_INPUT_FREE_BYTES = 64 * 1024,         /* each connection may keep this much even if the total is reached */
-    NET_ANSWER_BYTES_MAX = 512 * 1024 * 1024, /* unread answers of all clients together */
-    NET_STALL_SECONDS = 30                    /* limit for an unfinished frame, or for unread output */
+    NET_READ_BYTES = 256 * 1024,   /* most bytes read at once */
+    NET_AT_ONCE_BYTES = 16 * 1024, /* a smaller message is copied, and shares a system call */
+    NET_SMALL_BYTES = 4 * 1024,    /* of input and of output: a connection never waits for this much memory */
+    NET_STALL_SECONDS = 30         /* limit for an unfinished frame, or for unread output */
 };
 
 /* The functions of a connection's owner. */
@@ -53,14 +55,27 @@ void net_flush(struct net *net);
 /* Number of open connections. */
 size_t net_connections(const struct net *net);
 
-/* Takes over the stream of a connected, non-blocking socket. More than `queue_max` bytes of unsent output end the connection.
- * connection_send refuses parts that would exceed it. */
+/* Returns a number that grows whenever a client has taken some of its output. */
+uint64_t net_progress(const struct net *net);
+
+/* True if `bytes` more output should be produced now. If not, the caller is to wait, and connections that hold output memory
+ * without progress are closed soon. Part of the memory is kept for `urgent` output, which other output may be waiting behind. */
+bool net_has_output_room(struct net *net, size_t bytes, bool urgent);
+
+/* True if some connection still has to send the block with this key (net/output.h). */
+bool net_has_block(const struct net *net, struct output_key key);
+
+/* Takes over the stream of a connected, non-blocking socket. `queue_max` is 0 for a client. For a link between members it bounds
+ * the output that connection_send queues. */
 struct connection *connection_new(struct net *net, struct stream stream, const struct connection_owner *ops,
                                   void *owner, size_t queue_max);
 
 /* Closes the connection if the other machine does not acknowledge output for `ms`. Otherwise the kernel retries for
  * many minutes, with growing pauses, even after the network is back. */
 void connection_expect(struct connection *connection, unsigned ms);
+
+/* Limits the output that the kernel accepts before it can send it, because that memory may count as this process's. */
+void connection_bound_unsent(struct connection *connection, size_t bytes);
 
 /* Gives the connection to another owner, once the first bytes show its protocol. */
 void connection_set_owner(struct connection *connection, const struct connection_owner *ops, void *owner,
@@ -79,12 +94,19 @@ void net_finish(struct net *net, const char *why);
 
 /* Queues parts in order, for net_flush. If they have NET_AT_ONCE_BYTES and nothing is queued, writes at once what the
  * socket takes, and copies only the rest. Returns false and sends nothing if they would not fit the queue, or if the
- * connection is ending. */
+ * connection is ending. A queue that is at most half full takes a message of any size. */
 bool connection_send(struct connection *connection, const struct slice *parts, size_t parts_count);
 
 /* Returns the output buffer. Call connection_queued after appending to it. */
 struct buffer *connection_output(struct connection *connection);
 void connection_queued(struct connection *connection);
+
+/* output_append_block and output_make_block (net/output.h) for this connection. Call connection_queued afterwards. */
+bool connection_append_block(struct connection *connection, struct output_key key, uint32_t form);
+void connection_make_block(struct connection *connection, size_t start, struct output_key key, uint32_t form);
+
+/* True if nothing more can be sent, and `closed` is about to be called. */
+bool connection_is_broken(const struct connection *connection);
 
 /* Bytes of output that are still to be sent. */
 size_t connection_pending(const struct connection *connection);

@@ -398,6 +398,7 @@ const struct client_protocol http_protocol = {
     .late = late,
     .answer = answer_call,
     .tell = http_stream_tell,
+    .form = http_stream_form,
     .quiet = http_stream_quiet,
     .revoked = http_stream_revoked,
 };

@@ -59,6 +59,7 @@ bool http_is_temporary(int status);
 void http_stream_postpone(struct client *client, const struct client_call *call, struct slice error);
 
 /* See struct client_protocol. */
+uint32_t http_stream_form(struct client *client, const struct client_notice *notice);
 void http_stream_tell(struct client *client, const struct client_notice *notice);
 void http_stream_quiet(struct client *client);
 void http_stream_revoked(struct client *client);

@@ -161,6 +161,13 @@ static void write_event(struct buffer *out, struct slice params)
     buffer_close(&event);
 }
 
+uint32_t http_stream_form(struct client *client, const struct client_notice *notice)
+{
+    const struct http_client *state = client_state(client);
+    (void)notice;
+    return state->flows ? CLIENT_FORM_HTTP : CLIENT_FORM_NONE;
+}
+
 void http_stream_tell(struct client *client, const struct client_notice *notice)
 {
     const struct http_client *state = client_state(client);

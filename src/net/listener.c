@@ -33,7 +33,7 @@ struct listener {
     int spare;
     ev_io watcher;
     ev_timer pause;
-    void (*accepted)(void *context, int fd);
+    bool (*accepted)(void *context, int fd);
     void *context;
 };
 
@@ -142,7 +142,8 @@ static void on_acceptable(struct ev_loop *loop, ev_io *watcher, int events)
                 refuse_for_want_of_descriptors(listener);
             return;
         }
-        listener->accepted(listener->context, fd);
+        if (!listener->accepted(listener->context, fd))
+            return;
     }
 }
 
@@ -195,7 +196,7 @@ static void say(struct buffer *why, const char *address, const char *detail, con
     buffer_append(why, line, length);
 }
 
-enum status listener_open(struct net *net, const char *address, void (*accepted)(void *context, int fd),
+enum status listener_open(struct net *net, const char *address, bool (*accepted)(void *context, int fd),
                           void *context, struct listener **listener, struct buffer *why)
 {
     char host[NET_HOST_MAX];

@@ -25,9 +25,10 @@ bool address_is_loopback(const char *host);
  * during the lookup. */
 bool address_is_hidden_loopback(const char *host, char digits[NET_HOST_MAX]);
 
-/* Binds and listens. Calls `accepted` with the non-blocking socket of each new connection. Returns OK; or LOCKED
+/* Binds and listens. Calls `accepted` with the non-blocking socket of each new connection; if that returns false, no more are
+ * accepted in this turn of the loop. Returns OK; or LOCKED
  * (another process has the port, also after half a second), IO or INVALID, with a sentence in `why`. */
-enum status listener_open(struct net *net, const char *address, void (*accepted)(void *context, int fd),
+enum status listener_open(struct net *net, const char *address, bool (*accepted)(void *context, int fd),
                           void *context, struct listener **listener, struct buffer *why) MUST_USE;
 
 /* Stops listening. */

@@ -22,8 +22,7 @@ enum {
 struct parting {
     struct partings *all;
     struct stream stream;
-    struct buffer output;
-    size_t written;
+    struct output output;
     bool told;  /* the sending half is shut down */
     bool heard; /* the other side has sent its last byte */
     ev_io watcher;
@@ -68,7 +67,7 @@ static void end(struct parting *parting)
     if (parting->next != NULL)
         parting->next->previous = parting->previous;
     all->count--;
-    buffer_close(&parting->output);
+    output_close(&parting->output);
     mem_free(parting);
 }
 
@@ -96,12 +95,12 @@ static bool is_passing(int error)
 /* Writes the rest, then shuts down the sending half. False: the connection is broken. */
 static bool write_rest(struct parting *parting)
 {
-    while (parting->written < parting->output.size) {
-        const ssize_t put = stream_write(&parting->stream, parting->output.data + parting->written,
-                                         parting->output.size - parting->written);
+    while (output_pending(&parting->output) > 0) {
+        const struct slice next = output_next(&parting->output, NULL);
+        const ssize_t put = stream_write(&parting->stream, next.data, next.size);
         if (put < 0)
             return is_passing(errno);
-        parting->written += (size_t)put;
+        output_sent(&parting->output, (size_t)put);
     }
     if (!stream_flush(&parting->stream))
         return false;
@@ -157,13 +156,12 @@ static void on_deadline(struct ev_loop *loop, ev_timer *watcher, int events)
     end(watcher->data);
 }
 
-void parting_begin(struct partings *partings, struct stream *stream, struct buffer *output, size_t written)
+void parting_begin(struct partings *partings, struct stream *stream, struct output *output)
 {
     struct parting *parting = mem_zalloc(1, sizeof *parting);
-    *parting = (struct parting){
-        .all = partings, .stream = *stream, .output = *output, .written = written, .next = partings->first};
+    *parting = (struct parting){.all = partings, .stream = *stream, .output = *output, .next = partings->first};
     *stream = (struct stream){.fd = -1};
-    *output = (struct buffer){0};
+    *output = (struct output){0};
     if (parting->next != NULL)
         parting->next->previous = parting;
     partings->first = parting;
@@ -194,7 +192,7 @@ static size_t unacknowledged(const struct parting *parting)
 {
     int queued = 0;
     (void)ioctl(parting->stream.fd, SIOCOUTQ, &queued);
-    return parting->output.size - parting->written + stream_pending(&parting->stream) + (size_t)queued;
+    return output_pending(&parting->output) + stream_pending(&parting->stream) + (size_t)queued;
 }
 
 static uint64_t now_ms(void)

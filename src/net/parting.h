@@ -7,7 +7,7 @@
 #ifndef NET_PARTING_H
 #define NET_PARTING_H
 
-#include "base/slice.h"
+#include "net/output.h"
 #include "net/stream.h"
 
 struct ev_loop;
@@ -30,8 +30,8 @@ void partings_free(struct partings *partings);
  * that they do not use up the file descriptors. */
 void partings_make_room(struct partings *partings);
 
-/* Takes over a stream and `output`. The bytes of `output` from `written` on are still to be sent. */
-void parting_begin(struct partings *partings, struct stream *stream, struct buffer *output, size_t written);
+/* Takes over a stream, and the output that is still to be sent. */
+void parting_begin(struct partings *partings, struct stream *stream, struct output *output);
 
 /* Works without the loop until every other side has received all output, as long as some of it arrives every
  * PARTING_MS, and for at most PARTINGS_FINISH_MS. Then closes all

@@ -255,4 +255,5 @@ const struct client_protocol resp_protocol = {
     .take = take,
     .answer = answer_call,
     .tell = resp_channel_tell,
+    .form = resp_channel_form,
 };

@@ -298,6 +298,16 @@ void resp_channel_tell(struct client *client, const struct client_notice *notice
     }
 }
 
+/* The event decides the channel's name, so only the kind of subscription and the protocol's version can differ. */
+uint32_t resp_channel_form(struct client *client, const struct client_notice *notice)
+{
+    const struct resp *resp = client_state(client);
+    const struct resp_channel *channel = find_by_id(resp, notice->id);
+    if (channel == NULL)
+        return CLIENT_FORM_NONE;
+    return CLIENT_FORM_RESP + (channel->by_pattern ? 1U : 0U) + (resp->version == RESP2 ? 0U : 2U);
+}
+
 void resp_channels_close(struct resp *resp)
 {
     while (resp->channels != NULL)

@@ -236,6 +236,7 @@ void resp_channel_answer(struct client *client, const struct client_call *call, 
 void resp_channel_tell(struct client *client, const struct client_notice *notice);
 /* Number of the client's patterns, or of its other channels. */
 uint32_t resp_channels_count(const struct resp *resp, bool by_pattern);
+uint32_t resp_channel_form(struct client *client, const struct client_notice *notice);
 /* Ends all channels of a client that goes on. */
 void resp_channels_end(struct client *client);
 void resp_channels_close(struct resp *resp);

@@ -97,6 +97,7 @@ static void tell(struct client *client, const struct client_notice *notice)
     struct buffer *out = connection_output(client_connection(client));
     notification_head(out, notice->method);
     buffer_append(out, notice->params.data, notice->params.size);
+    client_append_tail(client, notice);
     connection_queued(client_connection(client));
 }
 
@@ -116,5 +117,6 @@ const struct client_protocol rpc_protocol = {
     .take = take,
     .answer = answer_call,
     .tell = tell,
+    .tells_tail = true,
     .goodbye = goodbye,
 };

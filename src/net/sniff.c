@@ -118,7 +118,7 @@ void sniff_accept(struct net *net, struct stream stream, double silence_seconds,
     ev_timer_init(&guest->silence, on_silence, silence_seconds, 0.);
     guest->silence.data = guest;
     ev_timer_start(net_loop(net), &guest->silence);
-    guest->connection = connection_new(net, stream, &guest_ops, guest, NET_INPUT_FREE_BYTES);
+    guest->connection = connection_new(net, stream, &guest_ops, guest, 0);
 }
 
 static size_t on_received(void *owner, struct connection *connection, struct slice bytes, size_t *need, bool *alive)

@@ -116,6 +116,11 @@ void stream_expect(int fd, unsigned ms)
     set_option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, (int)ms);
 }
 
+void stream_bound_unsent(int fd, size_t bytes)
+{
+    set_option(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, (int)bytes);
+}
+
 void stream_name(int fd, char *text, size_t size)
 {
     struct sockaddr_storage address;

@@ -53,6 +53,9 @@ void stream_prepare(int fd);
 /* Has the kernel close the socket if the other machine does not acknowledge output for `ms`. */
 void stream_expect(int fd, unsigned ms);
 
+/* Has the kernel accept no more output while it holds `bytes` that it has not sent yet. */
+void stream_bound_unsent(int fd, size_t bytes);
+
 /* Writes the other side's address to `text`: "127.0.0.1:40112", "[::1]:40112". */
 void stream_name(int fd, char *text, size_t size);
 

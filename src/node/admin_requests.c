@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/planted_bug.h"
 #include "machine/apply/tokens.h"
 #include "node/metrics.h"
@@ -95,12 +96,23 @@ static void take_ready(struct node *node, uint64_t call, const struct request *r
     replica_request_ready(node->replica, call, request, node_time());
 }
 
+/* A node that takes no more clients adds their number to the replica's map. */
 static void take_status(struct node *node, uint64_t call, const struct request *request)
 {
+    struct buffer status = {0};
     struct buffer value = {0};
-    replica_pack_status(node->replica, &value);
-    visible_filter_status(replica_visible(node->replica, request), &value);
+    uint32_t pairs = 0;
+    replica_pack_status(node->replica, &status);
+    visible_filter_status(replica_visible(node->replica, request), &status);
+    struct pack_reader fields = pack_reader_make(buffer_slice(&status));
+    CHECK(pack_read_map(&fields, &pairs) == STATUS_OK);
+    const bool full = door_is_full(node);
+    pack_map(&value, pairs + (full ? 1 : 0));
+    if (full)
+        pack_field_u64(&value, "at_client_limit", node->door.clients_max);
+    buffer_append(&value, pack_rest(&fields).data, pack_rest(&fields).size);
     clients_reply(node->clients, call, &(struct client_answer){.ok = true, .value = buffer_slice(&value)});
+    buffer_close(&status);
     buffer_close(&value);
 }
 

@@ -8,6 +8,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "net/http.h"
 #include "net/resp.h"
@@ -25,12 +26,16 @@ enum {
     TOKENS_MS = 1000,         /* between two looks at the tokens of all clients */
     OUTSIDERS_MS = 60 * 1000, /* between two lines about who was refused as a member */
     UNKNOWN_MAX = 32,         /* connections beyond the clients that have not sent their first bytes */
+    /* The memory of a connection apart from its buffers. OpenSSL needs most of it. */
+    CLIENT_BYTES = 6 * 1024,
+    CLIENT_TLS_BYTES = 24 * 1024,
+    UNSENT_BYTES_LEAST = 16 * 1024,
 };
 
 static const double SILENCE_SECONDS = 30;
 static const double SILENCE_FULL_SECONDS = 1; /* for the first bytes, when there is no room for clients */
 
-void door_open(struct door *door)
+void door_open(struct door *door, bool encrypts)
 {
     struct rlimit limit = {0};
     const rlim_t wanted = NODE_CLIENTS_MAX + UNKNOWN_MAX + OWN_FILES;
@@ -47,7 +52,15 @@ void door_open(struct door *door)
     door->clients_max = PLANTED_BUG(clients_use_up_all_open_files) ? NODE_CLIENTS_MAX
                         : files > 2 * own                          ? files - own
                                                                    : files / 3;
-    if (door->clients_max < NODE_CLIENTS_MAX)
+    door->unsent_max = memory_share(MEMORY_OUTPUT) / 2048;
+    if (door->unsent_max < UNSENT_BYTES_LEAST)
+        door->unsent_max = UNSENT_BYTES_LEAST;
+    const size_t by_memory = memory_share(MEMORY_CLIENTS) / (encrypts ? CLIENT_TLS_BYTES : CLIENT_BYTES);
+    if (by_memory < door->clients_max) {
+        door->clients_max = by_memory;
+        LOG(LOG_INFO, "net", "this node takes at most %zu clients at a time; give it more memory for more",
+            by_memory);
+    } else if (door->clients_max < NODE_CLIENTS_MAX)
         LOG(LOG_INFO, "net",
             "this node takes at most %zu clients at a time, because it may open only %zu files; raise the limit "
             "(ulimit -Hn) for more",
@@ -58,6 +71,17 @@ void door_open(struct door *door)
 static size_t strangers(const struct node *node)
 {
     return net_connections(node->net) - node->door.links;
+}
+
+/* Counts the connections that take the places of clients. */
+static size_t places_taken(const struct node *node)
+{
+    return strangers(node) - clients_visitors(node->clients);
+}
+
+bool door_is_full(const struct node *node)
+{
+    return places_taken(node) >= node->door.clients_max;
 }
 
 static void refuse(void *context, uint64_t call, const struct connection *connection)
@@ -266,14 +290,17 @@ static bool adopt(void *context, struct connection *connection, enum sniff_proto
     if (protocol == SNIFF_PEER) {
         peers_adopt(node, connection);
     } else {
-        const bool full = strangers(node) > node->door.clients_max;
+        const bool full = places_taken(node) > node->door.clients_max;
         if (full && !node->door.said)
             LOG(LOG_WARN, "net",
                 "%zu clients are connected, the most that this node takes: it refuses further ones",
                 node->door.clients_max);
         node->door.said = full;
-        clients_adopt(node->clients, connection, protocol_of(protocol),
-                      full || !secure_admits_client(node, connection));
+        enum client_admission admission = full ? CLIENT_VISITOR : CLIENT_ADMITTED;
+        if ((full && protocol == SNIFF_RESP) || !secure_admits_client(node, connection))
+            admission = CLIENT_REFUSED;
+        connection_bound_unsent(connection, node->door.unsent_max);
+        clients_adopt(node->clients, connection, protocol_of(protocol), admission);
     }
     return true;
 }
@@ -296,14 +323,16 @@ static bool admits_member(void *context, const struct connection *connection)
     return false;
 }
 
-void door_accepted(void *context, int fd)
+/* A full node accepts one connection a turn, so that each is read and told why before the spare places run out. */
+bool door_accepted(void *context, int fd)
 {
     static const struct sniff_owner owner = {.admits_member = admits_member, .adopt = adopt};
     struct node *node = context;
-    const size_t there = strangers(node);
-    if (there >= node->door.clients_max + UNKNOWN_MAX)
+    const bool full = door_is_full(node);
+    if (strangers(node) >= node->door.clients_max + UNKNOWN_MAX && !clients_drop_visitor(node->clients))
         close(fd);
     else
-        sniff_accept(node->net, secure_accepted(node, fd),
-                     there < node->door.clients_max ? SILENCE_SECONDS : SILENCE_FULL_SECONDS, &owner, node);
+        sniff_accept(node->net, secure_accepted(node, fd), full ? SILENCE_FULL_SECONDS : SILENCE_SECONDS, &owner,
+                     node);
+    return !full;
 }

@@ -1,8 +1,8 @@
 /* node/door.h - limits client connections, so that the log and the members always have file descriptors.
  *
- * Members can always connect. The number of clients leaves enough descriptors for the node itself. One more client gets
- * the error BUSY, and is closed. Only the first bytes show whether a connection is a client's. So some more connections
- * are accepted until their first bytes arrive.
+ * Members can always connect. The number of clients leaves enough descriptors and memory for the node itself. One more client
+ * gets the error BUSY, and is closed, unless it only administers the node. Only the first bytes show whether a connection is a
+ * client's. So some more connections are accepted until their first bytes arrive.
  */
 #ifndef NODE_DOOR_H
 #define NODE_DOOR_H
@@ -15,6 +15,7 @@ struct node;
 
 struct door {
     size_t clients_max;
+    size_t unsent_max;       /* output that the kernel may hold for one connection before it can send it */
     size_t links;            /* open connections of members */
     uint64_t tokens_version; /* replica_access_version, when the tokens of all clients were looked at */
     uint64_t anonymous;      /* replica_anonymous, then */
@@ -23,14 +24,18 @@ struct door {
     bool said;               /* a log line has said that clients are refused; reset when there is room again */
 };
 
-/* Raises the limit of open files as far as the node may use it, and computes how many clients it allows. */
-void door_open(struct door *door);
+/* Raises the limit of open files as far as the node may use it, and computes how many clients files and memory allow.
+ * `encrypts`: clients may use TLS. */
+void door_open(struct door *door, bool encrypts);
+
+/* True if the node takes no more clients. */
+bool door_is_full(const struct node *node);
 
 /* Once a turn, and after each job of the machine: ends the connections of clients whose token is no longer valid. `now_ms`: of the boot clock. */
 void door_turn(struct node *node, uint64_t now_ms);
 
-/* Takes an accepted socket; `context`: the node. */
-void door_accepted(void *context, int fd);
+/* Takes an accepted socket; `context`: the node. Returns false if the node is full. */
+bool door_accepted(void *context, int fd);
 
 /* Makes node->clients, whose requests go to admin_requests_take. */
 void door_take_clients(struct node *node);

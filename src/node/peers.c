@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "node/node_private.h"
 
@@ -141,7 +142,8 @@ static void on_dialled(void *context, int fd, const char *why)
     if (PLANTED_BUG(starting_member_is_reported_as_back))
         say_back(peer);
     struct node_link *link = new_link(node, peer);
-    give(link, connection_new(node->net, secure_dialled(node, peer, fd), &link_ops, link, REPLICA_LINK_QUEUE_MAX));
+    give(link,
+         connection_new(node->net, secure_dialled(node, peer, fd), &link_ops, link, memory_share(MEMORY_LINK)));
     peer->connection = link->connection;
     link->link = link_opened(node->replica, peer->id, false, link->connection, node_time());
     peer->node_link = link;

@@ -2,6 +2,7 @@
 #include "node/watch.h"
 
 #include "base/memory.h"
+#include "base/memory_budget.h"
 #include "node/live.h"
 #include "node/node_private.h"
 #include "replica/watch.h"
@@ -10,8 +11,7 @@
 
 enum {
     WATCHES_MAX = 10000,
-    EVENTS_A_TURN = 256,            /* for one watch; then the others get their turn */
-    PENDING_BYTES_MAX = 1024 * 1024 /* unread bytes of a client; with more, its events stay in the ring */
+    EVENTS_A_TURN = 256 /* for one watch; then the others get their turn */
 };
 
 struct watch {
@@ -63,7 +63,7 @@ static void start(struct node *node, struct watch *watch, bool cancelled)
     struct buffer value = {0};
     if (cancelled)
         replica_watch_start_here(node->replica, &watch->state);
-    const enum watch_step step = replica_watch_next(node->replica, &watch->state, &value);
+    const enum watch_step step = replica_watch_next(node->replica, &watch->state, &value, NULL);
     if (step == WATCH_NOTHING)
         return;
     const bool ok = step == WATCH_STARTED;
@@ -77,7 +77,8 @@ static void start(struct node *node, struct watch *watch, bool cancelled)
 
 void watch_begin(struct node *node, uint64_t call, const struct request *request)
 {
-    if (node->watches.count >= WATCHES_MAX) {
+    if (node->watches.count >= WATCHES_MAX ||
+        node->watches.count >= memory_share(MEMORY_STREAMS) / sizeof(struct watch)) {
         refuse(node, call, ERROR_BUSY, "this node has too many watches; try another node");
         return;
     }
@@ -110,13 +111,26 @@ static void end(struct watch *watch, const struct buffer *error)
     buffer_close(&params);
 }
 
+/* Sends the event that replica_watch_next has just returned. Returns false if the client has no room for it. */
+static bool tell_event(struct watch *watch, const struct buffer *head, struct slice data)
+{
+    const struct output_key key = {.high = watch->state.told.index, .low = watch->state.told.n};
+    if (!client_has_room(watch->owned.owner, head->size + data.size, &key))
+        return false;
+    client_tell(
+        watch->owned.owner,
+        &(struct client_notice){
+            .id = watch->id, .method = "tidelock.event", .params = buffer_slice(head), .tail = data, .key = key});
+    return true;
+}
+
 /* Sends a client what it has not received. Returns false if the watch had to end. */
 static bool tell(struct node *node, struct watch *watch)
 {
     struct buffer out = {0};
     enum watch_step step = WATCH_SKIPPED;
     for (uint32_t count = 0; step != WATCH_NOTHING && step != WATCH_ENDED; count++) {
-        if (client_pending(watch->owned.owner) > PENDING_BYTES_MAX) {
+        if (!client_has_room(watch->owned.owner, 0, NULL)) {
             node->watches.blocked = true;
             break;
         }
@@ -125,10 +139,17 @@ static bool tell(struct node *node, struct watch *watch)
             break;
         }
         buffer_clear(&out);
-        step = replica_watch_next(node->replica, &watch->state, &out);
-        if (step == WATCH_EVENT)
-            notify(watch, "tidelock.event", &out);
-        else if (step == WATCH_POSITION)
+        const struct event_cursor cursor = watch->state.cursor;
+        const struct event_id told = watch->state.told;
+        struct slice data = {0};
+        step = replica_watch_next(node->replica, &watch->state, &out, &data);
+        if (step == WATCH_EVENT && !tell_event(watch, &out, data)) {
+            watch->state.cursor = cursor; /* the event stays in the ring */
+            watch->state.told = told;
+            node->watches.blocked = true;
+            break;
+        }
+        if (step == WATCH_POSITION)
             notify(watch, "tidelock.position", &out);
         else if (step == WATCH_ENDED)
             end(watch, &out);

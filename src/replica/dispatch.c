@@ -226,6 +226,7 @@ void replica_machine_done(struct replica *replica, struct machine_job *job, stru
     if (job->type == MACHINE_JOB_APPLY) {
         raft_index first = replica->applied + 1;
         replica->apply_jobs--;
+        apply_adapt(replica, job);
         replica->applied = job->applied;
         replica->snapshots.work += job->work;
         events_add(replica->events, buffer_slice(&job->results.events), job->results.events_lost);

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/checksum.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
 #include "machine/brief.h"
@@ -225,7 +226,7 @@ static void run_query(struct machine_job *job, struct machine_query_item *item, 
     item->later = item->live ? !machine_query_live(machine, item->live_number, name, args, used, &job->results)
                              : !machine_query_briefly(machine, name, args, item->now_ms, used, &job->results);
     machine_show_only(machine, (struct slice){0});
-    if (item->later && machine_frozen_bytes(machine) <= QUERY_VIEW_BYTES)
+    if (item->later && machine_frozen_bytes(machine) <= memory_share(MEMORY_VIEWS))
         item->frozen = machine_share(machine);
 }
 

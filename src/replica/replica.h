@@ -34,15 +34,12 @@ struct replica;
 struct link;
 
 enum {
-    REPLICA_REQUESTS_MAX = 65536,                 /* in progress at this node; beyond it: BUSY */
-    REPLICA_PENDING_BYTES_MAX = 64 * 1024 * 1024, /* of their arguments */
-    REPLICA_PEERS_MAX = 4 * RAFT_MEMBERS_MAX,     /* members of three configurations, and nodes that are to join */
-    REPLICA_READERS = 3,                          /* view jobs out at once: threads that run them */
-    REPLICA_LIVE_MAX = 20000,                     /* followers of live queries at this node; beyond it: BUSY */
-    REPLICA_LIVE_BYTES_MAX = 64 * 1024 * 1024,    /* of the queries' names and arguments */
+    REPLICA_REQUESTS_MAX = 65536, /* in progress at this node, fewer if MEMORY_REQUESTS is small; beyond it: BUSY */
+    REPLICA_PEERS_MAX = 4 * RAFT_MEMBERS_MAX, /* members of three configurations, and nodes that are to join */
+    REPLICA_READERS = 3,                      /* view jobs out at once: threads that run them */
+    REPLICA_LIVE_MAX = 20000,                 /* followers of live queries at this node; beyond it: BUSY */
     REPLICA_LIVE_ID_BYTES = 40,
-    REPLICA_CACHE_BYTES = 64 * 1024 * 1024,   /* recent records kept for followers and the machine */
-    REPLICA_LINK_QUEUE_MAX = 64 * 1024 * 1024 /* bytes that env.send may hold back for one peer */
+    REPLICA_LINK_QUEUE_MAX = 64 * 1024 * 1024 /* bytes that env.send may hold back on a bulk link */
 };
 
 /* The file of bundles that wait to be entries (storage_put_file). */
@@ -86,11 +83,15 @@ struct replica_env {
     void (*dial_bulk)(void *context, node_id peer);
     /* Ends a request. */
     void (*reply)(void *context, uint64_t client, const struct replica_reply *reply);
+    /* True if `client` has room for an answer of `bytes` now; 0: the size is not known yet. Its query waits until then. May be
+     * NULL. */
+    bool (*has_room)(void *context, uint64_t client, size_t bytes);
     /* Gives `client` the first answer of the live query that it asked for. Returns whom the functions below shall tell;
      * NULL: the client has gone. */
     void *(*live_begin)(void *context, uint64_t client, struct replica_live *answer);
-    /* Whether a follower has read what it was told; if not, it is asked again, and then hears of the newest answer. */
-    bool (*live_takes)(void *context, void *follower);
+    /* Whether a follower has room for `answer`, or for a large one if that is NULL. If not, it is asked again, and then
+     * hears of the newest answer. */
+    bool (*live_takes)(void *context, void *follower, const struct replica_live *answer);
     void (*live_tell)(void *context, void *follower, const struct replica_live *answer);
     /* The log has failed, or this directory does not belong here: the process must end with this one last line.
      * exit_code: 1 log failure, 78 configuration. Nothing is called afterwards. */
@@ -107,6 +108,7 @@ struct replica_env {
 struct replica_live {
     uint64_t request; /* the client's id of the request that began it, which env.live_begin sets */
     raft_index index; /* it is the query's answer over the state at this index */
+    uint64_t serial;  /* the same for all followers that are told this value together, and never used again */
     /* "INDEX-HASH": a client that names it hears of the answer only if it is another */
     char id[REPLICA_LIVE_ID_BYTES];
     bool ok;            /* else the service refused, and `value` is the error map */
@@ -171,8 +173,8 @@ struct replica_options {
     /* such a list of what was named at this start though the code is in the log; empty: nothing was */
     struct slice given;
     uint64_t fingerprint; /* of the runtime */
-    size_t cache_bytes;   /* of recent records; 0: REPLICA_CACHE_BYTES */
-    size_t events_bytes;  /* of events kept for who watches; 0: EVENTS_BYTES */
+    size_t cache_bytes;   /* of recent records; 0: MEMORY_LOG */
+    size_t events_bytes;  /* of events kept for who watches; 0: MEMORY_EVENTS */
     struct replica_snapshots snapshots;
     struct machine_options machine; /* for what is built from a leader's snapshot */
     uint64_t scrub_rate;            /* bytes of the state a second that are looked at for rot; 0: none */

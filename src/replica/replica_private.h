@@ -26,7 +26,7 @@ enum {
     SCAN_MS = 50,                  /* between two looks at the requests' deadlines */
     MARK_MS = 5,                   /* after so long without a write the end of the log is marked */
     UNCOMMITTED_MAX = 131072, /* entries; a power of two: proposals are found by index in a ring of this size */
-    LONG_QUERIES_MAX = 256,   /* that wait for a reader; beyond it: BUSY */
+    LONG_QUERIES_MAX = 256,   /* that wait for a reader with a view; others wait among the reads */
     OWN_REQUESTS_MAX = 2,     /* begun by this node itself in a turn: attributes.c and moved.c begin one each */
     PROTOCOL = 1
 };
@@ -208,7 +208,8 @@ struct replica {
     /* the machine */
     struct gate gate;
     struct spares spare_machine_jobs;
-    raft_index apply_next; /* the next entry that the machine will be given */
+    raft_index apply_next;    /* the next entry that the machine will be given */
+    size_t apply_entries_max; /* in one job; lower while entries have large answers */
     /* boot_ms since which committed entries wait to be given to the machine; 0: none do */
     uint64_t apply_behind_since;
     raft_index applied;
@@ -248,6 +249,7 @@ struct replica {
     uint32_t generation; /* at which tokens begin: another one in each life, so that late answers fit no request */
     size_t requests_count;
     size_t requests_bytes;
+    size_t requests_bytes_max;
     uint32_t *by_index; /* slot + 1 by index modulo UNCOMMITTED_MAX */
     size_t proposed_count;
     raft_term applied_term; /* of the last applied entry: no request of an older term waits */

@@ -137,7 +137,8 @@ static enum watch_step idle(const struct replica *replica, struct replica_watch 
     return WATCH_ENDED;
 }
 
-enum watch_step replica_watch_next(struct replica *replica, struct replica_watch *watch, struct buffer *out)
+enum watch_step replica_watch_next(struct replica *replica, struct replica_watch *watch, struct buffer *out,
+                                   struct slice *data)
 {
     const bool ends = watch->ends != replica->streams.ends;
     struct event event;
@@ -160,6 +161,10 @@ enum watch_step replica_watch_next(struct replica *replica, struct replica_watch
         if (!events_wanted(&watch->filter, &event))
             return WATCH_SKIPPED;
         watch->told = event.id;
+        if (data != NULL) {
+            *data = event.data;
+            event.data.size = 0;
+        }
         events_pack(&event, replica->identity.cluster_id, out);
         return WATCH_EVENT;
     }

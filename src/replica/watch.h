@@ -39,7 +39,9 @@ enum watch_step {
 bool replica_watch_open(struct replica *replica, struct replica_watch *watch, const struct request *request,
                         struct replica_time now, struct buffer *error);
 
-enum watch_step replica_watch_next(struct replica *replica, struct replica_watch *watch, struct buffer *out);
+/* If `data` is not NULL, it gets the data of an event, borrowed until the replica's next turn, and `out` ends before it. */
+enum watch_step replica_watch_next(struct replica *replica, struct replica_watch *watch, struct buffer *out,
+                                   struct slice *data);
 
 /* Makes a watch that has not started start at what this node has applied, without waiting for a probe. */
 void replica_watch_start_here(const struct replica *replica, struct replica_watch *watch);

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "base/memory.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "rows/read_notes.h"
 #include "state/tree.h"
@@ -343,7 +344,7 @@ void live_put(struct live *live, uint32_t query, struct read_notes *notes, raft_
 {
     live_begin_run(live, query);
     forget_places(live, &live->queries[query]);
-    if (live->bytes > LIVE_PLACES_BYTES_MAX)
+    if (live->bytes > memory_share(MEMORY_LIVE_READS))
         read_notes_widen(notes);
     struct slice rest = buffer_slice(&notes->bytes);
     struct read_place place;

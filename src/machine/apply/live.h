@@ -21,8 +21,7 @@ struct read_notes;
 struct tree;
 
 enum {
-    LIVE_CHANGES_BYTES_MAX = 1024 * 1024,     /* of keys that were changed lately */
-    LIVE_PLACES_BYTES_MAX = 256 * 1024 * 1024 /* of all that was read; beyond it whole maps are noted */
+    LIVE_CHANGES_BYTES_MAX = 1024 * 1024 /* of keys that were changed lately */
 };
 
 /* All changes up to entry `applied` came before. */

@@ -79,6 +79,7 @@ struct pending {
     bool ready;          /* tidelock.ready: a read that this node alone answers */
     bool probe;          /* the same read on behalf of this node's streams (streams.h) */
     bool maybe_executed; /* an earlier attempt of it may have had an effect */
+    bool is_long;        /* a query that has exceeded its slice before */
     bool crossed;        /* forwarded: `peer` has made a new link since, and may have answered on the old one */
     /* Forwarded, and the link to `peer` broke: its answer may still come until then (boot_ms); 0: it did not break */
     uint64_t doubtful_until;
@@ -95,6 +96,7 @@ struct pending {
     uint32_t name_size;
     uint32_t args_size;
     uint32_t ticket_size;
+    uint32_t answer_size; /* of an answer that was dropped because the client had no room for it; 0: none */
     uint32_t next_free;
 };
 
@@ -175,6 +177,8 @@ struct living {
     struct live_queue waiting, pausing;
     size_t running;
     size_t followers;
+    size_t asking;         /* new followers of all queries that wait for their first answer */
+    uint64_t serial;       /* of the last answer (struct replica_live) */
     struct owners clients; /* of the followers */
     size_t behind;         /* followers that are */
     size_t bytes;          /* of all queries */

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "base/memory.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/requests/route.h"
@@ -17,6 +18,7 @@
 
 enum {
     LIVE_RUNS_MAX = 64,          /* at once: other queries get their turn */
+    FOLLOWER_BYTES = 512,        /* a node takes one follower for so many bytes of MEMORY_STREAMS */
     LIVE_PAUSE_MS = 20,          /* after a run, before the next one of the same query */
     LIVE_ASK_MS = 50,            /* between two looks at followers that are behind */
     LIVE_RUN_TIMEOUT_MS = 600000 /* a run that is so late is begun anew */
@@ -224,7 +226,7 @@ static void tell(struct replica *replica, struct live_query *query, struct repli
         if ((follower->told == hash && !PLANTED_BUG(live_query_repeats_its_answer)) ||
             (answer->index < follower->index && !PLANTED_BUG(live_query_goes_back)))
             continue;
-        const bool takes = replica->env.live_takes(replica->env.context, follower->owned.owner);
+        const bool takes = replica->env.live_takes(replica->env.context, follower->owned.owner, answer);
         living->behind -= follower->behind;
         follower->behind = !takes && !PLANTED_BUG(live_query_forgets_a_slow_client);
         living->behind += follower->behind;
@@ -297,7 +299,7 @@ static void answered(struct replica *replica, const struct pending *request, boo
     const bool first = request->client != REPLICA_NOBODY;
     if (is_answer(ok, index, value)) {
         const uint64_t hash = hash_answer(ok, value);
-        struct replica_live answer = {.index = index, .ok = ok, .value = value};
+        struct replica_live answer = {.index = index, .serial = ++replica->living.serial, .ok = ok, .value = value};
         snprintf(answer.id, sizeof answer.id, "%llu-%016llx", (unsigned long long)index, (unsigned long long)hash);
         tell(replica, query, &answer, hash);
         if (first)
@@ -310,6 +312,7 @@ static void answered(struct replica *replica, const struct pending *request, boo
     }
     if (first) {
         query->asking--;
+        replica->living.asking--;
         if (query->hit)
             hit(replica, number); /* while it had no followers */
     } else {
@@ -407,7 +410,7 @@ static void ask_those_behind(struct replica *replica)
     for (uint32_t number = 1; number < living->count; number++)
         for (struct live_follower *follower = query_of(replica, number)->followers; follower != NULL;
              follower = follower->next)
-            if (follower->behind && replica->env.live_takes(replica->env.context, follower->owned.owner)) {
+            if (follower->behind && replica->env.live_takes(replica->env.context, follower->owned.owner, NULL)) {
                 follower->behind = false;
                 living->behind--;
                 hit(replica, number);
@@ -530,7 +533,10 @@ void replica_live(struct replica *replica, uint64_t client, const struct request
         return;
     }
     const size_t ended = living->ended.size / sizeof(uint32_t); /* the machine has not heard of their end */
-    if (living->followers + ended >= REPLICA_LIVE_MAX || living->bytes + query.args.size > REPLICA_LIVE_BYTES_MAX) {
+    const size_t count = living->followers + living->asking + ended;
+    const size_t bytes_max = memory_share(MEMORY_STREAMS);
+    if (count >= REPLICA_LIVE_MAX || count >= bytes_max / FOLLOWER_BYTES ||
+        living->bytes + query.args.size > bytes_max) {
         refuse(replica, client, ERROR_BUSY, "too many live queries at this node; try another node");
         return;
     }
@@ -543,6 +549,7 @@ void replica_live(struct replica *replica, uint64_t client, const struct request
     request->known = hash;
     request->live_since = index;
     query_of(replica, request->live)->asking++;
+    living->asking++;
     request_route(replica, token);
 }
 

@@ -94,6 +94,10 @@ void reads_turn(struct replica *replica)
             streams_confirmed(replica, request, wait->index);
             continue;
         }
+        if (!request_has_room(replica, request) || (request->is_long && !long_query_has_room(replica))) {
+            replica->reads[kept++] = *wait;
+            continue;
+        }
         if (!PLANTED_BUG(waiting_query_keeps_a_revoked_token) && !access_admits_still(replica, request))
             continue;
         if (request->snapshot) {
@@ -196,7 +200,8 @@ static void answer_queries(struct replica *replica, const struct machine_job *jo
             request_fail(replica, request, ERROR_PARKED, "this node is parked (see tidelock status); ask another");
         else if (!result->ok && became_command(replica, request))
             request_wait(replica, request);
-        else if (may_see_answer(replica, request))
+        else if (may_see_answer(replica, request) &&
+                 !request_holds_back(replica, request, result->size, job->queries[i].now_ms))
             request_end(replica, request, result->ok, true, result->index,
                         slice_make(job->results.bytes.data + result->offset, result->size));
     }

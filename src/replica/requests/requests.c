@@ -140,6 +140,11 @@ void requests_applied(struct replica *replica, raft_index first, raft_index last
                    job->results.list[at].index != index) {
             request_fail(replica, request, ERROR_LOST,
                          "this node parked before it could answer; the outcome is unknown");
+        } else if (job->results.list[at].size == 0) {
+            request_fail(
+                replica, request, ERROR_LOST,
+                "the command has run, but the leader had no memory for its answer: send fewer commands with "
+                "large answers at a time");
         } else {
             const struct machine_result *result = &job->results.list[at];
             answer_applied(replica, request, result,

@@ -5,14 +5,16 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/sending.h"
 
 enum {
-    KEPT_BYTES_MAX = 16 * 1024 * 1024, /* beyond it an answer is lost: its client waits in vain */
-    CLOCKS_MS = 60000 /* a tenth of the longest time-out: the other node's clock may be as much slower */
+    KEPT_BYTES_MAX =
+        16 * 1024 * 1024, /* or half of MEMORY_OUTPUT; beyond it an answer is lost: its client waits in vain */
+    CLOCKS_MS = 60000     /* a tenth of the longest time-out: the other node's clock may be as much slower */
 };
 
 bool answers_settle(const struct pending *request, uint64_t index, struct slice error)
@@ -61,7 +63,8 @@ static void keep_answer(struct replica *replica, const struct pending *request,
 {
     struct answers *answers = &replica->answers;
     const size_t bytes = sizeof *answers->list + answer->value.size;
-    if (answers->bytes + bytes > KEPT_BYTES_MAX || PLANTED_BUG(drop_an_answer_without_a_link)) {
+    if (answers->bytes + bytes > KEPT_BYTES_MAX || answers->bytes > memory_share(MEMORY_OUTPUT) / 2 ||
+        PLANTED_BUG(drop_an_answer_without_a_link)) {
         note_dropped(replica, request->deadline);
         return;
     }

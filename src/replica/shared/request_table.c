@@ -11,7 +11,12 @@
 #include "replica/shared/recorder.h"
 #include "wire/pack.h"
 
-enum { BYTES_KEPT_MAX = 1024 };
+enum {
+    BYTES_KEPT_MAX = 1024,
+    STOPPING_WAIT_MS = 1000,  /* how long a node that stops waits for a client to make room for an answer */
+    REQUEST_BYTES = 1024,     /* a node takes one request for so many bytes of MEMORY_REQUESTS */
+    SMALL_ANSWER_BYTES = 1024 /* is never held back */
+};
 
 extern inline uint64_t request_token(const struct replica *replica, const struct pending *request);
 extern inline struct pending *request_of(struct replica *replica, uint64_t token);
@@ -152,7 +157,8 @@ uint64_t request_add(struct replica *replica, uint64_t client, node_id origin, c
         request_fail(replica, request, ERROR_TOO_LARGE, "the arguments are larger than 1 MiB");
         return 0;
     }
-    if (replica->requests_count > REPLICA_REQUESTS_MAX || replica->requests_bytes > REPLICA_PENDING_BYTES_MAX) {
+    if (replica->requests_count > replica->requests_bytes_max / REQUEST_BYTES ||
+        replica->requests_bytes > replica->requests_bytes_max) {
         request_fail(replica, request, ERROR_BUSY, "too many requests in progress; try again");
         return 0;
     }
@@ -218,6 +224,29 @@ void request_read_again(struct replica *replica, struct pending *request, uint64
     struct read_wait *wait = request_read(replica, request);
     wait->index = 1; /* the entries that it needs are applied */
     wait->now_ms = now_ms;
+}
+
+bool request_has_room(struct replica *replica, struct pending *request)
+{
+    if (request->origin != 0 || request->client == REPLICA_NOBODY || replica->env.has_room == NULL ||
+        replica->env.has_room(replica->env.context, request->client, request->answer_size))
+        return true;
+    if (!replica->stopping)
+        request->deadline = replica->now.boot_ms + request->timeout_ms;
+    else if (request->deadline > replica->now.boot_ms + STOPPING_WAIT_MS)
+        request->deadline = replica->now.boot_ms + STOPPING_WAIT_MS;
+    return false;
+}
+
+bool request_holds_back(struct replica *replica, struct pending *request, size_t answer_size, uint64_t now_ms)
+{
+    if (answer_size <= SMALL_ANSWER_BYTES)
+        return false;
+    request->answer_size = (uint32_t)answer_size;
+    if (request_has_room(replica, request))
+        return false;
+    request_read_again(replica, request, now_ms);
+    return true;
 }
 
 void replica_take_no_more(struct replica *replica)

@@ -73,6 +73,10 @@ struct read_wait *request_read(struct replica *replica, struct pending *request)
 /* Puts a query among the reads again that the machine has not answered. It shall see the state at the same time as
  * before. */
 void request_read_again(struct replica *replica, struct pending *request, uint64_t now_ms);
+/* True if the client of a query has room for the answer. While it has none, the query waits and does not time out. */
+bool request_has_room(struct replica *replica, struct pending *request);
+/* Call it when a query has run. True: its client has no room for the answer, so drop that; the query runs again later. */
+bool request_holds_back(struct replica *replica, struct pending *request, size_t answer_size, uint64_t now_ms);
 /* Notes the index and term of a request's entry. */
 void request_has_entry(struct replica *replica, struct pending *request, raft_index index, raft_term term);
 

@@ -2,6 +2,7 @@
 #include "replica/state/apply.h"
 
 #include "base/memory.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "replica/log/log_writes.h"
 #include "replica/log/skip.h"
@@ -25,6 +26,7 @@ static void submit_apply(struct replica *replica, struct machine_job *job, raft_
     if (!replica_leads(replica) && replica->requests_count == 0)
         job->yields_until =
             (replica->apply_behind_since != 0 ? replica->apply_behind_since : replica->now.boot_ms) + YIELD_MS;
+    job->results.bytes_max = memory_share(MEMORY_OUTPUT) / 2;
     job->results.reached = &replica->catching_up.reached;
     if (replica->apply_jobs == 0)
         atomic_store(&replica->catching_up.reached, replica->applied);
@@ -68,8 +70,8 @@ static void submit_committed(struct replica *replica)
         }
         raft_index last = chunk->last < commit ? chunk->last : commit;
         last = last < until ? last : until;
-        if (last - replica->apply_next >= APPLY_ENTRIES_MAX)
-            last = replica->apply_next + APPLY_ENTRIES_MAX - 1;
+        if (last - replica->apply_next >= replica->apply_entries_max)
+            last = replica->apply_next + replica->apply_entries_max - 1;
         while (last > replica->apply_next && chunk_records(chunk, replica->apply_next, last).size > APPLY_BYTES_MAX)
             last = replica->apply_next + (last - replica->apply_next) / 2;
         struct machine_job *job = job_memory_machine(replica, MACHINE_JOB_APPLY);
@@ -104,6 +106,15 @@ void apply_read_back(struct replica *replica, struct log_job *done)
 }
 
 /* --- what comes back --------------------------------------------------------------------------------------------------------- */
+
+void apply_adapt(struct replica *replica, const struct machine_job *job)
+{
+    const size_t bytes = job->results.bytes.size + job->results.events.size;
+    const size_t entries = bytes > ANSWERS_BYTES_MAX
+                               ? (size_t)(job->applied - replica->applied) * ANSWERS_BYTES_MAX / bytes + 1
+                               : 2 * replica->apply_entries_max;
+    replica->apply_entries_max = entries < APPLY_ENTRIES_MAX ? entries : APPLY_ENTRIES_MAX;
+}
 
 void apply_catalog(struct replica *replica, const struct machine_job *job)
 {

@@ -12,5 +12,7 @@ void apply_read_back(struct replica *replica, struct log_job *done);
 bool apply_has_room(const struct replica *replica);
 /* Takes from a job what the services are now, if that has changed. */
 void apply_catalog(struct replica *replica, const struct machine_job *job);
+/* Sizes the next jobs so that their answers and events take about ANSWERS_BYTES_MAX. Call it before `applied` advances. */
+void apply_adapt(struct replica *replica, const struct machine_job *job);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -43,7 +44,7 @@ static struct block *block_of(const struct events *events, uint64_t number)
 struct events *events_new(raft_index floor, size_t bytes_max)
 {
     struct events *events = mem_zalloc(1, sizeof *events);
-    events->bytes_max = bytes_max > 0 ? bytes_max : EVENTS_BYTES;
+    events->bytes_max = bytes_max > 0 ? bytes_max : memory_share(MEMORY_EVENTS);
     events->floor = (struct event_id){.index = floor, .n = UINT64_MAX};
     return events;
 }

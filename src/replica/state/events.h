@@ -17,7 +17,6 @@ struct events;
 struct pack_reader;
 
 enum {
-    EVENTS_BYTES = 16 * 1024 * 1024, /* kept; at least the last block of them */
     EVENTS_COUNT = 200 * 1000,
     EVENTS_ID_BYTES = 64,  /* of an id as text, its zero included */
     EVENTS_NAME_MAX = 128, /* bytes of "mount.topic" that are asked for */
@@ -52,7 +51,7 @@ struct event_filter {
     size_t prefix_size;
 };
 
-/* Events after entry `floor` will be there. bytes_max 0: EVENTS_BYTES. */
+/* Events after entry `floor` will be there. bytes_max 0: MEMORY_EVENTS. The newest block is kept whatever its size. */
 struct events *events_new(raft_index floor, size_t bytes_max);
 void events_free(struct events *events);
 

@@ -33,16 +33,28 @@ void long_query_flush(struct replica *replica)
     gate_give(replica, job);
 }
 
+bool long_query_has_room(const struct replica *replica)
+{
+    return replica->views.count < LONG_QUERIES_MAX;
+}
+
 void long_query_add(struct replica *replica, const struct machine_query_item *item)
 {
     struct views *views = &replica->views;
     struct pending *request = request_of(replica, item->request);
     bool waits = request != NULL && request->state == REQUEST_QUERYING;
-    if (!waits || item->frozen == NULL || views->count == LONG_QUERIES_MAX) {
+    if (waits && item->frozen == NULL) {
+        request_fail(replica, request, ERROR_BUSY,
+                     "long queries in progress keep too many old rows in memory; try again");
+        return;
+    }
+    if (waits)
+        request->is_long = true;
+    if (!waits || !long_query_has_room(replica)) {
         if (item->frozen != NULL)
             long_query_give_back(replica, item->frozen);
         if (waits)
-            request_fail(replica, request, ERROR_BUSY, "too many long queries in progress; try again");
+            request_read_again(replica, request, item->now_ms);
         return;
     }
     if (views->queries == NULL)
@@ -81,10 +93,14 @@ void long_query_turn(struct replica *replica)
         struct pending *request = request_of(replica, query.token);
         views->first = (views->first + 1) % LONG_QUERIES_MAX;
         views->count--;
-        if (request != NULL && request->state == REQUEST_QUERYING)
+        const bool waits = request != NULL && request->state == REQUEST_QUERYING; /* else it has timed out */
+        if (waits && request_has_room(replica, request)) {
             submit(replica, &query, request);
-        else
-            long_query_give_back(replica, query.frozen); /* it has timed out */
+            continue;
+        }
+        if (waits)
+            request_read_again(replica, request, query.now_ms);
+        long_query_give_back(replica, query.frozen);
     }
     long_query_flush(replica);
 }
@@ -127,7 +143,7 @@ void long_query_answered(struct replica *replica, struct view_job *job)
         tell_notes(replica, request->live, job);
     if (replica_is_parked(replica))
         request_fail(replica, request, ERROR_PARKED, "this node is parked (see tidelock status); ask another");
-    else
+    else if (!request_holds_back(replica, request, result->size, job->now_ms))
         request_end(replica, request, result->ok, true, result->index,
                     slice_make(job->results.bytes.data + result->offset, result->size));
 }

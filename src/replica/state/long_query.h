@@ -6,6 +6,8 @@
 
 struct machine_frozen;
 
+/* True if one more query may wait for a reader. */
+bool long_query_has_room(const struct replica *replica);
 /* A query took longer than its slice: it waits for a reader. */
 void long_query_add(struct replica *replica, const struct machine_query_item *item);
 /* Once a turn: gives readers the waiting queries, and the machine the views that are not needed any more. */

@@ -114,8 +114,9 @@ void *world_followers_begin(struct world_node *node, uint32_t at, const struct r
     return follower->left ? NULL : follower;
 }
 
-static bool takes(void *context, void *follower)
+static bool takes(void *context, void *follower, const struct replica_live *answer)
 {
+    (void)answer;
     (void)context;
     return ((const struct world_follower *)follower)->reads;
 }

@@ -129,7 +129,7 @@ enum replica_world_told replica_world_next(struct replica_world *world, uint32_t
     const size_t start = out->size;
     enum watch_step step = WATCH_SKIPPED;
     while (step == WATCH_SKIPPED)
-        step = replica_watch_next(replica, &watch->state, out);
+        step = replica_watch_next(replica, &watch->state, out, NULL);
     watch->idle = step == WATCH_NOTHING;
     watch->version = replica_watch_version(replica);
     if (step == WATCH_NOTHING)
