@@ -94,7 +94,8 @@ describe('HTTP by its standards', function()
   end)
 
   it('finds a token however its field is written, and challenges a wrong one', function()
-    for _, form in ipairs { 'Authorization: bEARER   %s', 'Cookie: a=b\r\nCookie: tidelock_token=%s', 'Cookie: a={";tidelock_token="%s"; b=c' } do
+    for _, form in ipairs { 'Authorization: bEARER   %s', 'Cookie: a=b\r\nCookie: tidelock_token=%s',
+      'Cookie: a={";tidelock_token="%s"; b=c' } do
       has(get('/v1/status', form:format(token) .. '\r\n'), ' 200 OK')
       has(get('/v1/status', form:format 'wrong' .. '\r\n'), ' 401 Unauthorized', '\r\nWWW-Authenticate: Bearer realm="tidelock"')
     end

@@ -58,9 +58,12 @@ for _, name in ipairs { 'nginx', 'haproxy' } do
       assert.truthy(curl(words .. base .. 'v1/openapi.json'):find('"servers":[{"url":".."}]', 1, true))
 
       p:stop(1, 'KILL')
-      local status = words .. "-o /dev/null -w '%{http_code} %{content_type}' "
-      assert.equal('200 text/event-stream', curl(status .. "-H 'Accept: text/event-stream' " .. base .. 'v1/watch?mount=kv'))
-      assert.matches('^50[23] ', curl(status .. base .. 'v1/kv/get?key=k'))
+      local head = words .. "-o /dev/null -D - -H 'Origin: https://shop.example' "
+      local stream = curl(head .. "-H 'Accept: text/event-stream' " .. base .. 'v1/watch?mount=kv'):lower()
+      for _, part in ipairs { ' 200', '\ncontent-type: text/event-stream', '\naccess-control-allow-origin: https://shop.example' } do
+        assert.truthy(stream:find(part, 1, true), stream)
+      end
+      assert.matches('^HTTP/%S+ 50[23]', curl(head .. base .. 'v1/kv/get?key=k'))
     end)
   end)
 end

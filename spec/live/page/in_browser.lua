@@ -1,5 +1,7 @@
 -- The pages of a node, and examples/guests.html, in a headless Chromium: `make test-page`. steps.mjs says what is done there.
+local closed_port = require 'spec.support.closed_port'
 local P = require 'spec.support.processes'
+local proxy = require 'spec.support.proxy'
 local steps = require 'spec.live.doors.steps'
 
 describe('the page in a browser', function()
@@ -37,6 +39,46 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     p:write('token', (select(2, p:run('token add anna --role kv=write' .. with))))
     local code, said = P.sh(('node spec/live/page/token.mjs %d %s %s 2>&1'):format(p.ports[1], p:path 'token', os.getenv('SHOTS') or ''))
     assert.equal(0, code, said)
+  end)
+
+  it('keeps streams with tokens alive: below the prefix of a proxy, from other origins, and while nodes are down', function()
+    local p, of_manual, plain = P.new(2), closed_port(), closed_port()
+    finally(function() p:close() end)
+    local key = ' --timeout 60000 --cluster-key ' .. p:path 'key'
+    local function start(id)
+      p:start(id, 'n' .. id, ('--machine examples/kv.lua --machine examples/guests.lua --http-files examples/guests.html --cluster %s --key %s '
+        .. '--http-host db.example --http-origin https://127.0.0.1:%d'):format(p.line, p:path 'key', plain))
+    end
+    local function after(step)
+      local function done() return p:read 'browser.said':find('%f[%w]ok [^\n]*' .. step) end
+      for _ = 1, 2 do pcall(p.wait, p, step, function() return done() or io.open(p:path 'browser.status') end) end -- outlasts its own wait
+      assert(done(), p:read 'browser.said')
+    end
+    p.times = ''
+    p:says('key new ' .. p:path 'key', 0)
+    p:write('cluster.crt', p:says('key cert ' .. p:path 'key', 0))
+    for id = 1, 2 do start(id) end
+    p:says('status --wait' .. key, 0)
+    p:says('call kv.set k before' .. key, 0)
+    local token = p:says('token add anna --role write' .. key, 0):match '%S+'
+    proxy.start(p, 'nginx', of_manual, proxy.of_manual(p, 'nginx', of_manual))
+    proxy.start(p, 'nginx', plain, (proxy.of_manual(p, 'nginx', plain):gsub('error_page[^;]*;', '')))
+    p.binary = 'node'
+    p:background(('spec/live/page/proxy.mjs %d %d %d %d %s %s'):format(p.ports[1], p.ports[2], of_manual, plain, token,
+      os.getenv('SHOTS') or ''), 'browser')
+    p.binary = P.BIN
+    after 'the page works'
+    after 'the page of another member'
+    for id = 1, 2 do p:stop(id, 'KILL') end
+    after 'while no node runs'
+    start(1)
+    after 'while there is no leader'
+    start(2)
+    p:says('status --wait' .. key, 0)
+    p:says('call kv.set k after' .. key, 0)
+    after 'all are current'
+    p:wait('the browser has closed', function() return io.open(p:path 'browser.status') and p:read 'browser.status' ~= '' end)
+    assert.equal('0\n', p:read 'browser.status', p:read 'browser.said')
   end)
 
   it('warns against stopping a node that would lose a removed file', function()

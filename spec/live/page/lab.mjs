@@ -52,7 +52,7 @@ await prefer({ 'prefers-color-scheme': 'light' })
 
 await step('01 begins with the tour', async () => {
   await until(find('.offer') + ' && true') // then the links of the header stay where they are
-  await click('a[href="/page/lab.html"]')
+  await click('a[href="page/lab.html"]')
   await titled('How a write is committed')
   assert.equal(await run(`${find('#picture .hinted')}.id`), 'node-1')
 })
