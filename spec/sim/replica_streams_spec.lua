@@ -5,7 +5,8 @@ local C = W.C
 local bundles = W.bundles { shop = [[
 return { name = 'shop', version = 1, state = { rows = 'map' },
   commands = { put = function(ctx, k, v) ctx.db.rows:put(k, v) ctx.emit('put', k, v) end, rest = function() end },
-  queries = { get = function(ctx, k) return ctx.db.rows:get(k) end } }]] }
+  queries = { get = function(ctx, k) return ctx.db.rows:get(k) end,
+    long = function(ctx, times) for _ = 1, times do end return ctx.db.rows:get('a') end } }]] }
 
 local ELECTION_MS = 300
 local STALE_MS = 4 * ELECTION_MS + 1000
@@ -72,6 +73,21 @@ describe('the streams of a node', function()
     assert.same({ false, 2 }, { w:follower(live).ended, w:follower(live).value })
     local events, ending = w:events(watch)
     assert.same({ 1, nil }, { #events, ending })
+  end)
+
+  it('end if it is too busy to run their queries', function()
+    local w = formed { nodes = 1, view_ms_max = 200 }
+    local all, told = {}, { current = 0, BUSY = 0 }
+    for i = 1, 150 do all[i] = w:follow(0, { timeout = 60000 }, 'shop.long', 30000 + i) end
+    w:until_true('all have started', function() return w:follower(all[149]) and w:follower(all[150]) end)
+    w:call(0, 'shop.put', 'a', 2)
+    w:run(STALE_MS + 4000) -- and the time for those that were already running
+    for _, live in ipairs(all) do
+      local last = w:follower(live)
+      local how = last.ended and last.value.code or last.value == 2 and 'current'
+      told[how] = assert(told[how], 'a live query is stale') + 1
+    end
+    assert.is_true(told.current > 0 and told.BUSY > 0)
   end)
 
   it('do not delay its stop while it is cut off', function()

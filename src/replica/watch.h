@@ -25,7 +25,7 @@ struct replica_watch {
     uint64_t position_at; /* boot_ms before which it is told no further position */
 };
 
-/* What a watch has for its client. The comments say what is appended to `out`. */
+/* The next thing that a watch has for its client. The comments say what is appended to `out`. */
 enum watch_step {
     WATCH_NOTHING,  /* until replica_watch_version changes */
     WATCH_SKIPPED,  /* nothing: an event did not match the filter; ask again */

@@ -158,6 +158,7 @@ struct live_query {
     uint32_t user_size;
     bool by_name; /* its only argument is a map of all by name (requests/names.h) */
     struct live_follower *followers;
+    uint64_t late_at;     /* boot_ms by which it must have run, since it was hit; 0: it has run */
     uint64_t pause_until; /* boot_ms */
     uint32_t next;        /* the number of the next one in its queue, or among the free ones; 0: none */
     uint32_t next_alike;  /* the same among those in its bucket */

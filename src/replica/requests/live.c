@@ -54,6 +54,8 @@ static void hit(struct replica *replica, uint32_t number)
     if (query->state != LIVE_QUIET && PLANTED_BUG(live_query_that_runs_misses_hits))
         return;
     query->hit = true;
+    if (query->late_at == 0)
+        query->late_at = replica->now.boot_ms + replica_stream_stale_ms(replica);
     if (query->state != LIVE_QUIET || query->followers == NULL)
         return;
     query->state = LIVE_WAITING;
@@ -297,6 +299,8 @@ static void answered(struct replica *replica, const struct pending *request, boo
     const uint32_t number = request->live;
     struct live_query *query = query_of(replica, number);
     const bool first = request->client != REPLICA_NOBODY;
+    if (ok || index > 0)
+        query->late_at = 0;
     if (is_answer(ok, index, value)) {
         const uint64_t hash = hash_answer(ok, value);
         struct replica_live answer = {.index = index, .serial = ++replica->living.serial, .ok = ok, .value = value};
@@ -386,6 +390,18 @@ static void end_all(struct replica *replica)
     buffer_close(&error);
 }
 
+/* A current node may still be too busy to run a query that was hit. */
+static void end_if_late(struct replica *replica, uint32_t number)
+{
+    const uint64_t late_at = query_of(replica, number)->late_at;
+    struct buffer error = {0};
+    if (late_at == 0 || replica->now.boot_ms < late_at)
+        return;
+    error_pack(&error, ERROR_BUSY, "this node is too busy to keep this live query current; resume at another node");
+    end_followers(replica, number, buffer_slice(&error));
+    buffer_close(&error);
+}
+
 static void end_pauses(struct replica *replica)
 {
     struct living *living = &replica->living;
@@ -431,6 +447,7 @@ void live_turn(struct replica *replica)
     ask_those_behind(replica);
     while (!replica->stopping && living->waiting.first != 0 && living->running < LIVE_RUNS_MAX) {
         const uint32_t number = pop(replica, &living->waiting);
+        end_if_late(replica, number);
         if (query_of(replica, number)->followers != NULL) {
             run(replica, number);
             continue;

@@ -53,19 +53,6 @@ void world_hold_leases(struct world_node *node)
     }
 }
 
-/* --- streams -------------------------------------------------------------------------------------------------------------------- */
-
-bool world_goal_is_overdue(const struct world_node *node, struct world_goal *goal, raft_index reached,
-                           uint64_t limit_ms)
-{
-    const struct replica_world *world = node->world;
-    if (reached >= goal->index)
-        *goal = (struct world_goal){.index = replica_world_committed(world), .since = world->now};
-    if (node->paused_until >= world->now)
-        goal->since = world->now;
-    return world->now > goal->since + limit_ms;
-}
-
 /* --- the applied entries, for who judges them later ------------------------------------------------------------------------------ */
 
 void world_keep_log(struct replica_world *world, const struct machine_job *job)

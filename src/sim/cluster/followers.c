@@ -279,6 +279,18 @@ static void hold_against_log(struct replica_world *world)
     mem_free(results.list);
 }
 
+bool world_goal_is_overdue(const struct world_node *node, struct world_goal *goal, raft_index reached,
+                           uint64_t limit_ms)
+{
+    const struct replica_world *world = node->world;
+    raft_term term = 0;
+    if (reached >= goal->index)
+        *goal = (struct world_goal){.index = checker_committed(world->checker, &term), .since = world->now};
+    if (node->paused_until >= world->now)
+        goal->since = world->now;
+    return world->now > goal->since + limit_ms;
+}
+
 /* Whether the machine gives an answer other than the one that the follower has. */
 static bool differs(struct machine *machine, const struct world_follower *follower)
 {
@@ -299,11 +311,15 @@ static struct machine *newest_machine(const struct replica_world *world)
     struct machine *machine = NULL;
     raft_index most = 0;
     for (uint32_t i = 0; i < world->options.nodes; i++) {
-        struct replica_world_status status;
-        replica_world_status(world, i, &status);
-        if (status.up && !status.parked && status.applied > most) {
+        const struct world_node *node = &world->nodes[i];
+        struct machine_status status;
+        raft_index parked_at = 0;
+        if (node->replica == NULL || replica_parked(node->replica, &parked_at) != NULL)
+            continue;
+        machine_get_status(node->machine, &status);
+        if (status.parked_at == 0 && status.applied > most) {
             most = status.applied;
-            machine = status.migrating ? NULL : world->nodes[i].machine;
+            machine = status.migrating ? NULL : node->machine;
         }
     }
     return machine;

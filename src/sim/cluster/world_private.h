@@ -210,10 +210,6 @@ void world_after(struct world_node *node);
 /* cluster_checks.c: all logs; a node that begins to lead. */
 void world_compare_all(struct replica_world *world);
 void world_hold_leases(struct world_node *node);
-/* True if a stream at this node has not reached its goal for `limit_ms`, while the node ran. A stream that has reached it
- * gets the present commit index as its next goal. */
-bool world_goal_is_overdue(const struct world_node *node, struct world_goal *goal, raft_index reached,
-                           uint64_t limit_ms);
 /* Adds the entries that were applied first here to world.log. */
 void world_keep_log(struct replica_world *world, const struct machine_job *job);
 
@@ -239,6 +235,10 @@ void world_follow(struct world_node *node, uint32_t at, const struct request *re
 void *world_followers_begin(struct world_node *node, uint32_t at, const struct replica_live *answer,
                             struct buffer *value);
 void world_followers_free(struct replica_world *world);
+/* True if a stream at this node has not reached its goal for `limit_ms`, while the node ran. A stream that has reached it
+ * gets the present commit index as its next goal. */
+bool world_goal_is_overdue(const struct world_node *node, struct world_goal *goal, raft_index reached,
+                           uint64_t limit_ms);
 
 /* reply_checker.c: a command is asked for; answered; entries were applied. */
 void world_replies_asked(struct replica_world *world, struct world_request *asked, const struct request *request);

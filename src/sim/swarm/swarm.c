@@ -566,10 +566,10 @@ static void run_phases(struct swarm *swarm, struct swarm_report *report)
         liveness_phase(swarm);
     }
     enter_phase(swarm, "verdict");
+    verdicts(swarm); /* first: while the streams settle, a node may find old damage, and restart */
     const char *wrong = report->broken == NULL ? swarm_settle_streams(swarm) : NULL;
     if (wrong != NULL)
         swarm_broke(swarm, wrong);
-    verdicts(swarm);
     if (swarm->puts_back && report->broken == NULL) {
         enter_phase(swarm, "older copies");
         if (swarm_put_back(swarm)) {
