@@ -76,7 +76,7 @@ function checks.files(node, m, say)
   local open, most = m.process_open_fds, m.process_max_fds
   if open and most and open > most * FILES_SHARE then
     say(('it has %.0f files open, and may open %.0f'):format(open, most), 'raise the limit of open files (ulimit -n, LimitNOFILE)')
-  elseif (m.tidelock_clients_max or 10000) < 10000 and most <= math.max(320, m.tidelock_clients_max + 160) then -- else memory is what limits them
+  elseif (m.tidelock_clients_max or 10000) < 10000 and most <= math.max(320, m.tidelock_clients_max + 160) then -- else memory limits them
     say(('it takes at most %.0f clients, for it may open only %.0f files'):format(m.tidelock_clients_max, most),
       'raise the limit of open files (ulimit -Hn, LimitNOFILE) to 11000')
   end

@@ -7,7 +7,7 @@ local ONLY = os.getenv('ONLY')
 local BYTES = 256 * 2 ^ 20
 
 local LOAD = [[
-local function text(bytes) return ('x'):rep(bytes) .. 'END!' end
+local function text(bytes) return ('x'):rep(1000):rep(bytes / 1000) .. 'END!' end
 return { name = 'load', version = 1, state = { rows = 'map', count = 'map' },
   commands = {
     make = { args = 'bytes:int', run = function(ctx, bytes) return text(bytes) end },
@@ -25,7 +25,7 @@ return { name = 'load', version = 1, state = { rows = 'map', count = 'map' },
     grown = { args = 'key', run = function(ctx, key) return key .. text(math.min(1000000, (ctx.db.count:get('emitted') or 0) * 100000)) end },
     controls = { args = 'key:int', run = function(ctx, megabytes)
       local list = {}
-      for i = 1, megabytes do list[i] = ('\1'):rep(1000000) end
+      for i = 1, megabytes do list[i] = ('\1'):rep(1000):rep(1000) end
       return { list, 'END!' }
     end },
     slow = { args = 'key:int', run = function(ctx)

@@ -9,8 +9,6 @@ return {
   { 'pages_of_all_sites_may_call', 'a page of any site can read and write through the browser of its visitor', 'spec/live/http_spec.lua' },
   { 'held_request_waits_for_its_own_answer', 'a request that waits for earlier ones of its connection never begins',
     'spec/live/http_spec.lua' },
-  { 'long_result_closes_the_connection', 'over HTTP, a result that is long as JSON ends its connection without a word',
-    'spec/live/http_spec.lua', places = 2 },
   { 'chunks_may_have_any_size_around_them',
     'over HTTP, extensions of chunks and trailers of any length fill the memory', 'spec/unit/http_read_spec.lua' },
   { 'pages_of_members_may_always_call', 'a page from another member can call a node that was not told to allow it',

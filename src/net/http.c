@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/embed.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
 #include "net/http_access.h"
@@ -171,8 +172,14 @@ static void answer_error(struct client *client, const struct client_call *call, 
         client_stop(client, "refused");
 }
 
+size_t http_result_bytes_max(void)
+{
+    const size_t half = memory_share(MEMORY_OUTPUT) / 2;
+    return half < HTTP_RESULT_BYTES_MAX ? half : HTTP_RESULT_BYTES_MAX;
+}
+
 /* Appends the result as JSON. An answer of 8 MiB can be six times as long as that, for each byte of a text may need an
- * escape. Such a one would close the connection, so an error takes its place. */
+ * escape. An error takes the place of a result that is too long. */
 static void write_result(struct client *client, const struct client_call *call, const struct client_answer *answer)
 {
     struct buffer *out = http_output(client, call->id);
@@ -182,11 +189,14 @@ static void write_result(struct client *client, const struct client_call *call, 
     const size_t place = http_write_head(out, &head);
     struct pack_reader reader = pack_reader_make(answer->value);
     struct slice text;
+    enum status status = STATUS_OK;
     if ((call->flags & CALL_KIND_BITS) == KIND_DOCUMENT && pack_read_text(&reader, &text) == STATUS_OK)
         buffer_append(out, text.data, text.size);
-    else if (json_write(out, answer->value) != STATUS_OK)
+    else
+        status = json_write_at_most(out, answer->value, http_result_bytes_max());
+    if (status != STATUS_OK)
         buffer_append_text(out, "null");
-    if (out->size - start > HTTP_RESULT_BYTES_MAX && !PLANTED_BUG(long_result_closes_the_connection)) {
+    if (status == STATUS_TOO_LARGE) {
         struct buffer error = {0};
         out->size = start;
         error_pack(&error, ERROR_TOO_LARGE, HTTP_RESULT_TOO_LARGE);

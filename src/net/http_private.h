@@ -32,10 +32,14 @@ enum {
     CALL_NOT_MODIFIED = 256  /* If-None-Match: *, so a success becomes status 304 */
 };
 
-enum { HTTP_RESULT_BYTES_MAX = 24 * 1024 * 1024 }; /* as JSON, with the head */
+enum { HTTP_RESULT_BYTES_MAX = 24 * 1024 * 1024 }; /* as JSON */
+
+/* Returns that limit, or a lower one on a node with little memory. */
+size_t http_result_bytes_max(void);
 
 #define HTTP_RESULT_TOO_LARGE                                                                                      \
-    "the result is larger than 24 MiB as JSON: ask for less at a time, or by MessagePack-RPC"
+    "the result is larger than 24 MiB as JSON, or than this node's memory allows: ask for less at a time, or by "  \
+    "MessagePack-RPC"
 
 /* --- net/http.c -------------------------------------------------------------------------------------------------------- */
 

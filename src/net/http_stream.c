@@ -1,5 +1,4 @@
 /* net/http_stream.c - watches and live queries as server-sent events. See net/http_private.h. */
-#include "base/planted_bug.h"
 #include "net/http_private.h"
 #include "net/http_route.h"
 #include "wire/pack.h"
@@ -40,19 +39,16 @@ static void write_id(struct buffer *out, struct slice id)
  * So it is if the value is too long as JSON. Of an answer that the client has already there is the id alone. */
 static void write_live(struct buffer *out, struct slice answer)
 {
-    const size_t start = out->size;
     const struct slice id = text_in(field_of(answer, "id"));
     const struct slice value = field_of(answer, "value");
     const struct slice error = field_of(answer, "error");
-    if (value.size > 0 || error.size > 0)
-        http_write_event(out, id, value.size > 0 ? NULL : "refused", value.size > 0 ? value : error);
-    else
+    if (value.size == 0 && error.size == 0) {
         write_id(out, id);
-    if (out->size - start > HTTP_RESULT_BYTES_MAX && !PLANTED_BUG(long_result_closes_the_connection)) {
+    } else if (!http_write_event(out, id, value.size > 0 ? NULL : "refused", value.size > 0 ? value : error,
+                                 http_result_bytes_max())) {
         struct buffer instead = {0};
-        out->size = start;
         error_pack(&instead, ERROR_TOO_LARGE, HTTP_RESULT_TOO_LARGE);
-        http_write_event(out, id, "refused", buffer_slice(&instead));
+        (void)http_write_event(out, id, "refused", buffer_slice(&instead), SIZE_MAX / 2);
         buffer_close(&instead);
     }
 }
@@ -92,7 +88,7 @@ bool http_is_temporary(int status)
 static void write_retry(struct buffer *out, struct slice id, struct slice error)
 {
     buffer_append_text(out, "retry: 1000\n");
-    http_write_event(out, id, "retry", error);
+    (void)http_write_event(out, id, "retry", error, SIZE_MAX / 2);
 }
 
 /* The event repeats the client's position, because by the standard the first event of a stream replaces it. */
@@ -123,7 +119,7 @@ static void write_last_event(struct client *client, struct buffer *out, struct s
     if (http_is_temporary(http_status_of(error)) && !parked)
         write_retry(out, (struct slice){0}, error);
     else
-        http_write_event(out, (struct slice){0}, "end", error);
+        (void)http_write_event(out, (struct slice){0}, "end", error, SIZE_MAX / 2);
 }
 
 void http_stream_revoked(struct client *client)
@@ -157,7 +153,7 @@ static void write_event(struct buffer *out, struct slice params)
         buffer_append(&event, value.data, good ? value.size : 0);
     }
     if (good)
-        http_write_event(out, id, NULL, buffer_slice(&event));
+        (void)http_write_event(out, id, NULL, buffer_slice(&event), SIZE_MAX / 2);
     buffer_close(&event);
 }
 

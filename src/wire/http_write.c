@@ -167,8 +167,9 @@ int http_status_of(struct slice error)
     return row != NULL ? row->http_status : 422; /* a service's own */
 }
 
-void http_write_event(struct buffer *out, struct slice id, const char *name, struct slice data)
+bool http_write_event(struct buffer *out, struct slice id, const char *name, struct slice data, size_t bytes_max)
 {
+    const size_t start = out->size;
     if (id.size > 0) {
         buffer_append_text(out, "id: ");
         buffer_append(out, id.data, id.size);
@@ -180,7 +181,13 @@ void http_write_event(struct buffer *out, struct slice id, const char *name, str
         buffer_append_byte(out, '\n');
     }
     buffer_append_text(out, "data: ");
-    if (json_write(out, data) != STATUS_OK)
+    const enum status status = json_write_at_most(out, data, bytes_max);
+    if (status == STATUS_TOO_LARGE) {
+        out->size = start;
+        return false;
+    }
+    if (status != STATUS_OK)
         buffer_append_text(out, "null");
     buffer_append(out, "\n\n", 2);
+    return true;
 }

@@ -29,7 +29,8 @@ void http_write_error(struct buffer *out, struct slice error, bool definite, uin
 int http_status_of(struct slice error);
 
 /* Appends one event of a stream. `id` and `name` may be empty; `data`, a MessagePack value, becomes JSON, which has no line
- * ends. */
-void http_write_event(struct buffer *out, struct slice id, const char *name, struct slice data);
+ * ends.
+ * Returns false, and appends nothing, if the data has more than `bytes_max` as JSON. */
+bool http_write_event(struct buffer *out, struct slice id, const char *name, struct slice data, size_t bytes_max);
 
 #endif

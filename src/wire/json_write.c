@@ -9,7 +9,8 @@
 #include "base/base64.h"
 #include "wire/pack.h"
 
-static bool write_value(struct buffer *out, struct pack_reader *reader);
+/* These functions stop soon after `out` has grown beyond `end` bytes. */
+static bool write_value(struct buffer *out, size_t end, struct pack_reader *reader);
 
 static void text(struct buffer *out, const char *word)
 {
@@ -38,12 +39,12 @@ static bool is_plain(uint8_t byte)
     return byte >= 0x20 && byte != 0x7F && byte != '"' && byte != '\\';
 }
 
-static void write_text(struct buffer *out, struct slice bytes)
+static void write_text(struct buffer *out, size_t end, struct slice bytes)
 {
     static const char hex[] = "0123456789abcdef";
     static const char plain[] = "\"\"\\\\\bb\ff\nn\rr\tt"; /* pairs: a byte, and its letter after the backslash */
     buffer_append_byte(out, '"');
-    for (size_t i = 0; i < bytes.size; i++) {
+    for (size_t i = 0; i < bytes.size && out->size <= end; i++) {
         const size_t from = i;
         while (i < bytes.size && is_plain(bytes.data[i]))
             i++;
@@ -73,23 +74,23 @@ static void write_base64(struct buffer *out, struct slice bytes)
     text(out, "\"}");
 }
 
-static bool write_list(struct buffer *out, struct pack_reader *reader, uint32_t count)
+static bool write_list(struct buffer *out, size_t end, struct pack_reader *reader, uint32_t count)
 {
     buffer_append_byte(out, '[');
     for (uint32_t i = 0; i < count; i++) {
         if (i > 0)
             buffer_append_byte(out, ',');
-        if (!write_value(out, reader))
+        if (!write_value(out, end, reader))
             return false;
     }
     buffer_append_byte(out, ']');
     return true;
 }
 
-static void write_bytes(struct buffer *out, struct slice bytes)
+static void write_bytes(struct buffer *out, size_t end, struct slice bytes)
 {
     if (pack_is_utf8(bytes))
-        write_text(out, bytes);
+        write_text(out, end, bytes);
     else
         write_base64(out, bytes);
 }
@@ -108,7 +109,7 @@ static bool needs_pairs(struct pack_reader reader, uint32_t count)
     return false;
 }
 
-static bool write_pairs(struct buffer *out, struct pack_reader *reader, uint32_t count)
+static bool write_pairs(struct buffer *out, size_t end, struct pack_reader *reader, uint32_t count)
 {
     text(out, "{\"$map\":[");
     for (uint32_t i = 0; i < count; i++) {
@@ -116,9 +117,9 @@ static bool write_pairs(struct buffer *out, struct pack_reader *reader, uint32_t
         if (pack_read_text(reader, &key) != STATUS_OK)
             return false;
         text(out, i > 0 ? ",[" : "[");
-        write_bytes(out, key);
+        write_bytes(out, end, key);
         buffer_append_byte(out, ',');
-        if (!write_value(out, reader))
+        if (!write_value(out, end, reader))
             return false;
         buffer_append_byte(out, ']');
     }
@@ -126,10 +127,10 @@ static bool write_pairs(struct buffer *out, struct pack_reader *reader, uint32_t
     return true;
 }
 
-static bool write_map(struct buffer *out, struct pack_reader *reader, uint32_t count)
+static bool write_map(struct buffer *out, size_t end, struct pack_reader *reader, uint32_t count)
 {
     if (needs_pairs(*reader, count))
-        return write_pairs(out, reader, count);
+        return write_pairs(out, end, reader, count);
     buffer_append_byte(out, '{');
     for (uint32_t i = 0; i < count; i++) {
         struct slice key;
@@ -137,20 +138,20 @@ static bool write_map(struct buffer *out, struct pack_reader *reader, uint32_t c
             return false;
         if (i > 0)
             buffer_append_byte(out, ',');
-        write_text(out, key);
+        write_text(out, end, key);
         buffer_append_byte(out, ':');
-        if (!write_value(out, reader))
+        if (!write_value(out, end, reader))
             return false;
     }
     buffer_append_byte(out, '}');
     return true;
 }
 
-static bool write_value(struct buffer *out, struct pack_reader *reader)
+static bool write_value(struct buffer *out, size_t end, struct pack_reader *reader)
 {
     struct pack_item item;
     char digits[32];
-    if (pack_read(reader, &item) != STATUS_OK)
+    if (out->size > end || pack_read(reader, &item) != STATUS_OK)
         return false;
     switch (item.type) {
     case PACK_NIL:
@@ -173,18 +174,18 @@ static bool write_value(struct buffer *out, struct pack_reader *reader)
     case PACK_STR:
     case PACK_BIN:
         if (item.type == PACK_STR && pack_is_utf8(item.bytes))
-            write_text(out, item.bytes);
+            write_text(out, end, item.bytes);
         else
             write_base64(out, item.bytes);
         return true;
     case PACK_ARRAY:
-        return write_list(out, reader, item.count);
+        return write_list(out, end, reader, item.count);
     default:
-        return write_map(out, reader, item.count);
+        return write_map(out, end, reader, item.count);
     }
 }
 
-enum status json_write(struct buffer *out, struct slice packed)
+enum status json_write_at_most(struct buffer *out, struct slice packed, size_t bytes_max)
 {
     struct pack_reader reader = pack_reader_make(packed);
     struct slice value;
@@ -193,8 +194,15 @@ enum status json_write(struct buffer *out, struct slice packed)
     if (status != STATUS_OK)
         return status == STATUS_INCOMPLETE ? STATUS_INVALID : status;
     reader = pack_reader_make(value);
-    if (write_value(out, &reader))
+    const size_t end = start + bytes_max;
+    if (write_value(out, end, &reader) && out->size <= end)
         return STATUS_OK;
+    status = out->size > end ? STATUS_TOO_LARGE : STATUS_INVALID;
     out->size = start;
-    return STATUS_INVALID;
+    return status;
+}
+
+enum status json_write(struct buffer *out, struct slice packed)
+{
+    return json_write_at_most(out, packed, SIZE_MAX / 2);
 }
