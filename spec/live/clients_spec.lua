@@ -16,7 +16,7 @@ assert(first:status())
 for i = 1, count do
   local c = client.new(to)
   assert(c:connect(5))
-  c.socket:send(bytes or wire.request(1, 'tidelock.status', wire.pack {}, wire.pack { timeout_ms = 5000 }))
+  c.socket:send(bytes or wire.request(1, 'kv.exists', wire.pack { 'a' }, wire.pack { timeout_ms = 5000 }))
   local got, err
   if bytes then held[i] = c else got, err = c:receive(1, c.now() + 5000) end
   if got and not err then answered = answered + 1 held[i] = c
@@ -69,6 +69,18 @@ describe('a node with more clients than it may have files', function()
     _, said = P.sh(("curl -s -w '%%{http_code}' 'http://127.0.0.1:%d/v1/kv/get?key=a'"):format(p.ports[1]))
     assert.truthy(said:find('"code":"BUSY".*clients, and takes no more: ask another node.*503$'), said)
     goes_on()
+  end)
+
+  it('lets operators in, who are told that it is full', function()
+    start('-n 160', 1)
+    hold(100)
+    p:says('status', 0, 'node 1 leads', 'has 53 clients, and refuses more')
+    local _, said = p:run 'doctor'
+    assert.truthy(said:find('has 53 clients, and refuses more', 1, true), said)
+    for _ = 1, 3 do p:says('members', 0) end
+    _, said = P.sh(('curl -s http://127.0.0.1:%d/metrics'):format(p.ports[1]))
+    assert.truthy(said:find('\ntidelock_clients_max 53\n', 1, true), said)
+    p:write('go', '')
   end)
 
   it('is as well off when they begin like members, and say no more', function()
