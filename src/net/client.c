@@ -12,6 +12,8 @@
 #include "net/client_private.h"
 #include "wire/error.h"
 
+enum { WAITING_ANSWER_BYTES = 128 };
+
 static bool on_finished(void *owner, struct connection *connection);
 static bool on_late(void *owner, struct connection *connection);
 static void on_closed(void *owner, struct connection *connection, const char *why);
@@ -179,7 +181,9 @@ size_t client_calls(const struct client *client)
 void client_waits(struct client *client, size_t answers, size_t bytes)
 {
     client->waiting = answers;
-    connection_waits(client->connection, bytes);
+    /* Each waiting answer has a place and a buffer, however short it is. The first answer never waits. */
+    const size_t buffers = answers > client->calls + 1 ? answers - client->calls - 1 : 0;
+    connection_waits(client->connection, bytes + buffers * WAITING_ANSWER_BYTES);
 }
 
 /* --- calls --------------------------------------------------------------------------------------------------------- */

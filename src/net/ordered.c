@@ -3,7 +3,11 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
+
+/* An empty ring with more places is freed. An idle client's ring is not counted anywhere. */
+enum { KEPT_PLACES = 1024, KEPT_PLACES_SCARCE = 32 };
 
 struct ordered_answer {
     struct buffer waiting;
@@ -68,6 +72,12 @@ void ordered_written(struct ordered *ordered, uint64_t place, bool complete, str
         ordered->bytes -= answer->counted;
         answer->counted = 0;
         buffer_close(&answer->waiting);
+    }
+    if (ordered->first == ordered->next &&
+        ordered->capacity > (memory_is_scarce() ? KEPT_PLACES_SCARCE : KEPT_PLACES)) {
+        mem_free(ordered->ring);
+        ordered->ring = NULL;
+        ordered->capacity = 0;
     }
 }
 
