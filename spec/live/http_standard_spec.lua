@@ -24,8 +24,8 @@ describe('HTTP by its standards', function()
   teardown(function() p:close() end)
 
   -- -> the first response, and whether the connection stayed open after it
-  local function ask(bytes, piece)
-    local said = exchange(p, p.ports[1], bytes .. LAST, piece, 0.002)
+  local function ask(bytes)
+    local said = exchange(p, p.ports[1], bytes .. LAST)
     local first = said:match '^(.+)HTTP/1.1 200 OK\r\n.*\r\n\r\nok\n<closed>$'
     return first or said, first ~= nil
   end
@@ -35,6 +35,7 @@ describe('HTTP by its standards', function()
 
   it('answers each request with its status and a reason, and announces when it closes the connection', function()
     for _, case in ipairs {
+      { 200, '\r\n\r\nGET /livez HTTP/1.1\r\n' .. HOST .. '\r\n\r\n' },
       { 200, 'GET /livez HTTP/1.0\r\n\r\n' },
       { 200, 'GET /livez HTTP/1.0\r\nHost: an_upstream\r\n\r\n' },
       { 421, 'GET /livez HTTP/1.0\r\nHost: other.example\r\n\r\n' },
@@ -50,6 +51,7 @@ describe('HTTP by its standards', function()
       { 400, 'GET /livez HTTP/1.1\r\nHost: a b\r\n\r\n' },
       { 400, 'GET /livez HTTP/1.1\r\n' .. HOST .. 'Tidelock-Read: sta\r\n le\r\n\r\n' },
       { 414, 'GET /' .. ('x'):rep(17000) .. ' HTTP/1.1\r\n' .. HOST .. '\r\n' },
+      { 414, 'GET /' .. ('x'):rep(300000) .. ' HTTP/1.1\r\n' .. HOST .. '\r\n' },
       { 501, 'BREW /livez HTTP/1.1\r\n' .. HOST .. '\r\n' },
       { 200, 'POST /v1/kv/set HTTP/1.1\r\n' .. JSON .. 'Transfer-Encoding: Chunked\r\n' .. CHUNKS },
       { 501, 'POST /v1/kv/set HTTP/1.1\r\n' .. JSON .. 'Transfer-Encoding: gzip, chunked\r\n' .. CHUNKS },
@@ -62,11 +64,16 @@ describe('HTTP by its standards', function()
       { 400, 'GET /v1/watch HTTP/1.1\r\n' .. HOST .. '\r\n' },
       { 404, 'GET /v1/kv/none?live HTTP/1.1\r\n' .. HOST .. '\r\n' },
     } do
-      local said, open = ask(case[2], case[3])
+      local said, open = ask(case[2])
       local what = case[2]:sub(1, 200) .. said
       assert.equal(case[1], tonumber(said:match '^HTTP/1.1 (%d+) %u[%a ]+\r\nDate: '), what)
       assert.equal(not open, said:find('\r\nConnection: close\r\n', 1, true) ~= nil, what)
     end
+  end)
+
+  it('closes the connection if close is among the options of Connection', function()
+    assert.is_false(select(2, get('/livez', 'Connection: TE\r\nConnection: , CLOSE\t\r\n')))
+    assert.is_true(select(2, get('/livez', 'Connection: closer\r\nProxy-Connection: close\r\n')))
   end)
 
   it('does not merge trailers into the head', function()

@@ -66,6 +66,8 @@ static enum sniff_protocol sniff_text(struct slice bytes)
     if (!isalpha(bytes.data[0]))
         return SNIFF_UNKNOWN;
     const uint8_t *end = memchr(bytes.data, '\n', bytes.size);
+    if (end == NULL && bytes.size > LINE_BYTES_MAX && memmem(bytes.data, sizeof "OPTIONS /", " /", 2) != NULL)
+        return SNIFF_HTTP; /* which answers with status 414 */
     if (end == NULL)
         return incomplete;
     size_t size = (size_t)(end - bytes.data);

@@ -21,6 +21,7 @@ static const char only_chunked[] = "the only Transfer-Encoding here is chunked";
 static const char *const field_names[HTTP_FIELDS] = {
     [FIELD_ACCEPT] = "accept",
     [FIELD_AUTHORIZATION] = "authorization",
+    [FIELD_CONNECTION] = "connection",
     [FIELD_COOKIE] = "cookie",
     [FIELD_HOST] = "host",
     [FIELD_CONTENT_TYPE] = "content-type",
@@ -183,8 +184,6 @@ static int on_headers_complete(llhttp_t *parser)
 {
     struct http_reader *reader = parser->data;
     struct http_request request = {0};
-    reader->keep_alive =
-        parser->http_minor > 0 && llhttp_should_keep_alive(parser) != 0; /* trailers do not count */
     parser->upgrade = 0; /* a client that offers HTTP/2 or a web socket is answered by HTTP/1.1 */
     reader->state = HTTP_AT_BODY;
     if (parser->http_major != 1)
@@ -356,11 +355,10 @@ enum http_method http_read_method(const struct http_reader *reader)
 void http_read_request(const struct http_reader *reader, struct slice bytes, struct http_request *request)
 {
     const llhttp_t *parser = (const llhttp_t *)(const void *)reader->parser;
-    *request = (struct http_request){.method = http_read_method(reader),
-                                     .keep_alive = reader->keep_alive,
-                                     .version_1_0 = parser->http_minor == 0};
+    *request = (struct http_request){.method = http_read_method(reader), .version_1_0 = parser->http_minor == 0};
     for (size_t i = 0; i < HTTP_FIELDS; i++)
         request->fields[i] = field_of(reader, bytes.data, i);
+    request->keep_alive = !request->version_1_0 && !http_list_has(request->fields[FIELD_CONNECTION], "close");
     (void)http_host_name(request->fields[FIELD_HOST], &request->host); /* on_headers_complete has checked both */
     (void)split_target(slice_make(bytes.data + reader->target.at, reader->target.size), request);
     request->body = reader->chunks.size > 0 ? buffer_slice(&reader->chunks)

@@ -16,6 +16,7 @@ enum http_method { METHOD_GET, METHOD_HEAD, METHOD_POST, METHOD_OPTIONS, METHOD_
 /* Fields of the head that the node looks at. */
 enum http_field {
     FIELD_ACCEPT,
+    FIELD_CONNECTION,
     FIELD_CONTENT_ENCODING,
     FIELD_COOKIE,
     FIELD_EXPECT,
@@ -62,7 +63,6 @@ struct http_reader {
     struct http_span value;
     struct http_span fields[HTTP_FIELDS];
     struct buffer joined[HTTP_LIST_FIELDS]; /* the lines of a field that has several */
-    bool keep_alive;
     struct http_span body;
     struct buffer chunks; /* the body, if its parts lie apart */
 };
