@@ -74,6 +74,23 @@ describe('the limit state_bytes', function()
   end)
 end)
 
+describe("the memory of open loops", function()
+  it("counts as Lua's, and is given back when they end", function()
+    local m = machine.new { lua_bytes_max = 4 * 2^20, m = [[return { name = 'm', version = 1, state = { rows = 'map' }, commands = {
+      loops = function(ctx, count)
+        for i = 1, 5000 do ctx.db.rows:put(i, 1) end
+        local open = {}
+        for i = 1, count do open[i] = ctx.db.rows:pairs() end
+        ctx.db.rows:clear()
+        for i = 1, count do open[i]() end
+        return count
+      end } }]] }
+    for _ = 1, 3 do assert.equal(40, (m:call('m.loops', 40))) end
+    m:call('m.loops', 400)
+    assert.equal(m.index, tonumber(m:status().parked_at))
+  end)
+end)
+
 describe('clear', function()
   it('removes at most `limit` rows, with their index entries', function()
     local m = machine.new { m = module }

@@ -51,6 +51,11 @@ void tree_cursor_close(struct tree_cursor *cursor)
     mem_free(cursor);
 }
 
+uint64_t tree_cursor_footprint(const struct tree_cursor *cursor)
+{
+    return cursor->left_capacity * sizeof *cursor->left;
+}
+
 /* True if the row with `key` has still to be shown. */
 static bool lies_ahead(const struct tree_cursor *cursor, struct slice key)
 {

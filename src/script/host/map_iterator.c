@@ -7,6 +7,7 @@
 #include "script/host/index.h"
 #include "script/host/map_loop.h"
 #include "script/host/row_upgrade.h"
+#include "state/footprint.h"
 
 enum { CHARGE_OPEN = 40, CHARGE_CAME = 4 };
 
@@ -19,6 +20,7 @@ void map_loop_close(struct vm *vm, struct map_loop *loop)
         return;
     rows_close(&loop->cursor);
     row_set_close(&loop->came);
+    vm->lua_bytes -= loop->held;
     if (loop->previous != NULL)
         loop->previous->next = loop->next;
     else
@@ -85,6 +87,19 @@ static bool has_come(lua_State *L, struct map_loop *loop, struct slice key, stru
     return before && !PLANTED_BUG(row_comes_with_each_of_its_keys);
 }
 
+/* One loop holds little, but a command can keep thousands of them open. */
+static void count_memory(lua_State *L, struct vm *vm, struct map_loop *loop)
+{
+    const size_t held = (loop->cursor.tree != NULL ? tree_cursor_footprint(loop->cursor.tree) : 0) +
+                        loop->came.keys.capacity + loop->came.room * sizeof *loop->came.slots;
+    if (held <= loop->held)
+        return;
+    vm->lua_bytes += held - loop->held;
+    loop->held = held;
+    if (vm->lua_bytes > vm->lua_bytes_max)
+        budget_out_of_memory(L);
+}
+
 /* Pushes the next row, whether it is kept or not [-0, +0 | +2]. */
 static bool take_any(lua_State *L, struct map_loop *loop, uint64_t *deadline_ms)
 {
@@ -95,6 +110,7 @@ static bool take_any(lua_State *L, struct map_loop *loop, uint64_t *deadline_ms)
     bool found = false;
     do {
         found = step(vm, loop, &key, &value, deadline_ms);
+        count_memory(L, vm, loop);
         const uint64_t passed = loop->cursor.passed;
         loop->cursor.passed = 0;
         if (passed > 0)

@@ -22,6 +22,7 @@ struct map_loop {
     /* Two bounds: the index's keys that earlier pages went through. NULL: there are none. */
     const struct buffer *earlier;
     tree_mark opened;
+    size_t held; /* bytes that the cursor and `came` have grown by, which count as Lua's memory */
     struct map_loop *next;
     struct map_loop *previous;
 
