@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "base/memory.h"
+#include "machine/reader.h"
 #include "sim/cluster/world_private.h"
 #include "wire/pack.h"
 
@@ -325,13 +326,18 @@ static struct machine *newest_machine(const struct replica_world *world)
     return machine;
 }
 
-/* A paused node runs no query, and a long one may wait behind many others. */
-static bool delays_queries(const struct world_node *node)
+/* Whether the query needs a reader, where it may wait behind many others. */
+static bool is_long(struct machine *machine, const struct world_follower *follower)
 {
-    for (size_t i = 0; i < REPLICA_READERS; i++)
-        if (node->readers[i].job != NULL && node->readers[i].job->type == VIEW_JOB_QUERY)
-            return true;
-    return node->paused_until >= node->world->now;
+    struct machine_results results = {0};
+    struct pack_reader reader = pack_reader_make(buffer_slice(&follower->call));
+    struct slice name;
+    uint64_t used = 0;
+    CHECK(pack_read_text(&reader, &name) == STATUS_OK);
+    const bool answered = machine_query_briefly(machine, name, pack_rest(&reader), 0, &used, &results);
+    buffer_close(&results.bytes);
+    mem_free(results.list);
+    return !answered;
 }
 
 const char *replica_world_stale_follower(struct replica_world *world, uint64_t limit_ms)
@@ -342,7 +348,8 @@ const char *replica_world_stale_follower(struct replica_world *world, uint64_t l
         if (!is_open(follower))
             continue;
         const struct world_node *node = follower->node;
-        if (!follower->reads || newest == NULL || delays_queries(node) || !differs(newest, follower))
+        if (!follower->reads || newest == NULL || node->paused_until >= world->now || !differs(newest, follower) ||
+            is_long(newest, follower))
             follower->right_at = world->now;
         if (world_goal_is_overdue(node, &follower->goal, replica_applied(node->replica), limit_ms))
             say(followers->late, follower, "is stale: its node lacks committed entries, and has not ended it");

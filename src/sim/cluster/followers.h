@@ -35,8 +35,8 @@ void replica_world_follower_leaves(struct replica_world *world, uint32_t request
 const char *replica_world_late_follower(struct replica_world *world);
 
 /* Call it regularly. Describes a follower that was not ended, although for `limit_ms` its node has lacked a committed entry,
- * or it has had an answer other than that of the node that is furthest ahead. NULL: there is none. Valid until the next
- * call. */
+ * or its query is short and it has had an answer other than that of the node that is furthest ahead. NULL: there is none.
+ * Valid until the next call. */
 const char *replica_world_stale_follower(struct replica_world *world, uint64_t limit_ms);
 
 /* Returns NULL, or what is wrong with the answers that followers were told: one is older than the one before, the same, or

@@ -173,7 +173,7 @@ static uint64_t stale_ms(const struct swarm *swarm)
 
 static const char *step(struct swarm *swarm)
 {
-    swarm->streams.step_at = swarm_now(swarm) + SWARM_STREAMS_STEP_MS;
+    swarm->streams.step_at = replica_world_now(swarm->world) + SWARM_STREAMS_STEP_MS;
     for (uint32_t number = 0; number < SWARM_FOLLOWERS; number++)
         step_follower(swarm, number);
     for (uint32_t number = 0; number < SWARM_WATCHERS; number++)
@@ -187,9 +187,11 @@ const char *swarm_run_with_streams(struct swarm *swarm, uint64_t at)
     const char *wrong = NULL;
     if (!swarm_has_streams(swarm))
         swarm->streams.step_at = UINT64_MAX;
-    while (wrong == NULL && swarm_now(swarm) < at) {
+    while (wrong == NULL && replica_world_now(swarm->world) < at) {
         const uint64_t until = swarm->streams.step_at < at ? swarm->streams.step_at : at;
-        wrong = until > swarm_now(swarm) ? replica_world_run(swarm->world, until - swarm_now(swarm)) : step(swarm);
+        wrong = until > replica_world_now(swarm->world)
+                    ? replica_world_run(swarm->world, until - replica_world_now(swarm->world))
+                    : step(swarm);
     }
     return wrong;
 }
