@@ -10,7 +10,7 @@ local function pack_word(word, as_text, cli)
   local plain = number and wire.pack_json(wire.pack(number)) == word
   local json = first == '{' or first == '[' or first == '"' or word == 'true' or word == 'false' or word == 'null' or plain
   if as_text or not json then return wire.pack(word) end
-  local bytes, why = wire.json_pack(word)
+  local bytes, why = wire.json_pack(word, true)
   if not bytes then
     cli.stop(2, 'the word ', #word > 60 and word:sub(1, 57) .. '...' or word, ' ', why, '; --text takes words as they are')
   end

@@ -160,7 +160,7 @@ describe('a service', function()
     assert.equal('table', n:call('t.kind'))
     assert.same({ x = 1 }, n:call('t.json', { x = 1 }))
     for text, why in pairs { ['{"a":1,"a":2}'] = 'a name stands twice', ['[null]'] = 'null in a list',
-      ['{"a":{"b":null}}'] = 'null in an object', ['[1,]'] = 'must be JSON',
+      ['{"a":{"b":null}}'] = 'null has no place in a map', ['[1,]'] = 'must be JSON',
       ['{"a":9007199254740993}'] = 'up to 2^53', ['01'] = 'must be JSON', ['1.'] = 'must be JSON', ['x'] = 'must be JSON',
       [''] = 'ends too early', ['"a'] = 'does not end', ['"\\x"'] = 'no such escape', ['"\\ud800"'] = 'half of a surrogate',
       ['"\n"'] = 'the line ends within a text', ['"\255"'] = 'UTF-8', ['{"$base64":"/x=="}'] = 'base64',

@@ -477,3 +477,36 @@ describe('a call that is made up', function()
     end
   end)
 end)
+
+describe('null in an argument', function()
+  local wire = { name = '\164name\163Ann', null_email = '\165email\192', null_name = '\164name\192', null_other = '\165other\192' }
+  local function service(args, runtime)
+    return machine.new { runtime = runtime, m = ([[
+      return { name = 'm', version = 1, state = { users = { row = 'name [email] [home:map] [home.zip] ...' } },
+        commands = { put = { %s run = function(ctx, id, row) ctx.db.users:put(id, row) return ctx.db.users:get(id) end } } }]]):format(args) }
+  end
+  local function put(m, packed) return m:entry(4, machine.pack 'm.put' .. '\146\161k' .. packed) end
+
+  it('means absent in a field that a schema declares as optional, and is refused in any other', function()
+    for _, args in ipairs { "args = 'id row:any',", "args = 'id row:map',", "args = 'id row:json',", '' } do
+      local m = service(args)
+      assert.same({ name = 'Ann' }, (select(2, put(m, '\130' .. wire.null_email .. wire.name))))
+      for _, row in ipairs { '\129' .. wire.null_name, '\130' .. wire.name .. wire.null_other } do
+        local ok, err = put(m, row)
+        assert.same({ false, 'BAD_ARGS' }, { ok, err.code })
+        assert.matches('null has no place in a map', err.message)
+      end
+    end
+  end)
+
+  it('means the same in nested fields, and in an argument that comes as a JSON string', function()
+    local row = service "args = 'id row:map',":call('m.put', 'k', '{"name":"Ann","email":null,"home":{"zip":null}}')
+    assert.same({ name = 'Ann', home = {} }, row)
+  end)
+
+  it('stays refused under runtime 2', function()
+    local m = service("args = 'id row:map',", 2)
+    assert.matches('null has no place in a map', select(2, put(m, '\130' .. wire.null_email .. wire.name)).message)
+    assert.matches('null in an object', select(2, m:call('m.put', 'k', '{"name":"Ann","email":null}')).message)
+  end)
+end)

@@ -89,13 +89,14 @@ describe('the arguments of a body', function()
     assert.equal('["a",1]', (body ' ["a",1] '))
     assert.equal('["a",null,2]', (body '["a",null,2]'))
     assert.equal('[{"key":"a","value":{"b":[1]}}]', (body '{"key":"a","value":{"b":[1]},"ttl":null}'))
+    assert.equal('[{"user":{"email":null}}]', (body '{"user":{"email":null}}'))
     assert.equal('[]', (body ' \n'))
     assert.equal('[9007199254740992]', (body '[9007199254740992]'))
   end)
 
   it('are refused with the place', function()
     for text, why in pairs { ['5'] = 'must be a list of arguments', ['"a"'] = 'must be a list of arguments', ['[1'] = 'column',
-      ['[[null]]'] = 'null in a list', ['{"a":{"b":null}}'] = 'null in an object', ['[9007199254740993]'] = '2^53',
+      ['[[null]]'] = 'null in a list', ['[9007199254740993]'] = '2^53',
       ['{"a":1,"a":2}'] = 'twice', ['[1] 2'] = 'column', ['\255'] = 'list of arguments' } do
       local args, said = body(text)
       assert.is_nil(args, text)

@@ -150,15 +150,17 @@ static int wire_parts(lua_State *L)
 
 /* --- JSON -------------------------------------------------------------------------------------------------------------------------- */
 
-/* json_pack(text) -> MessagePack bytes; or nil, why ("must be JSON: ... (line 4, column 1)") */
+/* json_pack(text[, keep_null]) -> MessagePack bytes; or nil, why ("must be JSON: ... (line 4, column 1)"). keep_null: a
+ * null field is packed as nil, and not refused. */
 static int wire_json_pack(lua_State *L)
 {
     struct buffer out = {0};
     char why[JSON_WHY_BYTES];
-    if (json_to_pack(check_slice(L, 1), JSON_NULL_REFUSED, &out) == NULL)
+    const enum json_null null = lua_toboolean(L, 2) ? JSON_NULL_KEPT : JSON_NULL_REFUSED;
+    if (json_to_pack(check_slice(L, 1), null, &out) == NULL)
         return push_buffer(L, &out);
     buffer_close(&out);
-    json_say(check_slice(L, 1), JSON_NULL_REFUSED, why);
+    json_say(check_slice(L, 1), null, why);
     return fail(L, why);
 }
 

@@ -309,8 +309,12 @@ static bool parse_object(struct json *json, struct buffer *out, int depth)
             good = wrong(json, JSON_NO_COLON);
         skip_blank(json);
         if (good && take_word(json, "null")) {
-            good = json->null == JSON_NULL_ABSENT || is_argument(json, depth) ||
-                   wrong_at(json, json->at - 4, JSON_NULL_IN_OBJECT);
+            good = json->null != JSON_NULL_REFUSED || wrong_at(json, json->at - 4, JSON_NULL_IN_OBJECT);
+            if (good && json->null != JSON_NULL_ABSENT && !is_argument(json, depth)) {
+                pack_text(&pairs, plain);
+                pack_nil(&pairs);
+                count++;
+            }
         } else if (good) {
             pack_text(&pairs, plain);
             good = parse_value(json, &pairs, depth);

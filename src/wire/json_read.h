@@ -13,9 +13,11 @@
 /* How to treat null as a value in an object. JSON_NULL_REFUSED: an error, so that a document comes out as it went in.
  * JSON_NULL_ABSENT: the name is left out, like a field of a Lua table that is nil; for documents of other programs.
  * JSON_NULL_ARGUMENTS: the text is the list of a call's arguments, or an object with their names. There, null is an
- * argument that is not given; within an argument it is refused. */
+ * argument that is not given; within an argument it is kept.
+ * JSON_NULL_KEPT: the name is packed with nil. Only the service knows whether such a field is optional. */
+enum json_null { JSON_NULL_REFUSED, JSON_NULL_ABSENT, JSON_NULL_ARGUMENTS, JSON_NULL_KEPT };
+
 enum { JSON_WHY_BYTES = 300 };
-enum json_null { JSON_NULL_REFUSED, JSON_NULL_ABSENT, JSON_NULL_ARGUMENTS };
 
 /* The reason why a text is refused. */
 enum json_fault {

@@ -15,6 +15,7 @@
 #include "script/language/heavy.h"
 #include "script/language/slots.h"
 #include "script/language/value.h"
+#include "script/host/row_check.h"
 #include "script/host/vm_private.h"
 #include "state/key.h"
 #include "wire/error.h"
@@ -253,7 +254,7 @@ static int ctx_call(lua_State *L)
     struct slice packed;
     packed.data = (const uint8_t *)lua_tolstring(L, 2, &packed.size);
     lua_rawgeti(L, LUA_REGISTRYINDEX, function->ref);
-    if (args_push(L, function->args, packed, why) < 0)
+    if (row_check_push_args(L, function->mount, function->args, packed, why) < 0)
         return fail(L, "BAD_ARGS", "ctx.call: %s: %s", lua_tostring(L, 1), why);
     vm_enter(L, 3, function->ref, function->mount, function->kind == VM_QUERY || vm->querying);
     if (runtime_version(L) >= 2 && function->mount->holds != HOLDS_NOTHING &&

@@ -10,6 +10,7 @@
 #include "script/host/row_upgrade.h"
 #include "script/language/place.h"
 #include "script/language/value.h"
+#include "script/module/args.h"
 #include "script/module/row_schema.h"
 
 enum { CHARGE_REFUSAL = 50 };
@@ -116,4 +117,24 @@ void row_check_upgraded(lua_State *L, const struct vm_map *map)
     key.data = (const uint8_t *)lua_tolstring(L, -2, &key.size);
     push_sentence(L, row_key(key), &fault);
     luaL_error(L, "upgrade_row: %s: %s", map->name, lua_tostring(L, -1));
+}
+
+static bool is_optional_field(lua_State *L, struct slice name)
+{
+    const struct vm_mount *mount = vm_of(L)->receiver;
+    uint64_t steps = 0;
+    bool found = false;
+    for (size_t i = 0; mount != NULL && i < mount->maps_count && !found; i++, steps++)
+        found = mount->maps[i].row != NULL && row_schema_has_optional(mount->maps[i].row, name, &steps);
+    budget_charge(L, steps);
+    return found;
+}
+
+int row_check_push_args(lua_State *L, const struct vm_mount *receiver, const struct args *args, struct slice list,
+                        char *why)
+{
+    struct vm *vm = vm_of(L);
+    vm->receiver = receiver;
+    vm->is_optional_field = is_optional_field;
+    return args_push(L, args, list, why);
 }

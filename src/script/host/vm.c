@@ -18,6 +18,7 @@
 #include "script/language/sandbox.h"
 #include "script/language/slots.h"
 #include "script/host/index.h"
+#include "script/host/row_check.h"
 #include "script/host/row_upgrade.h"
 #include "script/language/value_simple.h"
 #include "rows/host_rows.h"
@@ -306,8 +307,8 @@ static int call_protected(lua_State *L)
     vm_push_ref(L, vm, calling->ref);
     if (calling->name.size > 0)
         lua_pushlstring(L, (const char *)calling->name.data, calling->name.size);
-    if (args_push(L, calling->function != NULL ? calling->function->args : NULL, calling->args, calling->bad_args) <
-        0) {
+    const struct args *args = calling->function != NULL ? calling->function->args : NULL;
+    if (row_check_push_args(L, calling->mount, args, calling->args, calling->bad_args) < 0) {
         lua_pushnil(L);
         return lua_error(L);
     }

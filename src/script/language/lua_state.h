@@ -93,6 +93,8 @@ struct vm {
     /* Called when the budget ends while `filter` looks for a row: says so in budget.text (map_filter.c). */
     void (*explain_filter)(lua_State *L);
     void (*push_index)(lua_State *L); /* pushes which index runs, for which row, to be put behind an error's text */
+    const struct vm_mount *receiver;  /* the service whose arguments are being converted */
+    bool (*is_optional_field)(lua_State *L, struct slice name); /* asks the receiver's schemas (row_check.c) */
 
     /* --- what is mounted: script/host/vm_private.h --- */
 

@@ -16,6 +16,7 @@
  *   3   version 0.3.0:
  *       the limit state_bytes; batches obey answer_bytes; clear takes a limit; 1,000 arguments; refusals name limits
  *       random session ids; ctx.call is limited to the roles of the deployer
+ *       null in an optional field of an argument means absent
  *
  * Modules are loaded by the rules of 1, always: a node that restarts loads them anew, long after the entry that brought
  * them. The exception is results that would depend on a table's past: these follow the state's rules while modules

@@ -329,6 +329,12 @@ static void push_text(lua_State *L, struct pushing *pushing, struct slice text)
     lua_pushlstring(L, (const char *)text.data, text.size);
 }
 
+static bool is_optional(lua_State *L, struct slice field)
+{
+    const struct vm *vm = vm_of(L);
+    return runtime_version(L) >= 3 && vm->is_optional_field != NULL && vm->is_optional_field(L, field);
+}
+
 /* Null in a map is absent: one of nulls alone is an empty map, and no list. */
 static bool push_map(lua_State *L, struct pushing *pushing, uint32_t count)
 {
@@ -347,7 +353,7 @@ static bool push_map(lua_State *L, struct pushing *pushing, uint32_t count)
             lua_pop(L, 2);
             return false;
         }
-        if (lua_isnil(L, -1) && pushing->whole) {
+        if (lua_isnil(L, -1) && pushing->whole && !is_optional(L, key)) {
             pushing->why = "null has no place in a map: leave the name out";
             lua_pop(L, 3);
             return false;

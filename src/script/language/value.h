@@ -28,7 +28,8 @@ const char *value_pack_free(struct lua_State *L, int at, struct buffer *out, siz
  * says. */
 bool value_push(struct lua_State *L, struct slice value, const char **why);
 
-/* As value_push, but a map with a null in it has no Lua form: its name would be gone. */
+/* As value_push, for an argument of a call: a map with a null in it is refused, because the name would be lost. From
+ * runtime 3 on, null means absent in a field that the called service declares as optional. */
 bool value_push_whole(struct lua_State *L, struct slice value, const char **why);
 
 /* Pushes a value that was packed here, and charges for its parts [-0, +1]. */

@@ -53,8 +53,8 @@ static bool push_text(lua_State *L, const struct arg *arg, const struct pack_ite
     return true;
 }
 
-/* Whether maps lose the names whose value is null, as in version 0.1.0. Newer rules refuse such maps: a document must
- * come out as it came in. */
+/* Whether maps lose the names whose value is null, as in version 0.1.0. Newer rules refuse such maps, because a
+ * document must come out as it came in, unless the field is optional (value_push_whole). */
 static bool drops_null(lua_State *L)
 {
     return runtime_version(L) < 2 || PLANTED_BUG(null_name_dropped_from_a_document);
@@ -70,13 +70,16 @@ static bool read_json(lua_State *L, const struct arg *arg, struct slice text, st
 {
     budget_charge(L, text.size / 4);
     struct buffer packed = {0};
-    const char *reason = json_to_pack(text, drops_null(L) ? JSON_NULL_ABSENT : JSON_NULL_REFUSED, &packed);
+    const enum json_null null = drops_null(L)             ? JSON_NULL_ABSENT
+                                : runtime_version(L) >= 3 ? JSON_NULL_KEPT
+                                                          : JSON_NULL_REFUSED;
+    const char *reason = json_to_pack(text, null, &packed);
     if (reason == NULL)
         lua_pushlstring(L, (const char *)packed.data, packed.size); /* kept by Lua, whatever is raised below */
     buffer_close(&packed);
     if (reason != NULL && runtime_version(L) >= 2) {
         char said[JSON_WHY_BYTES];
-        json_say(text, JSON_NULL_REFUSED, said);
+        json_say(text, null, said);
         snprintf(why, WHY_BYTES, "argument '%s': %.*s", arg->name, WHY_BYTES - ARG_NAME_BYTES - 16, said);
         return false;
     }

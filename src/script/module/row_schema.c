@@ -452,6 +452,23 @@ bool row_schema_knows(const struct row_schema *schema, const char *field, char w
     return find_type(schema, field, why) != NULL;
 }
 
+static bool has_optional(const struct row_fields *fields, struct slice name, uint64_t *steps)
+{
+    *steps += fields->count;
+    for (size_t i = 0; i < fields->count; i++) {
+        const struct row_field *field = &fields->list[i];
+        if ((field->optional && slice_equal(name, slice_text(field->name))) ||
+            has_optional(&field->inside, name, steps))
+            return true;
+    }
+    return false;
+}
+
+bool row_schema_has_optional(const struct row_schema *schema, struct slice name, uint64_t *steps)
+{
+    return has_optional(&schema->row.inside, name, steps);
+}
+
 bool row_schema_has(const struct row_schema *schema, const char *field, bool each, char why[ROW_SAYS_BYTES])
 {
     const struct type *const type = find_type(schema, field, why);

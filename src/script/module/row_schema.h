@@ -43,6 +43,9 @@ void row_schema_describe(const struct row_schema *schema, struct buffer *out);
 /* Whether such rows can have this field, "address.city". If not, `why` gets a sentence. */
 bool row_schema_knows(const struct row_schema *schema, const char *field, char why[ROW_SAYS_BYTES]);
 
+/* Whether the schema declares an optional field of this name, at any depth. *steps grows by the fields examined. */
+bool row_schema_has_optional(const struct row_schema *schema, struct slice name, uint64_t *steps);
+
 /* Whether an index can have this field of such rows, "address.city"; `each`: it is a list, and each element is a key. If not,
  * `why` gets a sentence. */
 bool row_schema_has(const struct row_schema *schema, const char *field, bool each, char why[ROW_SAYS_BYTES]);
