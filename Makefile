@@ -43,7 +43,7 @@ TEST_NEEDS  := gcc:gcc curl:curl luajit:luajit busted:lua-busted luacheck:lua-ch
                redis-server:redis-server /usr/sbin/nginx:nginx /usr/sbin/haproxy:haproxy systemd-sysusers:systemd-standalone-sysusers \
                redis-cli:redis-tools /usr/lib/python3/dist-packages/redis:python3-redis hiredis/hiredis.h:libhiredis-dev \
                /usr/lib/python3/dist-packages/pynvim:python3-pynvim groff:groff-base dpkg-shlibdeps:dpkg-dev \
-               lua5.1:lua5.1 lua5.4:lua5.4 /usr/share/lua/5.4/socket.lua:lua-socket zip:zip openssl:openssl \
+               lua5.1:lua5.1 lua5.4:lua5.4 /usr/share/lua/5.4/socket.lua:lua-socket zip:zip openssl:openssl pyflakes3:pyflakes3 \
                $(filter-out clang:clang,$(LAB_NEEDS)) node:nodejs
 
 # --- libraries: each has NAME_CFLAGS and NAME_LIBS that can be overridden ---------------------------------------------
@@ -370,7 +370,7 @@ TIDY_CHECKS := -*,bugprone-*,performance-*,portability-*,-performance-no-int-to-
   -bugprone-implicit-widening-of-multiplication-result,-bugprone-sizeof-expression,-bugprone-misplaced-widening-cast
 
 tidy: all ## floors, purity, sizes, linters
-	@$(RUN_SPEC) spec/tidy_spec.lua
+	@$(RUN_SPEC) spec/tidy_spec.lua spec/new_code_spec.lua
 
 tidy-lua: test-deps
 	@$(LUACHECK) -q --no-color --std luajit --max-line-length 144 src/package src/sim/lab $(filter-out examples/spec %.yml %.html,$(wildcard lua examples/*))

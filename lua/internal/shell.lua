@@ -48,7 +48,7 @@ function shell.remember(options) given = options end
 ---@param at integer the position after the command's name
 ---@return integer? at the position after its arguments; nil: the command does not connect
 local function skip_arguments(text, command, at)
-  local takes_mount = TAKES_MOUNT[command]
+  local takes_mount = TAKES_MOUNT[command] ---@type boolean?
   while true do
     local word = (text:match('^ ([^%s\'"`;)]+)', at) or ''):gsub('[.,:]$', '')
     if LOCAL[word] then return nil end
