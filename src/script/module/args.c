@@ -223,7 +223,7 @@ int args_names_at(const struct args *args)
 
 void args_list_optional(const struct args *args, struct buffer *out)
 {
-    char text[16];
+    char text[24];
     size_t first = 0;
     while (args != NULL && first < args->count && !args->list[first].optional && !args->list[first].has_default)
         first++;
