@@ -340,6 +340,8 @@ describe('the source', function()
   end)
 
   it('is formatted (make fmt)', function()
+    -- Versions of clang-format disagree about a few constructs, so no source can satisfy all of them.
+    if not lines_of('clang-format --version')[1]:find 'version 14%.' then return pending 'the format is that of clang-format 14' end
     assert.same({}, lines_of("find src -name '*.[ch]' | xargs clang-format --dry-run 2>&1 | sed -n 's/: warning.*//p' | head -20"))
   end)
 

@@ -23,7 +23,8 @@ describe('the fingerprint of a runtime', function()
   it('is a hash of version texts, and of how LuaJIT behaves where that is not as in Debian 12', function()
     local platform = ({ x64 = 'x86-64', arm64 = 'arm64' })[jit.arch]
     local text = ('%s interpreter %s, numbers float64'):format(jit.version, platform)
-    local behaviour = jit.version == 'LuaJIT 2.1.0-beta3' and 0 or C.behaviour_hash()
+    local behaviour = C.behaviour_hash() == 0xa826bf8bf8feb10eULL and 0 or C.behaviour_hash()
+    if jit.version == 'LuaJIT 2.1.0-beta3' then assert.equal(0, behaviour) end
     assert.equal(C.hash64(text, #text) + 6 + behaviour, C.sandbox_fingerprint())
   end)
 end)
