@@ -105,7 +105,7 @@ EXAMPLES := $(wildcard examples/*.lua examples/spec/*.lua)
 EMBED    := $(sort $(shell find lua src/web -type f ! -name '.*' 2>/dev/null) $(EXAMPLES))
 Q        := $(if $(V),,@)
 
-.PHONY: all core demo demo-grow test spec tidy tidy-c tidy-lua fmt golden sim bugs soak storm damage install uninstall clean help FORCE
+.PHONY: all core demo demo-grow test spec tidy tidy-c tidy-lua fmt golden sim bugs soak storm overload damage install uninstall clean help FORCE
 .PHONY: exhaustive micro-costs released unicode test-page manual deb rock lab
 .PHONY: deps test-deps install-deps
 .DELETE_ON_ERROR:
@@ -337,6 +337,9 @@ soak: test-deps all ## kill -9 of all nodes under load, LOOPS=50 times
 
 damage: test-deps all ## DAMAGES=500 flips, zeroed blocks, cut and missing files in the logs of three nodes under load
 	@$(BUILD)/tidelock run spec/live/damage_loop.lua $(or $(DAMAGES),500)
+
+overload: test-deps all ## three nodes of 256 MiB, far beyond each limit; ONLY=TRIAL; OVERLOAD=rlimit uses ulimit -v, not a cgroup
+	@OVERLOAD=$(or $(OVERLOAD),cgroup) $(RUN_SPEC) spec/live/overload_spec.lua
 
 storm: test-deps all ## load by all protocols under kills, pauses and cuts, RUNS=10 times SECONDS_EACH=60 (600: memory, too)
 	@for seed in $$(seq $(or $(RUNS),10)); do \
