@@ -9,8 +9,10 @@ local PAGES_S, PAGES_SHOWN, REBUILD_S = 0.5, 10, 1
 -- Returns the files of a bundle on this disk, with their texts at that time: a list of { path, text }.
 local function files_of(built)
   local dir, list = built.path:match('^(.*/)[^/]*$') or '', {}
+  local target_dir = (sys.follow_links(built.path) or built.path):match '^.*/' or '' -- where `require` looks next
   for _, file in ipairs(built.files) do
     local path = file[1] == built.main and built.path or dir .. file[1]:gsub('%.', '/') .. '.lua'
+    if not text_file.source(path) then path = target_dir .. path:sub(#dir + 1) end
     list[#list + 1] = { path, file[2] }
   end
   return list

@@ -1,5 +1,6 @@
 -- cli/doctor.lua: looks at all nodes for what will make trouble, and says what to do.
 local sys, wire, client = require 'tidelock.sys', require 'tidelock.wire', require 'tidelock.client'
+local escape = require 'internal.escape'
 local call, keys, overview, status = require 'cli.call', require 'cli.doctor_keys', require 'cli.overview', require 'cli.status'
 local escape, shell = require 'internal.escape', require 'internal.shell'
 
@@ -117,6 +118,11 @@ function checks.state(node, _, say)
     say('its log is damaged: ' .. node.damage,
       'start the members that are down; if all are up and this lasts, it cannot mend itself from them (tidelock help disks)')
   end
+  local foreign = ', ' .. (node.foreign_files or '')
+  if foreign:find ', log%-' or foreign:find ', snapshot' or foreign:find ', past%-' then
+    say('its data directory has foreign files, and some resemble its own: ' .. escape.line(node.foreign_files),
+      'the node ignores them; move them to another directory (tidelock help disks)')
+  end
   if node.agreed.differs then say('its state differs from that of the others', ('tidelock rebuild %.0f'):format(node.id)) end
   if node.commit - node.applied > LAG_ENTRIES then
     say(('it is %.0f entries behind'):format(node.commit - node.applied), 'wait; if that grows, its machine is too slow for the writes')
@@ -202,6 +208,8 @@ function doctor.find(nodes, said, own_keys, sum)
   end
   check_links(nodes, said, add)
   check_clocks(clocks, add)
+  local time, time_advice = overview.why_time_differs(nodes)
+  if time then add({ id = 0 }, time, time_advice) end
   check_versions(nodes, add)
   keys.compare(nodes, said, own_keys, add)
   return findings

@@ -44,6 +44,19 @@ function overview.why_refuses_clients(node)
     'close idle connections, or use the other nodes; tidelock help limits says what decides that number'
 end
 
+-- Explains a cluster time that differs from the voters' clocks by a minute or more. -> the problem, what to do about it; nil: it does not
+function overview.why_time_differs(list)
+  for _, node in ipairs(list) do
+    local seconds = math.abs(node.clock_offset_ms or 0) / 1000
+    if seconds >= 60 then
+      local span = seconds >= 172800 and ('%.0f days'):format(seconds / 86400)
+        or seconds >= 7200 and ('%.0f hours'):format(seconds / 3600) or ('%.0f seconds'):format(seconds)
+      return ("cluster time is %s %s the nodes' clocks"):format(span, node.clock_offset_ms > 0 and 'ahead of' or 'behind'),
+        'correct the clocks if they are wrong; if they are right, run tidelock call tidelock.sync_time (tidelock help consistency)'
+    end
+  end
+end
+
 -- Counts the voters, those that answer, and of these the ones that accept entries. A write needs a majority of the last group.
 local function count_voters(list)
   local voters, up, taking = 0, 0, 0
@@ -257,6 +270,8 @@ function overview.of(list, confirmed)
     local full, remedy = overview.why_refuses_clients(node)
     if full then says[#says + 1] = ('%s %s: %s'):format(name(node), full, remedy) end
   end
+  local time, time_advice = overview.why_time_differs(list)
+  says[#says + 1] = time and time .. ': ' .. time_advice
   says[#says + 1] = no_state(list) or no_memory(list)
   if leader == 0 then says[#says + 1] = way_out(list) end
   if leader == 0 then

@@ -81,10 +81,11 @@ describe('an unreadable block', function()
     local whole, model = written({ 20, 20, 20, 20, 20, 9000 }, true)
     for at, expected in pairs { [2 * BLOCK] = CORRUPT, [7 * BLOCK] = OK } do
       local disk, more = new_disk(whole), ffi.new('bool[1]')
-      local storage, packed = assert(disk_log.open(disk)), nil
+      local storage = assert(disk_log.open(disk))
       C.worn_file_lose_block(disk, 'log-00000001', at)
       assert.equal(expected, tonumber(C.storage_read_back(storage, 1, model.last, 2 ^ 20, core.buffer(), ffi.new('struct storage_range'))))
       assert.is_true(C.storage_wants_packing(storage))
+      local packed
       repeat packed = tonumber(C.storage_packing_step(storage, 0, more)) until not more[0]
       assert.equal(expected, packed)
       C.storage_close(storage)

@@ -37,6 +37,7 @@ describe('foreign files in a data directory', function()
     start()
     assert.is_false(exists 'n1/log-00000001') -- it was repaired
     assert.matches('foreign files, which this node ignores: [^\n]*log%-00000055/[^\n]*log%-20260131', p:read 'n1.log')
+    p:wait('doctor names them', function() return select(2, p:run 'doctor'):find('log-20260131', 1, true) end)
     p:stop(1)
     p:says('recover --force-new-cluster --data ' .. p:path 'n1', 0)
     start()
@@ -93,7 +94,8 @@ describe('a symbolic link', function()
     sh 'chmod 640 keys/real'
     for _, step in ipairs { { 'rotate', 2 }, { 'retire', 1 } } do
       p:says(('key %s %s'):format(step[1], p:path 'first'), 0)
-      assert.equal(('%d\n640\n'):format(step[2]), sh 'test -L first -a -L keys/second && grep -c "BEGIN PRIVATE" keys/real && stat -c %a keys/real')
+      sh 'test -L first -a -L keys/second'
+      assert.equal(('%d\n640\n'):format(step[2]), sh 'grep -c "BEGIN PRIVATE" keys/real && stat -c %a keys/real')
     end
     sh 'ln -s loop loop'
     p:says('key new ' .. p:path 'loop', 1, 'symbolic links')

@@ -16,6 +16,7 @@
 #include "machine/code/waiting.h"
 #include "machine/apply/limits.h"
 #include "machine/apply/due.h"
+#include "machine/apply/schedule.h"
 #include "machine/apply/session.h"
 #include "machine/apply/tokens.h"
 #include "machine/apply/live.h"
@@ -212,6 +213,12 @@ static __attribute__((noinline)) enum vm_outcome apply_other(struct machine *mac
         return skip_apply(machine, entry, result);
     case ENTRY_RUNTIME:
         return machine_raise_runtime(machine, entry->payload);
+    case ENTRY_TIME:
+        machine->now_ms = entry->stamp_ms;
+        session_grant(machine);
+        schedule_replan(machine);
+        pack_u64(result, machine->now_ms);
+        return VM_OK;
     case ENTRY_MEMBERSHIP:
         return membership_request(machine, entry, result);
     default:

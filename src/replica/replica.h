@@ -182,6 +182,8 @@ struct replica_options {
     /* Guards the end of the log, which a disk may lose without a trace: after a start the longest log campaigns first,
      * and an idle log soon notes how far it is committed. Real nodes set it. */
     bool distrusts_log_end;
+    /* A huge jump of cluster time needs an operator (shared/clock.c). Real nodes set it; a simulation moves clocks on purpose. */
+    bool limits_clock_jumps;
     const struct replica_recovered *recovered;
     struct trace_sink trace;
 };

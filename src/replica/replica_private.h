@@ -238,9 +238,11 @@ struct replica {
     uint64_t due_at;            /* boot_ms at which the next one may be wanted; UINT64_MAX: none */
 
     /* cluster time */
-    uint64_t stamp;     /* the last time that was given or seen, in ms */
-    uint64_t stamp_at;  /* boot_ms when that was; or when this node started */
-    uint64_t slewed_at; /* boot_ms up to which elapsed time was used to come nearer to the wall clocks */
+    uint64_t stamp;          /* the last time that was given or seen, in ms */
+    uint64_t stamp_at;       /* boot_ms when that was; or when this node started */
+    uint64_t slewed_at;      /* boot_ms up to which elapsed time was used to come nearer to the wall clocks */
+    bool limits_clock_jumps; /* as in replica_options */
+    bool jump_held;          /* until clock_decide_held_jump */
 
     /* requests */
     struct pending *requests;

@@ -7,6 +7,7 @@
 #include "replica/mend/fetch.h"
 #include "replica/mend/watch.h"
 #include "replica/replica_private.h"
+#include "replica/shared/clock.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/state/catching_up.h"
@@ -234,7 +235,7 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     char text[MEND_TEXT_BYTES];
     if (replica->raft != NULL)
         raft_get_status(replica->raft, &raft);
-    pack_map(out, 42);
+    pack_map(out, 43);
     pack_name(out, "agreed");
     pack_agreement(replica, out);
     pack_field_u64(out, "applied", replica->applied);
@@ -244,6 +245,8 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     const raft_index goal = catching_up_to(replica);
     pack_field_u64(out, "catching_up_to", goal);
     pack_field_u64(out, "caught_up_to", goal != 0 ? catching_up_at(replica) : 0);
+    pack_name(out, "clock_offset_ms"); /* of a leader: cluster time minus the voters' clocks */
+    pack_i64(out, replica_leads(replica) ? clock_offset(replica) : 0);
     snprintf(text, sizeof text, "%016llx", (unsigned long long)replica->identity.cluster_id);
     pack_field_text(out, "cluster", slice_text(text));
     pack_field_u64(out, "commit", raft.commit_index);

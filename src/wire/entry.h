@@ -44,6 +44,7 @@ enum entry_kind {
     /* number: the rules of replicated Lua from this entry on (script/language/runtime.h); version 0.1.0 parks at it */
     ENTRY_RUNTIME = 14,
     ENTRY_TOKEN = 15, /* list [name, hash, roles, ends_ms], or [name]: it is revoked (machine/apply/tokens.h) */
+    ENTRY_TIME = 16,  /* no payload: cluster time becomes this stamp, even if that is earlier. From runtime 3 on */
     ENTRY_KINDS
 };
 

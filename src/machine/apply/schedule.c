@@ -139,6 +139,25 @@ void schedule_follow(struct machine *machine, struct slice mount)
     mem_free(following.list);
 }
 
+static void replan(void *context, const struct deadline *due, struct slice what)
+{
+    struct machine *machine = context;
+    struct slice mount;
+    struct slice timer;
+    struct schedule schedule;
+    const bool good = read_row(what, &mount, &timer, &schedule);
+    CHECK(good);
+    struct deadline next = *due;
+    next.deadline_ms = schedule_after(&schedule, machine->now_ms, machine->now_ms);
+    if (next.deadline_ms < due->deadline_ms && deadline_drop(machine->tree, due))
+        deadline_set(machine->tree, &next, what);
+}
+
+void schedule_replan(struct machine *machine)
+{
+    deadline_each(machine->tree, DEADLINE_SCHEDULE, replan, machine);
+}
+
 /* From where on missed runs are made up for one by one: a clock that went wrong by decades must not bring millions. */
 static uint64_t oldest_ms(const struct deadline *due, uint64_t now_ms)
 {

@@ -19,6 +19,9 @@ enum { SCHEDULE_LATE_MS = 60000 };
 /* After a mount got another module for good, or none: arms the timers that the module declares, and ends the others. */
 void schedule_follow(struct machine *machine, struct slice mount);
 
+/* After cluster time went back: moves each timer to its next time from now, so that no series pauses. */
+void schedule_replan(struct machine *machine);
+
 struct schedule_run {
     struct slice mount;
     struct slice timer;

@@ -110,7 +110,7 @@ static void add_records(struct replica *replica, struct log_job *job, raft_index
          rest.data += entry.size, rest.size -= entry.size) {
         CHECK(entry_peek(rest, &entry) == STATUS_OK);
         chains_put(&replica->chains, entry.index, entry.chain);
-        clock_seen(replica, entry.stamp_ms);
+        (entry.kind == ENTRY_TIME ? clock_set : clock_seen)(replica, entry.stamp_ms);
         log_note(replica, &entry);
     }
     replica->last_index = last;
@@ -187,6 +187,7 @@ static void take_base(struct replica *replica, struct log_job *job, const struct
         replica->last_token = write->base_index; /* the snapshot may change tokens */
     replica->last_index = write->base_index;
     replica->last_chain = head->chain;
+    clock_set(replica, head->stamp_ms);
     if (replica->persisted_index > write->base_index)
         replica->persisted_index = write->base_index;
 }

@@ -65,6 +65,8 @@ void requests_encode_batch(struct replica *replica, const struct raft_write *wri
                                       replica->batch_bytes.size + replica->batch_count * (ENTRY_HEADER_BYTES + 7));
     for (size_t i = 0; i < replica->batch_count; i++) {
         const struct proposal *proposal = &replica->batch[i];
+        if (proposal->kind == ENTRY_TIME)
+            stamp = clock_of_voters(replica);
         struct entry entry = {.index = write->first + i,
                               .term = write->append_term,
                               .stamp_ms = stamp,

@@ -249,6 +249,24 @@ static bool refuse_token(struct replica *replica, struct pending *request)
     return true;
 }
 
+static bool refuse_sync_time(struct replica *replica, struct pending *request)
+{
+    if (replica->machine.runtime >= CLOCK_SYNC_RUNTIME)
+        return false;
+    request_fail(replica, request, ERROR_CONFLICT,
+                 "tidelock.sync_time needs runtime 3: upgrade all members to version 0.3.0 or later");
+    return true;
+}
+
+static const char *encode_sync_time(struct slice args, struct buffer *payload)
+{
+    struct pack_reader reader = pack_reader_make(args);
+    uint32_t count = 0;
+    (void)payload;
+    return pack_read_array(&reader, &count) == STATUS_OK && count == 0 ? NULL
+                                                                       : "tidelock.sync_time takes no arguments";
+}
+
 static const struct admin_request requests[] = {
     {.name = "tidelock.code"}, /* the machine answers it: machine_query */
     {.name = "tidelock.commands"},
@@ -270,6 +288,7 @@ static const struct admin_request requests[] = {
      .refuse = migrating_refuse_session,
      .encode = encode_open},
     {.name = "tidelock.skip", .kind = ENTRY_SKIP, .act = skip_serve},
+    {.name = "tidelock.sync_time", .kind = ENTRY_TIME, .refuse = refuse_sync_time, .encode = encode_sync_time},
     {.name = "tidelock.tokens",
      .kind = ENTRY_TOKEN,
      .reads_bare = true,
@@ -337,8 +356,12 @@ static void propose_due(struct replica *replica)
 {
     uint64_t due = replica->machine.next_due_ms;
     due = replica->expiry.in_log_ms < due ? replica->expiry.in_log_ms : due;
+    /* An idle cluster logs an entry a day, or its next start would take the idle time for a jump of the clocks. */
+    if (replica->limits_clock_jumps && due > replica->machine.now_ms + CLOCK_DAY_MS)
+        due = replica->machine.now_ms + CLOCK_DAY_MS;
     if (due == UINT64_MAX || raft_term_at(replica->raft, replica->applied) != replica->effects.term)
         return;
+    clock_decide_held_jump(replica);
     if ((replica->due_term == replica->effects.term || PLANTED_BUG(wait_for_a_lost_due_entry)) &&
         replica->applied < replica->due_index && !PLANTED_BUG(propose_due_while_one_is_pending))
         return; /* it is on its way, and tells when it is applied what is due next */

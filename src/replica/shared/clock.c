@@ -6,12 +6,17 @@
  * may be wrong. So the stamp stays as it is between the two, and moves no further than to the nearer one. A clock
  * beyond WALL_MS_MAX says nothing.
  *
+ * Nothing tells a long downtime from clocks that are all wrong. A jump expires rows and sessions for good, so a real node
+ * does not make one of more than CLOCK_JUMP_MAX_MS; an operator confirms it. The same request, an entry TIME, is the only
+ * thing that takes cluster time back.
+ *
  * No entry has the time that a query is told. So that is never slewed ahead. A new leader begins with the time that has
  * elapsed since it saw the last stamp. So it is behind the old leader by no more than that entry's way here.
  */
 #include "replica/shared/clock.h"
 
 #include "base/planted_bug.h"
+#include "base/trace.h"
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
 
@@ -64,23 +69,45 @@ static struct middle find_middle(const struct replica *replica)
                            .high = replica->now.boot_ms + (uint64_t)offsets[high]};
 }
 
-void clock_seen(struct replica *replica, uint64_t stamp_ms)
+void clock_set(struct replica *replica, uint64_t stamp_ms)
 {
-    if (stamp_ms <= replica->stamp)
-        return;
     replica->stamp = stamp_ms;
     replica->stamp_at = replica->now.boot_ms;
+}
+
+void clock_seen(struct replica *replica, uint64_t stamp_ms)
+{
+    if (stamp_ms > replica->stamp)
+        clock_set(replica, stamp_ms);
 }
 
 void clock_lead(struct replica *replica)
 {
     const uint64_t median = find_middle(replica).low;
+    /* A new or restored cluster has just been started on purpose. */
+    const bool is_new = replica->stamp == 0 || replica->last_index <= replica->formed_at;
     if (!PLANTED_BUG(new_leader_turns_cluster_time_back))
         replica->stamp += replica->now.boot_ms - replica->stamp_at;
-    if (median > replica->stamp || PLANTED_BUG(cluster_time_goes_back))
+    replica->jump_held = replica->limits_clock_jumps && !is_new && median > replica->stamp + CLOCK_JUMP_MAX_MS;
+    if (!replica->jump_held && (median > replica->stamp || PLANTED_BUG(cluster_time_goes_back)))
         replica->stamp = median;
     replica->stamp_at = replica->now.boot_ms;
     replica->slewed_at = replica->now.boot_ms;
+}
+
+void clock_decide_held_jump(struct replica *replica)
+{
+    if (!replica->jump_held)
+        return;
+    replica->jump_held = false;
+    const int64_t offset_ms = clock_offset(replica);
+    if (replica->machine.runtime < CLOCK_SYNC_RUNTIME)
+        clock_seen(replica, clock_of_voters(replica));
+    else if (offset_ms < -(int64_t)CLOCK_JUMP_MAX_MS)
+        LOG(LOG_WARN, "node",
+            "the clocks are %lld days ahead of cluster time, which does not follow them; if they are right, run "
+            "tidelock call tidelock.sync_time",
+            (long long)(-offset_ms / CLOCK_DAY_MS));
 }
 
 /* `entry`: in the log, others learn of it. Only then it may run ahead of what elapsed. */
@@ -115,6 +142,18 @@ static uint64_t give(struct replica *replica, bool entry)
 uint64_t clock_look(const struct replica *replica)
 {
     return look(replica, true);
+}
+
+uint64_t clock_of_voters(const struct replica *replica)
+{
+    const struct middle middle = find_middle(replica);
+    const uint64_t time = clock_look(replica);
+    return time < middle.low ? middle.low : time > middle.high ? middle.high : time;
+}
+
+int64_t clock_offset(const struct replica *replica)
+{
+    return (int64_t)clock_look(replica) - (int64_t)clock_of_voters(replica);
 }
 
 uint64_t clock_stamp(struct replica *replica)

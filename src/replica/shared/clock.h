@@ -4,16 +4,30 @@
 
 #include "replica/replica.h"
 
-/* The time of a new entry. It never falls. */
+enum { CLOCK_DAY_MS = 24 * 60 * 60 * 1000, CLOCK_SYNC_RUNTIME = 3 /* the first runtime that has entries TIME */ };
+
+/* A cluster that was down for up to two months catches up by itself. */
+#define CLOCK_JUMP_MAX_MS ((uint64_t)62 * CLOCK_DAY_MS)
+
+/* The time of a new entry. It falls only by clock_set. */
 uint64_t clock_stamp(struct replica *replica);
 /* The time that a query sees. */
 uint64_t clock_tell(struct replica *replica);
 /* Returns what clock_stamp would return now. */
 uint64_t clock_look(const struct replica *replica);
 
+/* For a leader: the time that the voters' wall clocks show, and how far cluster time is ahead of that. */
+uint64_t clock_of_voters(const struct replica *replica);
+int64_t clock_offset(const struct replica *replica);
+
 /* This node begins to lead. */
 void clock_lead(struct replica *replica);
-/* An entry that came, or a snapshot, has this time. */
+/* Call this once the leader has applied an entry of its term, and so knows the runtime. An older runtime has no way to
+ * confirm a jump, so the leader makes the jump now. */
+void clock_decide_held_jump(struct replica *replica);
+/* Cluster time continues from this stamp, even if that is earlier: it is of an entry TIME, or of a snapshot that may include one. */
+void clock_set(struct replica *replica, uint64_t stamp_ms);
+/* Any other entry that came has this time. */
 void clock_seen(struct replica *replica, uint64_t stamp_ms);
 /* A peer has said what its wall clock shows. */
 void clock_heard(struct replica *replica, node_id peer, uint64_t wall_ms);

@@ -9,7 +9,6 @@
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
-#include "replica/shared/clock.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "replica/snapshot/receive.h"
@@ -110,7 +109,6 @@ void replace_swapped(struct replica *replica, struct machine_job *job)
     replica->apply_next = replica->applied + 1;
     if (!PLANTED_BUG(events_go_on_over_a_snapshot))
         events_reset(replica->events, replica->applied);
-    clock_seen(replica, receive->head.stamp_ms);
     end_covered(replica, receive->head.index);
     apply_catalog(replica, job);
     if (receive->state_only && replica->digests.differs)

@@ -15,6 +15,7 @@
  *       base64, UUIDs
  *   3   version 0.3.0:
  *       the limit state_bytes; batches obey answer_bytes; clear takes a limit; 1,000 arguments; refusals name limits
+ *       an entry TIME may take cluster time back
  *       random session ids; ctx.call is limited to the roles of the deployer
  *       null in an optional field of an argument means absent
  *
