@@ -38,8 +38,9 @@ raft_index names_snapshot_index(const char *name)
 
 /* --- numbered files of the log ------------------------------------------------------------------------------------ */
 
-/* True if the file has the header of the segment `number`, or may be that segment with a damaged header. */
-static bool may_be_segment(struct disk *disk, const char *prefix, uint64_t number)
+/* True if the file has the header of the segment `number`, or may be that segment with a damaged header. Also if it is the
+ * segment `missing` under a wrong name, because its records may be the only copies. */
+static bool may_be_segment(struct disk *disk, const char *prefix, uint64_t number, uint64_t missing)
 {
     char name[DISK_NAME_MAX];
     struct disk_file *file = NULL;
@@ -54,7 +55,7 @@ static bool may_be_segment(struct disk *disk, const char *prefix, uint64_t numbe
     disk->close(disk, file);
     bool may_be = number < DATE_LEAST && (status != STATUS_OK || memchr(blocks, 0, got) != NULL); /* not text */
     if (status == STATUS_OK && got >= DISK_BLOCK_BYTES && segment_decode(blocks, &segment))
-        may_be = segment.number == number;
+        may_be = segment.number == number || (segment.number == missing && number < DATE_LEAST);
     else if (status == STATUS_OK && got == 2 * DISK_BLOCK_BYTES)
         may_be |= frame_decode(blocks + DISK_BLOCK_BYTES, &frame);
     mem_free(blocks);
@@ -88,8 +89,9 @@ enum status segment_list(struct disk *disk, const char *prefix, struct segment_n
             to++;
         /* Free and unfinished files are not numbered consecutively, and may have any contents. */
         bool own = list[from] < DATE_LEAST && (to - from == count || strcmp(prefix, "log-") != 0);
+        const uint64_t missing = numbers->count > 0 ? list[numbers->count - 1] + 1 : 0;
         for (size_t i = from; i < to && !own; i++)
-            own = may_be_segment(disk, prefix, list[i]);
+            own = may_be_segment(disk, prefix, list[i], missing);
         for (size_t i = from; i < to && own; i++)
             list[numbers->count++] = list[i];
     }
