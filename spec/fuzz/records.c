@@ -60,7 +60,8 @@ static void add_segment(struct buffer *input, struct disk *disk, uint64_t number
 {
     uint8_t *blocks = NULL;
     uint64_t bytes = 0;
-    if (segment_read(disk, number, false, &blocks, &bytes) != STATUS_OK)
+    struct unreadable none = {0};
+    if (segment_read(disk, number, false, &blocks, &bytes, &none) != STATUS_OK)
         return;
     for (size_t at = 0; at < SEGMENT_BYTES; at += DISK_BLOCK_BYTES) {
         uint16_t size = at < bytes ? DISK_BLOCK_BYTES : 0;
