@@ -1,4 +1,4 @@
--- What RFC 9110, RFC 9112, CORS and the standard of server-sent events require of a node.
+-- The requirements of RFC 9110, RFC 9112, CORS and the standard of server-sent events, at real nodes.
 local exchange = require 'spec.support.exchange'
 local P = require 'spec.support.processes'
 

@@ -41,7 +41,7 @@ size_t http_result_bytes_max(void);
     "the result is larger than 24 MiB as JSON, or than this node's memory allows: ask for less at a time, or by "  \
     "MessagePack-RPC"
 
-/* --- net/http.c -------------------------------------------------------------------------------------------------------- */
+/* --- net/http_output.c ------------------------------------------------------------------------------------------------- */
 
 /* Returns the buffer for the response at `place`. Call http_written after appending to it. */
 struct buffer *http_output(struct client *client, uint64_t place);

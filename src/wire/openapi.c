@@ -238,7 +238,7 @@ static void schema(struct buffer *out, struct slice of)
 #define ANY_LIST      "{\"type\":\"array\",\"items\":{}}"
 #define ALL_ARGUMENTS "{\"in\":\"query\",\"name\":\"args\"," JSON_CONTENT(ANY_LIST) "}"
 
-/* What decides how the arguments of a function can be sent. */
+/* The properties of a declaration that decide how its arguments can be sent. */
 struct signature {
     bool rest; /* the last argument takes all further values */
     bool
