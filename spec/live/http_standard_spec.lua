@@ -208,6 +208,6 @@ describe('a client that offers only TLS 1.2', function()
     assert.equal(60, (P.sh('curl -s -m 10' .. url))) -- another failure, which must not use up the log line
     for _ = 1, 3 do assert.equal(35, (P.sh('curl -sk -m 10 --tls-max 1.2' .. url))) end
     p:stop(1)
-    assert.equal(1, select(2, p:read 'n1.log':gsub('handshake with 127%.0%.0%.1:%d+ failed: it offers only TLS 1%.2', '')), p:read 'n1.log')
+    assert.equal(1, select(2, p:read 'n1.log':gsub('handshake with 127%.0%.0%.1 failed: it offers only TLS 1%.2', '')), p:read 'n1.log')
   end)
 end)

@@ -2,6 +2,7 @@
 #include "net/tls.h"
 
 #include <errno.h>
+#include <netdb.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <time.h>
@@ -14,7 +15,6 @@
 #include "base/memory.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
-#include "net/stream.h"
 #include "net/tls_context.h"
 
 enum {
@@ -187,11 +187,14 @@ static void log_failed_handshake(const struct tls *tls, unsigned long error)
     static time_t due[2];
     const bool too_old = ERR_GET_REASON(error) == SSL_R_UNSUPPORTED_PROTOCOL;
     struct timespec now;
-    char peer[64];
+    struct sockaddr_storage address;
+    socklen_t size = sizeof address;
+    char peer[64] = "a client";
     if (clock_gettime(CLOCK_MONOTONIC, &now) != 0 || now.tv_sec < due[too_old])
         return;
     due[too_old] = now.tv_sec + LOG_SECONDS;
-    stream_name(tls->fd, peer, sizeof peer);
+    if (getpeername(tls->fd, (struct sockaddr *)&address, &size) == 0)
+        (void)getnameinfo((const struct sockaddr *)&address, size, peer, sizeof peer, NULL, 0, NI_NUMERICHOST);
     LOG(LOG_WARN, "net", "the TLS handshake with %s failed: %s; such failures are logged once a minute", peer,
         too_old
             ? "it offers only TLS 1.2 or older, and this node needs TLS 1.3 (nginx: proxy_ssl_protocols TLSv1.3)"
