@@ -19,7 +19,7 @@ function listen(window, name, address, options = {}) {
 }
 
 await browser.step('the page works below a prefix', async () => {
-  await page.until('document.activeElement.id === "token-field"')
+  await page.until('document.activeElement?.id === "token-field"')
   await page.type(token)
   await page.press('Enter')
   await page.until(`document.querySelectorAll("#members tr").length === 2 && ${FORM}`)

@@ -8,15 +8,15 @@ const browser = await openBrowser(folder)
 const page = await browser.open(`https://127.0.0.1:${port}/`)
 
 async function enter(token) {
-  await page.until('document.activeElement.id === "token-field"')
+  await page.until('document.activeElement?.id === "token-field"')
   await page.type(token)
   await page.press('Enter')
 }
 
 await browser.step('a page without a token asks for one', async () => {
-  await page.until('/needs a token with the role read/.test(document.body.innerText)')
+  await page.until('/needs a token with the role read/.test(document.body?.innerText)')
   await enter('wrong')
-  await page.until('/this token is not known here/.test(document.body.innerText)')
+  await page.until('/this token is not known here/.test(document.body?.innerText)')
 }, page)
 
 await browser.step('with a token it shows the cluster and its services', async () => {
