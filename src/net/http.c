@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/embed.h"
-#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "base/trace.h"
 #include "net/http_access.h"
@@ -145,12 +144,6 @@ static void answer_error(struct client *client, const struct client_call *call, 
     buffer_close(&error);
     if (is_stream(call))
         client_stop(client, "refused");
-}
-
-size_t http_result_bytes_max(void)
-{
-    const size_t half = memory_share(MEMORY_OUTPUT) / 2;
-    return half < HTTP_RESULT_BYTES_MAX ? half : HTTP_RESULT_BYTES_MAX;
 }
 
 /* Appends the result as JSON. An answer of 8 MiB can be six times as long as that, for each byte of a text may need an

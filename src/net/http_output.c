@@ -1,6 +1,8 @@
 /* net/http_output.c - the place and the head of each response. See net/http_private.h. */
 #include "net/http_private.h"
 
+#include "base/memory_budget.h"
+
 struct buffer *http_output(struct client *client, uint64_t place)
 {
     struct http_client *state = client_state(client);
@@ -24,4 +26,10 @@ struct http_head http_head_of(struct client *client, const struct client_call *c
                               .shared = (call->flags & CALL_SHARED) != 0,
                               .origin = (call->flags & CALL_WITH_COOKIES) != 0 ? buffer_slice(&state->origin)
                                                                                : (struct slice){0}};
+}
+
+size_t http_result_bytes_max(void)
+{
+    const size_t half = memory_share(MEMORY_OUTPUT) / 2;
+    return half < HTTP_RESULT_BYTES_MAX ? half : HTTP_RESULT_BYTES_MAX;
 }
