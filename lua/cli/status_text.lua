@@ -81,6 +81,11 @@ local function add_service(lines, node)
     node.service_rows or node.rows,
     quota > 0 and (' (quota %.0f bytes)'):format(quota) or '', node.sessions, node.timers,
     node.timers_failed > 0 and (', %d failed'):format(node.timers_failed) or '')
+  local limit = service.limits.state_bytes or 0
+  if node.memory and limit > 0 and node.memory.state > limit * 0.8 then
+    lines[#lines + 1] = ('the state takes %.0f%% of its memory (the limit state_bytes): at 100%%, commands that add data are refused')
+      :format(node.memory.state / limit * 100)
+  end
   for _, failure in ipairs(service.failures or {}) do
     lines[#lines + 1] = text.failure(failure)
   end

@@ -49,6 +49,8 @@ describe('a cluster of small nodes', function()
       from = from + 8000
       assert.is_true(from < 256000, 'the state has no bound')
     until status ~= 0
+    p:says('status', 0, 'of its memory (the limit state_bytes)')
+    p:says('call tidelock.status --json', 0, '"limit":268435456,"source":"ulimit -v"')
     for id = 1, 3 do p:stop(id, 'KILL') end
     for id = 1, 3 do start(id) end
     p:ready()
@@ -59,10 +61,10 @@ describe('a cluster of small nodes', function()
 
   it('raises the limit of the state once every voter has more memory', function()
     local small = state_bytes()
-    for id = 1, 3 do
+    for _, ids in ipairs { { 1, 2 }, { 3 } } do
       assert.equal(small, state_bytes())
-      p:stop(id)
-      start(id, 2^30)
+      for _, id in ipairs(ids) do p:stop(id, 'KILL') end
+      for _, id in ipairs(ids) do start(id, 2^30) end
       p:ready()
     end
     p:wait('the limit has grown', function() return state_bytes() > 3 * small end)

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/planted_bug.h"
+#include "base/memory_budget.h"
 #include "replica/log/compact.h"
 #include "replica/mend/borrow.h"
 #include "replica/mend/fetch.h"
@@ -229,13 +230,24 @@ static const char *role_of(const struct replica *replica, const struct raft_stat
     return replica->raft == NULL ? formations[replica->identity.formation] : roles[raft->role];
 }
 
+/* The node's memory, which limit sets it, and how much of it the state takes. */
+static void pack_memory(const struct replica *replica, struct buffer *out)
+{
+    const struct memory_limit limit = memory_budget();
+    pack_name(out, "memory");
+    pack_map(out, 3);
+    pack_field_u64(out, "limit", limit.bytes);
+    pack_field_text(out, "source", slice_text(limit.bytes > 0 ? limit.source : ""));
+    pack_field_u64(out, "state", replica->machine.footprint);
+}
+
 void replica_pack_status(const struct replica *replica, struct buffer *out)
 {
     struct raft_status raft = {0};
     char text[MEND_TEXT_BYTES];
     if (replica->raft != NULL)
         raft_get_status(replica->raft, &raft);
-    pack_map(out, 43);
+    pack_map(out, 44);
     pack_name(out, "agreed");
     pack_agreement(replica, out);
     pack_field_u64(out, "applied", replica->applied);
@@ -266,10 +278,10 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     pack_field_u64(out, "id", replica->identity.id);
     pack_field_u64(out, "last", raft.last_log_index);
     pack_field_u64(out, "leader", raft.leader);
-    /* for so long this leader may still answer reads by lease */
-    pack_field_u64(out, "lease_ms", lease_left(replica, &raft));
+    pack_field_u64(out, "lease_ms", lease_left(replica, &raft)); /* time left for reads by lease */
     pack_name(out, "members");
     pack_members(replica, out, &raft);
+    pack_memory(replica, out);
     pack_field_u64(out, "mended", replica->identity.mended); /* how often its log was */
     pack_name(out, "mending");
     pack_mending(replica, out);
