@@ -1,6 +1,5 @@
 -- cli/doctor.lua: looks at all nodes for what will make trouble, and says what to do.
 local sys, wire, client = require 'tidelock.sys', require 'tidelock.wire', require 'tidelock.client'
-local escape = require 'internal.escape'
 local call, keys, overview, status = require 'cli.call', require 'cli.doctor_keys', require 'cli.overview', require 'cli.status'
 local escape, shell = require 'internal.escape', require 'internal.shell'
 
@@ -120,7 +119,7 @@ function checks.state(node, _, say)
   end
   local foreign = ', ' .. (node.foreign_files or '')
   if foreign:find ', log%-' or foreign:find ', snapshot' or foreign:find ', past%-' then
-    say('its data directory has foreign files, and some resemble its own: ' .. escape.line(node.foreign_files),
+    say('its data directory has foreign files, and some resemble its own: ' .. node.foreign_files,
       'the node ignores them; move them to another directory (tidelock help disks)')
   end
   if node.agreed.differs then say('its state differs from that of the others', ('tidelock rebuild %.0f'):format(node.id)) end
