@@ -112,6 +112,7 @@ end
 
 -- Starts a cluster and waits for its leader. `tidelock bench` uses it, too. -> the cluster, true if it uses `ports`; nil, nil, why
 local function begin(nodes, machines, flags, ports)
+  client.token, require 'tidelock.transport'.files = '', {} -- the credentials in the environment are of another cluster
   local made, c = pcall(require 'tidelock.cluster', { nodes = nodes, machines = machines, direct = true, flags = flags, ports = ports })
   if not made then return nil, nil, tostring(c) end
   local ok, why = pcall(c.wait_leader, c, { within = 20000 })
@@ -152,12 +153,22 @@ local function add_calls(lines, word)
   end
 end
 
+-- Returns a line that removes the credentials of another cluster from the environment; '': there are none.
+local function unset_line()
+  local names = {}
+  for name in ('TIDELOCK_CLUSTER_KEY TIDELOCK_KEY TIDELOCK_TLS_CA TIDELOCK_TOKEN'):gmatch '%S+' do
+    if (os.getenv(name) or '') ~= '' then names[#names + 1] = name end
+  end
+  return names[1] and '  unset ' .. table.concat(names, ' ') .. '\n' or ''
+end
+
 -- Prints what to type in another terminal, even if that was last used with another cluster.
 local function say_how(c, files, pages, found)
   local export = '  export TIDELOCK_TO=' .. c.to .. '\n'
   local one, count = #c:nodes() == 1, require 'cli.cli'.count
   local lines = { ('%s %s in %s with %s. Ctrl-C ends %s. In another terminal:\n\n'):format(count(#c:nodes(), 'node'), one and 'runs' or 'run',
-    c.dir, count(#files, 'service'), one and 'it' or 'them'), found and '' or export, '  ', quote(sys.exe()), ' status\n' }
+    c.dir, count(#files, 'service'), one and 'it' or 'them'), found and '' or export, unset_line(),
+    '  ', quote(sys.exe()), ' status\n' }
   for _, word in ipairs(files) do add_calls(lines, word) end
   local first = c.to:match('^[^,]+')
   lines[#lines + 1] = ('  curl %s      # the same over HTTP\n'):format(first)
@@ -196,7 +207,6 @@ dev deploys with an admin token of its own, tidelock-dev, so you can limit what 
     for i, word in ipairs(files) do machines[i] = word end
     local path, pages = options['http-files'], http_files.of(options, cli)
     sys.on_interrupt()
-    client.token = '' -- TIDELOCK_TOKEN is of another cluster
     local c, found, why = begin(nodes, machines, path and { '--http-files', path }, default_ports(nodes))
     if not c then cli.stop(sys.interrupted() and 130 or 1, cli.lines(why)) end
     local trials = dev_trials.new(files)

@@ -36,9 +36,11 @@ to=$(sed -n 's/.*export TIDELOCK_TO=//p' "$dir/dev2")
 await() { for _ in $(seq 400); do grep -q "$1" "$dir/dev3" && return; sleep 0.05; done; wrong "dev does not say: $1"; }
 service() { echo "$1 return { name = 'app', version = 1, queries = { word = function() return $2 end } }" > "$dir/app.lua"; }
 service '' "'old'"
-"$tidelock" dev "$dir/app.lua" --nodes 1 > "$dir/dev3" 2>&1 &
+"$tidelock" key new "$dir/key" 2> /dev/null # of another cluster, so dev must not use it
+TIDELOCK_KEY=$dir/key "$tidelock" dev "$dir/app.lua" --nodes 1 > "$dir/dev3" 2>&1 &
 pids="$! $pids"
 await 'query app.word'
+await 'unset TIDELOCK_KEY'
 service "local words = require 'words'" words.word
 await 'words'
 echo 'return {' > "$dir/words.lua"
