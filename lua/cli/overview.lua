@@ -111,6 +111,9 @@ local function lost_snapshot(node) return node.parked_for == 'snapshot' end
 -- Version 0.1.0 tells no cause, so its text counts.
 local function lacks_memory(node) return node.parked_for == 'memory' or not node.parked_for and node.parked_why == 'out of memory' end
 
+-- True if the node is parked because the cluster needs another version. A rebuild would not help.
+function overview.is_too_old(node) return (node.parked_why or ''):find('version of tidelock', 1, true) ~= nil end
+
 -- Finds the problem of one node, up or down. -> the problem, what to do about it; nil: none
 local function trouble_of(node, list)
   if node.down then return overview.why_down(node) end
@@ -119,6 +122,7 @@ local function trouble_of(node, list)
   if node.role == 'mending' then return 'mends its damaged log, and does not vote', 'its row says what it waits for (tidelock help disks)' end
   if node.waits then return 'waits: ' .. node.parked_why end
   if (node.parked_at or 0) > 0 then
+    if overview.is_too_old(node) then return ('is parked at entry %.0f'):format(node.parked_at), 'upgrade it (tidelock help running)' end
     for _, other in ipairs(list) do
       if other.role == 'leader' and other.parked_at == 0 then
         return ('is parked at entry %.0f'):format(node.parked_at), lost_snapshot(node) and "it takes the leader's state by itself"

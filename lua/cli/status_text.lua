@@ -6,8 +6,9 @@ local text = {}
 -- Explains a parked node, and what to do about it while other nodes serve.
 local function parked(node, others)
   if node.waits then return '  WAITS: ' .. node.parked_why end
+  local may_rebuild = others and node.parked_for ~= 'snapshot' and not overview.is_too_old(node)
   return ('  PARKED at entry %d: %s%s'):format(node.parked_at, node.parked_why,
-    others and node.parked_for ~= 'snapshot' and ("; tidelock rebuild %d: it takes the leader's state"):format(node.id) or '')
+    may_rebuild and ("; tidelock rebuild %d: it takes the leader's state"):format(node.id) or '')
 end
 
 local function note_of(node, others)

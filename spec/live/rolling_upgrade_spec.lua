@@ -117,6 +117,7 @@ local function keeps_old_version_out()
   p.binary = P.BIN
   p:wait('it waits', function() return select(2, p:run('status')):find 'WAITS' or select(2, p:run('status')):find 'PARKED' end)
   p:says('status --wait --timeout 500', 3)
+  assert.is_nil(select(2, p:run 'status'):match '[^\n]*tidelock rebuild.*')
   for i = 2, 5 do p:says('call counter.add apples 1', 0, tostring(i)) end
   p:says('snapshot --to 127.0.0.1:' .. p.ports[leader()], 0)
   upgrade(back)
