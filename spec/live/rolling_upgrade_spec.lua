@@ -4,11 +4,12 @@ local P = require 'spec.support.processes'
 local p, clients, RELEASED
 
 local function form(version)
+  local examples = 'spec/fixtures/' .. version .. '/examples'
   RELEASED = P.released(version)
   p, clients = P.new(3), {}
   p.binary = RELEASED
   for id = 1, 3 do
-    p:start(id, 'n' .. id, ('--machine @/kv.lua --machine @/queue.lua --machine @/counter.lua '):gsub('@', ('spec/fixtures/%s/examples'):format(version))
+    p:start(id, 'n' .. id, ('--machine @/kv.lua --machine @/queue.lua --machine @/counter.lua '):gsub('@', examples)
       .. '--snapshot-entries 300 --snapshot-keep 100 --cluster ' .. p.line)
   end
   p:ready()

@@ -14,7 +14,8 @@
 /* Appends the text of the value at the front of `packed`. OK; INVALID, TOO_DEEP: nothing is appended. */
 enum status json_write(struct buffer *out, struct slice packed) MUST_USE;
 
-/* The same, but TOO_LARGE if the text would be longer than `bytes_max`. It can be six times as long as `packed`. */
+/* Like json_write, but returns TOO_LARGE if the text would be longer than `bytes_max`. The text can be six times as long
+ * as `packed`. */
 enum status json_write_at_most(struct buffer *out, struct slice packed, size_t bytes_max) MUST_USE;
 
 #endif

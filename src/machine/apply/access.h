@@ -32,7 +32,7 @@ struct slice access_name(const struct access_user *user);
 /* The SHA-256 of its token; empty: it is "anonymous". */
 struct slice access_hash(const struct access_user *user);
 
-/* Its roles (rows/roles.h). */
+/* Returns the user's roles (rows/roles.h). */
 struct slice access_roles(const struct access_user *user);
 
 /* A hash of its roles, which is not 0. */

@@ -210,7 +210,7 @@ static void read_file(struct build *build, size_t at)
     if (!build->failed &&
         lexer_check(buffer_slice(&source), shown, RUNTIME_NEWEST, build->why, note_required, build) != STATUS_OK)
         build->failed = true;
-    build->wanting = build->path; /* `shown` ends with this call */
+    build->wanting = build->path;     /* `shown` ends with this call */
     build->files[at].source = source; /* note_required may have moved the list */
 }
 
