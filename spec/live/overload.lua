@@ -49,7 +49,8 @@ end
 
 local PROTOCOLS = { 'rpc', 'resp', 'http' }
 local OUTCOMES = { ['END!'] = 'ok', BUSY = 'BUSY', TIMEOUT = 'TIMEOUT', LOST = 'LOST', NO_LEADER = 'NO_LEADER', TOO_LARGE = 'TOO_LARGE',
-  BUDGET = 'BUDGET', BAD_ARGS = 'BAD_ARGS', COMPACTED = 'COMPACTED', SCRIPT = 'SCRIPT', PARKED = 'PARKED', from = 'began' }
+  BUDGET = 'BUDGET', BAD_ARGS = 'BAD_ARGS', COMPACTED = 'COMPACTED', SCRIPT = 'SCRIPT', PARKED = 'PARKED',
+  UNKNOWN = 'UNKNOWN', from = 'began' }
 
 local counts, peers = {}, {}
 

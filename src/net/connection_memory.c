@@ -17,7 +17,7 @@ enum {
     PROGRESS_BYTES = 64 * 1024 /* a connection that moves less between two sweeps makes no progress */
 };
 
-static const double SWEEP_SECONDS = 1;
+static const double SWEEP_SECONDS = 2;
 
 static size_t output_bytes(const struct net *net)
 {
