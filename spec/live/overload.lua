@@ -266,7 +266,7 @@ end
 -- Each control character takes six bytes in JSON.
 function trials.json_expansion()
   for _ = 1, scaled(20) do
-    open(follower, get '/v1/load/controls?key=3', 1, 1)
+    open(follower, get '/v1/load/controls?key=2', 1, 1)
     open(follower, get '/v1/load/controls?key=7', 1, 1)
   end
   drive()

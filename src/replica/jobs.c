@@ -226,7 +226,7 @@ static void run_query(struct machine_job *job, struct machine_query_item *item, 
     item->later = item->live ? !machine_query_live(machine, item->live_number, name, args, used, &job->results)
                              : !machine_query_briefly(machine, name, args, item->now_ms, used, &job->results);
     machine_show_only(machine, (struct slice){0});
-    if (item->later && machine_frozen_bytes(machine) <= memory_share(MEMORY_VIEWS))
+    if (item->later && (job->views_unused || machine_frozen_bytes(machine) <= memory_share(MEMORY_VIEWS)))
         item->frozen = machine_share(machine);
 }
 

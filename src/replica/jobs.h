@@ -173,6 +173,7 @@ struct machine_job {
     /* QUERY */
     struct machine_query_item *queries;
     size_t queries_count, queries_capacity;
+    bool views_unused; /* no long query is in progress, so one gets a view however much other views hold */
     size_t reached; /* set: the first so many were looked at; those that are not `later` have answers, in order */
     struct buffer bytes;
     uint64_t number;         /* SHARE: the replica's, to know whom it is for; ROT, LIVE_READ */

@@ -121,6 +121,7 @@ void reads_turn(struct replica *replica)
     replica->reads_count = kept;
     if (job == NULL)
         return;
+    job->views_unused = long_query_is_idle(replica);
     replica->query_out = true;
     gate_give(replica, job);
 }

@@ -131,6 +131,7 @@ struct rebuilding {
 
 /* Views of the state that readers look at (long_query.c). */
 struct views {
+    bool full;                  /* a long query got no view: such queries wait until those in progress have ended */
     struct long_query *queries; /* those that wait for a reader, the oldest first: a ring of LONG_QUERIES_MAX */
     size_t first, count;
     size_t querying;    /* queries at readers */

@@ -33,9 +33,14 @@ void long_query_flush(struct replica *replica)
     gate_give(replica, job);
 }
 
+bool long_query_is_idle(const struct replica *replica)
+{
+    return replica->views.count == 0 && replica->views.querying == 0;
+}
+
 bool long_query_has_room(const struct replica *replica)
 {
-    return replica->views.count < LONG_QUERIES_MAX;
+    return replica->views.full ? long_query_is_idle(replica) : replica->views.count < LONG_QUERIES_MAX;
 }
 
 void long_query_add(struct replica *replica, const struct machine_query_item *item)
@@ -43,14 +48,10 @@ void long_query_add(struct replica *replica, const struct machine_query_item *it
     struct views *views = &replica->views;
     struct pending *request = request_of(replica, item->request);
     bool waits = request != NULL && request->state == REQUEST_QUERYING;
-    if (waits && item->frozen == NULL) {
-        request_fail(replica, request, ERROR_BUSY,
-                     "long queries in progress keep too many old rows in memory; try again");
-        return;
-    }
+    views->full = item->frozen == NULL;
     if (waits)
         request->is_long = true;
-    if (!waits || !long_query_has_room(replica)) {
+    if (!waits || views->full || views->count == LONG_QUERIES_MAX) {
         if (item->frozen != NULL)
             long_query_give_back(replica, item->frozen);
         if (waits)

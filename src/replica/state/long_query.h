@@ -6,6 +6,8 @@
 
 struct machine_frozen;
 
+/* True if no query waits for a reader, or runs on one. */
+bool long_query_is_idle(const struct replica *replica);
 /* True if one more query may wait for a reader. */
 bool long_query_has_room(const struct replica *replica);
 /* A query took longer than its slice: it waits for a reader. */
