@@ -97,7 +97,7 @@ CFLAGS_ALL = -std=c11 -D_GNU_SOURCE -DTIDELOCK_VERSION='"$(VERSION)"' -fPIC -pth
 LIBS = $(LUAJIT_LIBS) $(EV_LIBS) $(AIO_LIBS) $(ZSTD_LIBS) $(CRYPTO_LIBS) $(LLHTTP_LIBS) -lm -ldl
 
 SRC      := $(sort $(shell find src -name '*.c'))
-CORE_SRC := $(filter-out src/net/% src/node/% src/cli/%,$(SRC)) src/net/ordered.c
+CORE_SRC := $(filter-out src/net/% src/node/% src/cli/%,$(SRC)) src/net/ordered.c src/net/output.c
 FOREIGN  := $(LLHTTP_SRC:%.c=$(BUILD)/llhttp/%.o)
 OBJ      := $(SRC:src/%.c=$(BUILD)/%.o) $(BUILD)/embed.o $(FOREIGN)
 CORE_OBJ := $(CORE_SRC:src/%.c=$(BUILD)/%.o) $(BUILD)/embed.o $(FOREIGN)
