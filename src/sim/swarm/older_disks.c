@@ -23,6 +23,7 @@ struct put_back {
     uint32_t sleeper; /* down since the copies were made; REPLICA_WORLD_NOBODY: none */
     uint64_t term;    /* the highest on a disk then: a vote in a later one is forgotten, and it may be led twice */
     bool elected;     /* there was a later one */
+    uint64_t terms[REPLICA_WORLD_NODES_MAX]; /* of each node when all were told to end; 0: it was down */
 };
 
 static void run(struct put_back *all, uint64_t ms)
@@ -79,18 +80,22 @@ static void go_on(struct put_back *all)
     write_some(all);
 }
 
-/* Whether a majority keeps disks with all that was ever committed. */
+/* Whether a majority keeps disks with all that was ever committed, and with the latest term. A node that missed that term can
+ * elect a leader of an earlier one together with a node that was set back. */
 static bool is_kept(const struct put_back *all)
 {
+    const uint64_t term = all->elected ? replica_world_highest_term(all->swarm->world) : 0;
     uint32_t holders = 0;
     for (uint32_t i = 0; i < all->swarm->field.nodes; i++)
-        holders += all->copies[i] == NULL && replica_world_is_whole(all->swarm->world, i);
+        holders += all->copies[i] == NULL && all->terms[i] >= term && replica_world_is_whole(all->swarm->world, i);
     return holders * 2 > all->swarm->field.nodes;
 }
 
 static void end_all(struct put_back *all)
 {
     struct swarm *swarm = all->swarm;
+    for (uint32_t i = 0; i < swarm->field.nodes; i++)
+        all->terms[i] = replica_world_look(swarm->world, i).term;
     for (uint32_t i = 0; i < swarm->field.nodes; i++)
         if (swarm_is_up(swarm, i) && prng_below(&swarm->own_prng, 2) == 0)
             replica_world_stop(swarm->world, i);

@@ -63,6 +63,8 @@ enum { SWARM_FOLLOWERS = 12, SWARM_WATCHERS = 6, SWARM_STREAMS_STEP_MS = 100, SW
 struct swarm_streams {
     struct prng prng;
     uint64_t step_at;                  /* UINT64_MAX: never */
+    uint32_t laggard;                  /* the node whose machine is made to stand still, */
+    uint64_t lag_until;                /* until then */
     bool resting;                      /* all followers read, and none leaves */
     uint32_t follows[SWARM_FOLLOWERS]; /* the last request of each, plus 1; 0: none yet */
     struct swarm_watcher {

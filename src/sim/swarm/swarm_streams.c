@@ -4,6 +4,8 @@
  * In every phase they start at any node, often at the one that is furthest behind, and resume elsewhere when they are ended.
  * At each step, every open stream must be current within a bound (sim/cluster/followers.h, sim/cluster/watchers.h).
  */
+#include <string.h>
+
 #include "replica/watch.h"
 #include "sim/cluster/followers.h"
 #include "sim/cluster/watchers.h"
@@ -17,6 +19,8 @@ enum {
     PAUSES_PARTS = 10000, /* at each step: a follower stops reading, */
     READS_PARTS = 200000, /* reads again, */
     LEAVES_PARTS = 8000,  /* a client leaves, to come again at another node */
+    MOVES_PARTS = 40000,  /* the same while a node is made to lag, */
+    LAGS_PARTS = 15000,   /* which begins so often */
     CURRENT_MS = 8000     /* until each has the present answer when all is at rest */
 };
 
@@ -31,11 +35,23 @@ static bool is_running(const struct swarm *swarm, uint32_t node)
     return look.up && !look.paused;
 }
 
-/* Any node; or, half of the time, the one that has applied least. */
+static bool is_lagging(const struct swarm *swarm)
+{
+    return replica_world_now(swarm->world) < swarm->streams.lag_until;
+}
+
+static bool leaves(struct swarm *swarm)
+{
+    return prng_chance(&swarm->streams.prng, is_lagging(swarm) ? MOVES_PARTS : LEAVES_PARTS);
+}
+
+/* The node that is made to lag. Else any node; or, half of the time, the one that has applied least. */
 static uint32_t draw_node(struct swarm *swarm)
 {
     uint32_t node = (uint32_t)prng_below(&swarm->streams.prng, swarm->field.nodes);
     uint64_t least = UINT64_MAX;
+    if (is_lagging(swarm))
+        return swarm->streams.laggard;
     if (prng_below(&swarm->streams.prng, 2) == 0)
         return node;
     for (uint32_t i = 0; i < swarm->field.nodes; i++) {
@@ -106,7 +122,7 @@ static void step_follower(struct swarm *swarm, uint32_t number)
         follow(swarm, number, &now);
     else if (streams->resting)
         replica_world_follower_reads(swarm->world, request, true);
-    else if (prng_chance(&streams->prng, LEAVES_PARTS))
+    else if (leaves(swarm))
         replica_world_follower_leaves(swarm->world, request);
     else if (prng_chance(&streams->prng, now.reads ? PAUSES_PARTS : READS_PARTS))
         replica_world_follower_reads(swarm->world, request, !now.reads);
@@ -155,7 +171,7 @@ static void step_watcher(struct swarm *swarm, uint32_t number)
         watcher->open = told != REPLICA_WORLD_ENDED && told != REPLICA_WORLD_GONE;
     }
     buffer_close(&out);
-    if (watcher->open && prng_chance(&swarm->streams.prng, LEAVES_PARTS)) {
+    if (watcher->open && leaves(swarm)) {
         replica_world_unwatch(swarm->world, watcher->watch);
         watcher->open = false;
         watcher->resumes = prng_below(&swarm->streams.prng, 2) == 0;
@@ -163,6 +179,22 @@ static void step_watcher(struct swarm *swarm, uint32_t number)
 }
 
 /* --- all of them ------------------------------------------------------------------------------------------------------- */
+
+/* The usual faults seldom let a node lag for longer than an election timeout, yet recover before it ends its streams. So
+ * now and then a machine stands still for two timeouts, and some clients come to its node meanwhile. */
+static void lag(struct swarm *swarm)
+{
+    struct swarm_streams *streams = &swarm->streams;
+    const uint64_t now = replica_world_now(swarm->world);
+    if (!swarm->options.streams || strcmp(swarm->report->phase, "faults") != 0 || swarm->gentle)
+        return;
+    if (now >= streams->lag_until && prng_chance(&streams->prng, LAGS_PARTS)) {
+        streams->laggard = (uint32_t)prng_below(&streams->prng, swarm->field.nodes);
+        streams->lag_until = now + 2 * (uint64_t)swarm->election_ms;
+        if (is_running(swarm, streams->laggard))
+            replica_world_hang_machine(swarm->world, streams->laggard, 2 * (uint64_t)swarm->election_ms);
+    }
+}
 
 /* The bound that the manual states, and the delay of a position; on a clock that runs a fifth too slowly. */
 static uint64_t stale_ms(const struct swarm *swarm)
@@ -174,6 +206,7 @@ static uint64_t stale_ms(const struct swarm *swarm)
 static const char *step(struct swarm *swarm)
 {
     swarm->streams.step_at = replica_world_now(swarm->world) + SWARM_STREAMS_STEP_MS;
+    lag(swarm);
     for (uint32_t number = 0; number < SWARM_FOLLOWERS; number++)
         step_follower(swarm, number);
     for (uint32_t number = 0; number < SWARM_WATCHERS; number++)
