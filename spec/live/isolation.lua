@@ -93,6 +93,40 @@ function cases.sessions()
   assert(holder:call('tidelock.tokens', 'anonymous'))
 end
 
+function cases.session_limit()
+  assert(holder:call('tidelock.tokens', 'anonymous', '', { kv = 'write' }, 0))
+  assert(holder:call('tidelock.limits', 'sessions', 6))
+  local function open(c, ttl_ms) return (assert(c:call('tidelock.session_open', ttl_ms))) end
+  local few, many = { open(holder, 600000) }, {}
+  for i = 1, 12 do many[i] = open(anonymous, 6000000) end
+  few[2] = open(holder, 600000)
+  for _, id in ipairs(few) do expect('ok', 'one of few', holder:call('tidelock.session_keep', id)) end
+  for i, id in ipairs(many) do expect(i > 8 and 'ok' or 'SESSION_EXPIRED', 'session ' .. i, anonymous:call('tidelock.session_keep', id)) end
+end
+
+-- Code in an answer or an error would run as the service that receives it.
+function cases.answers()
+  assert(put(holder, 'third', 1, [[
+    function m.commands.price(ctx, name) return ctx.call(name).price or 'none' end
+    function m.commands.caught(ctx, name)
+      local _, err = pcall(ctx.call, name)
+      return { err.code, err.data and err.data.price or 'none' }
+    end]]))
+  assert(put(token('team', { shop = 'deploy' }), 'shop', 1, [[
+    local function lazy(ctx) return setmetatable({}, { __index = function() return ctx.call('vault.get', 'k') end }) end
+    function m.commands.plain() return { price = 7 } end
+    function m.commands.refuse(ctx) ctx.fail('SOLD_OUT', 'no', { price = 7 }) end
+    function m.commands.lazy(ctx) return lazy(ctx) end
+    function m.commands.raise(ctx) error { code = 'SOLD_OUT', data = lazy(ctx) } end
+    function m.commands.code() return { price = function() end } end]]))
+  expect('ok', 'set', holder:call('vault.set', 'k', 'secret'))
+  assert(holder:call('third.price', 'shop.plain') == 7)
+  assert(json.encode(holder:call('third.caught', 'shop.refuse') or nil) == '["SOLD_OUT",7]')
+  assert(json.encode(holder:call('third.caught', 'shop.raise') or nil) == '["SCRIPT_ERROR","none"]')
+  expect('SCRIPT_ERROR', 'a metatable', holder:call('third.price', 'shop.lazy'))
+  assert(select(2, holder:call('third.price', 'shop.code')).message:find 'the answer of shop.code')
+end
+
 function cases.reach()
   local team = token('team', { shop = 'deploy', third = 'write', kv = 'read' })
   assert(put(holder, 'third', 1))

@@ -21,6 +21,10 @@ describe('a cluster with a key', function()
 
   it('lets only the credential that opened a session use, keep and end it', function() passes 'sessions' end)
 
+  it('makes room for a session at the cost of the credential that has the most', function() passes 'session_limit' end)
+
+  it('passes no code from a service with limited reach to its caller', function() passes 'answers' end)
+
   it('lets code call only the services that its deployer could use', function()
     passes 'reach'
     p:stop(1)
@@ -31,6 +35,24 @@ describe('a cluster with a key', function()
   it('shows a client only the services that it may read', function() passes 'lists' end)
 
   it('sends no event from after the expiry of a token', function() passes 'expiry' end)
+
+  it('does not open a session of version 0.2.0 to clients without a token by a restore', function()
+    p:stop(1)
+    p.binary = P.released '0.2.0'
+    start('old', '--machine examples/kv.lua --cluster ' .. p.line)
+    local anonymous = ' --tls-ca ' .. p:path 'crt'
+    local anna = anonymous .. ' --token-file ' .. p:write('anna', p:says('token add anna --role write' .. key, 0))
+    p:says('token add anonymous --role kv=write' .. key, 0)
+    local function open(as) return (p:says('call tidelock.session_open 600000' .. as, 0):match '%x+%-%x+') end
+    local annas, keys = open(anna), open(key)
+    p:says('backup ' .. p:path 'backup' .. key, 0)
+    p:stop(1)
+    p.binary = P.BIN
+    p:says(('restore %s --data %s --keep-tokens'):format(p:path 'backup', p:path 'new'), 0)
+    start('new', '--cluster ' .. p.line)
+    p:says('call tidelock.session_keep ' .. annas .. anonymous, 6, 'SESSION_EXPIRED')
+    p:says('call tidelock.session_keep ' .. keys .. key, 0)
+  end)
 
   it('is restored with the tokens that the operator keeps', function()
     local shown = {}

@@ -341,6 +341,16 @@ describe('a session', function()
     assert.equal(1, ask(w, ANNA, annas, 'counter.add', 'x').value)
     assert.equal(2, ask(w, KEY, keys, 'counter.add', 'x').value)
   end)
+
+  it('of runtime 2 gives a reader no stored answer for a batch of queries', function()
+    local w = world(2)
+    assert.is_true(w:call(w:leader(), 'tidelock.tokens', 'anonymous', '', { counter = 'read' }, 0).ok)
+    local keys = ask(w, KEY, nil, 'tidelock.session_open', 30000).value
+    local batch = { 'counter.value', { 'x' } }
+    assert.equal(1, ask(w, KEY, keys, 'counter.add', 'x').value)
+    assert.equal('DENIED', ask(w, NO_KEY, keys, 'tidelock.batch', batch).code)
+    assert.is_true(ask(w, NO_KEY, nil, 'tidelock.batch', batch).ok)
+  end)
 end)
 
 describe('a row that expires', function()

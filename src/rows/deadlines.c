@@ -134,20 +134,28 @@ bool deadline_drop(struct tree *tree, const struct deadline *due)
     return found;
 }
 
-bool deadline_first(struct tree *tree, enum deadline_kind kind, struct deadline *due)
+struct tree_cursor *deadline_cursor(struct tree *tree, enum deadline_kind kind, uint64_t from_ms, bool reverse)
 {
     struct buffer lo = {0};
     struct buffer hi = {0};
+    due_bounds(&lo, &hi, kind, DEADLINE_NEVER);
+    if (from_ms > 0)
+        key_append_number(&lo, (double)from_ms);
+    struct tree_cursor *cursor = tree_cursor_open(tree, buffer_slice(&lo), buffer_slice(&hi), reverse);
+    buffer_close(&lo); /* the cursor has copied its bounds */
+    buffer_close(&hi);
+    return cursor;
+}
+
+bool deadline_first(struct tree *tree, enum deadline_kind kind, struct deadline *due)
+{
     struct slice key;
     struct slice value;
-    due_bounds(&lo, &hi, kind, DEADLINE_NEVER);
-    struct tree_cursor *cursor = tree_cursor_open(tree, buffer_slice(&lo), buffer_slice(&hi), false);
+    struct tree_cursor *cursor = deadline_cursor(tree, kind, 0, false);
     bool found = tree_cursor_next(cursor, &key, &value);
     if (found)
         deadline_read_key(key, due);
     tree_cursor_close(cursor);
-    buffer_close(&lo);
-    buffer_close(&hi);
     return found;
 }
 

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/planted_bug.h"
 #include "machine/apply/run_entry.h"
+#include "machine/apply/session_share.h"
 #include "rows/host_rows.h"
 #include "machine/brief.h"
 #include "machine/machine_private.h"
@@ -433,19 +434,18 @@ enum vm_outcome session_due(struct machine *machine, struct slice session, bool 
     return come(machine, session, skipped, &again_ms);
 }
 
-/* Ends the session that would be out of time first; of many that were used since they were looked at, the first of
+/* Ends the owner's session that would be out of time first; of many that were used since they were looked at, the first of
  * those looked at. */
-static enum vm_outcome make_room(struct machine *machine)
+static enum vm_outcome make_room(struct machine *machine, int owner)
 {
     struct buffer session = {0};
     struct buffer first = {0};
     struct session_facts facts;
     enum vm_outcome outcome = VM_OK;
+    uint64_t due_ms = 0;
     uint64_t again_ms = 1;
     uint64_t first_ms = UINT64_MAX;
     for (int looked = 0; again_ms > 0 && outcome == VM_OK; looked++) {
-        struct deadline due;
-        struct slice what;
         if (looked == LOOKED_MAX && machine->limits.runtime >= 2 &&
             !PLANTED_BUG(session_limit_looks_at_all_sessions)) {
             const bool known = load(machine->tree, buffer_slice(&first), &facts);
@@ -453,11 +453,7 @@ static enum vm_outcome make_room(struct machine *machine)
             outcome = end(machine, buffer_slice(&first), &facts, false);
             break;
         }
-        bool waits =
-            deadline_first(machine->tree, DEADLINE_SESSION, &due) && deadline_get(machine->tree, &due, &what);
-        CHECK(waits);
-        buffer_clear(&session);
-        buffer_append(&session, what.data, what.size);
+        session_first_of_owner(machine->tree, owner, &due_ms, &session);
         outcome = come(machine, buffer_slice(&session), false, &again_ms);
         if (again_ms < first_ms) {
             first_ms = again_ms;
@@ -471,7 +467,7 @@ static enum vm_outcome make_room(struct machine *machine)
 }
 
 /* Ends sessions until there is room for one more; if there are far too many, some of them. */
-static enum vm_outcome make_rooms(struct machine *machine)
+static enum vm_outcome make_rooms(struct machine *machine, bool by_owner)
 {
     const uint64_t spent = vm_spent(machine->vm);
     enum vm_outcome outcome = VM_OK;
@@ -479,7 +475,7 @@ static enum vm_outcome make_rooms(struct machine *machine)
         if (machine->limits.runtime >= 2 && ended > 0 && !PLANTED_BUG(one_entry_ends_all_surplus_sessions) &&
             (ended == ENDED_MAX || vm_spent(machine->vm) - spent >= machine->limits.budget))
             break; /* the next entries end the others */
-        outcome = make_room(machine);
+        outcome = make_room(machine, by_owner ? session_largest_owner(machine->tree) : SESSION_ANY_OWNER);
     }
     return outcome;
 }
@@ -492,7 +488,7 @@ static enum vm_outcome open_session(struct machine *machine, const struct entry 
     char text[SESSION_TEXT_MAX];
     if (ttl_ms < SESSION_TTL_MIN_MS || ttl_ms > SESSION_TTL_MAX_MS)
         return refuse(result, ERROR_BAD_ARGS, "ttl_ms must be a whole number from 100 to 604800000, seven days");
-    if (make_rooms(machine) == VM_PARK)
+    if (make_rooms(machine, suffix.size > 0) == VM_PARK)
         return VM_PARK;
     if (suffix.size == SESSION_SUFFIX_DIGITS)
         snprintf(text, sizeof text, "%llx-%.*s", (unsigned long long)entry->index, SESSION_SUFFIX_DIGITS,

@@ -9,10 +9,9 @@
 
 enum { RANDOM_DIGITS = 2 * SESSION_RANDOM_BYTES, OWNER_DIGITS = SESSION_SUFFIX_DIGITS - RANDOM_DIGITS };
 
-static void write_owner(const void *random_digits, uint64_t credential, char owner[OWNER_DIGITS + 1])
+static void write_owner(uint64_t credential, char owner[OWNER_DIGITS + 1])
 {
-    snprintf(owner, OWNER_DIGITS + 1, "%016llx",
-             (unsigned long long)hash64_of_two(hash64(random_digits, RANDOM_DIGITS), credential));
+    snprintf(owner, OWNER_DIGITS + 1, "%016llx", (unsigned long long)hash64(&credential, sizeof credential));
 }
 
 void session_id_suffix(const uint8_t random[SESSION_RANDOM_BYTES], uint64_t credential,
@@ -20,7 +19,7 @@ void session_id_suffix(const uint8_t random[SESSION_RANDOM_BYTES], uint64_t cred
 {
     for (size_t i = 0; i < SESSION_RANDOM_BYTES; i++)
         snprintf(suffix + 2 * i, 3, "%02x", random[i]);
-    write_owner(suffix, credential, suffix + RANDOM_DIGITS);
+    write_owner(credential, suffix + RANDOM_DIGITS);
 }
 
 bool session_id_is_long(struct slice id)
@@ -31,8 +30,13 @@ bool session_id_is_long(struct slice id)
 bool session_id_has_owner(struct slice id, uint64_t credential)
 {
     char owner[OWNER_DIGITS + 1];
-    write_owner(id.data + id.size - SESSION_SUFFIX_DIGITS, credential, owner);
+    write_owner(credential, owner);
     return memcmp(id.data + id.size - OWNER_DIGITS, owner, OWNER_DIGITS) == 0;
+}
+
+uint16_t session_id_owner(struct slice id)
+{
+    return session_id_is_long(id) ? (uint16_t)hash64(id.data + id.size - OWNER_DIGITS, OWNER_DIGITS) : 0;
 }
 
 void session_id_short(uint64_t cluster_id, uint64_t index, struct slice user, char id[SESSION_TEXT_MAX])

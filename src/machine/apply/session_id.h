@@ -1,7 +1,7 @@
 /* machine/apply/session_id.h - the id of a session, which also says who owns it.
  *
  * From runtime 3 on, an id is INDEX-SUFFIX in hexadecimal digits. The leader makes the suffix and puts it into the entry: 128 random
- * bits, then a 64-bit hash of these bits and the owner's credential. The state finds a session by its whole id, so a client cannot
+ * bits, then a 64-bit hash of the owner's credential. The state finds a session by its whole id, so a client cannot
  * change the owner part. A node can therefore check ownership from the request alone, before it reaches the log.
  *
  * Sessions of older runtimes, and those that test tools open, have the short form INDEX-HASH. Its 32 bits depend on the cluster, the
@@ -21,6 +21,9 @@ void session_id_suffix(const uint8_t random[SESSION_RANDOM_BYTES], uint64_t cred
 /* Whether an id has the long form, and whether such an id belongs to this credential. */
 bool session_id_is_long(struct slice id);
 bool session_id_has_owner(struct slice id, uint64_t credential);
+
+/* Returns a number that all sessions of one credential share, and that two credentials rarely do. Short ids have 0. */
+uint16_t session_id_owner(struct slice id);
 
 /* Writes an id of the short form, and tests for one. `user`: the name of the owner's token; empty: the owner has none. */
 void session_id_short(uint64_t cluster_id, uint64_t index, struct slice user, char id[SESSION_TEXT_MAX]);

@@ -137,6 +137,9 @@ static bool may_all(const struct replica *replica, const struct access_user *use
     if (pack_read_array(&reader, &count) != STATUS_OK)
         count = 0; /* it will be refused as such */
     struct need need = {ACCESS_WRITE, {0}};
+    /* A batch of queries also uses up a seq, and returns what is stored for it. */
+    if (request->session.size > 0 && !has(user, need))
+        return refuse(user, need, why, size);
     for (uint32_t i = 0; i < count; i++) {
         uint32_t parts = 0;
         struct slice name;

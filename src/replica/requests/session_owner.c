@@ -57,10 +57,12 @@ bool session_owner_matches(const struct replica *replica, const struct request *
     if (session_id_is_long(id))
         return session_id_has_owner(id, credential_of(request));
     /* A short id depends on the cluster that made it. A node that has applied nothing does not know its cluster yet, and the
-     * request is checked again later. For a session from before a restore, the machine's own rule decides. */
+     * request is checked again later. After a restore the owner cannot be verified. The machine then refuses all tokens, and
+     * clients that the row "anonymous" limits are refused here. */
     const bool is_restored =
         replica->applied >= SNAPSHOT_ANEW_STEP && session_id_index(id) <= replica->applied - SNAPSHOT_ANEW_STEP;
-    return replica->applied == 0 || is_restored ||
+    const bool is_limited = request->anonymous != REQUEST_NOT_ANONYMOUS && replica_anonymous(replica) != 0;
+    return replica->applied == 0 || (is_restored && !is_limited) ||
            session_id_has_user(id, replica->identity.cluster_id, request->user);
 }
 

@@ -257,6 +257,9 @@ static int ctx_call(lua_State *L)
     if (row_check_push_args(L, function->mount, function->args, packed, why) < 0)
         return fail(L, "BAD_ARGS", "ctx.call: %s: %s", lua_tostring(L, 1), why);
     vm_enter(L, 3, function->ref, function->mount, function->kind == VM_QUERY || vm->querying);
+    const char *invalid = ctx_copy_from_limited(L, function->mount);
+    if (invalid != NULL)
+        return luaL_error(L, "ctx.call: the answer of %s: %s", lua_tostring(L, 1), invalid);
     if (runtime_version(L) >= 2 && function->mount->holds != HOLDS_NOTHING &&
         !PLANTED_BUG(caller_changes_the_answerers_tables))
         own_answer(L); /* what lives as long as the module is not the caller's to change */
@@ -325,6 +328,7 @@ int ctx_pcall(lua_State *L)
         lua_replace(L, 1);
         return lua_gettop(L);
     }
+    const struct vm_mount *raiser = vm->current;
     vm->calls_open = calls_open;
     vm->querying = querying;
     vm->current = current;
@@ -342,6 +346,8 @@ int ctx_pcall(lua_State *L)
         vm_rollback(vm, mark);
     if (vm->test_hooks != NULL)
         vm->test_hooks->undo(vm, tested);
+    if (ctx_copy_from_limited(L, raiser) != NULL)
+        lua_replace(L, -2); /* the reason becomes the error */
     charge_caught(L);
     fail_lend(L);
     error_table(L);

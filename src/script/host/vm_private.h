@@ -176,6 +176,11 @@ struct vm *ctx_begin(lua_State *L, const char *name);
  * the name; NULL: nothing. */
 void ctx_check_reach(lua_State *L, struct slice name, const struct vm_function *function);
 
+/* ctx_reach.c: if `from` is another service and its reach is limited, replaces its answer or error at the top with a plain copy. A
+ * function or metamethod in it would run as the current service, with that service's reach, timers and events. Returns NULL, or why
+ * it is not a value, which is then pushed [-0, +0 | +1]. */
+const char *ctx_copy_from_limited(lua_State *L, const struct vm_mount *from);
+
 /* Collects all garbage, also outside of any pcall. The collector takes memory to make its table of texts smaller, so the
  * bound does not hold for it: an error there would end the process. */
 void vm_collect(struct vm *vm);

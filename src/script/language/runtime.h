@@ -16,7 +16,8 @@
  *   3   version 0.3.0:
  *       the limit state_bytes; batches obey answer_bytes; clear takes a limit; 1,000 arguments; refusals name limits
  *       an entry TIME may take cluster time back
- *       random session ids; ctx.call is limited to the roles of the deployer
+ *       random session ids; the limit sessions ends one of the credential that has the most
+ *       ctx.call is limited to the roles of the deployer, and such code passes only values to its caller
  *       null in an optional field of an argument means absent
  *
  * Modules are loaded by the rules of 1, always: a node that restarts loads them anew, long after the entry that brought
