@@ -92,6 +92,7 @@ local function leaves_admin(c, name, roles)
   end
   valid[token.DEV] = nil -- only `tidelock dev` knows that token
   if name ~= 'anonymous' and (valid[name] or {})['*'] ~= 'admin' then return true end -- it takes nothing from an administrator
+  if not (valid[name] or roles) then return true end -- the cluster answers NOT_FOUND
   valid[name] = roles or {}
   for _, one in pairs(valid) do
     if one['*'] == 'admin' then return true end
@@ -119,7 +120,7 @@ function actions.add(name, options, cli)
   local secret = anonymous and '' or sys.secret()
   local ends = days and math.floor(sys.wall() * 1000) + days * 24 * 3600 * 1000 or 0
   local roles = roles_of(options.role, cli)
-  local refused = anonymous and refuse_lockout(name, not days and roles or nil, options, cli) -- a row that expires keeps nobody in
+  local refused = anonymous and refuse_lockout(name, days and {} or roles, options, cli) -- a row that expires keeps nobody in
   if refused then return refused end
   local value, index = ask(options, { name, anonymous and '' or hash.sha256(secret), roles, ends }, cli)
   if not value then return index end

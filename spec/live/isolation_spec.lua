@@ -1,4 +1,4 @@
--- What one credential can reach of another's: sessions, services, and lists of them. The cases are in isolation.lua.
+-- Isolation between credentials: their sessions, their services, and lists of services. The cases are in isolation.lua.
 local P = require 'spec.support.processes'
 
 describe('a cluster with a key', function()

@@ -28,6 +28,7 @@ describe('the last administrator', function()
     p:says('token add deployer --role deploy', 0)
     p:says('token add anonymous --role kv=read', 6, REFUSAL, 'tidelock token add NAME --role admin')
     p:says('token add anonymous --role kv=read --json', 6, '{"error":', '"CONFLICT"')
+    for _, words in ipairs { 'call tidelock.tokens', 'token revoke' } do p:says(words .. ' anonymous', 5, 'NOT_FOUND') end
     assert.falsy(p:says('token list', 0):find 'anonymous')
     local anna = admin 'anna'
     p:says('token add anonymous --role kv=read', 0)

@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/planted_bug.h"
-#include "machine/apply/tokens.h"
 #include "node/metrics.h"
 #include "node/node_private.h"
 #include "node/visible.h"
@@ -223,9 +222,6 @@ void admin_requests_take(struct node *node, uint64_t call, struct request *reque
         buffer_close(&error);
         return;
     }
-    /* Where clients need no token, deleting the row "anonymous" would give them every right. */
-    if (!caller.closed && slice_equal(request->name, slice_text("tidelock.tokens")))
-        request->args = tokens_keep_anonymous(request->args);
     bool ours = request->name.size > sizeof host - 1 && memcmp(request->name.data, host, sizeof host - 1) == 0;
     if (!ours || slice_equal(request->name, slice_text("tidelock.batch")) || replica_takes(request->name)) {
         replica_request(node->replica, call, request, arrival_time(node));

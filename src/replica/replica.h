@@ -184,6 +184,7 @@ struct replica_options {
     bool distrusts_log_end;
     /* A huge jump of cluster time needs an operator (shared/clock.c). Real nodes set it; a simulation moves clocks on purpose. */
     bool limits_clock_jumps;
+    bool needs_no_token; /* without the row "anonymous", a client without a token may do everything here */
     const struct replica_recovered *recovered;
     struct trace_sink trace;
 };

@@ -223,6 +223,7 @@ struct replica {
     uint64_t access_version; /* how often it was replaced, or the catalog: that says which role a name needs */
     struct token_expiry expiry;
     bool tokens_unseen;             /* it has joined with an empty log, and has not caught up with a leader since */
+    bool needs_no_token;            /* as in replica_options */
     uint64_t secret[2];             /* as in replica_options */
     raft_index last_token;          /* the log has no entry TOKEN after it */
     raft_index last_token_at_start; /* of the entries that the log had or owed then, and has */

@@ -9,8 +9,10 @@
 
 #include <stdio.h>
 
+#include "base/check.h"
 #include "base/checksum.h"
 #include "base/planted_bug.h"
+#include "machine/apply/tokens.h"
 #include "machine/code/deploy.h"
 #include "replica/replica_private.h"
 #include "replica/requests/session_owner.h"
@@ -403,6 +405,17 @@ struct slice access_visible(const struct replica *replica, const struct pending 
     return replica_visible(replica, &request);
 }
 
+/* Whether the proposal of this turn has an entry of this kind. The log does not know it yet. */
+static bool proposes(const struct replica *replica, enum entry_kind kind)
+{
+    return (replica->batch_kinds >> kind & 1) != 0 && !PLANTED_BUG(rights_overlook_the_proposal_of_this_turn);
+}
+
+static bool has_pending_tokens(const struct replica *replica)
+{
+    return replica->last_token > replica->applied || proposes(replica, ENTRY_TOKEN);
+}
+
 void access_complete_entry(const struct replica *replica, const struct pending *pending, struct buffer *payload)
 {
     const struct request request = as_asked(pending);
@@ -410,6 +423,13 @@ void access_complete_entry(const struct replica *replica, const struct pending *
         session_owner_add(replica, &request, pending->number, payload);
     if (pending->host->kind == ENTRY_DEPLOY && replica->machine.runtime >= 3)
         deploy_add_reach(roles_below(replica, &request, ACCESS_WRITE), payload);
+    /* Where clients need no token, deleting the row "anonymous" would give them every right. Only the leader knows for certain
+     * that there is no such row, in which case the answer is NOT_FOUND. */
+    if (pending->host->kind == ENTRY_TOKEN && replica->needs_no_token &&
+        (replica_anonymous(replica) != 0 || has_pending_tokens(replica))) {
+        buffer_clear(payload);
+        CHECK(tokens_encode(tokens_keep_anonymous(request.args), payload) == NULL);
+    }
 }
 
 static bool may_still(const struct replica *replica, const struct pending *pending, char *why, size_t size)
@@ -446,12 +466,6 @@ bool access_admits_still(struct replica *replica, struct pending *request)
     return false;
 }
 
-/* Whether the proposal of this turn has an entry of this kind. The log does not know it yet. */
-static bool proposes(const struct replica *replica, enum entry_kind kind)
-{
-    return (replica->batch_kinds >> kind & 1) != 0 && !PLANTED_BUG(rights_overlook_the_proposal_of_this_turn);
-}
-
 /* True if the request's entry needs runtime 3 to be secure, and the log may raise the runtime before that entry. */
 static bool awaits_runtime(const struct replica *replica, const struct pending *request)
 {
@@ -470,7 +484,7 @@ bool access_is_undecided(const struct replica *replica, const struct pending *re
 {
     if (awaits_runtime(replica, request))
         return true;
-    const bool tokens_change = replica->last_token > replica->applied || proposes(replica, ENTRY_TOKEN);
+    const bool tokens_change = has_pending_tokens(replica);
     const bool code_changes = replica->last_code > replica->applied || proposes(replica, ENTRY_DEPLOY) ||
                               proposes(replica, ENTRY_MIGRATE);
     if ((!tokens_change && !code_changes) || replica_is_parked(replica) ||
