@@ -320,6 +320,26 @@ function trials.hanging_member()
   assert(ok, why)
 end
 
+-- Several limits at once, over a state that is nearly full, while all nodes take snapshots.
+function trials.together()
+  for i = 1, 30 do call('kv.set', 'filled' .. i, value_of(MB)) end
+  local unfinished = encode.http(1, 'kv.set', { value_of(MB), value_of(MB) }):sub(1, -3)
+  for i = 1, 200 do
+    local port = i % 2 == 0 and leader or follower
+    open(port, unfinished, 1, 0, true)
+    open(port, get '/v1/watch?mount=load', 1, 0, true)
+    open(port, get('/v1/load/grown?live&key=' .. i), 1, 0, true)
+  end
+  crowd(100, 20, 'kv.get', { 'filled1' }, true, true)
+  crowd(100, 5, 'load.make', { MB }, false, true)
+  crowd(20, 10, 'load.slow', { 1 }, true, true)
+  crowd(6, 20, 'load.store', { value_of(MB) }, false, true)
+  open(leader, encode.rpc(1, 'load.emit', { 3, MB }), 20, 0, true)
+  for _, port in ipairs(ports) do open(port, encode.rpc(1, 'tidelock.snapshot', {}), 1, 0, true) end
+  crowd(6, 10, 'kv.get', { 'small' }, true)
+  drive(15)
+end
+
 trials[arg[1]]()
 for _, peer in ipairs(peers) do peer.socket:close() end
 peers, writer.kept = {}, nil

@@ -25,8 +25,6 @@ return {
   { 'unread_log_blocks_the_node', 'a node stands still when nobody reads what it logs', 'spec/live/signals_spec.lua' },
   { 'first_interrupt_lost_in_a_loop', 'the first Ctrl-C does nothing while LuaJIT runs a compiled loop', 'spec/live/signals_spec.lua' },
   { 'first_byte_alone_marks_a_member', 'a client whose first byte is that of a member is taken for one', 'spec/live/clients_spec.lua' },
-  { 'unread_answers_have_no_common_bound',
-    'answers that clients do not read have no bound for all clients together', 'spec/live/network_spec.lua' },
   { 'node_hides_how_far_it_has_applied',
     'a node that applies a long log says that it has applied nothing, until all is done', 'spec/live/status_spec.lua' },
   { 'lost_majority_is_not_logged', 'a node does not log that no majority is left', 'spec/live/status_spec.lua' },

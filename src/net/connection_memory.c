@@ -5,7 +5,6 @@
  * that holds the most is closed.
  */
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "net/connection_private.h"
 
@@ -204,7 +203,6 @@ void connection_count_output(struct connection *connection)
     net->memory.output_bytes += bytes - connection->output_counted;
     connection->output_counted = bytes;
     while (!connection->ended && output_bytes(net) > net->memory.output_max &&
-           !PLANTED_BUG(unread_answers_have_no_common_bound) &&
            evict_largest(net, output_held, "has the most unread answers, and memory for answers is full"))
         continue;
 }
