@@ -37,7 +37,9 @@ for _, one in ipairs(doctor.find(nodes, said, own, sum)) do print(one.node, one.
       ['nodes[3].volume = { needed = 0, reserve = 2^40 - 2^21 }'] = '3\tits log has room for 2.0 MiB more\n',
       ['nodes[3].full = true'] = '3\tit takes no more entries: its disk has too little room for them and the next snapshot\n',
       ['said[1].metrics.process_open_fds = 19000'] = '1\tit has 19000 files open, and may open 20000\n',
-      ['said[1].metrics.tidelock_clients_max = 300'] = '1\tit takes at most 300 clients, for it may open only 20000 files\n',
+      ['said[1].metrics.tidelock_clients_max, said[1].metrics.process_max_fds = 300, 460'] =
+        '1\tit takes at most 300 clients, for it may open only 460 files\n',
+      ['said[1].metrics.tidelock_clients_max = 2100'] = '', -- memory limits them, not files
       ['said[1].metrics.process_resident_memory_bytes = 2^33.5'] = '1\tit uses 11.3 GiB of the 16.0 GiB of memory that it may use\n',
       ['local m = said[1].metrics m.tidelock_state_memory_bytes, m.tidelock_state_memory_limit_bytes = 9 * 2^20, 10 * 2^20'] =
         '1\tthe state takes 9.0 MiB of the 10.0 MiB of memory that the limit state_bytes allows\n',

@@ -4,7 +4,7 @@
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 local clients = tonumber(arg[1])
 local c = require 'tidelock.cluster' { nodes = 1, machines = { kv = 'examples/kv.lua' }, mode = 'live' }
-local ROW, ASKED, MOST_KIB = 500000, 1000, 120000 -- unread, a client may cost the node 32 MiB (net/client.h)
+local ROW, ASKED, MOST_KIB = 500000, 1000, 120000
 
 local function peak(node)
   for line in io.lines('/proc/' .. node.pid .. '/status') do
@@ -30,7 +30,7 @@ local ok, why = pcall(function()
     assert(c:query('kv.get', 'small') == i)
   end
   local now = peak(node)
-  assert(now < MOST_KIB + clients * 2 * 32768, ('the node took %d KiB'):format(now))
+  assert(now < MOST_KIB + clients * 8192, ('the node took %d KiB'):format(now))
   -- A client that reads gets all of it.
   local client = require 'tidelock.client'.new('127.0.0.1:' .. node.port)
   for _ = 1, 100 do assert(#client:query('kv.get', 'large') == ROW) end

@@ -252,16 +252,6 @@ void client_request(struct client *client, const struct client_call *own, struct
         clients->owner.request(clients->owner.context, number, request);
 }
 
-struct call *clients_find_call(struct clients *clients, uint64_t number)
-{
-    uint32_t slot = (uint32_t)number;
-    CHECK(slot < clients->calls_capacity);
-    struct call *call = &clients->calls[slot];
-    CHECK_EQ(call->generation, number >> 32);
-    CHECK(call->client != NULL);
-    return call;
-}
-
 bool client_authenticate(struct client *client, struct slice token)
 {
     _Static_assert((int)CLIENT_TOKEN_BYTES == (int)SHA256_BYTES, "the token's SHA-256");
@@ -403,18 +393,6 @@ void client_end(struct client *client, const char *why)
 }
 
 /* --- requests ------------------------------------------------------------------------------------------------------ */
-
-void client_stop(struct client *client, const char *why)
-{
-    const struct clients_owner *owner = &client->clients->owner;
-    if (client->listened && !PLANTED_BUG(stopped_client_follows_on))
-        (void)owner->gone(owner->context, client);
-    client->finished = client->stopped = true;
-    client->why = why;
-    connection_pause(client->connection, true);
-    if (client->calls == 0)
-        connection_close(client->connection, why);
-}
 
 uint64_t clients_arrival(const struct clients *clients)
 {

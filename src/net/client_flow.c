@@ -14,6 +14,16 @@ enum {
 
 /* --- requests in progress -------------------------------------------------------------------------------------------- */
 
+struct call *clients_find_call(struct clients *clients, uint64_t number)
+{
+    uint32_t slot = (uint32_t)number;
+    CHECK(slot < clients->calls_capacity);
+    struct call *call = &clients->calls[slot];
+    CHECK_EQ(call->generation, number >> 32);
+    CHECK(call->client != NULL);
+    return call;
+}
+
 /* The answer of a command cannot wait for memory, so the command must not begin without it. */
 static bool can_reserve(const struct clients *clients, size_t bytes)
 {
@@ -32,8 +42,8 @@ bool flow_begin(struct client *client, uint32_t slot, const struct request *requ
         clients->calls[client->newest].newer = slot;
     client->newest = slot;
     const size_t expected = window_expected(&clients->window, call->mark.what);
-    const bool reserves =
-        expected > LARGE_ANSWER_BYTES && !request->query_only && !client_is_query(client, request->name, &optional);
+    const bool reserves = expected > LARGE_ANSWER_BYTES && !request->query_only &&
+                          !clients->owner.is_query(clients->owner.context, request->name, &optional);
     client->reserves = reserves ? expected : 0;
     const bool admitted = !reserves || can_reserve(clients, expected);
     call->reserved = admitted ? (uint32_t)client->reserves : 0;
@@ -96,6 +106,18 @@ void flow_release(struct client *client)
     client->held = client->drains = false;
     *client->held_at = client->next_held;
     *(client->next_held != NULL ? &client->next_held->held_at : &client->clients->held_end) = client->held_at;
+}
+
+void client_stop(struct client *client, const char *why)
+{
+    const struct clients_owner *owner = &client->clients->owner;
+    if (client->listened && !PLANTED_BUG(stopped_client_follows_on))
+        (void)owner->gone(owner->context, client);
+    client->finished = client->stopped = true;
+    client->why = why;
+    connection_pause(client->connection, true);
+    if (client->calls == 0)
+        connection_close(client->connection, why);
 }
 
 void client_hold(struct client *client)

@@ -76,11 +76,9 @@ struct clients {
     uint64_t arrival;  /* clients_arrival */
 };
 
-/* --- client.c ------------------------------------------------------------------------------------------------------- */
+/* --- client_flow.c, on which client.c builds ------------------------------------------------------------------------- */
 
 struct call *clients_find_call(struct clients *clients, uint64_t number);
-
-/* --- client_flow.c -------------------------------------------------------------------------------------------------- */
 
 /* Charges the call in `slot` to its client. Returns false if there is no memory for its answer, so that it must be refused. */
 bool flow_begin(struct client *client, uint32_t slot, const struct request *request);

@@ -129,31 +129,6 @@ const char *connection_tls_problem(const struct connection *connection)
     return connection->stream.tls != NULL ? tls_problem(connection->stream.tls) : "";
 }
 
-static void mark_dirty(struct connection *connection)
-{
-    if (connection->is_dirty)
-        return;
-    connection->is_dirty = true;
-    connection->dirty_next = connection->net->dirty;
-    connection->net->dirty = connection;
-}
-
-void connection_break(struct connection *connection, const char *why)
-{
-    if (connection->ended)
-        return;
-    connection->ended = true;
-    if (connection->why == NULL)
-        connection->why = why;
-    ev_io_stop(connection->net->loop, &connection->reader);
-    ev_io_stop(connection->net->loop, &connection->writer);
-    output_close(&connection->output);
-    if (!connection->receiving) /* else the owner still reads it, and the caller of deliver frees it */
-        buffer_close(&connection->input);
-    connection_uncount(connection);
-    mark_dirty(connection);
-}
-
 bool connection_is_broken(const struct connection *connection)
 {
     return connection->ended;

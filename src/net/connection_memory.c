@@ -35,6 +35,22 @@ static size_t input_held(const struct connection *connection)
     return waits || connection->queue_max > 0 ? 0 : connection->input.size;
 }
 
+void connection_break(struct connection *connection, const char *why)
+{
+    if (connection->ended)
+        return;
+    connection->ended = true;
+    if (connection->why == NULL)
+        connection->why = why;
+    ev_io_stop(connection->net->loop, &connection->reader);
+    ev_io_stop(connection->net->loop, &connection->writer);
+    output_close(&connection->output);
+    if (!connection->receiving) /* else the owner still reads it, and the caller of deliver frees it */
+        buffer_close(&connection->input);
+    connection_uncount(connection);
+    mark_dirty(connection);
+}
+
 static void evict(struct connection *connection, const char *why)
 {
     LOG(LOG_INFO, "net", "client %s is closed: it %s", connection->name, why);

@@ -64,13 +64,21 @@ struct connection {
     char name[64];
 };
 
-/* --- connection.c --------------------------------------------------------------------------------------------------- */
+/* Has the next net_flush look at the connection. */
+static inline void mark_dirty(struct connection *connection)
+{
+    if (connection->is_dirty)
+        return;
+    connection->is_dirty = true;
+    connection->dirty_next = connection->net->dirty;
+    connection->net->dirty = connection;
+}
+
+/* --- connection_memory.c, on which connection.c builds -------------------------------------------------------------- */
 
 /* Marks the connection as ended, and frees its output. The next flush ends it, so `closed` is never called inside a call of
  * the owner. */
 void connection_break(struct connection *connection, const char *why);
-
-/* --- connection_memory.c -------------------------------------------------------------------------------------------- */
 
 void net_memory_open(struct net *net);
 void net_memory_close(struct net *net);

@@ -105,7 +105,7 @@ static void take_status(struct node *node, uint64_t call, const struct request *
     visible_filter_status(replica_visible(node->replica, request), &status);
     struct pack_reader fields = pack_reader_make(buffer_slice(&status));
     CHECK(pack_read_map(&fields, &pairs) == STATUS_OK);
-    const bool full = door_is_full(node);
+    const bool full = node_places_taken(node) >= node->door.clients_max;
     pack_map(&value, pairs + (full ? 1 : 0));
     if (full)
         pack_field_u64(&value, "at_client_limit", node->door.clients_max);

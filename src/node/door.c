@@ -73,17 +73,6 @@ static size_t strangers(const struct node *node)
     return net_connections(node->net) - node->door.links;
 }
 
-/* Counts the connections that take the places of clients. */
-static size_t places_taken(const struct node *node)
-{
-    return strangers(node) - clients_visitors(node->clients);
-}
-
-bool door_is_full(const struct node *node)
-{
-    return places_taken(node) >= node->door.clients_max;
-}
-
 static void refuse(void *context, uint64_t call, const struct connection *connection)
 {
     const struct node *node = context;
@@ -290,7 +279,7 @@ static bool adopt(void *context, struct connection *connection, enum sniff_proto
     if (protocol == SNIFF_PEER) {
         peers_adopt(node, connection);
     } else {
-        const bool full = places_taken(node) > node->door.clients_max;
+        const bool full = node_places_taken(node) > node->door.clients_max;
         if (full && !node->door.said)
             LOG(LOG_WARN, "net",
                 "%zu clients are connected, the most that this node takes: it refuses further ones",
@@ -328,7 +317,7 @@ bool door_accepted(void *context, int fd)
 {
     static const struct sniff_owner owner = {.admits_member = admits_member, .adopt = adopt};
     struct node *node = context;
-    const bool full = door_is_full(node);
+    const bool full = node_places_taken(node) >= node->door.clients_max;
     if (strangers(node) >= node->door.clients_max + UNKNOWN_MAX && !clients_drop_visitor(node->clients))
         close(fd);
     else

@@ -28,9 +28,6 @@ struct door {
  * `encrypts`: clients may use TLS. */
 void door_open(struct door *door, bool encrypts);
 
-/* True if the node takes no more clients. */
-bool door_is_full(const struct node *node);
-
 /* Once a turn, and after each job of the machine: ends the connections of clients whose token is no longer valid. `now_ms`: of the boot clock. */
 void door_turn(struct node *node, uint64_t now_ms);
 

@@ -116,6 +116,12 @@ struct node {
     struct buffer *why;
 };
 
+/* Counts the connections that take the places of clients: all but links of members, and visitors. */
+static inline size_t node_places_taken(const struct node *node)
+{
+    return net_connections(node->net) - node->door.links - clients_visitors(node->clients);
+}
+
 /* Reads the machine's clocks. */
 struct replica_time node_time(void);
 
