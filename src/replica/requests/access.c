@@ -339,7 +339,7 @@ bool replica_admits(const struct replica *replica, const struct replica_caller *
 {
     if (!has_role(replica, caller, request, refusal))
         return false;
-    if (session_owner_matches(replica, request))
+    if (session_owner_matches(replica, request, replica_anonymous(replica) != 0))
         return true;
     refusal->code = ERROR_SESSION_EXPIRED;
     (void)snprintf(refusal->why, sizeof refusal->why, "%s", not_owner);
@@ -459,7 +459,7 @@ bool access_admits_still(struct replica *replica, struct pending *request)
     const struct request asked = as_asked(request);
     if (!may_still(replica, request, why, sizeof why))
         request_fail(replica, request, ERROR_DENIED, why);
-    else if (is_without_key(&asked) && !session_owner_matches(replica, &asked))
+    else if (is_without_key(&asked) && !session_owner_matches(replica, &asked, replica_anonymous(replica) != 0))
         request_fail(replica, request, ERROR_SESSION_EXPIRED, not_owner);
     else
         return true;

@@ -49,7 +49,7 @@ static struct slice session_of(const struct request *request)
                : (struct slice){0};
 }
 
-bool session_owner_matches(const struct replica *replica, const struct request *request)
+bool session_owner_matches(const struct replica *replica, const struct request *request, bool has_anonymous_row)
 {
     const struct slice id = session_of(request);
     if (id.size == 0)
@@ -61,7 +61,7 @@ bool session_owner_matches(const struct replica *replica, const struct request *
      * clients that the row "anonymous" limits are refused here. */
     const bool is_restored =
         replica->applied >= SNAPSHOT_ANEW_STEP && session_id_index(id) <= replica->applied - SNAPSHOT_ANEW_STEP;
-    const bool is_limited = request->anonymous != REQUEST_NOT_ANONYMOUS && replica_anonymous(replica) != 0;
+    const bool is_limited = request->anonymous != REQUEST_NOT_ANONYMOUS && has_anonymous_row;
     return replica->applied == 0 || (is_restored && !is_limited) ||
            session_id_has_user(id, replica->identity.cluster_id, request->user);
 }

@@ -9,7 +9,7 @@
 bool session_read_argument(struct slice args, const char *name, struct pack_reader *at);
 
 /* False if the request uses, keeps or ends a session that its credential did not open. */
-bool session_owner_matches(const struct replica *replica, const struct request *request);
+bool session_owner_matches(const struct replica *replica, const struct request *request, bool has_anonymous_row);
 
 /* Adds the owner to the payload of the entry SESSION that the leader makes of this request. `number` differs for each call. */
 void session_owner_add(const struct replica *replica, const struct request *request, uint64_t number,
