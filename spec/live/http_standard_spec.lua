@@ -137,6 +137,12 @@ describe('HTTP by its standards', function()
     has(get('/v1/kv/none', 'If-None-Match: *\r\n'), ' 404 ')
   end)
 
+  it('accepts a misplaced charset, as released versions do', function()
+    has(post 'Content-Encoding: UTF-8\r\n', ' 200 ')
+    local fields = HOST .. 'Content-Type: application/json charset=utf-8\r\nContent-Length: 7\r\n'
+    has(ask('POST /v1/kv/set HTTP/1.1\r\n' .. fields .. '\r\n["a",1]'), ' 200 ')
+  end)
+
   it('lets an EventSource of an allowed origin authenticate, by cookie or in the address', function()
     local function head(target, origin, fields)
       return (ask(('HEAD %s HTTP/1.1\r\n%sOrigin: %s\r\n%s\r\n'):format(target, HOST, origin, fields or '')))

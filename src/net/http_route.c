@@ -151,11 +151,12 @@ static void find_place(const struct http_request *http, const struct operator_fi
 
 /* --- the head ---------------------------------------------------------------------------------------------------------- */
 
+/* Some clients name their charset in Content-Encoding, which is harmless. */
 static bool is_encoded(struct slice codings)
 {
     struct slice coding;
     while (http_next_element(&codings, ',', &coding))
-        if (!http_same_word(coding, "identity"))
+        if (!http_same_word(coding, "identity") && !http_same_word(coding, "utf-8"))
             return true;
     return false;
 }

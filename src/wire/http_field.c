@@ -82,7 +82,8 @@ bool http_list_has(struct slice list, const char *word)
 
 bool http_is_media_type(struct slice value, const char *type)
 {
-    return http_same_word(take_until(&value, ';'), type);
+    value = take_until(&value, ';');
+    return http_same_word(take_until(&value, ' '), type); /* some clients omit the semicolon before a charset */
 }
 
 /* Returns the q parameter of an element of Accept, in thousandths. */
