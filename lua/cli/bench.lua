@@ -209,7 +209,7 @@ local function fill(shape, all, to, options, cli)
   if how.connections * how.depth < FILL_CLIENTS * FILL_OUT then how.connections, how.depth = FILL_CLIENTS, FILL_OUT end
   local running = run_load(how, { all[1] }, to, options, cli)
   local err = running:counts().errors[1]
-  if err and not options.json then cli.say(('%s failed: %s: %s'):format(cli.thousands(err.count), err.code, err.message)) end
+  if err and not options.json then cli.say_verbatim(('%s failed: %s: %s'):format(cli.thousands(err.count), err.code, err.message)) end
   running:close()
 end
 

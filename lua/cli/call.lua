@@ -118,15 +118,20 @@ function call.noter(options, cli)
   return not options.json and function(text) cli.say('note: ', text) end or nil
 end
 
--- batch: the packed batch, if the request was one
-function call.print_error(options, err, cli, batch)
+-- The codes that both tidelock and services use.
+local SHARED_CODES = { BAD_ARGS = true, CONFLICT = true, DENIED = true, EXISTS = true, NOT_FOUND = true }
+
+-- batch: the packed batch, if the request was one. is_builtin: the request was to tidelock itself, not to a service
+function call.print_error(options, err, cli, batch, is_builtin)
   if options.json then
     io.stdout:write('{"error":', wire.pack_json(wire.pack(err)), '}\n')
   else
     local message = err.message or ''
     local unsaid = err.definite == false and not message:find('outcome is unknown', 1, true)
     local topic = not message:find('(tidelock help ', 1, true) and manual.page_of_error(err)
-    cli.say(err.code, ': ', batch and err.command and refused_one(err, batch) or '', message, unsaid and '; the outcome is unknown' or '',
+    local is_from_service = err.code == 'SCRIPT_ERROR' or wire.error_row(err.code) == nil or SHARED_CODES[err.code] and not is_builtin
+    local say = is_from_service and cli.say_verbatim or cli.say
+    say(err.code, ': ', batch and err.command and refused_one(err, batch) or '', message, unsaid and '; the outcome is unknown' or '',
       topic and (' (tidelock help %s)'):format(topic) or '')
     -- BUSY blames earlier commands, which may wait for a majority: then the reason has to come last.
     local why = err.code == 'BUSY' and options.told
@@ -137,9 +142,9 @@ function call.print_error(options, err, cli, batch)
   end
 end
 
--- Prints why a request was refused. -> exit status
+-- Prints why a request to tidelock itself was refused. -> exit status
 function call.refused(options, err, cli, is_query)
-  call.print_error(options, err, cli)
+  call.print_error(options, err, cli, nil, true)
   return call.exit_code(err, is_query)
 end
 

@@ -36,6 +36,9 @@ end
 
 function cli.say(...) io.stderr:write(shell.complete(message(...)), '\n') end
 
+-- Works like cli.say for a message that a service may have written: what looks like a command in it gets no options.
+function cli.say_verbatim(...) io.stderr:write(message(...), '\n') end
+
 -- Names a number of things: '1 node', '3 nodes'.
 function cli.count(number, thing) return ('%.0f %s%s'):format(number, thing, number == 1 and '' or 's') end
 

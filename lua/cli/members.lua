@@ -40,10 +40,10 @@ local TELL_MS, ASK_MS = 5000, 1000
 
 -- all: the last result of tidelock.members, or nil; changes: what was refused
 local function refused(options, err, cli, is_query, all, changes)
-  call.print_error(options, err, cli)
+  local code = call.refused(options, err, cli, is_query)
   local advice = not is_query and not options.json and text.advice(err, all, changes)
   if advice then cli.say('tidelock: ', advice) end
-  return call.exit_code(err, is_query)
+  return code
 end
 
 -- Asks each member for its status. -> the answers by address

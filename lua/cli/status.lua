@@ -331,7 +331,7 @@ function status.run(options, rest, cli)
     sum.late = late
     print_json(list, sum)
   elseif not late then
-    for _, line in ipairs(text.of(list, sum.says)) do io.stdout:write(shell.complete(line), '\n') end
+    for _, line in ipairs(text.of(list, sum.says)) do io.stdout:write(line, '\n') end
   end
   if late then cli.say('tidelock: not settled in time: ', late) end
   if odd then cli.say('tidelock: --up: ', odd) end

@@ -1,5 +1,5 @@
 -- cli/status_text.lua: formats the status of members as lines for people. Sends no requests.
-local clean, overview = require 'internal.escape'.line, require 'cli.overview'
+local clean, overview, shell = require 'internal.escape'.line, require 'cli.overview', require 'internal.shell'
 
 local text = {}
 
@@ -123,6 +123,7 @@ function text.of(list, first)
   local lines = {}
   for i, line in ipairs(first) do lines[i] = line end
   add_nodes(lines, list)
+  for i, line in ipairs(lines) do lines[i] = shell.complete(line) end -- the lines that follow quote the errors of services
   local node = most_advanced(list)
   if node then add_service(lines, node) end
   for i, line in ipairs(lines) do lines[i] = clean(line) end

@@ -5,7 +5,10 @@ local p
 setup(function()
   p = P.new(1)
   local file = p:write('odd.lua', [[
-    return { name = 'odd', version = 1, state = {}, commands = {
+    return { name = 'odd', version = 1, state = {}, timers = { fail = function(_, text) error(text) end }, commands = {
+      refuse = { args = 'code text', run = function(ctx, code, text) return ctx.fail(code, text) end },
+      raise = { args = 'text', run = function(ctx, text) error(text) end },
+      later = { args = 'text', run = function(ctx, text) ctx.after(1, 'fail', text) end },
       say = { args = 'text', run = function(ctx, text) ctx.log('%s', text) ctx.emit('said', text, text) return text end } } }]])
   p:start(1, 'node', '--cluster ' .. p.line .. ' --log-format json --machine ' .. file)
   p:ready()
@@ -34,6 +37,18 @@ describe('text that is written on', function()
     local wanted = {}
     for i, text in ipairs(texts) do wanted[i] = 'odd: ' .. text[2] .. '\0' end
     assert.equal(table.concat(wanted), p:says('run ' .. read, 0))
+  end)
+
+  it('gets no connection options in the error of a service, unlike a hint of tidelock', function()
+    local to, text = ' --to 127.0.0.1:' .. p.ports[1], 'my tidelock backup guide'
+    p:says(("call odd.refuse SOLD_OUT '%s'%s"):format(text, to), 1, text)
+    p:says(("call odd.refuse NOT_FOUND '%s'%s"):format(text, to), 5, text)
+    p:says(("call odd.raise '%s'%s"):format(text, to), 1, text)
+    p:says(("call odd.later '%s'"):format(text), 0)
+    p:wait('the timer fails', function() return select(2, p:run 'status'):find 'FAILED' end)
+    p:says('status' .. to, 0, text)
+    p:says('token revoke nobody' .. to, 5, 'tidelock token list' .. to)
+    p:says('members remove 9' .. to, 5, '(tidelock members' .. to)
   end)
 
   it('is one word for the command of watch', function()
