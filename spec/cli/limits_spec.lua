@@ -13,7 +13,8 @@ describe('the command line', function()
         p:write(('part%d.lua'):format(i), ('--[[%s]] return 1'):format(('x'):rep(1000000)))
         lines[i] = ("require 'part%d'"):format(i)
       end
-      return p:write('big.lua', table.concat(lines, '\n') .. "\nreturn { name = 'big', version = 1, queries = { one = function() return 1 end } }")
+      lines[parts + 1] = "return { name = 'big', version = 1, queries = { one = function() return 1 end } }"
+      return p:write('big.lua', table.concat(lines, '\n'))
     end
     p:says('check ' .. module(8), 0)
     assert.truthy(select(2, p:run('check ' .. module(9))):find('a module has at most 8 MiB', 1, true))

@@ -13,7 +13,6 @@
 #endif
 
 #include "base/check.h"
-#include "base/memory_budget.h"
 
 /* Where malloc's own adjustment of both ends. */
 enum { MAPPED_BYTES = 32 * 1024 * 1024, KEPT_BYTES = 64 * 1024 * 1024 };
@@ -25,6 +24,13 @@ enum { CLAIM_STEP_BYTES = 8 * 1024 * 1024, CLAIM_BYTES_LEAST = 64 * 1024 * 1024 
 enum { SCARCE_MAPPED_BYTES = 256 * 1024, SCARCE_KEPT_BYTES = 2 * 1024 * 1024 };
 
 extern inline void *mem_reserve(void *list, size_t *capacity, size_t count, size_t size);
+
+static bool scarce;
+
+bool memory_is_scarce(void)
+{
+    return scarce;
+}
 
 __attribute__((noreturn)) static void out_of_memory(size_t size)
 {
@@ -168,11 +174,16 @@ void mem_claim_keep(struct mem_claim *claim, size_t bytes)
 
 void mem_keep_freed(void)
 {
-    const bool scarce = memory_is_scarce();
     if (scarce)
         (void)mallopt(M_ARENA_MAX, 1);
     (void)mallopt(M_MMAP_THRESHOLD, scarce ? SCARCE_MAPPED_BYTES : MAPPED_BYTES);
     (void)mallopt(M_TRIM_THRESHOLD, scarce ? SCARCE_KEPT_BYTES : KEPT_BYTES);
+}
+
+void mem_set_scarce(bool is_scarce)
+{
+    scarce = is_scarce;
+    mem_keep_freed();
 }
 
 void mem_give_back_own(void)

@@ -88,6 +88,12 @@ void mem_claim_keep(struct mem_claim *claim, size_t bytes);
  * changes nothing. */
 void mem_keep_freed(void);
 
+/* Where memory is scarce, the allocator trades some speed for a small footprint. All threads then share one heap, so none
+ * reserves 64 MiB of address space for its own. Large blocks go back to the system when they are freed, and nothing is
+ * allocated in advance. Set it before any thread starts. */
+void mem_set_scarce(bool is_scarce);
+bool memory_is_scarce(void);
+
 /* Gives freed memory back to the system: the end of the calling thread's heap, which no other thread can do. */
 void mem_give_back_own(void);
 

@@ -35,7 +35,6 @@ static const struct {
 };
 
 static struct memory_limit adopted;
-static bool scarce;
 static uint64_t state_limit;
 static size_t ceiling = SIZE_MAX;
 
@@ -125,13 +124,7 @@ void memory_budget_adopt(struct memory_limit limit)
     adopted = limit;
     ceiling = limit.bytes > 0 ? (usable_bytes() * 3 + memory_share(MEMORY_STATE)) / 4 : SIZE_MAX;
     state_limit = limit.bytes > 0 ? memory_share(MEMORY_STATE) / MIB * MIB : 0;
-    scarce = limit.bytes > 0 && (is_tight() || limit.bytes < SCARCE_BYTES);
-    mem_keep_freed();
-}
-
-bool memory_is_scarce(void)
-{
-    return scarce;
+    mem_set_scarce(limit.bytes > 0 && (is_tight() || limit.bytes < SCARCE_BYTES));
 }
 
 struct memory_limit memory_budget(void)

@@ -52,17 +52,12 @@ size_t memory_share(enum memory_share share);
 /* Returns MEMORY_STATE in whole MiB, as a node tells it to the others; 0 without a budget. */
 uint64_t memory_state_limit(void);
 
-/* True if `bytes` is the size of a Lua share that is smaller than on a large machine. What does not fit into it may fit on
- * another node, so it must not become the result of a command. */
+/* True if `bytes` is the size of a Lua share that is smaller than on a large machine. A value that does not fit into it may
+ * fit on another node, so that failure must not become the result of a command. */
 bool memory_is_reduced_lua(size_t bytes);
 
 /* Returns the most that any one user of memory can get while the others are quiet; SIZE_MAX without a budget. */
 size_t memory_ceiling(void);
-
-/* True if the allocator should trade some speed for a small footprint (base/memory.c). All threads then share one heap, so
- * none reserves 64 MiB of address space for its own. Large blocks go back to the system when they are freed, and nothing is
- * allocated in advance. */
-bool memory_is_scarce(void);
 
 /* Returns the size for a thread's stack. Resource limits count a whole stack, whether it is used or not. */
 size_t memory_stack_bytes(void);

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/memory_budget.h"
 #include "base/sanitizer.h"
 
 enum {

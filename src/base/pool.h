@@ -4,7 +4,7 @@
  * Larger blocks go to base/memory.h. The caller passes a block's size when it frees the block. The first slabs are
  * small, so a small pool takes little memory; the later ones are huge pages. A pool returns memory to the system only
  * when it is closed. Only one thread at a time may use a pool. Under AddressSanitizer each block is a separate
- * allocation, so that misuse is detected. So it is where memory is scarce (base/memory_budget.h): freed blocks of one size
+ * allocation, so that misuse is detected. So it is where memory is scarce (base/memory.h): freed blocks of one size
  * cannot serve another, so the lists could keep many times the memory that is in use.
  */
 #ifndef BASE_POOL_H

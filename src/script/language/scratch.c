@@ -4,7 +4,7 @@
 #include <lauxlib.h>
 #include <lua.h>
 
-#include "base/memory_budget.h"
+#include "base/memory.h"
 #include "script/language/budget.h"
 #include "script/language/heavy.h"
 #include "script/language/lua_state.h"
