@@ -301,7 +301,7 @@ describe('a reader of the directory of a running node', function()
   local function survey(disk, happen)
     local open, inside, out = disk.open, false, core.buffer()
     local hook = ffi.cast(ffi.typeof(open), function(_, name, flags, file)
-      if inside then return open(disk, name, flags, file) end
+      if inside or flags ~= C.DISK_DIRECT then return open(disk, name, flags, file) end -- the listing opens files, too
       inside = true
       local status = happen(ffi.string(name), function() return open(disk, name, flags, file) end)
       inside = false

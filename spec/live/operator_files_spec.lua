@@ -45,6 +45,17 @@ describe('foreign files in a data directory', function()
     assert.equal(before, fingerprint())
   end)
 
+  it('keep their bytes if they have the name of the next file of the log', function()
+    start()
+    p:stop(1)
+    p:write('n1/log-00000002', 'a rotated log\n')
+    start()
+    p:says('bench kv.set k{n} {value} --each --keys 180 --size 100000 --clients 1 --pipeline 4', 0)
+    assert.equal('a rotated log\n', p:read 'n1/log-00000002.foreign')
+    p:stop(1)
+    p:says('log verify ' .. p:path 'n1', 0, 'all whole', 'log-00000002.foreign')
+  end)
+
   it('make restore refuse the directory, even if their names resemble snapshots', function()
     start()
     sh 'mkdir target'

@@ -38,6 +38,32 @@ raft_index names_snapshot_index(const char *name)
 
 /* --- numbered files of the log ------------------------------------------------------------------------------------ */
 
+/* A segment consists of whole blocks, so it is not read here. If one was truncated, it still has zeros in its header. */
+static bool is_text_file(struct disk *disk, const char *name)
+{
+    uint8_t start[DISK_BLOCK_BYTES];
+    struct disk_file *file = NULL;
+    uint64_t bytes = 0;
+    size_t got = 0;
+    if (disk->open(disk, name, 0, &file) != STATUS_OK)
+        return false;
+    const bool is_text = disk->size(disk, file, &bytes) == STATUS_OK && bytes % DISK_BLOCK_BYTES != 0 &&
+                         disk->read_at(disk, file, 0, start, sizeof start, &got) == STATUS_OK &&
+                         memchr(start, 0, got) == NULL;
+    disk->close(disk, file);
+    return is_text;
+}
+
+enum status names_rename_to_segment(struct disk *disk, const char *from, uint64_t number)
+{
+    char name[DISK_NAME_MAX];
+    char aside[DISK_NAME_MAX];
+    segment_name(name, number);
+    snprintf(aside, sizeof aside, "%.32s.foreign", name);
+    const enum status status = is_text_file(disk, name) ? disk->rename(disk, name, aside) : STATUS_OK;
+    return status == STATUS_OK ? disk->rename(disk, from, name) : status;
+}
+
 /* True if the file has the header of the segment `number`, or may be that segment with a damaged header. Also if it is the
  * segment `missing` under a wrong name, because its records may be the only copies. */
 static bool may_be_segment(struct disk *disk, const char *prefix, uint64_t number, uint64_t missing)
@@ -82,7 +108,13 @@ enum status segment_list(struct disk *disk, const char *prefix, struct segment_n
 {
     const enum status status = disk->list(disk, note_candidate, &(struct candidates){prefix, numbers});
     uint64_t *list = numbers->list;
-    const size_t count = numbers->count;
+    size_t count = 0;
+    for (size_t i = 0; i < numbers->count; i++) {
+        char name[DISK_NAME_MAX];
+        segment_name(name, list[i]);
+        if (strcmp(prefix, "log-") != 0 || !is_text_file(disk, name))
+            list[count++] = list[i];
+    }
     numbers->count = 0;
     for (size_t from = 0, to = 0; from < count; from = to) {
         for (to = from + 1; to < count && list[to] == list[to - 1] + 1;)

@@ -4,9 +4,10 @@
  * uses these functions. A file is the node's own if its name is exactly one that a node generates.
  *
  * Numbered files of the log need a second test, because a date is a valid number, as in logrotate's "log-20260131".
- * Segments are numbered consecutively from 1. If all candidates form one run of consecutive numbers below any date, they
- * are the log, whatever damage has done to their contents. Otherwise a run belongs to the log only if one of its files
- * has the contents of a segment. Ignoring a destroyed segment is the same as finding it missing, which is detected.
+ * Segments are numbered consecutively from 1, and a text file is never one. If all other candidates form one run of
+ * consecutive numbers below any date, they are the log, whatever damage has done to their contents. Otherwise a run
+ * belongs to the log only if one of its files has the contents of a segment. Ignoring a destroyed segment is the same as
+ * finding it missing, which is detected.
  */
 #ifndef STORAGE_NAMES_H
 #define STORAGE_NAMES_H
@@ -30,6 +31,9 @@ struct segment_numbers {
 
 /* Finds the node's files whose names are `prefix` and a number: "log-" for the segments. Returns OK or IO. */
 enum status segment_list(struct disk *disk, const char *prefix, struct segment_numbers *numbers) MUST_USE;
+
+/* Gives a file the name of the segment `number`. A text file that has this name gets the suffix ".foreign" first. */
+enum status names_rename_to_segment(struct disk *disk, const char *from, uint64_t number) MUST_USE;
 
 /* Returns the index in the name of a published snapshot; 0: it is another name. */
 raft_index names_snapshot_index(const char *name);

@@ -42,7 +42,6 @@ static enum status remove_all(struct disk *disk, const char *prefix)
 static enum status put_in_place(struct disk *disk, uint64_t first)
 {
     char from[DISK_NAME_MAX];
-    char to[DISK_NAME_MAX];
     struct segment_numbers numbers = {0};
     struct segment_numbers old = {0}; /* listed first: beside the new log, a destroyed segment would look foreign */
     enum status status = segment_list(disk, "log-", &old);
@@ -50,8 +49,7 @@ static enum status put_in_place(struct disk *disk, uint64_t first)
         status = segment_list(disk, new_prefix, &numbers);
     for (size_t i = 0; i < numbers.count && status == STATUS_OK; i++) {
         name_of(from, new_prefix, numbers.list[i]);
-        segment_name(to, numbers.list[i]);
-        status = disk->rename(disk, from, to);
+        status = names_rename_to_segment(disk, from, numbers.list[i]);
     }
     mem_free(numbers.list);
     if (status == STATUS_OK)

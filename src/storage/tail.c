@@ -177,14 +177,12 @@ enum status tail_finish_spare(struct tail *tail, uint64_t need)
 enum status tail_roll(struct tail *tail, const struct storage_base *base)
 {
     struct disk *disk = tail->disk;
-    char name[DISK_NAME_MAX];
     struct segment next = {.number = tail->segment.number + 1,
                            .salt = prng_next(&tail->prng),
                            .bytes = tail->spare_bytes,
                            .base = *base,
                            .reused = tail->spare_reused};
-    segment_name(name, next.number);
-    enum status status = disk->rename(disk, spare_name, name);
+    enum status status = names_rename_to_segment(disk, spare_name, next.number);
     if (status == STATUS_OK && !PLANTED_BUG(use_segment_before_name_is_durable))
         status = disk->sync_directory(disk);
     if (status == STATUS_OK && tail->file != NULL)
