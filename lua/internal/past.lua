@@ -7,7 +7,7 @@
 -- and holds the digest against the node's where that still knows it. Which rows an entry changed: internal/native/changes.lua.
 -- All functions return nil, why when they fail; source:error() is then the error of the cluster, if it gave one.
 local native, node_files = require 'internal.native.past', require 'internal.past_node'
-local machine = require 'internal.native.machine'
+local machine, stamp_search = require 'internal.native.machine', require 'internal.stamp_search'
 
 local past, methods = {}, {}
 methods.__index = methods
@@ -93,19 +93,11 @@ past.time_text = require 'internal.time_text'
 function methods:index_at(ms)
   local reach, why = self:reach()
   if not reach then return nil, why end
-  if ms < reach.first_ms then
-    return nil, ('%s is too long ago: the past begins at %s, with entry %.0f (tidelock help rewind)'):format(past.time_text(math.max(ms, 0)),
-      past.time_text(reach.first_ms), reach.first)
-  end
-  local low, high = reach.first, reach.last
-  if ms >= reach.last_ms then return high end
-  while high - low > 1 do
-    local middle = low + math.floor((high - low) / 2)
-    local stamp, wrong = self:stamp_of(middle)
-    if not stamp then return nil, wrong end
-    if stamp <= ms then low = middle else high = middle end
-  end
-  return low
+  if ms >= reach.last_ms then return reach.last end
+  local found, failure = stamp_search(function(index) return self:stamp_of(index) end, ms, reach.first, reach.last, reach.last_ms)
+  if found or failure then return found, failure end
+  return nil, ('%s is too long ago: the past begins at %s, with entry %.0f (tidelock help rewind)'):format(past.time_text(math.max(ms, 0)),
+    past.time_text(reach.first_ms), reach.first)
 end
 
 -- Returns whole records from index `from` on, about 1 MiB at most, and the last index in them. If there are none yet, waits up to wait_ms;

@@ -52,8 +52,12 @@ describe('cluster time', function()
 
   it('jumps by a year only after confirmation', function()
     start()
+    p:write('token', p:says('token add monthly --role clock=write --days 30', 0):match '^%S+')
+    local call_with_token = 'call clock.now --token-file ' .. p:path 'token'
+    p:says(call_with_token, 0)
     restart(365)
     assert.equal(0, days_ahead())
+    p:says(call_with_token, 7) -- a token expires by the node's clock, too
     follow_advice 'cluster time is 365 days behind'
     assert.equal(365, days_ahead())
   end)

@@ -1,5 +1,6 @@
 -- tidelock.sync_time takes cluster time back on every node, however that node learns of it.
-local S = require 'spec.support.spoiled'
+local S, W = require 'spec.support.spoiled', require 'spec.support.replicas'
+require('spec.support.core').load('sim/cluster/world_private.h', 'replica/replica_private.h')
 
 local MONTH_MS = 30 * 86400000
 
@@ -14,7 +15,33 @@ local function restart_all(w, skew_ms)
   w:ready()
 end
 
+describe('an idle cluster', function()
+  it('logs one entry a day, so that a restart does not take the idle time for a jump', function()
+    local w = W.formed { nodes = 1 }
+    local replica = w.world.nodes[0].replica
+    replica.limits_clock_jumps = true
+    w:run(1000)
+    local applied = w:status(0).applied
+    for hours = 10, 60, 10 do
+      replica.stamp = replica.stamp + 10 * 3600000 -- simulating the heartbeats of these hours would take too long
+      w:run(1000)
+      assert.equal(math.floor(hours / 30), tonumber(w:status(0).applied - applied))
+    end
+  end)
+end)
+
 describe('cluster time that an operator has taken back', function()
+  it('passes the expiry of a token again in an entry', function()
+    local w = S.world()
+    local expires_ms = now(w) + 20000
+    assert.is_true(w:call(w:leader(), 'tidelock.tokens', 'short', ('a'):rep(64), { counter = 'read' }, expires_ms).ok)
+    restart_all(w, MONTH_MS)
+    restart_all(w, 0)
+    assert.is_true(w:call(w:leader(), 'tidelock.sync_time').value < expires_ms)
+    w:run(21000)
+    assert.is_true(w:status(w:leader()).stamp_ms >= expires_ms)
+  end)
+
   for _, way in ipairs { 'the log', 'the log after a restart', 'a snapshot' } do
     it('stays back under a new leader that has learned it from ' .. way, function()
       local w = S.world()

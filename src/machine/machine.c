@@ -215,8 +215,10 @@ static __attribute__((noinline)) enum vm_outcome apply_other(struct machine *mac
         return machine_raise_runtime(machine, entry->payload);
     case ENTRY_TIME:
         machine->now_ms = entry->stamp_ms;
-        session_grant(machine);
+        machine->access_version++; /* an expired token may be valid again, until its expiry */
+        session_replan(machine);
         schedule_replan(machine);
+        membership_replan(machine);
         pack_u64(result, machine->now_ms);
         return VM_OK;
     case ENTRY_MEMBERSHIP:

@@ -573,3 +573,23 @@ void session_grant(struct machine *machine)
     if (session_count(machine->tree) > 0) /* one that is opened later has more than that */
         host_counter_set(machine->tree, "grant", machine->now_ms);
 }
+
+static void replan(void *context, const struct deadline *due, struct slice session)
+{
+    struct machine *machine = context;
+    struct session_facts facts;
+    const bool known = load(machine->tree, session, &facts) && deadline_drop(machine->tree, due);
+    CHECK(known);
+    facts.seen_ms = facts.seen_ms < machine->now_ms ? facts.seen_ms : machine->now_ms;
+    facts.ended_ms = facts.ended_ms < machine->now_ms ? facts.ended_ms : machine->now_ms;
+    facts.due_ms = end_of(machine, &facts) < due->deadline_ms ? end_of(machine, &facts) : due->deadline_ms;
+    deadline_set(machine->tree, &(struct deadline){.kind = due->kind, .deadline_ms = facts.due_ms, .id = due->id},
+                 session);
+    save(machine->tree, session, &facts);
+}
+
+void session_replan(struct machine *machine)
+{
+    session_grant(machine);
+    deadline_each(machine->tree, DEADLINE_SESSION, replan, machine);
+}

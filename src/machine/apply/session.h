@@ -77,6 +77,9 @@ bool session_only_keeps(struct slice payload);
 /* The first entry of a term: every session that was not refused has its ttl again. One row, whatever their number. */
 void session_grant(struct machine *machine);
 
+/* After cluster time was set: every session that was not refused ends one ttl from now, and the others end now. */
+void session_replan(struct machine *machine);
+
 /* The session's deadline has come (its row is still there). Removes the session and, unless `skipped`, runs
  * on_session_end of each mount that has it. If the session was used meanwhile, moves the deadline to its present end
  * instead. VM_OK or VM_PARK. */

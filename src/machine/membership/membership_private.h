@@ -101,6 +101,8 @@ void membership_all_facts(const struct machine *machine, struct member_facts fac
 void membership_put_facts(struct machine *machine, const struct member_facts *facts);
 /* A cluster begins, or newer rules come into force: founders count as steady from now on, by the rules of runtime 2. */
 void membership_begin_steady(struct machine *machine);
+/* After cluster time was set: silence and steadiness that began later count from now, and the policy is reviewed. */
+void membership_replan(struct machine *machine);
 
 /* For how long it has been silent, or steady; 0: it is not. */
 uint64_t member_silent_ms(const struct machine *machine, const struct member_facts *facts);
