@@ -379,6 +379,10 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
     peer->heard = true;
     peer->heard_at = replica->now.boot_ms;
     clock_heard(replica, hello->from, hello->wall_ms);
+    /* A node may apply an entry before its own disk has it. After a crash, only the logs of the others tell of that entry. */
+    raft_index *applied = &replica->running.may_have_applied;
+    if (peer->fingerprint == 0 && *applied > 0 && hello->last_index > *applied)
+        *applied = hello->last_index;
     peer->fingerprint = hello->build;
     peer->runtime = hello->runtime;
     peer->runtime_newest = hello->runtime_newest;

@@ -11,8 +11,8 @@
  * with less, and its HELLO says that. A leader accepts a skip only if it has parked with as much as any member says.
  *
  * The leader skips an entry by itself where it is certain that no member has applied it: every member says in its HELLO that it
- * has parked there for lack of memory, and that the entry arrived after the member's start. A node whose operator has set the
- * memory of Lua never says so, and leaves the decision to that operator.
+ * has parked there for lack of memory, and that no log had the entry at the member's start. A node whose operator has set
+ * the memory of Lua never says so, and leaves the decision to that operator.
  */
 #include "replica/log/skip.h"
 
@@ -79,9 +79,10 @@ static void announce_starvation(struct replica *replica)
 {
     const struct machine_status *machine = &replica->machine;
     struct entry_part starved = {0};
-    if (machine->parked_at > machine->applied && machine->parked_for == PARKED_FOR_MEMORY &&
-        machine->parked_at > replica->running.started_with && memory_budget().bytes > 0 &&
-        replica->snapshots.machine.lua_bytes_max == 0)
+    if (machine->applied > replica->running.may_have_applied)
+        replica->running.may_have_applied = machine->applied;
+    if (machine->parked_for == PARKED_FOR_MEMORY && machine->parked_at > replica->running.may_have_applied &&
+        memory_budget().bytes > 0 && replica->snapshots.machine.lua_bytes_max == 0)
         starved = (struct entry_part){machine->parked_at, machine->parked_part};
     if (is_same(starved, replica->running.starved))
         return;

@@ -57,9 +57,9 @@ struct running {
     raft_term awaited_in;   /* the term in which the leader waits for members that have yet to say what they know */
     uint64_t awaited_until; /* boot_ms until which it waits */
     /* For skipping an entry without an operator (replica/log/skip.c). */
-    raft_index started_with;    /* the last entry of the log when this node started */
-    struct entry_part starved;  /* as the last HELLOs said */
-    raft_term skip_proposed_in; /* the term in which this node proposed to skip it; 0: it has not */
+    raft_index may_have_applied; /* the last entry that this node may have applied, also before its start */
+    struct entry_part starved;   /* as the last HELLOs said */
+    raft_term skip_proposed_in;  /* the term in which this node proposed to skip it; 0: it has not */
 };
 
 /* A query that takes longer than a slice (long_query.c). */
