@@ -9,11 +9,13 @@ return { name = 'm', version = 1, state = { rows = 'map', users = { index = { ci
     del = function(ctx, key) return ctx.db.rows:del(key) end,
     get = function(ctx, key) return ctx.db.rows:get(key) end,
     arm = function(ctx, size) ctx.after(1, 'rewrite', ('x'):rep(size)) end,
+    move = function(ctx, from, to) ctx.db.rows:put(to, ctx.db.rows:take(from)) end,
+    repeats = function(ctx) ctx.after(1, 'again') end,
     users = function(ctx, from, to) for i = from, to do ctx.db.users:put('u' .. i, { city = 'c' .. i % 5 }) end end,
     clear = function(ctx, ...) return ctx.db.users:clear(...) end,
     clear_all = function(ctx, options) return ctx.db.users:clear(nil, options) end,
   },
-  timers = { rewrite = function(ctx) ctx.db.rows:put(1, ('y'):rep(40000)) end },
+  timers = { again = function(ctx) ctx.after(1, 'again') end, rewrite = function(ctx) ctx.db.rows:put(1, ('y'):rep(40000)) end },
   queries = { count = function(ctx) return { ctx.db.users:len(), ctx.db.users:count('city', 'c1') } end } }
 ]]
 
@@ -39,6 +41,17 @@ describe('the limit state_bytes', function()
     assert.is_nil(code(m:call('m.put', 4, 45000)))
     assert.is_true((m:call('m.del', 4)))
     assert.is_nil(code(m:call('m.put', 5, 45000)))
+  end)
+
+  it('lets an entry replace what it has removed, in a state that is already beyond the limit', function()
+    fill()
+    m:call('m.repeats')
+    m:entry(ENTRY_RUNTIME, machine.pack(3) .. machine.pack(LIMIT / 2))
+    assert.is_nil(code(m:call('m.move', 1, 5)))
+    m.now = m.now + 10
+    m:due()
+    assert.same({ 1, 0 }, { tonumber(m:status().timers), tonumber(m:status().timers_failed) })
+    assert.equal('QUOTA', code(m:call('m.put', 6, 1)))
   end)
 
   it('counts the overhead of small rows and of their indexes', function()

@@ -22,6 +22,7 @@ struct firing {
     struct slice mount; /* of a timer */
     struct slice name;
     struct slice args;
+    uint64_t freed;   /* the footprint of its row: a timer can arm itself again in a full state */
     uint64_t due_ms;  /* of a schedule */
     struct slice key; /* of a row */
     struct slice value;
@@ -31,6 +32,7 @@ struct firing {
 static enum vm_outcome call_timer(struct vm *vm, const void *context, struct buffer *result)
 {
     const struct firing *firing = context;
+    vm_allow_growth(vm, firing->freed);
     return vm_fire(vm, firing->mount, firing->name, firing->args, result);
 }
 
@@ -70,7 +72,9 @@ static enum vm_outcome fire_timer(struct machine *machine, const struct deadline
     CHECK(pack_read_text(&reader, &firing.mount) == STATUS_OK);
     CHECK(pack_read_text(&reader, &firing.name) == STATUS_OK);
     firing.args = pack_rest(&reader);
+    const uint64_t footprint = tree_footprint(machine->tree);
     deadline_drop_timer(machine->tree, due);
+    firing.freed = footprint - tree_footprint(machine->tree);
     return skipped ? VM_OK : run_timer(machine, &firing, call_timer);
 }
 

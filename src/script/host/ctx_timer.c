@@ -12,7 +12,6 @@
 #include "script/language/errors.h"
 #include "script/language/value.h"
 #include "script/host/vm_private.h"
-#include "state/footprint.h"
 #include "wire/pack.h"
 
 enum { CHARGE_ARM = 200, CHARGE_BYTES = 16, TIMERS_NAMED = 300 };
@@ -88,10 +87,9 @@ static int arm(lua_State *L, const char *function, double deadline_ms)
         return fail(L, "QUOTA", "ctx.%s: %.0f timers wait, and the limit is as many%s", function,
                     (double)vm->limits.timers, fail_limit(L, "timers", 0));
     const struct slice what = buffer_slice(&vm->value);
-    const uint64_t footprint = tree_footprint(vm->tree);
     const uint64_t id = vm->arm_timer != NULL ? vm->arm_timer(vm->arm_context, (uint64_t)deadline_ms, what)
                                               : deadline_arm_timer(vm->tree, (uint64_t)deadline_ms, what);
-    state_limit_check(L, vm, footprint);
+    state_limit_check(L, vm);
     lua_pushnumber(L, (double)id);
     return 1;
 }

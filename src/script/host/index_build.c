@@ -104,9 +104,8 @@ static void add_row(lua_State *L, const struct vm_map *indexed, struct slice key
     struct map map = {.indexed = indexed};
     const struct use use = {.vm = vm_of(L), .map = &map, .method = INDEX_BUILDS};
     snprintf(map.name, sizeof map.name, "%s", indexed->name);
-    const uint64_t footprint = tree_footprint(use.vm->tree);
     index_add(L, &use, key, value);
-    state_limit_check(L, use.vm, footprint);
+    state_limit_check(L, use.vm);
 }
 
 /* Adds the rows of one map behind the position. False: as much as may be was done before its end. */

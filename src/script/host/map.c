@@ -16,7 +16,6 @@
 #include "script/host/row_check.h"
 #include "script/host/row_upgrade.h"
 #include "script/language/value_simple.h"
-#include "state/footprint.h"
 #include "state/key.h"
 #include "wire/pack.h"
 
@@ -122,7 +121,6 @@ __attribute__((flatten)) void map_put_value(lua_State *L, const struct use *use,
         vm->test_hooks->note_write(vm, key);
     tree_mark mark = tree_savepoint(vm->tree);
     uint64_t before = tree_user_bytes(vm->tree);
-    const uint64_t footprint = tree_footprint(vm->tree);
     bool had = tree_replace(vm->tree, key, buffer_slice(&vm->value), &old);
     if (use->map->indexed != NULL)
         index_put(L, use, had ? &old : NULL);
@@ -132,7 +130,7 @@ __attribute__((flatten)) void map_put_value(lua_State *L, const struct use *use,
         fail(L, "QUOTA", "%s:%s: the state has %.0f bytes, and with this row it would have %.0f; the quota is %.0f",
              use->map->name, use->method, (double)before, (double)after, (double)vm->limits.quota);
     }
-    state_limit_check(L, vm, footprint);
+    state_limit_check(L, vm);
     const uint64_t old_ms = had ? deadline_of(old) : DEADLINE_NEVER;
     if (in_place && old_ms == deadline_ms)
         return;

@@ -5,14 +5,14 @@
 #include "script/language/errors.h"
 #include "state/footprint.h"
 
-void state_limit_check(lua_State *L, struct vm *vm, uint64_t before)
+void state_limit_check(lua_State *L, struct vm *vm)
 {
     const uint64_t limit = vm->limits.state_bytes;
     const uint64_t footprint = tree_footprint(vm->tree);
     const uint64_t written = tree_written(vm->tree);
     if (vm->format != NULL || vm->policy)
         return; /* a snapshot must load whole, and a policy has a small limit of its own */
-    if (limit > 0 && footprint > limit && footprint > before)
+    if (limit > 0 && footprint > limit && footprint > vm->footprint_allowed)
         fail(L, "QUOTA",
              "the state is full: it would take %.0f bytes of memory, and the limit state_bytes is %.0f; "
              "delete rows, or give the nodes more memory",

@@ -23,6 +23,7 @@
 #include "script/language/value_simple.h"
 #include "rows/host_rows.h"
 #include "script/host/vm_private.h"
+#include "state/footprint.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 
@@ -211,6 +212,7 @@ void vm_begin(struct vm *vm, const struct vm_entry *entry, const struct vm_limit
     vm->rows.now_ms = entry->now_ms;
     vm->limits = *limits;
     vm->runtime = limits->runtime;
+    vm->footprint_allowed = vm->tree != NULL ? tree_footprint(vm->tree) : 0;
     vm->events_before = vm_mark_of(vm);
     vm->lines = 0;
     vm->prng_seeded = false;
@@ -227,6 +229,11 @@ void vm_begin(struct vm *vm, const struct vm_entry *entry, const struct vm_limit
         vm->budget.kept = (int64_t)(limits->budget - vm->lent);
     if (vm->kept_text >= BUDGET_CLOSE_TEXT)
         budget_look_closer(vm->L, vm->kept_text);
+}
+
+void vm_allow_growth(struct vm *vm, uint64_t bytes)
+{
+    vm->footprint_allowed += bytes;
 }
 
 void vm_end(struct vm *vm)

@@ -152,6 +152,9 @@ bool vm_requires_session(struct vm *vm, struct slice name);
 /* Starts an entry: its facts, limits, a full budget. */
 void vm_begin(struct vm *vm, const struct vm_entry *entry, const struct vm_limits *limits);
 
+/* Lets the entry add `bytes` even to a full state, because the host has just removed as many for it. */
+void vm_allow_growth(struct vm *vm, uint64_t bytes);
+
 /* Calls "mount.name" (must not be VM_NONE) with a MessagePack list of arguments. Changes of a refused call are rolled
  * back; those of a good one stay in the tree's undo list until the caller commits. */
 enum vm_outcome vm_call(struct vm *vm, struct slice name, struct slice args, bool as_query, struct buffer *result);

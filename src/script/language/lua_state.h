@@ -79,6 +79,8 @@ struct vm {
 
     /* --- the call in progress --- */
 
+    uint64_t footprint_allowed; /* the state may be this large even beyond the limit state_bytes */
+
     uint32_t calls_open; /* nesting of vm_call and ctx.call */
     int entered_ref;     /* the function that it began with */
     struct vm_mount *current;
