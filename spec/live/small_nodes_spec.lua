@@ -70,3 +70,32 @@ describe('a cluster of small nodes', function()
     p:wait('the limit has grown', function() return state_bytes() > 3 * small end)
   end)
 end)
+
+describe('a snapshot that is larger than the memory of a node', function()
+  it('is refused at the start and when the leader sends it, and loads once the node has more', function()
+    local p = P.new(3)
+    finally(function() p:close() end)
+    local function start(id, limit)
+      p.binary = limit and ('prlimit --core=0 --as=%d %s'):format(limit, P.BIN) or P.BIN
+      p:start(id, 'n' .. id, ('--machine %s --cluster %s --snapshot-keep 0'):format(p:write('m.lua', GREEDY), p.line))
+      p.binary = P.BIN
+    end
+    local function refuses(id)
+      p:wait('the refusal', function() return p:read(('n%d.log'):format(id)):find('give the node more memory', 1, true) end)
+    end
+    for id = 1, 3 do start(id) end
+    p:ready()
+    p:stop(3)
+    for i = 0, 14 do p:says('call --timeout 60000 m.fill ' .. i * 8000, 0) end
+    for id = 1, 2 do p:says(('snapshot --timeout 60000 --to 127.0.0.1:%d'):format(p.ports[id]), 0) end
+    p:stop(2)
+    for id = 2, 3 do
+      start(id, 128 * 2^20)
+      refuses(id)
+      p:stop(id)
+      start(id)
+    end
+    p:ready()
+    p:says('query --timeout 60000 m.has 1', 0, 'true')
+  end)
+end)

@@ -46,6 +46,16 @@ describe('the memory of a node', function()
     assert.is_true(share 'MEMORY_STATE' > 24576)
   end)
 
+  it('gives the state at least 60% from 2 GiB on, and never less on a larger node', function()
+    local before = 0
+    for mib = 256, 32768, 64 do
+      C.memory_budget_adopt { mib * MIB }
+      local state = share 'MEMORY_STATE'
+      assert.is_true(state >= before and (mib < 2048 or state >= 0.6 * mib), mib .. ' MiB')
+      before = state
+    end
+  end)
+
   it('leaves a small node room for a state', function()
     C.memory_budget_adopt { 256 * MIB }
     assert.is_true(share 'MEMORY_LUA' < 64)

@@ -20,8 +20,12 @@
 /* Below this limit of any kind, so is the memory that the allocator keeps for speed. */
 #define SCARCE_BYTES (1536 * MIB)
 
-/* A share is `permille` thousandths of the memory, but at least `least` and at most `most` bytes. A node has `count` of
- * them. All rows together should stay below 800 thousandths, because the state gets the rest. */
+/* Between these amounts of usable memory, the shares are taken from only a part of it (shared_bytes). */
+#define SMALL_BYTES (208 * MIB)
+#define LARGE_BYTES (12288 * MIB)
+
+/* A share is `permille` thousandths of shared_bytes, but at least `least` and at most `most` bytes. A node has `count`
+ * of them. All rows together should stay below 800 thousandths, because the state gets the rest. */
 static const struct {
     uint64_t permille, least, most, count;
 } shares[MEMORY_SHARES] = {
@@ -119,6 +123,17 @@ static uint64_t usable_bytes(void)
     return adopted.bytes > 2 * RESERVED_BYTES ? adopted.bytes - RESERVED_BYTES : adopted.bytes / 2;
 }
 
+/* Up to half of the memory is left to the state alone. A small node cannot spare that, and on a large one most shares have
+ * reached their maximum. The amount changes gradually, so that more memory never lowers a share. */
+static uint64_t shared_bytes(void)
+{
+    const uint64_t usable = usable_bytes();
+    if (usable <= SMALL_BYTES || usable >= LARGE_BYTES)
+        return usable;
+    const uint64_t least = usable / 2 > SMALL_BYTES ? usable / 2 : SMALL_BYTES;
+    return LARGE_BYTES - usable < usable - least ? 2 * usable - LARGE_BYTES : least;
+}
+
 void memory_budget_adopt(struct memory_limit limit)
 {
     adopted = limit;
@@ -137,7 +152,7 @@ size_t memory_share(enum memory_share share)
     if (adopted.bytes == 0)
         return shares[share].most;
     const uint64_t usable = usable_bytes();
-    uint64_t bytes = usable / 1000 * shares[share].permille;
+    uint64_t bytes = shared_bytes() / 1000 * shares[share].permille;
     if (share == MEMORY_STATE) {
         uint64_t others = 0;
         for (enum memory_share other = 0; other < MEMORY_STATE; other++)
@@ -158,6 +173,11 @@ bool memory_is_reduced_lua(size_t bytes)
 {
     return bytes < shares[MEMORY_LUA].most &&
            (bytes == memory_share(MEMORY_LUA) || bytes == memory_share(MEMORY_SIDE_LUA));
+}
+
+size_t memory_usable(void)
+{
+    return adopted.bytes > 0 ? usable_bytes() : SIZE_MAX;
 }
 
 size_t memory_ceiling(void)

@@ -56,6 +56,9 @@ uint64_t memory_state_limit(void);
  * fit on another node, so that failure must not become the result of a command. */
 bool memory_is_reduced_lua(size_t bytes);
 
+/* Returns the memory apart from the program itself; SIZE_MAX without a budget. */
+size_t memory_usable(void);
+
 /* Returns the most that any one user of memory can get while the others are quiet; SIZE_MAX without a budget. */
 size_t memory_ceiling(void);
 

@@ -19,6 +19,7 @@ struct machine_options {
     bool invariants; /* hold the state against the modules' invariants after each entry: machine_broken */
     /* snapshot_build alone: a bundle of kind "format" that reads in place of the file's own; empty: the file's */
     struct slice format;
+    uint64_t held_rows, held_bytes; /* snapshot_build alone: of a state that stays in memory meanwhile */
     /* Called for each timer that runs, also of a schedule, and for on_expire and on_session_end by these names, also
      * where a service has none: for tools that try out a service; NULL on a node */
     void (*part_runs)(void *context, struct slice mount, struct slice name);

@@ -2,6 +2,7 @@
  * and the numbers of their maps are among them, then the service's, row by row. See machine/snapshot/snapshot.h. */
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/memory_budget.h"
 #include "base/planted_bug.h"
 #include "machine/apply/refused.h"
 #include "machine/apply/run_entry.h"
@@ -14,6 +15,7 @@
 #include "script/module/bundle.h"
 #include "rows/deadlines.h"
 #include "script/language/runtime.h"
+#include "state/footprint.h"
 #include "state/load.h"
 #include "state/view.h"
 #include "wire/pack.h"
@@ -197,6 +199,23 @@ static void claim_memory(struct building *building)
     building->claimed = building->claim.bytes;
 }
 
+/* A failed allocation would abort the node. The estimate is a low one, so that no snapshot is refused that would fit. */
+static bool fits_memory(const struct row_source *source, const struct machine_options *options)
+{
+    enum { POOLED_OVERHEAD_BYTES = 16, MIB = 1024 * 1024 };
+    const uint64_t overhead = memory_is_scarce() ? ROW_OVERHEAD_BYTES / 2 : POOLED_OVERHEAD_BYTES;
+    const uint64_t held = options->held_bytes + options->held_rows * overhead;
+    const uint64_t needed = source->head.bytes + source->head.rows * overhead;
+    if (held + needed <= memory_usable())
+        return true;
+    snapshot_say(source->why, "%s: its state needs at least %llu MiB, and only %llu MiB are available%s",
+                 source->name, (unsigned long long)(needed / MIB),
+                 (unsigned long long)(memory_usable() > held ? (memory_usable() - held) / MIB : 0),
+                 held >= MIB ? " beside the present state" : "");
+    snapshot_say(source->why, "; give the node more memory (tidelock help limits)");
+    return false;
+}
+
 static enum status build(struct building *building, const struct machine_options *options, struct disk *disk,
                          const char *name)
 {
@@ -208,6 +227,8 @@ static enum status build(struct building *building, const struct machine_options
         snapshot_say(source->why, "%s: a newer version wrote it; read it with that one", name);
         return STATUS_UNSUPPORTED;
     }
+    if (!fits_memory(source, options))
+        return STATUS_UNSUPPORTED;
     atomic_store(&source->progress->rows, source->head.rows);
     claim_memory(building);
     status = row_source_host(source);

@@ -180,6 +180,8 @@ static void build(struct replica *replica)
     atomic_store(&receive->progress.rows_done, 0);
     job->progress = &receive->progress;
     job->machine_options = replica->snapshots.machine;
+    job->machine_options.held_rows = replica->machine.rows;
+    job->machine_options.held_bytes = replica->machine.bytes;
     snapshot_submit(replica, job);
 }
 
