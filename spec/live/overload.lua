@@ -227,6 +227,29 @@ function trials.unread_answers()
   drive(5 * scale)
 end
 
+-- The answers that wait behind the first query of each pipeline fill the memory before that query has run.
+function trials.waiting_answers()
+  local bytes = encode.resp(1, 'load.slow', { MB }) .. encode.resp(1, 'ECHO', { ('x'):rep(MB / 100) }):rep(140)
+  for _ = 1, scaled(300) do open(leader, bytes, 1, 1) end
+  drive()
+end
+
+-- Clients that leave transactions open must give way to a query. Idle clients whose transactions have ended must stay connected.
+function trials.open_transactions()
+  local multi, get_large = encode.resp(1, 'MULTI', {}), encode.resp(1, 'GET', { 'large' })
+  call('kv.set', 'large', value_of(MB))
+  local idle = open(leader, multi .. get_large .. encode.resp(1, 'PING', {}) .. encode.resp(1, 'EXEC', {}), 1, 1)
+  drive()
+  local unfinished = multi .. encode.resp(1, 'SET', { 'a', ('x'):rep(MB) }) .. encode.resp(1, 'PING', {})
+  OUTCOMES['QUEUED\r\n+Q'] = 'queued'
+  for _ = 1, 16 do open(leader, unfinished, 1, 1) end
+  drive()
+  open(leader, get_large, 1, 1)
+  drive()
+  idle.bytes, idle.times, idle.wanted = get_large, 1, 1
+  drive()
+end
+
 function trials.unread_streams()
   for i = 1, scaled(300) do
     open(follower, get '/v1/watch?mount=load', 1, 0, true)

@@ -29,10 +29,10 @@ return { name = 'load', version = 1, state = { rows = 'map', count = 'map' },
       for i = 1, megabytes do list[i] = ('\1'):rep(1000):rep(1000) end
       return { list, 'END!' }
     end },
-    slow = { args = 'key:int', run = function(ctx)
+    slow = { args = 'key:int', run = function(ctx, bytes)
       local sum = 0
       for i = 1, 300000 do sum = sum + i end
-      return 'END!'
+      return text(bytes)
     end } } }]]
 
 -- Makes a memory cgroup below this process's own. -> its directory; nil: that is not possible here
@@ -116,6 +116,8 @@ describe('three nodes with 256 MiB each', function()
   try('keep one large answer for all its followers', 'followers', 0.2, 'ok')
   try('keep one large event for all its watchers', 'watchers', 0.1, 'ok')
   try('serve others while clients do not read their answers', 'unread_answers', 0.1, 'ok')
+  try('answer queries behind which other answers fill the memory', 'waiting_answers', 0.1, 'ok')
+  try('serve others while clients leave transactions open', 'open_transactions', 1, 'ok queued')
   try('serve others while clients do not read their streams', 'unread_streams', nil, 'ok')
   try('serve others while clients do not finish their requests', 'unfinished_requests', 0.1, 'ok')
   try('refuse requests that are too large', 'oversized_requests', nil, 'TOO_LARGE closed')

@@ -78,6 +78,14 @@ describe('a Redis client', function()
       cli('t.many', '-3 --no-raw'))
   end)
 
+  -- Requests and answers are both larger than the buffers of the sockets.
+  it('may write a whole large pipeline before it reads an answer', function()
+    local value = ('x'):rep(100000)
+    local set, answer = request('SET whole ' .. value), '$100000|' .. value .. '|'
+    local said = ask(1, set .. request('GET whole'):rep(150) .. set:rep(150))
+    assert.is_true(said == '+OK|' .. answer:rep(150) .. ('+OK|'):rep(150), #said .. ' bytes came')
+  end)
+
   it('runs a command exactly once, with a session', function()
     local session = cli 'tidelock.session_open 30000':match '%S+'
     local function once(seq, words) return (cli(('tidelock.once %s %s %s'):format(session, seq, words), '--no-raw'):gsub('\n+$', '')) end

@@ -183,7 +183,7 @@ void client_waits(struct client *client, size_t answers, size_t bytes)
     client->waiting = answers;
     /* Each waiting answer has a place and a buffer, however short it is. The first answer never waits. */
     const size_t buffers = answers > client->calls + 1 ? answers - client->calls - 1 : 0;
-    connection_waits(client->connection, bytes + buffers * WAITING_ANSWER_BYTES);
+    connection_waits(client->connection, bytes + buffers * WAITING_ANSWER_BYTES, answers == 0 && bytes > 0);
 }
 
 /* --- calls --------------------------------------------------------------------------------------------------------- */

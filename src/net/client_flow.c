@@ -4,8 +4,9 @@
 #include "net/client_private.h"
 
 enum {
-    UNREAD_BYTES = 1024 * 1024, /* with more, a client gets no notification, and its queries do not begin */
-    ANSWER_UNREAD_BYTES = 4 * 1024 * 1024, /* with more, the answer of a query that has run is not accepted */
+    /* With more unread output, a client gets no notification, and its queries begin only while memory is plentiful. */
+    UNREAD_BYTES = 1024 * 1024,
+    ANSWER_UNREAD_BYTES = 4 * 1024 * 1024, /* the same for accepting the answer of a query that has run */
     LARGE_ANSWER_BYTES = 16 * 1024,        /* a command that is expected to answer more needs memory set aside */
     SHARED_BYTES = 2048,                   /* a smaller tail is copied for each client */
     REFUSED_BYTES_MAX =
@@ -27,7 +28,8 @@ struct call *clients_find_call(struct clients *clients, uint64_t number)
 /* The answer of a command cannot wait for memory, so the command must not begin without it. */
 static bool can_reserve(const struct clients *clients, size_t bytes)
 {
-    return net_has_output_room(clients->net, clients->reserved + bytes, clients->reserved == 0);
+    return net_has_output_room(clients->net, clients->reserved + bytes,
+                               clients->reserved == 0 ? NET_URGENT : NET_ORDINARY);
 }
 
 bool flow_begin(struct client *client, uint32_t slot, const struct request *request)
@@ -71,7 +73,8 @@ static size_t load(const struct client *client)
     return client->calls > client->waiting ? client->calls : client->waiting;
 }
 
-/* True if the client uses at most 1/`part` of the memory that it may use. */
+/* True if the client uses at most 1/`part` of the memory that it may use. Many clients write a whole pipeline before they read an
+ * answer, and would wait for ever if the node stopped reading. So unread answers do not count while memory is plentiful. */
 static bool is_within(const struct client *client, size_t part)
 {
     const struct clients *clients = client->clients;
@@ -80,10 +83,10 @@ static bool is_within(const struct client *client, size_t part)
         client->calls > 0 ? connection_unread(client->connection) : connection_pending(client->connection);
     if (client->reserves > 0 && !can_reserve(clients, client->reserves))
         return false;
-    if (unread <= NET_SMALL_BYTES)
+    if (unread <= NET_SMALL_BYTES || net_has_output_room(clients->net, 0, NET_SURPLUS))
         return client->charged <= window_allowance(&clients->window) / part;
     return client->charged + unread <= window_allowance(&clients->window) / part &&
-           net_has_output_room(clients->net, 0, true);
+           net_has_output_room(clients->net, 0, NET_REQUEST);
 }
 
 static void hold(struct client *client)
@@ -208,9 +211,9 @@ bool clients_has_room(struct clients *clients, uint64_t number, size_t bytes)
         return true;
     const bool oldest = call->older == NO_CALL;
     const size_t unread = oldest ? connection_pending(connection) : connection_unread(connection);
-    return unread + bytes <= NET_SMALL_BYTES ||
+    return unread + bytes <= NET_SMALL_BYTES || net_has_output_room(clients->net, bytes, NET_SURPLUS) ||
            (unread <= (bytes == 0 ? UNREAD_BYTES : ANSWER_UNREAD_BYTES) &&
-            net_has_output_room(clients->net, bytes, oldest)) ||
+            net_has_output_room(clients->net, bytes, oldest ? NET_URGENT : NET_ORDINARY)) ||
            lacks_room(clients);
 }
 
@@ -221,7 +224,7 @@ bool client_has_room(struct client *client, size_t bytes, const struct output_ke
     const size_t unread = connection_unread(client->connection);
     return unread + bytes <= NET_SMALL_BYTES ||
            (unread <= UNREAD_BYTES &&
-            ((key != NULL && net_has_block(net, *key)) || net_has_output_room(net, bytes, true))) ||
+            ((key != NULL && net_has_block(net, *key)) || net_has_output_room(net, bytes, NET_URGENT))) ||
            lacks_room(client->clients);
 }
 

@@ -389,9 +389,10 @@ size_t connection_unread(const struct connection *connection)
     return unsent(connection) + connection->waiting_bytes;
 }
 
-void connection_waits(struct connection *connection, size_t bytes)
+void connection_waits(struct connection *connection, size_t bytes, bool for_input)
 {
     connection->waiting_bytes = bytes;
+    connection->waits_for_input = for_input;
     connection_queued(connection);
 }
 

@@ -58,9 +58,17 @@ size_t net_connections(const struct net *net);
 /* Returns a number that grows whenever a client has taken some of its output. */
 uint64_t net_progress(const struct net *net);
 
-/* True if `bytes` more output should be produced now. If not, the caller is to wait, and connections that hold output memory
- * without progress are closed soon. Part of the memory is kept for `urgent` output, which other output may be waiting behind. */
-bool net_has_output_room(struct net *net, size_t bytes, bool urgent);
+/* What output memory is wanted for. Each use may fill more of the memory than the one before it. */
+enum net_use {
+    NET_SURPLUS,  /* output beyond a client's own allowance */
+    NET_ORDINARY, /* an answer behind other answers */
+    NET_REQUEST,  /* the answer to a request that has not been read yet */
+    NET_URGENT    /* output that can be sent at once, and that other output may be waiting behind */
+};
+
+/* True if `bytes` more output should be produced now. If not, the caller is to wait, and unless the use is NET_SURPLUS,
+ * connections that hold output memory without progress are closed soon. */
+bool net_has_output_room(struct net *net, size_t bytes, enum net_use use);
 
 /* True if some connection still has to send the block with this key (net/output.h). */
 bool net_has_block(const struct net *net, struct output_key key);
@@ -112,8 +120,9 @@ bool connection_is_broken(const struct connection *connection);
 size_t connection_pending(const struct connection *connection);
 
 /* For protocols that answer in the order of the requests: tells how many bytes of answers the owner keeps, because an
- * earlier answer is not there yet. They count like queued output. connection_unread returns both together. */
-void connection_waits(struct connection *connection, size_t bytes);
+ * earlier answer is not there yet. They count like queued output. connection_unread returns both together.
+ * `for_input`: the owner keeps the bytes until the other side sends more, as in an open transaction. */
+void connection_waits(struct connection *connection, size_t bytes, bool for_input);
 size_t connection_unread(const struct connection *connection);
 
 /* Pauses or resumes reading, to slow down a client with too many requests. Resuming first delivers the bytes that were

@@ -67,11 +67,14 @@ static void on_sweep(struct ev_loop *loop, ev_timer *watcher, int events)
     (void)events;
     for (struct connection *at = net->all; at != NULL; at = at->next) {
         const bool holds_input = input_wanted && input_held(at) > NET_SMALL_BYTES;
-        const bool holds_output = output_wanted && ev_is_active(&at->writer) && output_held(at) > NET_SMALL_BYTES;
+        const bool unread = ev_is_active(&at->writer);
+        const bool holds_output =
+            output_wanted && (unread || at->waits_for_input) && output_held(at) > NET_SMALL_BYTES;
         const bool suspect = !at->ended && (holds_input || holds_output);
         if (suspect && at->suspect && at->moved < PROGRESS_BYTES)
-            evict(at, holds_output ? "does not read its answers, and other clients wait for that memory"
-                                   : "does not finish its request, and other clients wait for that memory");
+            evict(at, holds_output && unread
+                          ? "does not read its answers, and other clients wait for that memory"
+                          : "does not finish its request, and other clients wait for that memory");
         at->suspect = suspect;
         at->moved = 0;
     }
@@ -218,16 +221,23 @@ void connection_count_output(struct connection *connection)
                              : used + stream_pending(&connection->stream) + connection->waiting_bytes;
     net->memory.output_bytes += bytes - connection->output_counted;
     connection->output_counted = bytes;
+    const size_t blocked = connection->ended || connection->waits_for_input ? 0 : connection->waiting_bytes;
+    net->memory.blocked_bytes += blocked - connection->blocked_counted;
+    connection->blocked_counted = blocked;
     while (!connection->ended && output_bytes(net) > net->memory.output_max &&
            evict_largest(net, output_held, "has the most unread answers, and memory for answers is full"))
         continue;
 }
 
-bool net_has_output_room(struct net *net, size_t bytes, bool urgent)
+/* Blocked answers do not count against urgent output. Otherwise they could keep back the answers that they wait for, for ever. */
+bool net_has_output_room(struct net *net, size_t bytes, enum net_use use)
 {
     const size_t held = output_bytes(net);
     const size_t quarter = net->memory.output_max / 4;
-    if (held + bytes <= quarter || (urgent && (held <= quarter || held + bytes <= 2 * quarter)))
+    if (use == NET_SURPLUS)
+        return held + bytes <= quarter / 4 * 3;
+    if (held + bytes <= (use == NET_ORDINARY ? quarter : 2 * quarter) ||
+        (use == NET_URGENT && held - net->memory.blocked_bytes <= quarter))
         return true;
     net->memory.output_wanted = true;
     start_sweeps(net);
@@ -258,5 +268,6 @@ void connection_uncount(struct connection *connection)
     connection_end_upload(connection);
     memory->input_bytes -= connection->input_counted;
     memory->output_bytes -= connection->output_counted;
-    connection->input_counted = connection->output_counted = 0;
+    memory->blocked_bytes -= connection->blocked_counted;
+    connection->input_counted = connection->output_counted = connection->blocked_counted = 0;
 }

@@ -9,8 +9,9 @@
 /* The memory of all connections but links between members, which have bounds of their own. */
 struct net_memory {
     size_t input_max, output_max;
-    size_t input_bytes;  /* of the input buffers */
-    size_t output_bytes; /* of the output buffers, encrypted output, and answers that wait for an earlier one */
+    size_t input_bytes;   /* of the input buffers */
+    size_t output_bytes;  /* of the output buffers, encrypted output, and answers that wait for an earlier one */
+    size_t blocked_bytes; /* the part of output_bytes that only an earlier answer can release */
     struct output_blocks blocks;
     size_t uploads; /* connections that may finish a large request while input memory is short */
     struct connection *queue_first, *queue_last; /* connections that wait to be one of them */
@@ -39,13 +40,15 @@ struct connection {
     struct buffer input; /* the unfinished frame */
     size_t need;         /* size of the unfinished frame; 0: unknown */
     struct output output;
-    size_t waiting_bytes;  /* output that the owner keeps until an earlier answer is there */
-    size_t input_counted;  /* its part of net->memory.input_bytes */
-    size_t output_counted; /* its part of net->memory.output_bytes */
-    size_t moved;          /* bytes read and written since the last sweep */
-    bool suspect;          /* it held memory that others waited for at the last sweep */
-    bool uploads;          /* it is one of net->memory.uploads */
-    bool queued;           /* it waits to be one, and is not read meanwhile */
+    size_t waiting_bytes;   /* output that the owner keeps until an earlier answer is there */
+    bool waits_for_input;   /* see connection_waits */
+    size_t blocked_counted; /* its part of net->memory.blocked_bytes */
+    size_t input_counted;   /* its part of net->memory.input_bytes */
+    size_t output_counted;  /* its part of net->memory.output_bytes */
+    size_t moved;           /* bytes read and written since the last sweep */
+    bool suspect;           /* it held memory that others waited for at the last sweep */
+    bool uploads;           /* it is one of net->memory.uploads */
+    bool queued;            /* it waits to be one, and is not read meanwhile */
     struct connection *next_queued;
     ev_io reader;
     ev_io writer;

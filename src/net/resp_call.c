@@ -22,10 +22,14 @@ struct buffer *resp_at(struct client *client, uint64_t place)
 void resp_end(struct client *client, uint64_t place)
 {
     struct resp *resp = client_state(client);
-    struct connection *connection = client_connection(client);
-    ordered_written(&resp->ordered, place, true, connection_output(connection));
-    connection_queued(connection);
-    /* The commands that MULTI keeps count, too, so that all clients together have a bound. */
+    ordered_written(&resp->ordered, place, true, connection_output(client_connection(client)));
+    resp_count_kept(client);
+}
+
+/* The commands that MULTI keeps count, too, so that all clients together have a bound. */
+void resp_count_kept(struct client *client)
+{
+    const struct resp *resp = client_state(client);
     client_waits(client, ordered_count(&resp->ordered),
                  resp->ordered.bytes + resp->multi.batch.size + resp->multi.queued.size + resp->multi.words.size);
 }

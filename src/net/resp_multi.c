@@ -124,6 +124,7 @@ void resp_multi_finish(struct client *client)
         resp->exec_end = resp->ordered.next - 1;
     }
     resp_multi_forget(resp);
+    resp_count_kept(client);
 }
 
 static void watch(struct client *client, struct slice name, struct resp_words *words)

@@ -123,6 +123,9 @@ struct resp {
 struct buffer *resp_at(struct client *client, uint64_t place);
 void resp_end(struct client *client, uint64_t place);
 
+/* Updates the memory that is counted for the client's answers and its transaction, and queues its output. resp_end calls it. */
+void resp_count_kept(struct client *client);
+
 /* The next request's answer, at once: write it to the buffer, then call resp_end. */
 struct buffer *resp_begin(struct client *client, uint64_t *place);
 void resp_say(struct client *client, const char *word);
