@@ -50,7 +50,7 @@ static void lower(struct memory_limit *limit, uint64_t bytes, const char *source
         *limit = (struct memory_limit){bytes, source};
 }
 
-static uint64_t resource_limit(int resource)
+static uint64_t resource_limit(unsigned resource)
 {
     struct rlimit limit;
     return getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY ? limit.rlim_cur : UINT64_MAX;
