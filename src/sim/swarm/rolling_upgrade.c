@@ -1,6 +1,6 @@
-/* sim/swarm/rolling_upgrade.c - a rolling upgrade under faults: some nodes begin as version 0.1.0, which knows the
- * first rules of replicated Lua alone (script/language/runtime.h). A node that starts again runs the newest version, or
- * now and then the old one once more. After the faults all nodes run the newest, and its rules must come into force.
+/* sim/swarm/rolling_upgrade.c - a rolling upgrade under faults: some nodes begin as a released version, which knows
+ * only an earlier runtime (script/language/runtime.h). A node that starts again runs the newest version, or now and then
+ * the old one once more. After the faults all nodes run the newest, and the cluster must move to its runtime.
  * See sim/swarm/swarm.h. */
 #include <string.h>
 
@@ -9,20 +9,26 @@
 
 enum { SEEDS = 5, OLD_AGAIN = 3 };
 
+/* The seeds that upgrade take turns among the earlier runtimes. */
+static uint64_t old_runtime(const struct swarm *swarm)
+{
+    return RUNTIME_FIRST + swarm->options.seed / SEEDS % (RUNTIME_NEWEST - RUNTIME_FIRST);
+}
+
 void swarm_upgrade_begin(struct swarm *swarm)
 {
     swarm->upgrades =
         swarm->options.workload.begun == NULL && swarm->options.churn == 0 && swarm->options.seed % SEEDS == 2;
     for (uint32_t i = 0; i < swarm->field.nodes && swarm->upgrades; i++)
         replica_world_rules(swarm->world, i,
-                            i == 0 || prng_below(&swarm->own_prng, 4) == 0 ? RUNTIME_FIRST : RUNTIME_NEWEST);
+                            i == 0 || prng_below(&swarm->own_prng, 4) == 0 ? old_runtime(swarm) : RUNTIME_NEWEST);
 }
 
 void swarm_upgrade_start(struct swarm *swarm, uint32_t node)
 {
     if (swarm->upgrades)
         replica_world_rules(swarm->world, node,
-                            prng_below(&swarm->own_prng, OLD_AGAIN) == 0 ? RUNTIME_FIRST : RUNTIME_NEWEST);
+                            prng_below(&swarm->own_prng, OLD_AGAIN) == 0 ? old_runtime(swarm) : RUNTIME_NEWEST);
 }
 
 void swarm_upgrade_all(struct swarm *swarm)

@@ -90,7 +90,7 @@ struct swarm {
     bool early;           /* faults strike while the cluster forms, too */
     bool small_disks;     /* nodes have some */
     bool priorities;      /* nodes have some */
-    bool upgrades;        /* nodes begin as version 0.1.0 (rolling_upgrade.c) */
+    bool upgrades;        /* nodes begin as a released version (rolling_upgrade.c) */
     bool upgraded;        /* all run the newest */
     bool limps;           /* in the end one node is ill for a while */
     bool puts_back;       /* and older copies of disks are put back */
