@@ -364,9 +364,9 @@ bool replica_world_is_whole(const struct replica_world *world, uint32_t node)
     return checker_is_whole(world->checker, node);
 }
 
-uint64_t replica_world_highest_term(const struct replica_world *world)
+uint64_t replica_world_disk_term(const struct replica_world *world, uint32_t node)
 {
-    return checker_highest_term(world->checker);
+    return checker_disk_term(world->checker, node);
 }
 
 void replica_world_history_lost(struct replica_world *world)

@@ -323,12 +323,9 @@ bool checker_is_whole(const struct invariant_checker *checker, uint32_t number)
     return last > 0 && checker_durable_term(&checker->seen[number], last) == checker->committed[last].term;
 }
 
-raft_term checker_highest_term(const struct invariant_checker *checker)
+raft_term checker_disk_term(const struct invariant_checker *checker, uint32_t node)
 {
-    raft_term highest = 0;
-    for (uint32_t i = 0; i < checker->nodes; i++)
-        highest = checker->seen[i].vote_term > highest ? checker->seen[i].vote_term : highest;
-    return highest;
+    return checker->seen[node].vote_term;
 }
 
 void checker_dismiss(struct invariant_checker *checker)

@@ -75,7 +75,7 @@ raft_term checker_term_at(const struct invariant_checker *checker, uint32_t node
 bool checker_is_whole(const struct invariant_checker *checker, uint32_t node);
 
 /* The highest term that a node's disk has held in its present life or its last one. */
-raft_term checker_highest_term(const struct invariant_checker *checker);
+raft_term checker_disk_term(const struct invariant_checker *checker, uint32_t node);
 
 /* Older copies of disks were put back: committed entries may be gone, so nodes are not compared with them from now
  * on. */

@@ -256,8 +256,8 @@ bool replica_world_is_beyond_repair(struct replica_world *world);
 #define REPLICA_WORLD_NO_COPY "no other member has a copy" /* in the last line of a node that is alone with it */
 /* Whether its disk has all that was ever committed. */
 bool replica_world_is_whole(const struct replica_world *world, uint32_t node);
-/* Returns the highest term that is on a disk, also of a node that is down. Each term that was led is on one. */
-uint64_t replica_world_highest_term(const struct replica_world *world);
+/* Returns the term on a node's disk, also if the node is down. Each term that was led has reached some disk. */
+uint64_t replica_world_disk_term(const struct replica_world *world, uint32_t node);
 /* Older copies of disks were put back, so committed entries may be gone: from now on the world reports no failure by
  * itself. */
 void replica_world_history_lost(struct replica_world *world);

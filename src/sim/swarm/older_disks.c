@@ -23,7 +23,6 @@ struct put_back {
     uint32_t sleeper; /* down since the copies were made; REPLICA_WORLD_NOBODY: none */
     uint64_t term;    /* the highest on a disk then: a vote in a later one is forgotten, and it may be led twice */
     bool elected;     /* there was a later one */
-    uint64_t terms[REPLICA_WORLD_NODES_MAX]; /* of each node when all were told to end; 0: it was down */
 };
 
 static void run(struct put_back *all, uint64_t ms)
@@ -31,10 +30,20 @@ static void run(struct put_back *all, uint64_t ms)
     swarm_run_to(all->swarm, swarm_now(all->swarm) + ms);
 }
 
+static uint64_t highest_term(const struct swarm *swarm)
+{
+    uint64_t highest = 0;
+    for (uint32_t i = 0; i < swarm->field.nodes; i++) {
+        const uint64_t term = replica_world_disk_term(swarm->world, i);
+        highest = term > highest ? term : highest;
+    }
+    return highest;
+}
+
 static void copy_disks(struct put_back *all)
 {
     struct swarm *swarm = all->swarm;
-    all->term = replica_world_highest_term(swarm->world);
+    all->term = highest_term(swarm);
     struct prng *prng = &swarm->own_prng;
     const uint32_t nodes = swarm->field.nodes;
     all->keeper = (uint32_t)prng_below(prng, nodes);
@@ -84,10 +93,11 @@ static void go_on(struct put_back *all)
  * elect a leader of an earlier one together with a node that was set back. */
 static bool is_kept(const struct put_back *all)
 {
-    const uint64_t term = all->elected ? replica_world_highest_term(all->swarm->world) : 0;
+    const uint64_t term = all->elected ? highest_term(all->swarm) : 0;
     uint32_t holders = 0;
     for (uint32_t i = 0; i < all->swarm->field.nodes; i++)
-        holders += all->copies[i] == NULL && all->terms[i] >= term && replica_world_is_whole(all->swarm->world, i);
+        holders += all->copies[i] == NULL && replica_world_disk_term(all->swarm->world, i) >= term &&
+                   replica_world_is_whole(all->swarm->world, i);
     return holders * 2 > all->swarm->field.nodes;
 }
 
@@ -95,15 +105,13 @@ static void end_all(struct put_back *all)
 {
     struct swarm *swarm = all->swarm;
     for (uint32_t i = 0; i < swarm->field.nodes; i++)
-        all->terms[i] = replica_world_look(swarm->world, i).term;
-    for (uint32_t i = 0; i < swarm->field.nodes; i++)
         if (swarm_is_up(swarm, i) && prng_below(&swarm->own_prng, 2) == 0)
             replica_world_stop(swarm->world, i);
     run(all, prng_below(&swarm->own_prng, SLACK_MS));
     for (uint32_t i = 0; i < swarm->field.nodes; i++)
         if (swarm_is_up(swarm, i))
             replica_world_crash(swarm->world, i);
-    all->elected = replica_world_highest_term(swarm->world) > all->term;
+    all->elected = highest_term(swarm) > all->term;
 }
 
 static void put_back(struct put_back *all, bool kept)
