@@ -5,7 +5,7 @@
 --   args(self)                 its packed arguments, from self.from on
 --   began(self, packed answer) -> a first item, if the answer has one
 --   take(self, method, parts)  a notification and its packed parameters -> an item, if it has one
---   is_final(self, err)        true: no other node would do better
+--   is_final(self, err)        true: no other node would do better than the current one, which gave this error
 --   nothing                    the sentence for a time-out
 --   answer_ms                  how long one node may take to answer the request, if that is more than ANSWER_MS
 local wire = require 'tidelock.wire'
@@ -25,8 +25,9 @@ end
 
 -- Decides about a node's error. -> the error, if it is for the caller; nil: another node may succeed
 local function judge(self, err)
+  local final = self:is_final(err)
   leave(self)
-  return self:is_final(err) and err or nil
+  return final and err or nil
 end
 
 -- Begins at the current node. The attempt gets self.patience even if the deadline is nearer, and that doubles with each attempt that uses it

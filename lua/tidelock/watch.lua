@@ -24,7 +24,8 @@ local watch = subscription.kind { request = 'tidelock.watch', ending = 'tidelock
 function watch.new(client, what, options)
   options = options or {}
   local mount, topic = what:match('^([^.]*)%.(.+)$')
-  return subscription.new(watch, client, { mount = mount or what, topic = topic, prefix = options.prefix, from = options.from, gone = 0 })
+  return subscription.new(watch, client, { mount = mount or what, topic = topic, prefix = options.prefix, from = options.from,
+    gone = 0, lacking = {} })
 end
 
 local nothing = string.char(0xC0)
@@ -40,17 +41,23 @@ end
 local function unpacked(bytes) return select(2, wire.unpack(bytes)) end
 
 function watch:began(value)
-  self.gone = 0
+  self.gone, self.lacking = 0, {}
   self.from = self.from or unpacked(value).from
 end
 
+local LOOK_MS = 1000
+
+-- COMPACTED is final after as many such answers as there are addresses. A node counts more than once only while it knows a leader: so the watch
+-- waits for a cluster that is down, but not for a single node that may never return.
 function watch:is_final(err)
+  local c = self.client
   if err.code == 'COMPACTED' then
-    self.gone = self.gone + 1
-    return self.gone >= #self.client.list
+    if not self.lacking[c.at] or c:is_well(c.now() + LOOK_MS) then self.gone = self.gone + 1 end
+    self.lacking[c.at] = true
+    return self.gone >= #c.list
   end
   if err.code == 'BAD_ARGS' and not self.asked_plain then
-    self.plain, self.client.at = true, (self.client.at - 2) % #self.client.list + 1
+    self.plain, c.at = true, (c.at - 2) % #c.list + 1
     return false
   end
   return err.code == 'BAD_ARGS' or err.code == 'UNKNOWN_COMMAND' or err.code == 'DENIED'

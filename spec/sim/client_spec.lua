@@ -129,6 +129,36 @@ describe('a client whose command a deposed leader refuses', function()
   end)
 end)
 
+describe('a watch whose events one node has dropped', function()
+  local DROPPED = [[
+    local function emit(key) assert(c:call('kv.set', key, 1, { ttl = 1 })) c:sleep(1000) end
+    local watch = assert(c:watch('kv'))
+    emit 'a'
+    emit 'b'
+    local from = watch:next().id
+    watch:close()
+    local function drop(id) assert(c:snapshot(id)) c:node(id):kill() c:node(id):start() end
+    drop(1)
+  ]]
+
+  it('waits for the others while the cluster is down', function()
+    play(DROPPED .. [[
+      for id = 2, 3 do c:node(id):kill() end
+      c:sleep(3000)
+      c:go(function() c:sleep(2000) c:node(2):start() end)
+      assert(assert(assert(c:watch('kv', { from = from })):next()).key == 'b')
+    ]])
+  end)
+
+  it('ends without waiting for a lost node if the cluster serves', function()
+    play(DROPPED .. [[
+      drop(2)
+      c:node(3):kill()
+      assert(select(2, c:watch('kv', { from = from })).code == 'COMPACTED')
+    ]])
+  end)
+end)
+
 describe('a client that polls a stream with short waits', function()
   for _, fault in ipairs { 'c:node(1):pause()', "c:partition({ c:node(1) }, 'rest')" } do
     it('resumes at another node after ' .. fault, function()
