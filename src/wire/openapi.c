@@ -82,7 +82,7 @@ static bool is_of(struct slice arg, const char *type)
 
 /* --- schemas ----------------------------------------------------------------------------------------------------------- */
 
-static void schema(struct buffer *out, struct slice of);
+static void schema(struct buffer *out, struct slice of, bool nullable);
 
 /* Appends ,"maximum":100, if `of` has the bound. */
 static void bound(struct buffer *out, const char *keyword, struct slice of, const char *name)
@@ -120,7 +120,7 @@ static void property(void *context, struct slice ignored, struct slice arg)
     if (properties->required)
         return;
     text(properties->out, ":");
-    schema(properties->out, arg);
+    schema(properties->out, arg, !is_required(arg)); /* null means "not given" */
 }
 
 /* An object with these fields or arguments, and no others unless it is open. */
@@ -208,8 +208,10 @@ static void element(struct buffer *out, struct slice of)
     }
 }
 
-static void schema(struct buffer *out, struct slice of)
+static void schema(struct buffer *out, struct slice of, bool nullable)
 {
+    if (nullable)
+        text(out, "{\"anyOf\":[");
     if (has(of, "rest"))
         text(out, "{\"type\":\"array\",\"items\":");
     if (has(of, "list")) {
@@ -219,9 +221,11 @@ static void schema(struct buffer *out, struct slice of)
         text(out, ",\"items\":");
     }
     element(out, of);
-    default_value(out, of);
-    text(out, has(of, "list") ? "}}" : "}");
+    text(out, has(of, "list") ? "}" : "");
     text(out, has(of, "rest") ? "}" : "");
+    text(out, nullable ? "},{\"type\":\"null\"}]" : "");
+    default_value(out, of);
+    text(out, "}");
 }
 
 /* --- arguments --------------------------------------------------------------------------------------------------------- */
@@ -280,7 +284,7 @@ static void parameter(void *context, struct slice ignored, struct slice arg)
     else if (!list && is_of(arg, "any"))
         text(out, "{\"type\":[\"string\",\"number\",\"boolean\"]}");
     else
-        schema(out, arg);
+        schema(out, arg, false);
     text(out, json ? "}}}" : "}");
 }
 
@@ -512,7 +516,7 @@ static void map_schema(void *context, struct slice name, struct slice map)
     text(writer->out, ",");
     quoted(writer->out, buffer_slice(&whole));
     text(writer->out, ":");
-    schema(writer->out, field(map, "row"));
+    schema(writer->out, field(map, "row"), false);
     buffer_close(&whole);
 }
 

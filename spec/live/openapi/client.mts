@@ -1,6 +1,6 @@
 // Calls types.lua through the types that openapi-typescript generated from the node's document. tsc checks each call, and the node runs it.
 import createClient from 'openapi-fetch'
-import type { operations, paths } from './api.js'
+import type { components, operations, paths } from './api.js'
 
 declare const process: { argv: string[] }
 const [, , baseUrl, token] = process.argv
@@ -25,6 +25,12 @@ for (const b of [{ x: [1] }, [1, 'two'], 3, true, '"a string"']) {
   const query = { a: 'word', b: JSON.stringify(parsed), c: JSON.stringify(body.c), d: '[1]', e: JSON.stringify(body.e) }
   await expect(['word', parsed, body.c, [1], body.e], client.GET('/v1/types/get_values', { params: { query } }))
 }
+
+// null stands for an optional argument or field that is not given.
+await expect([...received.slice(0, 6), 7], client.POST('/v1/types/scalars', { body: { ...scalars, g: null, h: null, i: null } }))
+await expect(['x'], client.POST('/v1/types/rest', { body: { a: 'x', b: null } }))
+const place: components['schemas']['types.places'] = { city: 'Rome', zip: null }
+await expect([1, 2, { city: 'Rome' }, [1], [{ n: 1 }]], client.POST('/v1/types/values', { body: { a: 1, b: 2, c: place, d: [1], e: [{ n: 1 }] } }))
 
 await expect(['x', [1, 2], [3]], client.POST('/v1/types/rest', { body: { a: 'x', b: [[1, 2], [3]] } }))
 await expect([{ a: 1 }, 2], client.POST('/v1/types/untyped_rest', { body: [{ a: 1 }, 2] }))
@@ -51,6 +57,8 @@ export type Ids = operations['user_role_add' | 'user_role_add_2' | 'user_role_ad
 export function refusedByTheCompiler(): void {
   // @ts-expect-error c is a number
   client.POST('/v1/types/scalars', { body: { ...scalars, c: '1' } })
+  // @ts-expect-error c is required
+  client.POST('/v1/types/scalars', { body: { ...scalars, c: null } })
   // @ts-expect-error the session is required
   client.POST('/v1/types/count', { body: {} })
 }

@@ -5,7 +5,7 @@ local VALUES = 'a:any b:json c:map d:int[](1..3) e:map[]'
 
 return {
   name = 'types', version = 1,
-  state = { counts = 'map' },
+  state = { counts = 'map', places = { row = 'city:text [zip:int]' } },
   commands = {
     scalars = { args = SCALARS, run = echo },
     values = { args = VALUES, run = echo },
