@@ -56,6 +56,15 @@ for _, name in ipairs { 'nginx', 'haproxy' } do
       local script = curl(words .. '-H "Accept: text/html" ' .. base):match '<script [^>]*src="([^"]+)"'
       assert.truthy(curl(words .. base .. script):find('^// Starts the page'), script)
       assert.truthy(curl(words .. base .. 'v1/openapi.json'):find('"servers":[{"url":".."}]', 1, true))
+      assert.equal('"second"\n', curl(words .. "-H 'Tidelock-Timeout: 60000' " .. base .. 'v1/kv/get?key=k'))
+
+      if name == 'haproxy' then -- a client repeats a POST if HAProxy closes a reused connection because the node died
+        assert.equal('ok\n1ok\n1', curl(("%s -w '%%{num_connects}' %slivez %slivez"):format(words, base, base)))
+      end
+
+      local download = assert(io.open('lua/help/http.md')):read('*a'):match '%$ (curl [^\n]*openapi%.json)\n':gsub('7301', p.ports[1])
+      assert.same({ 0, '' }, { P.sh(('cd %s && TIDELOCK_TOKEN=%s && %s 2>&1'):format(p.dir, token, download)) })
+      assert.truthy(p:read 'shop.json':find('"/v1/kv/set"', 1, true))
 
       p:stop(1, 'KILL')
       local head = words .. "-o /dev/null -D - -H 'Origin: https://shop.example' "
@@ -64,6 +73,34 @@ for _, name in ipairs { 'nginx', 'haproxy' } do
         assert.truthy(stream:find(part, 1, true), stream)
       end
       assert.matches('^HTTP/%S+ 50[23]', curl(head .. base .. 'v1/kv/get?key=k'))
+    end)
+
+    if name ~= 'nginx' then return end -- HAProxy's health checks take too long for this suite
+    it('as the manual configures it, repeats a GET but no POST, and avoids nodes that hang or have no leader', function()
+      local p, port = P.new(3), closed_port()
+      finally(function() p:close() end)
+      local key = (' --timeout 60000 --cluster-key %s --to 127.0.0.1:%d'):format(p:path 'key', p.ports[3])
+      p:says('key new ' .. p:path 'key', 0)
+      p:write('cluster.crt', p:says('key cert ' .. p:path 'key', 0))
+      local options = ('--machine %s --key %s --http-host db.example --cluster '):format(p:write('kv.lua', SERVICE), p:path 'key')
+      -- Node 1 never finds a leader, node 2 hangs, and node 3 serves as a cluster of its own.
+      p:start(1, 'n1', options .. ('1=127.0.0.1:%d,4=127.0.0.1:%d'):format(p.ports[1], closed_port()))
+      for id = 2, 3 do p:start(id, 'n' .. id, options .. ('%d=127.0.0.1:%d'):format(id, p.ports[id])) end
+      for id = 1, 3 do
+        p:wait('a node listens', function() return curl(('-k https://127.0.0.1:%d/livez'):format(p.ports[id])) == 'ok\n' end)
+      end
+      P.sh('kill -STOP ' .. p.pids[2].pid)
+      p:says('call kv.set k before' .. key, 0)
+      local token = p:says('token add anna --role write' .. key, 0):match '%S+'
+      proxy.start(p, name, port, proxy.of_manual(p, name, port))
+      local function ask(words, path)
+        return curl(("-k -H 'Authorization: Bearer %s' -H 'Tidelock-Timeout: 1000' %s https://127.0.0.1:%d/db/v1/kv/%s"):format(token,
+          words, port, path))
+      end
+
+      assert.matches('NO_LEADER', ask([[--json '["k","repeated"]']], 'set')) -- the first request goes to node 1
+      for _ = 1, 4 do assert.equal('"before"\n', ask('', 'get?key=k')) end
+      for _ = 1, 4 do assert.equal('"before"\n', ask([[--json '["k"]']], 'get')) end
     end)
   end)
 end

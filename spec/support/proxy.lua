@@ -20,7 +20,8 @@ function proxy.of_manual(p, name, port)
   assert(p.sh(('test -e %s || openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=db.example '
     .. '-addext subjectAltName=DNS:db.example -keyout %s.key -out %s.crt 2> /dev/null && cat %s.crt %s.key > %s'):gsub('%%s', site)) == 0)
   local text = assert(io.open('lua/help/http.md')):read('*a'):match('```' .. name .. '\n(.-)```')
-  return (text:gsub('10%.0%.0%.(%d):7301', function(id) return '127.0.0.1:' .. (p.ports[tonumber(id)] or closed_port()) end)
+  local ports = { p.ports[1], p.ports[2] or closed_port(), p.ports[3] or closed_port() }
+  return (text:gsub('10%.0%.0%.(%d):7301', function(id) return '127.0.0.1:' .. ports[tonumber(id)] end)
     :gsub(':?443', '127.0.0.1:' .. port, 1)
     :gsub('/etc/ssl/private/db%.example%.pem', site)
     :gsub('/etc/tidelock/cluster%.crt', p:path 'cluster.crt'))
