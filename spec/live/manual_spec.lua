@@ -226,6 +226,7 @@ describe('the manual', function()
       ['tidelock dev '] = 'takes the default ports, and runs until Ctrl-C: dev_spec.lua',
       ['tidelock lab'] = 'takes a default port, and runs until Ctrl-C: lab_spec.lua',
       ['npx '] = 'asks the registry of npm',
+      ['curl -fsS --cacert cluster.crt '] = 'needs a cluster with a key and a token: proxy_spec.lua',
       ['make rock'] = 'builds a package: lua_client_spec.lua',
       ['luarocks '] = 'installs it',
       ['sudo '] = 'changes an installed package, and its service under systemd',
