@@ -87,14 +87,6 @@ function overview.is_in_doubt(list)
   return leader > 0 and (not here or up * 2 <= voters)
 end
 
--- True if there is no leader, but enough nodes answer to form the cluster or to elect one. This takes a moment. confirmed: as for overview.of.
-function overview.will_pass(list, confirmed)
-  local voters, up = count_voters(list)
-  local forms = false
-  for _, node in ipairs(list) do forms = forms or node.role == 'forming' end
-  return (confirmed == false or find_leader(list) == 0) and (up == voters or not forms and up * 2 > voters)
-end
-
 -- Explains a node that is down. -> the problem, what to do about it
 function overview.why_down(node)
   if node.starting then return 'is starting: it ' .. node.starting end
@@ -136,6 +128,32 @@ local function trouble_of(node, list)
     return ('catches up: it has applied %.0f of %.0f entries'):format(node.caught_up_to, node.catching_up_to)
   end
   if overview.lacks_room(node) then return 'has a disk that is nearly full', overview.room_advice(node) end
+end
+
+local function lacks_link(node, id)
+  for _, member in ipairs(node.members or {}) do
+    if member.id == id then return not member.linked end
+  end
+  return false
+end
+
+-- True if there is a leader, and the node's only problem is that it knows none or has no link to it.
+local function is_cut_off(node, list, leader)
+  if leader == 0 or node.role ~= 'follower' and node.role ~= 'candidate' or trouble_of(node, list) then return false end
+  return node.leader == 0 or lacks_link(node, leader)
+end
+
+-- True if there is no leader, but enough nodes answer to form the cluster or to elect one; or if a node that has a link to the leader has yet
+-- to hear of its election. This takes a moment. confirmed: as for overview.of.
+function overview.will_pass(list, confirmed)
+  local leader = confirmed == false and 0 or find_leader(list)
+  local voters, up = count_voters(list)
+  local forms = false
+  for _, node in ipairs(list) do
+    if is_cut_off(node, list, leader) and not lacks_link(node, leader) then return true end
+    forms = forms or node.role == 'forming'
+  end
+  return leader == 0 and (up == voters or not forms and up * 2 > voters)
 end
 
 -- Returns the entry up to which a node's own log is whole; 0: it does not say, or has no state to recover.
@@ -225,10 +243,14 @@ local function no_leader(list, absent)
 end
 
 -- Says in the leader's line how many nodes are up, and what the next failure would cause.
-local function nodes_up(list, writes)
+local function nodes_up(list, leader, writes)
   local voters, _, taking = count_voters(list)
   local answer = 0
-  for _, node in ipairs(list) do answer = answer + ((node.down or (node.catching_up_to or 0) > 0) and 0 or 1) end
+  for _, node in ipairs(list) do
+    local cut_off = is_cut_off(node, list, leader)
+    if cut_off and node.voter then taking = taking - 1 end
+    answer = answer + ((node.down or cut_off or (node.catching_up_to or 0) > 0) and 0 or 1)
+  end
   if #list == 1 and answer == 1 then return 'it is alone' end
   local said = answer == #list and ('all %d nodes are up'):format(#list) or ('%d of %d nodes are up'):format(answer, #list)
   if not writes or (taking - 1) * 2 > voters then return said end
@@ -267,6 +289,9 @@ function overview.of(list, confirmed)
   for _, node in ipairs(list) do
     if node.voter and node.down and not node.starting and not node.refuses then absent[#absent + 1] = name(node) end
     local why, advice = trouble_of(node, list)
+    if is_cut_off(node, list, leader) then
+      why, advice = ('does not reach the leader, node %.0f'):format(leader), 'check firewalls and routes; tidelock doctor lists broken links'
+    end
     if why then
       missing[#missing + 1] = { id = node.id, address = node.address, why = why }
       says[#says + 1] = ('%s %s%s'):format(name(node), why, advice and ': ' .. advice or '')
@@ -284,7 +309,7 @@ function overview.of(list, confirmed)
   end
   local why = why_no_writes(list, leader, confirmed)
   says[#says + 1] = why and why_no_queries(list, leader)
-  table.insert(says, 1, ('node %.0f leads%s; %s'):format(leader, why or '', nodes_up(list, not why)))
+  table.insert(says, 1, ('node %.0f leads%s; %s'):format(leader, why or '', nodes_up(list, leader, not why)))
   return { leader = leader, writes = not why, missing = missing, says = says }
 end
 

@@ -81,6 +81,23 @@ describe('the first line of status', function()
       'node 2 (h:2) catches up: it has applied 3847 of 6397 entries' }, says { node(1), late, node(3) })
   end)
 
+  it('names a node that does not reach the leader, and still says that writes are served', function()
+    local unlinked = { { id = 1, linked = false }, { id = 2, linked = true } }
+    for _, cut in ipairs { node(3, { role = 'candidate', leader = 0, members = unlinked }), node(3, { members = unlinked }), lost(3) } do
+      local sum = overview.of { node(1), node(2), cut }
+      assert.equal('node 1 leads; 2 of 3 nodes are up; WRITES STOP IF ONE MORE IS LOST', sum.says[1])
+      assert.matches('^node 3 %(h:3%) does not reach the leader, node 1: .*firewalls', sum.says[2])
+      assert.same({ true, 3 }, { sum.writes, sum.missing[1].id })
+    end
+    assert.is_false(overview.will_pass { node(1), node(2), node(3, { role = 'candidate', leader = 0, members = unlinked }) })
+  end)
+
+  it('blames no node for an election, and waits until its result has reached all nodes with a link', function()
+    assert.same({}, overview.of({ lost(1), lost(2), lost(3) }).missing)
+    assert.is_true(overview.will_pass { node(1), node(2), node(3, { leader = 0, members = { { id = 1, linked = true } } }) })
+    assert.is_false(overview.will_pass { node(1), node(2), node(3, { role = 'mending', leader = 0 }) })
+  end)
+
   it('warns while nothing is lost yet', function()
     assert.equal('node 1 leads; 2 of 3 nodes are up; WRITES STOP IF ONE MORE IS LOST', says { node(1), node(2), down(3) }[1])
     assert.equal('node 1 leads; 2 of 3 nodes are up; WRITES STOP IF ONE VOTER IS LOST',
