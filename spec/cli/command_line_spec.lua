@@ -294,6 +294,17 @@ describe("a service's refusals", function()
   end)
 end)
 
+describe('the manual for Redis clients', function()
+  it('names every code that they get as -SCRIPT', function()
+    local row, count = assert(io.open 'lua/help/redis.md'):read '*a':match '\n| `%-SCRIPT` |[^\n]*', 0
+    for code in assert(io.open 'src/wire/error.h'):read '*a':gmatch 'X%(([%u_]+),[^\n]*"SCRIPT"%)' do
+      assert.matches(code, row, 1, true)
+      count = count + 1
+    end
+    assert.is_true(count > 1)
+  end)
+end)
+
 describe('the command line', function()
   it('says what it is, and helps', function()
     says('version', 0, 'tidelock ')

@@ -504,6 +504,17 @@ describe('null in an argument', function()
     assert.same({ name = 'Ann', home = {} }, row)
   end)
 
+  it('leaves a field unchanged in patch; update removes it', function()
+    local m = machine.new { m = [[
+      return { name = 'm', version = 1, state = { users = { row = 'name [email]' } }, init = function(ctx)
+          ctx.db.users:put('k', { name = 'Ann', email = 'a@b' })
+        end,
+        commands = { patch = { args = 'fields:map', run = function(ctx, fields) return ctx.db.users:patch('k', fields) end },
+          remove = function(ctx) return ctx.db.users:update('k', function(row) row.email = nil return row end) end } }]] }
+    assert.same({ name = 'Ann', email = 'a@b' }, m:call('m.patch', '{"email":null}'))
+    assert.same({ name = 'Ann' }, m:call 'm.remove')
+  end)
+
   it('stays refused under runtime 2', function()
     local m = service("args = 'id row:map',", 2)
     assert.matches('null has no place in a map', select(2, put(m, '\130' .. wire.null_email .. wire.name)).message)
