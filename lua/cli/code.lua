@@ -108,6 +108,10 @@ tidelock code export [MOUNT] [DIR] the sources as they were deployed: DIR/MOUNT/
         for _, file in ipairs(code.files or {}) do write(into, file[1], file[2], cli) end
       end
     end
+    if only and not found then -- the list omits the mounts that this client may not read
+      local _, why = deploy.look(c, only, options.read)
+      if why and why.code == 'DENIED' then return call.refused_list(options, why, cli) end
+    end
     if not found then cli.stop(5, only and 'there is no mount ' .. only or 'no code is in force') end
     return 0
   end,

@@ -97,6 +97,22 @@ local function count_rows(c, mount)
   end
 end
 
+-- Names the services that the new code can call, if the deployer's roles limit them. nil: they do not, or the node does not say.
+local function limited_reach(c, mount)
+  local roles = c:query 'tidelock.reach'
+  if not roles then return nil end
+  local reached = {}
+  for name, role in pairs(roles) do
+    if name ~= mount and role ~= 'none' then
+      reached[#reached + 1] = (role == 'read' and 'queries of ' or '') .. (name == '*' and 'all services' or name)
+    end
+  end
+  table.sort(reached)
+  return ("code keeps its deployer's roles, so ctx.call in %s can reach %s; any other call raises DENIED. If it needs more, deploy it with "
+    .. 'a token that has those roles (tidelock help security)'):format(mount,
+    reached[1] and 'only ' .. table.concat(reached, ', ') or 'no other service')
+end
+
 -- Says what to do about a migrate that has spent its budget.
 local function explain(err, built, cli)
   if err.code ~= 'BUDGET' or not (built.shape and built.shape.migrate) then return end
@@ -214,7 +230,8 @@ function command.run(options, words, cli)
   local back = deploy.goes_back(before, built)
   local kept = not back and (deploy.keeps_rows(before, built) or deploy.migrates_again(before, built))
   if back then cli.say(back) elseif kept then cli.say('note: ', kept) end
-  for _, note in ipairs { deploy.keeps_misfits(before, built) or false, deploy.holds_all_up(before, built, rows) or false } do
+  for _, note in ipairs { deploy.keeps_misfits(before, built) or false, deploy.holds_all_up(before, built, rows) or false,
+    kind == 'machine' and limited_reach(c, built.mount) or false } do
     if note then cli.say('note: ', note) end
   end
   if options['dry-run'] then return options.json and command.done(options, { diff = deploy.diff(before, built) }, 0, '', cli) or 0 end

@@ -32,6 +32,28 @@ describe('a cluster with a key', function()
     passes 'reach_after_restart'
   end)
 
+  it('tells a deployer with limited roles which services the new code can call', function()
+    local function as(name, roles)
+      local secret = p:says(('token add %s %s%s'):format(name, roles, key), 0):match '(%S+)\n$' -- after a note that desk does not run yet
+      return (' --tls-ca %s --token-file %s'):format(p:path 'crt', p:write(name, secret))
+    end
+    local narrow, deploy = as('narrow', '--role desk=deploy'), 'deploy desk=examples/kv.lua'
+    p:says(deploy .. ' --dry-run' .. narrow, 0, 'note: ', 'ctx.call in desk can reach no other service')
+    p:says(deploy .. ' --dry-run' .. as('some', '--role desk=deploy --role kv=write --role vault=read'), 0, 'only kv, queries of vault;')
+    p:says(deploy .. ' --dry-run' .. as('reader', '--role desk=deploy --role read'), 0, 'only queries of all services;')
+    for _, unlimited in ipairs { key, as('wide', '--role desk=deploy --role write') } do
+      assert.falsy(p:says(deploy .. ' --dry-run' .. unlimited, 0):find('ctx.call', 1, true))
+    end
+    p:says(deploy .. narrow, 0, 'ctx.call in desk can reach no other service', 'in a new mount')
+  end)
+
+  it('denies the export of a service that the client may not read', function()
+    local as = (' --tls-ca %s --token-file %s'):format(p:path 'crt', p:write('kv', p:says('token add kv --role kv=read' .. key, 0)))
+    p:says('code export vault ' .. p:path 'out' .. as, 7, 'DENIED')
+    p:says('code export kv ' .. p:path 'out' .. as, 0, 'kv.lua')
+    p:says('code export nothing ' .. p:path 'out' .. key, 5, 'there is no mount nothing')
+  end)
+
   it('shows a client only the services that it may read', function() passes 'lists' end)
 
   it('sends no event from after the expiry of a token', function() passes 'expiry' end)

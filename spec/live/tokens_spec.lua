@@ -13,7 +13,7 @@ local REQUESTS = {
   { 'tidelock.code', '[]', 'read' }, { 'tidelock.code', '["kv"]', 'read' }, { 'tidelock.code', '["other"]', 'admin' },
   { 'tidelock.members_change', '[]', 'admin' }, { 'tidelock.skip', '[]', 'admin' }, { 'tidelock.transfer', '["x"]', 'admin' },
   { 'tidelock.snapshot_read', '[]', 'admin' }, { 'tidelock.tokens', '[]', 'admin' }, { 'tidelock.tokens', '["x"]', 'admin' },
-  { 'tidelock.sync_time', '[1]', 'admin' },
+  { 'tidelock.sync_time', '[1]', 'admin' }, { 'tidelock.reach', '[]', 'deploy' },
   { 'tidelock.notable', '[]', 'admin' }, -- or a role in all services
   { 'tidelock.past', '[]', 'admin' }, { 'tidelock.past_log', '[]', 'admin' }, { 'tidelock.past_snapshot', '[]', 'admin' },
   { 'tidelock.past_digest', '[]', 'admin' }, { 'tidelock.rows', '["kv","rows"]', 'admin' }, { 'tidelock.ready', '[]', 'none' },

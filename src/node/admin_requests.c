@@ -90,6 +90,14 @@ static void take_past(struct node *node, uint64_t call, const struct request *re
     replica_request_past(node->replica, call, request, node_time());
 }
 
+static void take_reach(struct node *node, uint64_t call, const struct request *request)
+{
+    static const uint8_t nil = 0xc0;
+    const struct slice roles = replica_reach(node->replica, request);
+    clients_reply(node->clients, call,
+                  &(struct client_answer){.ok = true, .value = roles.size > 0 ? roles : slice_make(&nil, 1)});
+}
+
 static void take_ready(struct node *node, uint64_t call, const struct request *request)
 {
     replica_request_ready(node->replica, call, request, node_time());
@@ -156,6 +164,7 @@ static const struct host_call {
              {"tidelock.ready", take_ready, true},        {"tidelock.rebuild", rebuild, false},
              {"tidelock.snapshot", take_snapshot, false}, {"tidelock.snapshot_read", read_snapshot, true},
              {"tidelock.status", take_status, true},      {"tidelock.recorded", take_recorded, true},
+             {"tidelock.reach", take_reach, true},
 #if defined PLANTED_BUGS || defined DEBUG_INVARIANTS
              {"tidelock.tamper", tamper, false},
 #endif

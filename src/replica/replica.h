@@ -249,6 +249,9 @@ uint64_t replica_anonymous(const struct replica *replica);
  * that it may read. Empty: it sees all. Borrowed until the next turn. */
 struct slice replica_visible(const struct replica *replica, const struct request *request);
 
+/* Returns the roles that limit ctx.call in code that this client deploys. Empty: no limit. Borrowed until the next turn. */
+struct slice replica_reach(const struct replica *replica, const struct request *request);
+
 /* Why a request is refused. */
 struct replica_refusal {
     enum error_code code; /* DENIED; SESSION_EXPIRED: not its session; NO_LEADER: this node does not know yet */

@@ -76,6 +76,7 @@ static const struct {
     {"tidelock.metrics", ACCESS_READ, ANYWHERE},
     {"tidelock.notable", ACCESS_READ, EVERYWHERE}, /* it has refusals of all services */
     {"tidelock.openapi", ACCESS_READ, ANYWHERE},
+    {"tidelock.reach", ACCESS_DEPLOY, ANYWHERE},
     {"tidelock.ready", ACCESS_NONE, ANYWHERE},
     {"tidelock.session_end", ACCESS_WRITE, ANYWHERE},
     {"tidelock.session_keep", ACCESS_WRITE, ANYWHERE},
@@ -397,6 +398,11 @@ struct slice replica_visible(const struct replica *replica, const struct request
     return roles_below(replica, request, ACCESS_READ);
 }
 
+struct slice replica_reach(const struct replica *replica, const struct request *request)
+{
+    return replica->machine.runtime >= 3 ? roles_below(replica, request, ACCESS_WRITE) : (struct slice){0};
+}
+
 struct slice access_visible(const struct replica *replica, const struct pending *pending)
 {
     if (pending->host == NULL)
@@ -421,8 +427,8 @@ void access_complete_entry(const struct replica *replica, const struct pending *
     const struct request request = as_asked(pending);
     if (pending->host->kind == ENTRY_SESSION)
         session_owner_add(replica, &request, pending->number, payload);
-    if (pending->host->kind == ENTRY_DEPLOY && replica->machine.runtime >= 3)
-        deploy_add_reach(roles_below(replica, &request, ACCESS_WRITE), payload);
+    if (pending->host->kind == ENTRY_DEPLOY)
+        deploy_add_reach(replica_reach(replica, &request), payload);
     /* Where clients need no token, deleting the row "anonymous" would give them every right. Only the leader knows for certain
      * that there is no such row, in which case the answer is NOT_FOUND. */
     if (pending->host->kind == ENTRY_TOKEN && replica->needs_no_token &&
