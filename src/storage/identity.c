@@ -150,22 +150,30 @@ struct beside {
     bool snapshot;
     bool restored;
     bool recovering;
+    bool begun;
 };
+
+/* Notes what names alone show. names_list also opens the log, which a node with an identity does only once it listens. */
+static void note_name(void *context, const char *name)
+{
+    struct beside *beside = context;
+    beside->restored |= strcmp(name, IDENTITY_RESTORED) == 0;
+    beside->recovering |= strcmp(name, IDENTITY_RECOVERING) == 0;
+    beside->begun |= beside->restored || strcmp(name, file_name) == 0 || strcmp(name, "vote") == 0;
+}
 
 static void note_file(void *context, const char *name, enum file_kind kind)
 {
     struct beside *beside = context;
+    (void)name;
     beside->log |= kind == FILE_LOG;
     beside->snapshot |= kind == FILE_SNAPSHOT;
-    beside->restored |= strcmp(name, IDENTITY_RESTORED) == 0;
-    beside->recovering |= strcmp(name, IDENTITY_RECOVERING) == 0;
 }
 
 /* --- checking a new directory ------------------------------------------------------------------------------------- */
 
 struct place {
     char other[DISK_NAME_MAX]; /* the first foreign file; "" if none */
-    bool begun;
 };
 
 static bool ends_in(const char *name, const char *end)
@@ -184,8 +192,6 @@ static bool is_tolerated(const char *name)
 static void note_place(void *context, const char *name, enum file_kind kind)
 {
     struct place *place = context;
-    place->begun |=
-        strcmp(name, file_name) == 0 || strcmp(name, "vote") == 0 || strcmp(name, IDENTITY_RESTORED) == 0;
     if (place->other[0] == 0 && kind == FILE_FOREIGN && !is_tolerated(name))
         snprintf(place->other, sizeof place->other, "%.*s", (int)strcspn(name, "/"), name);
 }
@@ -193,10 +199,13 @@ static void note_place(void *context, const char *name, enum file_kind kind)
 enum status identity_check_place(struct disk *disk, struct buffer *why)
 {
     struct place place = {0};
-    enum status status = names_list(disk, note_place, &place);
+    struct beside beside = {0};
+    enum status status = disk->list(disk, note_name, &beside);
+    if (status == STATUS_OK && !beside.begun)
+        status = names_list(disk, note_place, &place);
     if (status != STATUS_OK)
         say(why, disk->error(disk));
-    if (status != STATUS_OK || place.begun || place.other[0] == 0 || PLANTED_BUG(start_among_foreign_files))
+    if (status != STATUS_OK || place.other[0] == 0 || PLANTED_BUG(start_among_foreign_files))
         return status;
     say(why, "--data is not a node's directory, and is not empty: file ");
     say(why, place.other);
@@ -239,7 +248,7 @@ enum status identity_load(struct disk *disk, struct identity *identity, struct b
     struct buffer content = {0};
     struct beside beside = {0};
     memset(identity, 0, sizeof *identity);
-    enum status status = names_list(disk, note_file, &beside);
+    enum status status = disk->list(disk, note_name, &beside);
     if (status == STATUS_OK && beside.recovering) {
         say(why, "a recover of this directory was interrupted: run tidelock recover --data DIR --force-new-cluster "
                  "again");
@@ -247,10 +256,13 @@ enum status identity_load(struct disk *disk, struct identity *identity, struct b
     }
     if (status == STATUS_OK)
         status = storage_get_file(disk, file_name, &content);
-    if (status == STATUS_NOT_FOUND)
-        status = judge_missing(&beside, why);
-    else if (status == STATUS_OK)
+    if (status == STATUS_NOT_FOUND) {
+        status = names_list(disk, note_file, &beside);
+        if (status == STATUS_OK)
+            status = judge_missing(&beside, why);
+    } else if (status == STATUS_OK) {
         status = read_content(buffer_slice(&content), identity, why);
+    }
     if (status == STATUS_CORRUPT && why->size == 0)
         say(why, "file identity is damaged: this node cannot know who it is; set the directory aside and let the "
                  "node join anew");
