@@ -91,6 +91,8 @@ ifndef OPT_$(MODE)
 endif
 SANITIZE := $(filter -fsanitize=% --coverage,$(OPT_$(MODE)))
 WARN := -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes -Wundef -Wvla $(WERROR)
+# The source uses unnamed enumerations as integer constants, also in floating-point expressions.
+WARN += $(if $(COMPILER),-Wno-enum-float-conversion)
 CFLAGS_ALL = -std=c11 -D_GNU_SOURCE -DTIDELOCK_VERSION='"$(VERSION)"' -fPIC -pthread -ffp-contract=off -ffunction-sections \
              -fdata-sections $(OPT_$(MODE)) $(WARN) -Isrc $(LUAJIT_CFLAGS) $(LUAJIT_LAYOUT) $(MSGPACK_CFLAGS) $(EV_CFLAGS) \
              $(XXHASH_CFLAGS) $(ZSTD_CFLAGS) $(CRYPTO_CFLAGS) $(LLHTTP_CFLAGS) $(CFLAGS)

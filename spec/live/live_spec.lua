@@ -79,6 +79,7 @@ describe('the command line', function()
     os.remove(name)
     assert.equal(1, checked, why)
     assert.equal(78, started, also)
-    assert.truthy(why:find('LuaJIT itself cannot load this file', 1, true), why)
+    -- The LuaJIT of Debian 13 no longer crashes there, and raises an ordinary error.
+    assert.truthy(why:find(jit.version == 'LuaJIT 2.1.0-beta3' and 'LuaJIT itself cannot load this file' or 'index a nil value', 1, true), why)
   end)
 end)
