@@ -85,6 +85,7 @@ describe('a live query', function()
 
   it('may end with very many others while the machine is busy', function()
     local alone = P.new(1)
+    alone.times = '--election 15000' -- so that the backlog of commands ends no stream
     alone:write('busy.lua', [[return { name = 'busy', version = 1, state = { rows = 'map' },
       commands = { run = function(ctx, n) for _ = 1, n do end return ctx.db.rows:add('runs', 1) end },
       queries = { get = function(ctx, k) return ctx.db.rows:get(k) end,

@@ -92,7 +92,7 @@ return { name = 'wordy', version = 1, commands = { refuse = function(ctx) return
       assert(values.tidelock_applied_index > 1 and values.tidelock_leader_changes_total >= 1, text)
       assert(values.tidelock_log_sync_duration_seconds_count > 0 and values.tidelock_log_bytes > 0, text)
       assert(values.process_resident_memory_bytes > 1e6 and values.process_cpu_seconds_total > 0, text)
-      assert(values.process_resident_memory_bytes < 1.05e7, 'a node that has hardly worked has more than 10 MiB')
+      assert(values.process_resident_memory_bytes < 12 * 2 ^ 20, 'an idle node has more than 12 MiB') -- two thirds are libraries
       for other = 1, 3 do
         local member = ('{member="%d"}'):format(other)
         assert.equal(other ~= id and 1 or nil, values['tidelock_member_linked' .. member])

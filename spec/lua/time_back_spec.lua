@@ -1,4 +1,4 @@
--- What the state machine and the tools for the past do when cluster time goes back (tidelock.sync_time).
+-- The state machine and the tools for the archive when cluster time goes back (tidelock.sync_time).
 local machine, membership = require 'spec.support.machine', require 'spec.support.membership'
 local stamp_search = require 'internal.stamp_search'
 local C = require('spec.support.core').load 'wire/entry.h'

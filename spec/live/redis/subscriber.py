@@ -3,8 +3,11 @@ import json
 import sys
 import time
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
-channels = redis.Redis(port=int(sys.argv[1])).pubsub(ignore_subscribe_messages=True)
+# Version 6 retries by itself, which would hide the lost connections that the spec counts.
+channels = redis.Redis(port=int(sys.argv[1]), retry=Retry(NoBackoff(), 0)).pubsub(ignore_subscribe_messages=True)
 channels.subscribe('kv.expired')
 while True:
     try:

@@ -60,19 +60,6 @@ void membership_put_facts(struct machine *machine, const struct member_facts *fa
     buffer_close(&value);
 }
 
-void membership_replan(struct machine *machine)
-{
-    const struct members *members = &machine->membership->members;
-    const uint64_t now_ms = machine->now_ms;
-    for (size_t i = 0; i < members->count; i++) {
-        struct member_facts facts = membership_facts(machine, members->list[i].id);
-        facts.silent_since_ms = facts.silent_since_ms < now_ms ? facts.silent_since_ms : now_ms;
-        facts.steady_since_ms = facts.steady_since_ms < now_ms ? facts.steady_since_ms : now_ms;
-        membership_put_facts(machine, &facts);
-    }
-    membership_set_due(machine, now_ms);
-}
-
 uint64_t member_silent_ms(const struct machine *machine, const struct member_facts *facts)
 {
     if (facts->silent_since_ms == 0)

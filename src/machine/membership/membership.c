@@ -361,3 +361,16 @@ void membership_new_term(struct machine *machine)
     mem_free(changes);
     buffer_close(&value);
 }
+
+void membership_replan(struct machine *machine)
+{
+    const struct members *members = &machine->membership->members;
+    const uint64_t now_ms = machine->now_ms;
+    for (size_t i = 0; i < members->count; i++) {
+        struct member_facts facts = membership_facts(machine, members->list[i].id);
+        facts.silent_since_ms = facts.silent_since_ms < now_ms ? facts.silent_since_ms : now_ms;
+        facts.steady_since_ms = facts.steady_since_ms < now_ms ? facts.steady_since_ms : now_ms;
+        membership_put_facts(machine, &facts);
+    }
+    membership_set_due(machine, now_ms);
+}
