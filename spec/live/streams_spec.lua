@@ -4,7 +4,7 @@ local P = require 'spec.support.processes'
 local SHOP = [[
 return { name = 'shop', version = 1, state = { rows = 'map' },
   commands = { put = { args = 'value', run = function(ctx, value) ctx.db.rows:put('a', value) ctx.emit('put', 'a', value) end },
-    rest = function() end },
+    rest = function() end, shout = function(ctx) ctx.emit('shout', 'a', ('x'):rep(1000000)) end },
   queries = { get = function(ctx) return ctx.db.rows:get('a') end } }]]
 
 local function cluster(nodes, binary)
@@ -77,6 +77,16 @@ describe('streams', function()
     p:ready()
     p:says('call shop.put second', 0)
     shows(p, 'watch', 'second')
+  end)
+
+  it('outlast a burst of other topics that is larger than what the node keeps', function()
+    p = cluster(1)
+    p:background('watch shop.put', 'watch')
+    p:wait('the watch has started', function() return p:run 'call shop.put first' and p:read('watch.said'):find 'first' end)
+    p:says('bench shop.shout --each --keys 60 --clients 1 --pipeline 60', 0)
+    p:says('call shop.put second', 0)
+    p:wait('an event or the end', function() return p:read('watch.said'):find 'second' or io.open(p:path 'watch.status') end)
+    assert.matches('second', p:read 'watch.said')
   end)
 
   it('are followed at a node of version 0.2.0, which knows no positions', function()

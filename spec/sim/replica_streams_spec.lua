@@ -142,6 +142,16 @@ describe('at a node that is behind', function()
 end)
 
 describe('the position of a quiet watch', function()
+  it('passes more events of other topics than the node keeps', function()
+    local w, leader, follower = formed { events_bytes = 4000 }
+    local quiet, loud = assert(w:watch(follower, 'shop', 'never', nil, nil, true)), assert(w:watch(follower, 'shop', 'put'))
+    for i = 1, 20 do w:call(leader, 'shop.put', 'a', ('x'):rep(1000 + i)) end
+    w:equal()
+    local events, ending, position = w:events(quiet)
+    assert.same({ 0, nil, true }, { #events, ending, position ~= nil })
+    assert.equal('COMPACTED', select(2, w:events(loud)).code)
+  end)
+
   it('advances, so that it resumes after a snapshot and a restart', function()
     local w, leader, follower = formed()
     local watch, from = w:watch(follower, 'shop', 'never', nil, nil, true)

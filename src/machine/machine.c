@@ -412,6 +412,7 @@ __attribute__((flatten)) raft_index machine_apply(struct machine *machine, struc
         CHECK(entry_peek(records, &entry) == STATUS_OK);
         if (results->events.size > events_max) {
             results->events_lost = machine->applied;
+            topic_set_add(&results->topics_lost, buffer_slice(&results->events));
             buffer_clear(&results->events);
         }
         lookahead_step(&machine->lookahead, machine->tree, records);

@@ -9,6 +9,7 @@
 #define MACHINE_MACHINE_H
 
 #include "base/checksum.h"
+#include "machine/topics.h"
 #include "wire/entry.h"
 
 struct machine;
@@ -46,7 +47,8 @@ struct machine_results {
     struct buffer bytes;
     size_t
         bytes_max; /* once `bytes` has more, large answers of entries are dropped, and get the size 0; 0: no bound */
-    raft_index events_lost; /* there were too many events: those up to this entry are not there; 0: all are */
+    raft_index events_lost;       /* there were too many events: those up to this entry are not there; 0: all are */
+    struct topic_set topics_lost; /* of those events */
     /* MessagePack lists [index, n, "mount.topic", key, data], in order; n from 1 in each entry */
     struct buffer events;
     _Atomic uint64_t *reached; /* borrowed: gets the index of each entry once it is applied; NULL: nobody looks */

@@ -229,7 +229,8 @@ void replica_machine_done(struct replica *replica, struct machine_job *job, stru
         apply_adapt(replica, job);
         replica->applied = job->applied;
         replica->snapshots.work += job->work;
-        events_add(replica->events, buffer_slice(&job->results.events), job->results.events_lost);
+        events_add(replica->events, buffer_slice(&job->results.events), job->results.events_lost,
+                   &job->results.topics_lost);
         apply_catalog(replica, job);
         digest_at(replica, job->applied, &job->status.digest);
         requests_applied(replica, first, job->status.parked_at == 0 ? job->applied : replica->apply_next - 1, job);

@@ -149,6 +149,7 @@ enum watch_step replica_watch_next(struct replica *replica, struct replica_watch
         streams_pack_end(replica, out);
         return WATCH_ENDED;
     }
+    events_skip_others(replica->events, &watch->filter, &watch->cursor);
     switch (events_next(replica->events, &watch->cursor, &event, &first)) {
     case EVENT_NONE:
         return idle(replica, watch, ends, out);

@@ -29,6 +29,7 @@ struct events {
     size_t count;
     struct event_id floor; /* all after it is here, or yet to come */
     uint64_t version;
+    struct event_id latest[TOPIC_BUCKETS]; /* no later event had a topic or a mount of this bucket */
 };
 
 static bool is_after(struct event_id a, struct event_id b)
@@ -45,7 +46,7 @@ struct events *events_new(raft_index floor, size_t bytes_max)
 {
     struct events *events = mem_zalloc(1, sizeof *events);
     events->bytes_max = bytes_max > 0 ? bytes_max : memory_share(MEMORY_EVENTS);
-    events->floor = (struct event_id){.index = floor, .n = UINT64_MAX};
+    events_reset(events, floor);
     return events;
 }
 
@@ -94,10 +95,22 @@ struct event events_read(struct pack_reader *reader)
     return event;
 }
 
-void events_add(struct events *events, struct slice list, raft_index lost)
+/* Forgets the events up to entry `floor`. `topics`: those of the events that were never added; NULL: unknown. */
+static void drop_all(struct events *events, raft_index floor, const struct topic_set *topics)
+{
+    while (events->first < events->end)
+        drop_first(events);
+    events->floor = (struct event_id){.index = floor, .n = UINT64_MAX};
+    for (uint32_t bucket = 0; bucket < TOPIC_BUCKETS; bucket++)
+        if (topics == NULL || topic_set_has(topics, bucket))
+            events->latest[bucket] = events->floor;
+    events->version++;
+}
+
+void events_add(struct events *events, struct slice list, raft_index lost, const struct topic_set *topics_lost)
 {
     if (lost > 0)
-        events_reset(events, lost);
+        drop_all(events, lost, topics_lost);
     if (list.size == 0)
         return;
     struct pack_reader reader = pack_reader_make(list);
@@ -111,6 +124,8 @@ void events_add(struct events *events, struct slice list, raft_index lost)
         buffer_append(&block->bytes, rest.data, size);
         block->count++;
         block->last = event.id;
+        events->latest[topic_bucket(event.topic)] = event.id;
+        events->latest[topic_mount_bucket(event.topic)] = event.id;
         events->bytes += size;
         events->count++;
         while (events->end - events->first > 1 &&
@@ -122,10 +137,7 @@ void events_add(struct events *events, struct slice list, raft_index lost)
 
 void events_reset(struct events *events, raft_index floor)
 {
-    while (events->first < events->end)
-        drop_first(events);
-    events->floor = (struct event_id){.index = floor, .n = UINT64_MAX};
-    events->version++;
+    drop_all(events, floor, NULL);
 }
 
 uint64_t events_version(const struct events *events)
@@ -159,6 +171,18 @@ bool events_seek(const struct events *events, struct event_id after, struct even
         low--; /* later events may go into the last block */
     *cursor = (struct event_cursor){.block = low, .after = after};
     return true;
+}
+
+void events_skip_others(const struct events *events, const struct event_filter *filter, struct event_cursor *cursor)
+{
+    const struct block *newest = events->first < events->end ? block_of(events, events->end - 1) : NULL;
+    const struct event_id last = newest != NULL ? newest->last : events->floor;
+    if (!is_after(last, cursor->after) ||
+        is_after(events->latest[topic_bucket(slice_text(filter->name))], cursor->after))
+        return;
+    cursor->block = newest != NULL ? events->end - 1 : events->end;
+    cursor->offset = newest != NULL ? newest->bytes.size : 0;
+    cursor->after = last;
 }
 
 enum event_next events_next(const struct events *events, struct event_cursor *cursor, struct event *event,

@@ -11,6 +11,7 @@
 
 #include "base/slice.h"
 #include "base/status.h"
+#include "machine/topics.h"
 #include "raft/types.h"
 
 struct events;
@@ -56,8 +57,8 @@ struct events *events_new(raft_index floor, size_t bytes_max);
 void events_free(struct events *events);
 
 /* Adds what a range of entries told, MessagePack lists [index, n, topic, key, data]. `lost`: events up to this entry
- * are not among them; 0: all are. */
-void events_add(struct events *events, struct slice list, raft_index lost);
+ * are not among them, and had `topics_lost`; 0: all are. */
+void events_add(struct events *events, struct slice list, raft_index lost, const struct topic_set *topics_lost);
 
 /* Reads the next event of such a list. */
 struct event events_read(struct pack_reader *reader);
@@ -72,6 +73,11 @@ uint64_t events_version(const struct events *events);
  * an id after which all is. */
 bool events_seek(const struct events *events, struct event_id after, struct event_cursor *cursor,
                  struct event_id *first);
+
+/* Moves the cursor behind all events if none after it had the filter's mount or topic. So a quiet subscriber is not
+ * overrun by the events of others. */
+void events_skip_others(const struct events *events, const struct event_filter *filter,
+                        struct event_cursor *cursor);
 
 enum event_next { EVENT_NONE, EVENT_FOUND, EVENT_LOST };
 
