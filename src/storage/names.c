@@ -104,6 +104,14 @@ static void note_candidate(void *context, const char *name)
     numbers->list[numbers->count++] = number;
 }
 
+size_t segment_count_names(struct disk *disk)
+{
+    struct segment_numbers numbers = {0};
+    const enum status status = disk->list(disk, note_candidate, &(struct candidates){"log-", &numbers});
+    mem_free(numbers.list);
+    return status == STATUS_OK ? numbers.count : 0;
+}
+
 enum status segment_list(struct disk *disk, const char *prefix, struct segment_numbers *numbers)
 {
     const enum status status = disk->list(disk, note_candidate, &(struct candidates){prefix, numbers});

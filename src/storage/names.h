@@ -32,6 +32,9 @@ struct segment_numbers {
 /* Finds the node's files whose names are `prefix` and a number: "log-" for the segments. Returns OK or IO. */
 enum status segment_list(struct disk *disk, const char *prefix, struct segment_numbers *numbers) MUST_USE;
 
+/* Counts the files that have the name of a segment, without opening any. Returns 0 if the directory cannot be listed. */
+size_t segment_count_names(struct disk *disk);
+
 /* Gives a file the name of the segment `number`. A text file that has this name gets the suffix ".foreign" first. */
 enum status names_rename_to_segment(struct disk *disk, const char *from, uint64_t number) MUST_USE;
 

@@ -1,7 +1,6 @@
 /* replica/log/own_files.c - see replica/log/own_files.h. */
 #include "replica/log/own_files.h"
 
-#include <stdatomic.h>
 #include <stdio.h>
 
 #include "base/planted_bug.h"
@@ -12,20 +11,11 @@
 
 /* The first entry in the files of the log. */
 struct first_entry {
-    struct storage_progress *progress;
     char file[DISK_NAME_MAX];
     raft_index index;         /* 0: there is none, or it cannot be read */
     uint64_t cluster_id;      /* that it would form; 0: it is no configuration */
     struct storage_base base; /* of its segment, or of a reset before it */
 };
-
-static void see_file(void *context, size_t done, size_t files)
-{
-    struct storage_progress *progress = ((struct first_entry *)context)->progress;
-    (void)done; /* storage_open reads them again */
-    if (progress != NULL)
-        atomic_store(&progress->files, files);
-}
 
 static bool see_segment(void *context, const char *file, const struct segment *segment)
 {
@@ -58,15 +48,11 @@ static bool see_record(void *context, const char *file, uint64_t offset, const s
     return false;
 }
 
-static struct first_entry read_first(struct disk *disk, struct storage_progress *progress)
+static struct first_entry read_first(struct disk *disk)
 {
-    struct first_entry first = {.progress = progress};
-    const struct log_visitor visitor = {.context = &first,
-                                        .up_to_damage = true,
-                                        .file = see_file,
-                                        .segment = see_segment,
-                                        .frame = see_frame,
-                                        .record = see_record};
+    struct first_entry first = {0};
+    const struct log_visitor visitor = {
+        .context = &first, .up_to_damage = true, .segment = see_segment, .frame = see_frame, .record = see_record};
     struct log_end end;
     struct buffer ignored = {0};
     const enum status status = log_scan(disk, &visitor, &end, &ignored);
@@ -169,10 +155,9 @@ static enum status check_snapshots(struct disk *disk, const struct identity *ide
     return status;
 }
 
-enum status own_files_check(struct disk *disk, const struct identity *identity, struct storage_progress *progress,
-                            struct buffer *why)
+enum status own_files_check(struct disk *disk, const struct identity *identity, struct buffer *why)
 {
-    const struct first_entry first = read_first(disk, progress);
+    const struct first_entry first = read_first(disk);
     raft_index formed_at = 1;
     const enum status status = check_snapshots(disk, identity, &first, &formed_at, why);
     if (status != STATUS_OK || (first.index != 1 && first.index != formed_at) ||

@@ -10,9 +10,7 @@
 #include "storage/identity.h"
 #include "storage/storage.h"
 
-/* Returns OK; or, with a sentence in `why`, MISMATCH if a file is of another cluster than the identity, or IO. `progress` may
- * be NULL. */
-enum status own_files_check(struct disk *disk, const struct identity *identity, struct storage_progress *progress,
-                            struct buffer *why) MUST_USE;
+/* Returns OK; or, with a sentence in `why`, MISMATCH if a file is of another cluster than the identity, or IO. */
+enum status own_files_check(struct disk *disk, const struct identity *identity, struct buffer *why) MUST_USE;
 
 #endif

@@ -1,6 +1,7 @@
 /* replica/mend/open.c - see replica/mend/open.h. */
 #include "replica/mend/open.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -200,10 +201,13 @@ enum status mend_open_state(const struct mend_start *start, struct storage **sto
 {
     *storage = NULL;
     struct committed_entry noted;
+    /* An estimate, to report while a slow disk opens the files. storage_open corrects it. */
+    if (start->log->progress != NULL)
+        atomic_store(&start->log->progress->files, segment_count_names(start->disk));
     log_foreign_files(start->disk);
     enum status status = read_note(start->disk, &noted, why);
     if (status == STATUS_OK)
-        status = own_files_check(start->disk, start->identity, start->log->progress, why);
+        status = own_files_check(start->disk, start->identity, why);
     if (status == STATUS_OK)
         status = check_not_emptied(start, why);
     /* The log has had this entry. One that owes entries is known to be shorter. */
