@@ -14,7 +14,7 @@ keys than FILE: ask it before tidelock key retire. If writes are not served, it 
 
   --to H:P,...    nodes to ask (or TIDELOCK_TO)
   --timeout MS    wait so long for each node (2000)
-  --json          {"nodes":N,"findings":[{"node":N,"what":TEXT,"todo":TEXT}, ...]}; node 0: the cluster
+  --json          {"nodes":N, "findings":[{"node":N, "what":TEXT, "todo":TEXT}, ...]}; node 0: the cluster
 
 Exit code: 0 all is well, 1 there are findings, 3 no node answers, 7 the nodes deny access.]],
   options = { to = 'value', timeout = 'value', json = 'flag' },

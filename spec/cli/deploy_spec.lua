@@ -85,7 +85,8 @@ describe('tidelock deploy', function()
 
   it('refuses what cannot be loaded, and what fails, and nothing changes', function()
     says('deploy kv=' .. write('syntax.lua', 'return {'), 1, 'mend the syntax')
-    says('deploy kv=' .. write('crash.lua', 'local _\nfor _ in (nil):foo() do end\nreturn {}\n'), 1, 'LuaJIT itself cannot load this file')
+    says('deploy kv=' .. write('crash.lua', 'local _\nfor _ in (nil):foo() do end\nreturn {}\n'), 1,
+      jit.version == 'LuaJIT 2.1.0-beta3' and 'LuaJIT itself cannot load this file' or 'index a nil value') -- later versions do not crash
     says('deploy ' .. dir .. '/none.lua', 1, 'none.lua')
     says('deploy', 2, 'deploy one file')
     local head = "return { name = 'kv', version = %d, state = { rows = 'map' }, commands = { x = function() end },\n"

@@ -58,7 +58,7 @@ size_t net_connections(const struct net *net);
 /* Returns a number that grows whenever a client has taken some of its output. */
 uint64_t net_progress(const struct net *net);
 
-/* What output memory is wanted for. Each use may fill more of the memory than the one before it. */
+/* The uses of output memory. Each use may fill more of the memory than the one before it. */
 enum net_use {
     NET_SURPLUS,  /* output beyond a client's own allowance */
     NET_ORDINARY, /* an answer behind other answers */
