@@ -16,7 +16,9 @@ local function bold(text) return '\\fB' .. escape(text) .. '\\fP' end
 local function macro(name, text) return ('.%s "%s"'):format(name, escape(text)) end
 
 local function head(name, section, summary)
-  return { ('.TH "%s" "%d" "" "tidelock %s" "tidelock"'):format(escape(name:upper()), section, node.version), '.SH "NAME"',
+  -- From groff 1.23 on, each heading restores the adjustment and hyphenation that AD and HY name.
+  return { '.ds AD l', '.nr HY 0',
+    ('.TH "%s" "%d" "" "tidelock %s" "tidelock"'):format(escape(name:upper()), section, node.version), '.SH "NAME"',
     escape(name) .. ' \\- ' .. escape(summary), '.nh', '.ad l' }
 end
 
