@@ -295,10 +295,12 @@ static void explain(struct http_reader *reader, enum llhttp_errno fault, struct 
     if (reader->state == HTTP_AT_FAULT)
         return;
     const uint8_t *at = (const uint8_t *)llhttp_get_error_pos(parser_of(reader));
-    const char *reason = advise(fault, at != NULL && is_at_bare_line_end(bytes, (size_t)(at - bytes.data)));
+    /* llhttp 9 reports a bare LF after the version as an invalid version. */
+    const bool bare_line_end = at != NULL && is_at_bare_line_end(bytes, (size_t)(at - bytes.data));
+    const char *reason = advise(fault, bare_line_end);
     if (reason == NULL)
         reason = llhttp_get_error_reason(parser_of(reader));
-    if (fault == HPE_INVALID_VERSION || fault == HPE_PAUSED_H2_UPGRADE)
+    if ((fault == HPE_INVALID_VERSION && !bare_line_end) || fault == HPE_PAUSED_H2_UPGRADE)
         refuse(reader, 505, "this port speaks HTTP/1.1");
     else if (fault == HPE_INVALID_METHOD)
         refuse(reader, bytes.data[0] >= 'A' && bytes.data[0] <= 'Z' ? 501 : 400,
