@@ -26,7 +26,7 @@ describe('an incident repeats', function()
     kill = 'is gone.*it is played as killed at %d.%d s.*\nthe script lacks the requests that failed at node %d',
     pause = 'stands still.*goes on', transfer = 'hands over',
     forgotten = 'has a record from.*has a record from', outage = 'no node leads.*the script lacks what ended them',
-    disk = 'takes %d%d ms a write.*takes 4%d%d%d ms for a write' } do
+    disk = 'takes %d%d ms a write.*takes [34]%d%d%d ms for a write' } do -- the disk hangs for 4 s, from a moment before the write
     it('with its leaders, answers and rows: ' .. kind, function()
       local said = seeds(kind, 3, 4)
       assert.truthy(said:find(shows), said)

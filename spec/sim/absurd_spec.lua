@@ -182,14 +182,18 @@ end)
 
 describe('an answer that is larger than a frame', function()
   -- Each answer of a batch is within the limit for answers; all of them are more than a frame takes.
-  it('ends no leader: who forwarded the request is told that it is too large', function()
-    local w = W.formed { bundles = W.bundles { counter = W.counter:gsub("commands = {", [[commands = {
+  -- Runtime 3 refuses such a batch without effect. Under runtime 2 it has run.
+  for runtime = 2, 3 do it('ends no leader: the node that forwarded it is told that it is too large, under runtime ' .. runtime, function()
+    local w = W.new { bundles = W.bundles { counter = W.counter:gsub("commands = {", [[commands = {
       page = function(ctx)
         local list = {}
         for i = 1, 4 do list[i] = ('x'):rep(1000000) end
         ctx.db.count:add('pages', 1)
         return list
       end,]]) } }
+    for i = 0, 2 do w.C.replica_world_rules(w.world, i, runtime) end
+    w:start_all()
+    w:ready()
     local from = (w:leader() + 1) % 3
     local function pages(count)
       local batch = {}
@@ -199,7 +203,7 @@ describe('an answer that is larger than a frame', function()
     assert.equal(2, #pages(2).value)
     local reply = pages(3)
     check_well(w)
-    assert.same({ 'TOO_LARGE', false }, { reply.code, reply.definite })
-    assert.equal(5, w:query(from, 'counter.value', 'pages').value)
-  end)
+    assert.same({ 'TOO_LARGE', runtime == 3 }, { reply.code, reply.definite })
+    assert.equal(runtime == 3 and 2 or 5, w:query(from, 'counter.value', 'pages').value)
+  end) end
 end)

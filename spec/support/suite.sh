@@ -118,7 +118,7 @@ count() { # count JOB STATUS
   line=$(grep -aE '^[0-9]+ success(es)? / [0-9]+ failures? / [0-9]+ errors?' "$log" | tail -n 1)
   read -r ok bad pending <<< "$(awk '{ print $1 + 0, $4 + $7, $10 + 0 }' <<< "$line")"
   passed=$((passed + ok)); failed=$((failed + bad))
-  [ "${pending:-0}" = 0 ] || sed -n '/^Pending -> /{n;N;s/\n.*\.lua:[0-9]*: /: /;p}' "$log" >> "$skipped"
+  [ "${pending:-0}" = 0 ] || sed -n '/^Pending -> /{n;N;s/\n[^ ]*:[0-9]*: /: /;p}' "$log" >> "$skipped"
   if [ -z "$line" ] || [ "$((ok + bad + pending))" = 0 ] || { [ "$2" != 0 ] && [ "$bad" = 0 ]; }; then
     fail "$1 died (status $2), or ran nothing"; tail -n 15 "$log" | show
   elif [ "$bad" != 0 ]; then { say "$1"; cat "$log"; } | show; fi; }
