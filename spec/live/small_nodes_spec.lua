@@ -75,9 +75,10 @@ describe('a snapshot that is larger than the memory of a node', function()
   it('is refused at the start and when the leader sends it, and loads once the node has more', function()
     local p = P.new(3)
     finally(function() p:close() end)
+    local service = p:write('m.lua', GREEDY)
     local function start(id, limit)
       p.binary = limit and ('prlimit --core=0 --as=%d %s'):format(limit, P.BIN) or P.BIN
-      p:start(id, 'n' .. id, ('--machine %s --cluster %s --snapshot-keep 0'):format(p:write('m.lua', GREEDY), p.line))
+      p:start(id, 'n' .. id, ('--machine %s --cluster %s --snapshot-keep 0'):format(service, p.line))
       p.binary = P.BIN
     end
     local function refuses(id)
