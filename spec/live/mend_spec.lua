@@ -189,15 +189,11 @@ describe('real nodes with damaged logs', function()
     P.sh('touch -d 2001-01-01 ' .. noted)
     p:start(1, 'node1', '--scrub-rate 2000000000')
     p:wait('it has noted its commits', function() return P.sh(('test %s -nt %s'):format(noted, p:path 'node2/vote')) == 0 end)
-    local held = P.hold(p:write('node1/committed.new', '')) -- alone, it notes them next between its two lives
-    if not held then return pending('this file system has no leases') end
     local pid = p.pids[1].pid
     spoil(1, 'value-2')
-    p:wait('it catches SIGTERM no more', function()
-      return bit.band(tonumber(select(2, P.sh(('grep SigCgt /proc/%d/status'):format(pid))):match('(%x%x%x%x)\n'), 16), 0x4000) == 0
-    end)
-    P.sh(('kill -HUP %d; kill -TERM %d'):format(pid, pid))
-    P.release(held)
+    -- The shell polls without a pause, so the signals usually arrive before the second event loop runs.
+    P.sh(([[timeout 60 sh -c 'until grep -q "starts again, to mend" %s; do :; done'; kill -HUP %d; kill -TERM %d]])
+      :format(p:path 'node1.log', pid, pid))
     p:wait('it has ended', function() return P.sh('test -e ' .. p.pids[1].ended) == 0 end)
     assert.matches('starts again, to mend its log.*signal 15: this node ends', p:read('node1.log'))
   end)
