@@ -187,7 +187,7 @@ describe('the manual', function()
     end
     assert.same({}, wrong)
     assert.truthy(count > 25, count)
-    local shared = pages.calling:match '| Option | Or | |\n(.-)\n\n'
+    local shared = pages.calling:match '| Option | Variable | Contents |\n(.-)\n\n'
     for flag in ('token-file tls-ca cluster-key tls-cert tls-key'):gmatch '%S+' do
       assert.equal(1, select(2, shared:gsub('`%-%-' .. flag:gsub('%-', '%%-') .. ' ', '')), flag)
     end
