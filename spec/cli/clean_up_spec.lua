@@ -1,13 +1,6 @@
 -- The nodes of dev and of scripts are gone when these end, however they end; mistakes in cluster{...} start nothing.
 local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
-
-local function sh(command)
-  local pipe = assert(io.popen(command .. '; echo "#!$?"'))
-  local text = pipe:read('*a')
-  pipe:close()
-  local body, status = text:match('^(.*)#!(%d+)\n$')
-  return tonumber(status), body
-end
+local sh = require 'spec.support.sh'
 
 local home
 setup(function() home = select(2, sh('mktemp -d')):gsub('%s', '') end)

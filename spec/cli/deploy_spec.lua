@@ -4,14 +4,7 @@ local KV = 'spec/fixtures/0.1.0/examples/kv.lua' -- version 1
 local closed_port = require 'spec.support.closed_port'
 local saved = require 'spec.support.saved'
 local dir, port, pid
-
-local function sh(command)
-  local pipe = assert(io.popen(command .. '; echo "#!$?"'))
-  local text = pipe:read('*a')
-  pipe:close()
-  local body, status = text:match('^(.*)#!(%d+)\n$')
-  return tonumber(status), body
-end
+local sh = require 'spec.support.sh'
 
 local function write(name, text)
   local file = assert(io.open(dir .. '/' .. name, 'w'))

@@ -1,14 +1,7 @@
 -- `tidelock test --check-determinism`: it finds every module of spec/lua/nondeterministic that loads, also those that `tidelock check` finds
 -- by reading them, and clears every example.
 local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
-
-local function sh(command)
-  local pipe = assert(io.popen(command .. '; echo "#!$?"'))
-  local text = pipe:read('*a')
-  pipe:close()
-  local body, status = text:match('^(.*)#!(%d+)\n$')
-  return tonumber(status), body
-end
+local sh = require 'spec.support.sh'
 
 local function run(words) return sh(('timeout 600 %s %s'):format(BIN, words)) end
 

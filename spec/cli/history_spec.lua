@@ -1,14 +1,7 @@
 -- tidelock history check, and tidelock.history for scripts.
 local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
 local dir
-
-local function sh(command)
-  local pipe = assert(io.popen(command .. '; echo "#!$?"'))
-  local text = pipe:read('*a')
-  pipe:close()
-  local body, status = text:match('^(.*)#!(%d+)\n$')
-  return tonumber(status), body
-end
+local sh = require 'spec.support.sh'
 
 local function write(name, text)
   local file = assert(io.open(dir .. '/' .. name, 'w'))

@@ -1,13 +1,6 @@
 -- `tidelock log`, on what one real node left behind: a log of two segments.
 local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
-
-local function sh(command)
-  local pipe = assert(io.popen(command .. '; echo "#!$?"'))
-  local text = pipe:read('*a')
-  pipe:close()
-  local body, status = text:match('^(.*)#!(%d+)\n$')
-  return tonumber(status), body
-end
+local sh = require 'spec.support.sh'
 
 local dir
 

@@ -4,14 +4,7 @@ local closed_port = require 'spec.support.closed_port'
 local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
 
 local dir, port, pid
-
-local function sh(command)
-  local pipe = assert(io.popen(command .. '; echo "#!$?"'))
-  local text = pipe:read('*a')
-  pipe:close()
-  local body, status = text:match('^(.*)#!(%d+)\n$')
-  return tonumber(status), body
-end
+local sh = require 'spec.support.sh'
 
 setup(function()
   dir = select(2, sh('mktemp -d')):gsub('%s', '')

@@ -1,14 +1,9 @@
 -- tidelock types: the types of a service for editors, which its rows declare.
 local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
 local dir
+local shell = require 'spec.support.sh'
 
-local function sh(command)
-  local pipe = assert(io.popen(command .. ' 2>&1; echo "#!$?"'))
-  local text = pipe:read '*a'
-  pipe:close()
-  local said, status = text:match '^(.*)#!(%d+)\n$'
-  return tonumber(status), said
-end
+local function sh(command) return shell(command .. ' 2>&1') end
 
 local function write(name, text)
   local file = assert(io.open(dir .. '/' .. name, 'w'))

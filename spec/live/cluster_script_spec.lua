@@ -1,14 +1,7 @@
 -- The scripts of virtual time (spec/sim/cluster_script_spec.lua) on real processes: the same verbs, and a clear refusal of
 -- what only the simulator can make.
 local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
-
-local function sh(command)
-  local pipe = assert(io.popen(command .. '; echo "#!$?"'))
-  local text = pipe:read('*a')
-  pipe:close()
-  local body, status = text:match('^(.*)#!(%d+)\n$')
-  return tonumber(status), body
-end
+local sh = require 'spec.support.sh'
 
 local dir
 setup(function() dir = select(2, sh('mktemp -d')):gsub('%s', '') end)

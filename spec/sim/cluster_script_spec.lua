@@ -4,14 +4,7 @@ require 'spec.support.preloaded'
 local BUILD = os.getenv('TIDELOCK_BUILD') or 'build/release'
 local BIN = BUILD .. '/tidelock'
 local some = require('spec.support.seeds').some
-
-local function sh(command)
-  local pipe = assert(io.popen(command .. '; echo "#!$?"'))
-  local text = pipe:read('*a')
-  pipe:close()
-  local body, status = text:match('^(.*)#!(%d+)\n$')
-  return tonumber(status), body
-end
+local sh = require 'spec.support.sh'
 
 local dir
 setup(function() dir = select(2, sh('mktemp -d')):gsub('%s', '') end)

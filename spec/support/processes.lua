@@ -1,6 +1,7 @@
 -- spec/support/processes.lua: real nodes and the command line, in a directory that is taken away.
 local ffi = require 'ffi'
 local closed_port = require 'spec.support.closed_port'
+local sh = require 'spec.support.sh'
 local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
 
 ffi.cdef [[
@@ -10,19 +11,8 @@ int fcntl(int fd, int command, ...);
 void (*signal(int number, void (*handler)(int)))(int);
 ]]
 
-local P = { BIN = BIN }
+local P = { BIN = BIN, sh = sh }
 P.__index = P
-
--- Runs a shell command -> its exit status, what it wrote on standard output
-local function sh(command)
-  local pipe = assert(io.popen(command .. '; echo "#!$?"'))
-  local text = pipe:read('*a')
-  pipe:close()
-  local body, status = text:match('^(.*)#!(%d+)\n$')
-  return tonumber(status), body
-end
-
-P.sh = sh
 
 -- Makes each process that opens the file wait until P.release, for as long as the kernel lets a lease last (45 s).
 -- -> a descriptor; nil: no leases here

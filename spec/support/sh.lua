@@ -1,0 +1,11 @@
+-- spec/support/sh.lua: runs a shell command. Standard error is captured only if the command redirects it.
+
+---@param command string
+---@return integer status
+---@return string output what the command wrote to standard output
+return function(command)
+  local pipe = assert(io.popen(command .. '; echo "#!$?"'))
+  local output, status = pipe:read('*a'):match('^(.*)#!(%d+)\n$')
+  pipe:close()
+  return assert(tonumber(status), command), output
+end
