@@ -33,7 +33,7 @@ describe('tidelock check', function()
     says(nil, 'm', m .. 'function m.migrate(ctx) end\nfunction m.commands.add(ctx, key) return ctx.db.rows:get(key).v.w end\nreturn m\n')
   end)
 
-  it('ends soon though a command works for long', function()
+  it('ends soon though a command works for long #long', function()
     local text = "local m = { name = 'm', version = 1, state = {}, commands = {} }\n"
       .. "function m.commands.work(ctx) local n = 0 for i = 1, 2500000 do n = n + i end return ctx.fail('NO') end\nreturn m\n"
     local status, said = checker.sh(('timeout 100 %s check %s'):format(checker.BIN, write('m.lua', text)))
@@ -118,6 +118,9 @@ m.commands.vote = { args = 'id:int', run = function(ctx, id)
       mended[#mended + 1] = change(body, from, to)
     end
     assert.same({ 0, '' }, { check(write('m.lua', jobs .. table.concat(mended, '\n') .. '\nreturn m\n')) })
+  end)
+
+  it('reports no command whose refusal is intended, or whose success is hard to reach #long', function()
     -- These cannot be judged, or are meant.
     for _, body in ipairs { refusing[1][1] .. ' -- check: as it is',
       "m.commands.old = { args = 'id', run = function(ctx) ctx.fail('GONE', 'add') end }",

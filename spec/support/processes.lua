@@ -7,6 +7,7 @@ local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
 ffi.cdef [[
 int open(const char *path, int flags, ...);
 int close(int fd);
+int usleep(unsigned microseconds);
 int fcntl(int fd, int command, ...);
 void (*signal(int number, void (*handler)(int)))(int);
 ]]
@@ -144,7 +145,7 @@ function P:wait(what, condition)
   local ends = os.time() + 60
   repeat
     if condition() then return end
-    sh('sleep 0.05')
+    ffi.C.usleep(50000)
   until os.time() > ends
   local logs = select(2, sh('tail -n 5 ' .. self.dir .. '/*.log'))
   error('not in time: ' .. what .. '\n' .. logs, 2)

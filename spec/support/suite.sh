@@ -1,21 +1,19 @@
 #!/usr/bin/env bash
 # spec/support/suite.sh: everything that `make test` runs; the last line is the sum.
 #
-#   asan      gcc with ASan and UBSan: all specs that go through FFI, with a share of the seeds (support/seeds.lua); a live script
-#   checked   clang, optimized, with the invariants: the same specs, with half of the seeds (`make sim` and `make spec` run all)
-#   release   gcc: the command line; live specs, which are real processes on loopback; tidy; the specs that a compiler can change, and those
-#             that write down what a simulated seed gave, which is compared
-#   tsan      the ring between two threads, a worker, the relief of the loop; nodes under load, kills and garbage
+# spec/README.md lists the builds, what runs in each, and what FULL=1 adds.
 #
-# The release is built first. Then each other build is a job, a process of its own, and so is each spec file and each script as soon as its
-# build is there. One more job computes at a time than there are cores, for those of the command line wait now and then; as many live ones run
-# beside them, which mostly wait, and go first when they want a core. Builds begin first, then the job that took longest the last time. Every
-# 15 s a line says what runs. A job that dies early, or runs nothing, counts as a failure.
+# The release is built first. After that, each other build is a job, and so is each spec file and script once its build exists. There are
+# two queues: jobs that compute, and live jobs, which mostly wait and so run at a higher priority. Builds start first, then the job that
+# took longest in the last run. A job that dies early or runs nothing counts as a failure.
 set -u
 gcc=${GCC:-gcc}; clang=${CLANG:-clang}; make=${MAKE:-make}; busted=$(command -v busted)
 passed=0; failed=0; reports=build/suite.failed # what failed, with its output: shown again at the end
 skipped=build/suite.skipped # the specs that this machine cannot try, and why
 cores=$(nproc)
+full=${FULL:-}
+# A compiler spends a sixth of its time on page faults, most of which huge pages avoid. Other C libraries ignore the variable.
+HUGE_PAGES=GLIBC_TUNABLES=glibc.malloc.hugetlb=1
 logs=build/suite.logs
 times=build/suite.times # what each job took, by its name: hundredths of a second of CPU, or seconds of a job that mostly waits
 
@@ -56,7 +54,10 @@ add_jobs_of() { # add_jobs_of RUN
       add computes "${specs[@]/#/asan:}"
       # Only test builds can let memory rot; real nodes find it, name it, park, and come back.
       add waits 'asan:spec/live/divergence.lua' ;;
-    checked) add computes "${specs[@]/#/checked:}" ;;
+    checked)
+      # The asan build checks the same invariants. Repeat a file only if it gets more seeds here, or if a compiler can change its results.
+      [ -n "$full" ] || mapfile -t specs < <({ grep -l spec.support.seeds "${specs[@]}"; ls $COMPILER_SPECS; } | sort -u)
+      add computes "${specs[@]/#/checked:}" ;;
     tsan)
       add computes tsan:spec/tsan/ring.c tsan:spec/tsan/worker.c tsan:spec/tsan/relief.c tsan:spec/tsan/snapshot.c
       add waits 'tsan:examples/demos/failover.lua 1000' 'tsan:spec/live/kill_loop.lua 2' 'tsan:spec/live/storm.lua 6' \
@@ -86,15 +87,16 @@ run() { # run JOB NICENESS
   case $kind in
     asan) export SEEDS_SHARE=0.05; dir=build/asan; preload=$($gcc -print-file-name=libasan.so) ;;
     release) export SEEDS_SHARE=0.1 ;;
-    checked) export SEEDS_SHARE=0.5; dir=build/checked-clang ;;
+    checked) export SEEDS_SHARE=0.2; [ -z "$full" ] || SEEDS_SHARE=0.5; dir=build/checked-clang ;;
     # A node that is told to end while it reads its log leaves that thread behind, as after a crash.
     tsan) dir=build/tsan; export TSAN_OPTIONS="report_thread_leaks=0 log_path=$PWD/$logs/${1//[:\/ ]/.}.race exitcode=66" ;;
   esac
-  if [ "$1" = build:checked ]; then words=($make -s CC="$clang" MODE=checked all)
-  elif [ "$kind" = build ]; then words=($make -s CC="$gcc" MODE="$what" all)
+  if [ "$1" = build:checked ]; then words=($HUGE_PAGES $make -s CC="$clang" MODE=checked all)
+  elif [ "$kind" = build ]; then words=($HUGE_PAGES $make -s CC="$gcc" MODE="$what" all)
   elif [[ $what == *_spec.lua ]]; then
     words=(TIDELOCK_BUILD=$dir ${preload:+LD_PRELOAD="$preload"} timeout 1800 luajit -joff "$busted" '--lpath=./?.lua;./lua/?.lua'
       --helper=spec/support/helper.lua -o plainTerminal "$what")
+    [ -n "$full" ] || words+=(--exclude-tags=long)
   elif [[ $what == *.c ]]; then words=(timeout 900 bash -c "$COMPILED" "$what" "$gcc")
   else read -r -a words <<< "timeout 900 $dir/tidelock run $what"; fi
   exec nice -n "$2" env --default-signal=INT,QUIT "${words[@]}"; }
@@ -145,7 +147,7 @@ run_all() {
   sleep 15 & tick=$!
   while true; do
     cpu=$(computed)
-    while [ ${#waits[@]} -gt 0 ] && [ "$(busy waits)" -le "$cores" ]; do start waits 0; done
+    while [ ${#waits[@]} -gt 0 ] && [ "$(busy waits)" -le $((cores + 1)) ]; do start waits 0; done
     while [ ${#computes[@]} -gt 0 ] && [ "$(busy computes)" -le "$cores" ]; do start computes 3; done
     [ ${#running[@]} -gt 0 ] || break
     wait -n -p ended "$tick" "${!running[@]}"; status=$?
@@ -170,7 +172,7 @@ run_all() {
 rm -rf "$logs" "$reports" "$skipped"; mkdir -p "$logs" "$times"
 add computes build:asan build:checked build:tsan
 say 'builds the release, and the released versions that upgrades begin with'
-$make -s -k -j"$cores" CC="$gcc" MODE=release all released > "$logs/build.release" 2>&1
+env $HUGE_PAGES $make -s -k -j"$cores" CC="$gcc" MODE=release all released > "$logs/build.release" 2>&1
 count build:release $?
 run_all
 # The same seeds give the same events, whatever built them. The others run the first of those that the checked build runs.
