@@ -1,4 +1,4 @@
--- Scenarios: each file is played by `tidelock sim`, and says the same as the text below its dashes (spec/README.md).
+-- Scenarios: each file is played by `tidelock sim`, and says the same as the text below its dashes (spec/scenario/README.md).
 --
 -- GOLDEN=rewrite (make golden) writes that text anew: a difference is reviewed like code, never edited by hand.
 require 'spec.support.preloaded'

@@ -1,5 +1,5 @@
 -- Reads by lease on whole nodes (replica/requests/lease.c): switched on by a limit of the state, kept over restarts, never stale.
--- Numbers are those of the list in spec/README.md.
+-- spec/scenario/README.md explains the bug numbers.
 local W = require 'spec.support.replicas'
 
 local ELECTION, DRIFT = 400, 40

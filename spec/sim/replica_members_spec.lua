@@ -1,5 +1,5 @@
--- Nodes that join and leave, on whole nodes (replica/members/members.c, membership_change.c, observations.c): numbers are those of the
--- list in spec/README.md.
+-- Nodes that join and leave, on whole nodes (replica/members/members.c, membership_change.c, observations.c).
+-- spec/scenario/README.md explains the bug numbers.
 local core = require 'spec.support.core'
 local W = require 'spec.support.replicas'
 local membership = require 'spec.support.membership'

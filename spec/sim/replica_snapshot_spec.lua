@@ -1,5 +1,5 @@
 -- Snapshots on replicas (§7): taken, agreed on, and the log cut behind them. replica_snapshot_transfer_spec.lua sends them.
--- Numbers are those of the list in spec/README.md.
+-- spec/scenario/README.md explains the bug numbers.
 local core = require 'spec.support.core'
 local W = require 'spec.support.replicas'
 local seeds = require 'spec.support.seeds'

@@ -1,5 +1,5 @@
 -- Snapshots on their way to a follower (§7): sent, installed, gone on with after every break.
--- Numbers are those of the list in spec/README.md.
+-- spec/scenario/README.md explains the bug numbers.
 local core = require 'spec.support.core'
 local W = require 'spec.support.replicas'
 local worlds = require 'spec.support.snapshot_worlds'
