@@ -85,8 +85,6 @@ OPT_cov     := -O0 -g --coverage
 # Objects that tell libFuzzer where they have been: for `make fuzz`, with clang. (An empty slice is NULL and 0: that is no fault.)
 OPT_fuzz    := -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize=pointer-overflow \
                -fno-sanitize-recover=undefined
-# Planted bugs to choose from (base/planted_bug.h): never a build to use.
-OPT_bugs    := -O2 -g -DLOG_LEVEL_MAX=3 -DPLANTED_BUGS -DDEBUG_INVARIANTS -I$(BUILD)
 ifndef OPT_$(MODE)
   $(error MODE=$(MODE) is not known: release debug checked asan tsan cov)
 endif
@@ -157,15 +155,6 @@ $(FOREIGN): $(BUILD)/llhttp/%.o: Makefile | deps
 	@mkdir -p $(@D)
 	@echo "CC $(LLHTTP)/$*.c"
 	$(Q)$(CC) $(CFLAGS_ALL) -w -DLLHTTP_STRICT_MODE=1 -c -o $@ $(LLHTTP)/$*.c
-
-# The names of the planted bugs, for the build that has them. It is made anew only when a name comes, goes or changes.
-$(BUILD)/planted_bugs.inc: $(sort $(wildcard spec/sim/planted_*bugs.lua))
-	@mkdir -p $(@D)
-	@sed -n "s/^  { '\([a-z0-9_]*\)'.*/ROW(\1)/p" $^ > $@.new; cmp -s $@.new $@ || cp $@.new $@
-
-ifeq ($(MODE),bugs)
-$(OBJ): | $(BUILD)/planted_bugs.inc
-endif
 
 # Everything under lua/ and src/web/, and the examples with their specs (tidelock new --from) become bytes in the binary (base/embed.h), anew when a file comes, goes or changes.
 # The paths lie together: who looks for one reads no page of the files.
@@ -327,10 +316,6 @@ golden: test-deps all ## write the expected transcripts of spec/scenario anew; r
 
 sim: test-deps all ## many seeds of the simulated worlds: SEEDS=1..500
 	@SEEDS=$(or $(SEEDS),1..500) $(RUN_SPEC) spec/sim
-
-bugs: test-deps ## plant bugs in the source, one at a time: the simulator or a spec must find each (SEEDS=400 ONLY="NAME ...")
-	@$(MAKE) --no-print-directory MODE=bugs all
-	@env -u SEEDS TIDELOCK_BUILD=build/bugs luajit spec/sim/find_planted_bugs.lua $(or $(SEEDS),400) $(ONLY)
 
 exhaustive: test-deps all ## sim --exhaustive 4: 20 services with a mistake, their twins, the examples (ONLY="bugs seeds examples")
 	@luajit spec/bench/exhaustive.lua $(BUILD)/tidelock $(ONLY)

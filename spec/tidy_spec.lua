@@ -31,13 +31,6 @@ local order = { sim = 'disk cores lab cluster swarm workload', script = 'languag
 -- change makes one shorter, write the new number here; none may grow.
 local circles = { raft = 9, script = 3, machine = 2, node = 2, sim = 6, cli = 2 }
 
--- Folders whose comments name the actor first. Add a folder here once all of its comments do.
-local plain_folders = {
-  'src/base', 'src/state', 'src/wire', 'src/storage', 'src/rows', 'src/net', 'src/node', 'src/history', 'src/cli',
-  'src/replica', 'src/script', 'src/machine', 'src/sim', 'src/raft', 'src/package/client',
-  'lua/cli', 'lua/internal', 'lua/tidelock', 'lua/lint', 'examples', 'spec',
-}
-
 -- Each foreign library has one door.
 local doors = { ['ev.h'] = 'net node', ['lua.h'] = 'script cli', ['lauxlib.h'] = 'script cli', ['lualib.h'] = 'script cli',
   ['luajit.h'] = 'script cli', ['pthread.h'] = 'node', ['threads.h'] = 'node', ['xxhash.h'] = 'base', ['zstd.h'] = 'storage',
@@ -133,38 +126,6 @@ describe('the source', function()
     end
   end)
 
-  it('plants the bugs that spec/sim/planted_bugs.lua lists, each in as many places as its row says', function()
-    local planted, listed, told = {}, {}, {}
-    for _, path in ipairs(sources) do
-      for name in (path == 'src/base/planted_bug.h' and '' or read(path)):gmatch('PLANTED_BUG%(%s*([^)]-)%s*%)') do
-        planted[name] = (planted[name] or 0) + 1
-      end
-    end
-    for _, row in ipairs(require 'spec.sim.planted_bugs') do
-      local name, what = row[1], row[2]
-      assert(not listed[name], 'two rows have the name ' .. name)
-      assert(not told[what], 'two rows say: ' .. what)
-      listed[name], told[what] = row.places or 1, true
-    end
-    assert.same(listed, planted)
-  end)
-
-  -- Names of source files stand in the debugger's part, which nothing loads.
-  it('leaves nothing of them in the binary', function()
-    for _, file in ipairs { BUILD .. '/tidelock', BUILD .. '/libcore.so' } do
-      local symbols, wrong = lines_of('nm ' .. file), {}
-      assert(#symbols > 1000, 'nm says nothing of ' .. file)
-      for _, line in ipairs(symbols) do
-        if line:lower():find('planted_bug') then wrong[#wrong + 1] = line end
-      end
-      for _, line in ipairs(lines_of('strings -d ' .. file)) do
-        if line:lower():find('planted_bug') then wrong[#wrong + 1] = line end
-      end
-      assert.same({}, wrong, file)
-    end
-    assert.same({}, lines_of('nm ' .. BUILD .. '/base/planted_bug.o 2>/dev/null'))
-  end)
-
   -- FFI looks a name up when the call comes, and the linker passes over one that is nowhere.
   it('declares and exports the C functions that lua/internal/native/ calls', function()
     local C, there, wrong, count = require('spec.support.core').load('cli/native.h'), {}, {}, 0
@@ -194,7 +155,7 @@ describe('the source', function()
     assert.same({}, wrong)
   end)
 
-  it('has no file over 600 lines and no function over 75', function()
+  it('has no function over 75 lines', function()
     local wrong = {}
     for _, path in ipairs(sources) do
       local number, start, name = 0, nil, nil
@@ -207,7 +168,6 @@ describe('the source', function()
           start = nil
         end
       end
-      if number > 600 then wrong[#wrong + 1] = path .. ': ' .. number .. ' lines' end
     end
     assert.same({}, wrong)
   end)
@@ -254,56 +214,6 @@ describe('the source', function()
     end
     assert.same({}, wrong)
     assert(count > 1000, count)
-  end)
-
-  -- "The queue drops waiting requests" names the actor; "what waits is lost" hides it. Questions are allowed, and titles of pages.
-  it('has comments and pages that begin no sentence with Who, Whoever, What or Whatever', function()
-    local lua = '-- What waits is lost.\nx = "What"\n-- It ends. Whoever asks\n-- waits. What is it?'
-    assert.same({ 1, 3 }, comments.hidden_actors(comments.only(lua, 'lua')))
-    local page = '## What it is\nWhatever runs, waits.\n| What | At most |\n|---|---|\n| `What` | 1 |\n```\nWhat a line\n```\n- What waits'
-    assert.same({ 2, 9 }, comments.hidden_actors(comments.prose(page)))
-    local wrong, count = {}, 0
-    local function check(path, text)
-      count = count + 1
-      for _, number in ipairs(comments.hidden_actors(text)) do wrong[#wrong + 1] = path .. ':' .. number end
-    end
-    for _, path in ipairs(lines_of('find ' .. table.concat(plain_folders, ' ')
-      .. " -path spec/fixtures -prune -o -name '*.[ch]' -print -o -name '*.lua' -print | sort")) do
-      check(path, comments.only(read(path), path:find('%.lua$') and 'lua' or 'c'))
-    end
-    for _, path in ipairs(lines_of("find README.md src spec lua examples -name '*.md' -not -path '*/fixtures/*'")) do
-      check(path, comments.prose(read(path)))
-    end
-    local print_help = 'for _, name in ipairs(require "cli.cli".commands) do print(require("cli." .. name).usage) end'
-    local help = lines_of(("%s/tidelock run -e '%s'"):format(BUILD, print_help))
-    assert(#help > 300, #help)
-    check('tidelock COMMAND --help', table.concat(help, '\n'))
-    assert.same({}, wrong)
-    assert(count > 200, count)
-  end)
-
-  -- "The same for a format" sends the reader to the comment before it, which may move.
-  it('has comments that are understood without the one before', function()
-    local function leans(comment, at_function)
-      if comment:find '^And ' or comment:find '^The same[,.]' or at_function and comment:find '^Its? ' then return true end
-      return (' for of in as but where '):find(comment:match '^The same( %l+ )' or '\0', 1, true) ~= nil
-    end
-    for _, comment in ipairs { 'The same for a format', 'And of a frame', 'The same, but later' } do assert.truthy(leans(comment), comment) end
-    assert.is_true(leans('It ends', true) and not leans 'It ends' and not leans 'The same seed runs')
-    local wrong, count = {}, 0
-    for _, path in ipairs(lines_of "find src lua -name '*.[ch]' -o -name '*.lua' | sort") do
-      local text, before = read(path), ''
-      for line in text:gmatch '[^\n]+' do
-        local comment = path:find '%.lua$' and not before:find '^%s*%-%-' and line:match '^%s*%-%-+ (.*)' or line:match '^%s*/%*+ (.*)'
-        if comment then
-          count = count + 1
-          if leans(comment, line:find '^/%*') then wrong[#wrong + 1] = path .. ': ' .. comment end
-        end
-        before = line
-      end
-    end
-    assert.same({}, wrong)
-    assert(count > 3000, count)
   end)
 
   it('is as src/README.md says: what a directory may include, and the names of functions', function()

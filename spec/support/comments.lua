@@ -68,27 +68,4 @@ function comments.files(text)
   return names
 end
 
--- The text of a page in Markdown in which headings, code and the names of columns are blank, so that each line keeps its number.
-function comments.prose(text)
-  local out, code = {}, false
-  for line in (text .. '\n'):gmatch '([^\n]*)\n' do
-    local fence = line:find '^%s*```'
-    if fence then code = not code end
-    if line:find '^|%-%-%-' and not code then out[#out] = '' end
-    out[#out + 1] = (fence or code or line:find '^#') and '' or line:gsub('`[^`]*`', 'x')
-  end
-  return table.concat(out, '\n')
-end
-
--- The numbers of the lines of a text where a sentence begins with a word that hides its actor, and is no question.
-function comments.hidden_actors(text)
-  local found, hides = {}, { Who = true, Whoever = true, What = true, Whatever = true }
-  for at, word in text:gmatch '()%f[%w_](Wh%l+)%f[^%w_]' do
-    if hides[word] and text:match('^[^.?!]*(.?)', at) ~= '?' then
-      found[#found + 1] = select(2, text:sub(1, at):gsub('\n', '')) + 1
-    end
-  end
-  return found
-end
-
 return comments

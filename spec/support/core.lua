@@ -91,12 +91,6 @@ end
 
 core.load()
 
--- In the build of `make bugs`: the planted bug that is on (src/base/planted_bug.h).
-if os.getenv('PLANTED_BUG') then
-  ffi.cdef 'bool planted_bug_choose(const char *name);'
-  assert(core.C.planted_bug_choose(os.getenv('PLANTED_BUG')), 'no planted bug has the name in PLANTED_BUG')
-end
-
 -- Those of the binary's modules that call C, lua/internal/native/, use this library too: require them after core.load('cli/native.h').
 if not package.path:find('./lua/?.lua', 1, true) then package.path = './lua/?.lua;' .. package.path end -- in a plain luajit
 package.loaded['internal.declarations'] = ''

@@ -1,8 +1,6 @@
 /* base/base64.c - see base/base64.h. */
 #include "base/base64.h"
 
-#include "base/planted_bug.h"
-
 void base64_encode(struct slice bytes, enum base64_kind kind, struct buffer *text)
 {
     static const char standard[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
@@ -70,7 +68,7 @@ enum base64_fault base64_decode(struct slice text, bool strict, struct buffer *b
     if (digits % 4 == 1 || ((strict || equals > 0) && (equals > 2 || (digits + equals) % 4 != 0)))
         return BASE64_CUT;
     /* With a rest, several texts would stand for the same bytes. */
-    if (held != 0 && !PLANTED_BUG(base64_ignores_bits_of_no_byte))
+    if (held != 0)
         return BASE64_REST;
     bytes->size = (size_t)(to - bytes->data);
     return BASE64_GOOD;

@@ -1,12 +1,11 @@
 /* base/spares.c - see base/spares.h. */
 #include "base/spares.h"
 
-#include "base/planted_bug.h"
 #include "base/sanitizer.h"
 
 bool spares_keep(struct spares *spares, void *object)
 {
-    if (ADDRESS_SANITIZER || spares->count == SPARES_MAX || PLANTED_BUG(every_command_allocates))
+    if (ADDRESS_SANITIZER || spares->count == SPARES_MAX)
         return false;
     spares->list[spares->count++] = object;
     return true;

@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "base/escape.h"
-#include "base/planted_bug.h"
 
 enum { LINE_MAX_BYTES = 2048 };
 
@@ -70,7 +69,7 @@ bool log_level_parse(const char *name, enum log_level *level)
 static bool is_read(void)
 {
     struct pollfd stream = {.fd = STDERR_FILENO, .events = POLLOUT};
-    return poll(&stream, 1, 0) != 0 || PLANTED_BUG(unread_log_blocks_the_node);
+    return poll(&stream, 1, 0) != 0;
 }
 
 void log_put(const char *text, size_t size)

@@ -1,7 +1,6 @@
 /* base/unicode.c - see base/unicode.h. */
 #include "base/unicode.h"
 
-#include "base/planted_bug.h"
 #include "base/unicode_tables.h"
 #include "base/utf8.h"
 
@@ -160,8 +159,7 @@ static void change_case(const struct case_table *table, uint8_t first, struct sl
         const uint32_t code = unicode_read(&at);
         if (code < 0x80)
             buffer_append_byte(out, (uint8_t)((uint8_t)(code - first) < 26 ? code ^ 0x20 : code));
-        else if (code == CAPITAL_SIGMA && table == &lower && is_final_sigma(text, from, at) &&
-                 !PLANTED_BUG(final_sigma_is_a_common_one))
+        else if (code == CAPITAL_SIGMA && table == &lower && is_final_sigma(text, from, at))
             unicode_append(out, FINAL_SIGMA);
         else
             append_changed(table, code, out);
@@ -233,7 +231,7 @@ static bool joins(unsigned before, unsigned left, unsigned right, unsigned after
         (left == EXTEND_NUM_LET && word_right))
         return true;
     if (is_letter(left) && is_within_letters(right) && is_letter(after))
-        return !PLANTED_BUG(apostrophes_part_words);
+        return true;
     if (is_letter(before) && is_within_letters(left) && is_letter(right))
         return true;
     if ((left == NUMERIC && is_within_digits(right) && after == NUMERIC) ||

@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/unicode.h"
 
 #define COUNT(list) (sizeof(list) / sizeof(list)[0])
@@ -130,8 +129,7 @@ static void order(struct characters *all)
     for (size_t i = 0, from = 0; i <= all->count; i++) {
         if (i < all->count && all->list[i].class != 0)
             continue;
-        if (!PLANTED_BUG(marks_keep_the_order_of_typing))
-            sort_marks(all->list + from, i - from);
+        sort_marks(all->list + from, i - from);
         from = i + 1;
     }
 }

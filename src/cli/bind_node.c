@@ -11,7 +11,6 @@
 #include "base/check.h"
 #include "base/embed.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "cli/bind.h"
 #include "cli/paths.h"
 #include "machine/code/deploy.h"
@@ -318,8 +317,7 @@ static void join_options(lua_State *L, struct node_options *options)
     options->data = text_field(L, "data");
     options->listen = text_field(L, "listen");
     options->advertise = text_field(L, "advertise");
-    if (!PLANTED_BUG(joining_node_forgets_its_key))
-        key_fields(L, &options->keys);
+    key_fields(L, &options->keys);
     lua_getfield(L, 1, "insecure");
     options->insecure = lua_toboolean(L, -1) != 0;
 }

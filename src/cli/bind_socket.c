@@ -13,7 +13,6 @@
 #include <lauxlib.h>
 #include <lua.h>
 
-#include "base/planted_bug.h"
 #include "cli/bind.h"
 #include "net/listener.h"
 #include "net/stream.h"
@@ -256,7 +255,7 @@ static int socket_receive(lua_State *L)
 static int socket_is_open(lua_State *L)
 {
     struct pollfd poll_fd = {.fd = check_socket(L)->fd, .events = POLLRDHUP};
-    lua_pushboolean(L, poll(&poll_fd, 1, 0) == 0 || PLANTED_BUG(client_overlooks_a_closed_connection));
+    lua_pushboolean(L, poll(&poll_fd, 1, 0) == 0);
     return 1;
 }
 

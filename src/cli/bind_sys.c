@@ -22,7 +22,6 @@
 #include <lauxlib.h>
 #include <lua.h>
 
-#include "base/planted_bug.h"
 #include "base/secret.h"
 #include "base/trace.h"
 #include "cli/bind.h"
@@ -495,8 +494,7 @@ static void on_stop(int number)
 {
     interrupted = number;
     lua_sethook(stoppable, stop_hook, LUA_MASKCALL | LUA_MASKRET | LUA_MASKCOUNT, 1);
-    if (!PLANTED_BUG(first_interrupt_lost_in_a_loop))
-        (void)alarm(STOP_SECONDS);
+    (void)alarm(STOP_SECONDS);
 }
 
 /* stop_on_signal(): from now on, the first of these signals raises an error in the running script, and the second one

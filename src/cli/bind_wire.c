@@ -4,7 +4,6 @@
 #include <lua.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "cli/bind.h"
 #include "wire/json_read.h"
 #include "script/language/value.h"
@@ -297,7 +296,7 @@ int bind_wire(lua_State *L)
     value_setup(L);
     lua_newtable(L);
     luaL_register(L, NULL, functions);
-    lua_pushinteger(L, PLANTED_BUG(client_waits_for_a_hanging_node) ? 0 : PATIENCE_MS);
+    lua_pushinteger(L, PATIENCE_MS);
     lua_setfield(L, -2, "patience_ms");
     return 1;
 }

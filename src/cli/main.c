@@ -10,7 +10,6 @@
 #include <lualib.h>
 
 #include "base/embed.h"
-#include "base/planted_bug.h"
 #include "cli/bind.h"
 #include "node/exit_signal.h"
 
@@ -108,12 +107,6 @@ int main(int count, char **words)
         fputs("tidelock: out of memory\n", stderr);
         return EXIT_BUG;
     }
-#ifdef PLANTED_BUGS
-    if (!planted_bug_choose(getenv("PLANTED_BUG"))) {
-        fputs("tidelock: no planted bug has the name in PLANTED_BUG: spec/sim/planted_bugs.lua has them\n", stderr);
-        return EXIT_BUG;
-    }
-#endif
     luaL_openlibs(L);
     /* Compiled loops over pairs() can miss keys: LuaJIT's issue 827 is in Debian 12, 1510 in all versions before August 2026. */
     luaJIT_setmode(L, 0, LUAJIT_MODE_ENGINE | LUAJIT_MODE_OFF);

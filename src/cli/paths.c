@@ -10,8 +10,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/planted_bug.h"
-
 enum { LINKS_MAX = 40 }; /* as in Linux */
 
 bool path_follow_links(const char *path, char target[PATH_MAX])
@@ -39,7 +37,7 @@ bool path_follow_links(const char *path, char target[PATH_MAX])
 static bool copy_owner_and_mode(int fd, const char *path)
 {
     struct stat old;
-    if (stat(path, &old) != 0 || PLANTED_BUG(new_key_shuts_out_its_readers))
+    if (stat(path, &old) != 0)
         return true;
     return fchown(fd, old.st_uid, old.st_gid) == 0 && fchmod(fd, old.st_mode & 0777) == 0;
 }

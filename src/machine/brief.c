@@ -2,7 +2,6 @@
 #include "machine/brief.h"
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "machine/apply/live.h"
 #include "machine/machine_private.h"
 #include "machine/reader.h"

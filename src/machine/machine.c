@@ -7,7 +7,6 @@
 
 #include "base/check.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "machine/apply/changes.h"
 #include "machine/apply/run_entry.h"
@@ -83,8 +82,7 @@ struct machine *machine_new_lost(const struct machine_options *options, raft_ind
 {
     struct machine *machine = machine_new(options);
     machine->applied = index;
-    if (!PLANTED_BUG(node_serves_without_its_state))
-        park_after_applied(machine, PARKED_FOR_SNAPSHOT, why);
+    park_after_applied(machine, PARKED_FOR_SNAPSHOT, why);
     return machine;
 }
 
@@ -252,7 +250,7 @@ static void give_results(struct machine *machine, const struct entry *entry, enu
 {
     struct slice events = vm_events(machine->vm);
     bool answers = has_answer(entry);
-    if (answers && !(PLANTED_BUG(only_the_leader_hashes_answers) && !want))
+    if (answers)
         machine_hash_answer(machine, outcome, buffer_slice(&machine->result));
     if (events.size > 0) {
         machine_hash_answer(machine, VM_OK, events);
@@ -292,7 +290,7 @@ static enum vm_outcome attempt(struct machine *machine, const struct entry *entr
     const tree_mark mark = tree_savepoint(machine->tree); /* 0, but in a branch */
     const uint64_t before_ms = machine->now_ms;
     const uint64_t results_hash = machine->results_hash;
-    if (entry->stamp_ms > machine->now_ms || PLANTED_BUG(cluster_time_goes_back))
+    if (entry->stamp_ms > machine->now_ms)
         machine->now_ms = entry->stamp_ms;
     buffer_clear(&machine->result);
     vm_events_clear(machine->vm);
@@ -309,8 +307,7 @@ static enum vm_outcome attempt(struct machine *machine, const struct entry *entr
     if (outcome != VM_PARK && (machine->waiting.mount[0] == 0 || waiting_follow(machine, entry) == VM_OK))
         return outcome;
     const bool briefly = vm_lends(machine->vm);
-    if (!briefly || !PLANTED_BUG(command_left_to_the_thread_keeps_its_changes))
-        tree_rollback(machine->tree, mark);
+    tree_rollback(machine->tree, mark);
     machine->now_ms = before_ms;
     machine->results_hash = results_hash;
     if (briefly) /* then it was a command, which changes none of these */
@@ -364,7 +361,7 @@ enum vm_outcome machine_attempt(struct machine *machine, const struct entry *ent
     bool skipped = false;
     const uint64_t spent = vm_spent(machine->vm);
     const enum vm_outcome outcome = attempt(machine, entry, &skipped);
-    if (outcome != VM_PARK || skipped || PLANTED_BUG(old_garbage_parks_a_node))
+    if (outcome != VM_PARK || skipped)
         return outcome;
     return attempt_again(machine, entry, spent, noted);
 }

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "machine/apply/refused.h"
 #include "machine/apply/run_entry.h"
 #include "machine/code/deploy_private.h"
@@ -189,8 +188,7 @@ void machine_try(struct machine *machine, struct slice name, struct slice args, 
         outcome = try_request(machine, &next, name, args, ticket);
         if (outcome == VM_OK)
             show_tried(machine);
-        if (!PLANTED_BUG(dry_run_keeps_its_changes))
-            tree_rollback(machine->tree, 0);
+        tree_rollback(machine->tree, 0);
         vm_events_clear(machine->vm);
         machine->now_ms = stamp_ms;
     }

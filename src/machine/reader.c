@@ -4,7 +4,6 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "machine/apply/run_entry.h"
 #include "machine/apply/session.h"
 #include "rows/host_rows.h"
@@ -166,7 +165,7 @@ static void set_busy(struct reader *reader)
     struct slice mount;
     uint32_t count = 0;
     host_key(&key, HOST_MIGRATION, slice_text("facts"), slice_make(NULL, 0));
-    if (view_get(reader->view, buffer_slice(&key), &facts) && !PLANTED_BUG(long_query_reads_a_migrating_mount)) {
+    if (view_get(reader->view, buffer_slice(&key), &facts)) {
         struct pack_reader packed = pack_reader_make(facts);
         CHECK(pack_read_array(&packed, &count) == STATUS_OK && pack_read_text(&packed, &mount) == STATUS_OK);
         vm_set_busy(reader->vm, mount, true);
@@ -208,8 +207,7 @@ static enum vm_outcome ask_reader(struct reader *reader, const struct machine_fr
                                   struct slice args, uint64_t now_ms, struct read_notes *notes)
 {
     const struct snapshot_head *head = &frozen->head;
-    if (reader->vm != NULL && reader->catalog_version != frozen->catalog_version &&
-        !PLANTED_BUG(long_query_runs_outdated_code))
+    if (reader->vm != NULL && reader->catalog_version != frozen->catalog_version)
         unmount(reader);
     if (reader->vm == NULL && !mount_all(reader, frozen))
         return VM_REFUSED;

@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "base/sha256.h"
 #include "base/trace.h"
 #include "net/client_private.h"
@@ -273,7 +272,7 @@ bool client_authenticate(struct client *client, struct slice token)
     memcpy(client->token, hash, sizeof hash);
     client->changes++;
     /* It may follow something by the token that it showed before. With another one it begins anew, on a new connection. */
-    if (client->listened && owner->gone(owner->context, client) && !PLANTED_BUG(followers_keep_an_earlier_token))
+    if (client->listened && owner->gone(owner->context, client))
         client_stop(client, "shows another token than the one by which it follows something");
     return true;
 }
@@ -287,8 +286,6 @@ bool clients_authenticate(struct clients *clients, uint64_t number, struct slice
 /* Requests that were taken from the client before are still answered. */
 static void dismiss(struct client *client, const char *why)
 {
-    if (PLANTED_BUG(requests_end_with_their_token))
-        connection_close(client->connection, why);
     client_stop(client, why);
 }
 
@@ -300,9 +297,8 @@ void clients_check_tokens(struct clients *clients)
         const enum client_token known = clients->owner.knows_token(clients->owner.context, client->token, false);
         if (known == CLIENT_TOKEN_KNOWN) {
             client->token_was_known = true;
-        } else if (known == CLIENT_TOKEN_UNKNOWN ||
-                   (client->token_was_known && !PLANTED_BUG(revoked_token_follows_a_node_that_is_behind))) {
-            if (client->protocol->revoked != NULL && !PLANTED_BUG(revoked_stream_ends_without_a_word))
+        } else if (known == CLIENT_TOKEN_UNKNOWN || client->token_was_known) {
+            if (client->protocol->revoked != NULL)
                 client->protocol->revoked(client);
             dismiss(client, "its token was revoked, or has ended");
         }
@@ -314,8 +310,7 @@ void clients_end_anonymous(struct clients *clients)
     for (struct client *client = clients->list; client != NULL; client = client->next) {
         if (client->has_token || client->connection == NULL || connection_is_proven(client->connection))
             continue;
-        if (!PLANTED_BUG(live_query_begins_after_its_right_has_ended))
-            client->changes++; /* it may wait for the first answer of a live query */
+        client->changes++; /* it may wait for the first answer of a live query */
         if (client->listened)
             dismiss(client, "clients without a token may do something else now");
     }
@@ -357,7 +352,7 @@ struct client *clients_listen(struct clients *clients, uint64_t number, uint64_t
     *id = call->own.id;
     if (client->connection == NULL || client->stopped)
         return NULL;
-    if (call->changes != client->changes && !PLANTED_BUG(followers_keep_an_earlier_token)) {
+    if (call->changes != client->changes) {
         client_stop(client, "its rights have changed since it asked to follow something");
         return NULL;
     }
@@ -433,7 +428,7 @@ void clients_close_all(struct clients *clients)
     for (struct client *client = clients->list; client != NULL; client = client->next) {
         if (client->connection == NULL)
             continue;
-        if (client->calls == 0 && client->protocol->goodbye != NULL && !PLANTED_BUG(end_without_a_goodbye))
+        if (client->calls == 0 && client->protocol->goodbye != NULL)
             client->protocol->goodbye(client);
         connection_close(client->connection, "this node ends");
     }

@@ -1,6 +1,5 @@
 /* net/client_flow.c - backpressure: when a client is read, and when it has room for answers. See net/client.h. */
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "net/client_private.h"
 
 enum {
@@ -114,7 +113,7 @@ void flow_release(struct client *client)
 void client_stop(struct client *client, const char *why)
 {
     const struct clients_owner *owner = &client->clients->owner;
-    if (client->listened && !PLANTED_BUG(stopped_client_follows_on))
+    if (client->listened)
         (void)owner->gone(owner->context, client);
     client->finished = client->stopped = true;
     client->why = why;
@@ -157,9 +156,7 @@ size_t flow_received(void *owner, struct connection *connection, struct slice by
 static bool can_resume(const struct client *client)
 {
     /* A place for an answer may be taken already for the request that waits, so only calls count then. */
-    return (client->drains
-                ? (PLANTED_BUG(held_request_waits_for_its_own_answer) ? load(client) : client->calls) == 0
-                : load(client) <= client->protocol->calls_max / 2) &&
+    return (client->drains ? client->calls == 0 : load(client) <= client->protocol->calls_max / 2) &&
            is_within(client, 2);
 }
 

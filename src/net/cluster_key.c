@@ -14,8 +14,6 @@
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
 
-#include "base/planted_bug.h"
-
 enum {
     SERIAL_BYTES = 16,
     NAME_BYTES_MAX = 255,
@@ -171,8 +169,7 @@ enum status cluster_key_read(struct slice pem, struct cluster_key *key, struct b
         key->pairs[key->count++].certificate = certificate;
     }
     BIO_free(in);
-    if (problem == NULL && key->count > 0 && count_blocks(pem) != 2 * key->count &&
-        !PLANTED_BUG(damaged_key_is_left_out))
+    if (problem == NULL && key->count > 0 && count_blocks(pem) != 2 * key->count)
         problem = "one of its keys is damaged: copy the file again";
     if (problem == NULL && key->count > 0) {
         ERR_clear_error(); /* that no further key follows */

@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "net/connection_private.h"
 #include "net/parting.h"
 #include "net/tls.h"
@@ -61,8 +60,7 @@ uint64_t net_progress(const struct net *net)
 
 void connection_expect(struct connection *connection, unsigned ms)
 {
-    if (!PLANTED_BUG(links_wait_for_kernel_retries))
-        stream_expect(connection->stream.fd, ms);
+    stream_expect(connection->stream.fd, ms);
 }
 
 struct connection *connection_new(struct net *net, struct stream stream, const struct connection_owner *ops,
@@ -191,8 +189,8 @@ void net_finish(struct net *net, const char *why)
 {
     while (net->all != NULL) {
         /* While both sides still agree on keys nothing can be sent: a node that hangs would be waited for. */
-        const bool can_send = !stream_is_beginning(&net->all->stream) || PLANTED_BUG(wait_for_keys_at_the_end);
-        net->all->parts = !net->all->ended && can_send && !PLANTED_BUG(end_before_the_answers_are_out);
+        const bool can_send = !stream_is_beginning(&net->all->stream);
+        net->all->parts = !net->all->ended && can_send;
         connection_abort(net->all, why);
     }
     partings_finish(net->partings);

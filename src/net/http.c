@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/embed.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "net/http_access.h"
 #include "net/http_private.h"
@@ -353,7 +352,7 @@ static size_t take(struct client *client, struct slice bytes, size_t *need)
     }
     http_read_request(&state->reader, bytes, &http);
     const bool writes = http.method == METHOD_POST;
-    if (client_calls(client) > 0 && (writes || state->writes) && !PLANTED_BUG(later_request_overtakes_a_write)) {
+    if (client_calls(client) > 0 && (writes || state->writes)) {
         client_hold(client); /* only requests that read may be done side by side (RFC 9112, 9.3.2) */
         return 0;
     }

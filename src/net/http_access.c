@@ -4,8 +4,6 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
-#include "base/planted_bug.h"
-
 /* A starting node has not read its list of members yet, so it knows neither their names nor their pages. */
 static void refuse_while_starting(struct http_route *route)
 {
@@ -44,7 +42,7 @@ void http_check_host(struct client *client, const struct http_request *http, str
     char why[HTTP_WHY_BYTES];
     const struct slice name = http->host;
     if (http->fields[FIELD_HOST].data == NULL || is_literal(name) || is_upstream_name(http, name) ||
-        client_knows_host(client, name) || PLANTED_BUG(any_host_name_leads_here))
+        client_knows_host(client, name))
         return;
     if (client_node_is_starting(client)) {
         refuse_while_starting(route);
@@ -63,7 +61,7 @@ enum http_sharing http_check_origin(struct client *client, const struct http_req
     const bool stream = http_route_is_stream(route);
     if (origin.data == NULL)
         return SHARING_NONE;
-    if (client_allows_origin(client, slice_text("*")) || PLANTED_BUG(pages_of_all_sites_may_call))
+    if (client_allows_origin(client, slice_text("*")))
         return SHARING_WITHOUT_COOKIES; /* otherwise every site could read with its visitor's token */
     if (client_allows_origin(client, origin))
         return stream ? SHARING_WITH_COOKIES : SHARING_WITHOUT_COOKIES;

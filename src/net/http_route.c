@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/planted_bug.h"
 #include "wire/pack.h"
 
 static const char index_text[] = "This is a tidelock node. In a browser, this address is a page.\n"
@@ -172,7 +171,7 @@ void http_route_find(const struct http_request *http, const struct operator_file
     if (route->status != 0 || http->method != METHOD_POST)
         return;
     /* A page of another site can send a form, but not this type without asking the node first. */
-    if (!http_is_media_type(http->fields[FIELD_CONTENT_TYPE], "application/json") && !PLANTED_BUG(a_form_can_write))
+    if (!http_is_media_type(http->fields[FIELD_CONTENT_TYPE], "application/json"))
         http_route_refuse(route, 415, ERROR_BAD_REQUEST, "Accept: application/json",
                           "send Content-Type: application/json, as curl --json '[\"a\",1]' does");
     else if (is_encoded(http->fields[FIELD_CONTENT_ENCODING]))

@@ -14,7 +14,6 @@
 #include <ev.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "net/lookup.h"
 
@@ -274,7 +273,7 @@ bool socket_is_own_end(int fd)
     socklen_t far_size = sizeof far;
     if (getsockname(fd, (struct sockaddr *)&near, &near_size) != 0 ||
         getpeername(fd, (struct sockaddr *)&far, &far_size) != 0 || near_size != far_size ||
-        memcmp(&near, &far, near_size) != 0 || PLANTED_BUG(connect_to_itself))
+        memcmp(&near, &far, near_size) != 0)
         return false;
     const struct linger reset = {.l_onoff = 1};
     (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
@@ -304,7 +303,7 @@ static void dial_next(struct dial *dial)
     dial->fd = -1;
     while (dial->fd < 0 && dial->next != NULL) {
         const struct addrinfo *address = dial->next;
-        dial->next = PLANTED_BUG(dial_the_first_address_alone) ? NULL : address->ai_next;
+        dial->next = address->ai_next;
         dial->fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
         if (dial->fd < 0 || connect(dial->fd, address->ai_addr, address->ai_addrlen) == 0 || errno == EINPROGRESS)
             continue;
@@ -350,7 +349,7 @@ static void on_lookup_poll(struct ev_loop *loop, ev_timer *watcher, int events)
     (void)events;
     struct dial *dial = watcher->data;
     const enum status status = lookup_find(dial->host, dial->port, &dial->list, &dial->why);
-    const bool has_known = dial->known[0] != 0 && !PLANTED_BUG(members_are_lost_with_their_names);
+    const bool has_known = dial->known[0] != 0;
     if (status == STATUS_INCOMPLETE && ev_now(loop) < dial->began + (has_known ? KNOWN_SECONDS : LOOKUP_SECONDS))
         return;
     ev_timer_stop(loop, watcher);

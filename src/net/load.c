@@ -12,7 +12,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "net/stream.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -298,7 +297,7 @@ static void make_due(struct load *load, uint64_t now)
         passed = has_room ? 0 : passed + 1;
         if (!has_room)
             continue;
-        add_request(load, connection, PLANTED_BUG(bench_latency_begins_when_sent) ? now : due_ns);
+        add_request(load, connection, due_ns);
         due_ns = next_due_ns(load);
     }
 }

@@ -4,7 +4,6 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 
 /* An empty ring with more places is freed. An idle client's ring is not counted anywhere. */
 enum { KEPT_PLACES = 1024, KEPT_PLACES_SCARCE = 32 };
@@ -50,7 +49,7 @@ uint64_t ordered_begin(struct ordered *ordered)
 struct buffer *ordered_at(struct ordered *ordered, uint64_t place, struct buffer *output)
 {
     CHECK(place >= ordered->first && place < ordered->next);
-    if (place == ordered->first || PLANTED_BUG(answer_as_soon_as_it_is_known))
+    if (place == ordered->first)
         return output;
     return &at(ordered, place)->waiting;
 }

@@ -6,7 +6,6 @@
 #include <time.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "net/resp_private.h"
 #include "wire/error.h"
@@ -194,7 +193,7 @@ static bool ran_out_of_turn(struct resp_order *order, uint64_t first, uint64_t p
         order->greatest = index;
     if (place >= order->next)
         order->next = place + 1;
-    return out && !PLANTED_BUG(command_out_of_turn_is_called_done);
+    return out;
 }
 
 static void write_answer(struct client *client, const struct client_call *call, const struct client_answer *answer)

@@ -4,7 +4,6 @@
  */
 #include <stdio.h>
 
-#include "base/planted_bug.h"
 #include "net/resp_private.h"
 
 enum { MOUNT_NAME_BYTES = 256 };
@@ -33,8 +32,7 @@ static bool has_query(struct client *client, const char *name)
 static bool needs_quiet(struct client *client, const char *usual, const char *quiet)
 {
     const struct resp *resp = client_state(client);
-    return resp->multi.open && (has_query(client, quiet) || !has_query(client, usual)) &&
-           !PLANTED_BUG(missing_key_refuses_the_transaction);
+    return resp->multi.open && (has_query(client, quiet) || !has_query(client, usual));
 }
 
 /* --- those that hand their words on ---------------------------------------------------------------------------------------- */

@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "net/resp_private.h"
 
 enum { HAS_TURN = 128 }; /* a flag of calls, between the form and the parts */
@@ -71,8 +70,7 @@ struct buffer *resp_between(struct client *client, uint64_t after, uint64_t *pla
 {
     struct resp *resp = client_state(client);
     *place = UINT64_MAX;
-    if ((after < resp->ordered.first && resp->exec_end < resp->ordered.first) ||
-        PLANTED_BUG(event_before_its_subscription))
+    if (after < resp->ordered.first && resp->exec_end < resp->ordered.first)
         return connection_output(client_connection(client));
     return resp_begin(client, place);
 }
@@ -119,7 +117,7 @@ bool resp_may_begin(struct client *client, enum resp_effect effect)
         return true;
     if (effect == RESP_EXECUTES)
         effect = RESP_WRITES;
-    if (effect != resp->effect && client_calls(client) > 0 && !PLANTED_BUG(query_overtakes_an_earlier_command)) {
+    if (effect != resp->effect && client_calls(client) > 0) {
         client_hold(client);
         return false;
     }
@@ -156,7 +154,7 @@ void resp_request(struct client *client, uint64_t place, struct slice name, stru
 {
     const struct resp *resp = client_state(client);
     /* Clients ask for the list of commands when they connect. It needs no majority. */
-    const bool stale = form == RESP_FORM_COMMANDS && !PLANTED_BUG(redis_cli_waits_for_a_majority);
+    const bool stale = form == RESP_FORM_COMMANDS;
     struct request request = {.id = place,
                               .name = name,
                               .args = args,

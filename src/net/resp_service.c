@@ -1,7 +1,6 @@
 /* net/resp_service.c - MOUNT.NAME with words: the arguments by place, then optional ones by name. See net/resp_private.h. */
 #include <stdlib.h>
 
-#include "base/planted_bug.h"
 #include "net/resp_private.h"
 #include "wire/scalar.h"
 
@@ -179,7 +178,7 @@ static bool call(struct client *client, struct slice name, struct resp_words *wo
     if (!resp_may_begin(client, client_is_query(client, name, &optional) ? RESP_READS : RESP_WRITES))
         return false;
     struct resp_ask ask = resp_ask_make(client);
-    if (optional.size == 0 || words->left == 0 || PLANTED_BUG(redis_option_is_taken_for_a_value))
+    if (optional.size == 0 || words->left == 0)
         ask_plain(&ask, name, words, is_host);
     else if (!ask_placed(client, &ask, name, optional, words))
         return true;
@@ -205,8 +204,7 @@ static bool call_once(struct client *client, struct resp_words *words)
     }
     resp->session = session;
     resp->seq = (uint64_t)seq;
-    if ((client_calls(client) == 0 && !resp->held_once) || resp->done_below > resp->seq ||
-        PLANTED_BUG(pipeline_drops_its_own_answers))
+    if ((client_calls(client) == 0 && !resp->held_once) || resp->done_below > resp->seq)
         resp->done_below = resp->seq;
     else if (resp->seq - resp->done_below >= PIPELINE_ANSWERS_KEPT)
         resp->done_below = resp->seq - PIPELINE_ANSWERS_KEPT + 1;

@@ -1,7 +1,6 @@
 /* net/rpc.c - see net/rpc.h. */
 #include "net/rpc.h"
 
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "wire/pack.h"
 
@@ -76,9 +75,7 @@ static size_t take(struct client *client, struct slice bytes, size_t *need)
     const bool ends = size == 0 || (!answerable && !request.notification);
     LOG(ends ? LOG_INFO : LOG_DEBUG, "net", "client %s: bad request: %s%s",
         connection_name(client_connection(client)), why, ends ? "; its connection is closed" : "");
-    if (PLANTED_BUG(answer_a_request_without_an_id) && !answerable)
-        request.id = 0;
-    if (answerable || PLANTED_BUG(answer_a_request_without_an_id))
+    if (answerable)
         answer_bad(client, &request, status, why);
     if (ends)
         client_stop(client, "refused");

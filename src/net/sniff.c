@@ -8,7 +8,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "wire/message.h"
 
@@ -43,8 +42,7 @@ static enum sniff_protocol sniff_peer(struct slice bytes)
 {
     struct message hello;
     size_t size = 0;
-    if (message_decode(slice_make(bytes.data + 1, bytes.size - 1), &hello, &size) != STATUS_INCOMPLETE ||
-        PLANTED_BUG(first_byte_alone_marks_a_member))
+    if (message_decode(slice_make(bytes.data + 1, bytes.size - 1), &hello, &size) != STATUS_INCOMPLETE)
         return SNIFF_PEER; /* the link reports what is wrong with the frame */
     return size > HELLO_BYTES_MAX ? SNIFF_UNKNOWN : SNIFF_MORE;
 }

@@ -13,7 +13,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "net/tls_context.h"
 
@@ -92,7 +91,7 @@ static void on_message(const SSL *ssl, int where, int result)
     struct tls *tls = SSL_get_app_data(ssl);
     (void)result;
     tls->established = tls->established || (where & SSL_CB_HANDSHAKE_DONE) != 0;
-    if ((where & SSL_CB_LOOP) != 0 && !PLANTED_BUG(keys_change_without_end) && ++tls->messages > KEY_MESSAGES_MAX)
+    if ((where & SSL_CB_LOOP) != 0 && ++tls->messages > KEY_MESSAGES_MAX)
         SSL_set_shutdown(tls->ssl, SSL_RECEIVED_SHUTDOWN); /* SSL_read ends */
 }
 

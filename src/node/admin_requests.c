@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "node/metrics.h"
 #include "node/node_private.h"
 #include "node/visible.h"
@@ -140,7 +139,7 @@ static void rebuild(struct node *node, uint64_t call, const struct request *requ
     replica_request_rebuild(node->replica, call, request->timeout_ms, node_time());
 }
 
-#if defined PLANTED_BUGS || defined DEBUG_INVARIANTS
+#ifdef DEBUG_INVARIANTS
 /* tidelock.tamper rank: flips a bit in memory, so that specs can check that the node finds it. */
 static void tamper(struct node *node, uint64_t call, const struct request *request)
 {
@@ -165,7 +164,7 @@ static const struct host_call {
              {"tidelock.snapshot", take_snapshot, false}, {"tidelock.snapshot_read", read_snapshot, true},
              {"tidelock.status", take_status, true},      {"tidelock.recorded", take_recorded, true},
              {"tidelock.reach", take_reach, true},
-#if defined PLANTED_BUGS || defined DEBUG_INVARIANTS
+#ifdef DEBUG_INVARIANTS
              {"tidelock.tamper", tamper, false},
 #endif
              {"tidelock.unwatch", watch_end, false},      {"tidelock.watch", watch_begin, true}};
@@ -239,8 +238,7 @@ void admin_requests_take(struct node *node, uint64_t call, struct request *reque
     node->arrival = 0; /* these calls read the clocks themselves, and the replica's time must not go back */
     for (size_t i = 0; i < CALLS; i++)
         if (slice_equal(request->name, slice_text(calls[i].name))) {
-            if ((request->query_only || request->dry_run) && !calls[i].reads &&
-                !PLANTED_BUG(a_query_can_change_a_node))
+            if ((request->query_only || request->dry_run) && !calls[i].reads)
                 refuse_query(node, call);
             else
                 calls[i].take(node, call, request);

@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "net/http.h"
 #include "net/resp.h"
 #include "net/rpc.h"
@@ -41,7 +40,7 @@ void door_open(struct door *door, bool encrypts)
     const rlim_t wanted = NODE_CLIENTS_MAX + UNKNOWN_MAX + OWN_FILES;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
         limit = (struct rlimit){.rlim_cur = 1024, .rlim_max = 1024};
-    if (limit.rlim_cur < wanted && limit.rlim_cur < limit.rlim_max && !PLANTED_BUG(keep_low_limit_of_open_files)) {
+    if (limit.rlim_cur < wanted && limit.rlim_cur < limit.rlim_max) {
         const struct rlimit raised = {.rlim_cur = limit.rlim_max < wanted ? limit.rlim_max : wanted,
                                       .rlim_max = limit.rlim_max};
         if (setrlimit(RLIMIT_NOFILE, &raised) == 0)
@@ -49,9 +48,7 @@ void door_open(struct door *door, bool encrypts)
     }
     const size_t files = limit.rlim_cur < wanted ? (size_t)limit.rlim_cur : (size_t)wanted;
     const size_t own = OWN_FILES + UNKNOWN_MAX;
-    door->clients_max = PLANTED_BUG(clients_use_up_all_open_files) ? NODE_CLIENTS_MAX
-                        : files > 2 * own                          ? files - own
-                                                                   : files / 3;
+    door->clients_max = files > 2 * own ? files - own : files / 3;
     door->unsent_max = memory_share(MEMORY_OUTPUT) / 2048;
     if (door->unsent_max < UNSENT_BYTES_LEAST)
         door->unsent_max = UNSENT_BYTES_LEAST;
@@ -131,11 +128,11 @@ static bool is_member(const struct node *node, struct slice address)
 static bool is_page_of_member(const struct node *node, struct slice origin, bool encrypted)
 {
     static const char local[] = "localhost:";
-    const char *scheme = encrypted && !PLANTED_BUG(plain_page_may_call_by_tls) ? "https://" : "http://";
+    const char *scheme = encrypted ? "https://" : "http://";
     const size_t skipped = strlen(scheme);
     char address[NET_HOST_MAX];
-    if ((node->options->http_files.count == 0 && !PLANTED_BUG(pages_of_members_may_always_call)) ||
-        origin.size <= skipped || origin.size >= sizeof address || memcmp(origin.data, scheme, skipped) != 0)
+    if (node->options->http_files.count == 0 || origin.size <= skipped || origin.size >= sizeof address ||
+        memcmp(origin.data, scheme, skipped) != 0)
         return false;
     origin = slice_make(origin.data + skipped, origin.size - skipped);
     if (is_member(node, origin))
@@ -177,7 +174,7 @@ static bool knows_host(void *context, struct slice name)
 /* Returns the name under which a request counts; empty: neither a service nor the host has it. */
 static struct slice counted_name(const struct node *node, struct slice name, char text[REPLICA_COUNTED_BYTES])
 {
-    if (admin_requests_have(name) || PLANTED_BUG(clients_make_up_series))
+    if (admin_requests_have(name))
         return name;
     return node->replica != NULL ? replica_counted_name(node->replica, name, text) : (struct slice){0};
 }
@@ -258,7 +255,7 @@ void door_turn(struct node *node, uint64_t now_ms)
     node->door.tokens_due = now_ms + TOKENS_MS; /* some may have ended by then */
     clients_check_tokens(node->clients);
     const uint64_t anonymous = replica_anonymous(node->replica);
-    if (anonymous != node->door.anonymous && !PLANTED_BUG(followers_without_a_token_stay))
+    if (anonymous != node->door.anonymous)
         clients_end_anonymous(node->clients);
     node->door.anonymous = anonymous;
 }
@@ -273,8 +270,7 @@ static const struct client_protocol *protocol_of(enum sniff_protocol protocol)
 static bool adopt(void *context, struct connection *connection, enum sniff_protocol protocol)
 {
     struct node *node = context;
-    if (node->ending ||
-        ((protocol == SNIFF_PEER || PLANTED_BUG(starting_node_looks_dead)) && node->replica == NULL))
+    if (node->ending || (protocol == SNIFF_PEER && node->replica == NULL))
         return false; /* members retry */
     if (protocol == SNIFF_PEER) {
         peers_adopt(node, connection);
@@ -302,7 +298,7 @@ static bool admits_member(void *context, const struct connection *connection)
     if (secure_admits_member(node, connection))
         return true;
     metrics_count_refused_member(node->metrics);
-    if (now_ms < node->door.outsiders_due && !PLANTED_BUG(every_outsider_gets_a_line))
+    if (now_ms < node->door.outsiders_due)
         return false;
     node->door.outsiders_due = now_ms + OUTSIDERS_MS;
     LOG(LOG_WARN, "net",

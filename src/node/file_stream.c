@@ -7,7 +7,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "node/thread.h"
 
 enum { BLOCK_BYTES = MEM_HUGE_BYTES, SLOTS = 4 };
@@ -55,7 +54,7 @@ static bool is_cached(int fd, uint64_t block)
 static void fill(struct slot *slot, int fd, uint64_t block)
 {
     slot->filled = false;
-    if (is_cached(fd, block) || PLANTED_BUG(start_fills_the_page_cache))
+    if (is_cached(fd, block))
         return;
     if (slot->bytes == NULL)
         slot->bytes = mem_huge_page();

@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #include "base/escape.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "wire/pack.h"
 
@@ -42,8 +41,7 @@ static void on_pause(struct ev_loop *loop, ev_timer *watcher, int events)
 
 void first_token_open(struct first_token *first, struct ev_loop *loop, const struct node_keys *keys, bool forms)
 {
-    const bool may_print = forms || PLANTED_BUG(restarted_node_prints_a_token);
-    *first = (struct first_token){.loop = loop, .keys = keys, .terminal = may_print ? find_terminal() : -1};
+    *first = (struct first_token){.loop = loop, .keys = keys, .terminal = forms ? find_terminal() : -1};
     if (first->terminal >= 0 && secret_draw(first->secret) != STATUS_OK)
         first->terminal = -1;
     sha256(first->secret, strlen(first->secret), first->hash);
@@ -176,12 +174,10 @@ void first_token_turn(struct first_token *first, struct replica *replica, const 
         ask(first, replica, now, true);
         return;
     }
-    if (first->terminal >= 0 && replica_applied(replica) < first->listed_at &&
-        !PLANTED_BUG(follower_loses_the_first_token))
+    if (first->terminal >= 0 && replica_applied(replica) < first->listed_at)
         return;
     const uint8_t *stored = first->terminal >= 0 ? replica_token_hash(replica, slice_text(NAME)) : NULL;
-    const bool ours = stored != NULL && (memcmp(stored, first->hash, sizeof first->hash) == 0 ||
-                                         PLANTED_BUG(each_terminal_shows_a_token));
+    const bool ours = stored != NULL && memcmp(stored, first->hash, sizeof first->hash) == 0;
     if (ours && !print(first, how)) {
         pause_for(first, PAUSE_SECONDS);
         return;

@@ -1,7 +1,6 @@
 /* node/jobs.c - what each thread of a node does with its jobs, and who hears of their ends. */
 #include <sched.h>
 
-#include "base/planted_bug.h"
 #include "machine/brief.h"
 #include "node/metrics.h"
 #include "node/node_private.h"
@@ -33,8 +32,7 @@ static void run_machine_job(void *context, void *job)
 {
     const struct node *node = context;
     const uint64_t until = ((const struct machine_job *)job)->yields_until;
-    while (until != 0 && (node_time().boot_ms < until || PLANTED_BUG(follower_yields_without_end)) &&
-           machine_job_run_part(job, node->machine))
+    while (until != 0 && node_time().boot_ms < until && machine_job_run_part(job, node->machine))
         (void)sched_yield();
     machine_job_run(job, node->machine);
 }

@@ -16,7 +16,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "node/metrics.h"
 #include "node/relief.h"
@@ -91,7 +90,7 @@ static int error_of(const struct storage_append *append, long result)
 {
     if (result < 0)
         return (int)-result;
-    return (size_t)result == append->bytes.size || PLANTED_BUG(short_append_counts_as_whole) ? 0 : EAGAIN;
+    return (size_t)result == append->bytes.size ? 0 : EAGAIN;
 }
 
 static void end_oldest(struct log_appends *appends)
@@ -117,7 +116,7 @@ static void end_those_ended(struct log_appends *appends)
     while (appends->out > 0) {
         const struct flight *oldest = flight_at(appends, 0);
         const bool newest_ended = flight_at(appends, appends->out - 1)->ended;
-        if (!oldest->ended && !(newest_ended && PLANTED_BUG(second_write_ends_the_first)))
+        if (!oldest->ended)
             return;
         if (!is_left_undone(oldest->error))
             end_oldest(appends);

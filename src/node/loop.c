@@ -2,7 +2,6 @@
 #include <signal.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "machine/brief.h"
 #include "node/log_appends.h"
 #include "node/metrics.h"
@@ -22,8 +21,7 @@ void node_hold_signals(bool hold)
     sigaddset(&signals, SIGTERM);
     sigaddset(&signals, SIGINT);
     sigaddset(&signals, SIGHUP);
-    if (!PLANTED_BUG(signal_kills_between_two_lives))
-        pthread_sigmask(hold ? SIG_BLOCK : SIG_UNBLOCK, &signals, NULL);
+    pthread_sigmask(hold ? SIG_BLOCK : SIG_UNBLOCK, &signals, NULL);
 }
 
 /* Holds the signals back if the node is to start again. The loop turns once more then, for those that came before. */

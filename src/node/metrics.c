@@ -11,7 +11,6 @@
 #include "base/checksum.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "net/http.h"
 #include "net/resp.h"
 #include "net/rpc.h"
@@ -128,10 +127,7 @@ static void count_error(struct metrics *metrics, struct slice error)
 void metrics_end(struct metrics *metrics, const struct client_mark *mark, const struct client_answer *answer)
 {
     struct command *command = &metrics->commands[mark->what];
-    const enum result result = answer->ok ? RESULT_OK
-                               : answer->definite || PLANTED_BUG(unknown_outcome_counts_as_refused)
-                                   ? RESULT_REFUSED
-                                   : RESULT_UNKNOWN;
+    const enum result result = answer->ok ? RESULT_OK : answer->definite ? RESULT_REFUSED : RESULT_UNKNOWN;
     const uint64_t now = now_us(metrics);
     const uint64_t took_us = now > mark->at ? now - mark->at : 0;
     command->results[result]++;

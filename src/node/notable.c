@@ -4,7 +4,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/planted_bug.h"
 #include "base/unicode.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -36,8 +35,6 @@ static struct slice cut(struct slice text)
     if (text.size <= NOTABLE_MESSAGE_BYTES)
         return text;
     text.size = NOTABLE_MESSAGE_BYTES;
-    if (PLANTED_BUG(cut_messages_within_a_character))
-        return text;
     return slice_make(text.data, (size_t)(unicode_check(text, &count) - text.data));
 }
 

@@ -8,7 +8,6 @@
 #include "base/check.h"
 #include "base/escape.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "node/node_private.h"
 #include "node/read_ahead.h"
 #include "replica/mend/open.h"
@@ -151,8 +150,7 @@ static bool has_mended_at(struct node *node, const char *here, char address[MEMB
 {
     struct buffer noted = {0};
     const bool same = storage_get_file(node->disk, mended_at_file, &noted) != STATUS_OK ||
-                      slice_equal(buffer_slice(&noted), slice_text(here)) ||
-                      PLANTED_BUG(owing_node_runs_at_any_address);
+                      slice_equal(buffer_slice(&noted), slice_text(here));
     if (!same)
         snprintf(address, MEMBER_ADDRESS_BYTES, "%.*s", (int)noted.size, (const char *)noted.data);
     buffer_close(&noted);
@@ -241,8 +239,7 @@ static bool is_in_place(struct node *node, const struct node_options *options, c
     const char *address = node_own_address(identity);
     char why[900];
     char quoted[MEMBER_ADDRESS_BYTES + 8];
-    if (node_leads_here(options->advertise != NULL ? options->advertise : options->listen, address) ||
-        PLANTED_BUG(wrong_first_address_is_stored))
+    if (node_leads_here(options->advertise != NULL ? options->advertise : options->listen, address))
         return true;
     snprintf(why, sizeof why,
              "--cluster has node %llu at %s, but --listen is %s: give both the same address, or, if the first "
@@ -488,7 +485,7 @@ int node_open(struct node *node, const struct node_options *options, struct iden
     if (exit_code != NODE_EXIT_OK)
         return exit_code;
     node->reading.id = identity->id;
-    node->reading.cluster_id = PLANTED_BUG(admit_copy_while_original_starts) ? 0 : identity->cluster_id;
+    node->reading.cluster_id = identity->cluster_id;
     LOG(LOG_INFO, "node", "this node listens on %s; its data is in %s", options->listen, options->data);
     if (options->insecure && !secure_is_closed(options))
         LOG(LOG_WARN, "net", "--insecure: anybody who reaches %s may do everything, and can read what is sent",

@@ -10,7 +10,6 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "node/node_private.h"
 
 static const double RETRY_SECONDS_MIN = 0.02;
@@ -139,8 +138,6 @@ static void on_dialled(void *context, int fd, const char *why)
         retry_later(peer);
         return;
     }
-    if (PLANTED_BUG(starting_member_is_reported_as_back))
-        say_back(peer);
     struct node_link *link = new_link(node, peer);
     give(link,
          connection_new(node->net, secure_dialled(node, peer, fd), &link_ops, link, memory_share(MEMORY_LINK)));

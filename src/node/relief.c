@@ -14,7 +14,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "node/thread.h"
 
 /* Where the loop's own thread is. */
@@ -72,7 +71,7 @@ static void *thread_main(void *argument)
     for (bool stopping = false; !stopping;) {
         wait_for_timer(relief);
         pthread_mutex_lock(&relief->lock);
-        if (relief->presence == AWAY && !PLANTED_BUG(nobody_relieves_the_loop))
+        if (relief->presence == AWAY)
             relieve(relief);
         stopping = relief->stopping;
         pthread_mutex_unlock(&relief->lock);

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 
 enum {
     BUSY_US_A_SECOND = 50000, /* of CPU */
@@ -30,9 +29,9 @@ void rest_look(struct rest *rest, struct replica *replica, unsigned seconds, str
     const bool busy = cpu_us - rest->cpu_us > (uint64_t)seconds * BUSY_US_A_SECOND;
     const uint64_t state_bytes = replica_state_bytes(replica);
     rest->cpu_us = cpu_us;
-    if (state_bytes > rest->state_bytes || PLANTED_BUG(deleted_rows_keep_their_memory))
+    if (state_bytes > rest->state_bytes)
         rest->state_bytes = state_bytes;
-    if (busy || PLANTED_BUG(node_at_rest_keeps_freed_memory))
+    if (busy)
         return;
     const uint64_t freed = replica_rest(replica) + (rest->state_bytes - state_bytes);
     if (freed < FREED_BYTES_LEAST && (uint64_t)usage.ru_minflt - rest->faults < FAULTS_LEAST)

@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #include "base/escape.h"
-#include "base/planted_bug.h"
 #include "net/tls.h"
 #include "node/node_private.h"
 
@@ -63,8 +62,7 @@ static void find_names(const struct node *node, struct buffer *names)
     const struct node_options *options = node->options;
     char host[NET_HOST_MAX] = "";
     add_name(names, "localhost");
-    if (!PLANTED_BUG(certificate_lacks_the_own_address))
-        add_host(names, node->address);
+    add_host(names, node->address);
     add_host(names, options->advertise);
     add_host(names, options->listen);
     if (options->http_hosts != NULL)
@@ -153,8 +151,7 @@ bool secure_reload(struct node *node)
 static void renew(struct node *node)
 {
     const int64_t age = (int64_t)time(NULL) - node->keys.read_s;
-    if (node->tls != NULL && (age >= RENEW_SECONDS || age <= -SET_BACK_SECONDS) &&
-        !PLANTED_BUG(certificate_keeps_to_a_wrong_clock))
+    if (node->tls != NULL && (age >= RENEW_SECONDS || age <= -SET_BACK_SECONDS))
         (void)secure_reload(node);
 }
 
@@ -212,13 +209,12 @@ struct stream secure_dialled(struct node *node, struct node_peer *peer, int fd)
 
 void secure_dial_failed(struct node *node, struct node_peer *peer)
 {
-    peer->plain = node->options->keys.allow_plain && !peer->plain && !PLANTED_BUG(member_dials_encrypted_alone);
+    peer->plain = node->options->keys.allow_plain && !peer->plain;
 }
 
 bool secure_admits_member(const struct node *node, const struct connection *connection)
 {
     return !secure_members(node->options) || connection_is_proven(connection) ||
-           PLANTED_BUG(strange_node_counts_as_a_member) ||
            (node->options->keys.allow_plain && !connection_is_encrypted(connection));
 }
 

@@ -8,7 +8,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/planted_bug.h"
 #include "base/trace.h"
 
 enum { ANSWER_MS = 1000 /* for the node's own tidelock.ready; it asks again */ };
@@ -112,7 +111,7 @@ void service_manager_status(struct service_manager *manager, const char *status)
         return;
     snprintf(manager->status, sizeof manager->status, "%s", status);
     snprintf(message, sizeof message, "STATUS=%s", manager->status);
-    if (!tell(manager, message) && errno == EAGAIN && !PLANTED_BUG(busy_manager_misses_the_status))
+    if (!tell(manager, message) && errno == EAGAIN)
         manager->status[0] = 0; /* its socket is full: a later turn tells it again */
 }
 
@@ -169,10 +168,7 @@ void service_manager_turn(struct service_manager *manager, struct replica *repli
     if (manager->ready || manager->asking)
         return;
     manager->asking = true;
-    if (PLANTED_BUG(service_is_up_before_it_serves))
-        service_manager_answer(manager, true);
-    else
-        replica_request_ready(replica, SERVICE_MANAGER_CALL, &request, now);
+    replica_request_ready(replica, SERVICE_MANAGER_CALL, &request, now);
 }
 
 void service_manager_answer(struct service_manager *manager, bool ready)

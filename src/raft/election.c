@@ -1,5 +1,4 @@
 /* raft/election.c - leader election (§5.2), its restriction (§5.4.1), pre-vote and stickiness (thesis §9.6, §4.2.3). */
-#include "base/planted_bug.h"
 #include "raft/state.h"
 
 enum { PATIENCE_MAX = 2, PRIORITIES_WAITED = 3 };
@@ -12,7 +11,7 @@ enum { SOON_PARTS = 4 }; /* pre_vote_soon waits for at most one of so many parts
 static uint32_t patience(const struct raft *raft)
 {
     raft_term lost = raft->current_term > raft->led_term + 1 ? raft->current_term - raft->led_term - 1 : 0;
-    return PLANTED_BUG(candidates_do_not_back_off) ? 0 : lost < PATIENCE_MAX ? (uint32_t)lost : PATIENCE_MAX;
+    return lost < PATIENCE_MAX ? (uint32_t)lost : PATIENCE_MAX;
 }
 
 /* Election time-outs that are left to voters of higher priorities; bounded, so that there is a leader in the end. */
@@ -32,7 +31,7 @@ void election_reset_deadline(struct raft *raft)
     wait += raft->priorities_waited * timeout;
     if (raft->delay_campaign)
         wait += 3 * timeout; /* leads only when no other server will: four time-outs without a leader */
-    raft->election_deadline = PLANTED_BUG(election_timer_never_ends) ? UINT64_MAX : raft->now + wait;
+    raft->election_deadline = raft->now + wait;
     if (raft->election_deadline < raft->votes_from) /* its own vote is one, too */
         raft->election_deadline = raft->votes_from + prng_below(&raft->prng, timeout);
 }
@@ -53,8 +52,7 @@ static void wait_for_fewer(struct raft *raft)
  * term. */
 static bool has_promised(const struct raft *raft, node_id candidate)
 {
-    return raft->now < raft->votes_from || (raft->now < raft->promised_until && raft->promised_to != candidate &&
-                                            !PLANTED_BUG(vote_despite_a_promised_lease));
+    return raft->now < raft->votes_from || (raft->now < raft->promised_until && raft->promised_to != candidate);
 }
 
 bool election_sticks_to_leader(const struct raft *raft, node_id candidate)
@@ -80,10 +78,8 @@ void election_become_follower(struct raft *raft, raft_term term, node_id leader)
         transfer_lost(raft);
     if (term > raft->current_term) {
         raft->current_term = term;
-        if (!PLANTED_BUG(keep_vote_in_a_new_term))
-            raft->voted_for = 0;
-        if (!PLANTED_BUG(new_term_is_not_written))
-            raft_write_vote(raft);
+        raft->voted_for = 0;
+        raft_write_vote(raft);
     }
     read_fail_all(raft);
     /* Seeing a term is no reason to wait longer for a leader; having been one is. */
@@ -98,7 +94,7 @@ static uint64_t granted(const struct raft *raft, node_id voter)
     for (size_t i = 0; i < raft->votes_count; i++)
         if (raft->votes[i] == voter)
             return 1;
-    return PLANTED_BUG(count_a_vote_never_given) && voter == raft->configuration.voters[0] ? 1 : 0;
+    return 0;
 }
 
 bool election_was_granted(const struct raft *raft, node_id voter)
@@ -127,9 +123,7 @@ static void ask(struct raft *raft, node_id voter, bool pre_vote, bool transfer)
     message->request_vote.last_log_term = trail_last_term(&raft->trail);
     message->request_vote.pre_vote = pre_vote;
     message->request_vote.transfer = transfer;
-    message->after_write = pre_vote || PLANTED_BUG(campaign_before_own_vote_is_durable)
-                               ? 0
-                               : raft->vote_write; /* our own vote is durable before we count on it */
+    message->after_write = pre_vote ? 0 : raft->vote_write; /* our own vote is durable before we count on it */
 }
 
 static void ask_for_votes(struct raft *raft, bool pre_vote, bool transfer)
@@ -137,7 +131,7 @@ static void ask_for_votes(struct raft *raft, bool pre_vote, bool transfer)
     const struct raft_configuration *now = &raft->configuration;
     for (size_t i = 0; i < now->voters_count; i++)
         ask(raft, now->voters[i], pre_vote, transfer);
-    for (size_t i = 0; i < now->old_voters_count && !PLANTED_BUG(joint_candidate_skips_the_old_voters); i++)
+    for (size_t i = 0; i < now->old_voters_count; i++)
         if (!membership_will_vote(now, now->old_voters[i]))
             ask(raft, now->old_voters[i], pre_vote, transfer);
 }
@@ -160,14 +154,14 @@ static void ask_again(struct raft *raft, node_id voter)
 {
     bool pre_vote = raft->role == RAFT_PRE_CANDIDATE;
     if ((!pre_vote && raft->role != RAFT_CANDIDATE) || !membership_votes(&raft->configuration, voter) ||
-        granted(raft, voter) == 1 || PLANTED_BUG(candidate_asks_once))
+        granted(raft, voter) == 1)
         return;
-    if (pre_vote && !PLANTED_BUG(new_links_split_the_votes)) {
+    if (pre_vote) {
         pre_vote_soon(raft);
         return;
     }
     RAFT_TRACE(raft, "asks %llu again", (unsigned long long)voter);
-    ask(raft, voter, pre_vote, !pre_vote && (raft->takes_over || PLANTED_BUG(repeated_request_breaks_a_lease)));
+    ask(raft, voter, pre_vote, !pre_vote && raft->takes_over);
 }
 
 void election_link(struct raft *raft, node_id id, bool up)
@@ -179,7 +173,7 @@ void election_link(struct raft *raft, node_id id, bool up)
         return;
     }
     /* After a start of all servers there is no leader to wait for. If there is one, its followers refuse. */
-    if (raft->just_started && membership_votes(&raft->configuration, id) && !PLANTED_BUG(start_waits_for_no_leader))
+    if (raft->just_started && membership_votes(&raft->configuration, id))
         pre_vote_soon(raft);
     ask_again(raft, id);
 }
@@ -213,16 +207,12 @@ static void become_candidate(struct raft *raft, bool transfer)
     raft->leader = 0;
     raft->current_term++;
     raft->voted_for = raft->options.id;
-    if (!PLANTED_BUG(count_pre_votes_as_votes))
-        raft->votes_count = 0;
+    raft->votes_count = 0;
     count_vote(raft, raft->options.id);
     raft_write_vote(raft);
     election_reset_deadline(raft);
     RAFT_TRACE(raft, "campaign in term %llu", (unsigned long long)raft->current_term);
-    if (PLANTED_BUG(lone_voter_leads_before_durable_vote) && have_majority(raft))
-        replication_become_leader(raft);
-    else
-        ask_for_votes(raft, false, transfer);
+    ask_for_votes(raft, false, transfer);
 }
 
 /* A candidate's own vote counts when it is durable, also if no other is needed. Otherwise the server could lead the
@@ -270,7 +260,7 @@ void election_campaign(struct raft *raft)
 /* thesis §3.10: the leader asks for it, so no pre-vote has to find out first whether the leader lives. */
 void election_recv_timeout_now(struct raft *raft, const struct raft_message *message)
 {
-    bool old = message->term < raft->current_term && !PLANTED_BUG(obey_timeout_now_of_old_term);
+    bool old = message->term < raft->current_term;
     enum raft_standing own = standing_of(raft, raft->options.id);
     bool waits = own == RAFT_UNABLE || (raft->delay_campaign && own != RAFT_LAST_CHOICE);
     if (old || raft->role == RAFT_LEADER || !raft_is_voter(raft) || waits || !membership_may_campaign(raft) ||
@@ -289,12 +279,6 @@ void election_recv_timeout_now(struct raft *raft, const struct raft_message *mes
 static bool up_to_date(const struct raft *raft, const struct raft_request_vote *request)
 {
     raft_term last_term = trail_last_term(&raft->trail);
-    if (PLANTED_BUG(compare_logs_by_length_alone))
-        return request->last_log_index >= raft->trail.last;
-    if (PLANTED_BUG(compare_logs_by_last_term_alone))
-        return request->last_log_term >= last_term;
-    if (PLANTED_BUG(refuse_vote_for_an_equal_log))
-        return request->last_log_term >= last_term && request->last_log_index > raft->trail.last;
     if (request->last_log_term != last_term)
         return request->last_log_term > last_term;
     return request->last_log_index >= raft->trail.last;
@@ -305,22 +289,20 @@ static const char *why_no_vote(const struct raft *raft, const struct raft_messag
     const struct raft_request_vote *request = &message->request_vote;
     if (message->term < raft->current_term)
         return "term is lower";
-    if (request->pre_vote && election_sticks_to_leader(raft, message->from) &&
-        !PLANTED_BUG(pre_vote_while_the_leader_lives))
+    if (request->pre_vote && election_sticks_to_leader(raft, message->from))
         return "a leader is alive";
     if (request->pre_vote && message->term == raft->current_term)
         return "the term is not new";
     if (!request->pre_vote && !request->transfer && raft->voted_for != message->from &&
-        has_promised(raft, message->from) && !PLANTED_BUG(promised_lease_ends_with_the_term))
+        has_promised(raft, message->from))
         return "has promised a leader to help nobody else yet"; /* the term is not new: it has heard of it since */
-    if (!request->pre_vote && raft->voted_for != 0 && raft->voted_for != message->from &&
-        !PLANTED_BUG(vote_twice_in_a_term))
+    if (!request->pre_vote && raft->voted_for != 0 && raft->voted_for != message->from)
         return "voted already";
-    if (!up_to_date(raft, request) && !PLANTED_BUG(vote_for_a_stale_log))
+    if (!up_to_date(raft, request))
         return "log is behind";
     if ((request->last_log_term < raft->owed_term ||
          (request->last_log_term == raft->owed_term && request->last_log_index < raft->owed_index)) &&
-        raft->owed_term != 0 && !PLANTED_BUG(vote_by_a_shortened_log))
+        raft->owed_term != 0)
         return "log is behind the one that was lost here";
     const struct log_tip tip = {.term = request->last_log_term, .index = request->last_log_index};
     if (request->pre_vote && longest_first_is_behind(raft, message->from, tip))
@@ -335,15 +317,12 @@ void election_recv_request_vote(struct raft *raft, const struct raft_message *me
     RAFT_TRACE(raft, "recv %s from %llu term %llu: %s", pre_vote ? "PreVote" : "RequestVote",
                (unsigned long long)message->from, (unsigned long long)message->term,
                why_not != NULL ? why_not : "grant");
-    if (PLANTED_BUG(pre_vote_resets_the_election_timer) && pre_vote)
-        election_reset_deadline(raft);
     if (why_not == NULL && !pre_vote) {
         if (raft->voted_for != message->from) {
             raft->voted_for = message->from;
             raft_write_vote(raft);
         }
-        if (!PLANTED_BUG(granted_vote_keeps_the_election_timer))
-            election_reset_deadline(raft); /* §5.2: granting a vote is a reason to wait */
+        election_reset_deadline(raft); /* §5.2: granting a vote is a reason to wait */
     }
     struct raft_message *response = raft_message_new(raft, RAFT_VOTE_RESPONSE, message->from);
     response->vote_response.granted = why_not == NULL;
@@ -351,7 +330,7 @@ void election_recv_request_vote(struct raft *raft, const struct raft_message *me
     if (why_not == NULL && pre_vote)
         response->term = message->term; /* the term it asked about */
     if (why_not == NULL && !pre_vote)
-        response->after_write = PLANTED_BUG(send_vote_before_it_is_durable) ? 0 : raft->vote_write;
+        response->after_write = raft->vote_write;
 }
 
 void election_recv_vote_response(struct raft *raft, const struct raft_message *message)
@@ -361,8 +340,7 @@ void election_recv_vote_response(struct raft *raft, const struct raft_message *m
     raft_term asked = pre_vote ? raft->current_term + 1 : raft->current_term;
     if (raft->role != role || !membership_votes(&raft->configuration, message->from))
         return;
-    if ((!message->vote_response.granted && !PLANTED_BUG(count_a_refusal_as_a_vote)) ||
-        (message->term != asked && !PLANTED_BUG(count_votes_of_old_terms)))
+    if (!message->vote_response.granted || message->term != asked)
         return;
     count_vote(raft, message->from);
     RAFT_TRACE(raft, "recv %s from %llu", pre_vote ? "pre-vote" : "vote", (unsigned long long)message->from);

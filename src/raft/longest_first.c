@@ -4,7 +4,6 @@
  * that were committed, and §5.4.1 does not stop them. So until it knows a leader, a server leaves the election to a
  * linked voter that is ahead. This only delays campaigns and refuses pre-votes, for a bounded time.
  */
-#include "base/planted_bug.h"
 #include "raft/state.h"
 
 enum {
@@ -52,12 +51,12 @@ void longest_first_unlinked(struct raft *raft, node_id id)
 bool longest_first_is_behind(const struct raft *raft, node_id candidate, struct log_tip tip)
 {
     const bool over = raft->now >= raft->tip_told_at + YIELD_TIMEOUTS * (uint64_t)raft->options.election_timeout_ms;
-    if (!raft->never_led || (over && !PLANTED_BUG(longer_log_is_awaited_for_ever)))
+    if (!raft->never_led || over)
         return false;
     for (size_t i = 0; i < raft->tips_count; i++) {
         const struct told_tip *told = &raft->tips[i];
         if (told->id != candidate && is_ahead(told->tip, tip))
-            return !PLANTED_BUG(shorter_log_campaigns_first);
+            return true;
     }
     return false;
 }

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "raft/state.h"
 
 /* --- majorities ----------------------------------------------------------------------------------------------------------- */
@@ -46,10 +45,9 @@ bool membership_has(const struct raft_configuration *configuration, node_id id)
 bool membership_may_campaign(const struct raft *raft)
 {
     size_t count = raft->configurations_count;
-    if (raft->log_full || (raft->owed_term != 0 && !PLANTED_BUG(campaign_with_a_shortened_log)))
+    if (raft->log_full || raft->owed_term != 0)
         return false;
     return raft_is_voter(raft) || (count > 1 && raft->configuration.id > raft->commit_index &&
-                                   !PLANTED_BUG(leaving_voter_stops_campaigning) &&
                                    membership_votes(&raft->configurations[count - 2], raft->options.id));
 }
 
@@ -57,8 +55,7 @@ static uint64_t agreed(const struct raft *raft, const node_id *voters, size_t co
 {
     uint64_t values[RAFT_MEMBERS_MAX];
     for (size_t i = 0; i < count; i++)
-        values[i] =
-            value(raft, PLANTED_BUG(nonmember_leader_counts_itself) && i == 0 ? raft->options.id : voters[i]);
+        values[i] = value(raft, voters[i]);
     return quorum_value(values, count);
 }
 
@@ -70,14 +67,11 @@ static uint64_t agreed_by_old(const struct raft *raft, membership_value *value)
 uint64_t membership_agreed(const struct raft *raft, membership_value *value)
 {
     const struct raft_configuration *now = &raft->configuration;
-    if (PLANTED_BUG(count_learners_in_place_of_voters) && now->old_voters_count == 0 &&
-        now->learners_count > now->voters_count)
-        return agreed(raft, now->learners, now->learners_count, value);
     uint64_t by_new = agreed(raft, now->voters, now->voters_count, value);
-    if (now->old_voters_count == 0 || PLANTED_BUG(joint_needs_the_new_majority_alone))
+    if (now->old_voters_count == 0)
         return by_new;
     uint64_t by_old = agreed_by_old(raft, value); /* §6: separate majorities of both */
-    return by_old < by_new || PLANTED_BUG(joint_needs_the_old_majority_alone) ? by_old : by_new;
+    return by_old < by_new ? by_old : by_new;
 }
 
 uint32_t membership_priorities_above(const struct raft *raft)
@@ -171,8 +165,6 @@ void raft_restore_configuration(struct raft *raft, const struct raft_configurati
 {
     CHECK(membership_is_sound(configuration));
     CHECK(raft->configurations_count == 0 || configuration->id > raft->configuration.id);
-    if (PLANTED_BUG(restart_forgets_uncommitted_configurations) && raft->configurations_count > 0)
-        return;
     push(raft, configuration);
     raft->configuration = *configuration;
 }
@@ -193,7 +185,7 @@ void membership_cut(struct raft *raft, raft_index from)
     size_t count = raft->configurations_count;
     while (count > 0 && raft->configurations[count - 1].id >= from)
         count--;
-    if (count == raft->configurations_count || PLANTED_BUG(cut_configuration_stays_in_force))
+    if (count == raft->configurations_count)
         return;
     raft->configurations_count = count;
     put_in_force(raft);
@@ -227,8 +219,7 @@ void membership_installed(struct raft *raft, const struct raft_configuration *co
     memmove(raft->configurations + 1, raft->configurations, (count - 1) * sizeof *raft->configurations);
     raft->configurations[0] = *configuration;
     /* The id alone says nothing: it is an index, and the entry there may have been another. */
-    if (!is_same(&raft->configuration, &raft->configurations[count - 1]) &&
-        !PLANTED_BUG(snapshot_leaves_the_old_configuration))
+    if (!is_same(&raft->configuration, &raft->configurations[count - 1]))
         put_in_force(raft);
 }
 
@@ -284,13 +275,13 @@ static enum raft_change why_no_change(const struct raft *raft, const struct raft
 {
     if (raft->role != RAFT_LEADER)
         return RAFT_CHANGE_NOT_LEADER;
-    if (raft->commit_index < raft->term_start && !PLANTED_BUG(change_before_own_term_commits))
+    if (raft->commit_index < raft->term_start)
         return RAFT_CHANGE_TOO_EARLY;
-    if ((is_joint(raft) || !is_committed(raft)) && !PLANTED_BUG(two_membership_changes_at_once))
+    if (is_joint(raft) || !is_committed(raft))
         return RAFT_CHANGE_PENDING;
     if (raft->transfer_to != 0)
         return RAFT_CHANGE_TRANSFERRING;
-    if (raft->configuration.id != expected_id && !PLANTED_BUG(change_an_unexpected_configuration))
+    if (raft->configuration.id != expected_id)
         return RAFT_CHANGE_STALE;
     if (wanted->voters_count == 0)
         return RAFT_CHANGE_NO_VOTERS;
@@ -316,7 +307,7 @@ enum raft_change membership_change(struct raft *raft, const struct raft_configur
     }
     if (count_members(&next) > RAFT_MEMBERS_MAX)
         return RAFT_CHANGE_TOO_MANY;
-    if (!force && has_new_voter_behind(raft, &next) && !PLANTED_BUG(lagging_server_becomes_a_voter))
+    if (!force && has_new_voter_behind(raft, &next))
         return RAFT_CHANGE_BEHIND;
     append(raft, &next);
     return RAFT_CHANGE_TAKEN;
@@ -324,10 +315,7 @@ enum raft_change membership_change(struct raft *raft, const struct raft_configur
 
 void membership_committed(struct raft *raft)
 {
-    if (!is_committed(raft) && !(PLANTED_BUG(leave_joint_before_it_commits) && is_joint(raft)))
-        return;
-    if (PLANTED_BUG(new_leader_leaves_a_change_unfinished) && is_joint(raft) &&
-        raft->configuration.id < raft->term_start)
+    if (!is_committed(raft))
         return;
     if (is_joint(raft)) {
         if (raft->transfer_to != 0)
@@ -335,7 +323,7 @@ void membership_committed(struct raft *raft)
         struct raft_configuration next = raft->configuration; /* §6: C_new */
         next.old_voters_count = 0;
         append(raft, &next);
-    } else if (!raft_is_voter(raft) && raft->transfer_to == 0 && !PLANTED_BUG(removed_leader_stays)) {
+    } else if (!raft_is_voter(raft) && raft->transfer_to == 0) {
         RAFT_TRACE(raft, "votes no more in configuration %llu", (unsigned long long)raft->configuration.id);
         transfer_begin(raft, 0); /* thesis §4.2.2: leads no longer than until it is committed */
     }
@@ -347,8 +335,7 @@ void membership_committed(struct raft *raft)
 static bool may_abort(const struct raft *raft)
 {
     return raft->role == RAFT_LEADER && is_joint(raft) && !is_committed(raft) && raft->configurations_count > 1 &&
-           (trail_term(&raft->trail, raft->configuration.id) == raft->current_term ||
-            PLANTED_BUG(later_leader_aborts_a_change));
+           trail_term(&raft->trail, raft->configuration.id) == raft->current_term;
 }
 
 enum raft_change membership_abort(struct raft *raft)

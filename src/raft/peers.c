@@ -2,7 +2,6 @@
  * §4.2.3). */
 #include <string.h>
 
-#include "base/planted_bug.h"
 #include "raft/state.h"
 
 /* The place of the first peer whose id is not below `id`. */
@@ -43,9 +42,7 @@ static void add(struct raft *raft, node_id id, raft_index last)
     memmove(&raft->peers[place + 1], &raft->peers[place], (raft->peers_count - place) * sizeof raft->peers[0]);
     raft->peers_count++;
     memset(&raft->peers[place], 0, sizeof raft->peers[place]);
-    raft->peers[place].epoch = PLANTED_BUG(count_answers_from_before_a_removal)
-                                   ? 0
-                                   : raft->epochs_gone; /* tells answers of its earlier life */
+    raft->peers[place].epoch = raft->epochs_gone; /* tells answers of its earlier life */
     progress_init(&raft->peers[place], id, last, raft->options.window_messages, raft->now);
 }
 
@@ -82,7 +79,7 @@ void peers_follow_configuration(struct raft *raft)
         struct progress *peer = &raft->peers[i];
         const bool stays = membership_has(&raft->configuration, peer->id);
         /* Let in again, perhaps with another directory: nothing is known of it. */
-        if (peer->leaving && stays && !PLANTED_BUG(readmitted_server_keeps_its_progress))
+        if (peer->leaving && stays)
             progress_init(peer, peer->id, raft->trail.last - 1, raft->options.window_messages, raft->now);
         peer->leaving = !stays;
         members += raft->peers[i].leaving ? 0 : 1;
@@ -124,8 +121,6 @@ void peers_drop_silent(struct raft *raft)
 void peers_asked(struct raft *raft, const struct raft_message *message)
 {
     raft_term own = message->request_vote.pre_vote && message->term > 0 ? message->term - 1 : message->term;
-    if (PLANTED_BUG(removed_server_is_not_told))
-        return;
     if (raft->role != RAFT_LEADER || raft->configuration.id > raft->commit_index || own > raft->current_term ||
         membership_has(&raft->configuration, message->from) || peers_find(raft, message->from) != NULL ||
         raft->peers_count == RAFT_MEMBERS_MAX)

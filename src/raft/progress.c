@@ -2,7 +2,6 @@
 #include "raft/progress.h"
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 
 void progress_init(struct progress *progress, node_id id, raft_index last_log_index, uint32_t window, raft_time now)
 {
@@ -18,8 +17,6 @@ void progress_init(struct progress *progress, node_id id, raft_index last_log_in
                                   .window = window,
                                   .catch_target = last_log_index,
                                   .catch_began = now};
-    if (PLANTED_BUG(new_leader_assumes_equal_logs))
-        progress->match_index = last_log_index;
 }
 
 void progress_reset(struct progress *progress)
@@ -28,11 +25,9 @@ void progress_reset(struct progress *progress)
     progress->sure = progress->match_index;
     progress->state = PROGRESS_PROBE;
     progress->probe_out = false;
-    if (!PLANTED_BUG(broken_link_counts_as_sending))
-        progress->sending = false;
+    progress->sending = false;
     progress->inflight_first = 0;
-    if (!PLANTED_BUG(window_stays_full_after_a_loss))
-        progress->inflight_count = 0;
+    progress->inflight_count = 0;
     progress->inflight_bytes = 0;
     progress->window = progress->window > 1 ? progress->window / 2 : 1;
 }
@@ -72,8 +67,7 @@ bool progress_acknowledged(struct progress *progress, raft_index match, raft_ind
         if (progress->window < window_max)
             progress->window++;
     }
-    if (progress->state == PROGRESS_SNAPSHOT && match < base &&
-        !PLANTED_BUG(assume_that_followers_have_the_snapshot))
+    if (progress->state == PROGRESS_SNAPSHOT && match < base)
         return news;
     progress->probe_out = false;
     progress->state = PROGRESS_REPLICATE;

@@ -2,7 +2,6 @@
 #include "raft/quorum.h"
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 
 uint64_t quorum_value(uint64_t *values, size_t count)
 {
@@ -16,7 +15,5 @@ uint64_t quorum_value(uint64_t *values, size_t count)
         values[at] = value;
     }
     size_t majority = count / 2 + 1;
-    if (PLANTED_BUG(majority_is_one_too_small) && count > 1)
-        majority--;
     return values[majority - 1]; /* descending: this one, and all before it, are at least as high */
 }

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "raft/state.h"
 
 struct raft *raft_new(const struct raft_options *options)
@@ -31,8 +30,8 @@ void raft_free(struct raft *raft)
 
 void raft_restore_vote(struct raft *raft, raft_term term, node_id voted_for)
 {
-    raft->current_term = PLANTED_BUG(restart_forgets_the_term) && term > 1 ? term - 1 : term;
-    raft->voted_for = PLANTED_BUG(restart_forgets_the_vote) ? 0 : voted_for;
+    raft->current_term = term;
+    raft->voted_for = voted_for;
 }
 
 void raft_restore_base(struct raft *raft, raft_index index, raft_term term)
@@ -67,8 +66,7 @@ static void settle_owed(struct raft *raft)
     if (raft->owed_term == 0)
         return;
     const raft_term term = trail_term(&raft->trail, raft->durable_index);
-    if (term > raft->owed_term || (term == raft->owed_term && (raft->durable_index >= raft->owed_index ||
-                                                               PLANTED_BUG(owed_term_alone_is_enough))))
+    if (term > raft->owed_term || (term == raft->owed_term && raft->durable_index >= raft->owed_index))
         raft->owed_term = 0;
 }
 
@@ -178,13 +176,13 @@ void raft_cut(struct raft *raft, raft_index from)
     raft->effects->write.cut_from = from;
     trail_cut(&raft->trail, from);
     membership_cut(raft, from);
-    if (raft->durable_index >= from && !PLANTED_BUG(cut_entries_stay_durable))
+    if (raft->durable_index >= from)
         raft->durable_index = from - 1;
     /* Entries that are still on their way to the disk will be gone after the cut, so they must not count when their
      * write ends. */
     for (size_t i = 0; i < raft->writes_count; i++) {
         struct write_out *write = &raft->writes[(raft->writes_first + i) % WRITES_MAX];
-        if (write->last >= from && !PLANTED_BUG(late_write_revives_cut_entries))
+        if (write->last >= from)
             write->last = from - 1;
     }
 }
@@ -193,7 +191,7 @@ void raft_write_base(struct raft *raft, raft_index index, raft_term term, bool r
 {
     struct raft_write *write = &raft->effects->write;
     CHECK((write->cut_from == 0 || reset) && write->source == RAFT_APPEND_NONE);
-    bool is_news = index > raft->commit_index || PLANTED_BUG(install_an_outdated_snapshot);
+    bool is_news = index > raft->commit_index;
     CHECK(is_news);
     uint64_t number = raft_write_number(raft);
     write->base_index = index;
@@ -204,8 +202,6 @@ void raft_write_base(struct raft *raft, raft_index index, raft_term term, bool r
     /* Until this is durable nothing counts but what was committed, which the snapshot includes. */
     if (raft->durable_index > raft->commit_index)
         raft->durable_index = raft->commit_index;
-    if (PLANTED_BUG(snapshot_is_durable_before_its_write))
-        raft->durable_index = index;
     raft->writes[0] = (struct write_out){.number = number, .first = 1, .last = index};
     raft->writes_first = 0;
     raft->writes_count = 1;
@@ -225,7 +221,7 @@ uint64_t raft_write_of(const struct raft *raft, raft_index index)
 
 uint64_t raft_write_of_term(const struct raft *raft)
 {
-    return PLANTED_BUG(confirm_before_the_term_is_durable) ? 0 : raft->vote_write;
+    return raft->vote_write;
 }
 
 static void persisted(struct raft *raft, uint64_t number)
@@ -266,7 +262,7 @@ void raft_start(struct raft *raft, raft_time now, raft_index committed, struct r
     CHECK(committed >= raft->trail.base);
     begin(raft, now, effects);
     raft->role = RAFT_FOLLOWER;
-    raft->commit_index = PLANTED_BUG(restart_commits_the_whole_log) ? raft->trail.last : committed;
+    raft->commit_index = committed;
     membership_commit_moved(raft);
     RAFT_TRACE(raft, "start term %llu log %llu", (unsigned long long)raft->current_term,
                (unsigned long long)raft->trail.last);
@@ -285,30 +281,24 @@ void raft_start(struct raft *raft, raft_time now, raft_index committed, struct r
 /* thesis §4.2.3: a server that is no member does not depose a leader, nor make a follower do so that hears one. */
 static bool is_strangers_answer(const struct raft *raft, const struct raft_message *message)
 {
-    bool answer = message->type == RAFT_APPEND_RESPONSE ||
-                  (message->type == RAFT_VOTE_RESPONSE && !PLANTED_BUG(vote_answer_of_nonmember_raises_term));
-    bool led = raft->role == RAFT_LEADER || (election_sticks_to_leader(raft, message->from) &&
-                                             !PLANTED_BUG(vote_answer_of_nonmember_raises_term));
-    return answer && led && !membership_has(&raft->configuration, message->from) &&
-           !PLANTED_BUG(answer_of_nonmember_deposes_the_leader);
+    bool answer = message->type == RAFT_APPEND_RESPONSE || message->type == RAFT_VOTE_RESPONSE;
+    bool led = raft->role == RAFT_LEADER || election_sticks_to_leader(raft, message->from);
+    return answer && led && !membership_has(&raft->configuration, message->from);
 }
 
 /* §5.1: a server that sees a larger term updates its own and becomes a follower. Returns false if the message is not to
  * be looked at any further. */
 static bool check_term(struct raft *raft, const struct raft_message *message)
 {
-    if (message->term <= raft->current_term ||
-        (PLANTED_BUG(leader_ignores_higher_terms) && raft->role == RAFT_LEADER))
+    if (message->term <= raft->current_term)
         return true;
     bool pre_vote =
         (message->type == RAFT_REQUEST_VOTE && message->request_vote.pre_vote) ||
         (message->type == RAFT_VOTE_RESPONSE && message->vote_response.pre_vote && message->vote_response.granted);
-    if (pre_vote && !PLANTED_BUG(pre_vote_raises_the_term))
+    if (pre_vote)
         return true; /* thesis §9.6: a pre-vote's term is only a question */
-    bool transfer = message->type == RAFT_REQUEST_VOTE && message->request_vote.transfer &&
-                    !PLANTED_BUG(refuse_votes_in_a_transfer);
-    if (message->type == RAFT_REQUEST_VOTE && !transfer && election_sticks_to_leader(raft, message->from) &&
-        !PLANTED_BUG(vote_while_the_leader_lives)) {
+    bool transfer = message->type == RAFT_REQUEST_VOTE && message->request_vote.transfer;
+    if (message->type == RAFT_REQUEST_VOTE && !transfer && election_sticks_to_leader(raft, message->from)) {
         /* §6: a server that hears from a leader does not help to replace it, not even by taking over the term. */
         RAFT_TRACE(raft, "recv RequestVote from %llu term %llu: a leader is alive -> ignore",
                    (unsigned long long)message->from, (unsigned long long)message->term);

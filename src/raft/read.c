@@ -4,12 +4,11 @@
  * majority said so. Questions ride on AppendEntries as a round's number; rounds are pipelined and never used twice.
  * With leases a majority's promise not to elect another stands in for the question.
  */
-#include "base/planted_bug.h"
 #include "raft/state.h"
 
 static bool own_term_committed(const struct raft *raft)
 {
-    return raft->commit_index >= raft->term_start || PLANTED_BUG(read_before_own_term_commits);
+    return raft->commit_index >= raft->term_start;
 }
 
 static uint64_t next_round(struct raft *raft)
@@ -18,8 +17,7 @@ static uint64_t next_round(struct raft *raft)
     raft->round++;
     /* Under load many begin at once. They count from when the first of them did, so that the list reaches back far
      * enough. */
-    if (last->round == 0 || (raft->now - last->began) * (ROUNDS_TIMED / 2) >= raft->options.election_timeout_ms ||
-        PLANTED_BUG(lease_counts_the_newest_rounds_alone)) {
+    if (last->round == 0 || (raft->now - last->began) * (ROUNDS_TIMED / 2) >= raft->options.election_timeout_ms) {
         raft->rounds_timed_last = (raft->rounds_timed_last + 1) % ROUNDS_TIMED;
         raft->rounds_timed[raft->rounds_timed_last] = (struct round_time){.round = raft->round, .began = raft->now};
     }
@@ -81,8 +79,7 @@ void read_acknowledged(struct raft *raft)
 {
     while (raft->rounds_count > 0) {
         const struct read_round *oldest = &raft->rounds[raft->rounds_first];
-        if (membership_agreed(raft, answered) + (PLANTED_BUG(older_round_confirms_reads) ? 1 : 0) < oldest->round &&
-            !PLANTED_BUG(read_without_a_majority))
+        if (membership_agreed(raft, answered) < oldest->round)
             return;
         raft->effects->reads_ready_id = oldest->id;
         raft->effects->read_index = oldest->index;
@@ -124,7 +121,7 @@ void read_round_answered(struct raft *raft, struct progress *peer, const struct 
 {
     if (response->round == 0 || response->round > raft->round || response->vote_wait_ms == 0)
         return;
-    raft_time began = PLANTED_BUG(lease_begins_when_answers_arrive) ? raft->now : began_at(raft, response->round);
+    raft_time began = began_at(raft, response->round);
     if (began + response->vote_wait_ms > peer->promise_until)
         peer->promise_until = began + response->vote_wait_ms;
 }
@@ -138,12 +135,10 @@ static uint64_t promised(const struct raft *raft, node_id voter)
 raft_time read_lease_until(const struct raft *raft)
 {
     if (raft->role != RAFT_LEADER || raft->options.lease_drift_ms == 0 || raft->options.no_check_quorum ||
-        (raft->lease_void && !PLANTED_BUG(lease_outlives_timeout_now)) || !own_term_committed(raft))
+        raft->lease_void || !own_term_committed(raft))
         return 0;
     uint64_t until = membership_agreed(raft, promised);
     if (until == UINT64_MAX)
         return UINT64_MAX; /* it is the only voter */
-    if (PLANTED_BUG(lease_ignores_clock_drift))
-        return until;
     return until > raft->options.lease_drift_ms ? until - raft->options.lease_drift_ms : 0;
 }

@@ -1,5 +1,4 @@
 /* raft/replication.c - AppendEntries, both sides (§5.3); the commit rule (§5.4.2); check-quorum (thesis §6.2). */
-#include "base/planted_bug.h"
 #include "raft/state.h"
 
 /* --- the leader: sending ------------------------------------------------------------------------------------------------ */
@@ -73,8 +72,8 @@ void replication_propose(struct raft *raft, uint64_t count)
     CHECK(count > 0);
     bool full = raft->trail.last - raft->commit_index + count > raft->options.uncommitted_entries_max;
     /* thesis §3.10: the successor would never catch up. */
-    bool handing_over = raft->transfer_to != 0 && !PLANTED_BUG(accept_proposals_during_a_transfer);
-    if (raft->role != RAFT_LEADER || (full && !PLANTED_BUG(accept_proposals_without_bound)) || handing_over) {
+    bool handing_over = raft->transfer_to != 0;
+    if (raft->role != RAFT_LEADER || full || handing_over) {
         raft->effects->proposal_refused = true;
         return;
     }
@@ -136,7 +135,7 @@ static void check_quorum(struct raft *raft)
     raft_time timeout = raft->options.election_timeout_ms;
     raft_time least = raft->now > timeout ? raft->now - timeout : 0;
     raft->quorum_deadline = raft->now + timeout / 2;
-    if (membership_agreed(raft, replication_contact) >= least || PLANTED_BUG(leader_stays_without_a_majority))
+    if (membership_agreed(raft, replication_contact) >= least)
         return;
     if (membership_abort_without(raft, replication_contact, least) || raft->options.no_check_quorum)
         return;
@@ -150,8 +149,7 @@ static void heartbeat_all(struct raft *raft)
     read_begin_lease_round(raft);
     for (size_t i = 0; i < raft->peers_count; i++) {
         struct progress *peer = &raft->peers[i];
-        if (!PLANTED_BUG(lost_probe_is_not_repeated))
-            peer->probe_out = false; /* its answer may be lost: ask again */
+        peer->probe_out = false; /* its answer may be lost: ask again */
         if (send_entries(raft, peer))
             continue;
         if (raft->now - peer->sent >= raft->options.heartbeat_ms / 2 || peer->commit_sent < raft->commit_index)
@@ -204,7 +202,7 @@ static uint64_t stored(const struct raft *raft, node_id voter)
     const struct progress *peer = peers_look(raft, voter);
     if (peer != NULL)
         return peer->match_index;
-    return PLANTED_BUG(leader_counts_its_undurable_entries) ? raft->trail.last : raft->durable_index;
+    return raft->durable_index;
 }
 
 /* §5.4: this log has all that was committed in earlier terms. */
@@ -214,15 +212,24 @@ void replication_told_commit(struct raft *raft, raft_index index)
         raft_set_commit(raft, index);
 }
 
+/* §5.4.2: only an entry of the current term is committed by counting its copies. Earlier entries commit with it. */
+static bool commits_by_counting(const struct raft *raft, raft_index index)
+{
+#ifdef LAB /* The lab in the browser can switch the rule off, to show Figure 8. No node runs that build. */
+    extern bool lab_rule_is_broken;
+    if (lab_rule_is_broken)
+        return true;
+#endif
+    return trail_term(&raft->trail, index) == raft->current_term;
+}
+
 void replication_advance_commit(struct raft *raft)
 {
     raft_index index = membership_agreed(raft, stored);
-    /* §5.4.2: only entries of the current term are committed by counting; those before them follow. */
-    if (index <= raft->commit_index ||
-        (trail_term(&raft->trail, index) != raft->current_term && !PLANTED_BUG(commit_old_terms_by_counting)))
+    if (index <= raft->commit_index || !commits_by_counting(raft, index))
         return;
     raft_set_commit(raft, index);
-    if (raft->commit_deadline == UINT64_MAX && !PLANTED_BUG(idle_followers_hear_of_no_commit)) {
+    if (raft->commit_deadline == UINT64_MAX) {
         uint32_t soon = raft->options.heartbeat_ms / 10;
         raft->commit_deadline = raft->now + (soon > 0 ? soon : 1);
     }
@@ -235,8 +242,6 @@ void replication_advance_commit(struct raft *raft)
  * and nothing is known of its log any more. Returns whether that is sure. */
 static bool has_lost(struct raft *raft, struct progress *peer, raft_index reject_index)
 {
-    if (PLANTED_BUG(follower_that_lost_entries_is_stuck))
-        return false;
     if (reject_index > peer->sure) {
         go_back(raft, peer);
         if (!send_entries(raft, peer))
@@ -267,7 +272,7 @@ static void refused(struct raft *raft, struct progress *peer, const struct raft_
     if (try < peer->match_index)
         try = peer->match_index;
     progress_reset(peer);
-    peer->next_index = PLANTED_BUG(refused_append_is_not_backed_up) ? response->reject_index + 1 : try + 1;
+    peer->next_index = try + 1;
     if (snapshot_needed(raft, peer)) {
         progress_wait_for_snapshot(peer, raft->trail.base);
         snapshot_offer(raft, peer);
@@ -282,19 +287,14 @@ static void refused(struct raft *raft, struct progress *peer, const struct raft_
 void replication_recv_response(struct raft *raft, const struct raft_message *message)
 {
     struct progress *peer = peers_find(raft, message->from);
-    if (raft->role != RAFT_LEADER ||
-        (message->term != raft->current_term && !PLANTED_BUG(count_append_answers_of_old_terms)) || peer == NULL)
+    if (raft->role != RAFT_LEADER || message->term != raft->current_term || peer == NULL)
         return;
     const struct raft_append_response *response = &message->append_response;
     peer->contact = raft->now;
     peer->heard = true;
     read_round_answered(raft, peer, response);
-    if ((response->round > peer->round_acked && response->round <= raft->round) ||
-        PLANTED_BUG(any_answer_confirms_the_newest_read)) {
-        if (PLANTED_BUG(any_answer_confirms_the_newest_read))
-            peer->round_acked = raft->round;
-        else
-            peer->round_acked = response->round;
+    if (response->round > peer->round_acked && response->round <= raft->round) {
+        peer->round_acked = response->round;
         read_acknowledged(raft);
     }
     if (response->epoch != peer->epoch)
@@ -304,10 +304,10 @@ void replication_recv_response(struct raft *raft, const struct raft_message *mes
         return;
     }
     if (response->match_index > raft->trail.last) {
-        raft->effects->lacked = PLANTED_BUG(follow_leader_with_a_shorter_log) ? 0 : response->match_index;
+        raft->effects->lacked = response->match_index;
         return;
     }
-    raft_index match = PLANTED_BUG(take_match_index_from_next_index) ? peer->next_index - 1 : response->match_index;
+    raft_index match = response->match_index;
     bool news = progress_acknowledged(peer, match, raft->trail.base, raft->options.window_messages);
     progress_catch_up(peer, raft->trail.last, raft->now, raft->options.election_timeout_ms);
     if (news)
@@ -432,7 +432,7 @@ static bool runs_are_sound(const struct raft *raft, const struct raft_append_ent
 /* A message from the leader of the current term. */
 void replication_accept_leader(struct raft *raft, node_id leader)
 {
-    if (raft->role != RAFT_FOLLOWER && !PLANTED_BUG(candidate_ignores_an_elected_leader))
+    if (raft->role != RAFT_FOLLOWER)
         election_become_follower(raft, raft->current_term, leader);
     if (raft->leader != leader)
         RAFT_TRACE(raft, "follows %llu in term %llu", (unsigned long long)leader,
@@ -464,7 +464,7 @@ void replication_recv_append(struct raft *raft, const struct raft_event *event)
     const struct raft_run *runs = event->message.runs;
     size_t runs_count = event->message.runs_count;
     const struct raft_append_entries *append = &message->append_entries;
-    if (message->term < raft->current_term && !PLANTED_BUG(accept_append_of_an_old_term)) {
+    if (message->term < raft->current_term) {
         /* §5.1: the answer's term tells it; it confirms no round, not even to the same server in a later term. */
         (void)raft_message_new(raft, RAFT_APPEND_RESPONSE, message->from);
         return;
@@ -476,19 +476,18 @@ void replication_recv_append(struct raft *raft, const struct raft_event *event)
     }
     if (!runs_are_sound(raft, append, runs, runs_count) || !configurations_are_sound(event))
         return;
-    const raft_index differs = PLANTED_BUG(trust_index_and_term_alone) ? 0 : event->message.differs;
+    const raft_index differs = event->message.differs;
     const raft_index same = event->message.same > raft->commit_index ? event->message.same : raft->commit_index;
     const bool forked = differs != 0 && append->prev_log_index > same;
     const raft_index contradicted = differs != 0 && differs <= raft->commit_index
                                         ? differs
                                         : find_contradiction(raft, append, runs, runs_count);
-    raft->effects->contradicted = PLANTED_BUG(follow_a_leader_that_lacks_commits) ? 0 : contradicted;
+    raft->effects->contradicted = contradicted;
     replication_accept_leader(raft, message->from);
     /* Below the base everything is committed: it is the leader's (§7). */
-    bool known = (append->prev_log_index < raft->trail.base && !PLANTED_BUG(compare_entries_below_the_log_base)) ||
+    bool known = append->prev_log_index < raft->trail.base ||
                  trail_term(&raft->trail, append->prev_log_index) == append->prev_log_term;
-    if (append->prev_log_index > raft->trail.last || (!known && !PLANTED_BUG(previous_entry_is_not_compared)) ||
-        forked) {
+    if (append->prev_log_index > raft->trail.last || !known || forked) {
         refuse(raft, message, forked);
         return;
     }
@@ -499,11 +498,6 @@ void replication_recv_append(struct raft *raft, const struct raft_event *event)
     raft_index from = first_difference(raft, append, runs, runs_count);
     if (differs != 0 && same < from)
         from = same + 1;
-    if (PLANTED_BUG(stale_append_cuts_newer_entries) && from > append->last_index &&
-        from > append->prev_log_index + 1 && from > raft->commit_index && raft->trail.last >= from)
-        raft_cut(raft, from);
-    if (PLANTED_BUG(keep_conflicting_entries) && from <= raft->trail.last)
-        from = raft->trail.last + 1;
     if (from <= append->last_index) {
         append_new(raft, append, from, runs, runs_count);
         membership_append(raft, event->message.configurations, event->message.configurations_count, from);
@@ -517,17 +511,16 @@ void replication_recv_append(struct raft *raft, const struct raft_event *event)
     struct raft_append_response *response = respond(raft, message);
     struct raft_message *answer = &raft->effects->messages[raft->effects->messages_count - 1];
     response->success = true;
-    response->match_index = PLANTED_BUG(acknowledge_the_whole_log) ? raft->trail.last : match;
+    response->match_index = match;
     answer->after_write = raft_write_of_term(raft);
     if (append->last_index > append->prev_log_index) {
-        uint64_t entries = PLANTED_BUG(acknowledge_before_entries_are_durable) ? 0 : raft_write_of(raft, match);
+        uint64_t entries = raft_write_of(raft, match);
         answer->after_write = entries > answer->after_write ? entries : answer->after_write;
-    } else if (response->match_index > raft->durable_index && !PLANTED_BUG(heartbeat_confirms_undurable_entries)) {
+    } else if (response->match_index > raft->durable_index) {
         response->match_index =
             raft->durable_index; /* it waits for no entry: it is answered with what the disk has */
     }
-    raft_index known_last = PLANTED_BUG(heartbeat_commits_uncompared_entries) ? raft->trail.last : match;
-    raft_index commit = append->leader_commit < known_last ? append->leader_commit : known_last;
+    raft_index commit = append->leader_commit < match ? append->leader_commit : match;
     if (commit > raft->commit_index)
         raft_set_commit(raft, commit);
 }

@@ -4,14 +4,13 @@
  * say so first. That also replaces a lost offer: heartbeats continue, and are refused as long as the snapshot is
  * needed.
  */
-#include "base/planted_bug.h"
 #include "raft/state.h"
 
 /* --- the leader --------------------------------------------------------------------------------------------------------- */
 
 bool snapshot_needed(const struct raft *raft, const struct progress *peer)
 {
-    return peer->next_index <= raft->trail.base && !PLANTED_BUG(send_entries_below_the_log_base);
+    return peer->next_index <= raft->trail.base;
 }
 
 void snapshot_offer(struct raft *raft, struct progress *peer)
@@ -29,8 +28,7 @@ void snapshot_offer(struct raft *raft, struct progress *peer)
  * than an offer is worth repeating. */
 void snapshot_refused(struct raft *raft, struct progress *peer)
 {
-    if (raft->now - peer->offered >= raft->options.heartbeat_ms / 2 &&
-        !PLANTED_BUG(lost_snapshot_offer_is_not_repeated))
+    if (raft->now - peer->offered >= raft->options.heartbeat_ms / 2)
         snapshot_offer(raft, peer);
 }
 
@@ -99,21 +97,20 @@ static void tell_leader(struct raft *raft, raft_index match)
     struct raft_append_response *response = answer(raft, raft->leader, raft->offer_epoch);
     response->success = true;
     response->match_index = match;
-    raft->effects->messages[raft->effects->messages_count - 1].after_write =
-        PLANTED_BUG(acknowledge_a_snapshot_before_its_write) ? 0 : raft->effects->write.number;
+    raft->effects->messages[raft->effects->messages_count - 1].after_write = raft->effects->write.number;
 }
 
 void snapshot_ready(struct raft *raft, const struct raft_event *event)
 {
     const raft_index index = event->snapshot_ready.index;
     const raft_term term = event->snapshot_ready.term;
-    const bool differs = event->snapshot_ready.differs && !PLANTED_BUG(snapshot_keeps_entries_of_a_term_led_twice);
+    const bool differs = event->snapshot_ready.differs;
     if (event->snapshot_ready.members_only) {
         CHECK(index <= raft->commit_index && raft->role != RAFT_LEADER);
         membership_installed(raft, event->snapshot_ready.configuration, index, true);
         return;
     }
-    bool old = index <= raft->commit_index && !PLANTED_BUG(install_an_outdated_snapshot);
+    bool old = index <= raft->commit_index;
     if (old || raft->role == RAFT_LEADER || term > raft->current_term) {
         RAFT_TRACE(raft, "the snapshot up to %llu of term %llu brings nothing -> ignore", (unsigned long long)index,
                    (unsigned long long)term);
@@ -123,9 +120,8 @@ void snapshot_ready(struct raft *raft, const struct raft_event *event)
     if (raft->role != RAFT_FOLLOWER)
         election_become_follower(raft, raft->current_term, 0);
     /* An entry of the same index and term: the entries after it may be the leader's, and may have been acknowledged. */
-    bool held = index <= raft->trail.last &&
-                (trail_term(&raft->trail, index) == term || PLANTED_BUG(snapshot_keeps_conflicting_entries));
-    if (differs || PLANTED_BUG(snapshot_drops_matching_entries))
+    bool held = index <= raft->trail.last && trail_term(&raft->trail, index) == term;
+    if (differs)
         held = false;
     RAFT_TRACE(raft, "takes the snapshot up to %llu of term %llu, %s", (unsigned long long)index,
                (unsigned long long)term, held ? "and keeps the entries after it" : "and drops its log");
@@ -137,8 +133,7 @@ void snapshot_ready(struct raft *raft, const struct raft_event *event)
     else
         trail_reset(&raft->trail, index, term);
     membership_installed(raft, event->snapshot_ready.configuration, index, held);
-    if (!PLANTED_BUG(snapshot_leaves_the_commit_index))
-        raft_set_commit(raft, index);
+    raft_set_commit(raft, index);
     raft->effects->snapshot_taken = true;
     tell_leader(raft, index);
 }

@@ -1,7 +1,6 @@
 /* raft/standing.c - a server's knowledge of the others over terms: which it can reach, which can lead, and which were
  * to take over and did not (thesis §3.10). A leader forgets the rest of its knowledge with its term.
  */
-#include "base/planted_bug.h"
 #include "raft/state.h"
 
 /* In election time-outs. */
@@ -46,7 +45,7 @@ void standing_set(struct raft *raft, node_id id, enum raft_standing standing)
 enum raft_standing standing_of(const struct raft *raft, node_id id)
 {
     const struct acquaintance *of = look(raft, id);
-    return of != NULL && !PLANTED_BUG(transfer_to_node_that_cannot_lead) ? of->standing : RAFT_ABLE;
+    return of != NULL ? of->standing : RAFT_ABLE;
 }
 
 enum raft_standing raft_get_standing(const struct raft *raft, node_id id)
@@ -64,7 +63,7 @@ void standing_link(struct raft *raft, node_id id, bool up)
 bool standing_is_linked(const struct raft *raft, node_id id)
 {
     const struct acquaintance *of = look(raft, id);
-    return of == NULL || !of->unlinked || PLANTED_BUG(transfer_to_an_unlinked_node);
+    return of == NULL || !of->unlinked;
 }
 
 static uint64_t linked(const struct raft *raft, node_id voter)
@@ -101,7 +100,7 @@ void standing_leads_again(struct raft *raft)
 {
     const node_id id = raft->told_to_lead;
     raft->told_to_lead = 0;
-    if (id == 0 || id == raft->options.id || PLANTED_BUG(repeat_a_failed_transfer))
+    if (id == 0 || id == raft->options.id)
         return;
     struct acquaintance *of = find(raft, id);
     if (raft->now - raft->told_at < LASTING * (uint64_t)raft->options.election_timeout_ms)

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 
 void trail_init(struct raft_trail *trail)
 {
@@ -58,7 +57,7 @@ void trail_forget(struct raft_trail *trail, raft_index index)
 {
     CHECK(index >= trail->base);
     CHECK(index <= trail->last);
-    raft_term term = PLANTED_BUG(compaction_forgets_the_last_term) ? 0 : trail_term(trail, index);
+    raft_term term = trail_term(trail, index);
     size_t gone = 0;
     while (gone + 1 < trail->count && trail->runs[gone + 1].first <= index + 1)
         gone++;

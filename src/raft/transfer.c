@@ -1,5 +1,4 @@
 /* raft/transfer.c - a leader hands over (thesis §3.10): to order, because it was removed, or to a higher priority. */
-#include "base/planted_bug.h"
 #include "raft/state.h"
 
 enum { HEARTBEATS_FRESH = 3 };
@@ -126,8 +125,7 @@ void transfer_timeout(struct raft *raft)
 /* Ends a transfer to a server that will not vote, because the change that made it a voter is undone. */
 void transfer_follow_configuration(struct raft *raft)
 {
-    if (raft->transfer_to == 0 || membership_will_vote(&raft->configuration, raft->transfer_to) ||
-        PLANTED_BUG(transfer_outlives_an_undone_change))
+    if (raft->transfer_to == 0 || membership_will_vote(&raft->configuration, raft->transfer_to))
         return;
     RAFT_TRACE(raft, "%llu votes no more: leads on", (unsigned long long)raft->transfer_to);
     raft->transfer_to = 0;
@@ -147,7 +145,7 @@ void transfer_lost(struct raft *raft)
 void transfer_prefer(struct raft *raft)
 {
     const struct raft_configuration *now = &raft->configuration;
-    const bool parked = raft->delay_campaign && !PLANTED_BUG(parked_leader_stays);
+    const bool parked = raft->delay_campaign;
     if ((!raft->options.follow_priority && !parked) || raft->transfer_to != 0 || raft->now < raft->prefer_from ||
         now->old_voters_count > 0 || now->id > raft->commit_index || raft->commit_index < raft->term_start)
         return;

@@ -5,7 +5,6 @@
  */
 #include <stdio.h>
 
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/links/formation_steps.h"
 #include "replica/log/compact.h"
@@ -58,8 +57,7 @@ static void written(struct replica *replica, const struct log_job *job)
     } else {
         if (job->publish != 0)
             replace_written(replica);
-        replica->persisted =
-            job->number + (PLANTED_BUG(queued_write_counts_as_durable) && replica->queue_first != NULL ? 1 : 0);
+        replica->persisted = job->number;
         struct raft_event event = {.type = RAFT_EVENT_PERSISTED, .persisted = {.write_number = job->number}};
         replica_step(replica, &event);
     }
@@ -109,8 +107,7 @@ void replica_log_done(struct replica *replica, struct log_job *job, struct repli
     const bool damage =
         mend_found_damage(replica, job) ||
         (job->type == LOG_JOB_REWRITE && (job->status == STATUS_CORRUPT || job->status == STATUS_REFUSED));
-    if (job->status != STATUS_OK && !damage &&
-        !(PLANTED_BUG(failed_write_counts_as_done) && job->type == LOG_JOB_WRITE)) {
+    if (job->status != STATUS_OK && !damage) {
         char sentence[900];
         if (job->vote_is_lost)
             snprintf(sentence, sizeof sentence, "%s; let the node join anew (tidelock members replace)", job->why);
@@ -156,7 +153,7 @@ void replica_log_done(struct replica *replica, struct log_job *job, struct repli
         replica->marking = false;
         break;
     default:
-        replica->identity_saving = PLANTED_BUG(identity_save_counts_too_early) ? 0 : replica->identity_saving - 1;
+        replica->identity_saving--;
         formation_progress(replica);
         break;
     }
@@ -234,8 +231,7 @@ void replica_machine_done(struct replica *replica, struct machine_job *job, stru
         apply_catalog(replica, job);
         digest_at(replica, job->applied, &job->status.digest);
         requests_applied(replica, first, job->status.parked_at == 0 ? job->applied : replica->apply_next - 1, job);
-        if (replica->apply_jobs == 0 && !PLANTED_BUG(apply_an_entry_twice) &&
-            !PLANTED_BUG(parked_machine_skips_entries))
+        if (replica->apply_jobs == 0)
             replica->apply_next = replica->applied + 1; /* a parked machine did not apply its entries */
         if (replica->waiting_count > 0)
             replica->route_again = true; /* a name may be there now */

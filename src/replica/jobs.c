@@ -7,7 +7,6 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "machine/brief.h"
 #include "machine/membership/membership.h"
@@ -54,7 +53,7 @@ static void look_at_identity(struct log_job *job, struct disk *disk)
             "file identity was removed while this node ran, and cannot be put back: %s; remove the cause of that "
             "error, and do not stop the node, which tries again",
             disk->error(disk));
-    const bool is_gone = identity_is_gone(disk) && !PLANTED_BUG(look_overlooks_the_identity);
+    const bool is_gone = identity_is_gone(disk);
     job->identity_missed = is_gone ? job->identity_missed + 1 : 0;
 }
 
@@ -72,7 +71,7 @@ static void run_write(struct log_job *job, struct storage *storage, struct disk 
     const struct storage_write *write = &job->write;
     const struct storage_write cut = {.cut_from = write->cut_from};
     job->status = STATUS_OK;
-    if (job->publish != 0 && cut.cut_from != 0 && !PLANTED_BUG(snapshot_counts_beside_entries_of_a_term_led_twice))
+    if (job->publish != 0 && cut.cut_from != 0)
         job->status = storage_write(storage, &cut);
     if (job->status != STATUS_OK) {
         snprintf(job->why, sizeof job->why, "%s", storage_why(storage));
@@ -290,8 +289,7 @@ static void end(struct machine_job *job, struct machine *machine)
 /* The records that the loop has not applied. */
 static struct slice records_left(const struct machine_job *job)
 {
-    const size_t done = PLANTED_BUG(thread_repeats_what_the_loop_has_done) ? 0 : job->records_done;
-    return slice_make(job->records.data + done, job->records.size - done);
+    return slice_make(job->records.data + job->records_done, job->records.size - job->records_done);
 }
 
 void machine_job_run(struct machine_job *job, struct machine *machine)
@@ -451,8 +449,7 @@ static enum status check_room(const struct snapshot_job *job, struct disk *disk,
     enum status status = disk->space(disk, &free, &volume);
     const uint64_t reserve = snapshot_reserve(volume);
     const uint64_t room = free > reserve ? free - reserve : 0;
-    if (status != STATUS_OK || job->file.bytes <= job->offset || job->file.bytes - job->offset <= room ||
-        PLANTED_BUG(fetch_a_snapshot_that_cannot_fit))
+    if (status != STATUS_OK || job->file.bytes <= job->offset || job->file.bytes - job->offset <= room)
         return status;
     snprintf(text, sizeof text, "it takes %llu MiB more, and the disk has room for %llu",
              (unsigned long long)((job->file.bytes - job->offset) >> 20), (unsigned long long)(room >> 20));
@@ -466,8 +463,7 @@ static void run_resume(struct snapshot_job *job, struct disk *disk, struct buffe
     struct buffer head = {0};
     job->offset = 0;
     job->status = snapshot_resume_at(disk, &job->offset, &head);
-    if (job->status == STATUS_OK && hash64(head.data, head.size) != job->file.head_hash &&
-        !PLANTED_BUG(resume_with_chunks_of_another_snapshot))
+    if (job->status == STATUS_OK && hash64(head.data, head.size) != job->file.head_hash)
         job->offset = 0;
     if (job->status == STATUS_OK)
         job->status = check_room(job, disk, why);

@@ -8,7 +8,6 @@
 
 #include <stdio.h>
 
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
@@ -65,10 +64,9 @@ void leadership_turn(struct replica *replica)
     const struct peer *self = replica_peer(replica, replica->identity.id);
     char gone[RAFT_MEMBERS_MAX * 28];
     all->none_since = all->none_since == 0 ? now : all->none_since;
-    if (all->leader != 0 || all->told || self == NULL || !members_votes(self) ||
-        PLANTED_BUG(lost_majority_is_not_logged))
+    if (all->leader != 0 || all->told || self == NULL || !members_votes(self))
         return;
-    if (now - all->none_since < timeout && !PLANTED_BUG(leader_change_logged_as_an_outage))
+    if (now - all->none_since < timeout)
         return;
     if (!majority_answers(replica, gone, sizeof gone))
         LOG(LOG_WARN, "raft", "writes stop here: no leader, and no majority to elect one; no answer from %s", gone);

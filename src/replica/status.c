@@ -1,7 +1,6 @@
 /* replica/status.c - what a node says of itself: tidelock.status. */
 #include <stdio.h>
 
-#include "base/planted_bug.h"
 #include "base/memory_budget.h"
 #include "replica/log/compact.h"
 #include "replica/mend/borrow.h"
@@ -267,14 +266,13 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     hash128_text(replica->machine.digest, text);
     pack_field_text(out, "digest", slice_text(text));
     /* it takes no more requests */
-    pack_field_boolean(out, "ending", replica->stopping && !PLANTED_BUG(ending_node_counts_as_up));
+    pack_field_boolean(out, "ending", replica->stopping);
     pack_field_text(out, "foreign_files", slice_text(replica->snapshots.keeping.foreign_files));
     /* its disk nearly is: it takes no more entries */
-    const bool tells_full = replica->raft != NULL && !PLANTED_BUG(status_does_not_show_full_disk);
+    const bool tells_full = replica->raft != NULL;
     pack_field_boolean(out, "full", tells_full && compact_refuses(replica));
     /* a file that it cannot put back (storage/removed.h): it must not be stopped */
-    pack_field_boolean(out, "holds_removed",
-                       compact_holds_removed(replica) != STATUS_OK && !PLANTED_BUG(status_hides_a_removed_file));
+    pack_field_boolean(out, "holds_removed", compact_holds_removed(replica) != STATUS_OK);
     pack_field_u64(out, "id", replica->identity.id);
     pack_field_u64(out, "last", raft.last_log_index);
     pack_field_u64(out, "leader", raft.leader);

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "rows/host_rows.h"
 #include "state/key.h"
 #include "wire/pack.h"
@@ -177,8 +176,7 @@ bool deadline_first_of_all(struct tree *tree, struct deadline *due)
         if (!deadline_first(tree, (enum deadline_kind)kind, &first))
             continue;
         if (!found || first.deadline_ms < due->deadline_ms ||
-            (first.deadline_ms == due->deadline_ms && first.id < due->id &&
-             !PLANTED_BUG(equal_deadlines_fire_out_of_order)))
+            (first.deadline_ms == due->deadline_ms && first.id < due->id))
             *due = first;
         found = true;
     }

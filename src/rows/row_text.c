@@ -1,7 +1,6 @@
 /* rows/row_text.c - see rows/row_text.h. */
 #include "rows/row_text.h"
 
-#include "base/planted_bug.h"
 #include "rows/host_rows.h"
 #include "state/key.h"
 #include "wire/json_write.h"
@@ -29,7 +28,7 @@ void row_text_value(struct buffer *out, struct slice value)
 void row_text_key(struct buffer *out, struct slice key)
 {
     struct buffer packed = {0};
-    if (!key_is_whole(key) && !PLANTED_BUG(show_malformed_keys)) {
+    if (!key_is_whole(key)) {
         buffer_append_text(out, "?");
         return;
     }

@@ -1,7 +1,6 @@
 /* rows/visible_rows.c - see rows/visible_rows.h. */
 #include "rows/visible_rows.h"
 
-#include "base/planted_bug.h"
 #include "rows/deadlines.h"
 
 static bool is_there(struct rows *rows, uint64_t deadline_ms)
@@ -78,7 +77,7 @@ uint64_t rows_count(struct rows *rows, struct slice lo, struct slice hi, uint64_
     rows->counted = true;
     rows_note_range(rows, lo, hi);
     *looked = 0;
-    if (count > 0 && !rows->all && !PLANTED_BUG(len_counts_expired_rows))
+    if (count > 0 && !rows->all)
         *looked = rows_each_expired(rows, lo, hi, count_down, &count);
     return count;
 }

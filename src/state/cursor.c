@@ -10,7 +10,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "state/tree_private.h"
 
 struct tree_cursor {
@@ -165,7 +164,7 @@ static const struct row *next_there(struct tree_cursor *cursor, const struct row
         cursor->tree->steps++;
         if (row->born <= cursor->epoch)
             return row;
-        if (left != NULL && comes_first(cursor, left, row) && !PLANTED_BUG(loop_meets_changed_rows_again))
+        if (left != NULL && comes_first(cursor, left, row))
             return NULL;
         move(cursor);
     }

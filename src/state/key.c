@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 
 void key_append_boolean(struct buffer *key, bool value)
 {
@@ -179,8 +178,5 @@ void key_after_prefix(struct buffer *key)
 /* The new byte is above the type of any next element, and below the FF of a text that goes on. */
 void key_after_elements(struct buffer *key)
 {
-    if (PLANTED_BUG(prefix_takes_in_longer_texts))
-        key_after_prefix(key);
-    else
-        buffer_append_byte(key, KEY_TEXT + 1);
+    buffer_append_byte(key, KEY_TEXT + 1);
 }

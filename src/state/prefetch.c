@@ -3,7 +3,6 @@
  * A row is three loads away from its leaf's parent, and each needs the one before: the leaf's words, the row's address, the
  * row. So each takes one turn of tree_expect, and the CPU works meanwhile. It would wait if it got many at once.
  */
-#include "base/planted_bug.h"
 #include "state/tree_private.h"
 
 /* Moves each hint from an inner node to its child. The loads of a loop do not depend on each other, so the CPU waits for
@@ -74,6 +73,6 @@ void tree_expect(const struct tree *tree, struct tree_hint *hints, size_t count)
         find_place(tree, &hints[2]);
     if (count > 3)
         node_prefetch_words(hints[3].node);
-    if ((hints->dropped == tree->dropped || PLANTED_BUG(hint_outlives_its_leaf)) && hints->at < hints->node->count)
+    if (hints->dropped == tree->dropped && hints->at < hints->node->count)
         tree_note_place(tree, (struct row_place){hints->node, hints->at});
 }

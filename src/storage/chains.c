@@ -2,7 +2,6 @@
 #include "storage/chains.h"
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 
 /* A ring beyond this size gets all its pages at once. They take memory as they are written. If it went on doubling, the
  * allocator would keep as much again in freed rings. */
@@ -57,8 +56,7 @@ void chains_put(struct chains *chains, raft_index index, uint64_t chain)
 
 void chains_reset(struct chains *chains, raft_index index, uint64_t chain)
 {
-    if (!PLANTED_BUG(snapshot_leaves_old_log_hashes))
-        chains->count = 0;
+    chains->count = 0;
     chains_put(chains, index, chain);
 }
 

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "base/checksum.h"
-#include "base/planted_bug.h"
 #include "storage/storage.h"
 
 enum { FILE_MAGIC = 0x31464C54, FILE_HEADER_BYTES = 16, FILE_BYTES_MAX = 1 << 30 };
@@ -35,7 +34,7 @@ enum status storage_put_file(struct disk *disk, const char *name, struct slice c
         if (status == STATUS_OK)
             status = disk->write_at(disk, file, 0, bytes.data, bytes.size);
         if (status == STATUS_OK)
-            status = PLANTED_BUG(rename_small_file_before_its_sync) ? STATUS_OK : disk->sync(disk, file);
+            status = disk->sync(disk, file);
         disk->close(disk, file);
     }
     if (status == STATUS_OK)
@@ -96,7 +95,7 @@ enum status disk_has_name(struct disk *disk, struct disk_file *file, const char 
         return status;
     if (disk->id_of_file(disk, file, &own) != STATUS_OK)
         return STATUS_IO;
-    if (own != named && !PLANTED_BUG(id_of_a_name_is_trusted))
+    if (own != named)
         id_when_opened(disk, name, &named);
-    return own == named || PLANTED_BUG(any_file_under_the_name_will_do) ? STATUS_OK : STATUS_EXISTS;
+    return own == named ? STATUS_OK : STATUS_EXISTS;
 }

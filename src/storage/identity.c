@@ -12,7 +12,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "storage/names.h"
 #include "storage/storage.h"
@@ -73,8 +72,7 @@ bool identity_put_back(struct disk *disk, const struct identity *identity)
 {
     uint64_t free = 0;
     uint64_t volume = 0;
-    if (!identity_is_gone(disk) ||
-        (disk->space(disk, &free, &volume) == STATUS_NOT_FOUND && !PLANTED_BUG(emptied_directory_gets_an_identity)))
+    if (!identity_is_gone(disk) || disk->space(disk, &free, &volume) == STATUS_NOT_FOUND)
         return true;
     if (identity_save(disk, identity) != STATUS_OK)
         return false;
@@ -87,7 +85,7 @@ enum status identity_begin_life(struct disk *disk, struct identity *identity, ui
 {
     const struct lives before = identity->lives;
     lives_begin(&identity->lives, wall_ms, random);
-    if (lua_bytes > identity->lua_bytes || PLANTED_BUG(start_forgets_that_it_had_more_memory))
+    if (lua_bytes > identity->lua_bytes)
         identity->lua_bytes = lua_bytes;
     enum status status = identity_save(disk, identity);
     if (status != STATUS_OK)
@@ -205,7 +203,7 @@ enum status identity_check_place(struct disk *disk, struct buffer *why)
         status = names_list(disk, note_place, &place);
     if (status != STATUS_OK)
         say(why, disk->error(disk));
-    if (status != STATUS_OK || place.other[0] == 0 || PLANTED_BUG(start_among_foreign_files))
+    if (status != STATUS_OK || place.other[0] == 0)
         return status;
     say(why, "--data is not a node's directory, and is not empty: file ");
     say(why, place.other);

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 
 extern inline bool index_is_notable(const struct entry *entry);
 
@@ -105,7 +104,7 @@ void index_add_place(struct log_index *index, const struct frame *frame, uint64_
 static void end_at(struct log_index *index, const struct storage_base *end)
 {
     index->last = *end;
-    if (index->last_token > end->index && !PLANTED_BUG(start_waits_for_a_token_that_was_cut))
+    if (index->last_token > end->index)
         index->last_token = end->index;
 }
 
@@ -119,8 +118,7 @@ void index_cut(struct log_index *index, const struct storage_base *end)
         index->runs_count--;
     index->notable_count = notable_below(index, end->index + 1);
     for (size_t i = index->segments_count; i-- > 0 && index->segments[i].base.index > end->index;)
-        if (!PLANTED_BUG(log_cut_leaves_later_segment_bases))
-            index->segments[i].base = *end;
+        index->segments[i].base = *end;
     end_at(index, end);
 }
 
@@ -159,8 +157,7 @@ void index_pack(struct log_index *index, uint64_t segment, uint64_t bytes, const
             previous->last = place.last;
             continue;
         }
-        if (!PLANTED_BUG(packed_entries_count_with_their_padding))
-            place.before = previous != NULL ? bytes_in_all(index) : before;
+        place.before = previous != NULL ? bytes_in_all(index) : before;
         index->places[index->places_count++] = place;
     }
 }
@@ -170,8 +167,6 @@ bool index_may_drop(const struct log_index *index, raft_index wanted_no_more)
     if (index->segments_count < 2)
         return false;
     raft_index next = index->segments[1].base.index;
-    if (PLANTED_BUG(compaction_removes_a_needed_segment))
-        return index->segments[0].base.index <= wanted_no_more;
     return next <= wanted_no_more || next == index->segments[0].base.index;
 }
 

@@ -5,7 +5,6 @@
 
 #include "base/checksum.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 
 enum { SECTOR_BYTES = 512, CRC_BYTES = 4 };
 enum { SALT_AT = 8, FRAME_BYTES_AT = 32 };                /* in a frame's header */
@@ -46,8 +45,6 @@ static bool try_byte(uint8_t *at, size_t size, size_t place, uint32_t wrong, is_
  * that of the wrong bits, moved on by the bytes after them. Returns false, and changes nothing, if no byte will do. */
 static bool repair(uint8_t *at, size_t size, is_proven *proven, uint64_t proof)
 {
-    if (PLANTED_BUG(last_frame_is_not_repaired))
-        return false;
     uint32_t difference = load32(at) ^ crc32c(0, at + CRC_BYTES, size - CRC_BYTES);
     for (size_t place = 0; place < CRC_BYTES; place++) /* the stored crc may be what is wrong */
         if (try_byte(at, size, place, difference >> 8 * place, proven, proof))
@@ -71,7 +68,7 @@ static bool is_record(const uint8_t *at, size_t size, uint64_t chain)
 {
     struct entry entry;
     return entry_decode(slice_make(at, size), &entry) == STATUS_OK &&
-           (entry_chain(slice_make(at, entry.size), chain) == entry.chain || PLANTED_BUG(repair_by_crc_alone));
+           entry_chain(slice_make(at, entry.size), chain) == entry.chain;
 }
 
 /* A record says its size twice, and either may be what is wrong. `room`: bytes up to the end of the frame. */
@@ -103,7 +100,7 @@ bool last_frame_lost_its_header(const struct last_frame *last)
     const uint8_t *records = last->bytes.data + FRAME_HEADER_BYTES;
     if (last_frame_is_damaged_header(last->bytes.data, last->segment->salt))
         return !log_is_zeros(records, SECTOR_BYTES - FRAME_HEADER_BYTES);
-    return !frame_decode(last->bytes.data, &frame) && !PLANTED_BUG(header_without_salt_is_cut) &&
+    return !frame_decode(last->bytes.data, &frame) &&
            is_record(records, last->bytes.size - FRAME_HEADER_BYTES, last->chain);
 }
 
@@ -155,13 +152,12 @@ static bool may_be_torn(const uint8_t *bytes, size_t size, size_t at, bool reuse
     if (entry_peek(slice_make(bytes + at, size - at), &entry) == STATUS_OK) {
         end += entry.payload.size;
         /* The loss of the last byte alone would have been repaired. */
-        stop = entry.payload.size == 0 ? at + KIND_AT : end - (PLANTED_BUG(one_last_zero_is_a_tear) ? 1 : 2);
+        stop = entry.payload.size == 0 ? at + KIND_AT : end - 2;
     }
     if (log_is_zeros(bytes + stop, size - stop))
         return true;
     for (size_t sector = at - at % SECTOR_BYTES; sector < end; sector += SECTOR_BYTES)
-        if (sector > 0 && ((reused && !PLANTED_BUG(old_bytes_count_as_written)) ||
-                           (log_is_zeros(bytes + sector, SECTOR_BYTES) && !PLANTED_BUG(zeros_count_as_written))))
+        if (sector > 0 && (reused || log_is_zeros(bytes + sector, SECTOR_BYTES)))
             return true;
     return false;
 }
@@ -176,10 +172,8 @@ static enum last_frame_verdict judge_records(const struct last_frame *last, cons
     for (uint32_t i = 0; i < frame->count; i++, at += entry.size) {
         const struct slice rest = slice_make(bytes + at, frame->bytes - at);
         if (!is_record(rest.data, rest.size, chain) && !repair_record(bytes + at, rest.size, chain))
-            return may_be_torn(bytes, frame->bytes, at, last->segment->reused) ||
-                           PLANTED_BUG(damaged_last_frame_is_cut)
-                       ? LAST_FRAME_TORN
-                       : LAST_FRAME_DAMAGED;
+            return may_be_torn(bytes, frame->bytes, at, last->segment->reused) ? LAST_FRAME_TORN
+                                                                               : LAST_FRAME_DAMAGED;
         if (entry_peek(rest, &entry) != STATUS_OK || entry.index != frame->first + i)
             return LAST_FRAME_DAMAGED;
         chain = entry.chain;
@@ -193,7 +187,7 @@ enum last_frame_verdict last_frame_judge(const struct last_frame *last, uint8_t 
     struct frame frame;
     memcpy(header, last->bytes.data, sizeof header);
     if (last_frame_lost_its_header(last) && !repair(header, sizeof header, is_header, last->segment->salt))
-        return PLANTED_BUG(damaged_last_header_is_cut) ? LAST_FRAME_TORN : LAST_FRAME_DAMAGED;
+        return LAST_FRAME_DAMAGED;
     if (!frame_decode(header, &frame) || frame.salt != last->segment->salt || frame.number != last->number ||
         frame.type != FRAME_ENTRIES || !frame_makes_sense(&frame) || frame_space(frame.bytes) > last->bytes.size)
         return LAST_FRAME_TORN;

@@ -10,7 +10,6 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "base/planted_bug.h"
 #include "base/trace.h"
 
 enum { STEP_MS = 2, TELL_MS = 1000 };
@@ -60,7 +59,7 @@ static bool is_ending(long pid)
     if (name_end == NULL || name_end[1] == 0)
         return false;
     const char *state = name_end + 2;
-    if (*state == 'Z' && !PLANTED_BUG(start_waits_for_a_zombie))
+    if (*state == 'Z')
         return field_of(state, FIELD_THREADS) > 1;
     return (field_of(state, FIELD_FLAGS) & (PROCESS_EXITING | PROCESS_SIGNALED)) != 0 ||
            (field_of(state, FIELD_SIGNALS) & 1U << (SIGKILL - 1)) != 0;
@@ -72,7 +71,7 @@ static bool names_an_ending_process(const char *holder)
     const char *number = strchr(holder, ' ');
     const long pid = number != NULL ? strtol(number, NULL, 10) : 0;
     name_process(pid, here);
-    return strcmp(holder, here) == 0 && is_ending(pid) && !PLANTED_BUG(start_refuses_a_killed_holder);
+    return strcmp(holder, here) == 0 && is_ending(pid);
 }
 
 bool lock_file_take(int fd)

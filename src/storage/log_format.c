@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/checksum.h"
-#include "base/planted_bug.h"
 #include "storage/log.h"
 
 enum { SEGMENT_MAGIC = 0x32474553, SEGMENT_CRC_BYTES = 72, FLAG_REUSED = 1, FLAG_PACKED = 2 };
@@ -105,8 +104,7 @@ bool frame_makes_sense(const struct frame *frame)
 
 bool frame_began_beside(const struct frame *frame, uint64_t number)
 {
-    return frame->type == FRAME_ENTRIES && frame->number == number + 1 &&
-           (frame->synced == number - 1 || PLANTED_BUG(any_next_frame_counts_as_second));
+    return frame->type == FRAME_ENTRIES && frame->number == number + 1 && frame->synced == number - 1;
 }
 
 bool frame_follows(const struct segment *segment, const struct frame *frame, uint64_t number)
@@ -115,7 +113,7 @@ bool frame_follows(const struct segment *segment, const struct frame *frame, uin
         return false;
     if (!segment->packed)
         return frame->number == number + 1;
-    return frame->number > number && (frame->synced == number || PLANTED_BUG(packed_segment_may_lack_frames));
+    return frame->number > number && frame->synced == number;
 }
 
 bool log_is_zeros(const uint8_t *at, size_t size)

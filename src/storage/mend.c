@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "storage/rewrite.h"
 #include "storage/salvage.h"
 #include "storage/vote_file.h"
@@ -52,8 +51,8 @@ static bool is_wanted(const struct mend *mend, const struct walk *walk, const st
     if (entry->index != walk->wanted)
         return false;
     if (walk->successor.size > 0)
-        return follows(buffer_slice(&walk->successor), entry->chain) || PLANTED_BUG(mend_by_index_alone);
-    return walk->shortened || entry->chain == mend->salvage.end.chain || PLANTED_BUG(mend_any_last_entry);
+        return follows(buffer_slice(&walk->successor), entry->chain);
+    return walk->shortened || entry->chain == mend->salvage.end.chain;
 }
 
 /* Finds records that follow one another, and end with the wanted entry. Returns an empty slice if there are none. */
@@ -212,9 +211,7 @@ enum status mend_cut_torn(struct mend *mend)
 static enum status save_kept(struct mend *mend)
 {
     struct disk *disk = mend->salvage.disk;
-    const enum status status = PLANTED_BUG(fetched_entries_are_not_saved)
-                                   ? STATUS_OK
-                                   : storage_put_file(disk, MEND_KEPT_FILE, buffer_slice(&mend->kept));
+    const enum status status = storage_put_file(disk, MEND_KEPT_FILE, buffer_slice(&mend->kept));
     if (status != STATUS_NO_SPACE)
         return status == STATUS_OK ? survey(mend) : status;
     (void)disk->remove(disk, MEND_KEPT_FILE ".new");
@@ -246,7 +243,7 @@ static enum status fill_gap(struct mend *mend, struct slice records)
 /* Keeps all that was fetched for a log which lacks only its end. */
 static enum status keep_pieces(struct mend *mend)
 {
-    if (mend->walk.fetched_bytes > MEND_KEPT_BYTES_MAX || PLANTED_BUG(log_without_end_keeps_nothing))
+    if (mend->walk.fetched_bytes > MEND_KEPT_BYTES_MAX)
         return STATUS_OK;
     buffer_clear(&mend->kept);
     for (size_t i = 0; i < mend->walk.pieces_count; i++)
@@ -307,7 +304,7 @@ static enum status read_kept(struct disk *disk, struct buffer *kept)
     if (status != STATUS_OK)
         buffer_clear(kept);
     const bool none = status == STATUS_NOT_FOUND || status == STATUS_CORRUPT;
-    return none || PLANTED_BUG(unread_fetched_entries_count_as_none) ? STATUS_OK : status;
+    return none ? STATUS_OK : status;
 }
 
 /* A frame that looks torn, and is known to have been whole, has met damage that may have taken later frames. */
@@ -359,7 +356,7 @@ enum status mend_open(struct disk *disk, const struct storage_options *options, 
         mend->salvage.end_known = false;
     /* A file that version 0.1.0 has reused, and that has yet to get its header, looks like a log if its old next frame is
      * lost. Compaction has freed it, so the snapshot is past its frames. */
-    if (mend->salvage.guessed && mend->salvage.end.index < snapshot->index && !PLANTED_BUG(old_frames_end_the_log))
+    if (mend->salvage.guessed && mend->salvage.end.index < snapshot->index)
         mend->salvage.end_known = false;
     if (status == STATUS_OK)
         status = find_pieces(mend);
@@ -439,8 +436,6 @@ enum status mend_lend(struct mend *mend, raft_index first, raft_index last, stru
     for (size_t i = salvage->runs_count; status == STATUS_OK && records->size < STORAGE_READ_BYTES_MAX && i-- > 0;)
         if (salvage->runs[i].first <= last && last <= salvage->runs[i].last)
             status = salvage_read(salvage, &salvage->runs[i], first, last, records);
-    if (PLANTED_BUG(fetched_entries_are_not_lent))
-        return status;
     for (size_t i = 0; i < mend->walk.pieces_count; i++)
         if (mend->walk.pieces[i].first <= last && last <= mend->walk.pieces[i].last)
             lend_fetched(buffer_slice(&mend->walk.pieces[i].fetched), first, last, records);

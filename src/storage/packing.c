@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "storage/storage_private.h"
 
@@ -99,7 +98,7 @@ static bool has_configuration(struct slice records)
     for (size_t at = 0; entry_peek(slice_make(records.data + at, records.size - at), &entry) == STATUS_OK;
          at += entry.size)
         if (entry.kind == ENTRY_CONFIGURATION)
-            return !PLANTED_BUG(packed_configuration_lies_behind_other_entries);
+            return true;
     return false;
 }
 
@@ -107,7 +106,7 @@ static bool has_configuration(struct slice records)
 static void merge(struct packing *packing, const struct frame *frame, struct slice records)
 {
     struct frame *open = &packing->open;
-    if (frame->type == FRAME_MARK || (frame->type == FRAME_CUT && PLANTED_BUG(packing_drops_cuts))) {
+    if (frame->type == FRAME_MARK) {
         open->number = frame->number;
         return;
     }
@@ -187,7 +186,7 @@ static enum status take_frame(struct storage *storage, const char *name, struct 
     const raft_index last = frame->type == FRAME_ENTRIES ? frame->last : pass->run.last;
     const bool whole =
         entry_follow(&pass->run, records, last) && pass->run.last == last && pass->run.bytes == records.size;
-    if (!whole && !PLANTED_BUG(packing_copies_damaged_records)) {
+    if (!whole) {
         snprintf(what, sizeof what, "entry %llu", (unsigned long long)pass->run.last + 1);
         return damaged(storage, name, pass->offset + FRAME_HEADER_BYTES + pass->run.bytes, what);
     }
@@ -217,7 +216,7 @@ static enum status take_blocks(struct storage *storage, const char *name, struct
         return status;
     if (from == 0 && !take_header(pass, blocks, storage->packing->number))
         return damaged(storage, name, 0, "the segment's header");
-    if (file_bytes < pass->segment.bytes && !PLANTED_BUG(packing_hides_a_short_file))
+    if (file_bytes < pass->segment.bytes)
         return damaged(storage, name, file_bytes, "the end of the file");
     while (status == STATUS_OK && !pass->ended && pass->offset - from < size) {
         const size_t at = (size_t)(pass->offset - from);
@@ -281,8 +280,7 @@ static enum status begin(struct storage *storage, uint64_t leave)
     if (status != STATUS_OK)
         return status;
     /* Frames that were merged are half full at least. */
-    if (free < 2 * storage->index.segments[at].filled + 3 * DISK_BLOCK_BYTES + to_come + leave &&
-        !PLANTED_BUG(packing_takes_the_room_of_a_snapshot)) {
+    if (free < 2 * storage->index.segments[at].filled + 3 * DISK_BLOCK_BYTES + to_come + leave) {
         snprintf(storage->why, sizeof storage->why, "the disk has no room to pack file %s", packing->name);
         return STATUS_NO_SPACE;
     }
@@ -318,12 +316,12 @@ static enum status sync_copy(struct storage *storage, struct packing *packing)
     segment.packed = true;
     segment_encode(packing->blocks, &segment);
     enum status status = disk->write_at(disk, packing->file, 0, packing->blocks, DISK_BLOCK_BYTES);
-    if (status == STATUS_OK && !PLANTED_BUG(packed_file_is_not_synced))
+    if (status == STATUS_OK)
         status = disk->sync(disk, packing->file);
     (void)tell_disk(storage, status);
     disk->close(disk, packing->file);
     packing->file = NULL;
-    packing->phase = PLANTED_BUG(packed_file_is_not_read_back) ? PHASE_REPLACE : PHASE_CHECK;
+    packing->phase = PHASE_CHECK;
     return status;
 }
 
@@ -353,17 +351,13 @@ static enum status replace(struct storage *storage, struct packing *packing)
         (unsigned long long)packing->written, (unsigned long long)packing->source.segment.bytes);
     index_pack(&storage->index, packing->number, packing->written, packing->moved, packing->moved_count);
     struct held_segment *held = &storage->index.segments[packing->number - storage->index.oldest];
-    if (!PLANTED_BUG(packed_segment_counts_as_replaced))
-        (void)segment_file_id(disk, packing->number, &held->file_id);
-    return PLANTED_BUG(padded_file_is_freed_before_the_exchange_is_durable)
-               ? STATUS_OK
-               : tell_disk(storage, disk->sync_directory(disk));
+    (void)segment_file_id(disk, packing->number, &held->file_id);
+    return tell_disk(storage, disk->sync_directory(disk));
 }
 
 static enum status run_phase(struct storage *storage, struct packing *packing)
 {
-    if (packing->number < storage->index.oldest && packing->phase != PHASE_FREE &&
-        !PLANTED_BUG(packing_goes_on_after_compaction)) {
+    if (packing->number < storage->index.oldest && packing->phase != PHASE_FREE) {
         packing->phase = PHASE_DONE;
         return STATUS_OK;
     }
@@ -415,5 +409,5 @@ enum status storage_packing_step(struct storage *storage, uint64_t leave, bool *
         return status;
     storage->index.segments[number - storage->index.oldest].stays = true;
     const bool is_damage = status == STATUS_CORRUPT || status == STATUS_NOT_FOUND;
-    return is_damage && (reads_segment || PLANTED_BUG(bad_copy_counts_as_damage_of_the_log)) ? status : STATUS_IO;
+    return is_damage && reads_segment ? status : STATUS_IO;
 }

@@ -1,7 +1,6 @@
 /* storage/past.c - keeps and removes the files of the past, on the log thread. See storage/past.h. */
 #include "storage/past.h"
 
-#include "base/planted_bug.h"
 #include "storage/snapshot_file.h"
 #include "storage/storage_private.h"
 
@@ -85,7 +84,7 @@ enum status storage_finish_spare(struct storage *storage, uint64_t need)
     const enum status status = tail_finish_spare(&storage->tail, need);
     if (status != STATUS_NO_SPACE)
         return status;
-    const bool packed = !PLANTED_BUG(packing_keeps_the_room_of_the_log) && storage_end_packing(storage);
+    const bool packed = storage_end_packing(storage);
     if (storage_past_bytes(storage, true) == 0 && !packed)
         return status;
     (void)storage_trim_past(storage, 0, true, &none);

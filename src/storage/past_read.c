@@ -2,7 +2,6 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "storage/past_files.h"
 #include "storage/snapshot_file.h"
 #include "wire/pack.h"
@@ -178,7 +177,7 @@ static enum status check_layout(struct past_reader *reader, struct disk *disk, s
     size_t got = 0;
     const enum status status = read_blocks(reader, disk, file, 0, DISK_BLOCK_BYTES, &got);
     if (status != STATUS_OK || got < DISK_BLOCK_BYTES || !segment_decode(reader->blocks, &segment) ||
-        !segment.packed || PLANTED_BUG(past_is_read_at_offsets_from_before_packing))
+        !segment.packed)
         return status;
     if (span->last > span->frames[span->count - 1].last) /* a later segment may have cut the rest */
         span->last = span->frames[span->count - 1].last;

@@ -1,7 +1,6 @@
 /* storage/read_back.c - reads a log by whole frames: forward for applying, and backward for a node that mends its own and for
  * the scrub. See storage/storage.h. */
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "storage/storage_private.h"
 
 enum status storage_read_frames(struct storage *storage, raft_index first, raft_index last, uint64_t bytes_max,
@@ -9,7 +8,7 @@ enum status storage_read_frames(struct storage *storage, raft_index first, raft_
 {
     const struct log_index *index = &storage->index;
     CHECK(first <= last && last <= index->last.index);
-    if (first <= index_base(index).index || PLANTED_BUG(replay_reads_frame_by_frame))
+    if (first <= index_base(index).index)
         return storage_read(storage, first, last, bytes_max, records, got);
     size_t at = index_find(index, first);
     uint64_t bytes = frame_space(index->places[at].bytes);

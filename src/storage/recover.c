@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "storage/packing.h"
 #include "storage/rewrite.h"
 #include "storage/snapshot_file.h"
@@ -112,7 +111,7 @@ static enum status open_last(struct storage *storage, const struct log_end *end)
     storage->tail.offset = end->offset;
     segment_name(name, end->segment);
     enum status status = disk->open(disk, name, DISK_DIRECT, &storage->tail.file);
-    if (status != STATUS_OK || end->dirty == 0 || PLANTED_BUG(torn_end_is_not_cut))
+    if (status != STATUS_OK || end->dirty == 0)
         return status;
     storage->torn = end->torn;
     return tail_zero(disk, storage->tail.file, end->offset, end->dirty);
@@ -134,8 +133,7 @@ static enum status settle(struct storage *storage, const struct log_end *end)
     const bool never_begun = end->headless && !end->next;
     enum status status = tail_find_free(&storage->tail);
     /* Free files without a segment are left of a log that is gone. Their frames must not pass for those of this one. */
-    while (status == STATUS_OK && end->segment == 0 && storage->tail.free_count > 0 &&
-           !PLANTED_BUG(first_segment_reuses_a_file))
+    while (status == STATUS_OK && end->segment == 0 && storage->tail.free_count > 0)
         status = tail_drop_free(&storage->tail);
     storage->tail.number = end->number;
     storage->marked = end->marked;
@@ -187,7 +185,7 @@ static bool is_made_anew(const struct storage *storage, const struct log_end *en
     struct buffer why = {0};
     const bool never_voted = storage_check_vote(storage->disk, &vote, &why) == STATUS_OK && vote.term == 0;
     buffer_close(&why);
-    return never_voted && !PLANTED_BUG(recover_refuses_the_log_that_it_made);
+    return never_voted;
 }
 
 /* Nothing may be written to a log that ends before a committed entry. A frame there that looks torn may hold the last
@@ -197,8 +195,7 @@ static enum status check_end(const struct storage *storage, const struct log_end
 {
     char name[DISK_NAME_MAX];
     char text[400];
-    if (storage->index.last.index >= committed || PLANTED_BUG(committed_frame_is_erased) ||
-        (end->dirty == 0 && (is_made_anew(storage, end) || PLANTED_BUG(short_log_is_marked))))
+    if (storage->index.last.index >= committed || (end->dirty == 0 && is_made_anew(storage, end)))
         return STATUS_OK;
     segment_name(name, end->segment);
     snprintf(text, sizeof text,
@@ -246,8 +243,8 @@ enum status storage_open(struct disk *disk, const struct storage_options *option
     struct log_end end = {0};
     /* If only the process ended, not the machine, its last changes of the directory may not be durable yet. From here
      * on the node relies on them. */
-    enum status status = PLANTED_BUG(trust_files_that_are_not_synced) ? STATUS_OK : disk->sync_directory(disk);
-    if (status == STATUS_OK && !PLANTED_BUG(start_leaves_a_half_packed_file))
+    enum status status = disk->sync_directory(disk);
+    if (status == STATUS_OK)
         (void)disk->remove(disk, PACKING_FILE);
     if (status == STATUS_OK)
         status = rewrite_finish(disk, why);
@@ -308,7 +305,7 @@ static enum status holds(struct storage *storage, const struct storage_base *sna
         buffer_append_text(why, storage->why);
         return status;
     }
-    *held = same_base(&at, snapshot) || PLANTED_BUG(keep_log_that_conflicts_with_snapshot);
+    *held = same_base(&at, snapshot);
     if (!*held && (at.term == snapshot->term || at.index == index_base(&storage->index).index)) {
         char name[DISK_NAME_MAX];
         char line[400];

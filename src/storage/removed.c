@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "storage/packing.h"
 #include "storage/snapshot_file.h"
@@ -79,10 +78,9 @@ static enum status copy_back(struct storage *storage, struct held_file *held)
 {
     struct disk *disk = storage->disk;
     struct disk_file *copy = NULL;
-    const unsigned direct = PLANTED_BUG(copy_of_a_removed_file_is_not_durable) ? 0 : DISK_DIRECT;
     (void)storage_end_packing(storage);
     (void)disk->remove(disk, PACKING_FILE);
-    enum status status = disk->open(disk, PACKING_FILE, DISK_CREATE | DISK_EXCLUSIVE | direct, &copy);
+    enum status status = disk->open(disk, PACKING_FILE, DISK_CREATE | DISK_EXCLUSIVE | DISK_DIRECT, &copy);
     if (status != STATUS_OK)
         return note_reason(disk, held, status);
     status = copy_bytes(disk, held, copy);
@@ -106,10 +104,9 @@ static enum status give_name(struct storage *storage, struct held_file *held, en
     snprintf(aside, sizeof aside, "%.32s.replaced", held->name);
     enum status status = found == STATUS_OK ? STATUS_OK : copy_back(storage, held);
     held->is_lost = status != STATUS_OK;
-    if (status != STATUS_OK && found == STATUS_EXISTS && !PLANTED_BUG(older_copy_keeps_the_name) &&
-        disk->rename(disk, held->name, aside) == STATUS_OK)
+    if (status != STATUS_OK && found == STATUS_EXISTS && disk->rename(disk, held->name, aside) == STATUS_OK)
         (void)disk->sync_directory(disk);
-    if (status == STATUS_OK && !PLANTED_BUG(name_of_a_copy_is_not_synced))
+    if (status == STATUS_OK)
         status = note_reason(disk, held, disk->sync_directory(disk));
     if (status == STATUS_OK)
         (void)disk->remove(disk, aside);
@@ -121,7 +118,7 @@ static bool directory_is_removed(struct disk *disk)
 {
     uint64_t free = 0;
     uint64_t volume = 0;
-    return disk->space(disk, &free, &volume) == STATUS_NOT_FOUND && !PLANTED_BUG(emptied_directory_gets_a_log_file);
+    return disk->space(disk, &free, &volume) == STATUS_NOT_FOUND;
 }
 
 /* Returns OK unless the file is known to lack its name, and could not get it back. A removed directory is the caller's
@@ -133,7 +130,7 @@ static enum status put_back(struct storage *storage, struct held_file *held)
     if ((!is_gone && *held->unnamed == STATUS_OK) || directory_is_removed(storage->disk))
         return STATUS_OK;
     const enum status status = give_name(storage, held, found);
-    *held->unnamed = PLANTED_BUG(file_without_a_name_takes_entries) ? STATUS_OK : status;
+    *held->unnamed = status;
     if (status == STATUS_OK)
         LOG(LOG_WARN, "log", "file %s was %s while this node wrote to it; the node has put it back", held->name,
             found == STATUS_EXISTS ? "replaced" : "removed");
@@ -172,11 +169,8 @@ void storage_put_back(struct storage *storage)
 {
     struct disk *disk = storage->disk;
     struct held_segment *last = &storage->index.segments[storage->index.segments_count - 1];
-    if (storage->failed && PLANTED_BUG(failed_log_gives_its_removed_file_up))
-        return;
     tail_forget_removed(&storage->tail);
-    if (!PLANTED_BUG(look_overlooks_the_vote))
-        put_back_or_warn(storage, vote_file(&storage->vote));
+    put_back_or_warn(storage, vote_file(&storage->vote));
     put_back_or_warn(storage, last_segment(&storage->tail));
     if (disk->id_of_file(disk, storage->tail.file, &last->file_id) != STATUS_OK)
         last->file_id = 0;
@@ -185,11 +179,11 @@ void storage_put_back(struct storage *storage)
 enum status storage_put_vote_back(struct storage *storage)
 {
     struct held_file held = vote_file(&storage->vote);
-    const enum status status = PLANTED_BUG(vote_goes_into_a_replaced_file) ? STATUS_OK : put_back(storage, &held);
+    const enum status status = put_back(storage, &held);
     if (status == STATUS_OK)
         return status;
     tell_failure(&held, storage->why, sizeof storage->why);
-    storage->vote_is_lost = held.is_lost || PLANTED_BUG(unsynced_vote_counts_as_lost);
+    storage->vote_is_lost = held.is_lost;
     return status == STATUS_NO_SPACE ? status : STATUS_IO; /* the others would mean damage of the log */
 }
 
@@ -255,9 +249,9 @@ static bool segment_is_gone(struct storage *storage, size_t at)
     uint64_t *known = &storage->index.segments[at].file_id;
     uint64_t id = 0;
     const enum status status = segment_file_id(storage->disk, storage->index.oldest + at, &id);
-    if (status != STATUS_OK || *known == 0 || id == *known || PLANTED_BUG(replaced_segment_goes_unnoticed))
+    if (status != STATUS_OK || *known == 0 || id == *known)
         return status == STATUS_NOT_FOUND;
-    if (PLANTED_BUG(segment_with_a_new_id_counts_as_replaced) || !name_has_segment(storage, at))
+    if (!name_has_segment(storage, at))
         return true;
     *known = id;
     return false;
@@ -291,13 +285,13 @@ enum storage_loss storage_put_back_at_end(struct storage *storage, struct buffer
         return STORAGE_LOSS_DIRECTORY;
     }
     const raft_index removed = storage_removed_up_to(storage);
-    if (removed != 0 && !snapshot_has(storage->disk, removed) && !PLANTED_BUG(node_ends_well_without_earlier_files))
+    if (removed != 0 && !snapshot_has(storage->disk, removed))
         snprintf(text, sizeof text,
                  "files of the log with entries up to %llu were removed or replaced, and no snapshot has them",
                  (unsigned long long)removed);
     if (put_back(storage, &vote) != STATUS_OK && text[0] == 0)
         tell_failure(&vote, text, sizeof text);
-    if (put_back(storage, &last) != STATUS_OK && !PLANTED_BUG(node_ends_well_without_its_last_file))
+    if (put_back(storage, &last) != STATUS_OK)
         tell_failure(&last, text, sizeof text);
     if (vote.is_lost)
         tell_failure(&vote, text, sizeof text);

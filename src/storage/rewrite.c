@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "storage/past_files.h"
 
 static const char new_prefix[] = "log-new-";
@@ -55,7 +54,7 @@ static enum status put_in_place(struct disk *disk, uint64_t first)
     if (status == STATUS_OK)
         status = remove_listed(disk, "log-", &old, first);
     mem_free(old.list);
-    if (status == STATUS_OK && !PLANTED_BUG(rewrite_ends_before_names_are_durable))
+    if (status == STATUS_OK)
         status = disk->sync_directory(disk);
     if (status == STATUS_OK)
         status = disk->remove(disk, mark_name);
@@ -127,7 +126,7 @@ static enum status write_segment(struct rewrite *rewrite)
     if (status != STATUS_OK)
         return status;
     status = disk->write_at(disk, file, 0, rewrite->bytes.data, rewrite->bytes.size);
-    if (status == STATUS_OK && !PLANTED_BUG(rewritten_log_is_not_synced))
+    if (status == STATUS_OK)
         status = disk->sync(disk, file);
     disk->close(disk, file);
     return status;
@@ -181,7 +180,7 @@ enum status rewrite_commit(struct rewrite *rewrite)
     add_frame(rewrite, (struct frame){.type = FRAME_MARK, .first = rewrite->last.index + 1}, slice_make(NULL, 0));
     (void)add_zeros(rewrite, DISK_BLOCK_BYTES); /* for the next frame */
     enum status status = write_segment(rewrite);
-    if (status == STATUS_OK && !PLANTED_BUG(rewrite_counts_before_its_files_exist))
+    if (status == STATUS_OK)
         status = disk->sync_directory(disk);
     if (status == STATUS_OK)
         status = storage_put_file(disk, mark_name, slice_make(&rewrite->first, sizeof rewrite->first));

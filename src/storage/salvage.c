@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "storage/last_frame.h"
 
 enum { RECORD_ALIGNMENT = 8, SEGMENT_BLOCKS_LEAST = 4 };
@@ -103,7 +102,7 @@ static void add_flaws(struct salvage *salvage, raft_index index, uint64_t at, ra
     struct entry entry;
     end = end < salvage->size ? end : salvage->size;
     add_flaw(salvage, index++, at);
-    while (index <= last && at < end && !PLANTED_BUG(only_the_first_flaw_of_a_frame_is_named)) {
+    while (index <= last && at < end) {
         uint64_t next = at;
         const bool found = find_record(salvage, &next, end, &entry);
         const raft_index intact = found && entry.index <= last ? entry.index : last + 1;
@@ -212,7 +211,7 @@ static bool is_misplaced(const struct salvage *salvage, uint64_t before, uint64_
         number = frame.number;
         *behind = offset + frame_space(frame.bytes);
     }
-    return !fits && !PLANTED_BUG(misplaced_frame_ends_the_log);
+    return !fits;
 }
 
 /* True if the file has a frame that is newer than `number`, with another salt than `salt`. NULL: with any. */
@@ -250,7 +249,7 @@ static struct slice bytes_from(const struct salvage *salvage, uint64_t offset)
 /* True if a damaged header shows that entries were written at `offset`, or that some frame was written after it. */
 static bool has_damaged_header(const struct salvage *salvage, uint64_t offset, const struct segment *segment)
 {
-    if (offset >= salvage->size || PLANTED_BUG(mended_log_ends_before_a_damaged_header))
+    if (offset >= salvage->size)
         return false;
     const struct last_frame last = {
         .segment = segment, .chain = salvage->end.chain, .bytes = bytes_from(salvage, offset)};
@@ -281,7 +280,7 @@ static void judge_newest(const struct survey *survey, const struct segment *segm
     const enum last_frame_verdict verdict = last_frame_judge(&last, &repaired, &space);
     mem_free(repaired);
     memcpy(&padding, salvage->bytes + behind - sizeof padding, sizeof padding);
-    if (verdict == LAST_FRAME_DAMAGED && padding != 0 && !PLANTED_BUG(garbage_ends_with_the_last_frame))
+    if (verdict == LAST_FRAME_DAMAGED && padding != 0)
         salvage->end_known = false;
     salvage->may_be_torn = verdict == LAST_FRAME_TORN && !is_proven_whole(salvage, behind, segment->salt);
     salvage->before_torn = survey->before;
@@ -292,8 +291,7 @@ static void judge_overlap(const struct survey *survey, const struct segment *seg
 {
     struct salvage *salvage = survey->salvage;
     const struct step *step = &survey->steps[survey->steps[0].number + 1 == salvage->write_number ? 1 : 0];
-    if (step->behind == 0 || step->behind >= salvage->size || step->number + 2 != salvage->write_number ||
-        PLANTED_BUG(damaged_log_waits_for_two_torn_writes))
+    if (step->behind == 0 || step->behind >= salvage->size || step->number + 2 != salvage->write_number)
         return;
     const struct last_frame first = {.segment = segment,
                                      .number = step->number + 1,
@@ -323,7 +321,7 @@ static void see_unbegun(struct salvage *salvage, bool end_known)
     struct frame first;
     salvage->end_known = end_known;
     if (salvage->size >= 2 * DISK_BLOCK_BYTES && frame_decode(salvage->bytes + DISK_BLOCK_BYTES, &first) &&
-        first.number <= salvage->write_number && !PLANTED_BUG(padded_file_brings_cut_entries_back))
+        first.number <= salvage->write_number)
         leave_over(salvage, 0);
 }
 
@@ -369,11 +367,9 @@ static void see_file(struct survey *survey, bool adjacent)
     const bool misplaced = !segment.packed && is_misplaced(salvage, before, salt, &behind_all);
     const uint64_t next_frame = misplaced ? behind_all : behind > 0 ? behind : DISK_BLOCK_BYTES;
     const bool whole = next_frame < salvage->size && (!header || salvage->size >= segment.bytes);
-    salvage->end_known = (!survey->next || PLANTED_BUG(missing_last_segment_ends_the_log)) &&
-                         (whole || PLANTED_BUG(short_segment_ends_the_log));
+    salvage->end_known = !survey->next && whole;
     if (misplaced || has_damaged_header(salvage, next_frame, &segment) ||
-        unreadable_at(&salvage->unreadable, next_frame) ||
-        (segment.packed && !PLANTED_BUG(mended_log_ends_with_a_packed_segment)))
+        unreadable_at(&salvage->unreadable, next_frame) || segment.packed)
         salvage->end_known = false;
     if (salvage->end_known && survey->flawed != 0 && behind < salvage->size)
         judge_newest(survey, &segment, behind);

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "storage/last_frame.h"
 #include "storage/log.h"
@@ -56,8 +55,7 @@ static const char *scan_records(struct scan *scan, uint64_t offset, const struct
     for (uint32_t i = 0; i < frame->count; i++) {
         struct entry entry;
         struct slice rest = slice_make(scan->bytes + at, (size_t)(end - at));
-        enum status status = show || PLANTED_BUG(record_checksums_ignored_at_recovery) ? entry_peek(rest, &entry)
-                                                                                       : entry_decode(rest, &entry);
+        enum status status = show ? entry_peek(rest, &entry) : entry_decode(rest, &entry);
         *bad = at;
         scan->absurd = status == STATUS_INVALID;
         if (scan->absurd)
@@ -75,9 +73,6 @@ static const char *scan_records(struct scan *scan, uint64_t offset, const struct
     *bad = at;
     if (at != end)
         return "a frame is longer than its records";
-    if (PLANTED_BUG(rot_in_padding_is_damage) &&
-        !log_is_zeros(scan->bytes + at, offset + frame_space(frame->bytes) - at))
-        return "the padding of a frame is not zero";
     return NULL;
 }
 
@@ -100,8 +95,7 @@ static bool frames_follow(const struct scan *scan, uint64_t offset, uint64_t num
         if (frame_decode(scan->bytes + at, &frame) && (salt == NULL || frame.salt == *salt) &&
             frame.number > number)
             return true;
-        if (at > offset && salt != NULL && last_frame_is_damaged_header(scan->bytes + at, *salt) &&
-            !PLANTED_BUG(damaged_header_hides_a_lost_frame))
+        if (at > offset && salt != NULL && last_frame_is_damaged_header(scan->bytes + at, *salt))
             return true;
     }
     return false;
@@ -115,8 +109,7 @@ static enum status write_repaired(struct scan *scan, uint64_t offset, const uint
     enum status status = scan->disk->open(scan->disk, scan->file, DISK_DIRECT, &file);
     if (status != STATUS_OK)
         return status;
-    if (!PLANTED_BUG(repaired_frame_is_not_written))
-        status = scan->disk->write_at(scan->disk, file, offset, frame, space);
+    status = scan->disk->write_at(scan->disk, file, offset, frame, space);
     scan->disk->close(scan->disk, file);
     memcpy(scan->bytes + offset, frame, space);
     if (status == STATUS_OK)
@@ -137,10 +130,8 @@ static enum status judge(struct scan *scan, uint64_t offset, uint64_t bad, const
                                     .bytes = slice_make(scan->bytes + offset, (size_t)(scan->size - offset))};
     uint8_t *frame = NULL;
     size_t space = 0;
-    if (scan->absurd || (scan->segment.packed && !PLANTED_BUG(packed_segment_ends_the_log)))
+    if (scan->absurd || scan->segment.packed)
         return damaged(scan, bad, what);
-    if (PLANTED_BUG(damage_counts_as_end_of_log))
-        return STATUS_OK;
     const size_t second = last_frame_find_second(&last);
     scan->second = second > 0 ? offset + second : 0;
     if (frames_follow(scan, offset, last.number, &scan->segment.salt, scan->second))
@@ -163,12 +154,11 @@ static void end_at(struct scan *scan, uint64_t offset)
     struct frame frame;
     bool header = frame_decode(scan->bytes + offset, &frame);
     bool past = header && (frame.salt != scan->segment.salt || frame.number <= end->number);
-    end->dirty =
-        scan->segment.reused || PLANTED_BUG(torn_write_counts_as_next_one) ? DISK_BLOCK_BYTES : scan->size - offset;
+    end->dirty = scan->segment.reused ? DISK_BLOCK_BYTES : scan->size - offset;
     if (past && end->dirty == DISK_BLOCK_BYTES)
         end->dirty = 0;
     /* Its header must go, too. Else it would follow the next frame that is written here. */
-    if (scan->second > 0 && scan->segment.reused && !PLANTED_BUG(second_write_outlives_the_torn_first))
+    if (scan->second > 0 && scan->segment.reused)
         end->dirty = scan->second + DISK_BLOCK_BYTES - offset;
     while (end->dirty > 0 && log_is_zeros(scan->bytes + offset + end->dirty - DISK_BLOCK_BYTES, DISK_BLOCK_BYTES))
         end->dirty -= DISK_BLOCK_BYTES;
@@ -254,7 +244,7 @@ static enum status read_into(struct disk *disk, uint64_t number, bool sync, uint
     enum status status = disk->open(disk, name, DISK_DIRECT, &file);
     if (status != STATUS_OK)
         return status;
-    if (sync && !PLANTED_BUG(trust_files_that_are_not_synced))
+    if (sync)
         status = disk->sync(disk, file);
     if (status == STATUS_OK)
         status = disk->size(disk, file, size);
@@ -292,14 +282,12 @@ static bool is_headless(const struct scan *scan, uint64_t number)
     if (end->segment == 0 && number != 1)
         return false;
     if (scan->size < DISK_BLOCK_BYTES) /* a file has its size before it gets its name */
-        return end->segment == 0 || PLANTED_BUG(emptied_segment_was_never_begun);
+        return end->segment == 0;
     if (!log_is_zeros(scan->bytes, DISK_BLOCK_BYTES) || unreadable_at(&scan->unreadable, DISK_BLOCK_BYTES))
         return false;
-    if (PLANTED_BUG(damaged_header_ends_the_log))
-        return true;
     struct frame first;
     if (!end->next && scan->size >= 2 * DISK_BLOCK_BYTES && frame_decode(scan->bytes + DISK_BLOCK_BYTES, &first) &&
-        first.number <= end->number && !PLANTED_BUG(old_records_count_as_frames))
+        first.number <= end->number)
         return true;
     return !frames_follow(scan, 0, end->number, end->next ? &end->next_salt : NULL, 0);
 }

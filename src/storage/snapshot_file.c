@@ -7,7 +7,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "storage/names.h"
 #include "storage/snapshot_private.h"
 
@@ -109,12 +108,11 @@ enum status snapshot_publish(struct disk *disk, const char *name, raft_index ind
     enum status status = disk->open(disk, name, DISK_PAST_CACHE, &file);
     if (status != STATUS_OK)
         return status;
-    if (!PLANTED_BUG(publish_a_snapshot_before_its_sync))
-        status = disk->sync(disk, file);
+    status = disk->sync(disk, file);
     disk->close(disk, file);
     if (status == STATUS_OK)
         status = disk->rename(disk, name, final);
-    if (status == STATUS_OK && !PLANTED_BUG(publish_without_a_directory_sync))
+    if (status == STATUS_OK)
         status = disk->sync_directory(disk);
     return status;
 }

@@ -10,7 +10,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "storage/snapshot_private.h"
 
 struct snapshot_reader {
@@ -212,8 +211,7 @@ static enum status read_stored(struct snapshot_reader *reader, struct chunk_head
     if (status != STATUS_OK)
         return status;
     reader->stored.size = header->stored;
-    if (header->hash != chunk_hash(reader->chunk, reader->chunks, bytes, buffer_slice(&reader->stored)) &&
-        !PLANTED_BUG(chunk_hashes_are_not_compared))
+    if (header->hash != chunk_hash(reader->chunk, reader->chunks, bytes, buffer_slice(&reader->stored)))
         return say(reader, STATUS_CORRUPT, reader->offset, "chunk %llu does not agree with its hash",
                    (unsigned long long)reader->chunks);
     return STATUS_OK;
@@ -326,8 +324,7 @@ enum status snapshot_scrub(struct disk *disk, const char *name, uint64_t bytes, 
         return status;
     }
     if (scrub->reader == NULL) {
-        if (!PLANTED_BUG(scrub_reads_the_page_cache))
-            (void)disk->sync(disk, file); /* so reads come from the disk; a read-only one may refuse */
+        (void)disk->sync(disk, file); /* so reads come from the disk; a read-only one may refuse */
         status = begin_reading(disk, name, file, &scrub->reader);
     }
     struct snapshot_reader *reader = scrub->reader;
@@ -337,7 +334,7 @@ enum status snapshot_scrub(struct disk *disk, const char *name, uint64_t bytes, 
         status = scrub_chunks(reader, bytes, &end);
     if (status != STATUS_OK)
         buffer_append_text(why, reader->why);
-    if (reader->unreadable && !PLANTED_BUG(unreadable_snapshot_counts_as_whole))
+    if (reader->unreadable)
         status = STATUS_CORRUPT;
     scrub->seal = reader->seal;
     scrub->read = reader->offset - from;
@@ -444,7 +441,7 @@ static enum status settle_in(struct disk *disk)
     enum status status = disk->open(disk, SNAPSHOT_IN, 0, &file);
     if (status != STATUS_OK)
         return status;
-    status = PLANTED_BUG(resume_after_chunks_never_synced) ? STATUS_OK : disk->sync(disk, file);
+    status = disk->sync(disk, file);
     disk->close(disk, file);
     return status;
 }
@@ -475,8 +472,6 @@ enum status snapshot_resume_at(struct disk *disk, uint64_t *offset, struct buffe
     }
     if (status == STATUS_OK || status == STATUS_CORRUPT) {
         *offset = end && status == STATUS_OK ? reader->file_bytes : reader->offset;
-        if (PLANTED_BUG(resume_after_a_torn_chunk))
-            *offset = reader->file_bytes;
         buffer_append(head, reader->head.data, reader->head.size);
         status = *offset < reader->file_bytes ? disk->resize(disk, reader->file, *offset) : STATUS_OK;
     }

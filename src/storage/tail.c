@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 
 enum { PREPARE_BYTES = 1024 * 1024 };
 
@@ -53,8 +52,7 @@ static enum status blank(struct disk *disk, struct disk_file *file)
     uint8_t *blocks = mem_alloc_aligned(DISK_BLOCK_BYTES, size);
     memset(blocks, 0, size);
     frame_encode(blocks + DISK_BLOCK_BYTES, &void_frame);
-    const enum status status = disk->write_at(
-        disk, file, 0, blocks, PLANTED_BUG(reused_file_keeps_its_first_frame) ? DISK_BLOCK_BYTES : size);
+    const enum status status = disk->write_at(disk, file, 0, blocks, size);
     mem_free(blocks);
     return status;
 }
@@ -77,7 +75,7 @@ static enum status reuse(struct tail *tail)
     if (status != STATUS_OK)
         return status;
     status = disk->size(disk, tail->spare, &bytes);
-    if (status == STATUS_OK && !PLANTED_BUG(reused_file_keeps_its_old_header))
+    if (status == STATUS_OK)
         status = blank(disk, tail->spare);
     if (status != STATUS_OK)
         return give_spare_up(tail, status);
@@ -183,7 +181,7 @@ enum status tail_roll(struct tail *tail, const struct storage_base *base)
                            .base = *base,
                            .reused = tail->spare_reused};
     enum status status = names_rename_to_segment(disk, spare_name, next.number);
-    if (status == STATUS_OK && !PLANTED_BUG(use_segment_before_name_is_durable))
+    if (status == STATUS_OK)
         status = disk->sync_directory(disk);
     if (status == STATUS_OK && tail->file != NULL)
         status = write_next(tail, next.salt);
@@ -274,7 +272,7 @@ enum status tail_give_back(struct tail *tail, uint64_t number, uint64_t bytes, b
         status = STATUS_OK;
     *gone = status == STATUS_OK;
     tail->renamed = keep ? number : 0;
-    if (status == STATUS_OK && !PLANTED_BUG(segment_removal_is_not_synced))
+    if (status == STATUS_OK)
         status = disk->sync_directory(disk);
     if (status == STATUS_OK)
         tail_note_synced(tail);
@@ -298,7 +296,7 @@ bool tail_take_free(struct tail *tail, const char *name, uint64_t number, uint64
 
 void tail_note_synced(struct tail *tail)
 {
-    if (tail->renamed > 0 && !PLANTED_BUG(failed_directory_sync_loses_a_file))
+    if (tail->renamed > 0)
         tail->free[tail->free_count++] = tail->renamed;
     tail->renamed = 0;
 }

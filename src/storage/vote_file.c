@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "storage/storage.h"
 
@@ -37,9 +36,8 @@ static bool take(const uint8_t *block, struct vote_file *vote)
     memcpy(&magic, block + 4, 4);
     memcpy(&counter, block + 8, 8);
     memcpy(&term, block + 16, 8);
-    bool whole = crc == crc32c(0, block + 4, VOTE_BYTES - 4) || PLANTED_BUG(vote_checksum_is_not_compared);
-    bool sane = counter > 0 && counter <= RAFT_NUMBER_MAX &&
-                (term <= RAFT_NUMBER_MAX || PLANTED_BUG(stored_vote_term_has_no_bound));
+    bool whole = crc == crc32c(0, block + 4, VOTE_BYTES - 4);
+    bool sane = counter > 0 && counter <= RAFT_NUMBER_MAX && term <= RAFT_NUMBER_MAX;
     if (magic != VOTE_MAGIC || !whole || !sane)
         return false;
     if (counter > vote->counter) {
@@ -54,7 +52,7 @@ static bool take(const uint8_t *block, struct vote_file *vote)
 static enum status write_slots(struct disk *disk, struct vote_file *vote, uint64_t first)
 {
     fill(vote->block, vote->counter, vote->term, vote->voted_for);
-    for (uint64_t i = 0; i < (PLANTED_BUG(vote_is_written_to_one_slot) ? 1 : SLOTS); i++) {
+    for (uint64_t i = 0; i < SLOTS; i++) {
         uint64_t slot = (first + i) % SLOTS;
         enum status status =
             disk->write_at(disk, vote->file, slot * DISK_BLOCK_BYTES, vote->block, DISK_BLOCK_BYTES);
@@ -99,7 +97,7 @@ static enum status read_slots(struct disk *disk, struct vote_file *vote, struct 
     if (good > 0) {
         if (good < SLOTS)
             LOG(LOG_WARN, "log", "one of the two slots of file vote was damaged; it was repaired from the other");
-        if (newest == SLOTS || (good == SLOTS && PLANTED_BUG(differing_vote_slots_are_not_mended)))
+        if (newest == SLOTS)
             return STATUS_OK;
         /* The slots differ after a crash between the two writes. Both must hold the newest vote before the node acts on
          * it. Write the older slot first, because the node may already have acted on the newer one. */
@@ -130,7 +128,7 @@ enum status vote_file_open(struct disk *disk, bool create, struct vote_file *vot
     vote->block = mem_alloc_aligned(DISK_BLOCK_BYTES, DISK_BLOCK_BYTES);
     uint64_t size = 0;
     /* The node relies on what it read, so make it durable. */
-    status = made || PLANTED_BUG(trust_files_that_are_not_synced) ? STATUS_OK : disk->sync(disk, vote->file);
+    status = made ? STATUS_OK : disk->sync(disk, vote->file);
     if (status == STATUS_OK)
         status = disk->size(disk, vote->file, &size);
     if (status == STATUS_OK && create && size < SLOTS * DISK_BLOCK_BYTES)
@@ -151,8 +149,6 @@ enum status vote_file_open(struct disk *disk, bool create, struct vote_file *vot
 enum status vote_file_write(struct disk *disk, struct vote_file *vote, raft_term term, node_id voted_for)
 {
     CHECK(term >= vote->term);
-    if (PLANTED_BUG(vote_is_never_written))
-        return STATUS_OK;
     vote->counter++;
     vote->term = term;
     vote->voted_for = voted_for;

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/checksum.h"
-#include "base/planted_bug.h"
 
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "records are written as they lie in memory");
 
@@ -70,7 +69,7 @@ enum status entry_decode(struct slice bytes, struct entry *entry)
             return STATUS_CORRUPT;
     const bool sane =
         entry->index <= RAFT_NUMBER_MAX && entry->term <= RAFT_NUMBER_MAX && entry->stamp_ms <= RAFT_NUMBER_MAX;
-    return sane || PLANTED_BUG(entry_numbers_have_no_bound) ? STATUS_OK : STATUS_INVALID;
+    return sane ? STATUS_OK : STATUS_INVALID;
 }
 
 uint64_t entry_chain(struct slice record, uint64_t previous_chain)

@@ -3,7 +3,6 @@
 #define WIRE_FIELDS_H
 
 #include "base/checksum.h"
-#include "base/planted_bug.h"
 #include "raft/types.h"
 #include "wire/pack.h"
 
@@ -42,7 +41,7 @@ static inline uint64_t field_u64(struct fields *fields, uint64_t max)
 /* Reads an index, term, round, time or count. A value above RAFT_NUMBER_MAX is invalid. */
 static inline uint64_t field_number(struct fields *fields)
 {
-    return field_u64(fields, PLANTED_BUG(message_numbers_have_no_bound) ? UINT64_MAX : RAFT_NUMBER_MAX);
+    return field_u64(fields, RAFT_NUMBER_MAX);
 }
 
 static inline bool field_boolean(struct fields *fields)

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/planted_bug.h"
 #include "wire/json_read.h"
 #include "wire/json_write.h"
 
@@ -116,7 +115,7 @@ static bool pack_number_word(struct slice word, struct buffer *out)
     const bool same = json_write(&printed, slice_make(out->data + start, out->size - start)) == STATUS_OK &&
                       slice_equal(buffer_slice(&printed), word);
     buffer_close(&printed);
-    if (same || PLANTED_BUG(number_in_an_address_is_rounded))
+    if (same)
         return true;
     out->size = start;
     return false;

@@ -6,7 +6,6 @@
 #include <llhttp.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 
 enum {
     LINE_ENDS = 4,                              /* bytes behind the last field of a head */
@@ -318,10 +317,7 @@ enum http_state http_read(struct http_reader *reader, struct slice bytes, size_t
         return HTTP_AT_END;
     if (reader->state == HTTP_AT_FAULT)
         return HTTP_AT_FAULT;
-    if (PLANTED_BUG(http_request_in_pieces_loses_its_start) && reader->passed > 0)
-        reader->base = bytes.data + reader->passed;
-    else
-        reader->base = bytes.data;
+    reader->base = bytes.data;
     parser->data = reader; /* the owner may have moved it */
     const char *from = (const char *)bytes.data + reader->passed;
     enum llhttp_errno fault = llhttp_execute(parser, from, bytes.size - reader->passed);
@@ -336,8 +332,7 @@ enum http_state http_read(struct http_reader *reader, struct slice bytes, size_t
     else if (reader->state == HTTP_AT_HEAD && bytes.size > HTTP_HEAD_BYTES_MAX + LINE_ENDS)
         refuse(reader, 431, head_too_large);
     else if (reader->state == HTTP_AT_BODY && (parser->flags & F_CHUNKED) != 0 &&
-             bytes.size > HTTP_HEAD_BYTES_MAX + CHUNKED_BYTES_MAX &&
-             !PLANTED_BUG(chunks_may_have_any_size_around_them))
+             bytes.size > HTTP_HEAD_BYTES_MAX + CHUNKED_BYTES_MAX)
         refuse(reader, 413, "the chunks of a request are larger than 4 MiB, with what is around them");
     else if (reader->state == HTTP_AT_BODY && (parser->flags & F_CHUNKED) == 0)
         *used = bytes.size + (size_t)parser->content_length; /* llhttp counts it down */

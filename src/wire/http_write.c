@@ -6,7 +6,6 @@
 #include <time.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "wire/error.h"
 #include "wire/json_write.h"
 
@@ -119,7 +118,7 @@ size_t http_write_head(struct buffer *out, const struct http_head *head)
         field(out, "Retry-After: ", "1");
     if (head->shared)
         write_sharing(out, head->origin);
-    if (head->policy != NULL && !PLANTED_BUG(page_may_load_from_anywhere))
+    if (head->policy != NULL)
         field(out, "Content-Security-Policy: ", head->policy);
     if (head->stream)
         field(out, "X-Accel-Buffering: ", "no"); /* otherwise nginx holds events back until its buffer is full */

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/checksum.h"
-#include "base/planted_bug.h"
 #include "wire/fields.h"
 #include "wire/pack.h"
 

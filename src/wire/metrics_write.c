@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/escape.h"
-#include "base/planted_bug.h"
 
 enum { LABEL_BYTES_MAX = 1024, NAME_BYTES_MAX = 128 };
 
@@ -102,7 +101,7 @@ void metrics_histogram(struct buffer *out, const char *name, const struct metric
     labels[own].name = "le";
     snprintf(whole, sizeof whole, "%s_bucket", name);
     for (size_t i = 0; i < METRICS_BUCKETS; i++) { /* each has those below it, too */
-        count = (PLANTED_BUG(buckets_do_not_add_up) ? 0 : count) + histogram->counts[i];
+        count = count + histogram->counts[i];
         labels[own].value = slice_text(bounds[i].seconds);
         metrics_sample(out, whole, labels, own + 1, (double)count);
     }

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "wire/pack.h"
 
 static const uint64_t seq_max = (uint64_t)1 << 53;
@@ -106,7 +105,7 @@ static const char *read_id(struct pack_reader *reader, struct request *request)
     request->id = 0;
     *reader = before;
     if (pack_read(reader, &item) == STATUS_OK && item.type >= PACK_INT && item.type <= PACK_STR &&
-        reader->at - before.at <= REQUEST_ODD_ID_MAX && !PLANTED_BUG(unusual_request_id_gets_no_answer))
+        reader->at - before.at <= REQUEST_ODD_ID_MAX)
         request->odd_id = slice_make(before.at, (size_t)(reader->at - before.at));
     return "the second element is the request's id, a whole number from 0 to 2^32 - 1";
 }
@@ -218,7 +217,7 @@ enum status request_decode(struct slice bytes, struct pack_walk *walk, struct re
     struct pack_walk own;
     *answerable = false;
     *why = NULL;
-    if (walk == NULL || PLANTED_BUG(request_in_pieces_is_parsed_anew)) {
+    if (walk == NULL) {
         walk = &own;
         pack_walk_begin(walk, true);
     }

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "wire/resp_write.h"
 
 enum { DIGITS_MAX = 9 };
@@ -59,8 +58,6 @@ static enum status read_head(struct slice bytes, struct resp_walk *walk, const c
 enum status resp_read(struct slice bytes, struct resp_walk *walk, size_t *need, const char **why)
 {
     *need = 0;
-    if (PLANTED_BUG(redis_request_in_pieces_is_read_anew))
-        *walk = (struct resp_walk){0};
     if (!walk->begun) {
         enum status status = read_head(bytes, walk, why);
         if (status != STATUS_OK)
@@ -72,8 +69,7 @@ enum status resp_read(struct slice bytes, struct resp_walk *walk, size_t *need, 
         enum status status = read_count(bytes, &at, '$', &size);
         if (status == STATUS_INVALID)
             return refuse(status, "each word of a request begins with $ and its size in bytes", why);
-        if (status == STATUS_TOO_LARGE || (status == STATUS_OK && at + size + 2 > RESP_REQUEST_BYTES_MAX &&
-                                           !PLANTED_BUG(redis_request_of_any_size)))
+        if (status == STATUS_TOO_LARGE || (status == STATUS_OK && at + size + 2 > RESP_REQUEST_BYTES_MAX))
             return refuse(STATUS_TOO_LARGE, "a request has at most 2 MiB", why);
         if (status == STATUS_INCOMPLETE)
             return status;

@@ -1,7 +1,6 @@
 /* wire/resp_write.c - see wire/resp_write.h. */
 #include "wire/resp_write.h"
 
-#include "base/planted_bug.h"
 #include "wire/error.h"
 #include "wire/json_write.h"
 #include "wire/pack.h"
@@ -83,7 +82,7 @@ void resp_simple(struct buffer *out, const char *word)
 static void plain(struct buffer *out, struct slice text)
 {
     for (size_t i = 0; i < text.size; i++) {
-        const bool control = text.data[i] < 0x20 && !PLANTED_BUG(error_for_redis_of_several_lines);
+        const bool control = text.data[i] < 0x20;
         buffer_append_byte(out, control ? ' ' : text.data[i]);
     }
 }

@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "wire/pack.h"
 
 struct access_user {
@@ -59,7 +58,7 @@ void access_free(struct access *access)
 
 static bool is_valid(const struct access_user *user, uint64_t now_ms)
 {
-    return user->ends_ms == 0 || user->ends_ms > now_ms || PLANTED_BUG(token_never_ends);
+    return user->ends_ms == 0 || user->ends_ms > now_ms;
 }
 
 const struct access_user *access_by_hash(const struct access *access, const uint8_t hash[ACCESS_HASH_BYTES],

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "machine/apply/changes.h"
 #include "machine/apply/run_entry.h"
 #include "rows/host_rows.h"
@@ -158,12 +157,11 @@ enum vm_outcome machine_apply_due(struct machine *machine, bool skipped)
     for (int i = 0; i < TIMER_DUE_MAX && outcome == VM_OK; i++) {
         struct vm_mark made = vm_savepoint(machine->vm);
         if (!deadline_first_of_all(machine->tree, &due) || due.deadline_ms > machine->now_ms ||
-            (is_armed_since(machine, &due, last_id) && !PLANTED_BUG(new_timer_fires_in_same_entry)))
+            is_armed_since(machine, &due, last_id))
             break;
         if (made.events > machine->limits.events || made.events_bytes >= machine->limits.event_bytes)
             break; /* the rest waits: an entry's events are bounded */
-        if (machine->limits.runtime >= 2 && vm_spent(machine->vm) - spent >= machine->limits.budget &&
-            !PLANTED_BUG(one_entry_spends_all_timer_budgets))
+        if (machine->limits.runtime >= 2 && vm_spent(machine->vm) - spent >= machine->limits.budget)
             break; /* and so are its instructions */
         if (machine->limits.state_bytes > 0 && tree_written(machine->tree) > machine->limits.state_bytes / 16)
             break; /* and its writes, so that a timer is not refused for those of others */

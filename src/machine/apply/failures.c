@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "rows/host_rows.h"
 #include "state/key.h"
 #include "wire/error.h"
@@ -70,7 +69,7 @@ void failures_note(struct machine *machine, const char *what, struct slice code,
 {
     struct buffer key = {0};
     struct buffer value = {0};
-    if (machine->limits.runtime < 2 || PLANTED_BUG(status_hides_failed_timers))
+    if (machine->limits.runtime < 2)
         return;
     pack_array(&value, 3);
     pack_u64(&value, machine->entry->index);
@@ -82,8 +81,6 @@ void failures_note(struct machine *machine, const char *what, struct slice code,
     (void)tree_put(machine->tree, buffer_slice(&key), buffer_slice(&value));
     if (row_count(machine->tree, HOST_COUNTERS, slice_text(FAILURE)) > FAILURES_MAX)
         remove_oldest(machine);
-    if (PLANTED_BUG(failed_timer_runs_all_live_queries))
-        machine->catalog_version++;
     machine->info_version++;
     buffer_close(&key);
     buffer_close(&value);

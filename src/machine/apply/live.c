@@ -5,7 +5,6 @@
 #include "base/checksum.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "rows/read_notes.h"
 #include "state/tree.h"
 
@@ -293,10 +292,9 @@ static void hit_ranges(struct live *live, const struct place *root, struct slice
 static void hit_key(struct live *live, struct slice key, uint32_t only)
 {
     for (const struct place *place = *bucket_of(live, key); place != NULL; place = place->next)
-        if (slice_equal(lo_of(place), key) && !PLANTED_BUG(live_query_misses_changes_of_a_key))
+        if (slice_equal(lo_of(place), key))
             hit(live, place->query, only);
-    if (!PLANTED_BUG(live_query_misses_changes_in_a_range))
-        hit_ranges(live, live->ranges, key, only);
+    hit_ranges(live, live->ranges, key, only);
 }
 
 /* Hits the query if one of its places may have been changed after entry `at`. */
@@ -350,8 +348,7 @@ void live_put(struct live *live, uint32_t query, struct read_notes *notes, raft_
     struct read_place place;
     while (read_notes_next(&rest, &place))
         add_place(live, query, &place);
-    if (!PLANTED_BUG(live_query_misses_changes_while_it_ran))
-        look_back(live, query, at);
+    look_back(live, query, at);
 }
 
 /* Drops the older half of the changes. */

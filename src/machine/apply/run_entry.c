@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "machine/apply/changes.h"
 #include "machine/apply/failures.h"
@@ -31,7 +30,7 @@ void machine_begin(struct machine *machine, const struct entry *entry, uint64_t 
                              .seed = machine_seed(machine->cluster_id, entry->index),
                              .session = ticket != NULL ? ticket->session : (struct slice){0},
                              .user = ticket != NULL ? ticket->user : (struct slice){0}};
-    facts.seed += PLANTED_BUG(random_numbers_differ_between_nodes) ? (uint64_t)(uintptr_t)machine : 0;
+    facts.seed += 0;
     if (part > 0)
         facts.seed = hash64_of_two(facts.seed, part);
     vm_begin(machine->vm, &facts, &machine->limits);
@@ -136,11 +135,10 @@ enum vm_outcome machine_call_all(struct machine *machine, struct slice list, str
             outcome = call_of_batch(machine, name, args, &one);
         if (outcome == VM_OK)
             outcome = check_answers(machine, result->size - start + one.size, &one);
-        if (outcome == VM_REFUSED && machine->limits.runtime >= 2 && !PLANTED_BUG(refused_batch_hides_the_command))
+        if (outcome == VM_REFUSED && machine->limits.runtime >= 2)
             name_command(&one, i + 1);
         if (outcome != VM_OK) {
-            if (!PLANTED_BUG(failed_batch_keeps_its_first_commands))
-                vm_rollback(machine->vm, mark);
+            vm_rollback(machine->vm, mark);
             result->size = start;
         }
         buffer_append(result, one.data, one.size);
@@ -171,7 +169,7 @@ enum vm_outcome machine_run_part(struct machine *machine, const char *what, mach
 {
     struct buffer result = {0};
     machine->parts++;
-    if (skip_has_part(machine, machine->parts) && !PLANTED_BUG(skipped_timer_loses_its_neighbours)) {
+    if (skip_has_part(machine, machine->parts)) {
         LOG(LOG_WARN, "machine", "%s is skipped at entry %llu", what, (unsigned long long)machine->entry->index);
         return VM_OK;
     }

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "script/module/schedule.h"
 #include "wire/pack.h"
 
@@ -94,8 +93,7 @@ static void look_at(void *context, const struct deadline *due, struct slice what
         return;
     for (size_t i = 0; i < following->count; i++) {
         struct declared *one = &following->list[i];
-        if (slice_equal(slice_text(one->timer), timer) && schedule_same_times(one->schedule, &schedule) &&
-            !PLANTED_BUG(deploy_restarts_every_schedule)) {
+        if (slice_equal(slice_text(one->timer), timer) && schedule_same_times(one->schedule, &schedule)) {
             one->waits = true;
             one->due = *due;
             return;
@@ -107,7 +105,7 @@ static void look_at(void *context, const struct deadline *due, struct slice what
 /* A leader with a fault may have set cluster time so high that there is no later deadline. Then a series ends. */
 static bool can_come(uint64_t deadline_ms)
 {
-    return deadline_ms <= DEADLINE_TIME_MAX || PLANTED_BUG(schedule_outlives_time);
+    return deadline_ms <= DEADLINE_TIME_MAX;
 }
 
 /* Writes the row of a timer: a new one, or the one that waits, for what becomes of missed runs may have changed. */
@@ -161,7 +159,7 @@ void schedule_replan(struct machine *machine)
 /* From where on missed runs are made up for one by one: a clock that went wrong by decades must not bring millions. */
 static uint64_t oldest_ms(const struct deadline *due, uint64_t now_ms)
 {
-    const bool old = now_ms - due->deadline_ms > SCHEDULE_MAX_MS && !PLANTED_BUG(missed_runs_of_decades_all_happen);
+    const bool old = now_ms - due->deadline_ms > SCHEDULE_MAX_MS;
     return old ? now_ms - SCHEDULE_MAX_MS : due->deadline_ms;
 }
 
@@ -171,17 +169,16 @@ bool schedule_next(struct machine *machine, const struct deadline *due, struct s
     const uint64_t now_ms = machine->now_ms;
     const bool good = read_row(what, &run->mount, &run->timer, &schedule);
     CHECK(good);
-    const bool each = schedule.missed == MISSED_ALL && !PLANTED_BUG(missed_runs_are_always_one);
+    const bool each = schedule.missed == MISSED_ALL;
     const uint64_t last_ms = schedule_until(&schedule, due->deadline_ms, now_ms);
     struct deadline next = *due; /* with its id: what is due by now may run in this entry */
-    run->due_ms = each || PLANTED_BUG(late_run_gets_the_first_time) ? due->deadline_ms : last_ms;
+    run->due_ms = each ? due->deadline_ms : last_ms;
     next.deadline_ms = schedule_after(&schedule, due->deadline_ms, each ? oldest_ms(due, now_ms) : now_ms);
     const bool waited = deadline_drop(machine->tree, due);
     CHECK(waited);
     if (can_come(next.deadline_ms))
         deadline_set(machine->tree, &next, what);
-    return schedule.missed != MISSED_SKIP || now_ms - last_ms <= SCHEDULE_LATE_MS ||
-           PLANTED_BUG(missed_runs_are_never_skipped);
+    return schedule.missed != MISSED_SKIP || now_ms - last_ms <= SCHEDULE_LATE_MS;
 }
 
 bool schedule_row_is_sound(struct slice what)

@@ -7,7 +7,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "machine/apply/run_entry.h"
 #include "machine/apply/session_share.h"
 #include "rows/host_rows.h"
@@ -80,7 +79,7 @@ uint64_t session_count(const struct tree *tree)
 /* When the session is out of time. */
 static uint64_t end_of(const struct machine *machine, const struct session_facts *facts)
 {
-    uint64_t granted_ms = PLANTED_BUG(new_term_grants_sessions_no_time) ? 0 : host_counter(machine->tree, "grant");
+    uint64_t granted_ms = host_counter(machine->tree, "grant");
     if (facts->ended_ms != 0)
         return facts->ended_ms;
     uint64_t since_ms = facts->seen_ms > granted_ms ? facts->seen_ms : granted_ms;
@@ -205,12 +204,10 @@ static bool load_alive(struct machine *machine, struct slice session, struct sli
         return false;
     }
     uint64_t end_ms = end_of(machine, facts);
-    if (machine->now_ms < end_ms || PLANTED_BUG(expired_session_lives_until_its_entry))
+    if (machine->now_ms < end_ms)
         return true;
-    if (!PLANTED_BUG(refused_session_revives_in_new_term)) {
-        facts->ended_ms = end_ms; /* its client was told: from now on it stays so */
-        save(machine->tree, session, facts);
-    }
+    facts->ended_ms = end_ms; /* its client was told: from now on it stays so */
+    save(machine->tree, session, facts);
     snprintf(text, sizeof text, "the session %.*s was not used for its ttl of %llu ms: open another", size,
              (const char *)session.data, (unsigned long long)facts->ttl_ms);
     error_pack(result, ERROR_SESSION_EXPIRED, text);
@@ -290,7 +287,7 @@ static enum session_verdict judge(struct machine *machine, struct session_ticket
         drop_answers(machine->tree, ticket->session, facts, ticket->done_below);
         facts->done_below = ticket->done_below;
     }
-    if (ticket->seq < facts->done_below && !PLANTED_BUG(rerun_a_command_below_done_below)) {
+    if (ticket->seq < facts->done_below) {
         char text[160];
         snprintf(text, sizeof text, "seq %llu is below done_below, %llu: its answer has arrived, the client said",
                  (unsigned long long)ticket->seq, (unsigned long long)facts->done_below);
@@ -328,8 +325,7 @@ void session_keep_answer(struct machine *machine, const struct session_ticket *t
     pack_boolean(&value, outcome == VM_OK);
     buffer_append(&value, answer.data, answer.size);
     host_key_numbered(&key, HOST_ANSWERS, ticket->session, ticket->seq);
-    if (outcome == VM_OK || !PLANTED_BUG(errors_are_not_kept_for_retries))
-        (void)tree_put(machine->tree, buffer_slice(&key), buffer_slice(&value));
+    (void)tree_put(machine->tree, buffer_slice(&key), buffer_slice(&value));
     facts.bytes += value.size;
     save(machine->tree, ticket->session, &facts);
     buffer_close(&key);
@@ -446,8 +442,7 @@ static enum vm_outcome make_room(struct machine *machine, int owner)
     uint64_t again_ms = 1;
     uint64_t first_ms = UINT64_MAX;
     for (int looked = 0; again_ms > 0 && outcome == VM_OK; looked++) {
-        if (looked == LOOKED_MAX && machine->limits.runtime >= 2 &&
-            !PLANTED_BUG(session_limit_looks_at_all_sessions)) {
+        if (looked == LOOKED_MAX && machine->limits.runtime >= 2) {
             const bool known = load(machine->tree, buffer_slice(&first), &facts);
             CHECK(known);
             outcome = end(machine, buffer_slice(&first), &facts, false);
@@ -472,7 +467,7 @@ static enum vm_outcome make_rooms(struct machine *machine, bool by_owner)
     const uint64_t spent = vm_spent(machine->vm);
     enum vm_outcome outcome = VM_OK;
     for (int ended = 0; outcome == VM_OK && session_count(machine->tree) >= machine->limits.sessions; ended++) {
-        if (machine->limits.runtime >= 2 && ended > 0 && !PLANTED_BUG(one_entry_ends_all_surplus_sessions) &&
+        if (machine->limits.runtime >= 2 && ended > 0 &&
             (ended == ENDED_MAX || vm_spent(machine->vm) - spent >= machine->limits.budget))
             break; /* the next entries end the others */
         outcome = make_room(machine, by_owner ? session_largest_owner(machine->tree) : SESSION_ANY_OWNER);

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "rows/host_rows.h"
 #include "state/key.h"
@@ -15,7 +14,7 @@
 static void skipped_key(const struct machine *machine, struct buffer *key, raft_index index, uint64_t part)
 {
     host_key_numbered(key, HOST_COUNTERS, slice_text("skipped"), index);
-    if (part > 0 && machine->limits.runtime >= 2 && !PLANTED_BUG(skip_of_one_part_hides_another))
+    if (part > 0 && machine->limits.runtime >= 2)
         key_append_number(key, (double)part);
 }
 
@@ -131,7 +130,7 @@ enum vm_outcome skip_apply(struct machine *machine, const struct entry *entry, s
         error_pack(result, ERROR_BAD_ARGS, "skip takes the index of an entry before it");
         return VM_REFUSED;
     }
-    if (!was_skipped(machine, index, part) && !PLANTED_BUG(skip_of_applied_entry_goes_unnoticed)) {
+    if (!was_skipped(machine, index, part)) {
         snprintf(machine->parked_why, sizeof machine->parked_why,
                  "entry %llu is skipped by entry %llu, and was applied here: rebuild this node",
                  (unsigned long long)index, (unsigned long long)entry->index);

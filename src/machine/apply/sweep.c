@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "rows/host_rows.h"
 #include "rows/deadlines.h"
 #include "state/key.h"
@@ -125,8 +124,7 @@ struct sweeping {
 static bool sweep_map_rows(void *context, const struct old_map *old)
 {
     struct sweeping *sweeping = context;
-    const uint64_t until_ms = PLANTED_BUG(moved_rows_expire_unreported) ? 0 : old->until_ms;
-    sweeping->room -= sweep_rows(sweeping->machine->tree, old->number, until_ms, sweeping->room);
+    sweeping->room -= sweep_rows(sweeping->machine->tree, old->number, old->until_ms, sweeping->room);
     return sweeping->room > 0;
 }
 

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "machine/apply/sweep.h"
 #include "machine/code/deploy_private.h"
 #include "rows/host_rows.h"
@@ -64,8 +63,7 @@ static void tell_mount(void *context, const char *mount, const char *module, dou
     struct telling *telling = context;
     if (!roles_show(telling->machine->visible, slice_text(mount)))
         return;
-    const bool migrating = strcmp(mount, telling->machine->migration.mount) == 0 &&
-                           !PLANTED_BUG(code_of_a_migration_counts_as_in_force);
+    const bool migrating = strcmp(mount, telling->machine->migration.mount) == 0;
     tell(telling, "machine", mount, module, version, hash, 2);
     pack_field_boolean(&telling->items, "migrating", migrating);
     tell_rows(telling, mount);

@@ -11,7 +11,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "rows/host_rows.h"
 #include "machine/membership/membership_private.h"
@@ -89,7 +88,7 @@ static enum vm_outcome check_timers(struct machine *machine, struct slice mount,
     struct lost_timers lost = {.machine = machine, .mount = mount};
     char text[600];
     deadline_each_timer(machine->tree, look_for_lost, &lost);
-    if (lost.named == 0 || PLANTED_BUG(deploy_leaves_orphaned_timers))
+    if (lost.named == 0)
         return VM_OK;
     snprintf(text, sizeof text,
              "timers are pending that this version has no functions for:%s; keep them until they have fired",
@@ -134,8 +133,7 @@ static enum vm_outcome check_version(const struct deploy *deploy, const char *ol
 {
     const char *what = deploy->kind == BUNDLE_FORMAT ? "the format" : "the mount";
     char text[300];
-    if (deploy->any_version || strcmp(old_name, name) != 0 || version > old_version ||
-        PLANTED_BUG(deploy_without_a_higher_version))
+    if (deploy->any_version || strcmp(old_name, name) != 0 || version > old_version)
         return VM_OK;
     snprintf(text, sizeof text, "%s is at version %.0f of %s, and this is version %.0f with other code: raise it",
              what, old_version, name, version);
@@ -150,7 +148,7 @@ static enum vm_outcome check_upgrade(const struct machine *machine, const struct
 {
     char text[300];
     if (machine->limits.runtime < 2 || version > old_version || strcmp(old_name, name) == 0 ||
-        !vm_has_upgrade_row(machine->vm, deploy->mount) || PLANTED_BUG(rows_of_another_module_stay))
+        !vm_has_upgrade_row(machine->vm, deploy->mount))
         return VM_OK;
     snprintf(
         text, sizeof text,
@@ -254,8 +252,7 @@ static enum vm_outcome replace(struct machine *machine, const struct entry *entr
             vm_unmount(machine->vm, deploy->mount);
     }
     if (outcome != VM_OK || waits) {
-        if (!PLANTED_BUG(failed_deploy_keeps_migrated_rows))
-            tree_rollback(machine->tree, mark);
+        tree_rollback(machine->tree, mark);
         if (aside != NULL)
             vm_put_back(machine->vm, aside);
     } else if (aside != NULL) {
@@ -504,7 +501,7 @@ enum vm_outcome deploy_apply(struct machine *machine, const struct entry *entry,
     find_in_force(machine, &deploy, in_force);
     if (is_in_force(machine, &deploy, in_force, result))
         return VM_OK;
-    if (!slice_equal(deploy.expect, slice_text(in_force)) && !PLANTED_BUG(deploy_ignores_the_expected_code))
+    if (!slice_equal(deploy.expect, slice_text(in_force)))
         return refuse_conflict(result, &deploy, in_force);
     if (deploy.verb == DEPLOY_ABORT)
         return abort_migration(machine, &deploy, result);

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "machine/apply/refused.h"
 #include "machine/apply/run_entry.h"
@@ -31,7 +30,7 @@ uint32_t machine_number_map(void *context, struct slice mount, struct slice map)
         CHECK(pack_read_u64(&reader, &number) == STATUS_OK);
     } else {
         number = host_counter(machine->tree, "maps");
-        if (number == 0 || PLANTED_BUG(two_maps_get_one_number))
+        if (number == 0)
             number = USER_MAPS_FIRST;
         host_counter_set(machine->tree, "maps", number + 1);
         pack_u64(&value, number);

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "machine/apply/run_entry.h"
 #include "machine/apply/sweep.h"
 #include "machine/code/deploy_private.h"
@@ -62,8 +61,7 @@ static void list(struct machine *machine, struct slice mount, const char *name, 
 
 static bool is_same(struct listed listed, const struct buffer *definition)
 {
-    return listed.text.size > 0 &&
-           (slice_equal(listed.text, buffer_slice(definition)) || PLANTED_BUG(changed_index_keeps_its_entries));
+    return listed.text.size > 0 && slice_equal(listed.text, buffer_slice(definition));
 }
 
 /* An index that was built while its version waited is the version's own from here on. */
@@ -196,9 +194,7 @@ void indexes_load(struct machine *machine, struct slice mount)
     struct vm_index_facts index;
     struct buffer unused = {0};
     for (size_t at = 0; vm_get_index(machine->vm, mount, at, &index, &unused); at++)
-        vm_set_index(machine->vm, mount, at, index.number,
-                     find(machine, mount, index.name, "").text.size > 0 ||
-                         PLANTED_BUG(migrate_writes_to_unfinished_indexes));
+        vm_set_index(machine->vm, mount, at, index.number, find(machine, mount, index.name, "").text.size > 0);
     buffer_close(&unused);
 }
 
@@ -274,7 +270,7 @@ void indexes_abandon(struct machine *machine, struct slice mount)
     char name[HOST_TEXT_BYTES];
     uint32_t number = 0;
     struct tree_cursor *cursor = row_cursor(machine->tree, HOST_MAPS, mount);
-    while (next_waiting(cursor, name, &number) && !PLANTED_BUG(indexes_of_a_deploy_that_ended_stay))
+    while (next_waiting(cursor, name, &number))
         sweep_map(machine, mount, slice_text(name), number, 0);
     tree_cursor_close(cursor);
     sweep_forget(machine); /* which tells the leader */

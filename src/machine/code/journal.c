@@ -13,7 +13,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "machine/code/deploy_private.h"
 #include "rows/host_rows.h"
@@ -61,8 +60,7 @@ void journal_write(struct machine *machine, tree_mark mark)
         struct slice before;
         bool was = tree_change(machine->tree, at, &changed, &before);
         uint32_t kind = row_number(changed);
-        if (kind == HOST_COUNTERS || kind == HOST_MIGRATION ||
-            (PLANTED_BUG(aborted_migration_leaves_its_code) && kind == HOST_BUNDLES))
+        if (kind == HOST_COUNTERS || kind == HOST_MIGRATION)
             continue;
         buffer_clear(&line);
         pack_bin(&line, changed);
@@ -86,8 +84,7 @@ static bool end_line(struct machine *machine, uint64_t n, bool back)
     struct slice value;
     CHECK(pack_read_text(&reader, &row) == STATUS_OK);
     const bool begins = row_number(row) == HOST_MIGRATION;
-    if (!back || (machine->limits.runtime >= 2 && row_number(row) == HOST_IDS &&
-                  !PLANTED_BUG(aborted_migration_repeats_ids)))
+    if (!back || (machine->limits.runtime >= 2 && row_number(row) == HOST_IDS))
         ;
     else if (pack_rest(&reader).size == 0)
         (void)tree_del(machine->tree, row);
@@ -101,9 +98,8 @@ static bool end_line(struct machine *machine, uint64_t n, bool back)
 static void end_lines(struct machine *machine, uint64_t room, bool back)
 {
     uint64_t *left = &machine->migration.journal;
-    for (bool begins = false; *left > 0 && (room > 0 || (!begins && !PLANTED_BUG(snapshot_splits_a_step)));
-         room -= room > 0)
-        begins = end_line(machine, --*left, back && !PLANTED_BUG(aborted_migration_leaves_its_changes));
+    for (bool begins = false; *left > 0 && (room > 0 || !begins); room -= room > 0)
+        begins = end_line(machine, --*left, back);
 }
 
 void journal_end(struct machine *machine)

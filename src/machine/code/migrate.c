@@ -9,7 +9,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "machine/apply/run_entry.h"
 #include "machine/code/deploy_private.h"
@@ -54,7 +53,7 @@ void migration_load(struct machine *machine)
     struct slice mount;
     uint32_t count = 0;
     *migration = (struct machine_migration){0};
-    if (migration_get(machine, "facts", &value) && !PLANTED_BUG(built_machine_forgets_its_migration)) {
+    if (migration_get(machine, "facts", &value)) {
         struct pack_reader reader = pack_reader_make(value);
         CHECK(pack_read_array(&reader, &count) == STATUS_OK && count == 5);
         CHECK(pack_read_text(&reader, &mount) == STATUS_OK && mount.size < sizeof migration->mount);
@@ -234,7 +233,7 @@ static enum vm_outcome go_on(struct machine *machine, const struct entry *entry,
     enum vm_outcome outcome = VM_OK;
     indexes_load_position(machine, &position);
     *more = false;
-    if (position.size > 0 && !PLANTED_BUG(migrate_runs_again_while_indexes_are_built))
+    if (position.size > 0)
         machine->migration.steps++;
     else if (vm_has_migrate(machine->vm, mount))
         outcome = run_step(machine, entry, more, result);
@@ -303,9 +302,9 @@ enum vm_outcome migration_apply(struct machine *machine, const struct entry *ent
         outcome = go_on(machine, entry, &more, result);
     if (outcome == VM_OK) {
         end_step(machine, more, mark);
-        const bool ended = !more && !PLANTED_BUG(live_query_misses_the_end_of_a_migration);
+        const bool ended = !more;
         machine->info_version++;
-        if (ended || PLANTED_BUG(migration_step_runs_all_live_queries))
+        if (ended)
             machine->catalog_version++;
         pack_boolean(result, more);
         return VM_OK;

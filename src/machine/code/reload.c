@@ -4,7 +4,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "machine/apply/limits.h"
 #include "machine/code/deploy_private.h"
 #include "machine/membership/membership_private.h"
@@ -90,7 +89,7 @@ enum vm_outcome machine_raise_runtime(struct machine *machine, struct slice payl
         return VM_PARK;
     }
     const bool raises = number > machine->limits.runtime;
-    if (raises && !PLANTED_BUG(new_rules_do_not_reload_modules) && !reload(machine, number)) {
+    if (raises && !reload(machine, number)) {
         snprintf(machine->parked_why, sizeof machine->parked_why,
                  "the modules cannot be loaded once more, by the rules of runtime %llu: out of memory",
                  (unsigned long long)number);

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "machine/apply/run_entry.h"
 #include "machine/code/indexes.h"
@@ -227,8 +226,6 @@ enum vm_outcome waiting_add_rows(struct machine *machine, const struct entry *en
     waiting->steps++;
     save(machine);
     machine->info_version++;
-    if (PLANTED_BUG(index_step_runs_all_live_queries))
-        machine->catalog_version++;
     return VM_OK;
 }
 
@@ -244,8 +241,7 @@ bool waiting_is_over(const struct machine *machine)
 
 enum vm_outcome waiting_follow(struct machine *machine, const struct entry *entry)
 {
-    if (machine->waiting.mount[0] == 0 || machine->waiting.position.size == 0 ||
-        PLANTED_BUG(writes_pass_the_indexes_of_a_version_that_waits))
+    if (machine->waiting.mount[0] == 0 || machine->waiting.position.size == 0)
         return VM_OK;
     const struct vm_limits limits = machine->limits;
     struct buffer why = {0};

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/planted_bug.h"
 #include "machine/membership/membership_private.h"
 #include "wire/pack.h"
 
@@ -248,7 +247,7 @@ static bool has_caught_up(const struct making *making, node_id id)
 
 static bool make_voter(struct making *making, struct member *member)
 {
-    if (!making->force && !has_caught_up(making, member->id) && !PLANTED_BUG(promote_a_learner_that_lags_behind))
+    if (!making->force && !has_caught_up(making, member->id))
         return refuse_change(making->refusal, ERROR_CONFLICT,
                              "node %llu has not caught up, and would be missed as a voter: wait until it has",
                              number(member->id));
@@ -363,7 +362,7 @@ static bool majority_is_up(const struct making *making)
             if (making->now->list[j].id == making->target->list[i].id)
                 facts[i] = making->facts[j];
     size_t up = members_up(making->target, facts);
-    if (up >= members_quorum(making->target) || PLANTED_BUG(change_leaves_no_live_majority))
+    if (up >= members_quorum(making->target))
         return true;
     return refuse_change(making->refusal, ERROR_CONFLICT,
                          "of the %zu voters that it would leave, %zu are heard, and no majority",

@@ -4,7 +4,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "machine/membership/membership_private.h"
 #include "wire/pack.h"

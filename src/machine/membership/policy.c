@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "machine/apply/run_entry.h"
 #include "rows/host_rows.h"
@@ -134,8 +133,7 @@ bool membership_drop_policy(struct machine *machine)
 
 static bool is_asked(const struct machine *machine)
 {
-    return machine->membership->policy[0] != 0 &&
-           (!machine->membership->alarm || PLANTED_BUG(failed_policy_is_asked_again));
+    return machine->membership->policy[0] != 0 && !machine->membership->alarm;
 }
 
 void membership_set_due(struct machine *machine, uint64_t at_ms)
@@ -314,7 +312,7 @@ static void set_wait(struct machine *machine, uint64_t wait_ms, struct slice why
     }
     if (next_ms > 0)
         membership_set_due(machine, machine->now_ms + next_ms);
-    else if (!PLANTED_BUG(idle_policy_review_stays_due))
+    else
         membership_drop(machine, "due");
     buffer_close(&row);
 }
@@ -372,7 +370,7 @@ static void review(struct room *room)
         set_wait(room->machine, 0, slice_make(NULL, 0));
     else if (ask(room, POLICY_REVIEW, &args, &said))
         take_review(room, buffer_slice(&said));
-    if (room->why.size > 0 && !PLANTED_BUG(invalid_decision_keeps_policy_changes))
+    if (room->why.size > 0)
         tree_rollback(room->machine->tree, mark);
     buffer_close(&args);
     buffer_close(&said);
@@ -382,7 +380,7 @@ void membership_ask_policy(struct machine *machine, const struct entry *entry,
                            const struct membership_events *events, bool with_review, bool skipped)
 {
     struct room room;
-    bool pending = membership_pending(machine) && !PLANTED_BUG(policy_is_asked_during_a_change);
+    bool pending = membership_pending(machine);
     if (!is_asked(machine))
         return;
     if (skipped) {

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "machine/membership/membership_private.h"
 
 enum {
@@ -194,8 +193,7 @@ static enum vm_outcome join_again(struct machine *machine, struct asked *asked, 
     if (says_the_same(member, &change->self))
         return answer(result, "member", member->id);
     if (strcmp(member->address, change->self.address) != 0 &&
-        membership_facts(machine, member->id).silent_since_ms == 0 &&
-        !PLANTED_BUG(copy_takes_address_of_live_node)) {
+        membership_facts(machine, member->id).silent_since_ms == 0) {
         (void)refuse_change(
             &asked->refusal, ERROR_BUSY,
             "node %llu is heard, at %s: it must end there before it can be at %s; if this is another "
@@ -237,10 +235,9 @@ static bool may_join(struct machine *machine, struct asked *asked, const struct 
     }
     if (!membership_admits(machine, asked->entry, &asked->changes, asked->by, &manual, &asked->refusal))
         return false;
-    return !manual || PLANTED_BUG(admit_uninvited_nodes) ||
-           refuse_change(&asked->refusal, ERROR_DENIED,
-                         "nobody invited node %llu. To let it join: tidelock members add %llu=%s", id, id,
-                         change->self.address);
+    return !manual || refuse_change(&asked->refusal, ERROR_DENIED,
+                                    "nobody invited node %llu. To let it join: tidelock members add %llu=%s", id,
+                                    id, change->self.address);
 }
 
 static enum vm_outcome ask_to_join(struct machine *machine, struct asked *asked, struct buffer *result)
@@ -289,8 +286,7 @@ static enum vm_outcome ask(struct machine *machine, struct asked *asked, struct 
         return refuse(asked, result);
     if (slice_equal(asked->by, slice_text("leader")))
         return take_back(machine, asked, result);
-    if (asked->expected_id != 0 && asked->expected_id != id &&
-        !PLANTED_BUG(request_ignores_the_expected_configuration)) {
+    if (asked->expected_id != 0 && asked->expected_id != id) {
         (void)refuse_change(&asked->refusal, ERROR_STALE_CONFIG,
                             "configuration %llu is in force, not %llu: look at it, and ask again",
                             (unsigned long long)id, (unsigned long long)asked->expected_id);

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "rows/host_rows.h"
 #include "machine/membership/membership_private.h"
 #include "state/key.h"
@@ -249,8 +248,7 @@ static void bound_history(struct machine *machine)
     struct slice key;
     struct slice value;
     uint64_t first = 0;
-    if (row_count(machine->tree, HOST_MEMBERSHIP, slice_text("history")) > MEMBERSHIP_HISTORY_MAX &&
-        !PLANTED_BUG(membership_history_has_no_bound)) {
+    if (row_count(machine->tree, HOST_MEMBERSHIP, slice_text("history")) > MEMBERSHIP_HISTORY_MAX) {
         struct tree_cursor *cursor = row_cursor(machine->tree, HOST_MEMBERSHIP, slice_text("history"));
         CHECK(tree_cursor_next(cursor, &key, &value));
         first = number_of(key);
@@ -332,7 +330,7 @@ raft_index membership_find_aside(const struct machine *machine, struct slice mem
     raft_index found = 0;
     struct tree_cursor *cursor = row_cursor(machine->tree, HOST_MEMBERSHIP, slice_text("aside"));
     while (found == 0 && tree_cursor_next(cursor, &key, &value))
-        if (slice_equal(value, members) && !PLANTED_BUG(begun_decision_is_reported_as_dropped))
+        if (slice_equal(value, members))
             found = number_of(key);
     tree_cursor_close(cursor);
     return found;

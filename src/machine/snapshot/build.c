@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "machine/apply/refused.h"
 #include "machine/apply/run_entry.h"
 #include "machine/code/waiting.h"
@@ -35,7 +34,7 @@ static enum status put_row(void *context, struct slice key, struct slice value, 
     struct building *building = context;
     struct tree *tree = building->machine->tree;
     struct slice rest = value;
-    if (building->claim.bytes > 0 && !PLANTED_BUG(claimed_memory_stays_beside_the_rows)) {
+    if (building->claim.bytes > 0) {
         const uint64_t bytes = tree_bytes(tree) + key.size + value.size;
         mem_claim_keep(&building->claim, bytes < building->claimed ? (size_t)(building->claimed - bytes) : 0);
     }
@@ -141,11 +140,11 @@ static enum status restore_host(struct building *building)
     view_cursor_close(cursor);
     tree_view_release(machine->tree, view);
     const char *wrong = status == STATUS_OK ? host_code_wrong(machine, &source->maps) : NULL;
-    if (wrong != NULL && !PLANTED_BUG(accept_contradicting_host_rows))
+    if (wrong != NULL)
         status = say_wrong(building, wrong);
     if (status == STATUS_OK)
         migration_load(machine);
-    if (status == STATUS_OK && !PLANTED_BUG(built_machine_forgets_a_version_that_waits))
+    if (status == STATUS_OK)
         waiting_load(machine);
     machine->catalog_version++;
     return status;
@@ -161,7 +160,7 @@ static void restore_facts(struct machine *machine, const struct snapshot_head *h
     machine->chain = head->chain;
     machine->now_ms = head->stamp_ms;
     machine->cluster_id = head->cluster_id;
-    machine->results_hash = PLANTED_BUG(built_machine_forgets_earlier_answers) ? 0 : head->results_hash;
+    machine->results_hash = head->results_hash;
     machine->configuration_index = head->configuration_index;
     buffer_append(&machine->configuration, head->configuration.data, head->configuration.size);
     digest_history_add(machine->digests, head->index, machine_digest_now(machine));
@@ -174,8 +173,6 @@ static enum status check_state(const struct building *building)
     const struct tree *tree = building->machine->tree;
     struct hash128 sum = tree_digest(tree);
     struct hash128 digest = machine_digest_now(building->machine);
-    if (PLANTED_BUG(built_machine_is_not_verified))
-        return STATUS_OK;
     if (tree_rows(tree) == head->rows && tree_bytes(tree) == head->bytes && sum.hi == head->tree_digest.hi &&
         sum.lo == head->tree_digest.lo && digest.hi == head->digest.hi && digest.lo == head->digest.lo)
         return STATUS_OK;
@@ -192,8 +189,7 @@ static enum status check_state(const struct building *building)
 static void claim_memory(struct building *building)
 {
     const struct row_source *source = &building->source;
-    const uint64_t most =
-        PLANTED_BUG(head_of_a_snapshot_claims_any_memory) ? UINT64_MAX : snapshot_reader_file_bytes(source->reader);
+    const uint64_t most = snapshot_reader_file_bytes(source->reader);
     building->claim =
         mem_claim((size_t)(source->head.bytes < most ? source->head.bytes : most), &source->progress->cancel);
     building->claimed = building->claim.bytes;
@@ -232,7 +228,7 @@ static enum status build(struct building *building, const struct machine_options
     atomic_store(&source->progress->rows, source->head.rows);
     claim_memory(building);
     status = row_source_host(source);
-    if (status == STATUS_OK && source->lossy && !PLANTED_BUG(build_from_a_lossy_export)) {
+    if (status == STATUS_OK && source->lossy) {
         snapshot_say(source->why,
                      "%s: an export in the format %s, which does not give back the whole state; a backup without "
                      "--format, or in a format that is lossless, can be restored",
@@ -246,12 +242,11 @@ static enum status build(struct building *building, const struct machine_options
     if (status == STATUS_OK)
         status = row_source_service(source, options->format, options->lua_bytes_max);
     const char *wrong = status == STATUS_OK ? host_rows_wrong(building->machine, building->expiring) : NULL;
-    if (wrong != NULL && !PLANTED_BUG(accept_contradicting_host_rows))
+    if (wrong != NULL)
         status = say_wrong(building, wrong);
     if (status != STATUS_OK)
         return status;
-    if (!PLANTED_BUG(snapshot_forgets_what_is_to_go))
-        sweep_load(building->machine); /* by the rows that are there by now */
+    sweep_load(building->machine); /* by the rows that are there by now */
     restore_facts(building->machine, &source->head);
     membership_load(building->machine);
     return check_state(building);

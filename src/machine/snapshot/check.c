@@ -5,7 +5,6 @@
  * view that came back the same, one bit a row by its rank. The first row without a mark was lost or changed.
  */
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "rows/host_rows.h"
 #include "machine/snapshot/snapshot_private.h"
 #include "rows/row_text.h"
@@ -28,8 +27,6 @@ enum status snapshot_sum_row(void *context, struct slice key, struct slice value
 
 bool snapshot_sum_agrees(const struct snapshot_sum *sum, const struct snapshot_head *head)
 {
-    if (PLANTED_BUG(verify_snapshot_by_its_row_count))
-        return sum->rows == head->rows;
     return sum->rows == head->rows && sum->bytes == head->bytes && (uint64_t)sum->digest == head->tree_digest.lo &&
            (uint64_t)(sum->digest >> 64) == head->tree_digest.hi;
 }

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "rows/host_rows.h"
 #include "machine/code/waiting.h"
 #include "machine/membership/membership_private.h"
@@ -357,8 +356,7 @@ const char *host_rows_wrong(const struct machine *machine, uint64_t expiring)
         return "its sessions are not those that it waits for";
     if (membership_get(machine, "policy_facts", &value) && !membership_get(machine, "policy", &value))
         return "its membership policy is missing";
-    if (machine->sweep.lines > row_count(machine->tree, HOST_JOURNAL, (struct slice){0}) &&
-        !PLANTED_BUG(cleanup_after_a_migration_never_ends))
+    if (machine->sweep.lines > row_count(machine->tree, HOST_JOURNAL, (struct slice){0}))
         return "a migration has left fewer lines of its journal than it says";
     return NULL;
 }

@@ -2,7 +2,6 @@
 #include "machine/snapshot/compare.h"
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "rows/host_rows.h"
 #include "machine/machine_private.h"
 #include "machine/snapshot/snapshot_private.h"
@@ -145,8 +144,7 @@ static enum compare_verdict by_rows(struct own *own, struct pack_reader *reader,
     for (uint32_t i = 0; i < count; i++) {
         struct slice key;
         struct hash128 hash;
-        if (!read_told(reader, &key, &hash) || key.size <= ROW_NUMBER_BYTES ||
-            (!key_is_whole(row_key(key)) && !PLANTED_BUG(show_malformed_keys)))
+        if (!read_told(reader, &key, &hash) || key.size <= ROW_NUMBER_BYTES || !key_is_whole(row_key(key)))
             return COMPARE_NONSENSE;
         int order = own->there ? slice_compare(own->key, key) : 1;
         if (order > 0) {
@@ -243,7 +241,7 @@ bool compare_self(const struct machine_frozen *frozen, struct buffer *from, uint
         struct hash128 hash = tree_row_hash(key, value);
         sum += (unsigned __int128)hash.hi << 64 | hash.lo;
         bytes += key.size + value.size;
-        well = more || same(hash, kept) || PLANTED_BUG(scrub_finds_no_damage);
+        well = more || same(hash, kept);
     }
     buffer_clear(from);
     if (more)
@@ -251,7 +249,7 @@ bool compare_self(const struct machine_frozen *frozen, struct buffer *from, uint
     view_cursor_close(cursor);
     if (!well) {
         say_rotten(frozen->view, key, value, what);
-    } else if (all && !more && !PLANTED_BUG(scrub_finds_no_damage)) {
+    } else if (all && !more) {
         struct hash128 digest = view_digest(frozen->view);
         well = (uint64_t)sum == digest.lo && (uint64_t)(sum >> 64) == digest.hi;
         if (!well)

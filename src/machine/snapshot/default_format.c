@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "base/planted_bug.h"
 #include "machine/snapshot/check_host_rows.h"
 #include "rows/host_rows.h"
 #include "rows/deadlines.h"
@@ -141,7 +140,7 @@ static enum status take_row(struct reading *reading, struct pack_reader *reader)
     reading->left--;
     reading->key.size = ROW_NUMBER_BYTES;
     buffer_append(&reading->key, item.bytes.data, item.bytes.size);
-    if (!service_row_is_sound(buffer_slice(&reading->key), value) && !PLANTED_BUG(accept_impossible_service_rows))
+    if (!service_row_is_sound(buffer_slice(&reading->key), value))
         return wrong(reading, "a key or value that no service can have");
     if (deadline_ms != DEADLINE_NEVER) {
         buffer_clear(&reading->value);

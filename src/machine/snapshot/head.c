@@ -11,7 +11,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "machine/apply/run_entry.h"
 #include "machine/snapshot/default_format.h"
 #include "machine/machine_private.h"
@@ -69,14 +68,13 @@ static bool take_number(struct pack_reader *reader, double *number)
     if (pack_read(reader, &item) != STATUS_OK || (item.type != PACK_INT && item.type != PACK_FLOAT))
         return false;
     *number = item.type == PACK_INT ? (double)item.integer : item.number;
-    return isfinite(*number) || PLANTED_BUG(format_version_may_be_no_number);
+    return isfinite(*number);
 }
 
 /* An index, a term, a time or a count. */
 static bool take_limited(struct pack_reader *reader, uint64_t *value)
 {
-    return take_u64(reader, value) &&
-           (*value <= RAFT_NUMBER_MAX || PLANTED_BUG(snapshot_head_numbers_have_no_bound));
+    return take_u64(reader, value) && *value <= RAFT_NUMBER_MAX;
 }
 
 enum status snapshot_head_unpack(struct slice bytes, struct snapshot_head *head)
@@ -160,7 +158,7 @@ void machine_thaw(struct machine *machine, struct machine_frozen *frozen)
 struct machine_frozen *machine_share(struct machine *machine)
 {
     struct machine_frozen *last = machine->frozen;
-    if (last == NULL || (last->head.index != machine->applied && !PLANTED_BUG(long_query_reads_an_outdated_view)))
+    if (last == NULL || last->head.index != machine->applied)
         return machine_freeze(machine);
     last->holders++;
     return last;

@@ -5,7 +5,6 @@
 
 #include "base/memory.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "machine/snapshot/default_format.h"
 #include "machine/snapshot/check_host_rows.h"
 #include "rows/host_rows.h"
@@ -152,7 +151,7 @@ static enum status take_host_row(struct row_source *source, struct slice key, st
                      source->name, kind);
         return STATUS_UNSUPPORTED;
     }
-    good = host_row_is_sound(key, value) || PLANTED_BUG(accept_malformed_host_rows);
+    good = host_row_is_sound(key, value);
     if (kind == HOST_LIMITS)
         good = limits_take(key, value, &source->limits);
     if (kind == HOST_MAPS)

@@ -4,7 +4,6 @@
 
 #include "base/memory.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "machine/snapshot/default_format.h"
 #include "rows/host_rows.h"
 #include "script/language/runtime.h"
@@ -82,8 +81,6 @@ static enum status write_host(struct taking *taking)
     struct view_cursor *cursor = view_cursor_open(taking->frozen->view, slice_make(NULL, 0),
                                                   slice_make(maps_begin, sizeof maps_begin), false);
     while (status == STATUS_OK && view_cursor_next(cursor, &key, &value)) {
-        if (PLANTED_BUG(snapshot_lacks_the_id_counters) && row_number(key) == HOST_IDS)
-            continue;
         if (!snapshot_note_map(&taking->maps, key, value)) {
             snapshot_say(taking->why, "a host row of the state is invalid");
             status = STATUS_INVALID;
@@ -198,7 +195,7 @@ static enum status write_all(struct taking *taking, struct snapshot_seal *seal)
         return status;
     }
     status = write_host(taking);
-    if (status == STATUS_OK && !taking->options->lossy && !PLANTED_BUG(snapshot_lacks_the_indexes))
+    if (status == STATUS_OK && !taking->options->lossy)
         status = write_indexes(taking);
     if (status == STATUS_OK)
         status = write_service(taking);
@@ -225,7 +222,7 @@ static enum status read_back(struct taking *taking)
         status = row_source_service(&source, slice_make(NULL, 0), taking->lua_bytes_max);
     bool lossy = status == STATUS_OK && !snapshot_sum_agrees(&sum, &taking->head);
     row_source_close(&source);
-    if (lossy && !PLANTED_BUG(publish_a_lossy_snapshot)) {
+    if (lossy) {
         snapshot_say(taking->why, "the format %s %.0f does not give back what it was given: ", taking->head.format,
                      taking->head.format_version);
         snapshot_say_lost(taking->frozen, taking->disk, taking->name, taking->lua_bytes_max, taking->progress,

@@ -5,7 +5,6 @@
  */
 #include "replica/links/formation_steps.h"
 
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/log_writes.h"
 #include "replica/members/members.h"
@@ -44,7 +43,7 @@ static bool all_pinned(const struct replica *replica)
         if (peer->member.id == replica->identity.id)
             continue;
         bool pinned = peer->formation >= FORMATION_PINNED && peer->set_hash == replica->identity.cluster_id;
-        if (!pinned && !PLANTED_BUG(form_before_all_founders_are_ready))
+        if (!pinned)
             return false;
     }
     return true;

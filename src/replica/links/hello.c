@@ -11,7 +11,6 @@
 
 #include "base/check.h"
 #include "base/checksum.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/links/formation_steps.h"
 #include "replica/log/core_step.h"
@@ -35,7 +34,7 @@ static const char removed_text[] = "it is not a member of this cluster: it was r
 static bool refuse(struct replica *replica, struct link *link, const char *why, bool end)
 {
     struct message message = {.type = MESSAGE_GOODBYE, .goodbye = {.text = slice_text(why), .end = end}};
-    if (why == removed_text && !PLANTED_BUG(refusal_hides_the_removal))
+    if (why == removed_text)
         message.goodbye.removed = members_committed(replica)->id;
     (void)link_send_frame(replica, link, &message, NULL, 0, false);
     struct peer *peer = replica_peer(replica, link->peer);
@@ -76,10 +75,7 @@ static const char *object_to_restored(const struct replica *replica, const struc
 static bool is_newer(const struct replica *replica, const struct message_hello *hello)
 {
     return replica->identity.formation == FORMATION_FORMED && hello->cluster_id == replica->identity.cluster_id &&
-           !PLANTED_BUG(refuse_a_leader_that_joined_meanwhile) &&
-           (members_now(replica) != NULL
-                ? hello->configuration > members_now(replica)->id
-                : hello->configuration > 0 || !PLANTED_BUG(nodes_without_members_refuse_each_other));
+           (members_now(replica) == NULL || hello->configuration > members_now(replica)->id);
 }
 
 /* Returns why the HELLO is refused; NULL: it is not. `text` is room for a reason that contains values. */
@@ -95,17 +91,14 @@ static const char *object_to(const struct replica *replica, const struct message
         return "it is not a member of this cluster: check --id and the --cluster line";
     if (hello->protocol_min > PROTOCOL || hello->protocol_max < PROTOCOL)
         return "the two nodes have no protocol version in common: upgrade the older one";
-    if (identity->cluster_id != 0 && hello->cluster_id != 0 && hello->cluster_id != identity->cluster_id &&
-        !PLANTED_BUG(admit_a_node_of_another_cluster))
+    if (identity->cluster_id != 0 && hello->cluster_id != 0 && hello->cluster_id != identity->cluster_id)
         return "it is a member of another cluster: check the addresses, or give that node its own data directory";
     if (identity->formation == FORMATION_NEW || hello->formation == FORMATION_NEW) {
         if (hello->line_hash != identity->line_hash && identity->formation != FORMATION_FORMED)
             return "its --cluster line differs: give every node the same line";
-        if (hello->restored != identity->restored && identity->formation != FORMATION_FORMED &&
-            !PLANTED_BUG(form_from_different_backups))
+        if (hello->restored != identity->restored && identity->formation != FORMATION_FORMED)
             return object_to_restored(replica, hello, text);
-        if (hello->build != replica->fingerprint && identity->formation != FORMATION_FORMED &&
-            !PLANTED_BUG(serve_beside_other_runtimes)) {
+        if (hello->build != replica->fingerprint && identity->formation != FORMATION_FORMED) {
             snprintf(
                 text, REASON_BYTES,
                 "its runtime differs (%016llx, here %016llx): start every node with the same version of tidelock",
@@ -127,8 +120,7 @@ static const char *object_to(const struct replica *replica, const struct message
     if (peer == NULL)
         return members_was_removed(replica, hello) ? removed_text : "it is not a member of this cluster yet";
     /* Before the set is pinned, a node may still begin anew. */
-    if (identity->formation != FORMATION_NEW && hello->incarnation != peer->member.incarnation &&
-        !PLANTED_BUG(admit_a_wiped_directory))
+    if (identity->formation != FORMATION_NEW && hello->incarnation != peer->member.incarnation)
         return "its data directory is not the one this id was formed with (wiped, or copied from elsewhere): put "
                "the old directory back, or give the new one an id of its own (members replace)";
     return NULL;
@@ -140,9 +132,8 @@ static raft_index find_promised(const struct replica *replica, const struct mess
                                 const struct peer *peer)
 {
     struct raft_status status;
-    raft_index promised = PLANTED_BUG(deposed_leader_forgets_promised_entries) ? 0 : peer->held;
-    if (!replica_leads(replica) || hello->term == 0 ||
-        (hello->term > replica->effects.term && !PLANTED_BUG(deposed_leader_accuses_its_followers)))
+    raft_index promised = peer->held;
+    if (!replica_leads(replica) || hello->term == 0 || hello->term > replica->effects.term)
         return promised;
     raft_get_status(replica->raft, &status);
     for (size_t i = 0; i < status.peers_count; i++)
@@ -164,10 +155,8 @@ static bool has_forgotten(const struct replica *replica, const struct message_he
                  (unsigned long long)hello->term, (unsigned long long)peer->held_term);
         return true;
     }
-    const raft_index promised =
-        find_promised(replica, hello, peer) + (PLANTED_BUG(exact_log_counts_as_older_copy) ? 1 : 0);
-    if (hello->last_index >= promised || (hello->last_index == 0 && hello->formation != FORMATION_FORMED) ||
-        PLANTED_BUG(rolled_back_disk_goes_unnoticed))
+    const raft_index promised = find_promised(replica, hello, peer);
+    if (hello->last_index >= promised || (hello->last_index == 0 && hello->formation != FORMATION_FORMED))
         return false;
     snprintf(text, REASON_BYTES,
              "its log ends at entry %llu, and it has acknowledged entries up to %llu: its data directory is an "
@@ -187,7 +176,7 @@ static bool is_copy(const struct replica *replica, const struct link *link, cons
                     const struct peer *peer, char text[REASON_BYTES])
 {
     if (replica->identity.formation == FORMATION_NEW || !lives_lack(&hello->lives, peer->life) ||
-        (link->outgoing && !peer->life_answers) || PLANTED_BUG(copied_directory_runs_beside_its_original))
+        (link->outgoing && !peer->life_answers))
         return false;
     if (link->outgoing || (peer->life_answers && peer->out == NULL))
         snprintf(text, REASON_BYTES, "%s", older_text);
@@ -204,8 +193,7 @@ static bool is_contradicted(const struct replica *replica, const struct message_
 {
     uint64_t own = 0;
     return hello->committed != 0 && hello->committed <= replica->effects.commit_index &&
-           chains_find(&replica->chains, hello->committed, &own) && own != hello->committed_chain &&
-           !PLANTED_BUG(hello_does_not_compare_commits);
+           chains_find(&replica->chains, hello->committed, &own) && own != hello->committed_chain;
 }
 
 /* Refuses the link: each of the two nodes could depose the other's leader, and end its followers. The node that has a
@@ -324,8 +312,7 @@ static void agree_on_files(struct replica *replica, const struct message_hello *
 {
     struct identity *identity = &replica->identity;
     if (identity->formation != FORMATION_NEW || identity->restored != 0 || replica->bundles.size == 0 ||
-        hello->line_hash != identity->line_hash || hello->code_hash == identity->code_hash ||
-        PLANTED_BUG(windows_line_ends_prevent_formation))
+        hello->line_hash != identity->line_hash || hello->code_hash == identity->code_hash)
         return;
     for (unsigned way = 1; way < BUNDLE_WAYS; way++) {
         if (hash_saved(replica, way) != hello->code_hash)
@@ -399,7 +386,7 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
     }
     if (first && !link->outgoing)
         replace_older(replica, link);
-    if (first && !link->outgoing && !link->bulk && !PLANTED_BUG(wait_for_answer_on_dead_link))
+    if (first && !link->outgoing && !link->bulk)
         request_link_new(replica, link->peer);
     hear_log(replica, hello);
     link_agreed(replica, link, peer);

@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/links/hello.h"
 #include "replica/log/compact.h"
@@ -133,18 +132,16 @@ static void note_held(const struct replica *replica, struct peer *peer, const st
  * rise. */
 static bool is_term_near(const struct replica *replica, raft_term term)
 {
-    return term <= RAFT_NUMBER_MAX / 2 || term <= replica->effects.term + TERMS_AT_ONCE ||
-           PLANTED_BUG(one_message_uses_up_the_terms);
+    return term <= RAFT_NUMBER_MAX / 2 || term <= replica->effects.term + TERMS_AT_ONCE;
 }
 
 /* Notes that an entry found no room, if this node needs it to go on. The node then says that it is full. A leader without a
  * majority refuses commands for that, so no later entry would come and clear the note. */
 static void note_lacked(struct replica *replica, raft_term leader_term, const struct entry *entry)
 {
-    const bool is_outdated = leader_term < replica->effects.term && !PLANTED_BUG(former_leader_makes_a_node_full);
-    const bool has = (entry->index <= replica->effects.commit_index ||
-                      raft_term_at(replica->raft, entry->index) == entry->term) &&
-                     !PLANTED_BUG(repeated_entry_makes_a_node_full);
+    const bool is_outdated = leader_term < replica->effects.term;
+    const bool has =
+        entry->index <= replica->effects.commit_index || raft_term_at(replica->raft, entry->index) == entry->term;
     if (!is_outdated && !has)
         replica->snapshots.keeping.lacked = entry->size;
 }
@@ -156,7 +153,7 @@ static void keep_what_fits(struct replica *replica, struct message *message)
 {
     struct raft_append_entries *append = &message->raft.append_entries;
     const struct slice records = message->records;
-    const bool begins = append->prev_log_term < message->raft.term && !PLANTED_BUG(full_node_refuses_a_term_start);
+    const bool begins = append->prev_log_term < message->raft.term;
     const bool closing = message->closing && append->prev_log_term == message->raft.term;
     struct entry entry;
     size_t size = 0;
@@ -164,14 +161,13 @@ static void keep_what_fits(struct replica *replica, struct message *message)
     while (entry_decode((struct slice){records.data + size, records.size - size}, &entry) == STATUS_OK) {
         const bool first = size == 0 && begins && entry.term == message->raft.term &&
                            compact_takes_term_start(replica, entry.size);
-        const bool earlier = entry.term < message->raft.term && !PLANTED_BUG(full_node_refuses_earlier_terms);
+        const bool earlier = entry.term < message->raft.term;
         const bool needed = (earlier || closing) && compact_takes_needed(replica, size + entry.size);
-        if (!first && !needed &&
-            (compact_is_full(replica, size + entry.size) || PLANTED_BUG(small_disk_refuses_a_whole_batch))) {
+        if (!first && !needed && compact_is_full(replica, size + entry.size)) {
             note_lacked(replica, message->raft.term, &entry);
             break;
         }
-        replica->snapshots.keeping.lacked = PLANTED_BUG(taken_entry_makes_a_node_full) ? entry.size : 0;
+        replica->snapshots.keeping.lacked = 0;
         size += entry.size;
         append->last_index++;
     }
@@ -274,7 +270,7 @@ static void end_as_removed(struct replica *replica, raft_index configuration)
     const bool missed_it = replica->membering.removed_at == 0;
     for (uint32_t i = 0; missed_it && i < replica->requests_capacity && replica->requests_count > 0; i++) {
         const enum request_state state = replica->requests[i].state;
-        if (state == REQUEST_FORWARDED && !PLANTED_BUG(removed_node_hears_no_answers))
+        if (state == REQUEST_FORWARDED)
             forward_doubt(replica, &replica->requests[i]);
         else if (state == REQUEST_PROPOSED || state == REQUEST_READING || state == REQUEST_TRANSFER ||
                  state == REQUEST_FORWARDED)

@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "base/planted_bug.h"
 #include "replica/log/compact.h"
 #include "replica/log/peer_disks.h"
 #include "replica/replica_private.h"
@@ -31,9 +30,8 @@ static const struct earlier_end *unapplied_since(struct replica *replica)
  * ever waits, and nothing is refused while less does. */
 static bool machine_is_behind(const struct replica *replica, const struct earlier_end *since, size_t bytes_max)
 {
-    return (replica->cache.appended - since->appended + replica->batch_bytes.size >= bytes_max ||
-            replica->last_index + replica->batch_count >= since->index + REPLICA_REQUESTS_MAX) &&
-           !PLANTED_BUG(unapplied_entries_have_no_bound);
+    return replica->cache.appended - since->appended + replica->batch_bytes.size >= bytes_max ||
+           replica->last_index + replica->batch_count >= since->index + REPLICA_REQUESTS_MAX;
 }
 
 /* The entries before this request have waited longer than the request can wait. It would run after its client has given
@@ -42,8 +40,7 @@ static bool comes_too_late(const struct replica *replica, const struct earlier_e
                            const struct pending *request)
 {
     const uint64_t now = replica->now.boot_ms;
-    return now > since->at && request->deadline <= now + (now - since->at) &&
-           !PLANTED_BUG(run_a_command_after_its_deadline);
+    return now > since->at && request->deadline <= now + (now - since->at);
 }
 
 /* The entries that wait are durable here, and have not been committed for an election time-out. */
@@ -60,9 +57,8 @@ static const char *why_refused(struct replica *replica, const struct pending *re
     const size_t batch = replica->batch_bytes.size;
     const struct earlier_end *since = unapplied_since(replica);
     const bool is_full = compact_is_full(replica, batch);
-    if ((replica->backlog_bytes + batch >= bytes_max ||
-         replica->last_index - replica->persisted_index >= UNCOMMITTED_MAX) &&
-        !PLANTED_BUG(unwritten_entries_have_no_bound))
+    if (replica->backlog_bytes + batch >= bytes_max ||
+        replica->last_index - replica->persisted_index >= UNCOMMITTED_MAX)
         return "the leader's disk is behind: too much waits to be written; try again";
     if (is_full && compact_copy_fails(replica))
         return copy_fails;

@@ -1,7 +1,6 @@
 /* replica/log/committed.c - see replica/log/committed.h. */
 #include "replica/log/committed.h"
 
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "raft/raft.h"
 #include "replica/replica_private.h"
@@ -48,9 +47,9 @@ enum status committed_load(struct disk *disk, struct committed_entry *last)
     const bool whole = status == STATUS_OK && pack_read_array(&reader, &count) == STATUS_OK && count == 2 &&
                        pack_read_u64(&reader, &noted.index) == STATUS_OK &&
                        pack_read_u64(&reader, &noted.term) == STATUS_OK && noted.term > 0;
-    *last = whole && !PLANTED_BUG(restart_forgets_the_commit_index) ? noted : (struct committed_entry){0};
+    *last = whole ? noted : (struct committed_entry){0};
     buffer_close(&content);
-    if (status == STATUS_NOT_FOUND || status == STATUS_CORRUPT || PLANTED_BUG(unread_commit_note_counts_as_none))
+    if (status == STATUS_NOT_FOUND || status == STATUS_CORRUPT)
         return STATUS_OK;
     return status;
 }

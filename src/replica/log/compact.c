@@ -31,7 +31,6 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
@@ -124,7 +123,7 @@ static bool spare_keeps_snapshot_out(const struct log_room *room, const struct s
 {
     const struct storage_files files = storage_files(storage);
     const uint64_t room_now = free + files.idle;
-    if (files.spare == 0 || PLANTED_BUG(spare_keeps_the_room_of_a_snapshot))
+    if (files.spare == 0)
         return false;
     return room->yields || (room->snapshot < files.ended && room_now < next && room_now + files.spare >= next);
 }
@@ -151,7 +150,7 @@ enum status compact_measure(struct log_room *room, struct storage *storage, stru
     room->after = storage_bytes_after(storage, room->snapshot);
     room->packs = storage_wants_packing(storage);
     room->again = least(AGAIN_BYTES_MAX, share / AGAIN_PARTS);
-    const uint64_t lacked = PLANTED_BUG(large_entry_makes_no_room) ? 0 : 2 * room->lacked; /* as compact_is_full */
+    const uint64_t lacked = 2 * room->lacked; /* as compact_is_full */
     room->tight = room->room < room->reserve + most(share / 16, lacked) || room->yields;
     room->due = room->tight ? least(share / 4, 2 * files.segment) : share / 4;
     room->gives = room->tight && room->snapshot < files.ended ? files.ended : 0;
@@ -187,8 +186,7 @@ bool compact_is_full(const struct replica *replica, uint64_t more)
 {
     const struct keeping *keeping = &replica->snapshots.keeping;
     const uint64_t since = 2 * (keeping->written + replica->backlog_bytes + more);
-    return keeping->measured && keeping->room.room < keeping->room.reserve + since &&
-           !PLANTED_BUG(accept_entries_until_disk_is_full);
+    return keeping->measured && keeping->room.room < keeping->room.reserve + since;
 }
 
 /* Only a measurement after the last write tells where the log ends in its file. A full node soon has one. */
@@ -202,14 +200,12 @@ static bool fits_in_files(const struct replica *replica, uint64_t bytes)
 
 bool compact_takes_needed(const struct replica *replica, uint64_t bytes)
 {
-    return fits_in_files(replica, bytes + replica->snapshots.keeping.room.for_terms) ||
-           PLANTED_BUG(earlier_terms_overfill_the_log);
+    return fits_in_files(replica, bytes + replica->snapshots.keeping.room.for_terms);
 }
 
 bool compact_takes_term_start(const struct replica *replica, uint64_t bytes)
 {
-    return replica->snapshots.keeping.room.room > 0 || fits_in_files(replica, bytes) ||
-           PLANTED_BUG(elections_overfill_the_log);
+    return replica->snapshots.keeping.room.room > 0 || fits_in_files(replica, bytes);
 }
 
 bool compact_log_can_grow(const struct replica *replica, uint64_t bytes)
@@ -264,7 +260,7 @@ enum status compact_holds_removed(const struct replica *replica)
 
 static bool room_would_not_help(enum status unnamed)
 {
-    return unnamed != STATUS_OK && unnamed != STATUS_NO_SPACE && !PLANTED_BUG(failed_copy_is_called_a_full_disk);
+    return unnamed != STATUS_OK && unnamed != STATUS_NO_SPACE;
 }
 
 bool compact_copy_fails(const struct replica *replica)
@@ -275,7 +271,7 @@ bool compact_copy_fails(const struct replica *replica)
 bool compact_lacks_room(const struct replica *replica)
 {
     const struct log_room *room = &replica->snapshots.keeping.room;
-    return room->room < room->reserve && !PLANTED_BUG(full_leader_keeps_leadership);
+    return room->room < room->reserve;
 }
 
 bool compact_refuses(const struct replica *replica)
@@ -283,7 +279,7 @@ bool compact_refuses(const struct replica *replica)
     const struct keeping *keeping = &replica->snapshots.keeping;
     const uint64_t lately = 2 * (uint64_t)replica->raft_options.election_timeout_ms;
     const bool refused = keeping->answered_at != 0 && replica->now.boot_ms < keeping->answered_at + lately;
-    return compact_is_full(replica, 0) || (refused && !PLANTED_BUG(room_for_small_entries_is_enough));
+    return compact_is_full(replica, 0) || refused;
 }
 
 bool compact_answers(struct replica *replica)
@@ -299,8 +295,7 @@ bool compact_answers(struct replica *replica)
 static bool yields(const struct replica *replica)
 {
     const struct receiving *receive = &replica->snapshots.receive;
-    return receive->failures > 0 && receive->file.index > replica->applied &&
-           !PLANTED_BUG(log_keeps_the_room_of_a_snapshot);
+    return receive->failures > 0 && receive->file.index > replica->applied;
 }
 
 static bool is_old(const struct replica *replica)
@@ -320,7 +315,7 @@ static bool is_old(const struct replica *replica)
 /* The state may have grown since the newest snapshot, or there is none. How far zstd shrinks it, only that one tells. */
 static uint64_t next_bytes(const struct replica *replica)
 {
-    const bool unknown = replica->snapshots.policy.zstd || PLANTED_BUG(log_takes_the_room_of_a_first_snapshot);
+    const bool unknown = replica->snapshots.policy.zstd;
     return most(newest(replica)->bytes, unknown ? 0 : replica->machine.bytes);
 }
 
@@ -356,7 +351,7 @@ static void measure(struct replica *replica)
 static void tell_core(struct replica *replica)
 {
     struct keeping *keeping = &replica->snapshots.keeping;
-    const bool full = !compact_log_can_grow(replica, 0) && !PLANTED_BUG(full_log_campaigns);
+    const bool full = !compact_log_can_grow(replica, 0);
     if (full == keeping->log_full)
         return;
     keeping->log_full = full;
@@ -389,7 +384,7 @@ static void measured(struct replica *replica, const struct log_job *job)
     keeping->measured = true;
     keeping->room = job->room;
     see(keeping, job);
-    if (before.unnamed != STATUS_OK && !is_full && !PLANTED_BUG(node_with_its_file_back_looks_full))
+    if (before.unnamed != STATUS_OK && !is_full)
         keeping->answered_at = 0; /* what it refused meanwhile was not too large */
     if (!compact_is_full(replica, keeping->lacked))
         keeping->lacked = 0;
@@ -410,8 +405,7 @@ static void measured(struct replica *replica, const struct log_job *job)
     if (was_full && !is_full) {
         LOG(LOG_INFO, "log", "%s: this node takes entries",
             room_would_not_help(before.unnamed) ? "the log can be written again" : "the disk has room again");
-        if (!PLANTED_BUG(second_full_disk_delays_the_handover))
-            keeping->handed_at = 0; /* the next time is another one */
+        keeping->handed_at = 0; /* the next time is another one */
     }
     if (before.tight && !job->room.tight)
         replica->snapshots.take.not_before = 0; /* what failed for want of room may be tried at once */
@@ -471,11 +465,10 @@ bool compact_wants_snapshot(const struct replica *replica)
 {
     const struct keeping *keeping = &replica->snapshots.keeping;
     const struct log_room *room = &keeping->room;
-    if (!keeping->measured || room->snapshot != newest(replica)->index ||
-        PLANTED_BUG(small_disk_fills_before_a_snapshot))
+    if (!keeping->measured || room->snapshot != newest(replica)->index)
         return false;
     /* A full node takes no entries, so the others may never become due. */
-    if (room->gives != 0 && replica->applied >= room->gives && !PLANTED_BUG(full_log_waits_for_more_entries))
+    if (room->gives != 0 && replica->applied >= room->gives)
         return true;
     const struct replica_snapshots *policy = &replica->snapshots.policy;
     uint64_t due = room->due;
@@ -491,7 +484,7 @@ static raft_index keep_for_followers(const struct replica *replica, raft_index i
 {
     for (size_t i = 0; i < replica->peers_count; i++) {
         raft_index pin = replica->peers[i].send.pin;
-        if (pin != 0 && pin < index && !PLANTED_BUG(compact_entries_a_transfer_needs))
+        if (pin != 0 && pin < index)
             index = pin;
     }
     return index;
@@ -505,18 +498,16 @@ static raft_index wanted_no_more(const struct replica *replica)
     const raft_index snapshot = newest(replica)->index;
     raft_index index = snapshot > snapshots->policy.keep ? snapshot - snapshots->policy.keep : 0;
     /* It has no snapshot to send in their place, and the only node with a state may lack them. */
-    if (replica->rebuilding.lost && !room->tight && !PLANTED_BUG(node_without_state_cuts_its_log))
+    if (replica->rebuilding.lost && !room->tight)
         return 0;
     /* It may be about to end, as the others contradict these entries. It needs them to find that at each start. */
-    if (replica->leadership.changes == 0 && !room->tight && !PLANTED_BUG(log_is_cut_before_a_leader_is_known))
+    if (replica->leadership.changes == 0 && !room->tight)
         return 0;
-    if (!PLANTED_BUG(kept_entries_fill_the_disk))
-        index = most(index, room->keep_from);
+    index = most(index, room->keep_from);
     index = keep_for_followers(replica, index);
-    if (!PLANTED_BUG(slow_follower_holds_the_log))
-        index = most(index, room->lag_from);
+    index = most(index, room->lag_from);
     index = most(index, replica->lending.removed);
-    return PLANTED_BUG(keep_no_entries_behind_a_snapshot) ? snapshot : least(index, snapshot);
+    return least(index, snapshot);
 }
 
 static void submit_compact(struct replica *replica)
@@ -536,7 +527,7 @@ static bool is_durable(const struct replica *replica, raft_index index)
     if (index > replica->persisted_index)
         return false;
     raft_get_status(replica->raft, &status);
-    return index <= status.durable_index || PLANTED_BUG(compact_before_the_core_knows);
+    return index <= status.durable_index;
 }
 
 /* First tells the core, so that no follower asks for entries that are about to go. Then the log gives them back, a
@@ -544,7 +535,7 @@ static bool is_durable(const struct replica *replica, raft_index index)
 void compact_turn(struct replica *replica)
 {
     struct snapshots *snapshots = &replica->snapshots;
-    if (replica_leads(replica) && !PLANTED_BUG(leader_lacks_room_for_a_dropped_entry))
+    if (replica_leads(replica))
         snapshots->keeping.lacked = 0; /* nobody will send that entry again */
     measure(replica);
     const raft_index index = wanted_no_more(replica);
@@ -579,14 +570,13 @@ void compact_done(struct replica *replica, const struct log_job *job)
     struct snapshots *snapshots = &replica->snapshots;
     if (job->type == LOG_JOB_MEASURE) {
         measured(replica, job);
-        if (snapshots->uncompacted && !snapshots->compacting && !replica->stopping &&
-            !PLANTED_BUG(failed_compaction_is_not_repeated))
+        if (snapshots->uncompacted && !snapshots->compacting && !replica->stopping)
             submit_compact(replica);
         return;
     }
     snapshots->compacting = false;
     /* There may be room now: a full disk is looked at again at once. */
-    if (job->status == STATUS_OK && !PLANTED_BUG(freed_disk_is_noticed_late))
+    if (job->status == STATUS_OK)
         snapshots->keeping.measured_at = 0;
     const bool failed_before = snapshots->uncompacted;
     snapshots->uncompacted = job->status != STATUS_OK;

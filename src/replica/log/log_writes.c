@@ -9,7 +9,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "replica/log/notes.h"
 #include "replica/log/proposals.h"
 #include "replica/replica_private.h"
@@ -55,7 +54,7 @@ void log_submit_write(struct replica *replica)
 {
     if (replica->queue_first == NULL)
         return;
-    if (replica->write_out == NULL || PLANTED_BUG(two_log_writes_at_once)) {
+    if (replica->write_out == NULL) {
         note_out(replica, queue_pop(replica));
         log_submit(replica, replica->write_out);
     } else if (may_offer(replica, replica->queue_first)) {
@@ -69,8 +68,7 @@ void log_submit_write(struct replica *replica)
 static void take_back(struct replica *replica)
 {
     struct log_job *job = replica->write_next;
-    if (job == NULL ||
-        (!replica->env.log_back(replica->env.context) && !PLANTED_BUG(add_to_a_write_that_was_begun)))
+    if (job == NULL || !replica->env.log_back(replica->env.context))
         return;
     replica->write_next = NULL;
     replica->log_jobs--;
@@ -86,8 +84,7 @@ static struct log_job *open_job(struct replica *replica, bool cut)
     if (replica->queue_last == NULL && !cut)
         take_back(replica);
     struct log_job *job = replica->queue_last;
-    if (job != NULL && !cut && job->bytes < LOG_JOB_BYTES_MAX && !PLANTED_BUG(queued_writes_are_not_joined) &&
-        !(PLANTED_BUG(compact_before_the_core_knows) && job->write.records_count == 64))
+    if (job != NULL && !cut && job->bytes < LOG_JOB_BYTES_MAX)
         return job;
     job = job_memory_log(replica, LOG_JOB_WRITE);
     if (replica->queue_last != NULL)
@@ -183,8 +180,7 @@ static void take_base(struct replica *replica, struct log_job *job, const struct
     cache_close(&replica->cache);
     skip_cut(replica, 1);
     log_cut_notes(replica, write->base_index);
-    if (!PLANTED_BUG(leader_overlooks_the_tokens_of_a_snapshot))
-        replica->last_token = write->base_index; /* the snapshot may change tokens */
+    replica->last_token = write->base_index; /* the snapshot may change tokens */
     replica->last_index = write->base_index;
     replica->last_chain = head->chain;
     clock_set(replica, head->stamp_ms);
@@ -210,7 +206,7 @@ void log_take_effects(struct replica *replica, const struct raft_write *write, c
         log_cut_notes(replica, write->cut_from - 1);
         members_cut(replica, write->cut_from);
         replica->last_index = write->cut_from - 1;
-        if (replica->persisted_index >= write->cut_from && !PLANTED_BUG(cut_entries_stay_readable))
+        if (replica->persisted_index >= write->cut_from)
             replica->persisted_index = write->cut_from - 1;
     }
     if (write->base_index != 0)
@@ -262,8 +258,7 @@ void log_submit_identity(struct replica *replica, bool drop_bundles)
 void log_written(struct replica *replica, const struct log_job *job)
 {
     recorder_written(replica);
-    if (!PLANTED_BUG(offered_write_waits_for_ever))
-        take_back(replica);
+    take_back(replica);
     note_out(replica, replica->write_next); /* the thread has begun it; NULL: none */
     replica->write_next = NULL;
     replica->written_at = replica->now.boot_ms;

@@ -1,7 +1,6 @@
 /* replica/log/maintain.c - see replica/log/maintain.h. */
 #include "replica/log/maintain.h"
 
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
@@ -22,11 +21,11 @@ enum {
 static bool note_is_due(const struct replica *replica)
 {
     const uint64_t now = replica->now.boot_ms;
-    if (replica->effects.commit_index <= replica->noted || PLANTED_BUG(note_commit_index_only_at_end))
+    if (replica->effects.commit_index <= replica->noted)
         return false;
     return now >= replica->noted_at + NOTE_MS ||
            (replica->distrusts_log_end && replica->written_at == 0 && now >= replica->idle_since + IDLE_MS &&
-            committed_now(replica).index > replica->noted && !PLANTED_BUG(idle_log_is_noted_late));
+            committed_now(replica).index > replica->noted);
 }
 
 /* Marks the end of an idle log, and now and then notes how far it is committed. */
@@ -89,7 +88,7 @@ void log_maintain(struct replica *replica)
     mark(replica);
     uint64_t bound = replica->raft_options.election_timeout_ms;
     if (replica->write_out != NULL && !replica->hang_reported && replica->raft != NULL &&
-        !PLANTED_BUG(hanging_disk_goes_unnoticed) && replica->now.boot_ms - replica->write_since > bound) {
+        replica->now.boot_ms - replica->write_since > bound) {
         replica->hang_reported = true;
         LOG(LOG_WARN, "log", "the disk has not answered a write for %llu ms%s", (unsigned long long)bound,
             replica_leads(replica) ? ": this leader steps down" : "");

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/shared/configurations.h"
 #include "wire/pack.h"
@@ -38,9 +37,7 @@ void skip_cut(struct replica *replica, raft_index from)
 /* A start does not look for deploys in the log. So the first entry of a term stands for all before it. */
 static bool may_change_code(const struct entry *entry)
 {
-    return entry->kind == ENTRY_DEPLOY ||
-           (entry->kind == ENTRY_MIGRATE && !PLANTED_BUG(batch_passes_the_last_step_of_a_deploy)) ||
-           (entry->kind == ENTRY_NOOP && !PLANTED_BUG(restart_overlooks_a_deploy));
+    return entry->kind == ENTRY_DEPLOY || entry->kind == ENTRY_MIGRATE || entry->kind == ENTRY_NOOP;
 }
 
 void log_note(struct replica *replica, const struct entry *entry)
@@ -49,9 +46,9 @@ void log_note(struct replica *replica, const struct entry *entry)
         note_skip(replica, entry);
     else if (entry->kind == ENTRY_CONFIGURATION)
         members_note(replica, entry);
-    else if (entry->kind == ENTRY_TOKEN && !PLANTED_BUG(new_leader_overlooks_a_token_in_its_log))
+    else if (entry->kind == ENTRY_TOKEN)
         replica->last_token = entry->index;
-    else if (may_change_code(entry) && !PLANTED_BUG(batch_is_decided_by_outdated_code))
+    else if (may_change_code(entry))
         replica->last_code = entry->index;
 }
 
@@ -59,7 +56,7 @@ void log_cut_notes(struct replica *replica, raft_index last)
 {
     if (replica->last_token_at_start > last)
         replica->last_token_at_start = last;
-    if (replica->last_token > last && !PLANTED_BUG(leader_waits_for_a_token_that_was_cut))
+    if (replica->last_token > last)
         replica->last_token = last;
 }
 
@@ -68,7 +65,7 @@ void log_restore_notes(struct replica *replica, struct storage *storage)
     struct buffer bytes = {0};
     raft_index base = storage_base(storage).index;
     raft_index next = storage_next_notable(storage, replica->applied > base ? replica->applied + 1 : base + 1);
-    replica->last_token = PLANTED_BUG(restart_overlooks_a_token) ? 0 : storage_last_token(storage);
+    replica->last_token = storage_last_token(storage);
     replica->last_token_at_start = replica->last_token;
     replica->tokens_unseen = replica->identity.joined && replica->last_index == 0;
     while (next != 0) {
@@ -83,8 +80,7 @@ void log_restore_notes(struct replica *replica, struct storage *storage)
         for (struct slice rest = buffer_slice(&bytes); rest.size > 0;
              rest.data += entry.size, rest.size -= entry.size) {
             CHECK(entry_peek(rest, &entry) == STATUS_OK);
-            if (!PLANTED_BUG(restart_overlooks_a_skip))
-                note_skip(replica, &entry);
+            note_skip(replica, &entry);
             members_note(replica, &entry);
         }
         next = storage_next_notable(storage, got + 1);

@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "base/planted_bug.h"
 #include "replica/log/startup.h"
 #include "replica/shared/formation.h"
 #include "storage/log.h"
@@ -101,7 +100,7 @@ static bool past_began_with(struct disk *disk, const struct identity *identity, 
                       read_head(disk, name, &past, &in_cluster, &ignored) == STATUS_OK && past.term == head->term &&
                       past.chain == head->chain;
     buffer_close(&ignored);
-    return same && !PLANTED_BUG(remade_snapshot_is_foreign_without_a_log);
+    return same;
 }
 
 /* A restored snapshot names no cluster. The identity has the hash of the file. If the node has written that state anew
@@ -110,8 +109,7 @@ static bool began_with(struct disk *disk, const struct identity *identity, const
                        const struct snapshot_head *head, const struct storage_base *base)
 {
     struct snapshot_seal seal;
-    if (PLANTED_BUG(any_restored_snapshot_will_do) ||
-        (base->index == head->index && base->term == head->term && base->chain == head->chain))
+    if (base->index == head->index && base->term == head->term && base->chain == head->chain)
         return true;
     if (snapshot_read_seal(disk, name, &seal) != STATUS_OK)
         return identity->restored != 0;
@@ -122,7 +120,7 @@ static bool began_with(struct disk *disk, const struct identity *identity, const
 static bool is_damaged(struct disk *disk, raft_index index)
 {
     char ignored[RECOVERED_DAMAGE_BYTES];
-    return !PLANTED_BUG(unreadable_head_refuses_a_start) && replica_snapshot_is_damaged(disk, index, ignored);
+    return replica_snapshot_is_damaged(disk, index, ignored);
 }
 
 /* If the newest snapshot was restored, *formed_at becomes the entry after it. */
@@ -148,7 +146,7 @@ static enum status check_snapshots(struct disk *disk, const struct identity *ide
             continue; /* a start takes an older snapshot only if the log goes on from it */
         if (!in_cluster)
             *formed_at = head.index + 1;
-        if (in_cluster ? head.cluster_id != identity->cluster_id && !PLANTED_BUG(foreign_snapshot_resets_the_log)
+        if (in_cluster ? head.cluster_id != identity->cluster_id
                        : !began_with(disk, identity, name, &head, &first->base))
             status = refuse(name, "if you have copied that snapshot here, move it out of the directory", why);
     }
@@ -161,7 +159,7 @@ enum status own_files_check(struct disk *disk, const struct identity *identity, 
     raft_index formed_at = 1;
     const enum status status = check_snapshots(disk, identity, &first, &formed_at, why);
     if (status != STATUS_OK || (first.index != 1 && first.index != formed_at) ||
-        first.cluster_id == identity->cluster_id || PLANTED_BUG(foreign_log_is_opened))
+        first.cluster_id == identity->cluster_id)
         return status;
     return refuse(first.file, "put this node's own files log-* in place of those here", why);
 }

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
@@ -31,13 +30,12 @@ void pack_log_turn(struct replica *replica)
     struct keeping *keeping = &replica->snapshots.keeping;
     struct log_packing *packing = &replica->snapshots.packing;
     if (!replica->snapshots.policy.packs || !(keeping->room.packs || packing->goes_on) || packing->out ||
-        replica->stopping || replica->effects.leader == 0 ||
-        (replica->machine.runtime <= RUNTIME_FIRST && !PLANTED_BUG(log_is_packed_beside_old_versions)))
+        replica->stopping || replica->effects.leader == 0 || replica->machine.runtime <= RUNTIME_FIRST)
         return;
     struct log_job *job = mem_zalloc(1, sizeof *job);
     job->type = LOG_JOB_PACK;
     job->room.reserve = keeping->room.reserve;
-    packing->unnoted |= !replica->identity.packs && !PLANTED_BUG(identity_does_not_tell_of_packing);
+    packing->unnoted |= !replica->identity.packs;
     replica->identity.packs |= packing->unnoted; /* each later save has it, too */
     if (packing->unnoted)
         job->identity = replica->identity;

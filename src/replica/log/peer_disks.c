@@ -1,7 +1,6 @@
 /* replica/log/peer_disks.c - see replica/log/peer_disks.h. */
 #include "replica/log/peer_disks.h"
 
-#include "base/planted_bug.h"
 #include "replica/log/compact.h"
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
@@ -10,7 +9,7 @@ void peer_disks_attach(const struct replica *replica, struct message *message)
 {
     const struct snapshots *snapshots = &replica->snapshots;
     if (message->raft.type == RAFT_APPEND_ENTRIES)
-        message->closing = peer_disks_block_writes(replica) != 0 && !PLANTED_BUG(last_entries_stay_uncommitted);
+        message->closing = peer_disks_block_writes(replica) != 0;
     if (message->raft.type != RAFT_APPEND_RESPONSE)
         return;
     message->disk.full = compact_is_full(replica, snapshots->keeping.lacked);
@@ -35,7 +34,7 @@ node_id peer_disks_block_writes(const struct replica *replica)
     for (size_t i = 0; i < replica->peers_count && full == 0; i++)
         if (peer_disks_is_full(&replica->peers[i]) && members_votes(&replica->peers[i]))
             full = replica->peers[i].member.id;
-    if (full == 0 || PLANTED_BUG(leader_accepts_what_no_majority_stores))
+    if (full == 0)
         return 0;
     bool takes[REPLICA_PEERS_MAX] = {false};
     for (size_t i = 0; i < replica->peers_count; i++) {

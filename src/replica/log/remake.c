@@ -2,7 +2,6 @@
 #include "replica/log/remake.h"
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/notes.h"
 #include "storage/past.h"
@@ -44,10 +43,9 @@ static bool take_skip(struct remaking *remaking, const struct entry *entry)
     raft_index names = 0;
     uint64_t part = 0;
     if (!skip_read(entry->payload, &names, &part) || names <= machine_applied(remaking->machine) ||
-        names > how->least || PLANTED_BUG(remade_snapshot_overlooks_a_skip))
+        names > how->least)
         return true;
-    if (how->digest == NULL && entry->index > how->least && entry->index > how->committed &&
-        !PLANTED_BUG(remade_snapshot_takes_an_undecided_skip))
+    if (how->digest == NULL && entry->index > how->least && entry->index > how->committed)
         return fail(remaking, "its log has a skip that may not be committed");
     (void)machine_skip_part(remaking->machine, names, part);
     return true;
@@ -70,8 +68,7 @@ static bool leads_to_log(struct remaking *remaking)
                 return false;
         }
     }
-    return chain == storage_last_chain(storage) || PLANTED_BUG(any_past_will_do) ||
-           fail(remaking, "its files are of another log");
+    return chain == storage_last_chain(storage) || fail(remaking, "its files are of another log");
 }
 
 static bool apply(struct remaking *remaking)
@@ -90,7 +87,6 @@ static bool apply(struct remaking *remaking)
     if (status.parked_at != 0)
         return fail(remaking, status.parked_why);
     return how->digest == NULL || (how->digest->hi == status.digest.hi && how->digest->lo == status.digest.lo) ||
-           PLANTED_BUG(remade_snapshot_may_differ) ||
            fail(remaking, "it gives another state than the damaged file had");
 }
 
@@ -99,8 +95,7 @@ static bool apply(struct remaking *remaking)
 static bool publish(struct remaking *remaking)
 {
     const struct remake *how = remaking->how;
-    const struct snapshot_options options = {.zstd = !PLANTED_BUG(remade_snapshot_is_not_compressed),
-                                             .lua_bytes_max = how->options->lua_bytes_max};
+    const struct snapshot_options options = {.zstd = true, .lua_bytes_max = how->options->lua_bytes_max};
     struct snapshot_seal seal;
     struct machine_frozen *frozen = machine_freeze(remaking->machine);
     atomic_store(&how->progress->rows_done, 0);

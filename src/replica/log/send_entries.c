@@ -2,7 +2,6 @@
 #include "replica/log/send_entries.h"
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
 #include "replica/log/peer_disks.h"
@@ -22,7 +21,7 @@ bool log_send_raft(struct replica *replica, struct message *message, const struc
         return false;
     digest_attach(replica, peer, message);
     peer_disks_attach(replica, message);
-    if (message->raft.type == RAFT_APPEND_ENTRIES && !PLANTED_BUG(append_does_not_name_its_predecessor))
+    if (message->raft.type == RAFT_APPEND_ENTRIES)
         (void)log_find_chain(replica, append->prev_log_index, append->prev_log_term, &message->prev_chain);
     return link_send_message(replica, message->raft.to, message, records, count);
 }
@@ -85,8 +84,7 @@ void log_send_append(struct replica *replica, struct raft_message *raft)
     peer->append_blocked = false; /* drops the earlier message: the core has changed its mind */
     /* Messages gather until the turn, and this log may be another leader's by then: an entry of that does not follow
      * what this message says of the one before it. */
-    if ((!replica_leads(replica) || replica->effects.term != raft->term) &&
-        !PLANTED_BUG(deposed_leader_sends_replaced_entries))
+    if (!replica_leads(replica) || replica->effects.term != raft->term)
         return;
     struct slice parts[ATTACH_PARTS_MAX];
     size_t count = 0;

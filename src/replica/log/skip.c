@@ -20,7 +20,6 @@
 
 #include "base/memory.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/compact.h"
 #include "replica/log/core_step.h"
@@ -52,9 +51,9 @@ static void forget_more_memory(struct replica *replica)
     const size_t lua_bytes = machine_lua_bytes(&replica->snapshots.machine);
     if (replica->identity.lua_bytes <= lua_bytes || replica->applied < replica->last_index ||
         replica->identity.owed.term != 0 || replica->stopping || !replica->snapshots.keeping.measured ||
-        compact_looks_full(replica) || PLANTED_BUG(more_memory_is_never_forgotten))
+        compact_looks_full(replica))
         return;
-    if (replica_is_parked(replica) && !PLANTED_BUG(node_without_a_state_forgets_its_memory))
+    if (replica_is_parked(replica))
         return;
     replica->identity.lua_bytes = lua_bytes;
     log_submit_identity(replica, false);
@@ -160,7 +159,7 @@ bool skip_waits(const struct replica *replica)
 raft_index skip_limit(const struct replica *replica)
 {
     raft_index limit = UINT64_MAX;
-    for (size_t i = 0; i < replica->skips_count && !PLANTED_BUG(entry_is_applied_before_its_skip_is_decided); i++) {
+    for (size_t i = 0; i < replica->skips_count; i++) {
         const struct skip *skip = &replica->skips[i];
         if (!skip->told && skip->names >= replica->apply_next && skip->names <= limit)
             limit = skip->names - 1;
@@ -217,7 +216,7 @@ static uint64_t most_memory(const struct replica *replica, node_id *id)
 {
     uint64_t most = replica->identity.lua_bytes;
     *id = replica->identity.id;
-    for (size_t i = 0; i < replica->peers_count && !PLANTED_BUG(skip_overlooks_the_memory_of_others); i++) {
+    for (size_t i = 0; i < replica->peers_count; i++) {
         const struct peer *peer = &replica->peers[i];
         if (peer->member.id != 0 && peer->roles != 0 && peer->lua_bytes > most) {
             most = peer->lua_bytes;
@@ -256,18 +255,18 @@ static bool refuse(struct replica *replica, struct pending *request)
                 ? "no node that answers is parked, so there is nothing to skip"
                 : "the leader is not parked at this entry: rebuild the nodes that are (tidelock rebuild ID), "
                   "and they get its state");
-    } else if (index <= replica->machine.applied && !PLANTED_BUG(skip_an_applied_entry)) {
+    } else if (index <= replica->machine.applied) {
         request_fail(replica, request, ERROR_CONFLICT,
                      "this entry was applied, and may have been acknowledged: only an entry that no node can apply "
                      "can be skipped; tidelock status says why nodes are parked, and what to do");
-    } else if (replica->machine.parked_too_old && !PLANTED_BUG(skip_an_entry_of_a_newer_version)) {
+    } else if (replica->machine.parked_too_old) {
         request_fail(replica, request, ERROR_CONFLICT,
                      "a newer version of tidelock wrote this entry, and may have applied it and those after it: "
                      "start the nodes with that version");
     } else if (skip_is_too_early(replica)) {
         replica->skip_asked = true;
         request_wait(replica, request);
-    } else if (other != NULL && !PLANTED_BUG(skip_an_entry_applied_elsewhere)) {
+    } else if (other != NULL) {
         snprintf(text, sizeof text,
                  "node %llu is not parked, so it has applied this entry, or will: hand leadership to it (tidelock "
                  "transfer %llu), then rebuild the nodes that are parked",

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/checksum.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/remake.h"
 #include "replica/replica.h"
@@ -47,7 +46,7 @@ enum status replica_check_terms(const struct storage *storage, struct buffer *wh
                 "damaged: set the directory aside and let the node join anew",
                 runs[i].first, runs[i].term);
     /* Both are written together, the vote first. */
-    if (count == 0 || last <= term || PLANTED_BUG(start_with_vote_older_than_log))
+    if (count == 0 || last <= term)
         return STATUS_OK;
     return say_numbers(
         why,
@@ -62,7 +61,7 @@ enum status replica_check_terms(const struct storage *storage, struct buffer *wh
 static void clean(const struct start *start)
 {
     struct disk *disk = start->disk;
-    const bool keeps = start->recovered->lost && !PLANTED_BUG(start_removes_the_only_snapshot);
+    const bool keeps = start->recovered->lost;
     char name[DISK_NAME_MAX];
     struct snapshot_seal seal;
     bool removed = disk->remove(disk, SNAPSHOT_OLD) == STATUS_OK;
@@ -201,8 +200,7 @@ static bool load_older(struct start *start)
     bool loaded = false;
     for (size_t i = 1; i < start->count && !loaded; i++) {
         const raft_index index = start->indexes[i];
-        loaded = read_head(start->disk, index, &head, &ignored) &&
-                 (log_goes_on_from(start->storage, index, &head) || PLANTED_BUG(any_older_snapshot_will_do)) &&
+        loaded = read_head(start->disk, index, &head, &ignored) && log_goes_on_from(start->storage, index, &head) &&
                  load(start, index, &ignored) == STATUS_OK;
     }
     buffer_close(&ignored);
@@ -222,7 +220,7 @@ static bool load_remade(struct start *start, const struct snapshot_head *head)
                                .least = head != NULL ? head->index : storage_base(start->storage).index,
                                .digest = head != NULL ? &head->digest : NULL,
                                .committed = committed_load(start->disk, &noted) == STATUS_OK ? noted.index : 0};
-    const raft_index index = PLANTED_BUG(start_overlooks_the_past) ? 0 : remake_snapshot(&how);
+    const raft_index index = remake_snapshot(&how);
     const bool loaded = index != 0 && load(start, index, &ignored) == STATUS_OK;
     buffer_close(&ignored);
     return loaded;
@@ -272,7 +270,7 @@ static enum status begin_lost(struct start *start, struct buffer *why)
     recovered->headless = !read_head(start->disk, newest, &start->head, &recovered->configuration);
     if (recovered->headless)
         start->head = (struct snapshot_head){.index = base.index, .term = base.term, .chain = base.chain};
-    else if (!log_goes_on_from(start->storage, newest, &start->head) && !PLANTED_BUG(any_head_will_do))
+    else if (!log_goes_on_from(start->storage, newest, &start->head))
         return refuse(start, "; and it ends with another entry than the log has there", why);
     else if (start->head.runtime > machine_runtime_newest(&options))
         return refuse(start, "; and a newer version wrote it", why);
@@ -295,7 +293,7 @@ static enum status do_without_newest(struct start *start, struct buffer *why)
 {
     struct replica_recovered *recovered = start->recovered;
     /* The snapshot was being installed, or the log has lost its end: then the file alone holds those entries. */
-    if (start->indexes[0] > storage_last_index(start->storage) && !PLANTED_BUG(short_log_replaces_a_snapshot))
+    if (start->indexes[0] > storage_last_index(start->storage))
         return refuse(start, "; and the log ends before this snapshot does", why);
     const bool older = load_older(start);
     const bool is_cut = storage_base(start->storage).index > 0;

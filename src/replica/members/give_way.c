@@ -1,7 +1,6 @@
 /* replica/members/give_way.c - see replica/members/give_way.h. */
 #include "replica/members/give_way.h"
 
-#include "base/planted_bug.h"
 #include "replica/log/compact.h"
 #include "replica/log/core_step.h"
 #include "replica/log/peer_disks.h"
@@ -26,8 +25,7 @@ static bool handed_over_lately(const struct replica *replica)
 
 bool give_way_has_yielded(const struct replica *replica)
 {
-    return compact_lacks_room(replica) && handed_over_lately(replica) &&
-           !PLANTED_BUG(full_node_takes_leadership_back);
+    return compact_lacks_room(replica) && handed_over_lately(replica);
 }
 
 /* Returns the entry that a snapshot must include for the parked members that ask for one; 0: none asks. */
@@ -44,8 +42,7 @@ static raft_index snapshot_needed(const struct replica *replica)
 
 bool give_way_would_follow(const struct replica *replica, const struct peer *peer)
 {
-    return peer_disks_is_full(peer) ||
-           (peer->disk.snapshot < snapshot_needed(replica) && !PLANTED_BUG(priority_ends_a_rebuild));
+    return peer_disks_is_full(peer) || peer->disk.snapshot < snapshot_needed(replica);
 }
 
 static bool may_succeed(const struct replica *replica, const struct peer *peer)
@@ -79,7 +76,7 @@ static node_id find_lender(const struct replica *replica)
     const bool fails = snapshots->take.state == TAKE_IDLE && snapshots->take.failures > 0;
     const raft_index need = fails || snapshot_is_overdue(replica) ? snapshot_needed(replica) : 0;
     const raft_index own = snapshots->files_count > 0 ? snapshots->files[0].index : 0;
-    if (need == 0 || (own >= need && own != snapshots->damaged) || PLANTED_BUG(leader_without_a_snapshot_leads_on))
+    if (need == 0 || (own >= need && own != snapshots->damaged))
         return 0;
     for (size_t i = 0; i < replica->peers_count; i++) {
         const struct peer *peer = &replica->peers[i];
@@ -93,9 +90,8 @@ static node_id find_lender(const struct replica *replica)
  * this node is parked and a voter could take over. Another leader may have a whole file, or a longer log. */
 static bool strands_a_peer(const struct replica *replica)
 {
-    const bool is_stuck = replica_is_parked(replica) && has_successor(replica, false) &&
-                          !PLANTED_BUG(parked_leader_waits_for_a_commit);
-    if (!(snapshot_is_overdue(replica) || is_stuck) || PLANTED_BUG(leader_with_a_damaged_snapshot_leads_on))
+    const bool is_stuck = replica_is_parked(replica) && has_successor(replica, false);
+    if (!(snapshot_is_overdue(replica) || is_stuck))
         return false;
     for (size_t i = 0; i < replica->peers_count; i++)
         if (digest_is_stranded(replica, &replica->peers[i]))
@@ -111,21 +107,20 @@ static bool another_may_help(const struct replica *replica)
     const bool parked = replica_is_parked(replica);
     bool stranded = false;
     bool untried = false;
-    if (!replica_leads(replica) || (!parked && (!snapshot_is_overdue(replica) || has_successor(replica, false) ||
-                                                PLANTED_BUG(leader_with_a_state_lets_no_parked_voter_try))))
+    if (!replica_leads(replica) || (!parked && (!snapshot_is_overdue(replica) || has_successor(replica, false))))
         return false;
     for (size_t i = 0; i < replica->peers_count; i++) {
         const struct peer *peer = &replica->peers[i];
         const bool is_stranded = digest_is_stranded(replica, peer);
         const bool leaves = (peer->roles & (MEMBER_VOTER | MEMBER_OLD_VOTER)) == MEMBER_OLD_VOTER &&
                             peer->member.id != replica->identity.id;
-        stranded |= is_stranded && (members_votes(peer) || PLANTED_BUG(leader_steps_down_for_a_learner));
+        stranded |= is_stranded && members_votes(peer);
         if (parked)
-            untried |= peer->parked || (leaves && !PLANTED_BUG(parked_leader_lets_no_old_voter_try));
+            untried |= peer->parked || leaves;
         else
             untried |= peer->parked && !is_stranded && members_votes(peer) && peer->out != NULL;
     }
-    return stranded && untried && !PLANTED_BUG(parked_leader_lets_no_other_try);
+    return stranded && untried;
 }
 
 /* Lets the others elect anew, and waits twice as long each time. A leader with a state would campaign before any parked
@@ -142,7 +137,7 @@ static void let_another_try(struct replica *replica)
         return;
     keeping->steps_down += keeping->steps_down < STEPS_DOWN_DOUBLED;
     struct raft_event event = {.type = RAFT_EVENT_STEP_DOWN, .step_down = {.why = "a peer lacks what it has cut"}};
-    if (!replica_is_parked(replica) && !PLANTED_BUG(leader_that_gave_way_campaigns_first))
+    if (!replica_is_parked(replica))
         event.step_down.rest = REST_ELECTIONS;
     replica_step(replica, &event);
 }
@@ -154,8 +149,7 @@ static void hand_over(struct replica *replica)
     if (!replica_leads(replica) || replica->stopping || handed_over_lately(replica))
         return;
     const node_id lender = find_lender(replica);
-    const bool is_full =
-        compact_lacks_room(replica) && has_successor(replica, !PLANTED_BUG(full_nodes_take_turns_to_lead));
+    const bool is_full = compact_lacks_room(replica) && has_successor(replica, true);
     if (lender == 0 && !is_full && !strands_a_peer(replica))
         return;
     replica->snapshots.keeping.handed_at = replica->now.boot_ms;

@@ -8,7 +8,6 @@
 
 #include <stdio.h>
 
-#include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/request_table.h"
@@ -60,8 +59,7 @@ static bool is_heard(const struct replica *replica, const struct peer *peer)
 static bool is_gone(const struct pending *request, const struct said *said, const struct member *member)
 {
     return request->origin != 0 && request->origin == said->id &&
-           (member == NULL || member->incarnation != said->incarnation) &&
-           !PLANTED_BUG(removed_member_readmits_itself);
+           (member == NULL || member->incarnation != said->incarnation);
 }
 
 bool joining_refuse(struct replica *replica, struct pending *request)
@@ -78,7 +76,7 @@ bool joining_refuse(struct replica *replica, struct pending *request)
     }
     const struct peer *peer = replica_peer(replica, said.id);
     if (member == NULL || peer == NULL || member->incarnation != said.incarnation ||
-        slice_equal(said.address, slice_text(member->address)) || PLANTED_BUG(copy_joins_for_a_silent_member))
+        slice_equal(said.address, slice_text(member->address)))
         return false;
     const struct life known = said.id == replica->identity.id ? lives_last(&replica->identity.lives) : peer->life;
     if (lives_lack(&said.lives, known)) {

@@ -15,7 +15,6 @@
 
 #include <stdio.h>
 
-#include "base/planted_bug.h"
 #include "replica/log/compact.h"
 #include "replica/log/core_step.h"
 #include "replica/members/give_way.h"
@@ -67,7 +66,7 @@ static bool is_common(struct replica *replica, uint64_t fingerprint, uint64_t ne
 
 static enum raft_standing standing_of(struct replica *replica, const struct peer *peer)
 {
-    if (peer->ending && !PLANTED_BUG(transfer_to_an_ending_node))
+    if (peer->ending)
         return RAFT_UNABLE;
     const bool waits = peer->fingerprint != 0 && (peer->fingerprint != replica->fingerprint ||
                                                   peer->runtime_newest < replica->machine.runtime);
@@ -78,7 +77,7 @@ static enum raft_standing standing_of(struct replica *replica, const struct peer
 
 static enum raft_standing own_standing(struct replica *replica)
 {
-    if (replica->stopping && !PLANTED_BUG(ending_node_takes_leadership))
+    if (replica->stopping)
         return RAFT_UNABLE; /* it refuses all commands */
     if (!replica_is_parked(replica) && give_way_has_yielded(replica))
         return RAFT_UNABLE; /* the leader does not know, and may prefer it */
@@ -92,7 +91,7 @@ static enum raft_standing own_standing(struct replica *replica)
 static void tell(struct replica *replica, node_id id, enum raft_standing standing)
 {
     struct raft_event event = {.type = RAFT_EVENT_STANDING, .standing = {.id = id, .standing = standing}};
-    if (raft_get_standing(replica->raft, id) != standing && !PLANTED_BUG(core_misses_who_cannot_lead))
+    if (raft_get_standing(replica->raft, id) != standing)
         replica_step(replica, &event);
 }
 
@@ -203,7 +202,7 @@ static bool hands_over(struct replica *replica)
 {
     if (replica->now.boot_ms < replica->observing.led_at + replica->raft_options.heartbeat_ms)
         return true; /* it has just begun to lead: the others have yet to say whether they can */
-    if (!replica->handed_over && !PLANTED_BUG(ending_leader_does_not_hand_over)) {
+    if (!replica->handed_over) {
         replica->handed_over = true;
         step(replica, 0);
     }
@@ -216,9 +215,7 @@ static bool serves_some(const struct replica *replica)
 {
     for (uint32_t i = 0; i < replica->requests_capacity && replica->requests_count > 0; i++) {
         const enum request_state state = replica->requests[i].state;
-        if (state == REQUEST_PROPOSED || state == REQUEST_READING ||
-            (state == REQUEST_FORWARDED && PLANTED_BUG(handover_waits_for_forwarded_requests)) ||
-            (state == REQUEST_QUERYING && PLANTED_BUG(handover_waits_for_long_queries)))
+        if (state == REQUEST_PROPOSED || state == REQUEST_READING)
             return true;
     }
     return false;

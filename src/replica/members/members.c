@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/members/moved.h"
 #include "replica/replica_private.h"
@@ -210,8 +209,7 @@ void members_take_back(struct replica *replica, const struct message_hello *hell
     const struct peer *peer = replica_peer(replica, hello->from);
     const struct member *listed = find_listed(replica, hello->from);
     if (peer != NULL && peer->stranger && listed != NULL && listed->incarnation == hello->incarnation &&
-        peer->member.incarnation != listed->incarnation && hello->cluster_id == replica->identity.cluster_id &&
-        !PLANTED_BUG(uncommitted_member_takes_a_members_place))
+        peer->member.incarnation != listed->incarnation && hello->cluster_id == replica->identity.cluster_id)
         follow_member(replica, listed);
 }
 
@@ -222,8 +220,7 @@ bool members_is_stray(const struct replica *replica, node_id id)
     for (size_t i = 0; i < replica->peers_count; i++)
         if (replica->peers[i].member.id == id)
             return replica->peers[i].stranger && member != NULL &&
-                   member->incarnation != replica->peers[i].member.incarnation &&
-                   !PLANTED_BUG(uncommitted_member_takes_a_members_place);
+                   member->incarnation != replica->peers[i].member.incarnation;
     return false;
 }
 
@@ -234,8 +231,7 @@ struct peer *members_adopt(struct replica *replica, const struct message_hello *
     if (hello->address.size == 0 || hello->address.size >= sizeof one.address ||
         (peer == NULL && count_strangers(replica) >= STRANGERS_MAX))
         return NULL;
-    if (find_rival(replica, hello) != NULL && !PLANTED_BUG(uncommitted_member_takes_a_members_place) &&
-        (replica_leads(replica) || has_link(replica, hello->from, true)))
+    if (find_rival(replica, hello) != NULL && (replica_leads(replica) || has_link(replica, hello->from, true)))
         return NULL; /* its configuration may never be committed; if it is, the member goes, or this leader does */
     memcpy(one.address, hello->address.data, hello->address.size);
     if (peer == NULL)
@@ -252,11 +248,9 @@ struct peer *members_adopt(struct replica *replica, const struct message_hello *
 bool members_was_removed(const struct replica *replica, const struct message_hello *hello)
 {
     const struct members *committed = members_committed(replica);
-    if (replica->effects.leader == 0 || (replica->membering.told_commit > replica->effects.commit_index &&
-                                         !PLANTED_BUG(full_member_ends_a_readmitted_node)))
+    if (replica->effects.leader == 0 || replica->membering.told_commit > replica->effects.commit_index)
         return false; /* its knowledge is old, or may be */
-    if (leader_unheard_ms(replica) > replica->raft_options.election_timeout_ms &&
-        !PLANTED_BUG(isolated_learner_ends_a_readmitted_node))
+    if (leader_unheard_ms(replica) > replica->raft_options.election_timeout_ms)
         return false;
     if (committed == NULL || hello->cluster_id != replica->identity.cluster_id || hello->incarnation == 0 ||
         hello->from == replica->identity.id || hello->to != replica->identity.id ||
@@ -272,15 +266,13 @@ bool members_was_removed(const struct replica *replica, const struct message_hel
 
 void members_start(struct replica *replica)
 {
-    replica->membering.returns = members_now(replica) != NULL && !members_has_self(replica) &&
-                                 !PLANTED_BUG(readmitted_node_trusts_its_old_log);
+    replica->membering.returns = members_now(replica) != NULL && !members_has_self(replica);
 }
 
 bool members_may_end(const struct replica *replica)
 {
     return !replica->identity.joined || replica->membering.ever ||
-           (leader_unheard_ms(replica) > ALONE_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms &&
-            !PLANTED_BUG(removed_newcomer_never_ends));
+           leader_unheard_ms(replica) > ALONE_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
 }
 
 /* --- the turn ------------------------------------------------------------------------------------------------------------- */
@@ -292,7 +284,7 @@ static bool is_removed(const struct replica *replica)
     const struct members *now = members_now(replica);
     return now != NULL && replica->membering.ever && !members_has_self(replica) &&
            now->id <= replica->effects.commit_index && !replica_leads(replica) &&
-           replica->membering.told_commit <= replica->last_index && !PLANTED_BUG(removed_node_goes_on);
+           replica->membering.told_commit <= replica->last_index;
 }
 
 /* A removed node first sends its last messages, and tells its successor to lead. One that comes back gives a leader that
@@ -316,10 +308,6 @@ void members_leave(struct replica *replica, raft_index configuration)
         "(tidelock members add %llu=HOST:PORT), and start it with --join HOST:PORT",
         (unsigned long long)configuration, (unsigned long long)replica->identity.id);
     replica->membering.left = true;
-    if (PLANTED_BUG(removed_node_ends_before_it_answers)) {
-        replica->env.fatal(replica->env.context, 78, why);
-        return;
-    }
     replica_take_no_more(replica); /* and no HELLO: others would end the links on which answers are yet to come */
     replica->env.leave(replica->env.context, 78, why);
 }
@@ -329,7 +317,7 @@ void members_leave(struct replica *replica, raft_index configuration)
  * no leader has to ask. */
 static bool has_to_ask(const struct replica *replica)
 {
-    return replica->membering.removed_at == 0 && !replica_leads(replica) && !PLANTED_BUG(removed_node_never_asks);
+    return replica->membering.removed_at == 0 && !replica_leads(replica);
 }
 
 /* A HELLO on a link that is there asks whether this node is still a member: link_take_hello. */

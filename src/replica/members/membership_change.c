@@ -13,7 +13,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/compact.h"
 #include "replica/log/core_step.h"
@@ -183,7 +182,7 @@ static bool keeps_a_state(const struct replica *replica, const struct members *g
             (peer->unsaid_since == 0 && (!peer->parked || peer->fingerprint != replica->fingerprint)))
             return true;
     }
-    return PLANTED_BUG(last_voter_with_a_state_is_removed);
+    return false;
 }
 
 static void change(struct replica *replica)
@@ -285,8 +284,7 @@ static void give_up_where_nothing_moves(struct replica *replica)
     struct changing *all = &replica->changing;
     const struct members *now = members_now(replica);
     const uint64_t patience = STILL_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
-    if (!replica_leads(replica) || now == NULL || now->id <= replica->effects.commit_index || !is_joint(now) ||
-        PLANTED_BUG(stuck_change_is_never_given_up)) {
+    if (!replica_leads(replica) || now == NULL || now->id <= replica->effects.commit_index || !is_joint(now)) {
         all->held_since = 0;
         return;
     }

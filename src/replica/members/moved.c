@@ -11,7 +11,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
@@ -41,7 +40,7 @@ static bool read_line(struct replica *replica, const struct member *self, const 
         count = 0;
     for (size_t i = 0; i < count; i++)
         named |= line[i].id == self->id && strcmp(line[i].address, address) == 0;
-    named = named && strcmp(self->address, address) != 0 && !PLANTED_BUG(moved_members_sought_at_old_addresses);
+    named = named && strcmp(self->address, address) != 0;
     for (size_t i = 0; i < count && named; i++) {
         const struct member *member = members_find(members_now(replica), line[i].id);
         if (member == NULL || strcmp(member->address, line[i].address) == 0)
@@ -66,8 +65,7 @@ static void save(const struct membering *all, struct disk *disk)
         pack_text(&content, slice_text(all->moved[i].from));
         pack_text(&content, slice_text(all->moved[i].to));
     }
-    if (!PLANTED_BUG(restart_forgets_moved_addresses) &&
-        storage_put_file(disk, REPLICA_MOVED_FILE, buffer_slice(&content)) != STATUS_OK)
+    if (storage_put_file(disk, REPLICA_MOVED_FILE, buffer_slice(&content)) != STATUS_OK)
         LOG(LOG_WARN, "members",
             "the new addresses of the members could not be stored (%s): give --cluster at the next start, too",
             disk->error(disk));

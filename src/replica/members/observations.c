@@ -7,7 +7,6 @@
  */
 #include "replica/members/observations.h"
 
-#include "base/planted_bug.h"
 #include "replica/log/compact.h"
 #include "replica/log/peer_disks.h"
 #include "replica/log/proposals.h"
@@ -49,7 +48,7 @@ static struct seen look(const struct replica *replica, const struct raft_status 
             continue;
         uint64_t from = peer->heard_at > replica->observing.led_at ? peer->heard_at : replica->observing.led_at;
         uint64_t silent = replica->now.boot_ms - from;
-        if (silent > replica->raft_options.election_timeout_ms && !PLANTED_BUG(silent_member_is_never_reported))
+        if (silent > replica->raft_options.election_timeout_ms)
             seen.silent_since_ms = stamp > silent ? stamp - silent : 1;
         seen.parked = peer->parked;
     }
@@ -171,7 +170,7 @@ void observations_turn(struct replica *replica)
     const uint64_t due = replica->machine.review_due_ms;
     const uint64_t stamp = clock_look(replica);
     const bool pending = replica->changing.decision != 0 || members->id > replica->applied;
-    const bool review = due <= stamp && !pending && !PLANTED_BUG(policy_is_never_reviewed);
+    const bool review = due <= stamp && !pending;
     if (due != UINT64_MAX && due > stamp && !pending) {
         const uint64_t at = now + (due - stamp) + 1;
         replica->due_at = at < replica->due_at ? at : replica->due_at;

@@ -2,7 +2,6 @@
 #include "replica/mend/borrow.h"
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/log_writes.h"
 #include "replica/mend/watch.h"
@@ -45,10 +44,9 @@ void borrow_offered(struct replica *replica, node_id from, const struct message 
     const struct mend_state *state = &mending->state;
     const node_id lender = borrow_lender(replica);
     if (!state->end_known || state->wanted == 0 || message->snapshot.index < state->wanted ||
-        replica->now.boot_ms < mending->borrow_at || !is_sane(mending, message) ||
-        PLANTED_BUG(only_a_leader_sends_its_snapshot))
+        replica->now.boot_ms < mending->borrow_at || !is_sane(mending, message))
         return;
-    if (lender != 0 && lender != from && !PLANTED_BUG(each_offer_begins_the_transfer_anew))
+    if (lender != 0 && lender != from)
         return;
     if (message->fetch.term > mending->lent_in)
         mending->lent_in = message->fetch.term;
@@ -66,7 +64,7 @@ bool borrow_adopt(struct replica *replica)
     job->mend = mending->log;
     job->publish = replica->snapshots.receive.file.index;
     job->last = mending->spoiled;
-    job->fetch.term = PLANTED_BUG(borrowed_snapshot_leaves_the_term) ? 0 : mending->lent_in;
+    job->fetch.term = mending->lent_in;
     mending->writing = true;
     log_submit(replica, job);
     return true;

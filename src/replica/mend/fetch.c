@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/log_writes.h"
 #include "replica/members/members.h"
@@ -117,7 +116,7 @@ static struct log_job *new_job(const struct replica *replica, enum log_job_type 
 static void rewrite(struct replica *replica, struct identity_owed owed)
 {
     struct log_job *job = new_job(replica, LOG_JOB_REWRITE);
-    if (identity_owed_before(replica->identity.owed, owed) || PLANTED_BUG(second_damage_forgets_what_is_owed))
+    if (identity_owed_before(replica->identity.owed, owed))
         replica->identity.owed = owed;
     job->identity = replica->identity;
     job->first = replica->mending.least;
@@ -156,7 +155,7 @@ static bool ask(struct replica *replica, node_id peer, bool check, raft_index fi
 static void ask_for_gap(struct replica *replica, node_id peer)
 {
     const struct mend_state *state = &replica->mending.state;
-    if (state->gap != 0 && is_active(replica) && !PLANTED_BUG(nothing_is_fetched_below_a_lost_entry))
+    if (state->gap != 0 && is_active(replica))
         (void)ask(replica, peer, false, state->whole + 1, state->gap);
 }
 
@@ -191,12 +190,10 @@ static bool is_alone(const struct replica *replica)
 static bool is_torn(const struct replica *replica)
 {
     const struct mending *mending = &replica->mending;
-    if (!mending->state.torn || mending->witnessed || mending->offers > 0 ||
-        PLANTED_BUG(damaged_log_waits_for_a_torn_write))
+    if (!mending->state.torn || mending->witnessed || mending->offers > 0)
         return false;
     for (size_t i = 0; i < replica->peers_count; i++)
-        if (replica->peers[i].member.id != replica->identity.id && replica->peers[i].lender != LENDER_LACKS &&
-            !PLANTED_BUG(torn_write_goes_before_all_have_answered))
+        if (replica->peers[i].member.id != replica->identity.id && replica->peers[i].lender != LENDER_LACKS)
             return false;
     return replica->peers_count > 1 || is_alone(replica);
 }
@@ -247,7 +244,7 @@ void mend_turn(struct replica *replica)
     }
     if (borrow_adopt(replica))
         return;
-    if (mending->doubts_file && !PLANTED_BUG(mending_node_lends_a_rotten_snapshot)) {
+    if (mending->doubts_file) {
         LOG(LOG_WARN, "snapshot", "a peer cannot use this node's snapshot; this node starts again, to check it");
         mend_start_again(replica);
         return;
@@ -282,7 +279,7 @@ uint64_t mend_wake_at(const struct replica *replica)
 static struct identity_owed most_owed(const struct mending *mending)
 {
     const struct mend_state *state = &mending->state;
-    if (state->end_known || PLANTED_BUG(lost_end_owes_what_is_left))
+    if (state->end_known)
         return (struct identity_owed){.term = state->end.term, .index = state->end.index};
     if (mending->led_to != 0)
         return (struct identity_owed){.term = state->term, .index = mending->led_to};
@@ -304,18 +301,16 @@ static bool learn_bound(struct mending *mending, const struct message_fetch *ans
 static bool is_witness(const struct mending *mending, const struct message_fetch *answer)
 {
     const struct identity_owed durable = {.term = answer->durable_term, .index = answer->durable};
-    if (durable.index < mending->spoiled && !PLANTED_BUG(witness_may_end_before_the_snapshot))
+    if (durable.index < mending->spoiled)
         return false;
-    return durable.term != 0 &&
-           (!identity_owed_before(durable, most_owed(mending)) || PLANTED_BUG(any_peer_is_a_witness));
+    return durable.term != 0 && !identity_owed_before(durable, most_owed(mending));
 }
 
 static void check_next(struct replica *replica, raft_index base)
 {
     struct mending *mending = &replica->mending;
     mending->ask_at = replica->now.boot_ms + replica->raft_options.election_timeout_ms;
-    if (mending->checking > mending->check_above && mending->checking > base &&
-        !PLANTED_BUG(witness_does_not_read_its_log))
+    if (mending->checking > mending->check_above && mending->checking > base)
         (void)ask(replica, mending->witness, true, mending->check_above + 1, mending->checking);
     else
         rewrite(replica, most_owed(mending));
@@ -329,9 +324,7 @@ static void begin_check(struct replica *replica, node_id from, const struct mess
         return;
     mending->witness = from;
     mending->witnessed = true;
-    const raft_index dropped = mending->spoiled > state->highest && !PLANTED_BUG(damaged_snapshot_goes_unchecked)
-                                   ? mending->spoiled
-                                   : state->highest;
+    const raft_index dropped = mending->spoiled > state->highest ? mending->spoiled : state->highest;
     mending->checking = dropped < answer->durable ? dropped : answer->durable;
     mending->check_above = state->wanted == 0 ? state->last : state->snapshot;
     check_next(replica, answer->base);
@@ -356,8 +349,7 @@ static void checked(struct replica *replica, node_id from, const struct message_
 void mend_overheard(struct replica *replica, const struct raft_message *message)
 {
     const raft_term term = replica->mending.state.term;
-    if (!is_active(replica) || message->type != RAFT_APPEND_ENTRIES || message->term >= term ||
-        PLANTED_BUG(damaged_node_hides_its_term))
+    if (!is_active(replica) || message->type != RAFT_APPEND_ENTRIES || message->term >= term)
         return;
     const struct message refusal = {
         .type = MESSAGE_RAFT,
@@ -442,7 +434,7 @@ void mend_restore(struct replica *replica, const struct replica_recovered *recov
     mending->least = !in_cluster && recovered->file.index > 0 ? recovered->file.index + 1 : 0;
     mending->spoiled = recovered->spoiled;
     mending->misses_file = recovered->misses_file;
-    if (in_cluster && recovered->file.bytes != 0 && !PLANTED_BUG(mending_node_lends_no_snapshot))
+    if (in_cluster && recovered->file.bytes != 0)
         mending->file = recovered->file;
     snprintf(mending->why, sizeof mending->why, "%s", recovered->log_damage);
     replica->set_differs = in_cluster && recovered->cluster_id != replica->identity.cluster_id;

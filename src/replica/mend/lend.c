@@ -2,7 +2,6 @@
 #include "replica/mend/lend.h"
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
@@ -47,7 +46,7 @@ static bool has_snapshot(const struct replica *replica)
 {
     const struct snapshots *snapshots = &replica->snapshots;
     return snapshots->files_count > 0 && snapshot_check_is_recent(replica) &&
-           (snapshots->files[0].index != snapshots->damaged || PLANTED_BUG(damaged_snapshot_stands_for_entries));
+           snapshots->files[0].index != snapshots->damaged;
 }
 
 /* Describes this log as it is now, and not as it was at the question. The link that takes the answer leads to the
@@ -57,7 +56,7 @@ static void describe(struct replica *replica, struct message_fetch *answer)
 {
     struct raft_status raft;
     const struct peer *self = replica_peer(replica, replica->identity.id);
-    if (replica->raft == NULL || ((self == NULL || !members_votes(self)) && !PLANTED_BUG(learner_is_a_witness)))
+    if (replica->raft == NULL || self == NULL || !members_votes(self))
         return;
     raft_get_status(replica->raft, &raft);
     answer->base = has_snapshot(replica) ? raft.base_index : 0;

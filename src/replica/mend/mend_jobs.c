@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "base/planted_bug.h"
 #include "replica/log/startup.h"
 
 /* Removes the snapshots that end after the entry `last`, oldest first, so that none is taken for the newest. */
@@ -25,11 +24,10 @@ static enum status drop_snapshots(struct disk *disk, raft_index last)
  * The identity says what is owed before any entry goes. */
 static enum status rewrite(struct log_job *job, struct disk *disk)
 {
-    const bool late = PLANTED_BUG(entries_go_before_the_note_of_them);
     enum status status = mend_shorten(job->mend);
     if (status == STATUS_OK && mend_state(job->mend).last < job->first)
         return STATUS_REFUSED;
-    if (status == STATUS_OK && job->identity.owed.term != 0 && !late)
+    if (status == STATUS_OK && job->identity.owed.term != 0)
         status = identity_save(disk, &job->identity);
     if (status == STATUS_OK && mend_state(job->mend).last < job->last)
         status = drop_snapshots(disk, mend_state(job->mend).last);
@@ -46,7 +44,7 @@ static enum status adopt(const struct log_job *job, struct disk *disk)
     enum status status = mend_raise_term(job->mend, job->fetch.term);
     if (status == STATUS_OK)
         status = snapshot_publish(disk, SNAPSHOT_IN, job->publish);
-    if (status != STATUS_OK || job->last <= job->publish || PLANTED_BUG(damaged_snapshot_hides_a_borrowed_one))
+    if (status != STATUS_OK || job->last <= job->publish)
         return status;
     snapshot_name(name, job->last);
     status = disk->remove(disk, name);

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/own_files.h"
 #include "replica/replica.h"
@@ -41,11 +40,9 @@ static bool is_short(const struct mend_start *start, const struct storage *stora
     raft_term term = 0;
     node_id voted_for = 0;
     storage_vote(storage, &term, &voted_for);
-    if ((term == 0 && (!start->will_vote || PLANTED_BUG(node_with_lost_log_begins_anew))) ||
-        identity->formation != FORMATION_FORMED)
+    if ((term == 0 && !start->will_vote) || identity->formation != FORMATION_FORMED)
         return false;
-    if (storage_is_blank(storage) && (!identity->joined || identity->begun) &&
-        !PLANTED_BUG(snapshot_stands_for_a_missing_log))
+    if (storage_is_blank(storage) && (!identity->joined || identity->begun))
         snprintf(text, sizeof text,
                  "this data directory was part of a cluster, and its log is gone (the files log-*)");
     else if (storage_last_index(storage) < committed)
@@ -63,8 +60,7 @@ static bool is_short(const struct mend_start *start, const struct storage *stora
 static enum status check_not_emptied(const struct mend_start *start, struct buffer *why)
 {
     const struct identity *identity = start->identity;
-    if (!start->will_vote || identity->formation != FORMATION_FORMED || (identity->joined && !identity->begun) ||
-        PLANTED_BUG(node_with_lost_log_begins_anew))
+    if (!start->will_vote || identity->formation != FORMATION_FORMED || (identity->joined && !identity->begun))
         return STATUS_OK;
     struct segment_numbers segments = {0};
     struct disk_file *vote = NULL;
@@ -88,10 +84,8 @@ static enum status check_not_emptied(const struct mend_start *start, struct buff
 static bool misses_snapshot(const struct mend_start *start, const struct storage *storage)
 {
     const raft_index newest = newest_snapshot(start->disk);
-    const bool has_log =
-        start->identity->formation == FORMATION_FORMED || PLANTED_BUG(recovered_directory_is_to_be_emptied);
-    return storage_base(storage).index > newest ||
-           (has_log && storage_last_index(storage) < newest && !PLANTED_BUG(crash_in_mending_both_is_refused));
+    const bool has_log = start->identity->formation == FORMATION_FORMED;
+    return storage_base(storage).index > newest || (has_log && storage_last_index(storage) < newest);
 }
 
 /* Describes the file for peers. If that fails, its size stays 0, and the node offers none. */
@@ -125,8 +119,7 @@ static enum status read_snapshot(const struct mend_start *start, struct replica_
     snapshot_name(name, index);
     const enum status status = snapshot_build(start->disk, name, start->machine, start->progress,
                                               &recovered->machine, &head, &recovered->configuration, why);
-    if (status != STATUS_OK && !PLANTED_BUG(log_and_snapshot_together_are_refused) &&
-        replica_snapshot_is_damaged(start->disk, index, recovered->damage)) {
+    if (status != STATUS_OK && replica_snapshot_is_damaged(start->disk, index, recovered->damage)) {
         buffer_clear(why);
         buffer_clear(&recovered->configuration);
         recovered->spoiled = index;
@@ -211,8 +204,7 @@ enum status mend_open_state(const struct mend_start *start, struct storage **sto
     if (status == STATUS_OK)
         status = check_not_emptied(start, why);
     /* The log has had this entry. One that owes entries is known to be shorter. */
-    const raft_index committed =
-        start->identity->owed.term == 0 && !PLANTED_BUG(log_may_end_before_its_commit_note) ? noted.index : 0;
+    const raft_index committed = start->identity->owed.term == 0 ? noted.index : 0;
     struct storage_options options = *start->log;
     options.committed = committed;
     if (status == STATUS_OK)

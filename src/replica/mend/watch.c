@@ -2,7 +2,6 @@
 #include "replica/mend/watch.h"
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/compact.h"
 #include "replica/log/log_writes.h"
@@ -41,8 +40,8 @@ static bool snapshot_covers(const struct replica *replica, raft_index index)
 raft_index mend_uncovered(const struct replica *replica)
 {
     const struct lending *lending = &replica->lending;
-    const raft_index gone = PLANTED_BUG(returned_file_counts_as_removed) ? lending->removed : lending->gone;
-    return snapshot_covers(replica, gone) || PLANTED_BUG(status_hides_removed_earlier_files) ? 0 : gone;
+    const raft_index gone = lending->gone;
+    return snapshot_covers(replica, gone) ? 0 : gone;
 }
 
 void mend_cover_removed(struct replica *replica, raft_index up_to)
@@ -60,7 +59,7 @@ void mend_cover_removed(struct replica *replica, raft_index up_to)
 
 void replica_look_last(struct replica *replica)
 {
-    if (replica->raft == NULL || PLANTED_BUG(stop_overlooks_removed_files))
+    if (replica->raft == NULL)
         return;
     snapshot_take_allow_last(replica);
     compact_submit_look(replica); /* also if one is out: it may have looked before the removal */
@@ -80,15 +79,15 @@ static bool outlives_removal(struct replica *replica, const struct log_job *job,
 
 bool mend_found_damage(struct replica *replica, const struct log_job *job)
 {
-    const bool packs = job->type == LOG_JOB_PACK && !PLANTED_BUG(packing_keeps_damage_to_itself);
+    const bool packs = job->type == LOG_JOB_PACK;
     const bool reads = job->type == LOG_JOB_READ || job->type == LOG_JOB_LEND || packs;
-    const bool cuts = job->type == LOG_JOB_WRITE && !PLANTED_BUG(cut_at_damage_ends_the_node);
+    const bool cuts = job->type == LOG_JOB_WRITE;
     if (!((reads || cuts) && job->status == STATUS_CORRUPT) && !(reads && job->status == STATUS_NOT_FOUND))
         return false;
     const bool scrubs = packs || (job->type == LOG_JOB_LEND && job->for_peer == 0);
     if (outlives_removal(replica, job, scrubs))
         return true;
-    if (scrubs && is_only_voter(replica) && !PLANTED_BUG(only_voter_gives_up_its_state)) {
+    if (scrubs && is_only_voter(replica)) {
         LOG(LOG_WARN, "log", "%s; this node is the only voter, so it keeps its state by a snapshot: check the disk",
             job->why);
         snapshot_take_want(replica, replica->persisted_index);
@@ -171,14 +170,13 @@ void mend_scrubbed(struct replica *replica, const struct log_job *job)
     }
     lending->scrub_next = replica->now.boot_ms + time_for(lending, job->range.bytes);
     const bool goes_on = job->status == STATUS_OK && job->range.first > 0; /* damage ends a pass */
-    lending->scrub_at = goes_on && !PLANTED_BUG(scrub_reads_the_end_alone) ? job->range.first - 1 : 0;
+    lending->scrub_at = goes_on ? job->range.first - 1 : 0;
     if (lending->scrub_at != 0)
         return;
     lending->scrubbed++;
     const uint64_t least = time_for(lending, SCRUB_PASS_BYTES);
     const uint64_t rested = PASS_PARTS * (replica->now.boot_ms - lending->scrub_began);
-    const uint64_t next_pass =
-        lending->scrub_began + (rested > least && !PLANTED_BUG(scrub_of_a_long_log_never_rests) ? rested : least);
+    const uint64_t next_pass = lending->scrub_began + (rested > least ? rested : least);
     lending->scrub_next = next_pass > lending->scrub_next ? next_pass : lending->scrub_next;
 }
 
@@ -187,8 +185,7 @@ void mend_watch_turn(struct replica *replica)
     if (replica->identity.owed.term != 0 && !raft_owes(replica->raft)) {
         LOG(LOG_INFO, "log", "the log has again all that it may have lost: this node may lead");
         replica->identity.owed = (struct identity_owed){0};
-        if (!PLANTED_BUG(refilled_log_counts_as_applied))
-            replica->last_token_at_start = replica->last_token; /* it may have applied that before the damage */
+        replica->last_token_at_start = replica->last_token; /* it may have applied that before the damage */
         log_submit_identity(replica, false);
     }
     if (replica_leads(replica))

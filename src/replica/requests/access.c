@@ -11,7 +11,6 @@
 
 #include "base/check.h"
 #include "base/checksum.h"
-#include "base/planted_bug.h"
 #include "machine/apply/tokens.h"
 #include "machine/code/deploy.h"
 #include "replica/replica_private.h"
@@ -31,8 +30,7 @@ static struct need of_service(const struct replica *replica, const struct reques
     const enum catalog_kind kind = catalog_find(replica->catalog, name);
     /* A name that this node does not know yet may be a command where the request is forwarded to. A dry run tries a
      * command, also if its client asks for a query. */
-    const bool as_query =
-        request->query_only && (!request->dry_run || PLANTED_BUG(reader_tries_a_command_as_a_query));
+    const bool as_query = request->query_only && !request->dry_run;
     const bool reads = kind == CATALOG_QUERY || (kind != CATALOG_COMMAND && as_query);
     return (struct need){reads ? ACCESS_READ : ACCESS_WRITE, roles_mount_of(name)};
 }
@@ -54,8 +52,6 @@ static struct slice named_mount(struct slice args)
 static struct slice deployed_mount(struct slice args)
 {
     const struct slice mount = deploy_mount(args);
-    if (PLANTED_BUG(role_in_any_service_deploys_all))
-        return (struct slice){0};
     return mount.size > 0 ? mount : slice_text("*");
 }
 
@@ -191,25 +187,18 @@ enum trust {
 
 static enum trust trust_in_tokens(const struct replica *replica)
 {
-    if (replica->rebuilding.lost && PLANTED_BUG(node_without_state_denies_tokens))
-        return TRUST_ALL;
-    const bool has_none =
-        (replica->rebuilding.lost || replica->mending.log != NULL) && !PLANTED_BUG(node_without_state_admits_all);
-    const bool owes = replica->identity.owed.term != 0 && !PLANTED_BUG(revoked_token_comes_back_with_a_shorter_log);
+    const bool has_none = replica->rebuilding.lost || replica->mending.log != NULL;
+    const bool owes = replica->identity.owed.term != 0;
     /* A parked node may never apply them again, and must take `skip`. */
-    const bool has_forgotten = (owes || replica->applied < replica->last_token_at_start) &&
-                               !replica_is_parked(replica) && !PLANTED_BUG(revoked_token_comes_back_with_a_restart);
+    const bool has_forgotten =
+        (owes || replica->applied < replica->last_token_at_start) && !replica_is_parked(replica);
     if (has_none || has_forgotten)
         return TRUST_NONE;
     const bool follows = replica->raft != NULL && replica->effects.leader != 0 &&
                          raft_term_at(replica->raft, replica->applied) == replica->effects.term;
-    const bool lacks_entries =
-        replica->membering.told_commit > replica->last_index && !PLANTED_BUG(node_denies_a_token_on_its_way);
-    const bool has_unapplied =
-        replica->last_token > replica->applied && !PLANTED_BUG(node_denies_a_token_in_its_log);
-    return (follows && !lacks_entries && !has_unapplied) || PLANTED_BUG(restarted_node_denies_new_tokens)
-               ? TRUST_ALL
-               : TRUST_KNOWN;
+    const bool lacks_entries = replica->membering.told_commit > replica->last_index;
+    const bool has_unapplied = replica->last_token > replica->applied;
+    return follows && !lacks_entries && !has_unapplied ? TRUST_ALL : TRUST_KNOWN;
 }
 
 static bool refuse_as_behind(const struct replica *replica, struct replica_refusal *refusal)
@@ -414,7 +403,7 @@ struct slice access_visible(const struct replica *replica, const struct pending 
 /* Whether the proposal of this turn has an entry of this kind. The log does not know it yet. */
 static bool proposes(const struct replica *replica, enum entry_kind kind)
 {
-    return (replica->batch_kinds >> kind & 1) != 0 && !PLANTED_BUG(rights_overlook_the_proposal_of_this_turn);
+    return (replica->batch_kinds >> kind & 1) != 0;
 }
 
 static bool has_pending_tokens(const struct replica *replica)
@@ -444,8 +433,7 @@ static bool may_still(const struct replica *replica, const struct pending *pendi
     if (!is_without_key(&request))
         return true;
     const struct access_user *user = user_of(replica, &request);
-    if (user != NULL && pending->user_mark != 0 && pending->user_mark != mark_of(user) &&
-        !PLANTED_BUG(revoked_token_passes_for_its_successor))
+    if (user != NULL && pending->user_mark != 0 && pending->user_mark != mark_of(user))
         user = NULL;
     if (user != NULL || request.anonymous == REQUEST_ANONYMOUS_CLOSED)
         return may(replica, user, &request, pending->batch, why, size);
@@ -493,13 +481,12 @@ bool access_is_undecided(const struct replica *replica, const struct pending *re
     const bool tokens_change = has_pending_tokens(replica);
     const bool code_changes = replica->last_code > replica->applied || proposes(replica, ENTRY_DEPLOY) ||
                               proposes(replica, ENTRY_MIGRATE);
-    if ((!tokens_change && !code_changes) || replica_is_parked(replica) ||
-        PLANTED_BUG(new_leader_keeps_a_revoked_token))
+    if ((!tokens_change && !code_changes) || replica_is_parked(replica))
         return false;
     const struct request asked = as_asked(request);
     if (!is_without_key(&asked))
         return false;
-    if (tokens_change || PLANTED_BUG(token_waits_for_any_backlog))
+    if (tokens_change)
         return true;
     /* New code may make a command of a query in a batch. All changes of the client wait, so they keep their order. */
     const struct access_user *user = user_of(replica, &asked);
@@ -518,12 +505,9 @@ bool access_is_deferred(struct replica *replica, const struct pending *request)
     const struct admin_request *host = request->host;
     if (host != NULL && host->act != NULL)
         return false; /* an operator's way out of trouble */
-    const bool alters_rights = (host != NULL && (host->kind == ENTRY_TOKEN || host->kind == ENTRY_DEPLOY)) ||
-                               PLANTED_BUG(writers_wait_behind_a_reader);
-    return (alters_rights && waits_before(replica, replica->undecided, request) &&
-            !PLANTED_BUG(changes_of_rights_starve_clients)) ||
-           (waits_before(replica, replica->deferred, request) &&
-            !PLANTED_BUG(command_overtakes_a_change_of_rights));
+    const bool alters_rights = host != NULL && (host->kind == ENTRY_TOKEN || host->kind == ENTRY_DEPLOY);
+    return (alters_rights && waits_before(replica, replica->undecided, request)) ||
+           waits_before(replica, replica->deferred, request);
 }
 
 bool access_holds(struct replica *replica, struct pending *request)

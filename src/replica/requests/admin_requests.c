@@ -8,7 +8,6 @@
 
 #include <stddef.h>
 
-#include "base/planted_bug.h"
 #include "machine/apply/session.h"
 #include "machine/apply/tokens.h"
 #include "machine/code/deploy.h"
@@ -362,11 +361,10 @@ static void propose_due(struct replica *replica)
     if (due == UINT64_MAX || raft_term_at(replica->raft, replica->applied) != replica->effects.term)
         return;
     clock_decide_held_jump(replica);
-    if ((replica->due_term == replica->effects.term || PLANTED_BUG(wait_for_a_lost_due_entry)) &&
-        replica->applied < replica->due_index && !PLANTED_BUG(propose_due_while_one_is_pending))
+    if (replica->due_term == replica->effects.term && replica->applied < replica->due_index)
         return; /* it is on its way, and tells when it is applied what is due next */
     uint64_t stamp = clock_look(replica);
-    if (stamp >= due || PLANTED_BUG(propose_due_before_anything_is_due))
+    if (stamp >= due)
         requests_propose_own(replica, ENTRY_DUE, slice_make(NULL, 0));
     else
         wake_at(replica, reaches(replica, stamp, due));
@@ -381,7 +379,7 @@ void admin_requests_turn(struct replica *replica)
         wake_at(replica, replica->now.boot_ms + replica->raft_options.election_timeout_ms);
         return;
     }
-    if ((replica->machine.migrating || replica->machine.sweeping) && !PLANTED_BUG(leader_abandons_a_migration))
+    if (replica->machine.migrating || replica->machine.sweeping)
         propose_step(replica);
     propose_due(replica);
 }

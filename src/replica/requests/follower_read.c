@@ -13,7 +13,6 @@
 #include "replica/requests/follower_read.h"
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/shared/clock.h"
 #include "replica/shared/questions.h"
@@ -87,7 +86,7 @@ void read_told(struct replica *replica, node_id from, const struct message_read 
             continue;
         }
         const struct pending *request = request_of(replica, wait->token);
-        if (by_lease && request != NULL && !request->lease && !PLANTED_BUG(follower_relies_on_an_unwanted_lease))
+        if (by_lease && request != NULL && !request->lease)
             continue;
         wait->index = told->index;
         wait->told_at = replica->now.boot_ms;
@@ -109,10 +108,6 @@ void read_asked(struct replica *replica, node_id from, const struct message_read
 {
     if (!replica_leads(replica)) {
         tell(replica, from, asked->id, 0);
-        return;
-    }
-    if (PLANTED_BUG(give_a_read_index_without_leading)) {
-        tell(replica, from, asked->id, replica->effects.commit_index);
         return;
     }
     /* At most one of each follower for each round. */

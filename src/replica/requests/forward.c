@@ -10,7 +10,6 @@
  */
 #include "replica/requests/forward.h"
 
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/compact.h"
 #include "replica/replica_private.h"
@@ -52,7 +51,7 @@ void forward_refuse(struct replica *replica, struct pending *request, node_id le
 static bool places_names(struct replica *replica, node_id leader)
 {
     const struct peer *peer = replica_peer(replica, leader);
-    return peer == NULL || peer->mends || PLANTED_BUG(old_leader_takes_names_for_a_value);
+    return peer == NULL || peer->mends;
 }
 
 void forward_request(struct replica *replica, struct pending *request, node_id leader)
@@ -73,8 +72,6 @@ void forward_request(struct replica *replica, struct pending *request, node_id l
         .args = request_args(request),
         .ticket = request_ticket(request),
         .user_mark = request->user_mark};
-    if (PLANTED_BUG(forward_a_command_without_its_session))
-        message.forward.ticket.size = 0;
     if (!link_send_message(replica, leader, &message, NULL, 0)) {
         request_wait(replica, request);
         return;
@@ -113,10 +110,9 @@ static bool may_end_well(const struct message_forwarded *answer)
  * fail as LOST. */
 static void lose(struct replica *replica, struct pending *request, const char *why)
 {
-    if (may_repeat(request) || PLANTED_BUG(resend_command_that_may_have_run)) {
-        request->maybe_executed =
-            (request->maybe_executed || !request->is_query) && !PLANTED_BUG(refusal_hides_a_lost_attempt);
-        request->query_only |= request->looks_query && !request->once && !PLANTED_BUG(resend_a_command_as_a_query);
+    if (may_repeat(request)) {
+        request->maybe_executed = request->maybe_executed || !request->is_query;
+        request->query_only |= request->looks_query && !request->once;
         ways_came_back(replica, request);
         request_wait(replica, request);
     } else {
@@ -130,8 +126,7 @@ static bool is_answer(const struct message_forwarded *answer)
     struct slice code;
     struct slice message;
     struct slice data;
-    return answer->ok || PLANTED_BUG(pass_on_a_malformed_error) ||
-           error_unpack(answer->value, &code, &message, &data) == STATUS_OK;
+    return answer->ok || error_unpack(answer->value, &code, &message, &data) == STATUS_OK;
 }
 
 void request_forwarded(struct replica *replica, struct pending *request, const struct message_forwarded *answer)
@@ -163,7 +158,7 @@ void request_link_new(struct replica *replica, node_id peer)
         struct pending *request = &replica->requests[i];
         if (request->state != REQUEST_FORWARDED || request->peer != peer)
             continue;
-        request->crossed = !PLANTED_BUG(forget_that_an_answer_may_be_lost_with_its_link);
+        request->crossed = true;
         if (may_repeat(request))
             lose(replica, request, "");
     }
@@ -178,8 +173,7 @@ void request_leader_new(struct replica *replica)
     ways_end(replica);
     for (uint32_t i = 0; i < replica->requests_capacity && replica->requests_count > 0 && !replica->stopping; i++) {
         struct pending *request = &replica->requests[i];
-        if (request->state == REQUEST_FORWARDED && request->peer != replica->effects.leader &&
-            may_repeat(request) && !PLANTED_BUG(session_command_waits_for_old_leader))
+        if (request->state == REQUEST_FORWARDED && request->peer != replica->effects.leader && may_repeat(request))
             lose(replica, request, "");
     }
 }
@@ -243,17 +237,14 @@ void request_peer_ended(struct replica *replica, node_id id)
 /* Entries may not come for long: the disk takes none, or hangs, or a snapshot is on its way. */
 static bool is_stuck(const struct replica *replica, const struct read_wait *wait)
 {
-    return wait->index > replica->applied + READ_FAR_ENTRIES ||
-           (compact_refuses(replica) && !PLANTED_BUG(full_node_keeps_its_queries_waiting)) ||
-           (replica->now.boot_ms > wait->told_at + replica->raft_options.election_timeout_ms &&
-            !PLANTED_BUG(query_waits_for_entries_never_coming));
+    return wait->index > replica->applied + READ_FAR_ENTRIES || compact_refuses(replica) ||
+           replica->now.boot_ms > wait->told_at + replica->raft_options.election_timeout_ms;
 }
 
 /* A snapshot is to have all that was acknowledged before it was asked for, and a full disk takes no more of that. */
 static bool refuse_snapshot(struct replica *replica, struct read_wait *wait, struct pending *request)
 {
-    if (!request->snapshot || wait->index <= replica->last_index || !compact_refuses(replica) ||
-        PLANTED_BUG(full_node_keeps_who_wants_a_snapshot))
+    if (!request->snapshot || wait->index <= replica->last_index || !compact_refuses(replica))
         return false;
     wait->token = UINT64_MAX;
     request_fail(

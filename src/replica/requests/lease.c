@@ -14,7 +14,6 @@
  */
 #include "replica/requests/lease.h"
 
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
@@ -24,8 +23,7 @@ void lease_begin(struct replica *replica)
 {
     replica->leasing.noted_ms = replica->identity.lease_ms;
     replica->leasing.quiet_at = UINT64_MAX;
-    replica->raft_options.start_wait_ms =
-        PLANTED_BUG(vote_after_restart_despite_a_lease) ? 0 : (uint32_t)replica->identity.lease_ms;
+    replica->raft_options.start_wait_ms = (uint32_t)replica->identity.lease_ms;
 }
 
 static void feed(struct replica *replica, uint64_t drift_ms)
@@ -43,7 +41,7 @@ static void note(struct replica *replica, uint64_t lease_ms)
     replica->identity.lease_ms = lease_ms;
     replica->leasing.asked_ms = lease_ms;
     /* The disk may forget the longer one at any time from now on. */
-    if (lease_ms < replica->leasing.noted_ms && !PLANTED_BUG(promise_a_lease_the_disk_forgets))
+    if (lease_ms < replica->leasing.noted_ms)
         replica->leasing.noted_ms = lease_ms;
     replica->leasing.saving = true;
     log_submit_identity(replica, false);
@@ -67,7 +65,7 @@ void lease_turn(struct replica *replica)
         leasing->saving = false;
         leasing->noted_ms = leasing->asked_ms;
     }
-    if (drift > 0 && leasing->noted_ms < timeout + drift && !PLANTED_BUG(promise_a_lease_before_noting_it))
+    if (drift > 0 && leasing->noted_ms < timeout + drift)
         note(replica, timeout + drift);
     else if (drift != leasing->fed_ms)
         feed(replica, drift);

@@ -8,7 +8,6 @@
 #include "base/checksum.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/requests/route.h"
 #include "replica/requests/streams.h"
@@ -51,8 +50,6 @@ static uint32_t pop(struct replica *replica, struct live_queue *queue)
 static void hit(struct replica *replica, uint32_t number)
 {
     struct live_query *query = query_of(replica, number);
-    if (query->state != LIVE_QUIET && PLANTED_BUG(live_query_that_runs_misses_hits))
-        return;
     query->hit = true;
     if (query->late_at == 0)
         query->late_at = replica->now.boot_ms + replica_stream_stale_ms(replica);
@@ -181,8 +178,6 @@ bool replica_live_stop(struct replica *replica, const void *context, uint64_t re
         if (request != REPLICA_LIVE_ALL && request != follower->request)
             continue;
         found = true;
-        if (PLANTED_BUG(live_query_tells_who_left))
-            continue;
         drop_follower(replica, follower);
         forget_unused(replica, number);
     }
@@ -225,12 +220,11 @@ static void tell(struct replica *replica, struct live_query *query, struct repli
 {
     struct living *living = &replica->living;
     for (struct live_follower *follower = query->followers; follower != NULL; follower = follower->next) {
-        if ((follower->told == hash && !PLANTED_BUG(live_query_repeats_its_answer)) ||
-            (answer->index < follower->index && !PLANTED_BUG(live_query_goes_back)))
+        if (follower->told == hash || answer->index < follower->index)
             continue;
         const bool takes = replica->env.live_takes(replica->env.context, follower->owned.owner, answer);
         living->behind -= follower->behind;
-        follower->behind = !takes && !PLANTED_BUG(live_query_forgets_a_slow_client);
+        follower->behind = !takes;
         living->behind += follower->behind;
         if (!takes)
             continue;
@@ -371,8 +365,6 @@ void live_hits(struct replica *replica, const struct machine_job *job)
 static void hit_all(struct replica *replica)
 {
     replica->living.all_hit = false;
-    if (PLANTED_BUG(live_query_outlives_a_deploy))
-        return;
     for (uint32_t number = 1; number < replica->living.count; number++)
         hit(replica, number);
 }

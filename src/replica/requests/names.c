@@ -2,7 +2,6 @@
 #include "replica/requests/names.h"
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/shared/request_table.h"
 #include "wire/pack.h"
@@ -12,7 +11,7 @@ bool names_place(struct replica *replica, struct pending *request)
     struct pack_reader reader = pack_reader_make(request_args(request));
     struct buffer bytes = {0};
     uint32_t count = 0;
-    if (!request->by_name || PLANTED_BUG(object_of_names_is_taken_for_a_value))
+    if (!request->by_name)
         return true;
     const int before = catalog_names_at(replica->catalog, request_name(request));
     if (before < 0) {
@@ -22,7 +21,6 @@ bool names_place(struct replica *replica, struct pending *request)
     }
     request->by_name = false;
     if (pack_read_array(&reader, &count) != STATUS_OK) { /* a peer has forwarded that */
-        CHECK(!PLANTED_BUG(forwarded_names_end_the_leader));
         request_fail(replica, request, ERROR_BAD_ARGS, "the arguments are no list");
         return false;
     }

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/requests/route.h"
 #include "replica/shared/questions.h"
@@ -45,7 +44,7 @@ void order_begin(struct replica *replica, uint64_t token)
 {
     struct pending *request = request_of(replica, token);
     const bool behind = (replica->waiting_count > 0 || (replica->ways.differ && request->sender != 0)) &&
-                        replica->effects.leader != 0 && !PLANTED_BUG(command_overtakes_those_that_wait);
+                        replica->effects.leader != 0;
     if (behind && may_write(replica, request)) {
         request_wait(replica, request);
         replica->route_again |= replica->waiting_count <= ROUTED_AT_ONCE_MAX;
@@ -58,8 +57,7 @@ void order_begin(struct replica *replica, uint64_t token)
 static bool find_senders(const struct replica *replica, struct senders *senders)
 {
     bool any = false;
-    if (replica->now.boot_ms > replica->ways.since + 2 * replica->raft_options.heartbeat_ms ||
-        PLANTED_BUG(command_overtakes_those_under_way))
+    if (replica->now.boot_ms > replica->ways.since + 2 * replica->raft_options.heartbeat_ms)
         return false;
     *senders = (struct senders){0};
     for (uint32_t i = 0; i < replica->requests_capacity; i++) {
@@ -83,8 +81,6 @@ static bool has_sender(const struct senders *senders, const struct pending *requ
 static int by_number(const void *left, const void *right)
 {
     const struct waiting *a = left, *b = right;
-    if (PLANTED_BUG(command_out_of_turn_is_called_done)) /* it takes such a command to be called so */
-        return (a->number < b->number) - (a->number > b->number);
     return (a->number > b->number) - (a->number < b->number);
 }
 
@@ -129,7 +125,6 @@ void order_turn(struct replica *replica)
 
 void order_before_step(struct replica *replica)
 {
-    if ((replica->machine.migrating || replica->machine.sweeping) && replica_leads(replica) &&
-        !PLANTED_BUG(readers_wait_for_all_steps_of_a_deploy))
+    if ((replica->machine.migrating || replica->machine.sweeping) && replica_leads(replica))
         order_turn(replica);
 }

@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "replica/log/core_step.h"
 #include "replica/replica_private.h"
 #include "replica/requests/access.h"
@@ -81,12 +80,8 @@ void reads_turn(struct replica *replica)
         struct pending *request = request_of(replica, wait->token);
         if (request == NULL || request->state != REQUEST_READING)
             continue; /* timed out, or asked anew */
-        if (PLANTED_BUG(query_names_go_by_outdated_code) && !names_place(replica, request))
-            continue;
         bool full = job != NULL && (job->queries_count == QUERIES_MAX || job->bytes.size > APPLY_BYTES_MAX);
-        if (full || wait->index == 0 ||
-            (wait->index > replica->applied && !PLANTED_BUG(read_before_its_index_is_applied) &&
-             !(PLANTED_BUG(follower_answers_before_it_has_applied) && wait->leader != 0))) {
+        if (full || wait->index == 0 || wait->index > replica->applied) {
             replica->reads[kept++] = *wait;
             continue;
         }
@@ -98,7 +93,7 @@ void reads_turn(struct replica *replica)
             replica->reads[kept++] = *wait;
             continue;
         }
-        if (!PLANTED_BUG(waiting_query_keeps_a_revoked_token) && !access_admits_still(replica, request))
+        if (!access_admits_still(replica, request))
             continue;
         if (request->snapshot) {
             snapshot_take_asked(replica, request);
@@ -113,9 +108,9 @@ void reads_turn(struct replica *replica)
         if (job == NULL)
             job = job_memory_machine(replica, MACHINE_JOB_QUERY);
         add_query(job, wait->token, request, access_visible(replica, request),
-                  request->stale                                                       ? 0
-                  : wait->now_ms != 0 && !PLANTED_BUG(repeated_query_forgets_its_time) ? wait->now_ms
-                                                                                       : now_ms);
+                  request->stale      ? 0
+                  : wait->now_ms != 0 ? wait->now_ms
+                                      : now_ms);
         request->state = REQUEST_QUERYING;
     }
     replica->reads_count = kept;
@@ -172,16 +167,14 @@ static void ask_again(struct replica *replica, const struct machine_job *job)
 static bool became_command(const struct replica *replica, const struct pending *request)
 {
     return request->host == NULL && !request->batch && !request->query_only && !request->stale &&
-           !request->dry_run && catalog_find(replica->catalog, request_name(request)) == CATALOG_COMMAND &&
-           !PLANTED_BUG(refuse_query_that_became_a_command);
+           !request->dry_run && catalog_find(replica->catalog, request_name(request)) == CATALOG_COMMAND;
 }
 
 /* The machine may have applied a deploy just before a dry run, which then tried a command in place of a query. False: the
  * request has ended with DENIED. */
 static bool may_see_answer(struct replica *replica, struct pending *request)
 {
-    return !request->dry_run || PLANTED_BUG(reader_tries_a_query_that_became_a_command) ||
-           access_admits_still(replica, request);
+    return !request->dry_run || access_admits_still(replica, request);
 }
 
 static void answer_queries(struct replica *replica, const struct machine_job *job)

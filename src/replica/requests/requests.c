@@ -8,7 +8,6 @@
 #include "replica/requests/ready.h"
 #include "replica/requests/requests.h"
 
-#include "base/planted_bug.h"
 #include "replica/log/compact.h"
 #include "replica/log/core_step.h"
 #include "replica/replica_private.h"
@@ -65,8 +64,7 @@ void requests_turn(struct replica *replica)
     if (replica->batch_count == 0)
         return;
     struct raft_event event = {.type = RAFT_EVENT_PROPOSE, .propose = {.count = replica->batch_count}};
-    const bool too_late = route_leads_no_more(replica) &&
-                          !PLANTED_BUG(propose_behind_the_removal_of_the_leader); /* since they were routed */
+    const bool too_late = route_leads_no_more(replica); /* since they were routed */
     if (!too_late)
         replica_step(replica, &event);
     if (too_late || replica->effects.proposal_refused)
@@ -90,7 +88,7 @@ static void refuse_replaced(struct replica *replica, struct pending *request)
 static void end_older(struct replica *replica, raft_index applied)
 {
     const raft_term term = raft_term_at(replica->raft, applied);
-    if (term <= replica->applied_term || PLANTED_BUG(replaced_entry_leaves_its_client_waiting))
+    if (term <= replica->applied_term)
         return;
     replica->applied_term = term;
     for (uint32_t i = 0; i < replica->requests_capacity && replica->proposed_count > 0; i++) {
@@ -98,7 +96,7 @@ static void end_older(struct replica *replica, raft_index applied)
         if (request->state != REQUEST_PROPOSED || request->index == 0 || request->term >= term)
             continue;
         const raft_term there = request->index <= applied ? raft_term_at(replica->raft, request->index) : term;
-        if ((there == request->term || there == 0) && !PLANTED_BUG(refuse_an_entry_that_was_kept))
+        if (there == request->term || there == 0)
             request_fail(replica, request, ERROR_LOST,
                          "the leader lost leadership, and the answer with it; the outcome is unknown");
         else
@@ -133,8 +131,7 @@ void requests_applied(struct replica *replica, raft_index first, raft_index last
         if (request == NULL)
             continue;
         const raft_term term = raft_term_at(replica->raft, index);
-        if (term != request->term && !PLANTED_BUG(answer_with_another_entrys_result) &&
-            (term != 0 || PLANTED_BUG(replace_a_state_while_it_applies))) {
+        if (term != request->term && term != 0) {
             refuse_replaced(replica, request);
         } else if (term == 0 || index > job->applied || at >= job->results.count ||
                    job->results.list[at].index != index) {
@@ -171,7 +168,7 @@ static void trim_waiting(struct replica *replica)
 /* Reads, too: a machine that is busy for long takes none, and others answer them meanwhile. */
 static void trim_reads(struct replica *replica)
 {
-    if (replica->reads_count <= 2 * replica->requests_count + 64 || PLANTED_BUG(answered_reads_are_kept))
+    if (replica->reads_count <= 2 * replica->requests_count + 64)
         return;
     size_t kept = 0;
     for (size_t i = 0; i < replica->reads_count; i++) {
@@ -193,7 +190,7 @@ static const char term_uncommitted[] =
 /* A client waits minutes for a snapshot, which does not even begin in a stalled term. */
 static void refuse_snapshots(struct replica *replica)
 {
-    if (!compact_term_is_stalled(replica) || PLANTED_BUG(snapshot_waits_in_a_stalled_term))
+    if (!compact_term_is_stalled(replica))
         return;
     for (uint32_t i = 0; i < replica->requests_capacity; i++) {
         struct pending *request = &replica->requests[i];

@@ -8,7 +8,6 @@
 #include <stdio.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "replica/log/admission.h"
 #include "replica/log/proposals.h"
 #include "replica/log/skip.h"
@@ -67,13 +66,13 @@ static void refuse(struct replica *replica, struct pending *request, enum catalo
     char text[900];
     const struct slice name = request_name(request);
     const bool once = request->once && !request->query_only && !request->stale;
-    if (may_lack_code(replica) && (kind == CATALOG_UNKNOWN || !PLANTED_BUG(new_leader_refuses_by_outdated_code))) {
+    if (may_lack_code(replica)) {
         request_wait(replica, request);
     } else if (kind == CATALOG_COMMAND) {
         request_fail(replica, request, ERROR_BAD_REQUEST, "this is a command, not a query: use call");
     } else if (migrating_has(replica, request)) {
         request_fail(replica, request, ERROR_BUSY, "this mount is being migrated; try again");
-    } else if (once && !PLANTED_BUG(refuse_retry_of_a_removed_command)) {
+    } else if (once) {
         serve_command(replica, request);
     } else if (kind == CATALOG_REFUSED) {
         catalog_refused(replica->catalog, name, text, sizeof text);
@@ -150,8 +149,7 @@ static void serve(struct replica *replica, struct pending *request)
         return;
     }
     const enum catalog_kind kind = catalog_find(replica->catalog, request_name(request));
-    if (kind == CATALOG_COMMAND && request->by_name && may_lack_code(replica) &&
-        !PLANTED_BUG(command_names_go_by_outdated_code)) {
+    if (kind == CATALOG_COMMAND && request->by_name && may_lack_code(replica)) {
         request_wait(replica, request);
         return;
     }
@@ -208,7 +206,7 @@ static void route_live(struct replica *replica, struct pending *request, node_id
 static bool is_ending(struct replica *replica, node_id leader)
 {
     const struct peer *peer = replica_peer(replica, leader);
-    return peer != NULL && peer->ending && !PLANTED_BUG(ending_leader_loses_what_it_has_not_taken);
+    return peer != NULL && peer->ending;
 }
 
 void request_route(struct replica *replica, uint64_t token)
@@ -222,11 +220,9 @@ void request_route(struct replica *replica, uint64_t token)
         return;
     if (replica->mending.log != NULL)
         request_fail(replica, request, ERROR_NO_LEADER, MEND_ASK_ANOTHER);
-    else if (request->ready && PLANTED_BUG(ready_without_asking_the_leader))
-        ready_answer(replica, request);
     else if (request->ready || request->probe)
         route_own(replica, request, leader);
-    else if (request->snapshot && !PLANTED_BUG(manual_snapshot_lacks_acknowledged_writes))
+    else if (request->snapshot)
         route_own(replica, request, leader);
     else if (request->snapshot)
         snapshot_take_asked(replica, request);

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/planted_bug.h"
 #include "replica/log/notes.h"
 #include "replica/mend/open.h"
 #include "replica/restore/restore.h"
@@ -44,8 +43,7 @@ static enum status note_skips(void *context, struct slice records)
     uint64_t part = 0;
     for (size_t at = 0; entry_peek(slice_make(records.data + at, records.size - at), &entry) == STATUS_OK;
          at += entry.size)
-        if (entry.kind == ENTRY_SKIP && skip_read(entry.payload, &index, &part) &&
-            !PLANTED_BUG(recover_overlooks_a_skip))
+        if (entry.kind == ENTRY_SKIP && skip_read(entry.payload, &index, &part))
             (void)machine_skip_part(replaying->recovered->machine, index,
                                     part); /* too late: it parks at the SKIP */
     return STATUS_OK;
@@ -249,9 +247,7 @@ static enum status put_aside(struct disk *disk, struct slice name, struct restor
     snprintf(from, sizeof from, "%.*s", (int)name.size, (const char *)name.data);
     snprintf(to, sizeof to, RESTORE_ASIDE "%s", from);
     report->aside++;
-    return (is_there(disk, to) && !PLANTED_BUG(recover_overwrites_what_it_put_aside)) || !is_there(disk, from)
-               ? STATUS_OK
-               : disk->rename(disk, from, to);
+    return is_there(disk, to) || !is_there(disk, from) ? STATUS_OK : disk->rename(disk, from, to);
 }
 
 /* --- from the plan on --------------------------------------------------------------------------------------------------- */
@@ -293,7 +289,7 @@ static enum status go_on(struct disk *disk, struct restore_report *report, struc
     struct identity identity;
     /* The plan's name may be in a cache alone, from a command that was killed: no file is moved before it is
      * durable. */
-    enum status status = PLANTED_BUG(recover_moves_files_before_its_plan) ? STATUS_OK : disk->sync_directory(disk);
+    enum status status = disk->sync_directory(disk);
     if (status == STATUS_OK)
         status = storage_get_file(disk, IDENTITY_RECOVERING, &content);
     struct pack_reader plan = pack_reader_make(buffer_slice(&content));

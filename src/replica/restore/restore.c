@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "machine/apply/tokens.h"
 #include "replica/restore/restore_private.h"
 #include "wire/pack.h"
@@ -106,9 +105,7 @@ static enum status publish(struct disk *disk, const struct restore_report *repor
     enum status status = remove_stale(disk, why);
     if (status != STATUS_OK)
         return status;
-    status = PLANTED_BUG(marked_as_restored_too_early)
-                 ? STATUS_OK
-                 : restore_io(disk, snapshot_publish(disk, SNAPSHOT_NEW, report->index), why);
+    status = restore_io(disk, snapshot_publish(disk, SNAPSHOT_NEW, report->index), why);
     if (status != STATUS_OK)
         return status;
     struct buffer mark = {0};
@@ -117,8 +114,6 @@ static enum status publish(struct disk *disk, const struct restore_report *repor
     pack_u64(&mark, report->hash.hi);
     pack_u64(&mark, report->hash.lo);
     status = restore_io(disk, storage_put_file(disk, IDENTITY_RESTORED, buffer_slice(&mark)), why);
-    if (PLANTED_BUG(marked_as_restored_too_early) && status == STATUS_OK)
-        status = restore_io(disk, snapshot_publish(disk, SNAPSHOT_NEW, report->index), why);
     buffer_close(&mark);
     return status;
 }

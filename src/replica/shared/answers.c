@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/sending.h"
@@ -22,7 +21,7 @@ bool answers_settle(const struct pending *request, uint64_t index, struct slice 
     struct slice code;
     struct slice message;
     struct slice data;
-    if (request->is_query && !PLANTED_BUG(query_refusal_settles_a_command))
+    if (request->is_query)
         return false; /* its index is of the state that was asked, and not of an entry */
     if (index == 0 || error_unpack(error, &code, &message, &data) != STATUS_OK)
         return false;
@@ -63,8 +62,7 @@ static void keep_answer(struct replica *replica, const struct pending *request,
 {
     struct answers *answers = &replica->answers;
     const size_t bytes = sizeof *answers->list + answer->value.size;
-    if (answers->bytes + bytes > KEPT_BYTES_MAX || answers->bytes > memory_share(MEMORY_OUTPUT) / 2 ||
-        PLANTED_BUG(drop_an_answer_without_a_link)) {
+    if (answers->bytes + bytes > KEPT_BYTES_MAX || answers->bytes > memory_share(MEMORY_OUTPUT) / 2) {
         note_dropped(replica, request->deadline);
         return;
     }
@@ -100,7 +98,7 @@ bool answers_all_sent(struct replica *replica, const struct link *link)
     if (!replica->ended || peer == NULL || peer->out != link) /* answers go on that link before this message */
         return false;
     for (size_t i = 0; i < replica->answers.count; i++)
-        if (replica->answers.list[i].to == link->peer && !PLANTED_BUG(say_ended_though_an_answer_is_kept))
+        if (replica->answers.list[i].to == link->peer)
             return false;
     return replica->now.boot_ms >= replica->answers.lost_until;
 }
@@ -117,7 +115,7 @@ void answers_send(struct replica *replica, const struct pending *request, bool o
                   struct slice value)
 {
     struct buffer error = {0};
-    if (value.size > MESSAGE_VALUE_MAX && !PLANTED_BUG(forward_answer_larger_than_a_frame)) {
+    if (value.size > MESSAGE_VALUE_MAX) {
         definite = !ok || request->is_query;
         ok = false;
         error_pack(&error, ERROR_TOO_LARGE,

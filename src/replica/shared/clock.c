@@ -15,7 +15,6 @@
  */
 #include "replica/shared/clock.h"
 
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
@@ -33,7 +32,7 @@ struct middle {
 
 static bool is_sane(uint64_t wall_ms)
 {
-    return wall_ms <= WALL_MS_MAX || PLANTED_BUG(wall_clock_has_no_bound);
+    return wall_ms <= WALL_MS_MAX;
 }
 
 void clock_heard(struct replica *replica, node_id id, uint64_t wall_ms)
@@ -64,7 +63,7 @@ static struct middle find_middle(const struct replica *replica)
     if (count == 0)
         return (struct middle){.low = 0, .high = RAFT_NUMBER_MAX};
     const size_t low = (count - 1) / 2;
-    const size_t high = PLANTED_BUG(lower_median_clock_decides) ? low : count / 2;
+    const size_t high = count / 2;
     return (struct middle){.low = replica->now.boot_ms + (uint64_t)offsets[low],
                            .high = replica->now.boot_ms + (uint64_t)offsets[high]};
 }
@@ -86,10 +85,9 @@ void clock_lead(struct replica *replica)
     const uint64_t median = find_middle(replica).low;
     /* A new or restored cluster has just been started on purpose. */
     const bool is_new = replica->stamp == 0 || replica->last_index <= replica->formed_at;
-    if (!PLANTED_BUG(new_leader_turns_cluster_time_back))
-        replica->stamp += replica->now.boot_ms - replica->stamp_at;
+    replica->stamp += replica->now.boot_ms - replica->stamp_at;
     replica->jump_held = replica->limits_clock_jumps && !is_new && median > replica->stamp + CLOCK_JUMP_MAX_MS;
-    if (!replica->jump_held && (median > replica->stamp || PLANTED_BUG(cluster_time_goes_back)))
+    if (!replica->jump_held && median > replica->stamp)
         replica->stamp = median;
     replica->stamp_at = replica->now.boot_ms;
     replica->slewed_at = replica->now.boot_ms;
@@ -117,13 +115,13 @@ static uint64_t look(const struct replica *replica, bool entry)
     uint64_t slew = (replica->now.boot_ms - replica->slewed_at) / SLEW_PART;
     const struct middle middle = find_middle(replica);
     uint64_t time = replica->stamp + elapsed;
-    if (time < middle.low && (entry || PLANTED_BUG(query_sees_time_of_leader_alone))) {
+    if (time < middle.low && entry) {
         time += middle.low - time < slew ? middle.low - time : slew;
     } else if (time > middle.high) {
         slew = slew < elapsed ? slew : elapsed; /* it never goes back */
         time -= time - middle.high < slew ? time - middle.high : slew;
     }
-    return time < RAFT_NUMBER_MAX || PLANTED_BUG(wall_clock_has_no_bound) ? time : RAFT_NUMBER_MAX;
+    return time < RAFT_NUMBER_MAX ? time : RAFT_NUMBER_MAX;
 }
 
 static uint64_t give(struct replica *replica, bool entry)
@@ -132,8 +130,7 @@ static uint64_t give(struct replica *replica, bool entry)
     const uint64_t time = look(replica, entry);
     /* The remainder of the division counts for the next stamp: a busy leader gives one each millisecond. */
     if (entry || time < replica->stamp + (now - replica->stamp_at))
-        replica->slewed_at =
-            now - (PLANTED_BUG(busy_leader_ignores_wall_clocks) ? 0 : (now - replica->slewed_at) % SLEW_PART);
+        replica->slewed_at = now - ((now - replica->slewed_at) % SLEW_PART);
     replica->stamp = time;
     replica->stamp_at = now;
     return time;

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
 
@@ -58,7 +57,7 @@ void members_note(struct replica *replica, const struct entry *entry)
 void members_cut(struct replica *replica, raft_index from)
 {
     struct membering *all = &replica->membering;
-    while (all->count > 0 && all->list[all->count - 1]->id >= from && !PLANTED_BUG(cut_member_list_stays_in_force))
+    while (all->count > 0 && all->list[all->count - 1]->id >= from)
         mem_free(all->list[--all->count]);
 }
 
@@ -66,8 +65,7 @@ void members_installed(struct replica *replica, raft_index index, raft_index id,
 {
     struct membering *all = &replica->membering;
     size_t gone = 0;
-    while (gone < all->count && (all->list[gone]->id <= index || reset) &&
-           !PLANTED_BUG(snapshot_leaves_older_member_lists))
+    while (gone < all->count && (all->list[gone]->id <= index || reset))
         gone++;
     members_forget(replica, gone);
     push(replica, id, payload);
@@ -96,7 +94,7 @@ bool members_collect(struct replica *replica, const struct entry *entry, raft_in
         return false;
     all->scratch->id = entry->index;
     struct raft_configuration *list = all->configurations;
-    if (*count > 0 && (entry->index <= committed || PLANTED_BUG(message_may_bring_many_configurations)))
+    if (*count > 0 && entry->index <= committed)
         *count = 0; /* it stands for those before it */
     if (*count == CONFIGURATIONS_MAX)
         return false;
@@ -161,7 +159,7 @@ void members_compose(struct replica *replica, raft_index id, struct buffer *payl
     CHECK_EQ(next.id, id);
     CHECK(all->count > 0);
     members_to_raft(all->list[all->count - 1], &now);
-    if (replica->changing.asked != NULL && !PLANTED_BUG(new_members_lose_what_was_decided))
+    if (replica->changing.asked != NULL)
         take_members(members, replica->changing.asked, &next);
     else if (!same_voters(&now, &next) && all->count > 1)
         take_members(members, all->list[all->count - 2], &next);

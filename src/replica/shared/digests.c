@@ -1,7 +1,6 @@
 /* replica/shared/digests.c - see replica/shared/digests.h. */
 #include "replica/shared/digests.h"
 
-#include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
 
@@ -53,8 +52,7 @@ bool digest_is_stranded(const struct replica *replica, const struct peer *peer)
 {
     const struct snapshots *snapshots = &replica->snapshots;
     struct raft_status raft;
-    if (snapshots->files_count == 0 || snapshots->files[0].index != snapshots->damaged ||
-        PLANTED_BUG(new_snapshot_waits_for_who_needs_it))
+    if (snapshots->files_count == 0 || snapshots->files[0].index != snapshots->damaged)
         return false;
     raft_get_status(replica->raft, &raft);
     for (size_t i = 0; i < raft.peers_count; i++)

@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "base/checksum.h"
-#include "base/planted_bug.h"
 #include "base/prng.h"
 #include "replica/replica.h"
 #include "wire/message.h"
@@ -179,8 +178,7 @@ enum status formation_check(struct identity *identity, node_id id, const char *l
     enum status status = formation_parse_line(line, members, &count, why);
     if (status != STATUS_OK)
         return status;
-    if (hash_line(members, count) != identity->line_hash &&
-        (identity->formation != FORMATION_NEW || PLANTED_BUG(wrong_cluster_line_is_final)))
+    if (hash_line(members, count) != identity->line_hash && identity->formation != FORMATION_NEW)
         return say(
             why, STATUS_MISMATCH,
             "this data directory was first started with another --cluster line than %s: give the same line; none "
@@ -192,7 +190,7 @@ enum status formation_check(struct identity *identity, node_id id, const char *l
             return status;
     }
     if (code_hash != 0 && identity->restored == 0 && code_hash != identity->code_hash &&
-        (identity->formation != FORMATION_NEW || PLANTED_BUG(wrong_first_modules_are_final))) {
+        identity->formation != FORMATION_NEW) {
         snprintf(text, sizeof text, "%016llx, then %016llx", (unsigned long long)identity->code_hash,
                  (unsigned long long)code_hash);
         return say(

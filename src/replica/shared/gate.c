@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "replica/replica_private.h"
 
 bool gate_is_open(const struct replica *replica)
@@ -46,7 +45,7 @@ static void hand_over(struct replica *replica, struct machine_job *job)
 
 bool gate_has_room(const struct replica *replica)
 {
-    return replica->gate.jobs < GATE_JOBS_MAX || PLANTED_BUG(machine_gets_jobs_without_bound);
+    return replica->gate.jobs < GATE_JOBS_MAX;
 }
 
 /* Hands over those that wait for room alone. */
@@ -66,8 +65,7 @@ static void admit(struct replica *replica)
 void gate_give(struct replica *replica, struct machine_job *job)
 {
     struct gate *gate = &replica->gate;
-    if (gate->shut && (job->type == MACHINE_JOB_THAW ||
-                       (PLANTED_BUG(request_reads_a_state_being_replaced) && job->type != MACHINE_JOB_APPLY))) {
+    if (gate->shut && job->type == MACHINE_JOB_THAW) {
         hand_over(replica, job);
         return;
     }
@@ -99,8 +97,7 @@ void gate_shut(struct replica *replica)
 bool gate_is_empty(const struct replica *replica)
 {
     const struct gate *gate = &replica->gate;
-    return ((gate->jobs == 0 && gate->admitted == 0) || PLANTED_BUG(replace_a_state_while_it_applies)) &&
-           (gate->views == 0 || PLANTED_BUG(replace_a_state_with_open_views));
+    return gate->jobs == 0 && gate->admitted == 0 && gate->views == 0;
 }
 
 void gate_replace(struct replica *replica, struct machine *built)
@@ -121,7 +118,7 @@ void gate_open(struct replica *replica, bool replaced)
     gate->waiting = NULL;
     gate->waiting_count = gate->waiting_capacity = gate->admitted = 0;
     for (size_t i = 0; i < count; i++) {
-        if (replaced && waiting[i]->type == MACHINE_JOB_PARK && !PLANTED_BUG(new_state_parks_for_old_fault))
+        if (replaced && waiting[i]->type == MACHINE_JOB_PARK)
             machine_job_free(waiting[i]); /* it was about the state that is gone */
         else
             gate_give(replica, waiting[i]);

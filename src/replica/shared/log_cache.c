@@ -3,7 +3,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/sanitizer.h"
 
 enum {
@@ -128,7 +127,7 @@ static size_t begun_by(const struct cache *cache, raft_index index)
 
 static bool has_too_many(const struct cache *cache)
 {
-    return cache->count > CACHE_CHUNKS_MAX && !PLANTED_BUG(cached_chunks_have_no_bound);
+    return cache->count > CACHE_CHUNKS_MAX;
 }
 
 struct chunk *cache_begin(struct cache *cache, raft_index first, raft_index last, size_t bytes_max)
@@ -184,7 +183,7 @@ struct chunk *cache_append(struct cache *cache, struct slice records, raft_index
 
 void cache_forget(struct cache *cache, raft_index index)
 {
-    while (cache->count > 1 && (*place(cache, 0))->last <= index && !PLANTED_BUG(compacted_entries_stay_in_memory))
+    while (cache->count > 1 && (*place(cache, 0))->last <= index)
         drop_oldest(cache);
 }
 

@@ -2,7 +2,6 @@
 #include "replica/shared/questions.h"
 
 #include "base/checksum.h"
-#include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
 #include "script/language/runtime.h"
@@ -21,7 +20,7 @@ const char *replica_parked(const struct replica *replica, raft_index *index)
 
 uint64_t runtime_told(const struct replica *replica)
 {
-    return replica->machine.runtime <= RUNTIME_FIRST || PLANTED_BUG(old_versions_miss_new_rules)
+    return replica->machine.runtime <= RUNTIME_FIRST
                ? replica->fingerprint
                : hash64_of_two(replica->fingerprint, replica->machine.runtime);
 }
@@ -52,8 +51,7 @@ bool snapshot_receive_installs(const struct replica *replica)
 
 bool route_leads_no_more(const struct replica *replica)
 {
-    return members_now(replica) != NULL && !members_has_self(replica) &&
-           !PLANTED_BUG(removed_leader_accepts_commands);
+    return members_now(replica) != NULL && !members_has_self(replica);
 }
 
 const struct raft *replica_raft(const struct replica *replica)

@@ -5,7 +5,6 @@
 
 #include "base/checksum.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/shared/clock.h"
 #include "replica/shared/peers.h"
@@ -103,8 +102,7 @@ static void add_event(struct replica *replica, enum kind kind, node_id peer, uin
 {
     struct recorder *recorder = replica->recorder;
     struct recorded *place = &recorder->events[recorder->events_count % RECORDER_EVENTS];
-    if (recorder->events_count++ >= RECORDER_EVENTS && place->kind == ROLE &&
-        !PLANTED_BUG(recorder_forgets_the_first_leader))
+    if (recorder->events_count++ >= RECORDER_EVENTS && place->kind == ROLE)
         recorder->older_role = *place;
     *place = (struct recorded){replica->now.boot_ms, peer, number, kind, replica->effects.role};
 }
@@ -135,7 +133,7 @@ static void heard(struct replica *replica, node_id id)
     this_second(replica)->received++;
     if (peer == NULL)
         return;
-    if (is_long_ago(replica, peer->received_at, replica->now.boot_ms) && !PLANTED_BUG(recorder_misses_silences))
+    if (is_long_ago(replica, peer->received_at, replica->now.boot_ms))
         add_delay(replica, UNHEARD, id, peer->received_at);
     peer->received_at = replica->now.boot_ms;
 }
@@ -152,18 +150,17 @@ void recorder_before_step(struct replica *replica, const struct raft_event *even
 {
     struct recorder *recorder = replica->recorder;
     /* The timer stays overdue for all messages that have waited. Only the first step ends the pause. */
-    if (is_long_ago(replica, replica->effects.wake_at, event->now) && !PLANTED_BUG(recorder_misses_pauses) &&
-        (is_long_ago(replica, recorder->stepped_at, event->now) || PLANTED_BUG(recorder_repeats_a_pause)))
+    if (is_long_ago(replica, replica->effects.wake_at, event->now) &&
+        is_long_ago(replica, recorder->stepped_at, event->now))
         add_delay(replica, PAUSE, 0, recorder->stepped_at);
     recorder->stepped_at = event->now;
     recorder->last_index = replica->last_index;
     if (event->type == RAFT_EVENT_MESSAGE)
         heard(replica, event->message.message->from);
-    else if (event->type == RAFT_EVENT_PEER_UP ||
-             (event->type == RAFT_EVENT_PEER_DOWN && !PLANTED_BUG(recorder_misses_lost_links)))
+    else if (event->type == RAFT_EVENT_PEER_UP || event->type == RAFT_EVENT_PEER_DOWN)
         add_event(replica, event->type == RAFT_EVENT_PEER_UP ? LINK_UP : LINK_DOWN, event->peer.peer, 0);
     else if (event->type == RAFT_EVENT_TIMEOUT && replica->effects.role != RAFT_LEADER &&
-             event->now >= replica->effects.wake_at && !PLANTED_BUG(recorder_misses_time_outs))
+             event->now >= replica->effects.wake_at)
         add_event(replica, TIMEOUT, 0, 0);
 }
 
@@ -181,8 +178,7 @@ void recorder_after_step(struct replica *replica)
 
 void recorder_written(struct replica *replica)
 {
-    if (is_long_ago(replica, replica->write_since, replica->now.boot_ms) &&
-        !PLANTED_BUG(recorder_misses_slow_writes)) {
+    if (is_long_ago(replica, replica->write_since, replica->now.boot_ms)) {
         add_delay(replica, WRITE, 0, replica->write_since);
         return;
     }
@@ -228,7 +224,7 @@ static void keep(struct requests *ring, const struct kept *kept, const uint8_t *
         struct kept oldest;
         ring_read(ring, ring->first, &oldest, sizeof oldest);
         ring->first += sizeof oldest + bytes_of(&oldest);
-        ring->lost_at = PLANTED_BUG(recorder_drops_requests_silently) ? 0 : oldest.ended;
+        ring->lost_at = oldest.ended;
     }
     ring_write(ring, kept, sizeof *kept);
     ring_write(ring, bytes, bytes_of(kept));
@@ -276,7 +272,7 @@ static bool is_deploy(const struct pending *request)
 
 void recorder_host_entry(struct replica *replica, const struct pending *request)
 {
-    if (!is_clients(request) || !is_deploy(request) || PLANTED_BUG(recorder_lacks_the_code_of_a_deploy))
+    if (!is_clients(request) || !is_deploy(request))
         return;
     struct kept kept = kept_of(replica, request);
     keep_deploy(replica->recorder, &kept, request);
@@ -286,8 +282,6 @@ void recorder_host_entry(struct replica *replica, const struct pending *request)
 static bool is_command(const struct replica *replica, const struct pending *request, struct slice name)
 {
     static const char host[] = "tidelock.";
-    if (PLANTED_BUG(recorder_keeps_tokens))
-        return true;
     if (request->host != NULL || request->is_query || request->query_only || request->stale || request->dry_run ||
         request->live != 0)
         return false;

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/shared/answers.h"
 #include "replica/shared/recorder.h"
@@ -85,8 +84,7 @@ void request_fail(struct replica *replica, struct pending *request, enum error_c
     struct buffer error = {0};
     const bool unknown = may_be_done(request);
     error_pack(&error, unknown && error_row(code)->definite ? ERROR_LOST : code, message);
-    bool definite = (!unknown && error_row(code)->definite) || request->is_query ||
-                    PLANTED_BUG(unknown_outcome_is_called_definite);
+    bool definite = (!unknown && error_row(code)->definite) || request->is_query;
     request_end(replica, request, false, definite, 0, buffer_slice(&error));
     buffer_close(&error);
 }
@@ -132,9 +130,8 @@ uint64_t request_add(struct replica *replica, uint64_t client, node_id origin, c
     request->origin = origin;
     request->number = ++replica->requests_number;
     request->sender = from->sender;
-    request->access_version =
-        origin == 0 || PLANTED_BUG(leader_trusts_a_node_that_is_behind) ? replica->access_version : ACCESS_UNSEEN;
-    request->anonymous = PLANTED_BUG(anonymous_request_is_admitted_once) ? REQUEST_NOT_ANONYMOUS : from->anonymous;
+    request->access_version = origin == 0 ? replica->access_version : ACCESS_UNSEEN;
+    request->anonymous = from->anonymous;
     request->user_mark = from->user_mark;
     request->deadline = replica->now.boot_ms + from->timeout_ms;
     request->timeout_ms = from->timeout_ms;

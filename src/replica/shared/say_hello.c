@@ -2,7 +2,6 @@
 #include "replica/shared/say_hello.h"
 
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/shared/answers.h"
 #include "replica/shared/peers.h"
@@ -15,7 +14,7 @@
 static raft_index answers_for(const struct replica *replica)
 {
     const struct mend_state *damaged = &replica->mending.state;
-    if (replica->identity.owed.term != 0 && !PLANTED_BUG(shortened_log_counts_as_older_copy))
+    if (replica->identity.owed.term != 0)
         return RAFT_NUMBER_MAX;
     if (replica->mending.log == NULL)
         return replica->raft != NULL ? replica->persisted_index : 0;

@@ -2,7 +2,6 @@
 #include "replica/snapshot/check.h"
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/replica_private.h"
 #include "replica/snapshot/files.h"
@@ -30,8 +29,7 @@ static uint64_t after_elections(const struct replica *replica, uint64_t count)
 void snapshot_check_anew(struct replica *replica)
 {
     struct checking *check = &replica->snapshots.check;
-    if (!PLANTED_BUG(scrub_goes_on_in_another_file))
-        drop_pass(check);
+    drop_pass(check);
     check->suspects = check->failed = false;
     check->trusted_until = after_elections(replica, RECENT_ELECTIONS);
     check->next_at = replica->now.boot_ms + replica->snapshots.policy.scrub_ms / FIRST_PARTS;
@@ -49,8 +47,7 @@ void snapshot_check_suspect(struct replica *replica, raft_index index)
 
 bool snapshot_check_is_recent(const struct replica *replica)
 {
-    return replica->now.boot_ms < replica->snapshots.check.trusted_until ||
-           PLANTED_BUG(witness_does_not_read_its_snapshot);
+    return replica->now.boot_ms < replica->snapshots.check.trusted_until;
 }
 
 void snapshot_check_for_peer(struct replica *replica)
@@ -68,14 +65,10 @@ uint64_t snapshot_check_wake_at(const struct replica *replica)
     if (snapshots->files_count == 0 || snapshots->check.busy || replica->stopping)
         return UINT64_MAX;
     if (snapshots->files[0].index == snapshots->damaged)
-        return snapshots->check.failed && !PLANTED_BUG(one_failed_read_condemns_a_snapshot)
-                   ? snapshots->check.next_at
-                   : UINT64_MAX;
+        return snapshots->check.failed ? snapshots->check.next_at : UINT64_MAX;
     if (snapshots->check.suspects)
         return 0;
-    return snapshots->policy.scrub_rate != 0 && !PLANTED_BUG(snapshots_are_never_read_again)
-               ? snapshots->check.next_at
-               : UINT64_MAX;
+    return snapshots->policy.scrub_rate != 0 ? snapshots->check.next_at : UINT64_MAX;
 }
 
 void snapshot_check_turn(struct replica *replica)
@@ -137,7 +130,7 @@ void snapshot_check_done(struct replica *replica, struct snapshot_job *job)
         return;
     check->scrub = job->scrub;
     job->scrub.reader = NULL;
-    if (policy->scrub_rate != 0 && !check->failed && !PLANTED_BUG(scrub_ignores_its_rate))
+    if (policy->scrub_rate != 0 && !check->failed)
         check->next_at = replica->now.boot_ms + check->scrub.read * 1000 / policy->scrub_rate;
     if (check->scrub.reader != NULL)
         return;

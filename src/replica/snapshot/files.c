@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
 
@@ -15,8 +14,7 @@ enum { TRIM_JOBS_MAX = 8 };
 static bool is_for_snapshots(const struct snapshot_job *job)
 {
     return job->type == SNAPSHOT_JOB_TAKE || job->type == SNAPSHOT_JOB_BUILD || job->type == SNAPSHOT_JOB_FREE ||
-           (job->type == SNAPSHOT_JOB_REMOVE && strcmp(job->name, SNAPSHOT_NEW) == 0 &&
-            !PLANTED_BUG(late_removal_deletes_the_next_snapshot));
+           (job->type == SNAPSHOT_JOB_REMOVE && strcmp(job->name, SNAPSHOT_NEW) == 0);
 }
 
 void snapshot_submit(struct replica *replica, struct snapshot_job *job)

@@ -1,7 +1,6 @@
 /* replica/snapshot/outbox.c - see replica/snapshot/outbox.h. */
 #include "replica/snapshot/outbox.h"
 
-#include "base/planted_bug.h"
 #include "replica/log/core_step.h"
 #include "replica/log/send_entries.h"
 #include "replica/replica_private.h"
@@ -34,7 +33,7 @@ void outbox_drain(struct replica *replica)
     held->count = kept;
     for (size_t i = 0; i < outbox->count; i++) {
         struct raft_message message = outbox->list[i];
-        if (message.after_write > replica->persisted && !PLANTED_BUG(send_before_the_write_is_durable))
+        if (message.after_write > replica->persisted)
             outbox_add(held, &message);
         else
             send_message(replica, &message);

@@ -12,7 +12,6 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/replica_private.h"
 #include "replica/shared/sending.h"
@@ -72,10 +71,9 @@ static void fail(struct replica *replica, const char *why)
  * published yet. */
 static void give_up(struct replica *replica, const char *why)
 {
-    if (replica->snapshots.take.state == TAKE_WAITING && !PLANTED_BUG(own_snapshot_blocks_the_leaders))
+    if (replica->snapshots.take.state == TAKE_WAITING)
         snapshot_take_drop(replica);
-    if (!PLANTED_BUG(full_disk_keeps_a_partial_snapshot))
-        snapshot_receive_remove_file(replica);
+    snapshot_receive_remove_file(replica);
     fail(replica, why);
 }
 
@@ -90,7 +88,7 @@ static void forget_useless(struct replica *replica)
         receive->commit_before = commit;
     const bool follows = receive->state == RECEIVE_IDLE && commit > receive->commit_before;
     const bool has_it = receive->state == RECEIVE_PULLING && commit >= receive->file.index;
-    if ((!follows && !has_it) || PLANTED_BUG(keep_a_useless_partial_snapshot))
+    if (!follows && !has_it)
         return;
     receive->number++;
     receive->state = RECEIVE_IDLE;

@@ -15,7 +15,6 @@
 
 #include "base/checksum.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
@@ -66,14 +65,13 @@ bool snapshot_send_offer(struct replica *replica, struct message *message)
     if (snapshots->files_count == 0 || snapshots->files[0].index == snapshots->damaged || peer == NULL ||
         replica_is_parked(replica))
         return false;
-    if (snapshots->files[0].index == replica->restored_at && !PLANTED_BUG(offer_a_snapshot_without_members)) {
+    if (snapshots->files[0].index == replica->restored_at) {
         if (snapshots->take.asked_for <= replica->restored_at)
             replica->snapshots.take.asked_for = replica->applied; /* one that says who the members are */
         return false;
     }
     message->snapshot = snapshots->files[0];
-    if (peer->send.file.index != 0 && !peer->send.lent && is_moving(replica, &peer->send) &&
-        !(PLANTED_BUG(interrupt_a_snapshot_transfer) && peer->send.file.index < install->last_included_index))
+    if (peer->send.file.index != 0 && !peer->send.lent && is_moving(replica, &peer->send))
         message->snapshot = peer->send.file;
     install->last_included_index = message->snapshot.index;
     install->last_included_term = message->snapshot.term;
@@ -88,11 +86,10 @@ struct message_snapshot snapshot_send_lendable(const struct replica *replica, co
     const struct message_snapshot *file =
         snapshots->files_count > 0 ? &snapshots->files[0] : &replica->mending.file;
     if (index == 0 || file->index < index || file->index == replica->restored_at ||
-        (file->index == snapshots->damaged && !PLANTED_BUG(damaged_snapshot_is_lent)) ||
-        (replica_is_parked(replica) && PLANTED_BUG(parked_node_lends_no_snapshot)))
+        file->index == snapshots->damaged)
         return (struct message_snapshot){0};
     /* The peer stays with a node for as long as that offers. So a failed read is followed by a pause. */
-    if (peer->send.failed && is_moving(replica, &peer->send) && !PLANTED_BUG(unopened_snapshot_holds_its_borrower))
+    if (peer->send.failed && is_moving(replica, &peer->send))
         return (struct message_snapshot){0};
     return peer->send.lent && peer->send.file.index >= index ? peer->send.file : *file;
 }
@@ -125,7 +122,7 @@ static bool has_turn(const struct replica *replica)
 
 static bool wants_piece(const struct replica *replica, const struct send *send)
 {
-    if (replica->snapshots.reads_out >= READS_MAX && !PLANTED_BUG(broken_links_fill_the_file_thread))
+    if (replica->snapshots.reads_out >= READS_MAX)
         return false;
     return send->pulled && send->bulk != NULL && send->reading == 0 && send->read < send->file.bytes &&
            send->read - send->acked < WINDOW_PIECES * piece_bytes(replica);
@@ -194,8 +191,6 @@ void snapshot_send_piece(struct replica *replica, struct snapshot_job *job)
                 (unsigned long long)job->peer, job->status != STATUS_OK ? job->why : "the file is cut short");
         send->failed = true;
         send->pulled = false; /* it asks again */
-        if (PLANTED_BUG(unreadable_snapshot_is_offered_for_ever))
-            return;
         suspect(replica, job->file.index);
         if (job->file.index != replica->snapshots.files[0].index)
             end_file(replica, peer); /* the next offer is the newest */
@@ -371,7 +366,7 @@ void snapshot_send_turn(struct replica *replica)
         const struct raft_peer_status *its = find_status(&status, peer->member.id);
         if (its != NULL)
             look_after(replica, peer, its);
-        else if (!PLANTED_BUG(removed_node_is_sent_its_snapshot))
+        else
             let_go(replica, peer, true); /* it has left the cluster */
     }
 }

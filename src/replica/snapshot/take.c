@@ -13,7 +13,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/compact.h"
 #include "replica/replica_private.h"
@@ -77,7 +76,7 @@ static void end_requests(struct replica *replica, enum error_code code, const ch
             request_fail(replica, request, code, why);
             continue;
         }
-        if (request->read_id > newest(replica) || (is_damaged(replica) && !PLANTED_BUG(backup_gets_a_damaged_file)))
+        if (request->read_id > newest(replica) || is_damaged(replica))
             continue;
         buffer_clear(&value);
         pack_map(&value, 4);
@@ -145,17 +144,15 @@ static uint64_t leader_heard_at(const struct replica *replica)
 static uint64_t alone_at(const struct replica *replica)
 {
     const uint64_t wanted_at = replica->snapshots.take.wanted_at;
-    const uint64_t heard_at = PLANTED_BUG(last_snapshot_overrules_a_leader) ? 0 : leader_heard_at(replica);
+    const uint64_t heard_at = leader_heard_at(replica);
     const uint64_t patience_ms = LAST_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
-    if (PLANTED_BUG(last_snapshot_waits_for_nodes_that_ended))
-        return UINT64_MAX;
     return (heard_at > wanted_at ? heard_at : wanted_at) + (patience_ms < LAST_MS / 2 ? patience_ms : LAST_MS / 2);
 }
 
 static void last_turn(struct replica *replica)
 {
     struct taking *take = &replica->snapshots.take;
-    if (replica->now.boot_ms >= take->last_until && !PLANTED_BUG(last_snapshot_takes_for_ever))
+    if (replica->now.boot_ms >= take->last_until)
         take->last_until = 0;
     const bool waits = take->state == TAKE_WAITING;
     if (!snapshot_take_owes_last(replica) || (waits && take->file.index < replica->lending.gone)) {
@@ -200,7 +197,7 @@ static uint64_t rest_at(const struct replica *replica)
     const struct snapshots *snapshots = &replica->snapshots;
     const struct replica_snapshots *policy = &snapshots->policy;
     if (policy->rest_ms == 0 || policy->bytes == 0 || replica->applied != replica->last_index ||
-        replica->applied != snapshots->take.rests_at || PLANTED_BUG(node_at_rest_takes_no_snapshot))
+        replica->applied != snapshots->take.rests_at)
         return UINT64_MAX;
     const uint64_t bytes = log_bytes_since(replica);
     if (bytes * REST_PARTS < policy->bytes ||
@@ -238,8 +235,7 @@ static bool is_due(const struct replica *replica)
         (snapshots->files_count == 0 || bytes >= stretched(replica, snapshots->files[0].bytes)))
         return true;
     const uint64_t work = snapshots->work - snapshots->work_done;
-    if (policy->work != 0 && work >= stretched(replica, policy->work) && work >= replica->machine.bytes &&
-        !PLANTED_BUG(dear_entries_want_no_snapshot))
+    if (policy->work != 0 && work >= stretched(replica, policy->work) && work >= replica->machine.bytes)
         return true;
     if (policy->entries != 0 && entries >= stretched(replica, policy->entries))
         return true;
@@ -253,7 +249,7 @@ static bool is_due(const struct replica *replica)
 static bool comes_second(const struct replica *replica)
 {
     const struct receiving *receive = &replica->snapshots.receive;
-    const bool turn = receive->failures % 2 == 1 || PLANTED_BUG(log_keeps_the_room_of_a_snapshot);
+    const bool turn = receive->failures % 2 == 1;
     return replica->rebuilding.borrows || (receive->failures > 0 && turn && receive->file.index > replica->applied);
 }
 
@@ -458,7 +454,7 @@ bool snapshot_take_is_late(const struct replica *replica)
     const struct taking *take = &replica->snapshots.take;
     const uint64_t patience_ms = LATE_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
     return take->state == TAKE_WAITING && replica->digests.wanted.index != 0 && compact_refuses(replica) &&
-           replica->now.boot_ms >= take->wanted_at + patience_ms && !PLANTED_BUG(full_disk_waits_for_an_agreement);
+           replica->now.boot_ms >= take->wanted_at + patience_ms;
 }
 
 /* No digest is agreed, and the log has gone on. A voter that has started from a later snapshot cannot say its digest
@@ -468,8 +464,7 @@ static bool waits_in_vain(const struct replica *replica)
     const struct taking *take = &replica->snapshots.take;
     const uint64_t patience_ms = (LATE_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms)
                                  << (take->failures < RETRIES_DOUBLED ? take->failures : RETRIES_DOUBLED);
-    return replica->applied > take->file.index && replica->now.boot_ms >= take->wanted_at + patience_ms &&
-           !PLANTED_BUG(snapshot_waits_for_a_lost_digest);
+    return replica->applied > take->file.index && replica->now.boot_ms >= take->wanted_at + patience_ms;
 }
 
 /* Publishes the snapshot once it was written and read back, a majority has its digest, and the own log is durable up
@@ -484,8 +479,7 @@ static void publish(struct replica *replica)
         fail(replica, ERROR_BUSY, "no majority could say in time whether it has the same state");
         return;
     }
-    if ((replica->digests.wanted.index != 0 && !PLANTED_BUG(publish_snapshot_before_digest_is_agreed)) ||
-        replica->persisted_index < take->file.index)
+    if (replica->digests.wanted.index != 0 || replica->persisted_index < take->file.index)
         return;
     struct snapshot_job *job = new_job(SNAPSHOT_JOB_PUBLISH);
     job->file = take->file;
@@ -500,7 +494,7 @@ static void remove_unused(struct replica *replica)
     for (size_t i = 0; i < SNAPSHOT_FILES_MAX; i++) {
         const raft_index index = replica->snapshots.unused[i];
         replica->snapshots.unused[i] = 0;
-        if (index == 0 || (index == newest(replica) && !PLANTED_BUG(new_snapshot_goes_with_the_damaged_one)))
+        if (index == 0 || index == newest(replica))
             continue;
         snapshot_name(name, index);
         snapshot_remove_file(replica, name);

@@ -3,7 +3,6 @@
 
 #include "base/memory.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "replica/log/log_writes.h"
 #include "replica/log/skip.h"
 #include "replica/replica_private.h"
@@ -30,7 +29,7 @@ static void submit_apply(struct replica *replica, struct machine_job *job, raft_
     job->results.reached = &replica->catching_up.reached;
     if (replica->apply_jobs == 0)
         atomic_store(&replica->catching_up.reached, replica->applied);
-    replica->apply_next = last + 1 - (PLANTED_BUG(apply_an_entry_twice) && last > 2 && last % 64 == 0 ? 1 : 0);
+    replica->apply_next = last + 1;
     replica->apply_jobs++;
     gate_give(replica, job);
 }
@@ -54,8 +53,7 @@ static void read_back(struct replica *replica, raft_index commit)
 
 static void submit_committed(struct replica *replica)
 {
-    raft_index commit =
-        PLANTED_BUG(apply_uncommitted_entries) ? replica->last_index : replica->effects.commit_index;
+    raft_index commit = replica->effects.commit_index;
     commit = diverge_limit(replica) < commit ? diverge_limit(replica) : commit;
     commit = skip_limit(replica) < commit ? skip_limit(replica) : commit;
     raft_index until = UINT64_MAX;
@@ -126,8 +124,7 @@ void apply_catalog(struct replica *replica, const struct machine_job *job)
         return;
     catalog_free(replica->catalog);
     replica->catalog = catalog_new(buffer_slice(&job->catalog));
-    if (!PLANTED_BUG(reader_runs_a_query_that_became_a_command))
-        replica->access_version++;
+    replica->access_version++;
     replica->route_again = true;
     replica->living.all_hit = true;
     if (apply_code_ready(replica) && replica->bundles_count > 0 && !replica->bundles_dropped) {

@@ -1,7 +1,6 @@
 /* replica/state/catching_up.c - see replica/state/catching_up.h. */
 #include "replica/state/catching_up.h"
 
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/replica_private.h"
 
@@ -10,8 +9,7 @@ enum { MOMENT_MS = 1000, SAY_MS = 5000 };
 raft_index catching_up_at(const struct replica *replica)
 {
     const raft_index reached = replica->apply_jobs > 0 ? atomic_load(&replica->catching_up.reached) : 0;
-    return reached > replica->applied && !PLANTED_BUG(node_hides_how_far_it_has_applied) ? reached
-                                                                                         : replica->applied;
+    return reached > replica->applied ? reached : replica->applied;
 }
 
 raft_index catching_up_to(const struct replica *replica)

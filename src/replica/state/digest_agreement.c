@@ -18,7 +18,6 @@
 
 #include <stdio.h>
 
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/core_step.h"
 #include "replica/replica_private.h"
@@ -219,10 +218,10 @@ static bool is_unanimous(const struct replica *replica, struct hash128 digest)
         if ((peer->parked && replica->now.boot_ms < peer->lost_until) ||
             (answer == NULL && digest_is_stranded(replica, peer)))
             some_lost = true;
-        else if ((answer == NULL || !same(*answer, digest)) && !PLANTED_BUG(lost_voters_outvote_the_others))
+        else if (answer == NULL || !same(*answer, digest))
             return false;
     }
-    return some_lost && named->known && same(named->digest, digest) && !PLANTED_BUG(lost_majority_waits_for_itself);
+    return some_lost && named->known && same(named->digest, digest);
 }
 
 /* Announces the last agreed digest to all nodes that wait for it, also if they began to wait later. */
@@ -260,7 +259,7 @@ static void count_none(struct replica *replica)
         hope |= is_majority(replica, *answer, true);
         two |= !same(*answer, digests->named.digest);
     }
-    if (!hope && !PLANTED_BUG(missing_majority_state_goes_unnoticed)) {
+    if (!hope) {
         if (digests->none == 0)
             digests->none_since = replica->now.boot_ms;
         digests->none = digests->named.index;
@@ -281,8 +280,7 @@ static void count(struct replica *replica)
         return;
     for (size_t i = 0; i < replica->peers_count; i++) {
         const struct hash128 *answer = answer_of(replica, &replica->peers[i]);
-        if (answer == NULL || (!is_majority(replica, *answer, false) && !is_unanimous(replica, *answer) &&
-                               !PLANTED_BUG(one_voter_decides_the_digest)))
+        if (answer == NULL || (!is_majority(replica, *answer, false) && !is_unanimous(replica, *answer)))
             continue;
         agreed(replica, named.index, *answer, &named);
         return;
@@ -306,8 +304,6 @@ static void compare(struct peer *peer, const struct digest_slot *agreed_on)
  * not know: if that member's disk is full, it commits nothing of its own term until the snapshot counts. */
 static void learn_commit(struct replica *replica)
 {
-    if (PLANTED_BUG(full_follower_blocks_a_new_leader))
-        return;
     for (size_t i = 0; i < replica->peers_count && replica_leads(replica); i++) {
         struct raft_event event = {.type = RAFT_EVENT_COMMITTED,
                                    .committed = {.index = replica->peers[i].digest_request}};

@@ -20,7 +20,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
@@ -126,7 +125,7 @@ static void begin(struct replica *replica, raft_index index, const char *why)
 void diverge_found(struct replica *replica, raft_index index)
 {
     char why[128];
-    if (replica_is_parked(replica) || PLANTED_BUG(diverged_node_does_not_park))
+    if (replica_is_parked(replica))
         return;
     snprintf(why, sizeof why, "the state is not the majority's at entry %llu", (unsigned long long)index);
     begin(replica, index, why);

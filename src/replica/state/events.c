@@ -8,7 +8,6 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 
@@ -156,7 +155,7 @@ bool events_seek(const struct events *events, struct event_id after, struct even
                  struct event_id *first)
 {
     *first = all_after(events);
-    if (is_after(events->floor, after) && is_after(*first, after) && !PLANTED_BUG(lost_events_go_unreported))
+    if (is_after(events->floor, after) && is_after(*first, after))
         return false;
     uint64_t low = events->first;
     uint64_t high = events->end;
@@ -167,7 +166,7 @@ bool events_seek(const struct events *events, struct event_id after, struct even
         else
             low = middle + 1;
     }
-    if (low == events->end && low > events->first && !PLANTED_BUG(watcher_misses_events_of_its_block))
+    if (low == events->end && low > events->first)
         low--; /* later events may go into the last block */
     *cursor = (struct event_cursor){.block = low, .after = after};
     return true;
@@ -308,7 +307,7 @@ const char *events_read_watch(struct slice args, uint64_t cluster_id, struct eve
     if (!read_id(id, from, cluster))
         return "an event's id is INDEX.N-CCCCCCCC, as events bring it, or INDEX or INDEX.N";
     print_cluster(cluster_id, own);
-    *compacted = cluster[0] != 0 && strcmp(cluster, own) != 0 && !PLANTED_BUG(accept_event_ids_of_another_cluster);
+    *compacted = cluster[0] != 0 && strcmp(cluster, own) != 0;
     return *compacted ? "this id is of another cluster" : NULL;
 }
 

@@ -9,7 +9,6 @@
 #include <stdio.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
@@ -49,8 +48,7 @@ static bool is_in_force(const struct replica *replica, enum bundle_kind kind, st
         code = find(code, mount);
     struct pack_reader reader = pack_reader_make(find(code, slice_text("hash")));
     hash128_text(hash, wanted);
-    return (pack_read_text(&reader, &text) == STATUS_OK && slice_equal(text, slice_text(wanted))) ||
-           PLANTED_BUG(ignored_file_goes_unreported);
+    return pack_read_text(&reader, &text) == STATUS_OK && slice_equal(text, slice_text(wanted));
 }
 
 /* Whether these files are in force, however they were saved when version 0.1.0 took them. */

@@ -8,7 +8,6 @@
 #include "replica/state/long_query.h"
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
@@ -136,8 +135,7 @@ void long_query_answered(struct replica *replica, struct view_job *job)
     struct pending *request = request_of(replica, job->request);
     const struct machine_result *result = &job->results.list[0];
     replica->views.querying--;
-    if (!PLANTED_BUG(long_query_keeps_its_view))
-        long_query_give_back(replica, job->frozen);
+    long_query_give_back(replica, job->frozen);
     if (request == NULL || request->state != REQUEST_QUERYING)
         return; /* it has timed out */
     if (request->live != 0)

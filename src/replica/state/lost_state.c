@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/planted_bug.h"
 #include "replica/log/core_step.h"
 #include "replica/log/startup.h"
 #include "replica/replica_private.h"
@@ -18,8 +17,7 @@ void lost_state_begin(struct replica *replica, const struct replica_recovered *r
     snapshots->check.found = recovered->damage[0] != 0;
     if (!recovered->lost)
         return;
-    if (!PLANTED_BUG(damaged_snapshot_stays_after_a_rebuild))
-        snapshots->damaged = recovered->file.index;
+    snapshots->damaged = recovered->file.index;
     memcpy(snapshots->unused, recovered->unused, sizeof snapshots->unused);
     snprintf(snapshots->why, sizeof snapshots->why, "%s", recovered->damage);
     replica->rebuilding.lost = true;
@@ -55,8 +53,7 @@ bool lost_state_take_members(struct replica *replica, const struct raft_configur
 {
     const struct receiving *receive = &replica->snapshots.receive;
     const struct members *first = members_committed(replica);
-    if ((first != NULL && first->id <= replica->effects.commit_index) ||
-        PLANTED_BUG(rebuilt_node_stays_without_members))
+    if (first != NULL && first->id <= replica->effects.commit_index)
         return true;
     if (replica_leads(replica))
         return false;

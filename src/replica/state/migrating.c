@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/planted_bug.h"
 #include "machine/code/deploy.h"
 #include "replica/replica_private.h"
 #include "replica/shared/request_table.h"
@@ -47,7 +46,7 @@ bool migrating_has(const struct replica *replica, const struct pending *request)
 
 bool migrating_refuse(struct replica *replica, struct pending *request)
 {
-    if (!migrating_has(replica, request) || PLANTED_BUG(refusals_of_a_migration_become_entries))
+    if (!migrating_has(replica, request))
         return false;
     request_fail(replica, request, ERROR_BUSY, "this mount is being migrated; try again");
     return true;
@@ -55,7 +54,7 @@ bool migrating_refuse(struct replica *replica, struct pending *request)
 
 bool migrating_refuse_session(struct replica *replica, struct pending *request)
 {
-    if (!replica->machine.migrating || PLANTED_BUG(refusals_of_a_migration_become_entries))
+    if (!replica->machine.migrating)
         return false;
     request_fail(replica, request, ERROR_BUSY, "a migration is running, so no session begins or ends; try again");
     return true;
@@ -66,8 +65,7 @@ bool migrating_refuse_deploy(struct replica *replica, struct pending *request)
 {
     const bool goes_on = replica->machine.migrating || replica->machine.waiting;
     const bool wanted = goes_on || replica->machine.clearing;
-    if (!wanted || deploy_may_join(request_args(request), replica->machine.migrating_hash) ||
-        PLANTED_BUG(refusals_of_a_migration_become_entries))
+    if (!wanted || deploy_may_join(request_args(request), replica->machine.migrating_hash))
         return false;
     char text[200];
     snprintf(text, sizeof text, "a %s is running; wait for its end, or end it with tidelock undeploy %s --abort",

@@ -15,7 +15,6 @@
  */
 #include "replica/state/rebuild.h"
 
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/compact.h"
 #include "replica/log/core_step.h"
@@ -48,8 +47,6 @@ static void ask(struct replica *replica, raft_index need, enum rebuild_word word
 static raft_index needed(const struct replica *replica)
 {
     const raft_index given = replica->apply_next - 1;
-    if (PLANTED_BUG(rebuild_from_an_older_snapshot))
-        return 0;
     return replica->machine.parked_at > given ? replica->machine.parked_at : given;
 }
 
@@ -90,12 +87,12 @@ static bool can_spare(const struct replica *replica, node_id id)
         const struct peer *peer = &replica->peers[i];
         const uint64_t led_at = replica->observing.led_at;
         const uint64_t heard_at = peer->heard_at > led_at ? peer->heard_at : led_at;
-        const bool leaves = peer->spared_until > replica->now.boot_ms && !PLANTED_BUG(two_nodes_rebuild_at_once);
+        const bool leaves = peer->spared_until > replica->now.boot_ms;
         const bool answers = peer->out != NULL && !peer->parked && !leaves &&
                              replica->now.boot_ms - heard_at <= replica->raft_options.election_timeout_ms;
         counts[i] = peer->member.id != id && (peer->member.id == replica->identity.id || answers);
     }
-    return members_majority(replica, counts) || PLANTED_BUG(rebuild_without_a_spare_majority);
+    return members_majority(replica, counts);
 }
 
 static bool has_snapshot(const struct replica *replica, raft_index need)
@@ -118,7 +115,7 @@ static bool has_tried(struct replica *replica, struct peer *peer, raft_index nee
     }
     const bool has = has_snapshot(replica, peer->spare_index);
     *fails = !has && snapshots->failed > peer->spare_failed;
-    if (has || *fails || PLANTED_BUG(park_for_an_impossible_snapshot)) {
+    if (has || *fails) {
         peer->spare_index = 0;
         return true;
     }
@@ -171,7 +168,7 @@ static bool is_waited_for(const struct replica *replica)
  * node takes over, it parks all the same. */
 static bool hands_over(struct replica *replica)
 {
-    if (replica->rebuilding.handed_over || PLANTED_BUG(rebuilding_leader_does_not_hand_over))
+    if (replica->rebuilding.handed_over)
         return false;
     replica->rebuilding.handed_over = true;
     struct raft_event event = {.type = RAFT_EVENT_TRANSFER, .transfer = {.to = 0}};
@@ -231,7 +228,7 @@ void replica_request_rebuild(struct replica *replica, uint64_t client, uint32_t 
 /* The leader can have a snapshot that makes room here: it has committed entries that this disk does not take. */
 static bool leader_has_more(const struct replica *replica)
 {
-    return replica->membering.told_commit >= replica->apply_next || PLANTED_BUG(full_node_waits_for_itself);
+    return replica->membering.told_commit >= replica->apply_next;
 }
 
 /* A full disk takes no entries, and its own snapshot, which would make room, waits for a majority that cannot say its
@@ -260,8 +257,7 @@ static void borrow(struct replica *replica)
 static bool borrows_in_vain(const struct replica *replica)
 {
     return replica->rebuilding.borrows && replica->snapshots.receive.state == RECEIVE_IDLE &&
-           (!leader_has_more(replica) || replica->now.boot_ms >= replica->rebuilding.borrows_until) &&
-           !PLANTED_BUG(full_node_waits_for_itself);
+           (!leader_has_more(replica) || replica->now.boot_ms >= replica->rebuilding.borrows_until);
 }
 
 /* The leader keeps its snapshot for this node until it hears that. */
@@ -311,7 +307,7 @@ void rebuild_turn(struct replica *replica)
         step_aside(replica);
     if (rebuild->asking)
         ask_whether(replica);
-    if (rebuild->on && !replica_is_parked(replica) && !PLANTED_BUG(rebuild_outlives_its_cause))
+    if (rebuild->on && !replica_is_parked(replica))
         end_wish(replica);
     if (!compact_refuses(replica) || replica_leads(replica) || borrows_in_vain(replica))
         end_borrowing(replica);
@@ -330,7 +326,7 @@ static void offer(struct replica *replica, struct peer *peer, raft_index need)
     const struct snapshots *snapshots = &replica->snapshots;
     if (replica_is_parked(replica) || !replica_leads(replica))
         return;
-    if (need <= replica->restored_at && !PLANTED_BUG(rebuild_from_a_snapshot_without_members))
+    if (need <= replica->restored_at)
         need = replica->restored_at + 1; /* one that says who the members are */
     peer->send.need = need;
     peer->send.need_until = replica->now.boot_ms + 4 * ASK_MS;

@@ -3,7 +3,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/compact.h"
 #include "replica/log/core_step.h"
@@ -91,7 +90,7 @@ static void end_covered(struct replica *replica, raft_index index)
 static void distrust_own_snapshot(struct replica *replica)
 {
     struct snapshots *snapshots = &replica->snapshots;
-    if (snapshots->files_count > 0 && !PLANTED_BUG(wrong_snapshot_outlives_a_rebuild))
+    if (snapshots->files_count > 0)
         snapshots->damaged = snapshots->files[0].index;
 }
 
@@ -107,8 +106,7 @@ void replace_swapped(struct replica *replica, struct machine_job *job)
     replica->snapshots.why[0] = 0;
     replica->applied = receive->head.index;
     replica->apply_next = replica->applied + 1;
-    if (!PLANTED_BUG(events_go_on_over_a_snapshot))
-        events_reset(replica->events, replica->applied);
+    events_reset(replica->events, replica->applied);
     end_covered(replica, receive->head.index);
     apply_catalog(replica, job);
     if (receive->state_only && replica->digests.differs)

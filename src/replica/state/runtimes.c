@@ -19,7 +19,6 @@
 #include <stdio.h>
 
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "replica/log/core_step.h"
 #include "replica/log/proposals.h"
@@ -64,7 +63,7 @@ static void compare_with_leader(struct replica *replica)
     const struct peer *peer = leader != 0 ? replica_peer(replica, leader) : NULL;
     if (leader == 0 || (leader != replica->identity.id && (peer == NULL || peer->fingerprint == 0)))
         return; /* it is not known */
-    const bool other = leader != replica->identity.id && !PLANTED_BUG(serve_beside_other_runtimes) &&
+    const bool other = leader != replica->identity.id &&
                        (peer->fingerprint != replica->fingerprint || peer->runtime > replica->running.newest);
     if (other && runtime_differs(replica) == NULL)
         wait_for_leader(replica, peer);
@@ -81,11 +80,10 @@ static uint64_t find_common(struct replica *replica)
     uint64_t common = replica->running.newest;
     for (size_t i = 0; now != NULL && i < now->count; i++) {
         const struct peer *peer = replica_peer(replica, now->list[i].id);
-        if (now->list[i].id == replica->identity.id ||
-            (PLANTED_BUG(new_rules_do_not_ask_learners) && (now->list[i].roles & MEMBER_VOTER) == 0))
+        if (now->list[i].id == replica->identity.id)
             continue;
         if (peer == NULL || peer->fingerprint == 0)
-            return PLANTED_BUG(new_rules_ignore_silent_members) ? common : 0;
+            return 0;
         common = peer->runtime_newest < common ? peer->runtime_newest : common;
     }
     return common;

@@ -5,7 +5,6 @@
 #include <lauxlib.h>
 #include <lua.h>
 
-#include "base/planted_bug.h"
 #include "script/extension/bundle_build.h"
 #include "script/host/vm.h"
 #include "script/language/runtime.h"
@@ -149,8 +148,7 @@ static enum status describe_by(uint64_t rules, struct slice bundle, struct buffe
     struct vm *vm = vm_new(tree, LUA_BYTES);
     vm_set_rules(vm, rules);
     vm->running = true;
-    if (!PLANTED_BUG(old_module_cannot_be_described))
-        vm->runtime = rules; /* what is in force by the first ones was charged for less */
+    vm->runtime = rules; /* what is in force by the first ones was charged for less */
     budget_begin(vm->L, &vm->budget, BUDGET_INSTRUCTIONS, BUDGET_DEPTH);
     if (lua_cpcall(vm->L, describe, &describing) != 0) {
         size_t size = 0;

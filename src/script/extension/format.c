@@ -10,7 +10,6 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "script/module/bundle.h"
 #include "script/language/errors.h"
 #include "script/extension/format_private.h"
@@ -76,7 +75,7 @@ static struct format *make(size_t lua_bytes_max, bool comes)
     format->tree = tree_new();
     format->vm = vm_new(format->tree, lua_bytes_max);
     if (comes)
-        format->vm->loads_new = !PLANTED_BUG(new_format_loads_for_free);
+        format->vm->loads_new = true;
     else
         vm_set_rules(format->vm,
                      RUNTIME_FIRST); /* by those that it was taken by, whatever the state's are by now */

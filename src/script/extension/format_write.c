@@ -2,7 +2,6 @@
  * script/extension/format.h. */
 #include <stdio.h>
 
-#include "base/planted_bug.h"
 #include "script/extension/format_private.h"
 #include "script/language/value.h"
 
@@ -92,8 +91,7 @@ static int maps_next(lua_State *L)
 {
     struct format *format = format_of(L);
     size_t at = (size_t)lua_tonumber(L, lua_upvalueindex(1));
-    while (format->writing != NULL && at < format->writing->maps->count && format->writing->maps->list[at].index &&
-           !PLANTED_BUG(formats_see_indexes))
+    while (format->writing != NULL && at < format->writing->maps->count && format->writing->maps->list[at].index)
         at++;
     if (format->writing == NULL || at >= format->writing->maps->count)
         return 0;

@@ -10,7 +10,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "script/module/bundle.h"
 #include "script/language/contents.h"
 #include "script/language/errors.h"
@@ -146,7 +145,7 @@ enum status policy_open(struct slice bundle, struct tree *tree, struct slice hea
     opened->mount = mem_zalloc(1, sizeof *opened->mount);
     buffer_append(&opened->head, head.data, head.size);
     struct opening opening = {.policy = opened, .bundle = bundle, .why = why};
-    opened->vm->loads_new = comes && !PLANTED_BUG(new_policy_loads_for_free);
+    opened->vm->loads_new = comes;
     enum status status = load(&opening);
     opened->vm->loads_new = false;
     lua_settop(opened->vm->L, 0);
@@ -439,8 +438,7 @@ enum status policy_ask(struct policy *policy, enum policy_function function, str
     vm->filter = NULL;
     if (status != 0) {
         result->size = start;
-        if (!PLANTED_BUG(failed_policy_keeps_its_changes))
-            vm_rollback(vm, mark);
+        vm_rollback(vm, mark);
         say_failure(&asking, status, why);
     }
     lua_settop(vm->L, 0);

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "rows/host_rows.h"
 #include "script/language/errors.h"
@@ -111,8 +110,7 @@ static int ctx_log(lua_State *L)
     if (lua_type(L, 1) != LUA_TSTRING)
         return luaL_error(L, "ctx.log: the format must be text, got %s", luaL_typename(L, 1));
     /* Uses string.format of the sandbox: the same text on all nodes, although logs are not compared. */
-    if (!PLANTED_BUG(logging_long_texts_is_free))
-        charge_texts(L);
+    charge_texts(L);
     lua_getglobal(L, "string");
     lua_getfield(L, -1, "format");
     lua_insert(L, 1);
@@ -246,8 +244,7 @@ static int ctx_call(lua_State *L)
                         i + 1);
         }
     }
-    if (!PLANTED_BUG(long_arguments_of_calls_are_free))
-        budget_charge_more(L, list->size / CALL_BYTES);
+    budget_charge_more(L, list->size / CALL_BYTES);
     lua_settop(L, 1);
     char why[256];
     lua_pushlstring(L, (const char *)list->data, list->size); /* keeps the bytes alive below the function */
@@ -260,8 +257,7 @@ static int ctx_call(lua_State *L)
     const char *invalid = ctx_copy_from_limited(L, function->mount);
     if (invalid != NULL)
         return luaL_error(L, "ctx.call: the answer of %s: %s", lua_tostring(L, 1), invalid);
-    if (runtime_version(L) >= 2 && function->mount->holds != HOLDS_NOTHING &&
-        !PLANTED_BUG(caller_changes_the_answerers_tables))
+    if (runtime_version(L) >= 2 && function->mount->holds != HOLDS_NOTHING)
         own_answer(L); /* what lives as long as the module is not the caller's to change */
     return 1;
 }
@@ -281,8 +277,7 @@ static void error_table(lua_State *L)
     else
         lua_pushfstring(L, "error with a %s", lua_typename(L, lua_type(L, -2)));
     /* With its place before it, it may be longer than any text that was there. */
-    if (!PLANTED_BUG(error_prices_depend_on_other_modules))
-        heavy_note(L, lua_objlen(L, -1));
+    heavy_note(L, lua_objlen(L, -1));
     lua_setfield(L, -2, "message");
     lua_remove(L, -2);
 }
@@ -291,7 +286,7 @@ static void error_table(lua_State *L)
 static void charge_caught(lua_State *L)
 {
     const size_t bytes = lua_type(L, -1) == LUA_TSTRING ? lua_objlen(L, -1) : 0;
-    budget_charge_more(L, CHARGE_CAUGHT + (PLANTED_BUG(long_error_messages_are_free) ? 0 : bytes / CAUGHT_BYTES));
+    budget_charge_more(L, CHARGE_CAUGHT + (bytes / CAUGHT_BYTES));
 }
 
 /* For the error table at the top. */
@@ -334,16 +329,14 @@ int ctx_pcall(lua_State *L)
     vm->current = current;
     vm->entered_ref = entered_ref;
     vm->index_runs = index_runs;
-    if (!PLANTED_BUG(failed_where_forbids_writing))
-        vm->filter = filter;
+    vm->filter = filter;
     if (status == LUA_ERRERR)
         budget_end_stack(L);
     if (status == LUA_ERRMEM)
         vm->budget.fault = BUDGET_MEMORY;
     budget_rethrow(L);
     map_close_loops(vm, mark.rows, false);
-    if (!PLANTED_BUG(failed_pcall_keeps_its_changes))
-        vm_rollback(vm, mark);
+    vm_rollback(vm, mark);
     if (vm->test_hooks != NULL)
         vm->test_hooks->undo(vm, tested);
     if (ctx_copy_from_limited(L, raiser) != NULL)
@@ -567,8 +560,6 @@ void ctx_renew(lua_State *L, struct vm_mount *mount, bool query)
         make_stale(L, vm, other);
         other->serial = 0;
     }
-    if (PLANTED_BUG(lack_of_memory_spoils_the_ctx))
-        ctx->serial = vm->serial;
     lua_createtable(L, 0, 0); /* there may be no memory for it: then the next entry makes one */
     vm_push_ref(L, vm, ctx->meta_ref);
     lua_setmetatable(L, -2);

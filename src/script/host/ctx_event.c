@@ -5,7 +5,6 @@
  */
 #include <stdio.h>
 
-#include "base/planted_bug.h"
 #include "script/language/errors.h"
 #include "script/module/validate.h"
 #include "script/language/value.h"
@@ -23,8 +22,6 @@ struct vm_mark vm_savepoint(const struct vm *vm)
 void vm_rollback(struct vm *vm, struct vm_mark mark)
 {
     tree_rollback(vm->tree, mark.rows);
-    if (PLANTED_BUG(emit_events_of_undone_changes))
-        return;
     vm->events.size = mark.events_bytes;
     vm->events_count = mark.events;
 }

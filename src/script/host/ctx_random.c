@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/checksum.h"
-#include "base/planted_bug.h"
 #include "script/host/vm_private.h"
 
 enum { CHARGE_UUID = 20 };
@@ -46,10 +45,9 @@ int ctx_uuid(lua_State *L)
     struct vm *vm = ctx_begin(L, "uuid");
     if (lua_gettop(L) > 0)
         return luaL_error(L, "ctx.uuid: takes no arguments");
-    if (vm->querying &&
-        !PLANTED_BUG(queries_repeat_uuids)) /* they draw the numbers that the last entry has drawn */
+    if (vm->querying) /* they draw the numbers that the last entry has drawn */
         return luaL_error(L, "ctx.uuid: a query gives the same one twice; make it a command");
-    uint64_t parts[3] = {0, 0, PLANTED_BUG(uuids_repeat_with_the_random_numbers) ? 0 : vm->entry.index};
+    uint64_t parts[3] = {0, 0, vm->entry.index};
     parts[0] = vm_random_bits(L); /* C leaves the order within an initializer open */
     parts[1] = vm_random_bits(L);
     const struct hash128 hash = hash128(parts, sizeof parts, 0);

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "rows/deadlines.h"
 #include "script/host/state_limit.h"
 #include "script/language/errors.h"
@@ -131,7 +130,7 @@ int ctx_cancel(lua_State *L)
         CHECK(pack_read_text(&reader, &mount) == STATUS_OK);
         found = slice_equal(mount, slice_text(vm->current->name));
     }
-    if (found && !PLANTED_BUG(cancelled_timer_fires))
+    if (found)
         deadline_drop_timer(vm->tree, &due);
     lua_pushboolean(L, found);
     return 1;

@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "rows/deadlines.h"
 #include "rows/host_rows.h"
 #include "rows/row_text.h"
@@ -86,7 +85,7 @@ void index_append_elements(struct buffer *entry, struct slice elements)
     for (bool first = true; elements.size > 0; first = false) {
         const struct slice from = elements;
         if (!first)
-            key_append_boolean(entry, !PLANTED_BUG(keys_of_two_lengths_meet_in_an_index));
+            key_append_boolean(entry, true);
         if (!key_pass(&elements))
             elements.size = 0;
         buffer_append(entry, from.data, from.size - elements.size);
@@ -143,7 +142,7 @@ static uint64_t change_entries(struct vm *vm, const struct vm_index *index, cons
         const int order = i == before->count  ? 1
                           : j == after->count ? -1
                                               : slice_compare(before->list[i], after->list[j]);
-        if (order < 0 && !PLANTED_BUG(changed_row_stays_in_its_index))
+        if (order < 0)
             (void)tree_del(vm->tree, index_make_entry(&work->entry, index, before->list[i], row));
         else if (order > 0)
             (void)tree_put(vm->tree, index_make_entry(&work->entry, index, after->list[j], row),
@@ -334,8 +333,7 @@ static bool find_other(lua_State *L, const struct use *use, const struct vm_inde
     while (!found && tree_cursor_next(cursor, &entry, &value))
         found = find_row(use->map->indexed, entry, &work->found) &&
                 !slice_equal(row_key(buffer_slice(&work->found)), buffer_slice(&work->key)) &&
-                (rows_get(&vm->rows, buffer_slice(&work->found), &value, &deadline_ms) ||
-                 PLANTED_BUG(expired_row_keeps_its_unique_key));
+                rows_get(&vm->rows, buffer_slice(&work->found), &value, &deadline_ms);
     tree_cursor_close(cursor);
     return found;
 }
@@ -398,8 +396,7 @@ bool index_next(struct vm *vm, const struct vm_map *map, struct rows_cursor *ent
     struct slice nil;
     struct slice now;
     for (; rows_next(entries, entry, &nil, deadline_ms); entries->passed++) {
-        if ((changed && !tree_get(vm->tree, *entry, &now) && !PLANTED_BUG(loop_gives_rows_that_left_the_index)) ||
-            !find_row(map, *entry, &work->found))
+        if ((changed && !tree_get(vm->tree, *entry, &now)) || !find_row(map, *entry, &work->found))
             continue;
         *key = buffer_slice(&work->found);
         if (rows_get(&vm->rows, *key, value, deadline_ms))
@@ -423,8 +420,8 @@ static void follow(lua_State *L, const struct use *use, const struct vm_index *i
     charge_steps(L, work->before.steps);
     find_keys(L, use, index, &work->after);
     struct slice value = old != NULL ? *old : slice_make(NULL, 0);
-    const bool expired = deadline_split(&value) <= vm->entry.now_ms && !PLANTED_BUG(expired_row_takes_its_key_back);
-    if (index->declared.unique && !PLANTED_BUG(two_rows_have_one_unique_key))
+    const bool expired = deadline_split(&value) <= vm->entry.now_ms;
+    if (index->declared.unique)
         check_unique(L, use, index, expired ? NULL : &work->before, &work->after);
     const uint64_t changed = change_entries(vm, index, &work->before, &work->after);
     if (index->ref == LUA_NOREF)

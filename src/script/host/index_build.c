@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "rows/host_rows.h"
 #include "rows/row_text.h"
 #include "script/host/index.h"
@@ -124,8 +123,7 @@ static bool add_rows(lua_State *L, struct index_building *building, const struct
     building->rows = tree_cursor_open(vm->tree, buffer_slice(&building->lo), buffer_slice(&building->hi), false);
     while (tree_cursor_next(building->rows, &key, &value)) {
         const bool wrote_enough = vm->limits.state_bytes > 0 && tree_written(vm->tree) > vm->limits.state_bytes / 4;
-        if ((build->rows == 0 || vm->budget.left < least || wrote_enough) &&
-            !PLANTED_BUG(one_entry_builds_whole_indexes))
+        if (build->rows == 0 || vm->budget.left < least || wrote_enough)
             return false;
         build->rows -= build->rows > 0;
         buffer_clear(&build->position);
@@ -157,7 +155,7 @@ static const struct vm_map *map_of(const struct vm_mount *mount, struct slice po
     const uint32_t number = row_number(key);
     const struct vm_map *map = number >= USER_MAPS_FIRST ? map_from(mount, number) : NULL;
     const int order = slice_compare(key, position);
-    const bool held = order < 0 || (order == 0 && !PLANTED_BUG(row_that_was_indexed_last_may_change));
+    const bool held = order < 0 || order == 0;
     return map != NULL && map->number == number && held ? map : NULL;
 }
 
@@ -174,8 +172,6 @@ static void follow_changes(lua_State *L, void *context)
         const struct vm_map *map = map_of(building->mount, building->position, key);
         if (map != NULL && was)
             budget_charge(L, index_forget(vm, building->mount, map, key, value, false));
-        if (PLANTED_BUG(rows_that_swap_their_keys_end_a_deploy) && map != NULL && tree_get(vm->tree, key, &value))
-            add_row(L, map, key, value);
     }
     for (tree_mark at = 0; at < end; at++) {
         (void)tree_change(vm->tree, at, &key, &value);

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "script/host/index.h"
 #include "script/language/errors.h"
 #include "script/language/key_order.h"
@@ -86,8 +85,7 @@ static bool begins_alone(const uint8_t *text, size_t size)
     static const char word[] = "function";
     const uint8_t *end = memchr(text, '\n', size);
     const size_t line = end != NULL ? (size_t)(end - text) : size;
-    return line < sizeof word || memmem(text + 1, line - 1, word, sizeof word - 1) == NULL ||
-           PLANTED_BUG(functions_of_a_line_are_one);
+    return line < sizeof word || memmem(text + 1, line - 1, word, sizeof word - 1) == NULL;
 }
 
 /* Adds what a function holds from outside. */
@@ -95,8 +93,7 @@ static bool add_upvalues(struct hashing *hashing, int at)
 {
     lua_State *L = hashing->L;
     bool good = true;
-    for (int i = 1; good && !PLANTED_BUG(index_ignores_what_its_function_holds) && lua_getupvalue(L, at, i) != NULL;
-         i++) {
+    for (int i = 1; good && lua_getupvalue(L, at, i) != NULL; i++) {
         good = add_value(hashing, lua_gettop(L));
         lua_pop(L, 1);
     }

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/planted_bug.h"
 #include "state/key.h"
 #include "wire/pack.h"
 
@@ -40,8 +39,7 @@ bool index_keys_begin(struct index_keys *keys)
         keys->steps += INDEX_KEYS_ROOM; /* for sorting them */
         if (!index_keys_sort(keys))
             return false;
-        if (!PLANTED_BUG(joined_keys_of_a_row_shift_the_others))
-            close_gaps(keys);
+        close_gaps(keys);
     }
     keys->begun = keys->bytes.size;
     return true;
@@ -95,7 +93,7 @@ static bool enter(struct pack_reader *reader, struct slice name, uint64_t *steps
         const uint8_t *const from = reader->at;
         if (pack_skip(reader, PACK_DEPTH_MAX, NULL) != STATUS_OK)
             return false;
-        *steps += PLANTED_BUG(passing_large_fields_is_free) ? 0 : (size_t)(reader->at - from) / PASSED_BYTES;
+        *steps += (size_t)(reader->at - from) / PASSED_BYTES;
     }
     return false;
 }
@@ -151,8 +149,7 @@ static bool read_each(struct index_keys *keys, const struct declared_index *inde
             fault->field = NULL;
             return false;
         }
-        if (i == 0 || !PLANTED_BUG(fields_beside_a_list_are_of_its_first_element))
-            buffer_append(&keys->bytes, others.data, split);
+        buffer_append(&keys->bytes, others.data, split);
         good = pack_read(&reader, &item) == STATUS_OK && append(&keys->bytes, &item);
         buffer_append(&keys->bytes, others.data + split, others.size - split);
         fault->what = item.type == PACK_ARRAY ? "a list of lists" : "a list of maps";
@@ -180,7 +177,7 @@ static bool append_part(struct buffer *out, struct slice key, uint8_t n)
     }
     if (n == 0)
         buffer_append(out, from, (size_t)(key.data - from));
-    return n == 0 || PLANTED_BUG(short_key_has_every_part);
+    return n == 0;
 }
 
 bool index_keys_read(struct index_keys *keys, const struct declared_index *index, struct slice key,

@@ -1,6 +1,5 @@
 /* script/host/index_read.c - what a service reads through an index: map:by, map:count, map:one. See
  * script/host/index.h. */
-#include "base/planted_bug.h"
 #include "rows/host_rows.h"
 #include "script/host/index.h"
 #include "script/host/row_upgrade.h"
@@ -147,7 +146,7 @@ int map_one(lua_State *L)
     const bool missing = lua_gettop(L) == 3 && lua_isnil(L, 3);
     lua_settop(L, 3);
     const struct vm_index *index = map_find_index(L, &use, 2);
-    if (missing && !PLANTED_BUG(missing_key_finds_the_first_row)) /* of an argument that a client has left out */
+    if (missing) /* of an argument that a client has left out */
         map_refuse(L, &use, "the key is nil; one('%s') gives the first row of all", index->declared.name);
     (void)map_choose(L, &use, index, 3, &vm->key, &vm->value);
     map_charge(L, vm, 0);
@@ -219,7 +218,7 @@ int map_count(lua_State *L)
     vm->rows.counted = true;
     rows_note_range(&vm->rows, lo, hi);
     uint64_t looked = 0;
-    if (counting.count > 0 && !PLANTED_BUG(index_counts_expired_rows)) {
+    if (counting.count > 0) {
         map_whole(&use, &vm->key, &vm->value);
         looked =
             rows_each_expired(&vm->rows, buffer_slice(&vm->key), buffer_slice(&vm->value), take_off, &counting);

@@ -6,7 +6,6 @@
 #include "script/host/map.h"
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "rows/deadlines.h"
 #include "script/host/map_loop.h"
 #include "script/host/state_limit.h"
@@ -89,10 +88,10 @@ static bool remove_row(const struct use *use, struct slice key, uint64_t *cost)
         vm->test_hooks->note_write(vm, key);
     if (!tree_remove(vm->tree, key, &old))
         return false;
-    if (use->map->indexed != NULL && !PLANTED_BUG(removed_row_stays_in_its_index))
+    if (use->map->indexed != NULL)
         *cost += index_forget(vm, vm->rows_of, use->map->indexed, key, old, true);
     const uint64_t deadline_ms = deadline_of(old);
-    if (deadline_ms != DEADLINE_NEVER && !PLANTED_BUG(replaced_row_leaves_its_deadline))
+    if (deadline_ms != DEADLINE_NEVER)
         deadline_forget_row(vm->tree, key, old, vm->entry.now_ms);
     return deadline_ms > vm->entry.now_ms;
 }
@@ -125,7 +124,7 @@ __attribute__((flatten)) void map_put_value(lua_State *L, const struct use *use,
     if (use->map->indexed != NULL)
         index_put(L, use, had ? &old : NULL);
     uint64_t after = tree_user_bytes(vm->tree);
-    if (vm->limits.quota > 0 && after > vm->limits.quota && after > before && !PLANTED_BUG(put_beyond_the_quota)) {
+    if (vm->limits.quota > 0 && after > vm->limits.quota && after > before) {
         tree_rollback(vm->tree, mark);
         fail(L, "QUOTA", "%s:%s: the state has %.0f bytes, and with this row it would have %.0f; the quota is %.0f",
              use->map->name, use->method, (double)before, (double)after, (double)vm->limits.quota);
@@ -134,7 +133,7 @@ __attribute__((flatten)) void map_put_value(lua_State *L, const struct use *use,
     const uint64_t old_ms = had ? deadline_of(old) : DEADLINE_NEVER;
     if (in_place && old_ms == deadline_ms)
         return;
-    if (old_ms != DEADLINE_NEVER && !PLANTED_BUG(replaced_row_leaves_its_deadline))
+    if (old_ms != DEADLINE_NEVER)
         deadline_forget_row(vm->tree, key, old, vm->entry.now_ms);
     if (deadline_ms != DEADLINE_NEVER)
         deadline_arm_row(vm->tree, key, deadline_ms);

@@ -10,7 +10,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/planted_bug.h"
 #include "script/host/index.h"
 #include "script/host/map_loop.h"
 #include "script/language/dump.h"
@@ -121,7 +120,7 @@ static int64_t compare(struct reading *reading, int64_t at)
     if (reading->ordered)
         return returned(function, stays) == 0 ? jumps : returned(function, jumps) == 0 ? stays : -1;
     const bool jumps_if_equal = code[0] % 2 == 0;
-    if (returned(function, jumps_if_equal ? stays : jumps) != 0 && !PLANTED_BUG(advised_index_lacks_rows))
+    if (returned(function, jumps_if_equal ? stays : jumps) != 0)
         return -1;
     return jumps_if_equal ? jumps : stays;
 }
@@ -233,7 +232,7 @@ static void need(struct reading *reading, int64_t at, bool ordered)
         return;
     const bool jumps = may_keep(reading->function, at, true);
     const bool stays = may_keep(reading->function, at, false);
-    if (jumps != stays && (ordered || jumps == (op % 2 == 0) || PLANTED_BUG(advice_for_a_part_lacks_rows)))
+    if (jumps != stays && (ordered || jumps == (op % 2 == 0)))
         (void)add_field(&reading->index, field);
 }
 

@@ -2,7 +2,6 @@
  * insert, add, patch. See script/host/map.h. */
 #include <math.h>
 
-#include "base/planted_bug.h"
 #include "rows/deadlines.h"
 #include "rows/row_text.h"
 #include "script/host/map.h"
@@ -92,8 +91,7 @@ int map_insert(lua_State *L)
         map_refuse(L, &use, "the value must not be nil");
     const uint64_t deadline_ms = map_read_deadline(L, &use, 4);
     map_charge(L, use.vm, 0);
-    if (rows_get(&use.vm->rows, map_key(L, &use, "the key", 2), &value, &old_ms) &&
-        !PLANTED_BUG(insert_replaces_a_row))
+    if (rows_get(&use.vm->rows, map_key(L, &use, "the key", 2), &value, &old_ms))
         (void)refuse_key(L, &use, true, 0, 0);
     map_put_value(L, &use, 3, deadline_ms, false);
     lua_pushvalue(L, 2);
@@ -133,8 +131,7 @@ void map_check_sum(lua_State *L, const struct use *use, double was, double n)
 {
     const double sum = was + n;
     const bool exact = sum - was == n && sum - n == was;
-    if (fabs(sum) < whole_max || (fabs(sum) == whole_max && exact) || !isfinite(sum) || runtime_version(L) < 2 ||
-        PLANTED_BUG(inexact_addition_is_acknowledged) || (PLANTED_BUG(sum_may_reach_a_dead_end) && exact))
+    if (fabs(sum) < whole_max || (fabs(sum) == whole_max && exact) || !isfinite(sum) || runtime_version(L) < 2)
         return;
     map_refuse(L, use, "%f cannot be added: the sum is beyond 2^53, where not every number can be told", n);
 }
@@ -199,8 +196,7 @@ int map_add(lua_State *L)
     }
     if (upgrade_is_on(use.vm))
         map_key(L, &use, "the key", 2); /* upgrade_row may have used the scratch */
-    map_put_value(L, &use, lua_gettop(L),
-                  new_ms != DEADLINE_NEVER && !PLANTED_BUG(add_forgets_a_new_ttl) ? new_ms : deadline_ms, true);
+    map_put_value(L, &use, lua_gettop(L), new_ms != DEADLINE_NEVER ? new_ms : deadline_ms, true);
     lua_settop(L, 6);
     return 1;
 }
@@ -241,7 +237,7 @@ int map_patch(lua_State *L)
     lua_settop(L, 4);
     if (upgrade_is_on(use.vm))
         map_key(L, &use, "the key", 2); /* upgrade_row may have used the scratch */
-    map_put_value(L, &use, 4, PLANTED_BUG(patched_row_stays_for_ever) ? DEADLINE_NEVER : deadline_ms, true);
+    map_put_value(L, &use, 4, deadline_ms, true);
     give(L, &use);
     return 1;
 }

@@ -2,7 +2,6 @@
 #include <math.h>
 #include <string.h>
 
-#include "base/planted_bug.h"
 #include "rows/deadlines.h"
 #include "script/host/index.h"
 #include "script/host/map_loop.h"
@@ -79,12 +78,12 @@ static bool has_come(lua_State *L, struct map_loop *loop, struct slice key, stru
     if (!loop->repeats)
         return false;
     bool before = !row_set_add(&loop->came, row_key(key));
-    if (!before && loop->earlier != NULL && !PLANTED_BUG(later_page_repeats_rows_of_an_index)) {
+    if (!before && loop->earlier != NULL) {
         const struct index_range range = {buffer_slice(&loop->earlier[0]), buffer_slice(&loop->earlier[1])};
         before = index_count_between(vm_of(L), loop->index, key, value, &range, &steps) > 0;
     }
     budget_charge(L, steps);
-    return before && !PLANTED_BUG(row_comes_with_each_of_its_keys);
+    return before;
 }
 
 /* One loop holds little, but a command can keep thousands of them open. */
@@ -119,8 +118,7 @@ static bool take_any(lua_State *L, struct map_loop *loop, uint64_t *deadline_ms)
     if (!found)
         return false;
     loop->left--;
-    if (vm->filter == NULL || !PLANTED_BUG(rows_that_where_passes_are_free))
-        map_charge(L, vm, key.size + value.size);
+    map_charge(L, vm, key.size + value.size);
     if (vm->took_row != NULL)
         vm->took_row(L, key);
     map_push_key(L, key, loop->map->head_size);
@@ -138,7 +136,7 @@ bool map_loop_take(lua_State *L, struct map_loop *loop, int where, uint64_t *dea
     if (where != 0)
         vm->filter = loop;
     while ((found = take_any(L, loop, deadline_ms)) && where != 0 && !map_filter_keeps(L, loop, where)) {
-        loop->left += !PLANTED_BUG(limit_counts_rows_that_where_passes);
+        loop->left++;
         lua_pop(L, 2);
     }
     vm->filter = outer;
@@ -156,7 +154,7 @@ static int loop_next(lua_State *L)
         lua_pushnil(L);
         return 1;
     }
-    if (runtime_version(L) < 2 || deadline_ms == DEADLINE_NEVER || PLANTED_BUG(migrate_cannot_see_when_rows_expire))
+    if (runtime_version(L) < 2 || deadline_ms == DEADLINE_NEVER)
         return 2 + map_push_expires(L, vm, deadline_ms);
     lua_pushnumber(L, (double)deadline_ms); /* so that it can be put elsewhere with the time that it has left */
     return 3;

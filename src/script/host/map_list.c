@@ -1,7 +1,6 @@
 /* script/host/map_list.c - map:list and map:sum: what a loop over rows gathers. See script/host/map_loop.h. */
 #include <stdio.h>
 
-#include "base/planted_bug.h"
 #include "script/host/map_loop.h"
 #include "script/language/budget.h"
 #include "script/module/row_schema.h"
@@ -63,7 +62,7 @@ static void reshape(lua_State *L, const struct use *use, int row)
     lua_insert(L, key);
     budget_charge_call(L, key);
     lua_call(L, 2, 1);
-    if (PLANTED_BUG(list_leaves_out_what_is_false) ? !lua_toboolean(L, -1) : lua_isnil(L, -1))
+    if (lua_isnil(L, -1))
         map_refuse(L, use, "the function row has returned nothing: it returns what stands in the list for a row");
 }
 
@@ -114,7 +113,7 @@ static void check_field(lua_State *L, const struct use *use, const char *field)
 {
     char why[ROW_SAYS_BYTES];
     if (field != NULL && use->map->row != NULL && !use->vm->migrating &&
-        !row_schema_knows(use->map->row, field, why) && !PLANTED_BUG(sum_of_no_field_is_0))
+        !row_schema_knows(use->map->row, field, why))
         map_refuse(L, use, "%s", why);
 }
 
@@ -131,8 +130,7 @@ int map_sum(lua_State *L)
     const int top = lua_gettop(L);
     while (map_loop_take(L, loop, where, &deadline_ms)) {
         const double n = number_in(L, &use, field);
-        if (!PLANTED_BUG(sum_of_rows_is_inexact))
-            map_check_sum(L, &use, sum, n);
+        map_check_sum(L, &use, sum, n);
         sum += n;
         lua_settop(L, top);
     }

@@ -20,7 +20,6 @@
 
 #include "base/base64.h"
 #include "base/checksum.h"
-#include "base/planted_bug.h"
 #include "rows/host_rows.h"
 #include "script/host/index.h"
 #include "script/host/map_loop.h"
@@ -95,8 +94,6 @@ static struct buffer *begin_token(const struct paged *paged)
                            (uint8_t)(index->declared.each + (index->declared.listed ? INDEX_FIELDS_MAX + 1 : 0)));
     buffer_clear(&vm->key);
     buffer_append_byte(&vm->key, (uint8_t)(TOKEN_MARK + paged->reverse));
-    if (PLANTED_BUG(page_token_fits_every_map))
-        buffer_clear(of);
     append_hash(&vm->key, buffer_slice(of));
     buffer_append(&vm->key, paged->choice, HASH_BYTES);
     return &vm->key;
@@ -127,8 +124,7 @@ static struct buffer *decode_token(lua_State *L, const struct use *use, int at)
     if (good) {
         bytes->size -= HASH_BYTES;
         append_hash(hash, buffer_slice(bytes));
-        good = memcmp(hash->data, bytes->data + bytes->size, HASH_BYTES) == 0 ||
-               PLANTED_BUG(damaged_page_token_is_taken);
+        good = memcmp(hash->data, bytes->data + bytes->size, HASH_BYTES) == 0;
     }
     if (!good)
         refuse_token(L, use, "is damaged: pass it on as it came");
@@ -145,8 +141,7 @@ static void check_token(lua_State *L, const struct paged *paged, const uint8_t *
                                           : "is of another map");
     if (token[0] != mine[0])
         refuse_token(L, paged->use, "is of the other order: reverse must stay as it was");
-    if (memcmp(token + 1 + HASH_BYTES, mine + 1 + HASH_BYTES, HASH_BYTES) != 0 &&
-        !PLANTED_BUG(page_token_fits_other_keys))
+    if (memcmp(token + 1 + HASH_BYTES, mine + 1 + HASH_BYTES, HASH_BYTES) != 0)
         refuse_token(L, paged->use, "is of another choice: keys must stay as they were");
 }
 
@@ -181,12 +176,10 @@ static void push_token(lua_State *L, const struct paged *paged, struct slice las
     size_t size = head;
     while (size < low.size && size < high.size && low.data[size] == high.data[size])
         size++;
-    if (size < high.size && !PLANTED_BUG(next_page_repeats_the_last_row))
+    if (size < high.size)
         size++; /* the shortest beginning of `high` that is above `low` */
     struct buffer *token = begin_token(paged);
     buffer_append(token, high.data + head, size - head);
-    if (PLANTED_BUG(next_page_lacks_its_first_row))
-        buffer_append_byte(token, UINT8_MAX);
     append_hash(token, buffer_slice(token));
     budget_charge(L, CHARGE_TOKEN + token->size / TOKEN_BYTES);
     buffer_clear(text);

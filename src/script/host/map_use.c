@@ -4,7 +4,6 @@
 #include <stdarg.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 
 int map_refuse(lua_State *L, const struct use *use, const char *format, ...)
 {
@@ -22,8 +21,7 @@ int map_refuse(lua_State *L, const struct use *use, const char *format, ...)
 struct vm_mount *map_mount(const struct vm *vm, const struct map *map)
 {
     struct vm_mount *mount = vm->current;
-    if (map->mount == 0 || mount == NULL || mount->number == map->mount || vm->runtime < 2 ||
-        PLANTED_BUG(map_outlives_its_module))
+    if (map->mount == 0 || mount == NULL || mount->number == map->mount || vm->runtime < 2)
         return mount;
     for (mount = vm->mounts; mount != NULL && mount->number != map->mount;)
         mount = mount->next;
@@ -45,7 +43,7 @@ void map_check_use(lua_State *L, const char *method, bool writes, int arguments_
         map_refuse(L, &use, "the module that this map is of is no longer in force: get the map anew, by ctx.call");
     if (use.vm->entry.client > 0)
         map_refuse(L, &use, "a workload sees no state: it has ctx.random, now and client");
-    if (writes && use.vm->filter != NULL && !PLANTED_BUG(where_writes))
+    if (writes && use.vm->filter != NULL)
         map_refuse(L, &use, "where only looks at rows; change them in the loop");
     if (writes && use.vm->querying)
         map_refuse(L, &use,

@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "rows/host_rows.h"
 #include "script/module/bundle.h"
 #include "script/host/index.h"
@@ -97,7 +96,7 @@ static void add_table(lua_State *L, struct mounting *mounting, int module, const
     if (count > 0)
         for (lua_pushnil(L); lua_next(L, table) != 0; lua_pop(L, 1))
             names[filled++] = lua_tostring(L, -2); /* all are text: script/module/validate.h */
-    if (count > 0 && !PLANTED_BUG(error_names_an_arbitrary_wrong_key))
+    if (count > 0)
         qsort(names, count, sizeof *names, by_text);
     for (size_t i = 0; i < count; i++) { /* errors about them are part of the state */
         lua_pushstring(L, names[i]);
@@ -305,8 +304,7 @@ static enum status mount_once(struct vm *vm, struct slice bundle,
     vm->running = true;
     vm->runtime = RUNTIME_FIRST;
     vm->calls_open = 0;
-    if (!PLANTED_BUG(module_load_sees_time_and_chance))
-        vm->entry = (struct vm_entry){0}; /* one time and one sequence of random numbers, whenever it is loaded */
+    vm->entry = (struct vm_entry){0}; /* one time and one sequence of random numbers, whenever it is loaded */
     vm->prng_seeded = false;
     /* A little less for a module that comes for the first time: a later load has its hook at other instructions, and
      * must stay within the budget too. */
@@ -337,7 +335,7 @@ enum status vm_mount(struct vm *vm, struct slice bundle,
     const size_t said = why->size;
     const uint64_t rules = vm->load_rules;
     enum status status = mount_once(vm, bundle, map_number, context, why);
-    if (status != STATUS_INVALID || rules == RUNTIME_FIRST || PLANTED_BUG(refused_module_parks_every_node))
+    if (status != STATUS_INVALID || rules == RUNTIME_FIRST)
         return status;
     why->size = said;
     vm_set_rules(vm, RUNTIME_FIRST);
@@ -368,7 +366,7 @@ static uint32_t next_number(void *context, struct slice mount, struct slice map)
 enum status vm_mount_scratch(struct vm *vm, struct slice bundle, struct buffer *why)
 {
     uint32_t number = USER_MAPS_FIRST;
-    vm->loads_new = !PLANTED_BUG(checked_service_loads_for_free);
+    vm->loads_new = true;
     enum status status = mount_once(vm, bundle, next_number, &number, why);
     vm->loads_new = false;
     return status;

@@ -4,7 +4,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "script/host/index.h"
 #include "script/module/row_schema.h"
 
@@ -66,7 +65,7 @@ void vm_note_texts(struct vm *vm)
 {
     vm->kept_text = 0;
     for (const struct vm_mount *mount = vm->mounts; mount != NULL; mount = mount->next)
-        if (mount->longest_text > vm->kept_text && !PLANTED_BUG(kept_texts_are_sampled_too_rarely))
+        if (mount->longest_text > vm->kept_text)
             vm->kept_text = mount->longest_text;
 }
 

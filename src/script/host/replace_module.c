@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "script/host/index.h"
 #include "wire/pack.h"
 
@@ -150,7 +149,7 @@ static int make_ctx(lua_State *L)
         map_push_declared(L, making->mount, &making->mount->maps[i]);
         lua_setfield(L, -2, making->mount->maps[i].name);
     }
-    for (size_t i = 0; i < making->old_count && !PLANTED_BUG(migrate_cannot_read_removed_maps); i++) {
+    for (size_t i = 0; i < making->old_count; i++) {
         map_push(L, making->old[i].number, making->old[i].name);
         lua_setfield(L, -2, making->old[i].name);
     }

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/planted_bug.h"
 #include "rows/deadlines.h"
 #include "rows/row_text.h"
 #include "script/host/row_upgrade.h"
@@ -24,7 +23,7 @@ static bool fits(lua_State *L, const struct row_schema *schema, size_t from, int
     bool mended = false;
     const bool good = row_schema_fits(schema, &vm->value, from, fault, &mended, &steps);
     vm->work.steps += steps;
-    budget_charge(L, PLANTED_BUG(checking_rows_is_free) ? 0 : steps + (good ? 0 : CHARGE_REFUSAL));
+    budget_charge(L, steps + (good ? 0 : CHARGE_REFUSAL));
     if (good && mended) {
         map_charge(L, vm, vm->value.size);
         value_push_row(L, slice_make(vm->value.data + from, vm->value.size - from));
@@ -55,8 +54,7 @@ static bool was_stored_so(lua_State *L, const struct use *use, const struct row_
     uint64_t unused_ms = 0;
     uint64_t steps = 0;
     bool mended = false;
-    if (upgrade_is_on(vm) || !rows_get(&vm->rows, buffer_slice(&vm->key), &value, &unused_ms) ||
-        PLANTED_BUG(clients_are_blamed_for_old_rows))
+    if (upgrade_is_on(vm) || !rows_get(&vm->rows, buffer_slice(&vm->key), &value, &unused_ms))
         return false;
     buffer_append(&copy, value.data, value.size);
     const bool same = !row_schema_fits(use->map->row, &copy, 0, &old, &mended, &steps) &&
@@ -73,7 +71,7 @@ void row_check(lua_State *L, const struct use *use, int at)
     struct slice value = buffer_slice(&vm->value);
     (void)deadline_split(&value);
     (void)upgrade_take_mark(vm->rows_of, &value);
-    if (fits(L, use->map->row, vm->value.size - value.size, at, &fault) || PLANTED_BUG(rows_are_not_checked))
+    if (fits(L, use->map->row, vm->value.size - value.size, at, &fault))
         return;
     const struct slice key = row_key(buffer_slice(&vm->key));
     if (was_stored_so(L, use, &fault)) {
@@ -105,8 +103,6 @@ void row_check_upgraded(lua_State *L, const struct vm_map *map)
     struct vm *vm = vm_of(L);
     struct row_fault fault;
     size_t size = 0;
-    if (PLANTED_BUG(upgraded_rows_are_not_checked))
-        return;
     buffer_clear(&vm->value);
     const char *const why = value_pack_within(L, -1, &vm->value, ROW_BYTES_MAX, &size);
     if (why != NULL || size > ROW_BYTES_MAX)

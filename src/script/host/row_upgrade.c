@@ -2,7 +2,6 @@
 #include "script/host/row_upgrade.h"
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "script/host/map.h"
 #include "script/host/row_check.h"
 #include "script/language/value.h"
@@ -10,8 +9,6 @@
 
 void upgrade_append_mark(const struct vm *vm, struct buffer *value)
 {
-    if (PLANTED_BUG(rows_do_not_tell_their_version))
-        return;
     buffer_append(value, UPGRADE_MARK, UPGRADE_MARK_BYTES);
     pack_u64(value, (uint64_t)vm->rows_of->version);
 }

@@ -8,7 +8,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "base/trace.h"
 #include "rows/deadlines.h"
 #include "script/host/lua_heap.h"
@@ -43,8 +42,7 @@ bool vm_read_clock(const struct vm *vm)
 
 void vm_collect(struct vm *vm)
 {
-    const size_t bound =
-        vm_bound_memory(vm, PLANTED_BUG(collector_runs_out_of_memory) ? vm->lua_bytes_max : SIZE_MAX);
+    const size_t bound = vm_bound_memory(vm, SIZE_MAX);
     lua_gc(vm->L, LUA_GCCOLLECT, 0);
     (void)vm_bound_memory(vm, bound);
 }
@@ -52,15 +50,13 @@ void vm_collect(struct vm *vm)
 void vm_spare_memory(struct vm *vm, bool on)
 {
     vm->collects_eagerly = on;
-    if (!PLANTED_BUG(retry_beside_the_same_garbage))
-        vm_collect(vm);
+    vm_collect(vm);
     lua_gc(vm->L, LUA_GCSETPAUSE, on ? 100 : GC_PAUSE);
 }
 
 void vm_unspend(struct vm *vm, uint64_t spent)
 {
-    if (!PLANTED_BUG(lost_attempt_counts_as_spent))
-        vm->spent = spent;
+    vm->spent = spent;
 }
 
 uint64_t vm_spent(const struct vm *vm)
@@ -391,8 +387,7 @@ static __attribute__((noinline)) enum vm_outcome undo(struct vm *vm, struct call
     vm->filter = NULL;
     vm->querying = false;
     map_close_loops(vm, mark.rows, false);
-    if (!PLANTED_BUG(failed_command_keeps_its_changes))
-        vm_rollback(vm, mark);
+    vm_rollback(vm, mark);
     const enum vm_outcome outcome = refuse(vm, calling, status);
     lua_settop(vm->L, 0);
     if (outcome == VM_PARK && vm->lent == 0)
@@ -454,7 +449,7 @@ static inline bool takes_call(const struct vm *vm, const struct vm_mount *mount,
 {
     if (args.size > vm->limits.args_bytes)
         refuse_arguments(vm, result);
-    else if (mount->busy && !PLANTED_BUG(migrating_mount_answers))
+    else if (mount->busy)
         refuse_busy(mount, result);
     else
         return true;
@@ -537,7 +532,7 @@ void vm_forget_row(struct vm *vm, struct slice key, struct slice value)
 {
     const struct vm_mount *mount = find_mount_of(vm, key);
     const struct vm_map *map = mount != NULL ? vm_map_of_row(mount, key) : NULL;
-    if (map != NULL && map->indexes_count > 0 && !PLANTED_BUG(expired_row_stays_in_its_index))
+    if (map != NULL && map->indexes_count > 0)
         vm->spent += index_forget(vm, mount, map, key, value, true);
 }
 

@@ -8,7 +8,6 @@
 
 #include "base/check.h"
 #include "base/checksum.h"
-#include "base/planted_bug.h"
 #include "script/language/budget.h"
 #include "script/language/sample.h"
 
@@ -98,5 +97,5 @@ uint64_t behaviour_hash(void)
     lua_close(L);
     const uint64_t hash = hasher_sum64(hasher);
     hasher_free(hasher);
-    return PLANTED_BUG(different_luajits_count_as_equal) ? hash + 1 : hash;
+    return hash;
 }

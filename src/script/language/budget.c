@@ -8,7 +8,6 @@
 
 #include "base/check.h"
 #include "base/memory_budget.h"
-#include "base/planted_bug.h"
 #include "script/language/place.h"
 #include "script/language/slots.h"
 #include "script/language/lua_state.h"
@@ -67,7 +66,7 @@ static void set_fault(lua_State *L, struct budget *budget, enum budget_fault fau
 /* The units that this run may use are spent. */
 static void set_spent(lua_State *L, struct budget *budget)
 {
-    set_fault(L, budget, budget->kept > 0 && !PLANTED_BUG(lent_budget_shows) ? BUDGET_LENT : BUDGET_SPENT);
+    set_fault(L, budget, budget->kept > 0 ? BUDGET_LENT : BUDGET_SPENT);
 }
 
 static void set_too_wide(lua_State *L, struct budget *budget)
@@ -84,7 +83,7 @@ static void set_too_wide(lua_State *L, struct budget *budget)
 static bool is_too_wide(lua_State *L)
 {
     lua_Debug frame;
-    if (lua_getstack(L, 0, &frame) == 0 || PLANTED_BUG(call_width_depends_on_the_stack))
+    if (lua_getstack(L, 0, &frame) == 0)
         return false;
     if ((frame.i_ci & 0xFFFF) > STACK_SLOTS) /* where LuaJIT has the frame in its stack */
         return true;
@@ -106,8 +105,7 @@ static void take_sample(lua_State *L, struct vm *vm)
     struct budget *budget = &vm->budget;
     budget->left -= (int64_t)(sample_units(L, &vm->sampler, budget->drawn) * budget->mean);
     budget->drawn = budget->drawn * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
-    if (!PLANTED_BUG(hook_misses_loop_in_step))
-        set_step(L, budget, 1 + (uint32_t)(budget->drawn >> 33) % (2 * budget->mean - 1));
+    set_step(L, budget, 1 + (uint32_t)(budget->drawn >> 33) % (2 * budget->mean - 1));
 }
 
 static void on_count(lua_State *L, lua_Debug *debug)
@@ -157,8 +155,7 @@ void budget_look_closer(lua_State *L, size_t bytes)
     uint32_t mean = BUDGET_STEP;
     for (size_t size = BUDGET_CLOSE_TEXT; size <= bytes && mean / 2 >= STEP_LEAST; size *= 2)
         mean /= 2;
-    if (!vm->running || mean >= budget->mean || budget->fault != BUDGET_OK || !vm_charges_more(vm) ||
-        PLANTED_BUG(huge_texts_are_sampled_too_rarely))
+    if (!vm->running || mean >= budget->mean || budget->fault != BUDGET_OK || !vm_charges_more(vm))
         return;
     budget->mean = mean;
     budget->left -= budget->step; /* of which some have run */
@@ -238,7 +235,7 @@ size_t budget_value_bytes_max(lua_State *L)
 
 void budget_lack_memory(lua_State *L)
 {
-    if (budget_value_bytes_max(L) < vm_of(L)->whole_bytes_max && !PLANTED_BUG(lent_memory_refuses_a_value))
+    if (budget_value_bytes_max(L) < vm_of(L)->whole_bytes_max)
         budget_out_of_memory(L);
 }
 

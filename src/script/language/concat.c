@@ -6,7 +6,6 @@
 #include <lauxlib.h>
 #include <lua.h>
 
-#include "base/planted_bug.h"
 #include "script/language/budget.h"
 #include "script/language/heavy.h"
 
@@ -81,8 +80,7 @@ bool concat_answer(lua_State *L)
         bytes += lua_type(L, -1) == LUA_TSTRING ? lua_objlen(L, -1) : NUMBER_BYTES;
         plain = plain && is_text(L, -1);
     }
-    if (!PLANTED_BUG(concatenation_is_free))
-        budget_charge_more(L, CHARGE_CALL + bytes / (bytes < LARGE_BYTES ? BYTES_A_UNIT : LARGE_BYTES_A_UNIT));
+    budget_charge_more(L, CHARGE_CALL + bytes / (bytes < LARGE_BYTES ? BYTES_A_UNIT : LARGE_BYTES_A_UNIT));
     heavy_note(L, bytes);
     if (plain)
         lua_concat(L, to - from + 1);

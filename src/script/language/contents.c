@@ -4,7 +4,6 @@
 #include <lauxlib.h>
 #include <lua.h>
 
-#include "base/planted_bug.h"
 #include "base/slice.h"
 #include "script/language/budget.h"
 #include "script/language/runtime.h"
@@ -39,7 +38,7 @@ int contents_compare(lua_State *L, int a, int b)
 bool contents_push_least(lua_State *L, int at, bool (*wanted)(lua_State *L, int key, const void *context),
                          const void *context)
 {
-    const bool any = !runtime_by_contents(L) || PLANTED_BUG(error_names_an_arbitrary_wrong_key);
+    const bool any = !runtime_by_contents(L);
     slots_fit(L, at);
     lua_pushnil(L); /* the least so far */
     const int least = lua_gettop(L);
@@ -52,7 +51,7 @@ bool contents_push_least(lua_State *L, int at, bool (*wanted)(lua_State *L, int 
         lua_pushvalue(L, key);
         lua_replace(L, least);
     }
-    if (keys > FEW_KEYS && !PLANTED_BUG(looking_for_wrong_options_is_free))
+    if (keys > FEW_KEYS)
         budget_charge_more(L, WANTED_COST * keys);
     if (!lua_isnil(L, least))
         return true;
@@ -70,7 +69,7 @@ static inline bool is_there(lua_State *L, int at, int *top, int place)
 
 int contents_length(lua_State *L, int at)
 {
-    if (!runtime_by_contents(L) || PLANTED_BUG(list_length_depends_on_its_past))
+    if (!runtime_by_contents(L))
         return (int)lua_objlen(L, at);
     const int before = lua_gettop(L);
     int top = before;

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "script/language/length.h"
 #include "script/language/place.h"
 #include "script/language/slots.h"
@@ -126,7 +125,7 @@ static void note_end(struct vm *vm, const char *text)
 {
     static const char *const stack[] = {"stack overflow", "C stack overflow"};
     static const char *const memory[] = {"string length overflow", "table overflow"};
-    if (says(text, stack, 2) && !PLANTED_BUG(stack_overflow_parks_a_node)) {
+    if (says(text, stack, 2)) {
         budget_end_stack(vm->L);
     } else if (says(text, memory, 2) || says(text, stack, 2)) {
         vm->budget.fault = BUDGET_MEMORY;
@@ -180,8 +179,7 @@ static bool may_raise_again(lua_State *L, const char *code)
     for (size_t i = 0; i < sizeof host_codes / sizeof host_codes[0]; i++)
         if (strcmp(code, host_codes[i]) == 0)
             return true;
-    return strcmp(code, "BUSY") == 0 &&
-           (vm_of(L)->met_busy || runtime_version(L) < 2 || PLANTED_BUG(service_refuses_with_busy));
+    return strcmp(code, "BUSY") == 0 && (vm_of(L)->met_busy || runtime_version(L) < 2);
 }
 
 const char *fail_check_table(lua_State *L, int at, bool charged)
@@ -317,7 +315,7 @@ void fail_lend(lua_State *L)
     struct vm *vm = vm_of(L);
     uint64_t items = 0;
     int count = 0;
-    if (vm->runtime < 2 || !lua_istable(L, at) || PLANTED_BUG(error_changes_stay_in_the_module))
+    if (vm->runtime < 2 || !lua_istable(L, at))
         return;
     luaL_checkstack(L, 16, "too deep");
     const bool plain = is_plain(L, at, &items);

@@ -8,7 +8,6 @@
 #include <lua.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "script/language/budget.h"
 #include "script/language/rewrite.h"
 #include "script/language/lua_state.h"
@@ -135,12 +134,12 @@ void heavy_rewrite(struct rewriting *rewriting)
         const uint32_t bytes = makes ? table_bytes(function, code) : 0;
         char mark[32];
         snprintf(mark, sizeof mark, TABLE_MARK "%u", (unsigned)(TABLE_UNITS + bytes / TABLE_BYTES_A_UNIT));
-        if (bytes >= TABLE_BYTES && !PLANTED_BUG(large_table_constructor_is_free))
+        if (bytes >= TABLE_BYTES)
             move_constructor(rewriting, i, mark);
-        else if (code[0] == OP_VARG && code[3] == 0 && !PLANTED_BUG(collecting_arguments_is_free))
+        else if (code[0] == OP_VARG && code[3] == 0)
             move_arguments(rewriting, i);
         else if (code[0] <= OP_ISGT && !is_number(function, landed, i, code[1]) &&
-                 !is_number(function, landed, i, dump_d(code)) && !PLANTED_BUG(comparing_long_texts_is_free))
+                 !is_number(function, landed, i, dump_d(code)))
             move_comparison(rewriting, i);
     }
     mem_free(landed);

@@ -7,7 +7,6 @@
 #include <lauxlib.h>
 #include <lua.h>
 
-#include "base/planted_bug.h"
 #include "base/slice.h"
 #include "script/language/budget.h"
 
@@ -58,9 +57,9 @@ void order_keys(lua_State *L, int at, int count)
         lua_pop(L, 1); /* it stays in the list */
         ordered = ordered && (i == 0 || compare(&keys[i - 1], &keys[i]) < 0);
     }
-    for (int halves = count; halves > 1 && bytes > 0 && !PLANTED_BUG(sorting_long_keys_is_free); halves /= 2)
+    for (int halves = count; halves > 1 && bytes > 0; halves /= 2)
         budget_charge_more(L, bytes / BYTES_A_UNIT);
-    for (uint64_t left = texts / QUICK_TEXTS; left > 0 && !PLANTED_BUG(visiting_large_maps_is_free); left /= 2)
+    for (uint64_t left = texts / QUICK_TEXTS; left > 0; left /= 2)
         budget_charge_more(L, texts);
     if (!ordered) {
         qsort(keys, (size_t)count, sizeof *keys, compare);

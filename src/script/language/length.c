@@ -8,7 +8,6 @@
 #include <lua.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "script/language/budget.h"
 #include "script/language/concat.h"
 #include "script/language/contents.h"
@@ -238,7 +237,7 @@ static void pass(struct flow *flow)
 
 static void note_shared(struct flow *flow, const struct dump *dump, uint32_t at)
 {
-    for (uint32_t child = 0; child < at && !PLANTED_BUG(inner_functions_leave_no_holes); child++) {
+    for (uint32_t child = 0; child < at; child++) {
         const struct function *inner = &dump->functions[child];
         for (uint32_t i = 0; i < inner->upvalues_count && inner->parent == at; i++) {
             const unsigned upvalue = (unsigned)inner->upvalues[2 * i] | (unsigned)inner->upvalues[2 * i + 1] << 8;

@@ -8,7 +8,6 @@
 #include <lauxlib.h>
 #include <lua.h>
 
-#include "base/planted_bug.h"
 #include "script/language/budget.h"
 #include "script/language/calendar.h"
 #include "script/language/errors.h"
@@ -255,7 +254,7 @@ static int os_time(lua_State *L)
     const int64_t hour = take_field(L, "hour", 12);
     const int64_t minute = take_field(L, "min", 0);
     const int64_t second = take_field(L, "sec", 0);
-    const int64_t years = PLANTED_BUG(months_carry_no_year) ? 0 : calendar_divide(month, 12);
+    const int64_t years = calendar_divide(month, 12);
     const bool near = year > -YEARS_NEAR && year < YEARS_NEAR; /* what follows stays far below 2^63 */
     const int64_t days =
         near ? calendar_days(year + years, (int)(month - calendar_divide(month, 12) * 12) + 1, day) : 0;

@@ -7,7 +7,6 @@
 #include <lauxlib.h>
 #include <lua.h>
 
-#include "base/planted_bug.h"
 #include "script/language/budget.h"
 #include "script/language/contents.h"
 #include "script/language/errors.h"
@@ -36,7 +35,7 @@ static int length(lua_State *L, const char *name)
         count += more ? 1 : 0;
     }
     uint64_t keys = 0;
-    const bool any = !runtime_by_contents(L) || PLANTED_BUG(error_names_an_arbitrary_wrong_key);
+    const bool any = !runtime_by_contents(L);
     double behind = 0; /* the least key behind the first hole; 0: no hole */
     slots_fit(L, LIST);
     for (lua_pushnil(L); lua_next(L, LIST) != 0; lua_pop(L, 1)) {
@@ -164,7 +163,7 @@ static int list_concat(lua_State *L)
         if (!lua_isstring(L, -1))
             return luaL_error(L, "table.concat: the element at %f must be text or a number, is %s", (double)i,
                               luaL_typename(L, -1));
-        numbers += lua_type(L, -1) == LUA_TNUMBER && !PLANTED_BUG(joining_numbers_is_free);
+        numbers += lua_type(L, -1) == LUA_TNUMBER;
         const char *bytes = lua_tolstring(L, -1, &size);
         text_add(&text, bytes, size);
         if (i < to)

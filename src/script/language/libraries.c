@@ -5,7 +5,6 @@
 
 #include <lua.h>
 
-#include "base/planted_bug.h"
 #include "script/language/errors.h"
 #include "script/language/lib_hash.h"
 #include "script/language/lib_json_csv.h"
@@ -65,7 +64,7 @@ void library_push_utf8(lua_State *L)
 bool library_push(lua_State *L, struct slice module)
 {
     const struct library *library = find(module);
-    if (library == NULL || (library->since > runtime_declares(L) && !PLANTED_BUG(old_rules_have_new_libraries)))
+    if (library == NULL || library->since > runtime_declares(L))
         return false;
     lua_pushlstring(L, (const char *)module.data, module.size); /* also its key in the registry */
     lua_rawget(L, LUA_REGISTRYINDEX);

@@ -1,8 +1,6 @@
 /* script/language/lua_state.c - see script/language/lua_state.h. */
 #include "script/language/lua_state.h"
 
-#include "base/planted_bug.h"
-
 uint64_t runtime_version(lua_State *L)
 {
     return vm_of(L)->runtime;
@@ -21,7 +19,7 @@ bool runtime_by_contents(lua_State *L)
 /* The keys that an index's function gives must follow from the row alone. */
 static void refuse_in_index(lua_State *L, const struct vm *vm, const char *what)
 {
-    if (vm->index_runs != NULL && !PLANTED_BUG(index_depends_on_time_and_chance))
+    if (vm->index_runs != NULL)
         luaL_error(L, "the function of an index has no %s: its keys follow from the row alone", what);
 }
 

@@ -8,7 +8,6 @@
 #include <lauxlib.h>
 #include <lua.h>
 
-#include "base/planted_bug.h"
 #include "base/pool.h"
 #include "base/prng.h"
 #include "rows/visible_rows.h"
@@ -173,7 +172,7 @@ static inline void vm_push_ref(lua_State *L, const struct vm *vm, int ref)
 /* Whether what 0.1.0 did for nothing is charged. */
 static inline bool vm_charges_more(const struct vm *vm)
 {
-    return vm->runtime >= 2 || vm->loads_new || PLANTED_BUG(old_log_is_charged_new_prices);
+    return vm->runtime >= 2 || vm->loads_new;
 }
 
 /* As budget_charge and budget_charge_more, for what every command does: a charge that fits calls nothing. */

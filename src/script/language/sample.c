@@ -7,7 +7,6 @@
 #include <lauxlib.h>
 #include <lua.h>
 
-#include "base/planted_bug.h"
 #include "script/language/dump.h"
 
 /* Bytes from the beginning of LuaJIT's lua_State and of its functions, as lj_obj.h has them where references have 64
@@ -140,8 +139,7 @@ uint64_t sample_read(lua_State *L, int at)
  * LOOKS. */
 static uint64_t going_on_some(lua_State *L, int at, const char *event, uint64_t drawn)
 {
-    return (drawn >> 32) % LOOKS == 0 && !PLANTED_BUG(metatable_chains_are_free) ? LOOKS * going_on(L, at, event)
-                                                                                 : 0;
+    return (drawn >> 32) % LOOKS == 0 ? LOOKS * going_on(L, at, event) : 0;
 }
 
 /* --- all of them -------------------------------------------------------------------------------------------------------- */
@@ -149,7 +147,7 @@ static uint64_t going_on_some(lua_State *L, int at, const char *event, uint64_t 
 /* In a hook the registers of the function are the stack, from 1 on. */
 uint64_t sample_units(lua_State *L, const struct sampler *sampler, uint64_t drawn)
 {
-    if (sampler->place == 0 || PLANTED_BUG(reading_long_numbers_is_free))
+    if (sampler->place == 0)
         return 0;
     const uint8_t *code = (const uint8_t *)find_next(L, sampler->place);
     const uint8_t op = code[0];

@@ -15,7 +15,6 @@
 
 #include "base/check.h"
 #include "base/checksum.h"
-#include "base/planted_bug.h"
 #include "base/unicode.h"
 #include "script/language/behaviour.h"
 #include "script/language/budget.h"
@@ -259,8 +258,7 @@ static int sandbox_format(lua_State *L)
     if (total > RESULT_BYTES_MAX)
         return fail(L, "TOO_LARGE", "string.format: more than 1 MiB");
     budget_charge(L, total / 16 + 1);
-    budget_charge_more(L, floats * CHARGE_FLOAT +
-                              (PLANTED_BUG(quoting_long_texts_is_free) ? 0 : quoted / FORMAT_BYTES));
+    budget_charge_more(L, floats * CHARGE_FLOAT + (quoted / FORMAT_BYTES));
     lua_pushvalue(L, lua_upvalueindex(1));
     lua_insert(L, 1);
     lua_call(L, top, 1);
@@ -477,8 +475,7 @@ void sandbox_add(lua_State *L, int env, const char *name)
 
 bool sandbox_has(lua_State *L, struct slice name, struct slice field)
 {
-    if (slice_equal(name, slice_text("utf8")) && runtime_declares(L) < 2 &&
-        !PLANTED_BUG(old_rules_have_new_libraries))
+    if (slice_equal(name, slice_text("utf8")) && runtime_declares(L) < 2)
         return false;
     int top = lua_gettop(L);
     lua_getfield(L, LUA_REGISTRYINDEX, "tidelock.names");

@@ -7,7 +7,6 @@
 #include <lauxlib.h>
 #include <lua.h>
 
-#include "base/planted_bug.h"
 #include "script/language/value.h"
 #include "script/language/lua_state.h"
 
@@ -80,15 +79,15 @@ static void make_anew(lua_State *L, int at, bool larger)
 static bool is_layout_seen(lua_State *L)
 {
     const bool seen = !runtime_by_contents(L) || vm_of(L)->mounts_by_layout > 0;
-    return seen && !PLANTED_BUG(old_modules_see_table_layouts);
+    return seen;
 }
 
 /* Tables of a module, which have a metatable, stay: they live longer than a command, which may end while keys are
  * added. */
 static bool may_fit(lua_State *L, int at)
 {
-    return vm_of(L)->slots_known && runtime_version(L) >= 2 && !PLANTED_BUG(emptied_table_walked_at_full_size) &&
-           !is_layout_seen(L) && (table_at(L, at)->metatable == 0 || value_is_map(L, at));
+    return vm_of(L)->slots_known && runtime_version(L) >= 2 && !is_layout_seen(L) &&
+           (table_at(L, at)->metatable == 0 || value_is_map(L, at));
 }
 
 void slots_fit(lua_State *L, int at)
@@ -117,7 +116,7 @@ static bool is_full(struct vm *vm, const struct stack_table *table)
 void slots_loosen(lua_State *L)
 {
     struct vm *vm = vm_of(L);
-    if (!vm->gave_large || !vm->slots_known || vm->runtime < 2 || PLANTED_BUG(full_table_remade_with_each_key))
+    if (!vm->gave_large || !vm->slots_known || vm->runtime < 2)
         return;
     for (int at = lua_gettop(L); at > 0; at--) {
         if (lua_type(L, at) != LUA_TTABLE)

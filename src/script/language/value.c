@@ -11,7 +11,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "script/language/budget.h"
 #include "script/language/heavy.h"
 #include "script/language/runtime.h"
@@ -151,7 +150,7 @@ static bool pack_pairs(struct packer *packer, int at, int depth, struct slice *f
     lua_State *L = packer->L;
     struct slice *keys = count <= MAP_KEYS_INLINE ? few : list_keys(L, at, count);
     sort_keys(keys, count);
-    for (uint32_t left = count / KEYS_SORTED; left > 0 && !PLANTED_BUG(sorting_large_maps_is_free); left /= 2)
+    for (uint32_t left = count / KEYS_SORTED; left > 0; left /= 2)
         packer->sorting += count;
     pack_map(packer->out, count);
     bool good = keep(packer);
@@ -264,7 +263,7 @@ static const char *pack_bounded(lua_State *L, int at, struct buffer *out, size_t
     packer.L = L;
     packer.out = out;
     packer.start = out->size;
-    packer.most = PLANTED_BUG(oversized_value_is_packed_whole) && most < SIZE_MAX ? most * 50 : most;
+    packer.most = most;
     packer.measured = 0;
     packer.items = 0;
     packer.sorting = 0;

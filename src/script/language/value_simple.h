@@ -45,7 +45,7 @@ __attribute__((always_inline)) static inline bool value_pack_simple(lua_State *L
 
 static inline bool value_is_charged(const struct vm *vm)
 {
-    return vm->runtime >= 2 && !PLANTED_BUG(packing_values_is_free);
+    return vm->runtime >= 2;
 }
 
 /* The part of value_pack_within for all other values. */

@@ -9,7 +9,6 @@
 #include <lua.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "script/language/budget.h"
 #include "script/language/heavy.h"
 #include "script/language/runtime.h"
@@ -57,7 +56,7 @@ static bool push_text(lua_State *L, const struct arg *arg, const struct pack_ite
  * document must come out as it came in, unless the field is optional (value_push_whole). */
 static bool drops_null(lua_State *L)
 {
-    return runtime_version(L) < 2 || PLANTED_BUG(null_name_dropped_from_a_document);
+    return runtime_version(L) < 2;
 }
 
 static bool push_value(lua_State *L, struct slice value, const char **why)
@@ -108,7 +107,7 @@ static bool push_json(lua_State *L, const struct arg *arg, struct slice text, ch
 static void charge_digits(lua_State *L, const struct pack_item *item)
 {
     const bool text = item->type == PACK_STR || item->type == PACK_BIN;
-    if (text && item->bytes.size >= ARG_LONG_NUMBER && !PLANTED_BUG(converting_long_arguments_is_free))
+    if (text && item->bytes.size >= ARG_LONG_NUMBER)
         budget_charge_more(L, item->bytes.size / DIGITS_A_UNIT);
 }
 

@@ -8,7 +8,6 @@
 #include <lua.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "script/language/budget.h"
 #include "script/module/bytecode.h"
 #include "script/language/heavy.h"
@@ -181,7 +180,7 @@ static void look_at_store(void *context, const struct bytecode_use *use)
     /* The first by file, line and words: functions come in the order of some table. */
     int order = look->line == 0 ? -1 : strcmp(debug.short_src, look->file);
     order = order != 0 ? order : (use->line > look->line) - (use->line < look->line);
-    order = order != 0 || PLANTED_BUG(error_names_an_arbitrary_wrong_key) ? order : strcmp(what, look->what);
+    order = order != 0 ? order : strcmp(what, look->what);
     if (order >= 0)
         return;
     snprintf(look->file, sizeof look->file, "%s", debug.short_src);

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/planted_bug.h"
 #include "script/language/calendar.h"
 
 enum { HOUR_MINUTES = 60, DAY_MINUTES = 24 * 60, MINUTE_MS = 60000, WEEK_DAYS = 7, MONTHS_SEARCHED = 41 * 12 };
@@ -91,7 +90,7 @@ static bool read_part(struct slice part, enum cron_field field, uint64_t *bits)
     if (part.size > 0 || from < 0 || to < from || step < 1 || step > kinds[field].most)
         return false;
     for (int i = from; i <= to; i += step)
-        *bits |= UINT64_C(1) << (PLANTED_BUG(cron_steps_begin_at_zero) ? i - i % step : i);
+        *bits |= UINT64_C(1) << i;
     return true;
 }
 
@@ -106,7 +105,7 @@ static bool read_field(struct slice text, enum cron_field field, uint64_t *bits)
         from = at + 1;
     }
     if (field == CRON_WEEKDAY && (*bits >> WEEK_DAYS & 1) != 0)
-        *bits = (*bits & ~(UINT64_C(1) << WEEK_DAYS)) | (PLANTED_BUG(cron_has_no_day_seven) ? 0 : 1);
+        *bits = (*bits & ~(UINT64_C(1) << WEEK_DAYS)) | 1;
     return good;
 }
 
@@ -158,10 +157,9 @@ static uint32_t days_of(const struct cron *cron, int year, int month)
     const uint64_t from_first = (week >> weekday | week << (WEEK_DAYS - weekday)) & 0x7F;
     const uint64_t by_week = from_first * (1 | 1 << 7 | 1 << 14 | 1 << 21 | 1 << 28) << 1;
     const uint64_t by_month = cron->fields[CRON_DAY];
-    const bool either = cron->either_day && !PLANTED_BUG(cron_wants_both_days);
     if ((cron->fields[CRON_MONTH] >> month & 1) == 0)
         return 0;
-    return (uint32_t)((either ? by_month | by_week : by_month & by_week) & ((UINT64_C(2) << count) - 2));
+    return (uint32_t)((cron->either_day ? by_month | by_week : by_month & by_week) & ((UINT64_C(2) << count) - 2));
 }
 
 /* The nearest day that fits, from this one on, or back. */
@@ -261,7 +259,7 @@ bool cron_parse(struct slice text, struct cron *cron, struct buffer *why)
         if (!read_field(fields[i], (enum cron_field)i, &cron->fields[i]))
             return say_field(why, (enum cron_field)i, fields[i]);
     cron->either_day = fields[CRON_DAY].data[0] != '*' && fields[CRON_WEEKDAY].data[0] != '*';
-    if (!comes(cron) && !PLANTED_BUG(cron_takes_impossible_days))
+    if (!comes(cron))
         return say(why, "it is never due: its months have no such day");
     return true;
 }

@@ -8,7 +8,6 @@
 #include <lauxlib.h>
 #include <lua.h>
 
-#include "base/planted_bug.h"
 #include "state/key.h"
 
 struct reading {
@@ -253,15 +252,14 @@ bool declared_indexes_read(lua_State *L, int at, const char *map, struct declare
 /* A field with a blank could be taken for two, and "unique" for what the index is: such a one stands in brackets. */
 static bool is_clear(const char *field)
 {
-    return (strchr(field, ' ') == NULL && strcmp(field, "unique") != 0) ||
-           PLANTED_BUG(fields_of_an_index_run_together);
+    return strchr(field, ' ') == NULL && strcmp(field, "unique") != 0;
 }
 
 void declared_index_text(const struct declared_index *index, struct buffer *out)
 {
     if (index->unique)
         buffer_append(out, "unique", 6);
-    if (index->listed && !PLANTED_BUG(index_of_a_list_is_one_of_a_key))
+    if (index->listed)
         buffer_append_text(out, index->unique ? " []" : "[]");
     for (uint32_t i = 0; i < index->fields_count; i++) {
         if (i > 0 || index->unique)

@@ -4,8 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/planted_bug.h"
-
 enum { NESTING_MAX = 150, SOURCE_MAX = 1024 * 1024 };
 
 enum token { TOKEN_END, TOKEN_NAME, TOKEN_NUMBER, TOKEN_TEXT, TOKEN_OTHER };
@@ -309,7 +307,7 @@ enum status lexer_check(struct slice source, const char *name, uint64_t rules, s
                         void (*required)(void *context, struct slice module, unsigned line), void *context)
 {
     struct lexer lexer = begin(source, name, why);
-    lexer.dates = rules >= 2 || PLANTED_BUG(old_rules_have_new_libraries);
+    lexer.dates = rules >= 2;
     return walk(&lexer, source, required, context);
 }
 

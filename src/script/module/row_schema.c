@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "script/module/nearest.h"
 #include "script/module/row_schema_private.h"
 #include "wire/pack.h"
@@ -283,7 +282,7 @@ static bool fits_fields(struct checking *checking, const struct row_fields *fiel
         checking->steps++;
         if (i == count)
             break;
-        if (order != 0 && !open && !PLANTED_BUG(unknown_fields_are_stored))
+        if (order != 0 && !open)
             return refuse_unknown(checking, fields, name);
         if (order == 0 ? !fits_field(checking, &fields->list[at++]) : !pass(checking)) {
             add_step(checking->fault, (const char *)name.data, name.size);
@@ -313,7 +312,7 @@ static bool fits_number(const struct checking *checking, const struct type *type
 static void settle_empty(struct checking *checking, uint8_t wanted)
 {
     uint8_t *const at = checking->packed->data + (checking->reader.at - checking->packed->data) - 1;
-    if (*at == wanted || PLANTED_BUG(empty_lists_and_maps_are_mixed_up))
+    if (*at == wanted)
         return;
     *at = wanted;
     checking->mended = true;
@@ -344,7 +343,7 @@ static bool fits_one(struct checking *checking, const struct type *type, const s
             return refuse_kind(checking, "a map", &item);
         if (item.count == 0)
             settle_empty(checking, EMPTY_MAP);
-        if (inside->count > 0 || PLANTED_BUG(open_maps_have_no_fields))
+        if (inside->count > 0)
             return fits_fields(checking, inside, open, item.count);
         checking->reader = before;
         return pass(checking);

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/planted_bug.h"
 #include "base/unicode.h"
 #include "wire/scalar.h"
 
@@ -133,7 +132,7 @@ static bool holds(const struct type_range *range, double value, const char *unit
     char least[32];
     char most[32];
     char got[32];
-    if (type_range_has(range, value) || PLANTED_BUG(bounds_are_not_kept))
+    if (type_range_has(range, value))
         return true;
     write_number(range->least, least);
     write_number(range->most, most);
@@ -161,7 +160,7 @@ bool type_holds_text(const struct type *type, struct slice text, char why[TYPE_W
     if (type->kind != TYPE_CHARS)
         return holds(&type->range, (double)text.size, " byte", why);
     const uint8_t *const wrong = unicode_check(text, &count);
-    if (wrong == text.data + text.size || PLANTED_BUG(characters_may_be_any_bytes))
+    if (wrong == text.data + text.size)
         return holds(&type->range, (double)count, " character", why);
     snprintf(why, TYPE_WHY_BYTES, "must be UTF-8, which its byte %zu is not", (size_t)(wrong - text.data) + 1);
     return false;

@@ -11,7 +11,6 @@
 #include <lua.h>
 
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "script/module/args.h"
 #include "script/module/declared_index.h"
 #include "script/language/runtime.h"
@@ -332,8 +331,7 @@ static void check_row(struct shape *shape, const char *where, const struct decla
     for (size_t i = 0; schema != NULL && i < indexes->count; i++) {
         const struct declared_index *index = &indexes->list[i];
         for (uint32_t k = 0; k < index->fields_count; k++)
-            if (index->parts[k] == 0 && !row_schema_has(schema, index->fields[k], index->each == k + 1, lacks) &&
-                !PLANTED_BUG(index_of_a_field_that_no_row_has))
+            if (index->parts[k] == 0 && !row_schema_has(schema, index->fields[k], index->each == k + 1, lacks))
                 say(shape, 0, "%sthe index %s: %s", where, index->name, lacks);
     }
     row_schema_free(schema);

@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/checksum.h"
-#include "base/planted_bug.h"
 #include "script/module/args_private.h"
 #include "script/module/bytecode.h"
 #include "script/module/row_schema_private.h"
@@ -84,7 +83,7 @@ void vm_known_add(struct vm_known *known, size_t place, struct vm *vm, struct sl
     for (uint32_t i = 0; i < count; i++)
         keep(&call, &reader,
              declared != NULL && i < declared->count ? hash_name(slice_text(declared->list[i].name)) : 0, 1);
-    if (call.texts_count + call.numbers_count == 0 || PLANTED_BUG(random_calls_forget_answers))
+    if (call.texts_count + call.numbers_count == 0)
         return;
     known->calls[place][known->counts[place]++ % VM_KNOWN_CALLS] = call;
 }
@@ -358,7 +357,7 @@ static bool make_row(struct making *making, struct buffer *out)
     for (size_t i = 0; i < making->mount->maps_count && count < SCHEMAS_MAX; i++)
         if (making->mount->maps[i].row != NULL && !making->mount->maps[i].row->plain)
             schemas[count++] = making->mount->maps[i].row;
-    if (count == 0 || prng_below(making->prng, 4) == 0 || PLANTED_BUG(random_rows_ignore_the_schema))
+    if (count == 0 || prng_below(making->prng, 4) == 0)
         return false;
     make_fields(&schemas[prng_below(making->prng, count)]->row.inside, making, out);
     return true;

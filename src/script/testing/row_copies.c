@@ -18,7 +18,6 @@
 
 #include "base/checksum.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "script/module/bytecode.h"
 #include "script/testing/instrument.h"
 #include "script/language/lua_state.h"
@@ -321,11 +320,10 @@ static bool is_lost(const struct copy *copy)
 static void note_read(lua_State *L, struct row_copies *row_copies, int tables, int table, struct slice name)
 {
     const size_t part = table != 0 && lua_istable(L, table) ? part_at(L, tables, table) : 0;
-    if ((row_copies->names & name_bit((const char *)name.data, name.size)) == 0 ||
-        PLANTED_BUG(computed_field_counts_as_lost))
+    if ((row_copies->names & name_bit((const char *)name.data, name.size)) == 0)
         return;
     row_copies->taken = true;
-    if (part > 0 && !PLANTED_BUG(read_of_one_row_excuses_all)) {
+    if (part > 0) {
         take_field(L, tables, part, name);
         return;
     }

@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "sim/cores/stepper_private.h"
 
 struct actor *stepper_actor(struct stepper *stepper, node_id id)
@@ -121,7 +120,7 @@ static void drain(struct stepper *stepper, node_id id)
     size_t kept = 0;
     for (size_t i = 0; i < at->outbox_count; i++) {
         struct raft_message message = at->outbox[i];
-        if (message.after_write > at->core.persisted && !PLANTED_BUG(send_before_the_write_is_durable))
+        if (message.after_write > at->core.persisted)
             at->outbox[kept++] = message;
         else
             send_message(stepper, id, message);

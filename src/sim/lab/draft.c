@@ -3,7 +3,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/planted_bug.h"
 #include "sim/lab/fields.h"
 #include "sim/lab/lab.h"
 
