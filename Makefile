@@ -98,7 +98,7 @@ CFLAGS_ALL = -std=c11 -D_GNU_SOURCE -DTIDELOCK_VERSION='"$(VERSION)"' -fPIC -pth
 LIBS = $(LUAJIT_LIBS) $(EV_LIBS) $(AIO_LIBS) $(ZSTD_LIBS) $(CRYPTO_LIBS) $(LLHTTP_LIBS) -lm -ldl
 
 SRC      := $(sort $(shell find src -name '*.c'))
-CORE_SRC := $(filter-out src/net/% src/node/% src/cli/%,$(SRC)) src/net/ordered.c src/net/output.c
+CORE_SRC := $(filter-out src/tools/bench/load% src/net/% src/node/% src/cli/%,$(SRC)) src/net/client/ordered.c src/net/socket/output.c
 FOREIGN  := $(LLHTTP_SRC:%.c=$(BUILD)/llhttp/%.o)
 OBJ      := $(SRC:src/%.c=$(BUILD)/%.o) $(BUILD)/embed.o $(FOREIGN)
 CORE_OBJ := $(CORE_SRC:src/%.c=$(BUILD)/%.o) $(BUILD)/embed.o $(FOREIGN)
@@ -115,13 +115,13 @@ all: $(BUILD)/tidelock $(BUILD)/libcore.so ## build build/release/tidelock (MODE
 
 core: $(BUILD)/libcore.so ## build the floors that specs load: libcore.so
 
-# LuaJIT is linked in, and no symbol of it leaves: the binary exports only what lua/internal/native/ calls, and unused
+# LuaJIT is linked in, and no symbol of it leaves: the binary exports only what lua/tools/native/ calls, and unused
 # sections are dropped.
 $(BUILD)/tidelock: $(OBJ) $(BUILD)/native.exports
 	@echo "LINK $@"
 	$(Q)$(CC) $(SANITIZE) -pthread -Wl,--gc-sections -Wl,--dynamic-list=$(BUILD)/native.exports $(LDFLAGS) -o $@ $(OBJ) $(LIBS)
 
-$(BUILD)/native.exports: $(filter lua/internal/native%,$(EMBED)) $(BUILD)/embed.list
+$(BUILD)/native.exports: $(filter lua/tools/native%,$(EMBED)) $(BUILD)/embed.list
 	@{ echo '{'; grep -oh '\<C\.[a-z][a-z0-9_]*' $(filter lua/%,$^) | sort -u | sed 's/^C\.//; s/$$/;/'; echo '};'; } > $@
 
 # What the headers in src/cli/native.h declare, as a Lua module for LuaJIT's FFI.
@@ -234,10 +234,10 @@ LAB       ?= $(if $(or $(TESTING),$(filter lab deb test-page,$(MAKECMDGOALS)),$(
 LAB_BUILD := build/lab
 LAB_WEB   := $(LAB_BUILD)/src/web
 LAB_FILES := $(if $(filter yes,$(LAB)),$(LAB_WEB)/lab.wasm $(LAB_WEB)/lessons.json)
-LAB_SRC   := $(filter-out %/core_world.c,$(filter src/raft/% src/sim/cores/% src/sim/lab/%,$(SRC))) \
+LAB_SRC   := $(filter-out %/core_world.c,$(filter src/raft/% src/tools/sim/cores/% src/tools/lab/%,$(SRC))) \
              $(patsubst %,src/base/%.c,check memory prng slice trace_sink)
-LAB_CODE  := $(LAB_SRC) $(wildcard $(patsubst %,src/%/*.h,base raft sim/cores sim/lab))
-LESSONS   := $(sort $(wildcard src/sim/lab/tour/*.txt)) $(sort $(wildcard spec/scenario/*.txt))
+LAB_CODE  := $(LAB_SRC) $(wildcard $(patsubst %,src/%/*.h,base raft tools/sim/cores tools/lab))
+LESSONS   := $(sort $(wildcard src/tools/lab/tour/*.txt)) $(sort $(wildcard spec/scenario/*.txt))
 
 lab: all ## build the binary with the lab, for `tidelock lab` and the page of a node; installs clang and wasi-libc
 
@@ -258,14 +258,14 @@ $(LAB_BUILD)/lessons.list: FORCE
 	@echo '$(LESSONS)' | cmp -s - $@ || echo '$(LESSONS)' > $@
 
 # A binary without the lab records the lessons. If a scenario ends that process, the build goes on: the specs need it to show why.
-$(LAB_WEB)/lessons.json: $(LESSONS) $(LAB_BUILD)/lessons.list src/sim/lab/lessons.lua $(LAB_CODE) lua/internal/native/stepper.lua \
-    $(filter lua/internal/scenario%,$(EMBED)) | $(filter-out $(BUILD)/embed.o,$(OBJ)) $(BUILD)/native.exports $(DECLARATIONS)
+$(LAB_WEB)/lessons.json: $(LESSONS) $(LAB_BUILD)/lessons.list src/tools/lab/lessons.lua $(LAB_CODE) lua/tools/native/stepper.lua \
+    $(filter lua/tools/sim/scenario%,$(EMBED)) | $(filter-out $(BUILD)/embed.o,$(OBJ)) $(BUILD)/native.exports $(DECLARATIONS)
 	@echo "RECORD $@"
 	@rm -rf $(@D)/lessons && mkdir -p $(@D)/lessons
 	@$(call embed,$(EMBED) $(DECLARATIONS)) > $(BUILD)/recorder.S
 	$(Q)$(CC) $(SANITIZE) -pthread -Wl,--dynamic-list=$(BUILD)/native.exports $(LDFLAGS) -o $(BUILD)/recorder $(BUILD)/recorder.S \
 	  $(filter %.o,$|) $(LIBS)
-	@ASAN_OPTIONS=detect_leaks=0 $(BUILD)/recorder run src/sim/lab/lessons.lua $(@D) $(LESSONS) \
+	@ASAN_OPTIONS=detect_leaks=0 $(BUILD)/recorder run src/tools/lab/lessons.lua $(@D) $(LESSONS) \
 	  || { echo "the lab has no lessons: recording them failed"; echo '[]' > $@; }
 	@rm $(BUILD)/recorder $(BUILD)/recorder.S
 
@@ -365,7 +365,7 @@ tidy: all ## floors, purity, sizes, linters
 	@$(RUN_SPEC) spec/tidy_spec.lua spec/new_code_spec.lua
 
 tidy-lua: test-deps
-	@$(LUACHECK) -q --no-color --std luajit --max-line-length 144 src/package src/sim/lab $(filter-out examples/spec %.yml %.html,$(wildcard lua examples/*))
+	@$(LUACHECK) -q --no-color --std luajit --max-line-length 144 src/package src/tools/lab $(filter-out examples/spec %.yml %.html,$(wildcard lua examples/*))
 	@$(LUACHECK) -q --no-color --std luajit+busted --max-line-length 144 spec examples/spec
 
 tidy-c: test-deps

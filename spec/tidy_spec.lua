@@ -1,4 +1,4 @@
--- tidy_spec.lua: the shape of the source is tested: floors, doors, purity, sizes, and that comments name files that are there.
+-- tidy_spec.lua: checks the structure of the source: layers, libraries, purity, sizes, and that comments name files that exist.
 local comments = require 'spec.support.comments'
 local graph = require 'spec.support.call_graph'
 
@@ -11,30 +11,36 @@ local function lines_of(command)
   return out
 end
 
--- The rooms that each room may include, beside itself: an include points down only.
+-- The layers that each layer may include, beside itself.
 local below = {
   base = '', raft = 'base', state = 'base', wire = 'base raft', storage = 'base raft wire', rows = 'base state wire',
   script = 'base state wire rows', machine = 'base raft state wire storage rows script',
   replica = 'base raft state wire storage rows script machine', net = 'base raft wire',
   node = 'base raft state wire storage rows script machine replica net',
-  history = 'base',
-  sim = 'base raft state wire storage rows script machine replica history',
-  cli = 'base raft state wire storage rows script machine replica net node history sim',
+  tools = 'base raft state wire storage rows script machine replica net',
+  cli = 'base raft state wire storage rows script machine replica net node tools',
 }
 
--- Folders within a room, the lowest first: a file includes and calls only what is beside it or below it. Files in no folder stand above all
--- of them, but their headers are everybody's.
-local order = { sim = 'disk cores lab cluster swarm workload', script = 'language module host extension testing',
-  machine = 'apply membership code snapshot', replica = 'shared log snapshot members mend state requests links restore' }
+-- The folders of a directory, lowest first. A file includes and calls only its own folder and lower ones. Files outside the folders rank
+-- above all of them, but any file may include their headers.
+local order = {
+  script = 'language module host extension',
+  machine = 'apply membership code snapshot',
+  replica = 'shared log snapshot members repair state requests links restore',
+  net = 'tls socket client rpc http resp',
+  ['tools/sim'] = 'disk cores cluster swarm workload',
+}
 
--- The files of a room that call each other in a circle: how many the longest circle has. A room that is not named has none. Where a
--- change makes one shorter, write the new number here; none may grow.
-local circles = { raft = 9, script = 3, machine = 2, node = 2, sim = 6, cli = 2 }
+-- The number of files in the longest cycle of calls within a layer. A layer that is not listed has no cycle. Lower a number when a change
+-- shortens a cycle; never raise one.
+local cycles = { raft = 9, script = 3, machine = 2, node = 2, tools = 6, cli = 2 }
 
--- Each foreign library has one door.
-local doors = { ['ev.h'] = 'net node', ['lua.h'] = 'script cli', ['lauxlib.h'] = 'script cli', ['lualib.h'] = 'script cli',
-  ['luajit.h'] = 'script cli', ['pthread.h'] = 'node', ['threads.h'] = 'node', ['xxhash.h'] = 'base', ['zstd.h'] = 'storage',
-  ['zstd_errors.h'] = 'storage', ['llhttp.h'] = 'wire', ['histedit.h'] = 'cli', ['libaio.h'] = 'node' }
+-- The directories that may include each header of a library, or of net/. The simulator must not reach real sockets.
+local includers = {
+  ['^ev%.h'] = 'net node tools/bench', ['^net/'] = 'net node cli tools/bench', ['^p?threads?%.h'] = 'node', ['^libaio%.h'] = 'node',
+  ['^lua%l*%.h'] = 'script cli tools/test tools/replay', ['^lauxlib%.h'] = 'script cli tools/test tools/replay', ['^histedit%.h'] = 'cli',
+  ['^xxhash%.h'] = 'base', ['^openssl/'] = 'base net', ['^zstd'] = 'storage', ['^llhttp%.h'] = 'wire', ['^msgpack'] = 'wire',
+}
 
 local sources = lines_of("find src -name '*.[ch]' | sort")
 
@@ -61,76 +67,76 @@ describe('the source', function()
   it('includes downward only', function()
     local wrong = {}
     each_line(function(path, number, line)
-      local room, to = path:match('^src/(%w+)/'), line:match('^#include "(%w+)/')
-      if to and to ~= room and not has(below[room], to) then wrong[#wrong + 1] = path .. ':' .. number .. ' ' .. line end
+      local layer, to = path:match('^src/(%w+)/'), line:match('^#include "(%w+)/')
+      if to and to ~= layer and not has(below[layer], to) then wrong[#wrong + 1] = path .. ':' .. number .. ' ' .. line end
     end)
     assert.same({}, wrong)
   end)
 
-  it('includes and calls downward only between the folders of a room', function()
+  it('includes and calls downward only between the folders of a directory', function()
     local wrong = {}
-    for room, folders in pairs(order) do
+    for layer, folders in pairs(order) do
       local rank, count = {}, 0
-      for folder in folders:gmatch('%a+') do rank[folder], count = count, count + 1 end
+      for folder in folders:gmatch('%S+') do rank[folder], count = count, count + 1 end
       local function rank_of(file)
-        local folder = file:match(room .. '/(%w+)/')
+        local folder = file:match(layer .. '/([%w_]+)/')
         return folder and assert(rank[folder], folder) or count
       end
       local function check(file, does, to)
         if rank_of(file) < rank_of(to) then wrong[#wrong + 1] = file .. does .. to end
       end
-      for file, calls in pairs(graph.read(BUILD, room)) do for to in pairs(calls) do check(file, ' calls ', to) end end
+      for file, calls in pairs(graph.read(BUILD, layer)) do for to in pairs(calls) do check(file, ' calls ', to) end end
       each_line(function(path, _, line)
-        local to = path:find('^src/' .. room .. '/') and line:match('^#include "(' .. room .. '/%w+/.-)"')
+        local to = path:find('^src/' .. layer .. '/') and line:match('^#include "(' .. layer .. '/[%w_]+/.-)"')
         if to then check(path, ' includes ', to) end
       end)
     end
     assert.same({}, wrong)
   end)
 
-  it('has no longer circles of files than it had', function()
+  it('has no longer cycles of files than it had', function()
     local found = {}
-    for room in pairs(below) do
-      local longest = graph.circles(graph.read(BUILD, room))[1]
-      found[room] = longest and #longest
+    for layer in pairs(below) do
+      local longest = graph.circles(graph.read(BUILD, layer))[1]
+      found[layer] = longest and #longest
     end
-    assert.same(circles, found)
+    assert.same(cycles, found)
   end)
 
-  it('reaches each library through its door', function()
+  it('includes each library only where it belongs', function()
     local wrong = {}
     each_line(function(path, number, line)
-      local room, header = path:match('^src/(%w+)/'), line:match('^#include <([%w/_.]+)>')
-      if header and doors[header] and not has(doors[header], room) then wrong[#wrong + 1] = path .. ':' .. number .. ' ' .. header end
-      if header and header:find('^openssl/') and room ~= 'base' and room ~= 'net' then
-        wrong[#wrong + 1] = path .. ':' .. number .. ' ' .. header
+      local header = line:match('^#include [<"]([%w/_.]+)')
+      for pattern, allowed in pairs(header and includers or {}) do
+        if header:find(pattern) and not has(allowed, path:match('^src/(tools/%w+)/') or path:match('^src/(%w+)/')) then
+          wrong[#wrong + 1] = path .. ':' .. number .. ' ' .. header
+        end
       end
-      if header and header:find('^msgpack') and room ~= 'wire' then wrong[#wrong + 1] = path .. ':' .. number .. ' ' .. header end
     end)
     assert.same({}, wrong)
   end)
 
   it('keeps raft/ and state/ pure: no symbol but their own, base, and memcpy and its kin', function()
-    for _, room in ipairs { 'raft', 'state' } do
+    for _, layer in ipairs { 'raft', 'state' } do
       local allowed, wrong = { memcpy = true, memmove = true, memset = true, memcmp = true, memchr = true,
         _GLOBAL_OFFSET_TABLE_ = true, __stack_chk_fail = true }, {}
-      for _, line in ipairs(lines_of(('nm --defined-only %s/%s/*.o %s/base/*.o'):format(BUILD, room, BUILD))) do
+      for _, line in ipairs(lines_of(('nm --defined-only %s/%s/*.o %s/base/*.o'):format(BUILD, layer, BUILD))) do
         local name = line:match('^%x+ [TDBR] (.+)$')
         if name then allowed[name] = true end
       end
-      for _, line in ipairs(lines_of(('nm -u %s/%s/*.o'):format(BUILD, room))) do
+      for _, line in ipairs(lines_of(('nm -u %s/%s/*.o'):format(BUILD, layer))) do
         local name = line:match('^%s+U (.+)$')
-        if name and not allowed[name] then wrong[#wrong + 1] = room .. ' ' .. name end
+        if name and not allowed[name] then wrong[#wrong + 1] = layer .. ' ' .. name end
       end
       assert.same({}, wrong)
     end
   end)
 
   -- FFI looks a name up when the call comes, and the linker passes over one that is nowhere.
-  it('declares and exports the C functions that lua/internal/native/ calls', function()
+  it('declares and exports the C functions that lua/tools/native/ calls', function()
     local C, there, wrong, count = require('spec.support.core').load('cli/native.h'), {}, {}, 0
     for _, line in ipairs(lines_of('nm -D --defined-only ' .. BUILD .. '/tidelock')) do there[line:match('%S+$')] = true end
-    for _, name in ipairs(lines_of("grep -rohE '\\<C\\.[A-Za-z]\\w*' lua/internal/native* | sort -u")) do
+    for _, name in ipairs(lines_of("grep -rohE '\\<C\\.[A-Za-z]\\w*' lua/tools/native* | sort -u")) do
       name, count = name:sub(3), count + 1
       if not pcall(function() return C[name] end) or not (there[name] or name:find('^%u')) then wrong[#wrong + 1] = name end
     end
@@ -181,19 +187,19 @@ describe('the source', function()
     assert.same({}, wrong)
   end)
 
-  -- A path may begin at the top, in src/, lua/ or spec/, or in a folder that the file itself is in. Within a room of src/ a name of C
-  -- without a folder is a file of that room.
+  -- A path may begin at the top, in src/, lua/ or spec/, or in a folder that the file itself is in. Within a layer of src/ a name of C
+  -- without a folder is a file of that layer.
   it('names in comments and in its pages only files that exist', function()
     local there, wrong, count = {}, {}, 0
     for _, path in ipairs(lines_of('find *.md src lua spec examples -type f')) do
       there[path] = true
-      local room, name = path:match('^src/(%w+)/'), path:match('[^/]+$')
+      local layer, name = path:match('^src/(%w+)/'), path:match('[^/]+$')
       there[':' .. name] = true
-      if room then there[room .. ':' .. name] = true end
+      if layer then there[layer .. ':' .. name] = true end
     end
     local function exists(name, path)
-      local room = path:match('^src/(%w+)/')
-      if name:find('%.[ch]$') and not name:find('/') then return there[(room or '') .. ':' .. name] end
+      local layer = path:match('^src/(%w+)/')
+      if name:find('%.[ch]$') and not name:find('/') then return there[(layer or '') .. ':' .. name] end
       local folder = path
       repeat
         folder = folder:match('^(.*)/[^/]*$')
@@ -218,7 +224,7 @@ describe('the source', function()
 
   it('is as src/README.md says: what a directory may include, and the names of functions', function()
     local page, names, above, told, wrong = read('src/README.md'), {}, {}, {}, {}
-    for room, cell in page:gmatch('\n| `(%a+)/` |[^\n]*|([^|\n]*)|') do
+    for layer, cell in page:gmatch('\n| `(%a+)/` |[^\n]*|([^|\n]*)|') do
       local rooms = {}
       for name in cell:gmatch('`(%a+)`') do rooms[name] = true end
       if cell:find('all above', 1, true) then
@@ -226,12 +232,12 @@ describe('the source', function()
         rooms = {}
         for name in pairs(above) do rooms[name] = not but[name] or nil end
       end
-      above[room], told[room] = true, rooms
+      above[layer], told[layer] = true, rooms
     end
     local truth = {}
-    for room, list in pairs(below) do
-      truth[room] = {}
-      for name in list:gmatch('%a+') do truth[room][name] = true end
+    for layer, list in pairs(below) do
+      truth[layer] = {}
+      for name in list:gmatch('%a+') do truth[layer][name] = true end
     end
     assert.same(truth, told)
     for _, path in ipairs(sources) do

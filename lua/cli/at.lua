@@ -24,7 +24,7 @@ and where, entry, forward, back, go; break, delete, continue, step, next, finish
 function at.run(list, cli)
   local options, words = console.parse('at', list, at.options)
   if not options then return 0 end
-  local past, moment = require 'internal.past', table.concat(words, ' ')
+  local past, moment = require 'tools.replay.past', table.concat(words, ' ')
   if moment == '' then cli.stop(2, 'name a moment: tidelock at 4711, at 10:32, at "5m ago", or at last') end
   local known, wrong = past.parse_moment(moment, os.time() * 1000)
   if not known and moment ~= 'first' and moment ~= 'last' then cli.stop(2, wrong) end

@@ -1,4 +1,4 @@
--- cli/bench.lua: measures how many requests a cluster answers, and how soon. net/load.h makes the load.
+-- cli/bench.lua: measures how many requests a cluster answers, and how soon. tools/bench/load.h makes the load.
 local load, sys, wire = require 'tidelock.load', require 'tidelock.sys', require 'tidelock.wire'
 local call, nodes, requests, text = require 'cli.call', require 'cli.bench_nodes', require 'cli.bench_requests', require 'cli.bench_text'
 local interface = require 'internal.interface'

@@ -1,5 +1,5 @@
 -- cli/check.lua: reports modules that tidelock would refuse, and calls that can only fail.
-local files, service = require 'lint.files', require 'lint.service'
+local files, service = require 'tools.check.files', require 'tools.check.service'
 local escape, node = require 'internal.escape', require 'tidelock.node'
 
 -- Explains why a file is refused, and adds what to do if tidelock's own text does not.
@@ -11,11 +11,11 @@ end
 ---@param found table an element of files.look
 ---@param path string
 ---@param say fun(text: string, may_be_right: boolean?)
----@param strict boolean? as for lint.trial
+---@param strict boolean? as for tools.check.trial
 local function try(found, path, say, strict)
   for _, one in ipairs(found) do if not strict or one.kind ~= 'elsewhere' then return end end
   if not found.is then return end
-  local fails, why = require 'lint.trial'.run(found.is, strict) -- half a megabyte, which a node that starts does not need
+  local fails, why = require 'tools.check.trial'.run(found.is, strict) -- half a megabyte, which a node that starts does not need
   if not fails then say(escape.line(path .. ': ' .. why)) end
   for _, one in ipairs(fails or {}) do say((one.doubt and 'note: ' or '') .. service.text(one), one.doubt) end
 end

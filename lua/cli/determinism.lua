@@ -1,6 +1,6 @@
 -- cli/determinism.lua: `tidelock test --check-determinism`: chooses the runs to repeat, and reports the result.
-local determinism, made_up, test = require 'tidelock.determinism', require 'internal.testing.random_calls', require 'tidelock.test'
-local calls, lint = require 'cli.sim_calls', require 'lint.files'
+local determinism, made_up, test = require 'tidelock.determinism', require 'tools.test.random_calls', require 'tidelock.test'
+local calls, lint = require 'cli.sim_calls', require 'tools.check.files'
 
 -- Makes up runs for a service, together with the services that it calls and that have files beside it. -> the runs, their files, and what lint
 -- finds in the service
@@ -21,7 +21,7 @@ end
 local function runs_of_spec(path, cli)
   local failed
   test.record = {}
-  require 'internal.testing.runner'.run(path, { tell = function(kind, title, why)
+  require 'tools.test.runner'.run(path, { tell = function(kind, title, why)
     if kind == 'failed' then failed = failed or title .. ': ' .. why end
   end })
   local runs = test.record

@@ -4,7 +4,7 @@ local transport = require 'tidelock.transport'
 
 local keys = {}
 
-local KEY_DIGITS = 16 -- of the SHA-256 by which nodes name a key (net/tls.h)
+local KEY_DIGITS = 16 -- of the SHA-256 by which nodes name a key (net/tls/tls.h)
 
 -- Says how long ago a time was, in seconds since the Unix epoch.
 local function ago(seconds)

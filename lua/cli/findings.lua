@@ -1,4 +1,4 @@
--- cli/findings.lua: shows what differs between the two machines of a pair (internal/native/pair.lua), as text and as JSON.
+-- cli/findings.lua: shows what differs between the two machines of a pair (tools/native/pair.lua), as text and as JSON.
 local escape, log, wire = require 'internal.escape', require 'cli.log', require 'tidelock.wire'
 local time_text = require 'internal.time_text'
 

@@ -32,7 +32,7 @@ exit codes: 0 written, 1 the past cannot be read or the files not written, 2 usa
 local function moment_of(options, name, cli)
   if not options[name] then return nil end
   local now = math.floor(sys.wall() * 1000)
-  local moment, why = require 'internal.past'.parse_moment(options[name], now)
+  local moment, why = require 'tools.replay.past'.parse_moment(options[name], now)
   if not moment then cli.stop(2, '--', name, ': ', why) end
   return options[name]:find 'ago%s*$' and { ago = now - moment.ms } or moment
 end
@@ -52,7 +52,7 @@ local function ask(node, timeout)
   if not err then record, err = c:query 'tidelock.recorded' end
   c:close()
   if err then return nil, err end
-  local sound, why = require 'internal.incident.record'.check(record, node.id)
+  local sound, why = require 'tools.incident.record'.check(record, node.id)
   if not sound then return nil, { message = why } end
   record.offset, record.doubt = offset, doubt + 1
   return record
@@ -97,22 +97,22 @@ end
 local function write(asked, moments, path, directory, timeout)
   table.sort(asked.up, function(a, b) return a.applied > b.applied end)
   local c = assert(client.new(asked.up[1].address, { timeout = math.max(timeout, 10000) }))
-  local source, why = require 'internal.past'.open { client = c }
+  local source, why = require 'tools.replay.past'.open { client = c }
   if not source then error(type(why) == 'table' and why.message or why, 0) end
-  local ok, told = pcall(require 'internal.native.machine'.silently, require 'internal.incident.story'.make,
+  local ok, told = pcall(require 'tools.native.machine'.silently, require 'tools.incident.story'.make,
     { records = asked.records, ids = asked.ids, source = source, directory = directory, from = moments.from, to = moments.to })
   source:close()
   c:close()
   if not ok then error(told, 0) end
   if asked.learners > 0 then table.insert(told.notes, 'learners are not played, nor the requests that failed at them') end
-  require 'internal.incident.script'.write(told, path, directory)
+  require 'tools.incident.script'.write(told, path, directory)
   return told
 end
 
 local function facts_of(told, asked, path, directory)
   local facts = { script = path, files = directory, began = told.began, ms = told.lasts, limit = told.limit, first = told.index + 1,
     last = told.last, commands = 0, failed = 0, silent = asked.silent, notes = told.notes, sums = told.sums, clocks_ms = 0,
-    timeline = require 'internal.incident.script'.timeline(told) }
+    timeline = require 'tools.incident.script'.timeline(told) }
   for _, step in ipairs(told.steps) do
     local name = (step[2] == 'call' or step[2] == 'deploy') and (step[3].failed and 'failed' or 'commands')
     if name then facts[name] = facts[name] + 1 end
@@ -123,7 +123,7 @@ end
 
 local function print_text(facts, cli)
   local function say(format, ...) io.stdout:write(escape.line(format:format(...)), '\n') end
-  say('%.1f s from %s on; not earlier, because %s', facts.ms / 1000, require 'internal.incident.script'.date(facts.began), facts.limit)
+  say('%.1f s from %s on; not earlier, because %s', facts.ms / 1000, require 'tools.incident.script'.date(facts.began), facts.limit)
   local lines = facts.timeline
   for i, line in ipairs(lines) do
     if i <= LINES_MAX / 2 or i > #lines - LINES_MAX / 2 then say('%9.3f s  %s', line.at / 1000, line.what)

@@ -5,7 +5,7 @@ local utf8 = require 'internal.utf8'
 local PORT, PORTS_TRIED = 7300, 20
 local PAGE, LIST, JSON = '/page/lab.html', '/page/lessons.json', 'application/json'
 
-local function record(file) return require 'internal.scenario.record'.lesson(file) end
+local function record(file) return require 'tools.sim.scenario.record'.lesson(file) end
 
 -- Without --port, a second lab takes the next lower port: the higher ones are those of `tidelock dev`.
 local function listen(wanted, cli)

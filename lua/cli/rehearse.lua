@@ -1,6 +1,6 @@
 -- cli/rehearse.lua: tries a deploy on the state of a backup: first on one machine, then on simulated clusters under faults.
-local deploy, escape, native = require 'internal.deploy', require 'internal.escape', require 'internal.native.rehearsal'
-local one_machine, seed, shell = require 'internal.rehearsal.one_machine', require 'internal.rehearsal.seed', require 'internal.shell'
+local deploy, escape, native = require 'internal.deploy', require 'internal.escape', require 'tools.native.rehearsal'
+local one_machine, seed, shell = require 'tools.rehearsal.one_machine', require 'tools.rehearsal.seed', require 'internal.shell'
 local log, sim_script, sys, wire = require 'cli.log', require 'cli.sim_script', require 'tidelock.sys', require 'tidelock.wire'
 
 -- The largest state that is simulated. Each of three nodes has it in memory, and its snapshots, too.

@@ -2,9 +2,9 @@
 --
 -- The log is read twice, because a cut can drop earlier entries: only at the end it is known which entries are valid. The last entries may
 -- never have been committed; this node cannot tell.
-local node, wire, machine, deploy, log = require 'tidelock.node', require 'tidelock.wire', require 'internal.native.machine',
+local node, wire, machine, deploy, log = require 'tidelock.node', require 'tidelock.wire', require 'tools.native.machine',
   require 'internal.deploy', require 'cli.log'
-local escape, findings, pair = require 'internal.escape', require 'cli.findings', require 'internal.native.pair'
+local escape, findings, pair = require 'internal.escape', require 'cli.findings', require 'tools.native.pair'
 local log_walk = require 'internal.log_walk'
 
 local replay = {}

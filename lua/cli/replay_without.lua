@@ -1,6 +1,6 @@
 -- cli/replay_without.lua: `log replay --without INDEX`: says what would differ if one command had never come.
 local call, findings, log = require 'cli.call', require 'cli.findings', require 'cli.log'
-local machine, pair, past = require 'internal.native.machine', require 'internal.native.pair', require 'internal.past'
+local machine, pair, past = require 'tools.native.machine', require 'tools.native.pair', require 'tools.replay.past'
 local wire = require 'tidelock.wire'
 
 local without = {}

@@ -1,5 +1,5 @@
 -- cli/run.lua: runs a script in plain LuaJIT with the modules tidelock.*, or on virtual time.
-local sys, setting, sim_script = require 'tidelock.sys', require 'internal.script_options', require 'cli.sim_script'
+local sys, setting, sim_script = require 'tidelock.sys', require 'tools.cluster.script_options', require 'cli.sim_script'
 
 local run = {
   summary = 'run a Lua script that uses the modules tidelock.*',

@@ -1,8 +1,8 @@
 -- cli/shadow.lua: `deploy --shadow`: runs a new version beside the one in force, on the commands that the cluster commits.
 --
--- Both versions run in this process (internal/native/pair.lua), on a copy of the state. The cluster is only read.
+-- Both versions run in this process (tools/native/pair.lua), on a copy of the state. The cluster is only read.
 local call, deploy, report = require 'cli.call', require 'internal.deploy', require 'cli.shadow_report'
-local machine, pair, past = require 'internal.native.machine', require 'internal.native.pair', require 'internal.past'
+local machine, pair, past = require 'tools.native.machine', require 'tools.native.pair', require 'tools.replay.past'
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 
 local shadow = {}

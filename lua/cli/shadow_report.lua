@@ -45,7 +45,7 @@ local function how(difference)
   return ('%s in place of %s'):format(with or 'success', was or 'success')
 end
 
---- Counts a difference of internal/native/pair.lua in its group: of one command or timer, and one way to differ.
+--- Counts a difference of tools/native/pair.lua in its group: of one command or timer, and one way to differ.
 ---@return table? group if it is the first of that
 function report:add(difference)
   local name = difference.kind == 'batch' and batch_name(difference.payload) or difference.name
@@ -69,7 +69,7 @@ end
 -- --- costs ---
 
 --- Takes what each command has cost, and keeps the changes that matter.
----@param costs table[] of internal/native/pair.lua
+---@param costs table[] of tools/native/pair.lua
 ---@param budget integer of one entry
 function report:take_costs(costs, budget)
   self.calls, self.costs, self.units = {}, {}, { was = 0, with = 0 }

@@ -1,9 +1,9 @@
 -- cli/sim.lua: the simulator: runs seeds of a service, a script on virtual time, or a scenario of a few cores.
 local node, sys, wire = require 'tidelock.node', require 'tidelock.sys', require 'tidelock.wire'
-local sim, shrink, swarm = require 'tidelock.sim', require 'internal.testing.shrink', require 'internal.native.swarm'
+local sim, shrink, swarm = require 'tidelock.sim', require 'tools.test.shrink', require 'tools.native.swarm'
 local calls, check, sim_script = require 'cli.sim_calls', require 'cli.check', require 'cli.sim_script'
 local deploy, shell = require 'internal.deploy', require 'internal.shell'
-local lint, lint_service = require 'lint.files', require 'lint.service'
+local lint, lint_service = require 'tools.check.files', require 'tools.check.service'
 
 local SEEDS = { 1, 100 }
 local EACH_S, EACH_LINE_S = 1, 5 -- seconds between two progress messages: on a terminal, elsewhere
@@ -13,7 +13,7 @@ local thousands = require 'cli.cli'.thousands
 -- --- scenarios ---------------------------------------------------------------------------------------------------------------------
 
 local function play_text(file, cli)
-  local ok, output, why, kind = require('internal.scenario').run(file)
+  local ok, output, why, kind = require('tools.sim.scenario').run(file)
   io.stdout:write(output)
   if not ok then cli.stop(kind == 'input' and 78 or 1, cli.lines(why)) end
   return 0

@@ -1,5 +1,5 @@
 -- cli/sim_calls.lua: evaluates the calls of each command and query after seeds of a service.
-local lint_service, trial = require 'lint.service', require 'lint.trial'
+local lint_service, trial = require 'tools.check.service', require 'tools.check.trial'
 
 local calls = {}
 
@@ -20,8 +20,8 @@ function calls.text(list)
 end
 
 --- Adds what `tidelock check` finds by calling the service to what it found by reading it.
----@param found lint.finding[] of lint.files.look
----@param strict boolean? as for lint.trial
+---@param found lint.finding[] of tools.check.files.look
+---@param strict boolean? as for tools.check.trial
 ---@return lint.finding[] found
 function calls.try(found, strict)
   for _, one in ipairs(found) do if not strict or one.kind ~= 'elsewhere' then return found end end

@@ -1,8 +1,8 @@
 -- cli/sim_orders.lua: tidelock sim --exhaustive: tries every order of a few calls, and says which orders these were.
 local escape, sys, text_file, wire = require 'internal.escape', require 'tidelock.sys', require 'tidelock.text_file', require 'tidelock.wire'
-local order, search, spaces = require 'internal.exhaustive.order', require 'internal.exhaustive.search', require 'internal.exhaustive.space'
-local answers, machine, packed = require 'internal.exhaustive.answers', require 'internal.native.machine', require 'internal.packed'
-local cli, shell, sorted = require 'cli.cli', require 'internal.shell', require 'lint.words'.sorted
+local order, search, spaces = require 'tools.sim.exhaustive.order', require 'tools.sim.exhaustive.search', require 'tools.sim.exhaustive.space'
+local answers, machine, packed = require 'tools.sim.exhaustive.answers', require 'tools.native.machine', require 'tools.packed'
+local cli, shell, sorted = require 'cli.cli', require 'internal.shell', require 'tools.check.words'.sorted
 
 local sim_orders = {}
 

@@ -19,7 +19,7 @@ function sim_script.once(script, quiet)
       return 1, place and not message:find(place, 1, true) and place .. ' ' .. message or message
     end
     -- Remove frames of C functions: their addresses differ from run to run.
-    return 1, (result:gsub("\n%s*%[C%]: [^\n]*", ''):gsub('\n%s*lua/internal/cluster/prelude%.lua:[^\n]*', '')
+    return 1, (result:gsub("\n%s*%[C%]: [^\n]*", ''):gsub('\n%s*lua/tools/cluster/prelude%.lua:[^\n]*', '')
       :gsub('\nstack traceback:%s*$', '')) -- a syntax error has no frames
   end
   if kind == 'service' then return 'service' end

@@ -41,7 +41,7 @@ end
 
 local function run_specs(options, words, cli)
   if #words == 0 then words = { sys.files('spec') and 'spec' or '.' } end
-  local runner = require 'internal.testing.runner'
+  local runner = require 'tools.test.runner'
   local counts = { passed = 0, failed = 0, pending = 0 }
   local marks = { passed = '  ok      ', failed = '  FAILED  ', pending = '  pending ' }
   local out = { filter = options.filter }

@@ -79,7 +79,7 @@ local function last_entry(source, reach, moment, options, cli)
 end
 
 local function tell_end(found, source, reach, upto, cli)
-  local time_text = require 'internal.past'.time_text
+  local time_text = require 'tools.replay.past'.time_text
   local searched = found.first > upto and ('no entry before %.0f is there'):format(upto + 1)
     or ('%s in entries %.0f to %.0f'):format(found.count == 0 and 'no change' or cli.count(found.count, 'change'), found.first, upto)
   local row = found.count > 0 and '' or found.exists and '; the row is older' or '; there is no such row'
@@ -90,12 +90,12 @@ local function tell_end(found, source, reach, upto, cli)
 end
 
 function why.run(options, words, cli)
-  local past, why_text = require 'internal.past', require 'cli.why_text'
+  local past, why_text = require 'tools.replay.past', require 'cli.why_text'
   local name = table.remove(words, 1) or ''
   local mount, map = name:match '^([%w_]+)%.([^.]+)$'
   if not mount or not words[1] then cli.stop(2, 'why takes a map and a key, like: tidelock why orders.orders 4711') end
   if options.to and options.data then cli.stop(2, '--to and --data do not go together') end
-  local row = { mount = mount, map = map, keys = keys_of(words, options, cli, require 'internal.native.changes'.KEYS_MAX) }
+  local row = { mount = mount, map = map, keys = keys_of(words, options, cli, require 'tools.native.changes'.KEYS_MAX) }
   local limit, moment, wrong = cli.number(options, 'limit', 1, LIMIT_MAX) or LIMIT, nil, nil
   if options.before then moment, wrong = past.parse_moment(options.before, sys.wall() * 1000) end
   if wrong then cli.stop(2, '--before ', wrong) end
@@ -117,7 +117,7 @@ function why.run(options, words, cli)
   local function ahead(news)
     for _, line in ipairs(why_text.ahead(news, upto, row.keys[1])) do cli.say(line) end
   end
-  local found, failure = require 'internal.row_history'.find(source, row, upto, limit, tell, client and connect, not options.json and ahead)
+  local found, failure = require 'tools.replay.row_history'.find(source, row, upto, limit, tell, client and connect, not options.json and ahead)
   if failure then
     fail(options, cli, found.first <= upto and ('entries before %.0f were not searched: %s'):format(found.first, failure) or failure,
       source:error())

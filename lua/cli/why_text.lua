@@ -1,6 +1,6 @@
--- cli/why_text.lua: shows an entry that changed a row (internal/native/changes.lua), as text or as JSON.
-local wire, escape, past = require 'tidelock.wire', require 'internal.escape', require 'internal.past'
-local values_of = require 'internal.packed'.values
+-- cli/why_text.lua: shows an entry that changed a row (tools/native/changes.lua), as text or as JSON.
+local wire, escape, past = require 'tidelock.wire', require 'internal.escape', require 'tools.replay.past'
+local values_of = require 'tools.packed'.values
 
 local why_text = {}
 
@@ -122,7 +122,7 @@ function why_text.text(entry, key)
   return table.concat(lines, '\n') .. '\n\n'
 end
 
--- Shows what is known before the list begins (`ahead` of internal/row_history.lua). -> lines, not escaped
+-- Shows what is known before the list begins (`ahead` of tools/replay/row_history.lua). -> lines, not escaped
 function why_text.ahead(news, upto, key)
   if news.rows then
     local rows = {}

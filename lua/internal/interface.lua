@@ -5,8 +5,8 @@
 --   kv.commands.set.args                  'key value:any [nx:flag] [ttl:ms]'; nil where it declares nothing
 --
 -- It is read from the code in force, so it works with nodes of every version.
-local args, deploy, wire = require 'lint.args', require 'internal.deploy', require 'tidelock.wire'
-local words = require 'lint.words'
+local args, deploy, wire = require 'tools.check.args', require 'internal.deploy', require 'tidelock.wire'
+local words = require 'tools.check.words'
 
 local interface = {}
 
@@ -36,7 +36,7 @@ local function rows(state)
   return out
 end
 
--- Returns the arguments of a command or query: a list as in lint/args.lua, with the `word` that declares each. nil: it declares nothing, or
+-- Returns the arguments of a command or query: a list as in tools/check/args.lua, with the `word` that declares each. nil: it declares nothing, or
 -- does not exist.
 ---@param offer? tidelock.Offer
 function interface.arguments(offer)

@@ -1,7 +1,7 @@
 -- internal/service_types.lua: writes the LuaCATS types of a service: its rows as it declares them, its maps and its ctx.
 --
 --   local text = require 'internal.service_types'.write('stock', { counts = 'map', users = 'name age:int [email]' })
-local deploy, rows = require 'internal.deploy', require 'lint.rows'
+local deploy, rows = require 'internal.deploy', require 'tools.check.rows'
 
 local service_types = {}
 

@@ -7,10 +7,10 @@
 --   old:start()
 --   c:wait_equal()
 --
--- This file has the code for both modes; internal/cluster/live.lua and internal/cluster/sim.lua have the nodes. In mode 'live', the cluster
+-- This file has the code for both modes; tools/cluster/live.lua and tools/cluster/sim.lua have the nodes. In mode 'live', the cluster
 -- ends only processes that it started. Their files are in a temporary directory, which c:close() removes.
-local tasks, calls, settled = require 'internal.cluster.tasks', require 'internal.cluster.call_history', require 'internal.cluster.is_idle'
-local sessions, setting = require 'tidelock.session', require 'internal.script_options'
+local tasks, calls, settled = require 'tools.cluster.tasks', require 'tools.cluster.call_history', require 'tools.cluster.is_idle'
+local sessions, setting = require 'tidelock.session', require 'tools.cluster.script_options'
 
 local cluster, handle = {}, {}
 cluster.__index, handle.__index = cluster, handle
@@ -89,7 +89,7 @@ local function open(options, prepared)
   how.nodes = setting.nodes or options.nodes or 3
   local self = setmetatable({ mode = mode, timeout = options.timeout or 10000, free = {}, single = {}, clients = 0,
     events = {}, cuts = {} }, cluster)
-  self.back = require(mode == 'sim' and 'internal.cluster.sim' or 'internal.cluster.live').open(self, how)
+  self.back = require(mode == 'sim' and 'tools.cluster.sim' or 'tools.cluster.live').open(self, how)
   running[#running + 1] = self
   self.list, self.dir, self.to, self.seed = self.back.list, self.back.dir, self.back.to, self.back.seed
   self.calls = calls.new(function() return self:time() end)
@@ -100,7 +100,7 @@ local function open(options, prepared)
   return self
 end
 
--- For tidelock/incident.lua: opens a simulated cluster whose disks options.prepare fills (internal/cluster/sim.lua).
+-- For tidelock/incident.lua: opens a simulated cluster whose disks options.prepare fills (tools/cluster/sim.lua).
 function cluster.open_prepared(options) return open(options, true) end
 
 -- --- nodes ---
@@ -314,7 +314,7 @@ end
 
 function cluster:live(name, ...) return self:with({}):live(name, ...) end
 
--- Checks that the results of clients' calls are linearizable: internal/cluster/call_history.lua. Raises an error with the reason if they are
+-- Checks that the results of clients' calls are linearizable: tools/cluster/call_history.lua. Raises an error with the reason if they are
 -- not.
 function cluster:check_history(mapping, options)
   return self.calls:check(mapping, options and options.seconds)
@@ -373,8 +373,8 @@ function cluster:report(options)
     local done, why = self.back.write_file(path, text)
     if not done then error('report: ' .. tostring(why), 3) end
   end
-  if html then write(html, require 'internal.cluster.report'.page(data)) end
-  if trace then write(trace, require 'internal.cluster.recording'.text(data)) end
+  if html then write(html, require 'tools.cluster.report'.page(data)) end
+  if trace then write(trace, require 'tools.cluster.recording'.text(data)) end
 end
 
 -- --- waiting ---

@@ -2,7 +2,7 @@
 -- step, and shortens a run that differs.
 --
 -- A run is { modules = { mount = bundle }, seed, now, steps }, with steps as in tidelock.test.
-local escape, refusals, sys = require 'internal.escape', require 'internal.testing.refusals', require 'tidelock.sys'
+local escape, refusals, sys = require 'internal.escape', require 'tools.test.refusals', require 'tidelock.sys'
 local test, wire = require 'tidelock.test', require 'tidelock.wire'
 
 local determinism = {}
@@ -183,7 +183,7 @@ function determinism.compare(runs, way)
 end
 
 -- Counts the results of the commands and queries in these runs, like tidelock.sim, and all refused steps.
----@return tidelock.sim.call[] calls, with `texts` of refusals (internal/testing/refusals.lua), and `asked` if a workload asks for it
+---@return tidelock.sim.call[] calls, with `texts` of refusals (tools/test/refusals.lua), and `asked` if a workload asks for it
 ---@return integer refused
 function determinism.told(runs)
   local calls, refused = {}, 0

@@ -7,8 +7,8 @@
 --
 -- Simulated nodes are not exactly as quick as real ones. So a step may wait a moment for what was done before it in the cluster: a fault
 -- waits for earlier commands of the log, and every step for the steps of a migration. All later steps then come as much later.
-local cluster, tasks, setting = require 'tidelock.cluster', require 'internal.cluster.tasks', require 'internal.script_options'
-local native, outcome = require 'internal.native.incident', require 'internal.incident.outcome'
+local cluster, tasks, setting = require 'tidelock.cluster', require 'tools.cluster.tasks', require 'tools.cluster.script_options'
+local native, outcome = require 'tools.native.incident', require 'tools.incident.outcome'
 local wire, deploy = require 'tidelock.wire', require 'internal.deploy'
 
 local incident = {}

@@ -1,6 +1,6 @@
 -- tidelock/sim.lua: runs a user's service in the simulator (lua/help/simulator.md).
-local node, swarm, wire = require 'tidelock.node', require 'internal.native.swarm', require 'tidelock.wire'
-local packed, setting = require 'internal.packed', require 'internal.script_options'
+local node, swarm, wire = require 'tidelock.node', require 'tools.native.swarm', require 'tidelock.wire'
+local packed, setting = require 'tools.packed', require 'tools.cluster.script_options'
 
 local sim = {}
 
@@ -21,7 +21,7 @@ local sim = {}
 ---@field unknown integer
 ---@field fails boolean with SCRIPT_ERROR, at least once
 ---@field asked boolean if the module has a workload, it makes such calls
----@field weight integer how much the refusal says: of a missing row least, of SCRIPT_ERROR most (src/sim/workload/service.h)
+---@field weight integer how much the refusal says: of a missing row least, of SCRIPT_ERROR most (src/tools/sim/workload/service.h)
 ---@field alike integer how many refusals weighed as much
 ---@field refusal? string the service's first refusal of this weight
 
@@ -192,7 +192,7 @@ end
 --- For a plan of `tidelock sim --exhaustive`: an argument that is each of these in turn. nil leaves it out.
 ---@param ... any values, or results of sim.answer
 ---@return table
-function sim.any(...) return setmetatable({ n = select('#', ...), ... }, require 'internal.exhaustive.space'.ANY) end
+function sim.any(...) return setmetatable({ n = select('#', ...), ... }, require 'tools.sim.exhaustive.space'.ANY) end
 
 --- For a plan: an argument that is each value that a client has got as the answer of a command, or in a field of it.
 ---@param command string
@@ -200,7 +200,7 @@ function sim.any(...) return setmetatable({ n = select('#', ...), ... }, require
 ---@return table
 function sim.answer(command, field)
   if field ~= nil and type(field) ~= 'string' then error("answer: wants the name of a field, as in sim.answer('pull', 'lease')", 2) end
-  return setmetatable({ command = command, field = field }, require 'internal.exhaustive.space'.ANSWER)
+  return setmetatable({ command = command, field = field }, require 'tools.sim.exhaustive.space'.ANSWER)
 end
 
 ---@class tidelock.sim.step one of call, again, wait, failover and crash
@@ -218,12 +218,12 @@ end
 ---@return string[]|nil steps in words
 ---@return string? failed the steps in words, and the failure
 function sim.play(t)
-  local order, space = require 'internal.exhaustive.order', require 'internal.exhaustive.space'
+  local order, space = require 'tools.sim.exhaustive.order', require 'tools.sim.exhaustive.space'
   if type(t.service) ~= 'string' then error('play: service: wants the name of a file', 0) end
   if type(t.steps) ~= 'table' then error('play: steps: wants a list', 0) end
   local directory, files = directory_of_caller(), { t.service, unpack(t.others or {}) }
   for i, file in ipairs(files) do files[i] = file:sub(1, 1) == '/' and file or directory .. file end
-  local failure, lines = require 'internal.native.machine'.silently(function()
+  local failure, lines = require 'tools.native.machine'.silently(function()
     local bare = space.bare(files, { clients = t.clients, once = t.once, before = t.before }, t.seed or 1)
     return order.play(bare, order.read(bare, t.steps))
   end)

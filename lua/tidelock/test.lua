@@ -1,7 +1,7 @@
 -- tidelock/test.lua: runs a service in this process, for its specs (lua/help/testing.md), without sockets, disks and threads. Entries are
 -- applied one after another, as on every node. Only the spec lets time pass.
-local machine, node, wire = require 'internal.native.machine', require 'tidelock.node', require 'tidelock.wire'
-local packed = require 'internal.packed'
+local machine, node, wire = require 'tools.native.machine', require 'tidelock.node', require 'tidelock.wire'
+local packed = require 'tools.packed'
 
 local test = {}
 

@@ -6,7 +6,7 @@
 -- index and the digest on which all nodes agree. Then it times the commands as a user types them, from their start to their first answer.
 -- That of `why` is the first line that names the command which wrote the row.
 local sys, client, bench = require 'tidelock.sys', require 'tidelock.client', require 'bench'
-local past = require 'internal.past'
+local past = require 'tools.replay.past'
 local entries, rows, PARTS = tonumber(arg[1]) or 1000000, tonumber(arg[2]) or 100000, 10
 
 local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' }, mode = 'live', direct = true }

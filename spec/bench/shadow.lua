@@ -86,7 +86,7 @@ end
 
 -- Reads the last entries of the log, as a shadow that is behind does, from nodes without a load. -> their microseconds of CPU for an entry
 local function cost_of_reading(address, clock)
-  local source = assert(require 'internal.past'.open { client = assert(require 'tidelock.client'.new(address, { timeout = 60000 })) })
+  local source = assert(require 'tools.replay.past'.open { client = assert(require 'tidelock.client'.new(address, { timeout = 60000 })) })
   local first, used = math.max(source.base, source.last - READ_ENTRIES), clock()
   local at = first
   while at < source.last do at = select(2, assert(source:records(at + 1))) end

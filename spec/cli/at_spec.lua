@@ -164,7 +164,7 @@ describe('tidelock at', function()
     assert.same(results((at(anna - 1, table.concat(plain)))), results(said))
     -- A host without any hook of the debugger spends as much.
     p:write('spent.lua', [[
-      local m = assert(require 'internal.past'.open { data = arg[1] })
+      local m = assert(require 'tools.replay.past'.open { data = arg[1] })
       local before, after = m:machine_at(arg[2] - 1), m:machine_at(arg[2] + 0)
       io.write(('budget  %.0f spent'):format(after:spent() - before:spent()))]])
     for _, index in ipairs { odd, greedy } do has(said, p:says(('run %s %s %d'):format(p:path 'spent.lua', p:path 'n1', index), 0)) end

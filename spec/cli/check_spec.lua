@@ -90,7 +90,7 @@ return m
   it('follows programs of all that a service can do, and finds nothing in those that work', function()
     local status, said = sh(('%s run %s 2>&1'):format(BIN, write('programs.lua', ([[
       package.path = './?.lua;' .. package.path
-      local node, files, service = require 'tidelock.node', require 'lint.files', require 'lint.service'
+      local node, files, service = require 'tidelock.node', require 'tools.check.files', require 'tools.check.service'
       local cases, followed = require 'spec.bench.cases', 0
       for _, program in ipairs(dofile 'spec/fixtures/0.1.0/programs.lua') do
         local file = assert(io.open('%s/p.lua', 'w'))
@@ -119,7 +119,7 @@ return m
       .. '  indexed = function(ctx) ctx.db.items:nothing() end } }\n')
     local status, said = sh(("%s run %s 2>&1"):format(BIN, write('probe_run.lua', ([[
       local h = require 'tidelock.test'.host '%s/probe.lua'
-      local known = { require 'lint.host'.names() }
+      local known = { require 'tools.check.host'.names() }
       for i, name in ipairs { 'ctx', 'map', 'indexed' } do
         local _, err = h:call(name)
         for word in err.message:match 'there are (.*)':gmatch '%%l+' do

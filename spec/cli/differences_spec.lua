@@ -59,7 +59,7 @@ local services = {
 
 -- The first way in which a service differs by the rules of a number, or 'the same'.
 local SCRIPT = [[
-  local determinism, random_calls, test = require 'tidelock.determinism', require 'internal.testing.random_calls', require 'tidelock.test'
+  local determinism, random_calls, test = require 'tidelock.determinism', require 'tools.test.random_calls', require 'tidelock.test'
   local bundles, runs = test.bundles '%s', {}
   for seed = 1, 4 do
     local steps = random_calls.steps(bundles, seed, 30)

@@ -1,4 +1,4 @@
--- Files of keys and certificates (lua/cli/key.lua, src/net/cluster_key.h): a damaged one is refused whole, never used in part.
+-- Files of keys and certificates (lua/cli/key.lua, src/net/tls/cluster_key.h): a damaged one is refused whole, never used in part.
 local P = require 'spec.support.processes'
 
 -- Makes copies of a text that are damaged in its last block of this kind: cut off, and with other letters.

@@ -27,7 +27,7 @@ describe('the lab', function()
   end
 
   it('plays every scenario in WebAssembly as the binary does: the same transcript, and the same state after each step', function()
-    local files = 'src/sim/lab/tour/*.txt spec/scenario/*.txt'
+    local files = 'src/tools/lab/tour/*.txt spec/scenario/*.txt'
     local code, said = P.sh(('%s run spec/cli/lab/native_states.lua %s %s 2>&1'):format(P.BIN, p.dir, files))
     assert.equal(0, code, said)
     local lessons, states = check 'scenarios':match '^(%d+) lessons, (%d+) states'

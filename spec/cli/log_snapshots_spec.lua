@@ -2,7 +2,7 @@
 local core = require 'spec.support.core'
 local ffi = core.ffi
 local log, file = require 'spec.support.disk_log', require 'spec.support.snapshots'
-local C = core.load('storage/identity.h', 'storage/storage.h', 'storage/snapshot_file.h')
+local C = core.load('storage/identity.h', 'storage/storage.h', 'storage/snapshot/snapshot_file.h')
 local BIN = core.build .. '/tidelock'
 
 local OK = 0

@@ -4,7 +4,7 @@ local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
 
 -- Prints a line for each file: how many commands and queries it has, and those that were called and never succeeded.
 local SCRIPT = [[
-  local determinism, random_calls = require 'tidelock.determinism', require 'internal.testing.random_calls'
+  local determinism, random_calls = require 'tidelock.determinism', require 'tools.test.random_calls'
   local sim, test = require 'tidelock.sim', require 'tidelock.test'
   local where, files = arg[1], { unpack(arg, 2) }
   local function calls_of(file)

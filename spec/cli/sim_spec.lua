@@ -382,7 +382,7 @@ describe('tidelock.sim', function()
 
   it('makes of a seed that failed a script that is the same run', function()
     local status, said = sh(('%s run %s 2>&1'):format(BIN, write('same.lua', [[
-      local swarm, bundle = require 'internal.native.swarm', require 'tidelock.node'.bundle('', 'spec/sim/services/orders.lua')
+      local swarm, bundle = require 'tools.native.swarm', require 'tidelock.node'.bundle('', 'spec/sim/services/orders.lua')
       local tried = 0
       for seed = 1, 20 do
         local one = swarm.run { bundle = bundle, seed = seed }

@@ -1,5 +1,5 @@
 -- Which words of `tidelock call` are options of tidelock, options of the service, and arguments (lua/cli/words.lua).
-local args, words = require 'lint.args', require 'cli.words'
+local args, words = require 'tools.check.args', require 'cli.words'
 
 local function declared(text)
   if not text then return nil end

@@ -3,8 +3,8 @@
 local core = require 'spec.support.core'
 local seeds = require 'spec.support.seeds'
 local ffi = core.ffi
-local C = core.load('base/trace.h', 'base/checksum.h', 'raft/types.h', 'wire/entry.h', 'storage/disk.h', 'storage/identity.h',
-  'storage/storage.h', 'sim/disk/sim_disk.h')
+local C = core.load('base/trace.h', 'base/checksum.h', 'raft/types.h', 'wire/entry.h', 'storage/disk/disk.h', 'storage/identity.h',
+  'storage/storage.h', 'tools/sim/disk/sim_disk.h')
 
 C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
 

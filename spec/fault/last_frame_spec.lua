@@ -1,8 +1,8 @@
--- The last frame of a log, which no mark follows: what a crash can leave is cut, and nothing else (storage/last_frame.h).
+-- The last frame of a log, which no mark follows: what a crash can leave is cut, and nothing else (storage/log/last_frame.h).
 local core = require 'spec.support.core'
 local disk_log, files = require 'spec.support.disk_log', require 'spec.support.log_files'
 local ffi = core.ffi
-local C = core.load('base/trace.h', 'base/checksum.h', 'storage/mend.h')
+local C = core.load('base/trace.h', 'base/checksum.h', 'storage/repair/mend.h')
 
 C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
 

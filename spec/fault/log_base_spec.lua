@@ -5,7 +5,7 @@ local ffi = core.ffi
 local log = require 'spec.support.disk_log'
 local seeds = require 'spec.support.seeds'
 local some = seeds.some
-local C = core.load('base/trace.h', 'storage/storage.h', 'sim/disk/sim_disk.h')
+local C = core.load('base/trace.h', 'storage/storage.h', 'tools/sim/disk/sim_disk.h')
 
 C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
 

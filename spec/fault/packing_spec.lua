@@ -1,9 +1,9 @@
--- Sealed segments that are mostly padding are packed (storage/packing.h): whatever crash, failure or damage comes between the steps.
+-- Sealed segments that are mostly padding are packed (storage/log/packing.h): whatever crash, failure or damage comes between the steps.
 local core = require 'spec.support.core'
 local disk_log, files, seeds = require 'spec.support.disk_log', require 'spec.support.log_files', require 'spec.support.seeds'
 local restored = require 'spec.support.restored'
 local ffi = core.ffi
-local C = core.load('base/trace.h', 'storage/mend.h', 'storage/packing.h', 'storage/past.h')
+local C = core.load('base/trace.h', 'storage/repair/mend.h', 'storage/log/packing.h', 'storage/archive/past.h')
 
 C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
 disk_log.segment_bytes = 65536

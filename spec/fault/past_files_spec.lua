@@ -1,9 +1,9 @@
--- The files of the past (storage/past.h) on a simulated disk: they give back what the log had, also through cuts; a crash or a failure at
+-- The files of the past (storage/archive/past.h) on a simulated disk: they give back what the log had, also through cuts; a crash or a failure at
 -- any step, and any damage in them, leaves the log as it is.
 local core, disk_log, seeds = require 'spec.support.core', require 'spec.support.disk_log', require 'spec.support.seeds'
 local files, restored = require 'spec.support.log_files', require 'spec.support.restored'
 local ffi = core.ffi
-local C = core.load('base/trace.h', 'wire/entry.h', 'storage/mend.h', 'storage/past.h', 'sim/disk/sim_disk.h')
+local C = core.load('base/trace.h', 'wire/entry.h', 'storage/repair/mend.h', 'storage/archive/past.h', 'tools/sim/disk/sim_disk.h')
 
 C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
 

@@ -1,7 +1,7 @@
--- Somebody removes or replaces files of an open log (storage/removed.h): whatever crash or failure comes while one is put back.
+-- Somebody removes or replaces files of an open log (storage/repair/removed.h): whatever crash or failure comes while one is put back.
 local core = require 'spec.support.core'
 local disk_log, files = require 'spec.support.disk_log', require 'spec.support.log_files'
-local C = core.load('base/trace.h', 'storage/removed.h', 'storage/packing.h', 'storage/past.h', 'sim/disk/directory.h')
+local C = core.load('base/trace.h', 'storage/repair/removed.h', 'storage/log/packing.h', 'storage/archive/past.h', 'tools/sim/disk/directory.h')
 
 local level
 setup(function() level = C.log_set_level(C.LOG_NONE) end)

@@ -7,7 +7,7 @@ local snapshots = require 'spec.support.snapshots'
 local R, log_files = require 'spec.support.restored', require 'spec.support.log_files'
 local some = require('spec.support.seeds').some
 local ffi = core.ffi
-local C = core.load('base/trace.h', 'replica/log/committed.h', 'replica/log/startup.h', 'sim/disk/sim_disk.h')
+local C = core.load('base/trace.h', 'replica/log/committed.h', 'replica/log/startup.h', 'tools/sim/disk/sim_disk.h')
 
 C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
 

@@ -4,7 +4,7 @@ local core = require 'spec.support.core'
 local ffi = core.ffi
 local log, file = require 'spec.support.disk_log', require 'spec.support.snapshots'
 local seeds = require 'spec.support.seeds'
-local C = core.load('base/trace.h', 'storage/storage.h', 'storage/snapshot_file.h', 'sim/disk/sim_disk.h')
+local C = core.load('base/trace.h', 'storage/storage.h', 'storage/snapshot/snapshot_file.h', 'tools/sim/disk/sim_disk.h')
 
 C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
 

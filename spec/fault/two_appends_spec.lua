@@ -1,8 +1,8 @@
--- Two appends that are out at once: the disk may write their sectors in any order (storage/last_frame.h, storage/overlap.h).
+-- Two appends that are out at once: the disk may write their sectors in any order (storage/log/last_frame.h, storage/log/overlap.h).
 local core = require 'spec.support.core'
 local disk_log, files = require 'spec.support.disk_log', require 'spec.support.log_files'
 local ffi = core.ffi
-local C = core.load('base/trace.h', 'storage/mend.h', 'storage/overlap.h', 'storage/past.h')
+local C = core.load('base/trace.h', 'storage/repair/mend.h', 'storage/log/overlap.h', 'storage/archive/past.h')
 
 C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
 

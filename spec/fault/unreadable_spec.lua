@@ -2,7 +2,7 @@
 local core = require 'spec.support.core'
 local disk_log, files, snapshots = require 'spec.support.disk_log', require 'spec.support.log_files', require 'spec.support.snapshots'
 local ffi = core.ffi
-local C = core.load('base/trace.h', 'storage/mend.h', 'storage/packing.h', 'sim/disk/worn_log.h')
+local C = core.load('base/trace.h', 'storage/repair/mend.h', 'storage/log/packing.h', 'tools/sim/disk/worn_log.h')
 
 C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
 

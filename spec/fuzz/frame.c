@@ -4,7 +4,7 @@
 
 #include "base/checksum.h"
 #include "fuzz.h"
-#include "sim/cluster/absurd_message.h"
+#include "tools/sim/cluster/absurd_message.h"
 #include "wire/message.h"
 #include "wire/pack.h"
 

@@ -1,6 +1,6 @@
-/* history.c - histories of clients as text (history/text.h), read and judged within a bound. */
+/* history.c - histories of clients as text (tools/history/text.h), read and judged within a bound. */
 #include "fuzz.h"
-#include "history/text.h"
+#include "tools/history/text.h"
 
 static void honest(void)
 {

@@ -3,7 +3,7 @@
 
 #include "base/checksum.h"
 #include "fuzz.h"
-#include "sim/disk/sim_disk.h"
+#include "tools/sim/disk/sim_disk.h"
 #include "storage/identity.h"
 #include "storage/storage.h"
 #include "storage/vote_file.h"

@@ -1,12 +1,12 @@
-/* past.c - a segment as the readers of the past see it (storage/past.h): once as a kept file, once as the log of a directory. Its checksums
+/* past.c - a segment as the readers of the past see it (storage/archive/past.h): once as a kept file, once as the log of a directory. Its checksums
  * agree. A read gives whole records that begin with the entry that was asked for, or says why not. */
 #include <string.h>
 
 #include "base/checksum.h"
 #include "fuzz.h"
-#include "sim/disk/sim_disk.h"
-#include "storage/log.h"
-#include "storage/past.h"
+#include "tools/sim/disk/sim_disk.h"
+#include "storage/log/log.h"
+#include "storage/archive/past.h"
 
 enum { BLOCKS = 10, ENTRIES = 12, SALT = 7 };
 

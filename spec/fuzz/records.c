@@ -1,14 +1,14 @@
-/* records.c - the log on disk (storage/log.h): the blocks of one segment or two, with checksums that agree; the first may
+/* records.c - the log on disk (storage/log/log.h): the blocks of one segment or two, with checksums that agree; the first may
  * be packed. A log that opens can be packed, read, written to, and opened again; any other says why. */
 #include <string.h>
 
 #include "base/checksum.h"
 #include "base/memory.h"
 #include "fuzz.h"
-#include "sim/disk/sim_disk.h"
-#include "storage/log.h"
-#include "storage/packing.h"
-#include "storage/salvage.h"
+#include "tools/sim/disk/sim_disk.h"
+#include "storage/log/log.h"
+#include "storage/log/packing.h"
+#include "storage/repair/salvage.h"
 
 enum { SEGMENT_BYTES = 32768, SEGMENTS = 2, PAYLOAD_BYTES = 100 };
 

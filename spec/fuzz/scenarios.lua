@@ -2,7 +2,7 @@
 -- moment. A Lua program reads them, so libFuzzer has nothing to look at: seeds of our own.
 --
 --   tidelock run spec/fuzz/scenarios.lua FIRST LAST [SECONDS]      seeds; with seconds, as many as there is time for
-local scenario, sys = require 'internal.scenario', require 'tidelock.sys'
+local scenario, sys = require 'tools.sim.scenario', require 'tidelock.sys'
 local first, last, seconds = tonumber(arg[1]), tonumber(arg[2]), tonumber(arg[3])
 local EACH_SECONDS = 5
 

@@ -1,11 +1,11 @@
-/* snapshot.c - snapshots (storage/snapshot_file.h): a head and chunks, with hashes that agree, and the same bytes as they
+/* snapshot.c - snapshots (storage/snapshot/snapshot_file.h): a head and chunks, with hashes that agree, and the same bytes as they
  * come. A file that can be built gives a machine that answers; any other says why. */
 #include <string.h>
 
 #include "base/memory.h"
 #include "fuzz.h"
 #include "machine/snapshot/snapshot.h"
-#include "sim/disk/sim_disk.h"
+#include "tools/sim/disk/sim_disk.h"
 #include "wire/entry.h"
 #include "wire/pack.h"
 

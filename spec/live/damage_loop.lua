@@ -39,7 +39,7 @@ local function files(node, prefix)
   return paths
 end
 
--- Lists the frames of a segment (storage/log.h): { at, bytes, first, last }. Its header counts as one.
+-- Lists the frames of a segment (storage/log/log.h): { at, bytes, first, last }. Its header counts as one.
 local function frames_of(bytes)
   local frames, at = { { at = 0, bytes = 72, first = 1, last = 0 } }, BLOCK
   while at + BLOCK <= #bytes and bytes:sub(at + 9, at + 16) == bytes:sub(17, 24) and number(bytes, at + 32, 4) >= 72 do

@@ -97,7 +97,7 @@ while true do
 end
 ]]
 
-local WAIT_MS = 1000 -- PARTING_MS of src/net/parting.h
+local WAIT_MS = 1000 -- PARTING_MS of src/net/socket/parting.h
 
 describe('a node that is told to end', function()
   local p

@@ -1,7 +1,7 @@
--- Real nodes mend their damaged logs, within their processes (replica/mend/fetch.h). sim/replica_mend_spec.lua has the rules.
+-- Real nodes mend their damaged logs, within their processes (replica/repair/fetch.h). sim/replica_mend_spec.lua has the rules.
 local P = require 'spec.support.processes'
 local core = require 'spec.support.core'
-local ffi, C = core.ffi, core.load('storage/disk.h', 'storage/identity.h')
+local ffi, C = core.ffi, core.load('storage/disk/disk.h', 'storage/identity.h')
 
 local p
 

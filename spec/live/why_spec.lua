@@ -141,7 +141,7 @@ describe('a long search', function()
       p:says('snapshot', 0)
     end
     assert.equal('ok\n', lua [[
-      local past, history, wire = require 'internal.past', require 'internal.row_history', require 'tidelock.wire'
+      local past, history, wire = require 'tools.replay.past', require 'tools.replay.row_history', require 'tidelock.wire'
       local source, row = assert(past.open { client = c }), { mount = 'shop', map = 'stock', keys = { wire.pack 'a' } }
       local loads
       require 'tidelock.sys'.cores = function() return 2 end
@@ -220,9 +220,9 @@ describe('the past of a node', function()
     p:says('call shop.put a 4', 0)
     p:wait('old files', function() return select(2, kept():gsub('past%-log', '')) >= 3 end)
     assert.equal('1 false nil\n', lua(([[
-      local source = assert(require 'internal.past'.open { client = c })
+      local source = assert(require 'tools.replay.past'.open { client = c })
       local row = { mount = 'shop', map = 'stock', keys = { require 'tidelock.wire'.pack 'a' } }
-      local found, why = require 'internal.row_history'.find(source, row, source.last, 20, function() os.execute 'rm -f %s/past-*' end)
+      local found, why = require 'tools.replay.row_history'.find(source, row, source.last, 20, function() os.execute 'rm -f %s/past-*' end)
       print(('%%d %%s %%s'):format(found.count, found.more, why))]]):format(p:path 'n')))
     p:says('why shop.stock a', 0, '1 change in entries ')
   end)
@@ -252,7 +252,7 @@ describe('the past of a node', function()
   it('has the state after each entry, by index or by time', function()
     start '--snapshot-entries 7 --snapshot-keep 0'
     assert.equal('ok\n', lua [[
-      local past, marks = require 'internal.past', {}
+      local past, marks = require 'tools.replay.past', {}
       for i = 1, 30 do
         c.sleep(2)
         assert(not select(2, c:call('kv.set', 'a', i)))
@@ -271,7 +271,7 @@ describe('the past of a node', function()
       local m = assert(source:machine_at(last - 1))
       m:apply(last, 1, 1, 0, '')
       assert(select(2, source:verify(m)):find 'the replay has the digest')
-      local native, records = require 'internal.native.past', source:records(last + 1 - 2)
+      local native, records = require 'tools.native.past', source:records(last + 1 - 2)
       assert(not native.check(records:sub(1, -2) .. 'x', last - 1) and not native.check(records, last))
       c:call('kv.set', 'a', 0)
       assert(select(2, source:advance(m, last + 1)):find 'not the successor')
@@ -282,8 +282,8 @@ describe('the past of a node', function()
     local script = p:write('moments.lua', [[
       for _, text in ipairs { '4711', '5m ago', '1.5 s ago', '10:32', '13:00:01.25', '12:00Z', '2026-12-25T10:00:00Z', '2024-02-29 10:00+01:00',
         '2026-12-25', '2026-02-29', '24:00', '5 ago', '1e3', '10:32 pm', '' } do
-        local moment = require 'internal.past'.parse_moment(text, 1798196400000) -- 2026-12-25T11:00:00Z
-        print(not moment and '-' or moment.index or require 'internal.past'.time_text(moment.ms))
+        local moment = require 'tools.replay.past'.parse_moment(text, 1798196400000) -- 2026-12-25T11:00:00Z
+        print(not moment and '-' or moment.index or require 'tools.replay.past'.time_text(moment.ms))
       end]])
     assert.equal('4711 2026-12-25T10:55:00.000Z 2026-12-25T10:59:58.500Z 2026-12-25T08:32:00.000Z 2026-12-24T11:00:01.250Z '
       .. '2026-12-24T12:00:00.000Z 2026-12-25T10:00:00.000Z 2024-02-29T09:00:00.000Z 2026-12-24T22:00:00.000Z - - - - - - ',

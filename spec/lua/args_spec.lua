@@ -3,7 +3,7 @@
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local seeds = require 'spec.support.seeds'
-local declared = require 'lint.args'
+local declared = require 'tools.check.args'
 
 -- A service whose command c takes this, and answers with what its function got.
 local function module(args, version)
@@ -153,7 +153,7 @@ describe('a declaration', function()
 
   it('has calls made up that it takes', function()
     local args = 'a:text(3..5) b:int(5..) c:int(..-5) d:number(0.25..0.5) e:ms(1s..2s) f:int(1..3)[](2..4) g:map h[] i:text(..0) j:int(7..7)...'
-    local text, C, ffi = module(args), core.load 'script/testing/sim_hooks.h', core.ffi
+    local text, C, ffi = module(args), core.load 'tools/test/sim_hooks.h', core.ffi
     local m, tree = machine.new { m = text }, ffi.gc(core.C.tree_new(), core.C.tree_free)
     local vm, why, prng = ffi.gc(C.vm_new(tree, 64 * 1024 * 1024), C.vm_free), core.buffer(), ffi.new 'struct prng'
     assert.equal(0, tonumber(C.vm_mount_scratch(vm, core.slice(assert(machine.bundle('m', text))), why)))

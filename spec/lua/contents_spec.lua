@@ -4,7 +4,7 @@ local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local programs = require 'spec.support.programs'
 local some = require('spec.support.seeds').some
-local C = core.load 'script/testing/instrument.h'
+local C = core.load 'tools/test/instrument.h'
 
 local function source(body)
   return "local m = { name = 'm', version = 1, state = { rows = 'map' }, commands = {} }\nfunction m.commands.run(ctx, arg)\n" .. body

@@ -101,7 +101,7 @@ describe('memory', function()
   end)
 
   it('is as much for the search of all orders, which keeps its levels', function()
-    local branches, most = require 'internal.native.branch', find_most()
+    local branches, most = require 'tools.native.branch', find_most()
     local function payload(name, ...) return machine.pack(name) .. machine.pack { n = select('#', ...), ... } end
     local branch = branches.new(new().own, true)
     local function call(level, ...) return branch:apply(level, branches.COMMAND, 1, 1.8e12, payload(...)) end

@@ -1,4 +1,4 @@
--- Instruments for trying a service out (script/testing/instrument.h): the host watches copies of rows, and varies what must
+-- Instruments for trying a service out (tools/test/instrument.h): the host watches copies of rows, and varies what must
 -- not matter.
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'

@@ -1,4 +1,4 @@
--- Two machines of a shadow on one log (machine/pair.h), with entries and times that the spec makes.
+-- Two machines of a shadow on one log (tools/replay/pair.h), with entries and times that the spec makes.
 local core, machine, seeds = require 'spec.support.core', require 'spec.support.machine', require 'spec.support.seeds'
 local changes = require 'spec.live.shadow.changes'
 local ffi, C = core.ffi, machine.C

@@ -3,7 +3,7 @@
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local seeds = require 'spec.support.seeds'
-local declared, schemas = require 'lint.args', require 'lint.rows'
+local declared, schemas = require 'tools.check.args', require 'tools.check.rows'
 
 local function module(row, version, more)
   return ([[
@@ -225,7 +225,7 @@ local function fits_map(row, fields)
   return true
 end
 
--- Returns a field of a schema as tools (lua/lint/rows.lua) read it from tidelock.code.
+-- Returns a field of a schema as tools (lua/tools/check/rows.lua) read it from tidelock.code.
 local function told(field)
   local out = { name = field.name, type = field.of or field.type, list = field.type == 'list' or nil, optional = field.optional or nil,
     open = field.open or nil, least = field.least, most = field.most, least_count = field.least_count, most_count = field.most_count }
@@ -451,7 +451,7 @@ describe('the interface of a mount', function()
 end)
 
 describe('a call that is made up', function()
-  local C, ffi = core.load 'script/testing/sim_hooks.h', core.ffi
+  local C, ffi = core.load 'tools/test/sim_hooks.h', core.ffi
 
   -- How many of 400 such calls succeed.
   local function successes(args)

@@ -2,7 +2,7 @@
 -- and of tables passed, so that it is the same on every machine.
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
-local C = core.load 'script/testing/instrument.h'
+local C = core.load 'tools/test/instrument.h'
 
 local BYTES, TABLES = 1000, 95
 local CHAIN = ('local t = {} for _ = 1, %d do t = setmetatable({}, { __index = t, __newindex = t }) end '):format(TABLES)

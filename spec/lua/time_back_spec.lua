@@ -1,6 +1,6 @@
 -- The state machine and the tools for the archive when cluster time goes back (tidelock.sync_time).
 local machine, membership = require 'spec.support.machine', require 'spec.support.membership'
-local stamp_search = require 'internal.stamp_search'
+local stamp_search = require 'tools.replay.stamp_search'
 local C = require('spec.support.core').load 'wire/entry.h'
 
 local MONTH_MS = 30 * 86400000

@@ -1,7 +1,7 @@
--- Functions of a module for the simulator: invariants on a machine, workloads and calls that are made up (script/testing/sim_hooks.h).
+-- Functions of a module for the simulator: invariants on a machine, workloads and calls that are made up (tools/test/sim_hooks.h).
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
-local ffi, C = core.ffi, core.load('script/testing/sim_hooks.h', 'script/language/budget.h', 'state/tree.h', 'wire/json_write.h')
+local ffi, C = core.ffi, core.load('tools/test/sim_hooks.h', 'script/language/budget.h', 'state/tree.h', 'wire/json_write.h')
 
 local function module(fields)
   return ("return { name = 'm', version = 1, state = { rows = 'map' }, %s }"):format(fields)

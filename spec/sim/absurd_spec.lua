@@ -1,5 +1,5 @@
 -- A member with a bug, or a wall clock gone mad: what it says is good in form and absurd in value
--- (sim/cluster/absurd_message.h). The others go on, and when it has come to its senses, so does it.
+-- (tools/sim/cluster/absurd_message.h). The others go on, and when it has come to its senses, so does it.
 local core = require 'spec.support.core'
 local W = require 'spec.support.replicas'
 local seeds = require 'spec.support.seeds'

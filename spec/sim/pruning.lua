@@ -2,9 +2,9 @@
 -- same rows, and find an order of the same length. Some of these orders also run on a plain machine, which never goes back.
 --
 --   tidelock run spec/sim/pruning.lua DIRECTORY FIRST LAST        (cli/sim_orders_spec.lua)
-local branch, chance = require 'internal.native.branch', require 'internal.native.random_calls'.chance
-local search, spaces, world = require 'internal.exhaustive.search', require 'internal.exhaustive.space', require 'internal.exhaustive.world'
-local machine, sim = require 'internal.native.machine', require 'tidelock.sim'
+local branch, chance = require 'tools.native.branch', require 'tools.native.random_calls'.chance
+local search, spaces, world = require 'tools.sim.exhaustive.search', require 'tools.sim.exhaustive.space', require 'tools.sim.exhaustive.world'
+local machine, sim = require 'tools.native.machine', require 'tidelock.sim'
 if jit then jit.off(true, true) end
 
 local values = { 'ctx.index % 3', 'ctx.random(3)', 'ctx.now % 4', 'ctx.term', 'ctx.id() % 2', '1', 'n', '(m:get(2) or 0)', 'm:len()' }

@@ -1,7 +1,7 @@
 -- Tokens between nodes (replica/requests/access.c): the leader decides about what others forward.
 local core = require 'spec.support.core'
 local W = require 'spec.support.replicas'
-local C = core.load('replica/replica.h', 'machine/code/deploy.h', 'sim/cluster/world_private.h')
+local C = core.load('replica/replica.h', 'machine/code/deploy.h', 'tools/sim/cluster/world_private.h')
 
 local HASH = ('ab'):rep(32)
 

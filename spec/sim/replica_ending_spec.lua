@@ -1,5 +1,5 @@
 -- Nodes that are told to end while others forward commands to them (replica/requests/forward.c): none is lost, and none is done twice.
--- No command has a session. The world itself holds each answer against the log (sim/cluster/reply_checker.c).
+-- No command has a session. The world itself holds each answer against the log (tools/sim/cluster/reply_checker.c).
 local W = require 'spec.support.replicas'
 
 local function until_down(w, node) w:until_true('it ends', function() return not w:status(node).up end, 5000) end

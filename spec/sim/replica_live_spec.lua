@@ -222,7 +222,7 @@ return { name = 'shop', version = 1, commands = { put = function() end }, querie
   end)
 
   it('may end, or have run for long, any number of times while the machine stands still', function()
-    core.load('sim/cluster/world_private.h')
+    core.load('tools/sim/cluster/world_private.h')
     local w = formed { nodes = 1, view_ms_max = 1 }
     w:call(0, 'shop.fill', 10)
     local leavers = {}
@@ -244,7 +244,7 @@ return { name = 'shop', version = 1, commands = { put = function() end }, querie
 
   it('costs nothing when others leave', function()
     local w = formed { nodes = 1 }
-    local C = core.load('sim/cluster/world_private.h')
+    local C = core.load('tools/sim/cluster/world_private.h')
     local function follow_more(from, to)
       for i = from, to, 100 do
         local last

@@ -1,7 +1,7 @@
 -- A log whose last frames are zeroed looks as if they were never written. Two things guard them: after a start the longest log goes first
 -- (raft/longest_first.c), and an idle log soon notes how far it is committed (replica/log/maintain.c).
 local W, files = require 'spec.support.replicas', require 'spec.support.log_files'
-local C = require 'spec.support.core'.load('sim/cluster/steering.h')
+local C = require 'spec.support.core'.load('tools/sim/cluster/steering.h')
 
 local function disk(w, node) return C.replica_world_disk(w.world, node) end
 local function text(i) return ('note-%03d'):format(i) end

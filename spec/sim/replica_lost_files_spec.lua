@@ -2,7 +2,7 @@
 local W = require 'spec.support.replicas'
 local files, room = require 'spec.support.log_files', require 'spec.support.room'
 local core = require 'spec.support.core'
-local C, disk = core.load('replica/replica.h', 'sim/cluster/world_private.h'), room.disk
+local C, disk = core.load('replica/replica.h', 'tools/sim/cluster/world_private.h'), room.disk
 
 local function add(w, count)
   for _ = 1, count do assert.is_true(w:call(w:leader(), 'counter.add', 'x').ok) end

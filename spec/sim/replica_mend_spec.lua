@@ -1,4 +1,4 @@
--- Nodes with damaged logs mend them from each other (replica/mend/fetch.h). The world's checks hold each restart, vote and campaign against
+-- Nodes with damaged logs mend them from each other (replica/repair/fetch.h). The world's checks hold each restart, vote and campaign against
 -- what the node had made durable.
 local core = require 'spec.support.core'
 local W, files = require 'spec.support.replicas', require 'spec.support.log_files'
@@ -407,7 +407,7 @@ describe('nodes with damaged logs', function()
   end)
 
   it('rest between the passes of their scrub, however long one takes', function()
-    core.load('replica/replica_private.h', 'sim/cluster/world_private.h')
+    core.load('replica/replica_private.h', 'tools/sim/cluster/world_private.h')
     local w, busy = W.new { nodes = 1 }, 0
     C.replica_world_scrub_logs(w.world, 2 ^ 40)
     w:start_all()

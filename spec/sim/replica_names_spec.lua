@@ -29,7 +29,7 @@ describe('a command with arguments by name', function()
 end)
 
 describe('a leader of version 0.1.0', function()
-  core.load('sim/cluster/world_private.h', 'replica/replica_private.h')
+  core.load('tools/sim/cluster/world_private.h', 'replica/replica_private.h')
 
   -- The simulator's old nodes read FORWARD_BY_NAME, and real ones do not. So this looks at what the follower has sent.
   local function forwarded(w, node)

@@ -1,4 +1,4 @@
--- Whole nodes that keep their past (storage/past.h): within its bytes, and never at the cost of the log or a snapshot.
+-- Whole nodes that keep their past (storage/archive/past.h): within its bytes, and never at the cost of the log or a snapshot.
 local room, restored = require 'spec.support.room', require 'spec.support.restored'
 local MB, TEXT = room.MB, ('x'):rep(20000)
 

@@ -136,7 +136,7 @@ describe('a query at a follower', function()
   end)
 
   it('is forgotten when the leader has answered it, however long the machine is busy', function()
-    core.load('sim/cluster/world_private.h', 'replica/replica_private.h')
+    core.load('tools/sim/cluster/world_private.h', 'replica/replica_private.h')
     local w = W.formed()
     local leader = w:leader()
     local node = (leader + 1) % 3

@@ -1,7 +1,7 @@
 -- A client that may only read never writes, also while a deploy makes a command of a query (replica/requests/access.c).
 local core = require 'spec.support.core'
 local W = require 'spec.support.replicas'
-local C = core.load('replica/replica.h', 'sim/cluster/world_private.h')
+local C = core.load('replica/replica.h', 'tools/sim/cluster/world_private.h')
 
 local TOKEN = core.ffi.new('uint8_t[32]', ('\171'):rep(32))
 local CLIENTS = {

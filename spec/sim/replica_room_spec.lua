@@ -3,7 +3,7 @@ local core = require 'spec.support.core'
 local W = require 'spec.support.replicas'
 local room = require 'spec.support.room'
 local seeds = require 'spec.support.seeds'
-local C = core.load('replica/replica.h', 'sim/cluster/world_private.h')
+local C = core.load('replica/replica.h', 'tools/sim/cluster/world_private.h')
 local MB, DEFAULTS, service, world = room.MB, room.DEFAULTS, room.service, room.world
 local disk, disk_bytes, small, has_file = room.disk, room.disk_bytes, room.small, room.has_file
 

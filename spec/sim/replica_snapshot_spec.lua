@@ -88,7 +88,7 @@ describe('a snapshot by hand', function()
   end)
 
   it('cuts the log, and a restart begins from it', function()
-    core.load('sim/cluster/world_private.h', 'replica/replica_private.h')
+    core.load('tools/sim/cluster/world_private.h', 'replica/replica_private.h')
     local w = world { snapshots = { keep = 5 } }
     fill(w, 40, w:leader())
     w:equal()

@@ -145,7 +145,7 @@ describe('a follower that was down while the log was cut', function()
   end)
 
   it('ends for its disk, if that fails as the snapshot is to count, whatever another leader has it write next', function()
-    core.load('sim/cluster/world_private.h', 'replica/replica_private.h')
+    core.load('tools/sim/cluster/world_private.h', 'replica/replica_private.h')
     for seed = 1, 4 do
       local w, leader, down = behind { nodes = 5, seed = seed, offers_writes = true, snapshots = { chunk_bytes = 8192 } }
       local node, disk = w.world.nodes[down], w.C.replica_world_disk(w.world, down)

@@ -1,6 +1,6 @@
 -- tidelock.sync_time takes cluster time back on every node, however that node learns of it.
 local S, W = require 'spec.support.spoiled', require 'spec.support.replicas'
-require('spec.support.core').load('sim/cluster/world_private.h', 'replica/replica_private.h')
+require('spec.support.core').load('tools/sim/cluster/world_private.h', 'replica/replica_private.h')
 
 local MONTH_MS = 30 * 86400000
 

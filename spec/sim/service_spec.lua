@@ -1,8 +1,8 @@
--- The verdict on anybody's service (sim/workload/service.h): answers are made false one by one, and it must say so.
+-- The verdict on anybody's service (tools/sim/workload/service.h): answers are made false one by one, and it must say so.
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local replicas = require 'spec.support.replicas'
-local ffi, C = core.ffi, core.load('sim/workload/service.h', 'base/checksum.h')
+local ffi, C = core.ffi, core.load('tools/sim/workload/service.h', 'base/checksum.h')
 
 local MODULE = [[
 return { name = 'till', version = 1, state = { coins = 'map' },

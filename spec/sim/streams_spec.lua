@@ -1,4 +1,4 @@
--- Seeds of the simulator in which clients have live queries and watches (sim/swarm/swarm_streams.c). Each stream must stay current, or be
+-- Seeds of the simulator in which clients have live queries and watches (tools/sim/swarm/swarm_streams.c). Each stream must stay current, or be
 -- ended. SEEDS=A..B runs others.
 local swarm = require 'spec.support.swarm'
 local FIRST, LAST = require 'spec.support.seeds'.range(6)

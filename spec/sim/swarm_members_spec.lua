@@ -1,4 +1,4 @@
--- Seeds of the simulator in which members come and go (src/sim/swarm/churn.c); SEEDS=A..B runs others.
+-- Seeds of the simulator in which members come and go (src/tools/sim/swarm/churn.c); SEEDS=A..B runs others.
 local swarm = require 'spec.support.swarm'
 
 local FIRST, LAST = require('spec.support.seeds').range(25)

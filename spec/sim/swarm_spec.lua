@@ -1,4 +1,4 @@
--- Seeds of the simulator: clients and faults on a world of replicas, then rest (sim/swarm/swarm.h). SEEDS=A..B runs others (make
+-- Seeds of the simulator: clients and faults on a world of replicas, then rest (tools/sim/swarm/swarm.h). SEEDS=A..B runs others (make
 -- sim); a seed that fails is named, and is the whole bug report.
 local core = require 'spec.support.core'
 local swarm = require 'spec.support.swarm'

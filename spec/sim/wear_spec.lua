@@ -1,5 +1,5 @@
 -- Seeds of the simulator in which logs and snapshots of all nodes are damaged again and again, beside the other faults
--- (sim/swarm/worn_logs.c). In every fourth one members come and go. SEEDS=A..B runs others, and lists all that fail.
+-- (tools/sim/swarm/worn_logs.c). In every fourth one members come and go. SEEDS=A..B runs others, and lists all that fail.
 local swarm = require 'spec.support.swarm'
 local FIRST, LAST = require 'spec.support.seeds'.range(16)
 

@@ -3,7 +3,7 @@ package.path = './?.lua;./lua/?.lua;' .. package.path
 local core = require 'spec.support.core'
 local ffi, calls = core.ffi, require('spec.support.system_calls').C
 local log, snapshots = require 'spec.support.disk_log', require 'spec.support.snapshots'
-local C = core.load('base/trace.h', 'storage/storage.h', 'storage/packing.h', 'storage/snapshot_file.h')
+local C = core.load('base/trace.h', 'storage/storage.h', 'storage/log/packing.h', 'storage/snapshot/snapshot_file.h')
 
 C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
 

@@ -91,10 +91,10 @@ end
 
 core.load()
 
--- Those of the binary's modules that call C, lua/internal/native/, use this library too: require them after core.load('cli/native.h').
+-- Those of the binary's modules that call C, lua/tools/native/, use this library too: require them after core.load('cli/native.h').
 if not package.path:find('./lua/?.lua', 1, true) then package.path = './lua/?.lua;' .. package.path end -- in a plain luajit
 package.loaded['internal.declarations'] = ''
-local native = require 'internal.native'
+local native = require 'tools.native'
 native.C = core.C
 core.slice, core.text, core.buffer = native.slice, native.text, native.buffer
 core.buffer_text = native.text

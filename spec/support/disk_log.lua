@@ -4,8 +4,8 @@
 -- flight may leave: a list of stages, of which a restart must find exactly one.
 local core = require 'spec.support.core'
 local ffi = core.ffi
-local C = core.load('base/checksum.h', 'raft/types.h', 'wire/entry.h', 'storage/disk.h', 'storage/identity.h', 'storage/storage.h',
-  'sim/disk/sim_disk.h')
+local C = core.load('base/checksum.h', 'raft/types.h', 'wire/entry.h', 'storage/disk/disk.h', 'storage/identity.h', 'storage/storage.h',
+  'tools/sim/disk/sim_disk.h')
 
 local OK = 0
 local disk_log = { segment_bytes = 32768 }

@@ -1,8 +1,8 @@
--- spec/support/history.lua: the history checker (history/history.h, history/text.h) from Lua, and another one to hold it
+-- spec/support/history.lua: the history checker (tools/history/history.h, tools/history/text.h) from Lua, and another one to hold it
 -- against, which tries all orders.
 local core = require 'spec.support.core'
 local ffi = core.ffi
-local C = core.load('history/text.h')
+local C = core.load('tools/history/text.h')
 
 local M = { C = C }
 local VERDICTS = { [0] = 'linearizable', 'NOT linearizable', 'unknown' }

@@ -1,7 +1,7 @@
 -- spec/support/log_files.lua: reads and damages the segments of a log on a simulated disk, behind the back of its node.
 local core = require 'spec.support.core'
 local ffi = core.ffi
-local C = core.load('storage/log.h', 'sim/disk/sim_disk.h')
+local C = core.load('storage/log/log.h', 'tools/sim/disk/sim_disk.h')
 
 local files = {}
 

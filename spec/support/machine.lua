@@ -2,7 +2,7 @@
 local core = require 'spec.support.core'
 local ffi = core.ffi
 local C = core.load('base/trace.h', 'cli/native.h', 'script/extension/bundle_build.h')
-local machine = require 'internal.native.machine'
+local machine = require 'tools.native.machine'
 
 -- Each deploy says so, and each failure of a timer: not for the terminal.
 C.log_setup(os.getenv('LOG') and C.LOG_DEBUG or C.LOG_ERROR, C.LOG_TEXT)
@@ -91,7 +91,7 @@ function M.format(text)
   return nil, core.buffer_text(why)
 end
 
--- Takes over a machine of lua/internal/native/machine.lua that has applied up to `index`, `now`.
+-- Takes over a machine of lua/tools/native/machine.lua that has applied up to `index`, `now`.
 function M.of(own, index, now)
   return setmetatable({ C = C, index = index, own = own, m = own.m, results = own.results, now = now }, M)
 end

@@ -1,4 +1,4 @@
--- spec/support/members.lua: the members of a cluster of bare cores (lua/internal/native/stepper.lua), changed at random.
+-- spec/support/members.lua: the members of a cluster of bare cores (lua/tools/native/stepper.lua), changed at random.
 local members = {}
 
 local PRIORITY_MAX = 100

@@ -1,10 +1,10 @@
--- spec/support/replicas.lua: a world of replicas (sim/cluster/world.h) in a spec: requests as Lua values, waiting on
+-- spec/support/replicas.lua: a world of replicas (tools/sim/cluster/world.h) in a spec: requests as Lua values, waiting on
 -- virtual time. Nodes are numbered from 0.
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local ffi = core.ffi
-local C = core.load('base/trace.h', 'storage/identity.h', 'sim/cluster/world.h',
-  'sim/cluster/followers.h', 'sim/cluster/watchers.h', 'sim/disk/sim_disk.h',
+local C = core.load('base/trace.h', 'storage/identity.h', 'tools/sim/cluster/world.h',
+  'tools/sim/cluster/followers.h', 'tools/sim/cluster/watchers.h', 'tools/sim/disk/sim_disk.h',
   'wire/message.h', 'wire/entry.h', 'wire/request.h')
 
 local W = { C = C, LEADER = 3, NOBODY = 255 }

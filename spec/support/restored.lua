@@ -4,7 +4,7 @@ local machine = require 'spec.support.machine'
 local snapshot = require 'spec.support.snapshot'
 local ffi = core.ffi
 local C = core.load('storage/storage.h', 'storage/identity.h', 'wire/entry.h', 'replica/shared/formation.h', 'replica/restore/restore.h',
-  'sim/disk/sim_disk.h')
+  'tools/sim/disk/sim_disk.h')
 
 local R = { C = C }
 local OK = 0

@@ -1,8 +1,8 @@
 -- spec/support/snapshot.lua: snapshots of the machines of spec/support/machine.lua, in a directory that is taken away.
 local core = require 'spec.support.core'
-local machine, native = require 'spec.support.machine', require 'internal.native.machine'
+local machine, native = require 'spec.support.machine', require 'tools.native.machine'
 local ffi = core.ffi
-local C = core.load('storage/disk.h', 'storage/snapshot_file.h', 'machine/snapshot/snapshot.h', 'machine/reader.h')
+local C = core.load('storage/disk/disk.h', 'storage/snapshot/snapshot_file.h', 'machine/snapshot/snapshot.h', 'machine/reader.h')
 
 local S = {}
 local statuses = { [0] = 'OK', [2] = 'INVALID', [5] = 'CORRUPT', [7] = 'NOT_FOUND', [14] = 'UNSUPPORTED', [15] = 'CANCELLED' }

@@ -1,7 +1,7 @@
 -- spec/support/snapshots.lua: snapshot files on a disk, for specs.
 local core = require 'spec.support.core'
 local ffi = core.ffi
-local C = core.load('base/checksum.h', 'raft/types.h', 'storage/disk.h', 'storage/snapshot_file.h', 'sim/disk/sim_disk.h')
+local C = core.load('base/checksum.h', 'raft/types.h', 'storage/disk/disk.h', 'storage/snapshot/snapshot_file.h', 'tools/sim/disk/sim_disk.h')
 
 local OK = 0
 local snapshots = {}

@@ -1,11 +1,11 @@
--- spec/support/trial.lua: one seed of a test on real replicas: faults of the simulator's table (sim/swarm/faults.h) strike a world of
--- the counter service, clients go on as they are told, and their history is judged (history/history.h). Time passes in steps of a
+-- spec/support/trial.lua: one seed of a test on real replicas: faults of the simulator's table (tools/sim/swarm/faults.h) strike a world of
+-- the counter service, clients go on as they are told, and their history is judged (tools/history/history.h). Time passes in steps of a
 -- millisecond; everything is drawn from the seed.
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local W = require 'spec.support.replicas'
 local ffi = core.ffi
-local C = core.load('sim/swarm/faults.h', 'sim/workload/builtin_history.h', 'sim/disk/sim_disk.h')
+local C = core.load('tools/sim/swarm/faults.h', 'tools/sim/workload/builtin_history.h', 'tools/sim/disk/sim_disk.h')
 
 local T = setmetatable({}, { __index = W })
 T.__index = T

@@ -1,8 +1,8 @@
 -- Files of a node that are whole and say what no node gets to: they are refused with a sentence, never taken and never cut away.
 local core = require 'spec.support.core'
 local ffi = core.ffi
-local C = core.load('base/checksum.h', 'base/prng.h', 'raft/types.h', 'wire/entry.h', 'storage/disk.h', 'storage/identity.h',
-  'storage/storage.h', 'machine/snapshot/snapshot.h', 'sim/disk/sim_disk.h', 'sim/cluster/absurd_message.h')
+local C = core.load('base/checksum.h', 'base/prng.h', 'raft/types.h', 'wire/entry.h', 'storage/disk/disk.h', 'storage/identity.h',
+  'storage/storage.h', 'machine/snapshot/snapshot.h', 'tools/sim/disk/sim_disk.h', 'tools/sim/cluster/absurd_message.h')
 
 local OK, CORRUPT = 0, 5
 

@@ -4,7 +4,7 @@ local machine = require 'spec.support.machine'
 local membership = require 'spec.support.membership'
 local snapshot = require 'spec.support.snapshot'
 local ffi = core.ffi
-local C = core.load('state/tree.h', 'state/view.h', 'state/key.h', 'sim/disk/sim_disk.h', 'machine/snapshot/compare.h')
+local C = core.load('state/tree.h', 'state/view.h', 'state/key.h', 'tools/sim/disk/sim_disk.h', 'machine/snapshot/compare.h')
 
 local pack = machine.pack
 

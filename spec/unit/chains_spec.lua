@@ -1,6 +1,6 @@
--- The chains of the newest entries (storage/chains.h) outlast the growth of their ring.
+-- The chains of the newest entries (storage/log/chains.h) outlast the growth of their ring.
 local core = require 'spec.support.core'
-local C, ffi = core.load('storage/chains.h'), core.ffi
+local C, ffi = core.load('storage/log/chains.h'), core.ffi
 
 describe('the ring of chains', function()
   it('keeps all chains while it grows, from any first index', function()

@@ -2,7 +2,7 @@
 local core = require 'spec.support.core'
 local seeds = require 'spec.support.seeds'
 local ffi = core.ffi
-local C = core.load('base/latency.h', 'base/zipf.h', 'base/prng.h')
+local C = core.load('tools/bench/latency.h', 'tools/bench/zipf.h', 'base/prng.h')
 
 describe('latencies', function()
   it('give each share of a run, to 1 in 64', function()

@@ -1,7 +1,7 @@
--- Answers that become known in any order leave in the order of their requests (src/net/ordered.h), against a plain model.
+-- Answers that become known in any order leave in the order of their requests (src/net/client/ordered.h), against a plain model.
 local core = require 'spec.support.core'
 local ffi = core.ffi
-local C = core.load('net/ordered.h')
+local C = core.load('net/client/ordered.h')
 
 local function write(buffer, text) C.buffer_append(buffer, text, #text) end
 

@@ -1,7 +1,7 @@
--- Connections send their own bytes and shared blocks in the order in which they were queued (src/net/output.h), against a plain model.
+-- Connections send their own bytes and shared blocks in the order in which they were queued (src/net/socket/output.h), against a plain model.
 local core = require 'spec.support.core'
 local ffi = core.ffi
-local C = core.load('net/output.h')
+local C = core.load('net/socket/output.h')
 
 local function run(seed)
   math.randomseed(seed)

@@ -4,7 +4,7 @@ local core = require 'spec.support.core'
 local ffi = core.ffi
 local file = require 'spec.support.snapshots'
 local seeds = require 'spec.support.seeds'
-local C = core.load('base/checksum.h', 'storage/snapshot_file.h', 'sim/disk/sim_disk.h')
+local C = core.load('base/checksum.h', 'storage/snapshot/snapshot_file.h', 'tools/sim/disk/sim_disk.h')
 
 local OK, CORRUPT, NOT_FOUND, NO_SPACE = 0, tonumber(C.STATUS_CORRUPT), tonumber(C.STATUS_NOT_FOUND), tonumber(C.STATUS_NO_SPACE)
 

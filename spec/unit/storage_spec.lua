@@ -1,7 +1,7 @@
 -- The log on a real directory: histories of writes, cuts and reopenings against a model; torn tails; flipped bytes.
 local core = require 'spec.support.core'
 local ffi = core.ffi
-local C = core.load('base/checksum.h', 'raft/types.h', 'wire/entry.h', 'storage/disk.h', 'storage/identity.h', 'storage/storage.h')
+local C = core.load('base/checksum.h', 'raft/types.h', 'wire/entry.h', 'storage/disk/disk.h', 'storage/identity.h', 'storage/storage.h')
 
 local OK, CORRUPT = 0, 5
 local counter = 0

@@ -5,9 +5,9 @@
 #include "cli/bind.h"
 #include "machine/snapshot/snapshot.h"
 #include "replica/log/committed.h"
-#include "storage/log.h"
-#include "storage/mend.h"
-#include "storage/snapshot_file.h"
+#include "storage/log/log.h"
+#include "storage/repair/mend.h"
+#include "storage/snapshot/snapshot_file.h"
 #include "wire/message.h"
 
 struct walk {
@@ -246,7 +246,7 @@ static enum status read_base(struct disk *disk, raft_index index, struct storage
 }
 
 /* whole_up_to(dir, index of an intact snapshot or 0) -> the entry up to which a damaged log is whole, and the last entry
- * that it is known to have had (storage/mend.h); nothing: the files cannot be read */
+ * that it is known to have had (storage/repair/mend.h); nothing: the files cannot be read */
 static int node_whole_up_to(lua_State *L)
 {
     struct disk *disk = NULL;

@@ -1,4 +1,4 @@
-/* cli/bind_history.c - tidelock.checker: checks histories in the format lin1 (history/text.h). See cli/bind.h. */
+/* cli/bind_history.c - tidelock.checker: checks histories in the format lin1 (tools/history/text.h). See cli/bind.h. */
 #include <time.h>
 
 #include <lauxlib.h>
@@ -8,7 +8,7 @@
 #include "cli/bind.h"
 #include "cli/bind_text.h"
 #include "cli/fields.h"
-#include "history/text.h"
+#include "tools/history/text.h"
 
 static double now(void)
 {

@@ -1,4 +1,4 @@
-/* cli/bind_key.c - tidelock.cluster_key: the texts of key files of clusters (net/cluster_key.h). See cli/bind.h. */
+/* cli/bind_key.c - tidelock.cluster_key: the texts of key files of clusters (net/tls/cluster_key.h). See cli/bind.h. */
 #include <errno.h>
 #include <stdbool.h>
 #include <string.h>
@@ -8,7 +8,7 @@
 
 #include "cli/bind.h"
 #include "cli/paths.h"
-#include "net/cluster_key.h"
+#include "net/tls/cluster_key.h"
 
 static int push(lua_State *L, bool good, struct buffer *text)
 {

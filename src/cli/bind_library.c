@@ -13,7 +13,7 @@
 #include "script/language/lib_utf8.h"
 #include "script/language/libraries.h"
 #include "script/language/value.h"
-#include "script/testing/sim_script.h"
+#include "tools/test/sim_script.h"
 
 #define STATE_TYPE "tidelock.library"
 

@@ -1,11 +1,11 @@
-/* cli/bind_load.c - tidelock.load: a load of requests on nodes (net/load.h). See cli/bind.h. */
+/* cli/bind_load.c - tidelock.load: a load of requests on nodes (tools/bench/load.h). See cli/bind.h. */
 #include <lauxlib.h>
 #include <lua.h>
 
 #include "cli/bind.h"
 #include "cli/fields.h"
-#include "net/load.h"
-#include "net/stream.h"
+#include "tools/bench/load.h"
+#include "net/socket/stream.h"
 
 static const char load_type[] = "tidelock.load"; /* a struct load * */
 

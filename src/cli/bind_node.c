@@ -16,7 +16,7 @@
 #include "machine/code/deploy.h"
 #include "node/node.h"
 #include "script/extension/bundle_build.h"
-#include "storage/snapshot_file.h"
+#include "storage/snapshot/snapshot_file.h"
 #include "storage/storage.h"
 #include "wire/message.h"
 

@@ -6,7 +6,7 @@
 
 #include "base/embed.h"
 #include "cli/bind.h"
-#include "net/page.h"
+#include "net/client/page.h"
 
 static const char folder[] = "lua/help/";
 static const char ending[] = ".md";

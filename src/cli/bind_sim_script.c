@@ -1,11 +1,11 @@
 /* cli/bind_sim_script.c - tidelock.sim_script: runs a scenario script in a separate Lua state
- * (script/testing/sim_script.h), on virtual time. See cli/bind.h.
+ * (tools/test/sim_script.h), on virtual time. See cli/bind.h.
  *
  *   sim_script.play(options) -> kind, exit code     options: source, name, args (a list), seed, nodes, html, quiet, trace,
  *                                              seconds
  *                       -> nil, the error
  *
- * In that state lua/internal/cluster/prelude.lua runs first. It gets a table of the functions below.
+ * In that state lua/tools/cluster/prelude.lua runs first. It gets a table of the functions below.
  */
 #include <errno.h>
 #include <signal.h>
@@ -21,7 +21,7 @@
 #include "cli/bind.h"
 #include "cli/bind_text.h"
 #include "script/language/libraries.h"
-#include "script/testing/sim_script.h"
+#include "tools/test/sim_script.h"
 
 enum { READ_MAX = 64 * 1024 * 1024 };
 static const size_t lua_bytes_max = (size_t)1 << 30;
@@ -240,8 +240,8 @@ static int run(lua_State *S)
 {
     struct sim_script *sim_script = lua_touserdata(S, 1);
     lua_settop(S, 0);
-    if (!bind_embedded(S, "internal.cluster.prelude"))
-        return luaL_error(S, "lua/internal/cluster/prelude.lua is missing");
+    if (!bind_embedded(S, "tools.cluster.prelude"))
+        return luaL_error(S, "lua/tools/cluster/prelude.lua is missing");
     push_host(S, sim_script);
     push_setting(S, play_of(S)->options);
     lua_call(S, 2, 2);

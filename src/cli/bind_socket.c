@@ -14,9 +14,9 @@
 #include <lua.h>
 
 #include "cli/bind.h"
-#include "net/listener.h"
-#include "net/stream.h"
-#include "net/tls.h"
+#include "net/socket/listener.h"
+#include "net/socket/stream.h"
+#include "net/tls/tls.h"
 
 static const char socket_type[] = "tidelock.socket"; /* a struct stream */
 static const char tls_type[] = "tidelock.tls";       /* a struct tls_context * */

@@ -9,7 +9,7 @@
 #include "rows/host_rows.h"
 #include "machine/apply/limits.h"
 #include "machine/membership/membership_private.h"
-#include "script/testing/instrument.h"
+#include "tools/test/instrument.h"
 #include "wire/pack.h"
 
 struct listing {

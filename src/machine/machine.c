@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "base/memory_budget.h"
 #include "base/trace.h"
-#include "machine/apply/changes.h"
+#include "tools/replay/changes.h"
 #include "machine/apply/run_entry.h"
 #include "machine/apply/skip.h"
 #include "machine/code/deploy_private.h"
@@ -24,7 +24,7 @@
 #include "rows/host_rows.h"
 #include "script/language/runtime.h"
 #include "script/language/sandbox.h"
-#include "script/testing/sim_hooks.h"
+#include "tools/test/sim_hooks.h"
 #include "script/host/vm.h"
 #include "state/footprint.h"
 #include "wire/error.h"
@@ -264,7 +264,7 @@ static void give_results(struct machine *machine, const struct entry *entry, enu
                        dropped ? (struct slice){0} : buffer_slice(&machine->result));
 }
 
-/* Works like apply_payload while changes are watched: a command may run twice (machine/apply/changes.h). */
+/* Works like apply_payload while changes are watched: a command may run twice (tools/replay/changes.h). */
 static __attribute__((noinline)) enum vm_outcome apply_watched(struct machine *machine, const struct entry *entry,
                                                                bool skipped)
 {

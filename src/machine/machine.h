@@ -25,7 +25,7 @@ struct machine_options {
      * where a service has none: for tools that try out a service; NULL on a node */
     void (*part_runs)(void *context, struct slice mount, struct slice name);
     void *context;
-    unsigned instruments; /* enum instrument_flags (script/testing/instrument.h): tidelock test's; 0 on a node */
+    unsigned instruments; /* enum instrument_flags (tools/test/instrument.h): tidelock test's; 0 on a node */
     /* By which rules a new machine computes (script/language/runtime.h); 0: by those that every log begins with. And
      * the newest that it is to know: 0: RUNTIME_NEWEST; less plays an older version. */
     uint64_t runtime, runtime_newest;
@@ -198,14 +198,14 @@ void machine_pack_access(const struct machine *machine, struct buffer *out);
  * with a ttl. */
 void machine_pack_rows(const struct machine *machine, struct buffer *out);
 
-/* Appends their indexes as vm_pack_indexes does (script/testing/instrument.h). */
+/* Appends their indexes as vm_pack_indexes does (tools/test/instrument.h). */
 void machine_pack_indexes(const struct machine *machine, struct buffer *out);
 
 /* With the option `instruments`: returns the warning about the service's code that ran since the last call; NULL: no
  * warning. */
 const char *machine_take_remark(struct machine *machine);
 
-/* As vm_last_line does (script/testing/instrument.h). */
+/* As vm_last_line does (tools/test/instrument.h). */
 const char *machine_last_line(const struct machine *machine);
 
 /* As vm_reached_line does. */

@@ -87,9 +87,9 @@ struct machine {
     char timer_failure[256];                                                 /* the first in this process */
     void (*part_runs)(void *context, struct slice mount, struct slice name); /* machine_options */
     void *part_context;
-    /* Called with part_context while the undo list still has an entry's changes (machine/pair.h); NULL on a node */
+    /* Called with part_context while the undo list still has an entry's changes (tools/replay/pair.h); NULL on a node */
     void (*entry_ends)(void *context);
-    /* Whether this entry has armed a timer, where the ids are not the counter's (machine/pair_timers.c); NULL on a node */
+    /* Whether this entry has armed a timer, where the ids are not the counter's (tools/replay/pair_timers.c); NULL on a node */
     bool (*timer_is_new)(const void *context, uint64_t id);
     const void *timer_context;
     struct buffer result;
@@ -103,7 +103,7 @@ struct machine {
     struct digests *digests;
     struct lookahead lookahead;
     struct live *live;       /* machine/apply/live.h; NULL: no live query has run here yet */
-    struct changes *changes; /* machine/apply/changes.h; NULL: none are watched, as on a node */
+    struct changes *changes; /* tools/replay/changes.h; NULL: none are watched, as on a node */
     struct read_notes notes; /* what the live query read that ran last */
 };
 

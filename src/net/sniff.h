@@ -2,7 +2,7 @@
 #ifndef NET_SNIFF_H
 #define NET_SNIFF_H
 
-#include "net/connection.h"
+#include "net/socket/connection.h"
 
 enum sniff_protocol {
     SNIFF_MORE, /* more bytes are needed */

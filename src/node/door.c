@@ -9,9 +9,9 @@
 #include <unistd.h>
 
 #include "base/memory_budget.h"
-#include "net/http.h"
-#include "net/resp.h"
-#include "net/rpc.h"
+#include "net/http/http.h"
+#include "net/resp/resp.h"
+#include "net/rpc/rpc.h"
 #include "node/admin_requests.h"
 #include "node/metrics.h"
 #include "node/node_private.h"

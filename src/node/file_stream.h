@@ -6,7 +6,7 @@
 #ifndef NODE_FILE_STREAM_H
 #define NODE_FILE_STREAM_H
 
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 /* Makes a disk that reads the files of `disk`, a real one, in this way. It borrows `disk` until it is freed. It has only open,
  * close, read_at, size, error and free, and one open file at a time. Reads in another order, and reads that fail directly,

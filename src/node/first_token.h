@@ -15,7 +15,7 @@
 #include "node/secure.h"
 #include "replica/replica.h"
 
-/* The number of these requests of the node's own. Calls of clients have larger ones (net/client.c). */
+/* The number of these requests of the node's own. Calls of clients have larger ones (net/client/client.c). */
 enum { FIRST_TOKEN_CALL = 2 };
 
 struct first_token {

@@ -21,7 +21,7 @@
 #include "node/relief.h"
 #include "node/worker.h"
 #include "replica/jobs.h"
-#include "storage/overlap.h"
+#include "storage/log/overlap.h"
 
 enum {
     SUBMIT_US_MAX = 1000, /* if io_submit takes longer, the thread gets the next few writes */

@@ -1,7 +1,7 @@
 /* node/log_appends.h - the loop writes small appends to the log itself, by Linux AIO. Private to node/.
  *
  * That saves waking the log thread, and being woken by it. The loop borrows the storage from the sleeping thread until the
- * disk has answered. The thread gets all that the kernel cannot begin at once. Where that pays (storage/overlap.h), a second
+ * disk has answered. The thread gets all that the kernel cannot begin at once. Where that pays (storage/log/overlap.h), a second
  * append begins while the first is out. The two end in their order.
  *
  * io_submit can sleep, in spite of RWF_NOWAIT: for the journal of ext4, or in a frozen file system. Another thread runs the

@@ -7,7 +7,7 @@
 #ifndef NODE_METRICS_H
 #define NODE_METRICS_H
 
-#include "net/client.h"
+#include "net/client/client.h"
 
 struct log_job;
 struct metrics;

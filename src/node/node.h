@@ -11,7 +11,7 @@
 
 #include "base/slice.h"
 #include "base/trace.h"
-#include "net/page.h"
+#include "net/client/page.h"
 #include "node/secure.h"
 #include "replica/replica.h"
 

@@ -4,9 +4,9 @@
 
 #include <ev.h>
 
-#include "net/client.h"
-#include "net/connection.h"
-#include "net/listener.h"
+#include "net/client/client.h"
+#include "net/socket/connection.h"
+#include "net/socket/listener.h"
 #include "net/sniff.h"
 #include "node/door.h"
 #include "node/first_token.h"

@@ -7,7 +7,7 @@
 #ifndef NODE_NOTABLE_H
 #define NODE_NOTABLE_H
 
-#include "net/client.h"
+#include "net/client/client.h"
 
 enum {
     NOTABLE_MAX = 50,

@@ -10,11 +10,11 @@
 #include "base/memory.h"
 #include "node/node_private.h"
 #include "node/read_ahead.h"
-#include "replica/mend/open.h"
+#include "replica/repair/open.h"
 #include "replica/shared/formation.h"
 #include "replica/restore/restore.h"
 #include "script/module/bundle.h"
-#include "storage/mend.h"
+#include "storage/repair/mend.h"
 #include "wire/pack.h"
 
 int node_refuse(struct node *node, int exit_code, const char *sentence)

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "base/escape.h"
-#include "net/tls.h"
+#include "net/tls/tls.h"
 #include "node/node_private.h"
 
 enum {

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 
 #include "base/slice.h"
-#include "net/stream.h"
+#include "net/socket/stream.h"
 
 struct connection;
 struct node;

@@ -19,7 +19,7 @@
 
 #include "replica/replica.h"
 
-/* The number of the node's own tidelock.ready. Calls of clients have larger ones (net/client.c). */
+/* The number of the node's own tidelock.ready. Calls of clients have larger ones (net/client/client.c). */
 enum { SERVICE_MANAGER_CALL = 1 };
 
 struct service_manager {

@@ -14,7 +14,7 @@
 #define NODE_WATCH_H
 
 #include "base/owners.h"
-#include "net/client.h"
+#include "net/client/client.h"
 
 struct node;
 struct watch;

@@ -14,11 +14,11 @@
 #include "replica/log/compact.h"
 #include "replica/log/pack_log.h"
 #include "replica/log/startup.h"
-#include "replica/mend/mend_jobs.h"
+#include "replica/repair/mend_jobs.h"
 #include "replica/replica.h"
 #include "replica/shared/log_cache.h"
 #include "storage/names.h"
-#include "storage/removed.h"
+#include "storage/repair/removed.h"
 
 static void drop(struct log_job *job, struct disk *disk, const char *name)
 {
@@ -45,7 +45,7 @@ static void run_identity(struct log_job *job, struct disk *disk)
 }
 
 /* The first look that misses the file leaves it at that. Somebody may be removing the whole directory, and an identity
- * there would hide that (storage/disk_posix.c). */
+ * there would hide that (storage/disk/disk_posix.c). */
 static void look_at_identity(struct log_job *job, struct disk *disk)
 {
     if (job->identity_missed > 0 && !identity_put_back(disk, &job->identity) && job->identity_missed == 1)

@@ -13,9 +13,9 @@
 #include "machine/snapshot/snapshot.h"
 #include "replica/log/committed.h"
 #include "rows/read_notes.h"
-#include "storage/mend.h"
-#include "storage/past.h"
-#include "storage/snapshot_file.h"
+#include "storage/repair/mend.h"
+#include "storage/archive/past.h"
+#include "storage/snapshot/snapshot_file.h"
 #include "storage/storage.h"
 #include "wire/message.h"
 
@@ -33,7 +33,7 @@ enum log_job_type {
     LOG_JOB_CUT_TORN, /* ends the damaged log before its torn last frame */
     LOG_JOB_REWRITE,  /* replaces the damaged log by one that has at least the entry `first` */
     LOG_JOB_ADOPT,    /* beside a damaged log: stores fetch.term, and publishes the received snapshot `publish` */
-    LOG_JOB_KEEP,     /* the snapshot of index `last` becomes a file of the past (storage/past.h) */
+    LOG_JOB_KEEP,     /* the snapshot of index `last` becomes a file of the past (storage/archive/past.h) */
     LOG_JOB_PAST,     /* how far the past reaches: `got` is its base, and its snapshots are added to `records` */
     LOG_JOB_LOCATE    /* where the entries from `first` on are, for a client */
 };

@@ -142,9 +142,9 @@ struct replica_snapshots {
     uint64_t scrub_rate;  /* bytes a second at which the newest file is read again; 0: only when it is suspected */
     uint64_t scrub_ms;    /* between the beginnings of two such passes, at least */
     bool zstd;
-    bool packs;              /* segments that are mostly padding (replica/log/pack_log.h) */
-    bool tends_past;         /* it looks for files of the past (storage/past.h), and removes what is too much */
-    uint64_t past_bytes;     /* that these may take; 0: none are kept */
+    bool packs;          /* segments that are mostly padding (replica/log/pack_log.h) */
+    bool tends_past;     /* it looks for files of the past (storage/archive/past.h), and removes what is too much */
+    uint64_t past_bytes; /* that these may take; 0: none are kept */
     uint64_t past_snapshots; /* or as much as so many snapshots take, if that is more */
     uint64_t
         past_entries; /* after the last snapshot, if the state is small beside them: replays are short then; 0: off */

@@ -10,7 +10,7 @@
 #include "machine/apply/access.h"
 #include "machine/catalog.h"
 #include "replica/members/data.h"
-#include "replica/mend/data.h"
+#include "replica/repair/data.h"
 #include "replica/replica.h"
 #include "replica/requests/data.h"
 #include "replica/shared/gate.h"

@@ -3,9 +3,9 @@
 
 #include "base/memory_budget.h"
 #include "replica/log/compact.h"
-#include "replica/mend/borrow.h"
-#include "replica/mend/fetch.h"
-#include "replica/mend/watch.h"
+#include "replica/repair/borrow.h"
+#include "replica/repair/fetch.h"
+#include "replica/repair/watch.h"
 #include "replica/replica_private.h"
 #include "replica/shared/clock.h"
 #include "replica/shared/peers.h"
@@ -195,7 +195,7 @@ static void pack_parked(const struct replica *replica, struct buffer *out)
     pack_field_text(out, "parked_why", slice_text(parked != NULL ? parked : ""));
 }
 
-/* Files that somebody has removed (storage/removed.h). */
+/* Files that somebody has removed (storage/repair/removed.h). */
 static void pack_removed(const struct replica *replica, struct buffer *out)
 {
     const bool holds = compact_holds_removed(replica) != STATUS_OK;
@@ -271,7 +271,7 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     /* its disk nearly is: it takes no more entries */
     const bool tells_full = replica->raft != NULL;
     pack_field_boolean(out, "full", tells_full && compact_refuses(replica));
-    /* a file that it cannot put back (storage/removed.h): it must not be stopped */
+    /* a file that it cannot put back (storage/repair/removed.h): it must not be stopped */
     pack_field_boolean(out, "holds_removed", compact_holds_removed(replica) != STATUS_OK);
     pack_field_u64(out, "id", replica->identity.id);
     pack_field_u64(out, "last", raft.last_log_index);

@@ -6,11 +6,11 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "storage/log.h"
-#include "storage/mend.h"
-#include "storage/packing.h"
-#include "storage/past_files.h"
-#include "storage/snapshot_file.h"
+#include "storage/log/log.h"
+#include "storage/repair/mend.h"
+#include "storage/log/packing.h"
+#include "storage/archive/past_files.h"
+#include "storage/snapshot/snapshot_file.h"
 #include "storage/vote_file.h"
 
 enum {

@@ -13,7 +13,7 @@
 #define STORAGE_NAMES_H
 
 #include "raft/types.h"
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 #define NAMES_ASIDE "before-recover." /* the prefix of the files that `recover` has set aside */
 

@@ -6,9 +6,9 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "storage/packing.h"
-#include "storage/rewrite.h"
-#include "storage/snapshot_file.h"
+#include "storage/log/packing.h"
+#include "storage/repair/rewrite.h"
+#include "storage/snapshot/snapshot_file.h"
 #include "storage/storage_private.h"
 
 /* --- results of the scan ------------------------------------------------------------------------------------------ */

@@ -2,10 +2,10 @@
 #ifndef STORAGE_STORAGE_PRIVATE_H
 #define STORAGE_STORAGE_PRIVATE_H
 
-#include "storage/chains.h"
-#include "storage/index.h"
-#include "storage/past_files.h"
-#include "storage/tail.h"
+#include "storage/log/chains.h"
+#include "storage/log/index.h"
+#include "storage/archive/past_files.h"
+#include "storage/log/tail.h"
 #include "storage/vote_file.h"
 
 struct frame_room {
@@ -30,7 +30,7 @@ struct storage {
     bool kept;                 /* a segment was freed, but the directory sync after it failed */
     struct frame_room frame;   /* for the frame that is being made */
     struct frame_room beside;  /* has the older one while two appends are out */
-    raft_index notable_framed; /* the notable entry (storage/index.h) that was last put into a frame; 0: none */
+    raft_index notable_framed; /* the notable entry (storage/log/index.h) that was last put into a frame; 0: none */
     char why[640];
     enum status failure; /* the status that all writes return after the log has failed */
     char last_words[640];

@@ -12,14 +12,14 @@
 #define STORAGE_VOTE_FILE_H
 
 #include "raft/types.h"
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 #define VOTE_FILE "vote"
 enum { VOTE_FILE_BYTES = 2 * DISK_BLOCK_BYTES };
 
 struct vote_file {
     struct disk_file *file;
-    enum status unnamed; /* not OK: it was removed, and this is why it is not back (storage/removed.h) */
+    enum status unnamed; /* not OK: it was removed, and this is why it is not back (storage/repair/removed.h) */
     uint8_t *block;      /* aligned */
     uint64_t counter;
     raft_term term;

@@ -1,4 +1,4 @@
-// The real cores in WebAssembly, under their stepper (src/sim/cores/stepper.h, src/sim/lab/lab.h). Nothing here needs a browser.
+// The real cores in WebAssembly, under their stepper (src/tools/sim/cores/stepper.h, src/tools/lab/lab.h). Nothing here needs a browser.
 
 // The arguments of the stepper's functions. L: 64 bits; n: a size or a flag; p: a place on a way, from 1; t: a text; s: a standing.
 const ARGUMENTS = {
@@ -75,7 +75,7 @@ class Core {
     return c[`stepper_${name}`](stepper, ...values.map((value, i) => convert[ARGUMENTS[name][i]](value)))
   }
 
-  // Makes a call as lua/internal/scenario/record.lua notes it. -> { result, said: the lines of the narrative, "ID what" }
+  // Makes a call as lua/tools/sim/scenario/record.lua notes it. -> { result, said: the lines of the narrative, "ID what" }
   // A failed CHECK ends the cores: `ended` says why, and only a call of 'new' does anything from then on.
   call([name, ...values]) {
     if (this.ended && name !== 'new') return { said: [] }

@@ -1,4 +1,4 @@
-// A play on the cores: the steps of a lesson (lua/internal/scenario/record.lua), and from any of them on moves by hand. A step back makes all
+// A play on the cores: the steps of a lesson (lua/tools/sim/scenario/record.lua), and from any of them on moves by hand. A step back makes all
 // calls before it again. Each move by hand is a line of the scenario language, so `tidelock sim` can repeat a play.
 // Nothing here needs a browser.
 

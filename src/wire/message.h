@@ -121,7 +121,7 @@ struct message_snapshot {
     raft_index index; /* 0: none */
     raft_term term;
     uint64_t bytes;
-    struct hash128 hash; /* of the whole file (storage/snapshot_file.h) */
+    struct hash128 hash; /* of the whole file (storage/snapshot/snapshot_file.h) */
     uint64_t head_hash;  /* XXH3-64 of the file's head: a receiver that restarted knows only this */
 };
 

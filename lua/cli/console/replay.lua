@@ -1,8 +1,8 @@
 -- cli/console/replay.lua: the back end of `tidelock at`: a machine in this process, which applies a cluster's entries again.
 --
--- To go back it builds the state anew (internal/past.lua). It applies the last entry of each move by itself, to see what that does.
-local call, cli, past, sys = require 'cli.call', require 'cli.cli', require 'internal.past', require 'tidelock.sys'
-local changes, debugger = require 'internal.native.changes', require 'internal.native.debugger'
+-- To go back it builds the state anew (tools/replay/past.lua). It applies the last entry of each move by itself, to see what that does.
+local call, cli, past, sys = require 'cli.call', require 'cli.cli', require 'tools.replay.past', require 'tidelock.sys'
+local changes, debugger = require 'tools.native.changes', require 'tools.native.debugger'
 local escape, terminal, wire = require 'internal.escape', require 'tidelock.terminal', require 'tidelock.wire'
 local debug, show, travel = require 'cli.console.debug', require 'cli.console.show', require 'cli.console.travel'
 
@@ -114,7 +114,7 @@ local function apply_next(self, pace)
   return self.went_on
 end
 
--- Returns the entry that was applied last, with the `writes` of internal/native/changes.lua.
+-- Returns the entry that was applied last, with the `writes` of tools/native/changes.lua.
 function replay:last_entry()
   local entry = self.entry
   if not entry.writes then

@@ -1,4 +1,4 @@
--- cli/console/values.lua: writes the values of a stopped service (src/script/testing/peek.h) as Lua would, and reads paths into them.
+-- cli/console/values.lua: writes the values of a stopped service (src/tools/replay/peek.h) as Lua would, and reads paths into them.
 local escape, show, wire = require 'internal.escape', require 'cli.console.show', require 'tidelock.wire'
 
 local values = {}

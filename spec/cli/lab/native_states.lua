@@ -1,7 +1,7 @@
 -- spec/cli/lab/native_states.lua: says how the binary's cores stand after each line of some scenarios, for wasm.mjs beside it.
 --
 --   tidelock run spec/cli/lab/native_states.lua FOLDER FILE...     writes FOLDER/NAME.states: for each line its number, a blank, and JSON
-local record, wire = require 'internal.scenario.record', require 'tidelock.wire'
+local record, wire = require 'tools.sim.scenario.record', require 'tidelock.wire'
 
 local MESSAGES = 3 -- of each way
 

@@ -4,7 +4,7 @@
 package.path = './?.lua;' .. package.path
 local programs = require 'spec.support.programs'
 local sys, test, wire = require 'tidelock.sys', require 'tidelock.test', require 'tidelock.wire'
-local files, node, service = require 'lint.files', require 'tidelock.node', require 'lint.service'
+local files, node, service = require 'tools.check.files', require 'tidelock.node', require 'tools.check.service'
 
 local COMMAND, NOW = 4, 1700000000000
 local directory = assert(sys.tmpdir())

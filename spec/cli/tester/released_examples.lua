@@ -2,7 +2,7 @@
 --
 -- Two hosts get the same random calls. One goes on with the old file, the other deploys today's in the middle. They answer alike to the end,
 -- and tell of the same events.
-local random_calls, test = require 'internal.testing.random_calls', require 'tidelock.test'
+local random_calls, test = require 'tools.test.random_calls', require 'tidelock.test'
 local node, wire = require 'tidelock.node', require 'tidelock.wire'
 
 local OLD, SEEDS, CALLS = 'spec/fixtures/0.1.0/examples/', 8, 200

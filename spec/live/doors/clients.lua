@@ -6,7 +6,7 @@
 --
 -- err: { code, definite }. Answers name no request. So if a connection breaks, or the time is over, the outcome of all that has no answer is
 -- unknown. Only what was never sent has certainly not happened.
-local sys, json, tasks = require 'tidelock.sys', require 'tidelock.json', require 'internal.cluster.tasks'
+local sys, json, tasks = require 'tidelock.sys', require 'tidelock.json', require 'tools.cluster.tasks'
 
 local client, protocols = {}, {}
 client.__index = client

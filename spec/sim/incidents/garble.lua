@@ -1,5 +1,5 @@
 -- garble.lua: changes the records of an incident at random. Each is then refused, or gives a script that Lua can load, or ends with a sentence.
-local check, script, wire = require 'internal.incident.record'.check, require 'internal.incident.script', require 'tidelock.wire'
+local check, script, wire = require 'tools.incident.record'.check, require 'tools.incident.script', require 'tidelock.wire'
 
 local WRONG = { -1, 0.5, 1 / 0, 0 / 0, 'text', true, {}, { {} } }
 local WORDS = { '', 'role', 'timeout', 'up', 'down', 'unheard', 'unsent', 'write', 'pause', 'leader', 'candidate', 'follower', 'pre-candidate',

@@ -1,8 +1,8 @@
 -- seeds.lua KIND FIRST LAST DIRECTORY: for each seed, lets a fault strike a simulated cluster under load, writes the incident from the nodes'
 -- recorders into DIRECTORY, and plays it. Prints the time line and the comparison of each. Ends with 1 at the first that differs.
 -- With a number TRIES behind these, it first garbles the records so often (garble.lua).
-local world, machine, native = require 'internal.native.world', require 'internal.native.machine', require 'internal.native.incident'
-local story, script = require 'internal.incident.story', require 'internal.incident.script'
+local world, machine, native = require 'tools.native.world', require 'tools.native.machine', require 'tools.native.incident'
+local story, script = require 'tools.incident.story', require 'tools.incident.script'
 local wire, sys, deploy = require 'tidelock.wire', require 'tidelock.sys', require 'internal.deploy'
 
 local HERE = arg[0]:match '^.*/'
@@ -185,7 +185,7 @@ function kinds.text(id)
   end
 end
 
--- The past, as internal/past.lua gives it, from the log that the world has kept.
+-- The past, as tools/replay/past.lua gives it, from the log that the world has kept.
 local function source()
   local entries, self = native.entries(native.log(w)), {}
   function self.reach() return { first = 1, last = #entries } end
@@ -218,7 +218,7 @@ local function record(seed, kind, path)
   local records, directory = {}, path:gsub('lua$', 'files')
   for _, id in ipairs(ids) do
     local one = native.recorded(w, id)
-    records[id] = one and assert(require 'internal.incident.record'.check(one, id))
+    records[id] = one and assert(require 'tools.incident.record'.check(one, id))
     if one then one.offset = math.random() * 2 - one.now end -- clocks are never matched exactly
   end
   assert(sys.private_directory(directory))

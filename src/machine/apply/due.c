@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
-#include "machine/apply/changes.h"
+#include "tools/replay/changes.h"
 #include "machine/apply/run_entry.h"
 #include "rows/host_rows.h"
 #include "machine/machine_private.h"

@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/memory_budget.h"
 #include "base/trace.h"
-#include "machine/apply/changes.h"
+#include "tools/replay/changes.h"
 #include "machine/apply/failures.h"
 #include "machine/apply/refused.h"
 #include "machine/apply/session.h"

@@ -3,13 +3,13 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
-#include "machine/apply/changes.h"
+#include "tools/replay/changes.h"
 #include "machine/apply/limits.h"
 #include "machine/apply/live.h"
 #include "machine/membership/membership_private.h"
 #include "rows/host_rows.h"
 #include "script/language/runtime.h"
-#include "script/testing/instrument.h"
+#include "tools/test/instrument.h"
 
 uint64_t machine_runtime_newest(const struct machine_options *options)
 {

@@ -5,7 +5,7 @@
  *     machine_freeze ---- frozen -----> snapshot_take: write, read back, verify ----> machine_thaw
  *                                       snapshot_build: a whole new machine ---- machine_swap, then machine_free elsewhere
  *
- * A file (storage/snapshot_file.h) has a head, the host's rows and then those of indexes as they are (section 1), and
+ * A file (storage/snapshot/snapshot_file.h) has a head, the host's rows and then those of indexes as they are (section 1), and
  * the service's maps in the format of the cluster (section 2): canonical MessagePack rows, or the output of the format
  * module's `write`. The format is a row of the tree like all code, so all nodes write the same bytes for the same state.
  */
@@ -15,7 +15,7 @@
 #include <stdatomic.h>
 
 #include "machine/machine.h"
-#include "storage/snapshot_file.h"
+#include "storage/snapshot/snapshot_file.h"
 
 enum { SNAPSHOT_SECTION_HOST = 1, SNAPSHOT_SECTION_SERVICE = 2, SNAPSHOT_FORMAT_NAME_MAX = 64 };
 

@@ -147,7 +147,7 @@ static raft_index find_promised(const struct replica *replica, const struct mess
 static bool has_forgotten(const struct replica *replica, const struct message_hello *hello, const struct peer *peer,
                           char text[REASON_BYTES])
 {
-    /* A node that has lost the end of its log bounds the loss by its term (mend/fetch.c), so that must not be old. */
+    /* A node that has lost the end of its log bounds the loss by its term (repair/fetch.c), so that must not be old. */
     if (hello->last_index == RAFT_NUMBER_MAX && hello->term != 0 && hello->term < peer->held_term) {
         snprintf(text, REASON_BYTES,
                  "its term is %llu, and it has acknowledged entries of term %llu: its data directory is an older "

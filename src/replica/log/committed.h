@@ -3,13 +3,13 @@
  * A committed entry stays committed. A node that comes back alone can apply entries up to the noted one and answer
  * stale reads, though no other node says how far the log is committed. It also keeps them when a leader never had them
  * (replica/links/hello.c). The note is a file of its own in the data directory. The node writes it when it ends, and
- * between writes (maintain.c). It alone shows that a log has lost its last frames (mend/open.c).
+ * between writes (maintain.c). It alone shows that a log has lost its last frames (repair/open.c).
  */
 #ifndef REPLICA_LOG_COMMITTED_H
 #define REPLICA_LOG_COMMITTED_H
 
 #include "raft/types.h"
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 struct replica;
 

@@ -12,7 +12,7 @@
  * All these are bytes on the disk. A single small command fills a block, until its segment is packed
  * (replica/log/pack_log.h). Then the log is measured again, and the padding counts no more.
  *
- * The past (storage/past.h) counts as free space for that share. It may take a quarter of what would be free without
+ * The past (storage/archive/past.h) counts as free space for that share. It may take a quarter of what would be free without
  * it, beyond the next snapshot and two segments. So it shrinks as the disk fills, and is gone before room is scarce.
  *
  * If there is no room for one more snapshot, or a leader's snapshot or entry found none, the log keeps no entries behind
@@ -36,8 +36,8 @@
 #include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
-#include "storage/packing.h"
-#include "storage/removed.h"
+#include "storage/log/packing.h"
+#include "storage/repair/removed.h"
 
 enum {
     LAG_BYTES_LEAST = 64 * 1024 * 1024,

@@ -68,7 +68,7 @@ bool compact_term_is_stalled(struct replica *replica);
  * it measures when it writes. */
 bool compact_looks_full(const struct replica *replica);
 
-/* For people: why this node takes no entries until it has put a removed file back (storage/removed.h); OK: it holds none. */
+/* For people: why this node takes no entries until it has put a removed file back (storage/repair/removed.h); OK: it holds none. */
 enum status compact_holds_removed(const struct replica *replica);
 
 /* For people: it holds one, and room would not help. Such a node acts as on a full disk, but must not call its disk full. */

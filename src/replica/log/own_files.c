@@ -5,8 +5,8 @@
 
 #include "replica/log/startup.h"
 #include "replica/shared/formation.h"
-#include "storage/log.h"
-#include "storage/past.h"
+#include "storage/log/log.h"
+#include "storage/archive/past.h"
 
 /* The first entry in the files of the log. */
 struct first_entry {

@@ -8,7 +8,7 @@
 #include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
 #include "script/language/runtime.h"
-#include "storage/packing.h"
+#include "storage/log/packing.h"
 
 void pack_log_run(struct log_job *job, struct storage *storage, struct disk *disk)
 {

@@ -1,4 +1,4 @@
-/* replica/log/pack_log.h - has the log thread pack segments that are mostly padding (storage/packing.h).
+/* replica/log/pack_log.h - has the log thread pack segments that are mostly padding (storage/log/packing.h).
  *
  * Private to replica/. A measurement (replica/log/compact.h) says that there is such a segment. One step is out at a
  * time, so a write waits for one at most. A node packs only while it knows a leader: elections need the disk.

@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "base/trace.h"
 #include "replica/log/notes.h"
-#include "storage/past.h"
+#include "storage/archive/past.h"
 #include "wire/pack.h"
 
 enum { READ_BYTES = 1024 * 1024 };

@@ -1,4 +1,4 @@
-/* replica/log/remake.h - a start makes a snapshot anew from the node's past (storage/past.h), in place of one that is
+/* replica/log/remake.h - a start makes a snapshot anew from the node's past (storage/archive/past.h), in place of one that is
  * damaged or gone. Private to replica/.
  *
  * It begins with the newest whole snapshot of the past, or with the first entry, and applies the entries from there on.

@@ -10,7 +10,7 @@
  * (replica/state/rebuild.c). Then startup removes no finished snapshot.
  *
  * A log that begins after the newest snapshot is refused here, unless the past leads to it. Its first files may be what is
- * missing, with entries that are not committed, so it counts as damaged (replica/mend/open.h).
+ * missing, with entries that are not committed, so it counts as damaged (replica/repair/open.h).
  */
 #ifndef REPLICA_LOG_STARTUP_H
 #define REPLICA_LOG_STARTUP_H
@@ -29,7 +29,7 @@ struct replica_recovered {
     struct machine *machine;          /* as the snapshot has it, or a new one; the caller's */
     struct message_snapshot file;     /* index 0: there is no snapshot */
     uint64_t stamp_ms;                /* cluster time at the snapshot */
-    struct mend *mend;                /* not NULL: the log is damaged (replica/mend/open.h) */
+    struct mend *mend;                /* not NULL: the log is damaged (replica/repair/open.h) */
     char log_damage[300];             /* then: file, offset, and what is wrong there */
     bool misses_file;                 /* then: the log begins after the newest snapshot */
     raft_index spoiled;               /* then: the index of the newest snapshot if that is damaged, too; else 0 */

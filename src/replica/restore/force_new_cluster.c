@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "replica/log/notes.h"
-#include "replica/mend/open.h"
+#include "replica/repair/open.h"
 #include "replica/restore/restore.h"
 #include "replica/restore/restore_private.h"
 #include "replica/shared/formation.h"

@@ -25,7 +25,7 @@ struct send {
     bool dialling;                /* a link for the pieces is being made */
     bool failed;                  /* the file could not be read, and that was logged */
     struct link *bulk;
-    bool lent;           /* the peer mends its log, and this node need not lead (mend/borrow.h) */
+    bool lent;           /* the peer mends its log, and this node need not lead (repair/borrow.h) */
     bool rebuild;        /* the follower lacks no entries: it wants the state (state/rebuild.c) */
     raft_index need;     /* it has asked for a snapshot that includes this entry, */
     uint64_t need_until; /* and counts as waiting for one until this boot_ms */

@@ -3,7 +3,7 @@
  * The follower pulls: it says how far it is after each piece that it has written, and whenever the offer is repeated.
  * It fetches only the file of the offer, and reuses the part of it that an earlier start left. Nothing of this node
  * changes until the whole file has become a state with the right digest. replica/state/replace.c then replaces the
- * present state. A node that mends its log fetches from any peer, and starts again (replica/mend/borrow.h).
+ * present state. A node that mends its log fetches from any peer, and starts again (replica/repair/borrow.h).
  */
 #include "replica/snapshot/receive.h"
 

@@ -8,7 +8,7 @@
  * follower has caught up with the newest snapshot, or they are too many (replica/log/compact.c): then a newer snapshot
  * follows. The leader gives up on a follower without progress.
  *
- * Any node lends its file to a peer that mends its log (replica/mend/borrow.h). It keeps no entries for that peer, and
+ * Any node lends its file to a peer that mends its log (replica/repair/borrow.h). It keeps no entries for that peer, and
  * lets go when the link for the pieces ends.
  */
 #include "replica/snapshot/send.h"

@@ -253,7 +253,7 @@ void vm_mounts(const struct vm *vm,
                             struct hash128 hash),
                void *context);
 
-/* --- for tests and tools: no node calls these (script/testing/instrument.h) ------------------------------------------------ */
+/* --- for tests and tools: no node calls these (tools/test/instrument.h) ------------------------------------------------ */
 
 /* The sum of all that calls have charged to their budgets so far. */
 uint64_t vm_spent(const struct vm *vm);

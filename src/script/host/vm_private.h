@@ -65,7 +65,7 @@ struct vm_mount {
     int apply_ref;       /* LUA_NOREF: dispatched by tables */
     int query_ref;
     int init_ref;
-    int workload_ref;  /* these three are for script/testing/sim_hooks.c */
+    int workload_ref;  /* these three are for tools/test/sim_hooks.c */
     int invariant_ref; /* the module's function */
     int hold_ref;      /* what calls it; LUA_NOREF until it is needed */
     int on_expire_ref;

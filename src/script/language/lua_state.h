@@ -141,7 +141,7 @@ struct vm {
     int index_task_ref;            /* index.c: index_run_task as a Lua function */
     struct index_work *index_work; /* index.c: scratch; NULL: not needed yet */
 
-    /* --- script/testing/ --- */
+    /* --- tools/test/ --- */
 
     const struct test_hooks *test_hooks; /* NULL on a node */
     unsigned instruments;                /* enum instrument_flags */

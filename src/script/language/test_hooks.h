@@ -1,7 +1,7 @@
 /* script/language/test_hooks.h - what a host calls while a service is tried out, and never on a node: there
  * vm.test_hooks is NULL.
  *
- * script/testing/instrument.h has the functions. Nothing that a service sees may depend on them. Private to script/.
+ * tools/test/instrument.h has the functions. Nothing that a service sees may depend on them. Private to script/.
  */
 #ifndef SCRIPT_LANGUAGE_TEST_HOOKS_H
 #define SCRIPT_LANGUAGE_TEST_HOOKS_H

@@ -1,4 +1,4 @@
-/* script/module/args_private.h - what a declaration of arguments has become: args.c, args_push.c, random_args.c. Private to
+/* script/module/args_private.h - what a declaration of arguments has become: args.c, args_push.c, tools/test/random_args.c. Private to
  * script/. */
 #ifndef SCRIPT_MODULE_ARGS_PRIVATE_H
 #define SCRIPT_MODULE_ARGS_PRIVATE_H

@@ -13,7 +13,7 @@ enum status lexer_check(struct slice source, const char *name, uint64_t rules, s
                         void (*required)(void *context, struct slice module, unsigned line),
                         void *context) MUST_USE;
 
-/* Like lexer_check, for a scenario script (script/testing/sim_script.h): it may use any name, and fails when it runs
+/* Like lexer_check, for a scenario script (tools/test/sim_script.h): it may use any name, and fails when it runs
  * if a name is missing. */
 enum status lexer_check_script(struct slice source, const char *name, struct buffer *why) MUST_USE;
 

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "base/zipf.h"
+#include "tools/bench/zipf.h"
 #include "loadgen.h"
 
 enum { DRAWS = 32 }; /* of a second key, until it differs from the first */

@@ -1,7 +1,7 @@
 /* spec/bench/peers/loadgen/latency.c - the latencies of a run: a histogram; and, for those who want it, every single one. */
 #include <stdio.h>
 
-#include "base/latency.h"
+#include "tools/bench/latency.h"
 #include "loadgen.h"
 
 static struct latencies latencies;

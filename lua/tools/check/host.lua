@@ -1,0 +1,293 @@
+-- tools/check/host.lua: the host's API for modules: the fields of ctx, the methods of maps, and the rules for calling them.
+local declared, parameters = require 'tools.check.args', require 'tools.check.parameters'
+local schemas, value, words = require 'tools.check.rows', require 'tools.check.value', require 'tools.check.words'
+
+local host = {}
+
+-- For each function: the least and the most arguments, their kinds (tools/check/parameters.lua), its result, and whether it changes anything.
+-- optional: the first arguments may be nil.
+local functions = {
+  fail = { 1, 3, takes = 'code message data' }, log = { 1, takes = 'format' }, random = { 0, 2, takes = 'whole whole', gives = value.number },
+  uuid = { 0, 0, gives = value.text, writes = true },
+  call = { 1, takes = 'name' }, map = { 0, 0 }, id = { 0, 0, gives = value.number, writes = true },
+  at = { 2, takes = 'time timer', gives = value.number, writes = true },
+  after = { 2, takes = 'duration timer', gives = value.number, writes = true },
+  cancel = { 1, 1, takes = 'id', gives = value.boolean, optional = true, writes = true },
+  emit = { 1, 3, takes = 'topic event_key data', writes = true },
+}
+local facts = { index = true, term = true, now = true, session = true, user = true }
+
+local rows = value.host('loop', 'rows', '')
+
+local methods = {
+  get = { 1, 1, takes = 'key', gives = value.copy }, has = { 1, 1, takes = 'key', gives = value.boolean },
+  put = { 2, 3, takes = 'key value put_options', gives = value.nothing, writes = true },
+  del = { 1, 1, takes = 'key', gives = value.boolean, writes = true }, take = { 1, 1, takes = 'key', gives = value.copy, writes = true },
+  add = { 2, 4, takes = 'key number add_field put_options', gives = value.number, writes = true },
+  insert = { 2, 3, takes = 'key value put_options', writes = true }, patch = { 2, 2, takes = 'key fields', gives = value.copy, writes = true },
+  need = { 1, 3, takes = 'key code message', gives = value.copy },
+  update = { 2, 2, takes = 'key change', gives = value.copy, writes = true },
+  clear = { 0, 2, takes = 'prefix clear_options', gives = value.number, writes = true },
+  len = { 0, 1, takes = 'prefix', gives = value.number },
+  first = { 0, 1, takes = 'prefix' }, last = { 0, 1, takes = 'prefix' }, pairs = { 0, 2, takes = 'prefix loop_options', gives = rows },
+  range = { 0, 3, takes = 'key key loop_options', gives = rows }, page = { 0, 1, takes = 'page_options' },
+  list = { 0, 1, takes = 'list_options' }, sum = { 0, 1, takes = 'sum_options', gives = value.number },
+}
+
+-- The methods that only a map with indexes has.
+local of_indexes = {
+  by = { 1, 3, takes = 'name selector by_options', gives = rows }, count = { 1, 2, takes = 'name selector', gives = value.number },
+  one = { 1, 2, takes = 'name selector' },
+}
+
+-- Returns the names of the indexes that a map declares, { name = true }; nil: none.
+local function indexes(module, map)
+  local state = type(module.table.state) == 'table' and module.table.state[map]
+  if type(state) ~= 'table' then return nil end
+  local out = {}
+  for name in pairs(state.index or {}) do out[name] = true end
+  for _, name in ipairs(state.unique or {}) do out[name] = true end
+  return next(out) and out
+end
+
+-- Names in other systems, and the function here that does the same.
+local meant = {
+  method = { remove = 'del', delete = 'del', set = 'put', save = 'put', merge = 'patch', count = 'len', size = 'len', exists = 'has',
+    contains = 'has', incr = 'add', increment = 'add', each = 'pairs', ipairs = 'pairs', iterate = 'pairs', pop = 'take', find = 'get' },
+  ctx = { time = 'now', error = 'fail', rand = 'random', state = 'db', maps = 'db', timer = 'after', publish = 'emit', event = 'emit',
+    guid = 'uuid', print = 'log' },
+}
+
+-- The fields of ctx in each kind of call: { field = true }.
+local fields_of = {
+  workload = { random = true, now = true, client = true, map = true, log = true, fail = true },
+  policy = { db = true, index = true, log = true, now = true, random = true },
+}
+
+local function fields(of)
+  if fields_of[of] then return fields_of[of] end
+  local out = { db = true }
+  for name in pairs(facts) do out[name] = true end
+  for name in pairs(functions) do out[name] = true end
+  return out
+end
+
+-- Returns the names that lint knows, of ctx, of maps, and of maps with indexes. A spec compares them with those in the host's errors.
+function host.names()
+  local indexed = {}
+  for _, list in ipairs { methods, of_indexes } do for name in pairs(list) do indexed[name] = true end end
+  return fields 'command', methods, indexed
+end
+
+-- Kinds of calls that change nothing, and where to do it instead.
+local readers = { query = 'a query', invariant = 'an invariant', where = 'where' }
+
+local function reads_only(of) return readers[of] ~= nil end
+
+local function instead(of) return of == 'where' and 'do it in the loop' or 'make it a command' end
+
+-- --- fields ----------------------------------------------------------------------------------------------------------------------
+
+local function field_of_ctx(say, of, name)
+  if not fields(of)[name] then
+    say(("ctx%s has no field '%s'; %s"):format(of == 'workload' and ' of a workload' or of == 'policy' and ' of a policy' or '', name,
+      words.instead(name, fields(of), meant.ctx)))
+    return value.any
+  end
+  if name == 'db' then return value.host('db', 'db', of) end
+  if not functions[name] then return value.host('fact', name, of) end
+  if functions[name].writes and reads_only(of) then
+    say(('ctx.%s: %s changes nothing; %s'):format(name, readers[of], instead(of)))
+    return value.any
+  end
+  return value.host('function', name, of)
+end
+
+local function no_index(map)
+  return ("the map '%s' has no index; declare one: state = { %s = { index = { NAME = 'field' } } }"):format(map.name, map.name)
+end
+
+local function method_of_map(module, say, map, name)
+  if methods[name] or (of_indexes[name] and indexes(module, map.name)) then return value.host('method', name, map.of) end
+  if name == 'by' or name == 'one' then
+    say(no_index(map))
+  else
+    say(("the map '%s' has no method '%s'; %s"):format(map.name, name, words.likely(name, methods, meant.method)
+      or ("the row '%s' is ctx.db.%s:get('%s')"):format(name, map.name, name)))
+  end
+  return value.any
+end
+
+--- Returns the value of `object.name`, where object belongs to the host. say(text): called for an error.
+---@param module lint.module
+function host.field(module, say, object, name)
+  if object.what == 'ctx' then return field_of_ctx(say, object.of, name) end
+  if object.what == 'db' then
+    -- In migrate, the maps of the previous version exist too, except for version 1. So there only a name close to an existing one counts as
+    -- mistyped.
+    local before = object.of == 'migrate' and (module.version > 1 or not words.nearest(name, module.maps))
+    if module.maps[name] or before then return value.host('map', name, object.of) end
+    say(("there is no map '%s'; %s"):format(name, next(module.maps) and words.instead(name, module.maps)
+      or ("name it in the module's state: state = { %s = 'map' }"):format(name)))
+    return value.any
+  end
+  if object.what == 'map' then return method_of_map(module, say, object, name) end
+  if object.what == 'fact' then
+    if object.name == 'session' or object.name == 'user' then return value.any end
+    say(('ctx.%s is a number, and has no fields'):format(object.name))
+    return value.any
+  end
+  say(('ctx.%s is a function, and has no fields; call it: ctx.%s(...)'):format(object.name, object.name))
+  return value.any
+end
+
+--- Checks `map[key]` with an unknown key. It may be the name of a method only if the result is called at once.
+function host.no_row(say, map, key, is_called)
+  local kind = value.type_of(key)
+  if is_called and (kind == nil or kind == 'string') then return end
+  local is = value.is(key)
+  say(("a row of the map '%s' is not its field; write ctx.db.%s:get(%s)"):format(map.name, map.name, is and tostring(is) or 'key'))
+end
+
+-- --- calls -----------------------------------------------------------------------------------------------------------------------
+
+-- Checks the number of arguments. open: there may be more.
+local function check_count(say, what, rule, args, from, open)
+  local least, most = rule[1], rule[2]
+  local count = #args - from + 1
+  if most and count > most then
+    say(('%s takes at most %d argument%s, and gets %d; leave the others out'):format(what, most, most == 1 and '' or 's', count))
+    return false
+  end
+  if not open and count < least then
+    say(('%s takes at least %d argument%s, and gets %d'):format(what, least, least == 1 and '' or 's', count))
+    return false
+  end
+  for i = from, from + least - 1 do
+    if args[i] and value.is_nil(args[i]) and not rule.optional then
+      say(('%s: argument %d is nil%s'):format(what, i - from + 1, args[i].why and ': ' .. args[i].why or '; give it a value'))
+      return false
+    end
+  end
+  return true
+end
+
+local function check_kinds(module, say, what, rule, args, from)
+  local why = rule.takes and parameters.look(module, rule.takes, args, from)
+  if why then say(what .. ': ' .. why) end
+end
+
+-- Checks that a command of another service gets as many arguments as it declares. A possible table at the end may hold some of them by name.
+local function check_given(say, name, to, args)
+  local last = args[#args] and value.type_of(args[#args])
+  if type(to) ~= 'table' or type(to.args) ~= 'string' or last == nil or last == 'table' then return end
+  local list, count = declared.parse(to.args), #args - 1
+  for i, one in ipairs(list) do
+    if one.rest then return end
+    if i > count and not one.optional and one.type ~= 'flag' then
+      return say(("ctx.call: '%s' wants %s, too; it takes %s"):format(name, one.name, to.args))
+    end
+  end
+  if count > #list then say(("ctx.call: '%s' takes %s, and gets %d arguments"):format(name, #list > 0 and to.args or 'none', count)) end
+end
+
+local function check_call(module, say, args, open, of)
+  local name = value.is(args[1])
+  if type(name) ~= 'string' then return end
+  local mount, command = name:match '^([^.]*)%.(.*)$'
+  if not mount then
+    say(("ctx.call: '%s' names no service; write 'SERVICE.%s'"):format(name, name))
+  elseif of == 'migrate' then
+    say 'ctx.call: migrate changes the maps of its own service alone; write to them directly'
+  else
+    local other = mount == module.mount and module or module.others[mount]
+    if other and other ~= module then module.calls[mount] = true end
+    if not other then
+      module.wants[mount] = true
+      say(("ctx.call: there is no service '%s' here; if it is another file, name it, too: %s=FILE"):format(mount, mount), 'elsewhere')
+    elseif not other.dispatches and not other.commands[command] and not other.queries[command] then
+      local both = {}
+      for _, list in ipairs { other.commands, other.queries } do for one in pairs(list) do both[one] = true end end
+      say(("ctx.call: there is no '%s'; %s"):format(name, words.instead(command, both)))
+    elseif other.commands[command] and reads_only(of) then
+      say(("ctx.call: '%s' is a command, and %s calls none; %s"):format(name, of == 'where' and 'where' or 'a query',
+        of == 'where' and instead(of) or 'make this a command'))
+    elseif not open then
+      check_given(say, name, other.commands[command] or other.queries[command], args)
+    end
+  end
+end
+
+local by_option = { page = true, list = true, sum = true }
+
+-- Checks the name of an index, which some methods have among their options.
+local function check_index(module, say, method, map, given)
+  if by_option[method] then given = given and value.fields(given).by end
+  local named = given and value.is(given)
+  if (not by_option[method] and not of_indexes[method]) or type(named) ~= 'string' or not map or not map.name then return end
+  local known = indexes(module, map.name)
+  if known and not known[named] then
+    say(("%s: the map '%s' has no index '%s'; %s"):format(method, map.name, named, words.instead(named, known)))
+  elseif not known then
+    say(no_index(map))
+  end
+end
+
+-- Checks the field that `sum` or `add` is told. Of `add`, tools/check/stored.lua looks at the first name, as it does at fields that are put.
+local function check_field(module, say, f, map, args)
+  local options = f.name == 'sum' and args[2]
+  local one = options and value.fields(options).field or f.name == 'add' and args[4]
+  local field, schema = one and value.is(one), map and map.name and schemas.of(module, map.name)
+  if type(field) ~= 'string' or not schema or (f.name == 'sum' and f.of == 'migrate') then return end
+  local name, there = schemas.missing(schema, field)
+  if name and (f.name == 'sum' or there ~= schema.fields) then
+    say(("%s: the schema of the map '%s' has no field '%s'; %s"):format(f.name, map.name, field, words.instead(name, there)))
+  end
+end
+
+-- Returns what a method gives. Rows of a map with a schema are known by its name. In migrate they may be as an earlier version left them.
+local function given(module, f, rule, map, options)
+  if not map or not map.name or f.of == 'migrate' or not schemas.of(module, map.name) then return rule.gives or value.any end
+  if rule.gives == value.copy then return value.row(map.name) end
+  if f.name == 'list' and not (options and value.fields(options).row) then return value.rows(map.name) end
+  return rule.gives == rows and value.host('loop', 'rows', map.name) or rule.gives or value.any
+end
+
+--- Checks a call of a function of the host. args: from 1; open: there may be more. Returns the result; nil: the call does not return.
+---@param module lint.module
+function host.call(module, say, f, args, open)
+  if f.what == 'fact' then
+    say(('ctx.%s is no function; write ctx.%s, without ()'):format(f.name, f.name))
+    return value.any
+  end
+  if f.what == 'function' then
+    local what = 'ctx.' .. f.name
+    if args[1] and args[1].what == 'ctx' then
+      say(('%s: call it with a dot, %s(...), not with a colon'):format(what, what))
+    elseif check_count(say, what, functions[f.name], args, 1, open) then
+      check_kinds(module, say, what, functions[f.name], args, 1)
+      if f.name == 'call' then check_call(module, say, args, open, f.of) end
+    end
+    if f.name == 'fail' then return nil end
+    return functions[f.name].gives or value.any
+  end
+  if f.what ~= 'method' then
+    say(('%s is no function%s'):format(parameters.describe(f),
+      f.what == 'map' and ('; ctx.db.%s:get(key) gives a row, and ctx.db.%s:pairs() goes through all'):format(f.name, f.name) or ''))
+    return value.any
+  end
+  local rule, map = methods[f.name] or of_indexes[f.name], args[1]
+  local few, kind = not open and #args <= rule[1], map and value.type_of(map)
+  if map and kind ~= 'map' and (few or kind) then
+    say(('call %s of a map with a colon: map:%s(...), not map.%s(...)'):format(f.name, f.name, f.name))
+  elseif rule.writes and reads_only(f.of) then
+    say(('%s: %s does not write; %s'):format(f.name, readers[f.of], instead(f.of)))
+  elseif check_count(say, f.name, rule, args, 2, open) then
+    check_kinds(module, say, f.name, rule, args, 2)
+    check_index(module, say, f.name, map, args[2])
+    check_field(module, say, f, map, args)
+  end
+  return given(module, f, rule, map, args[2])
+end
+
+return host

@@ -1,0 +1,232 @@
+-- tools/check/parameters.lua: the kinds of arguments that the host's functions accept, and the reasons why a value is invalid.
+--
+-- A kind is a function of a value, the place of the argument and the module. It returns the error and what to do about it; nil: no certain
+-- error.
+local value, words = require 'tools.check.value', require 'tools.check.words'
+
+local parameters = {}
+
+local YEAR_1973_MS = 1e11 -- a lower time is probably a duration
+
+local texts = { string = 'text', number = 'a number', time = 'a time', boolean = 'true or false', table = 'a table',
+  ['function'] = 'a function', map = 'a map', db = 'ctx.db', ctx = 'ctx', ['nil'] = 'nil' }
+
+--- Describes a value; nil: unknown.
+---@param one lint.value
+---@return string?
+function parameters.describe(one)
+  local kind = value.type_of(one)
+  return kind == 'map' and one.name and ("the map '%s'"):format(one.name) or texts[kind]
+end
+
+--- Says how to declare an argument that has another type in `args`.
+---@param one lint.value
+---@param wanted string a type of `args`
+---@return string
+function parameters.declare(one, wanted)
+  return one.argument and ('; declare it as %s:%s'):format(one.argument, wanted) or ''
+end
+
+-- Makes a kind for values of one type.
+local function of_type(wanted, text, declared)
+  return function(one, what)
+    local kind = value.type_of(one)
+    if kind == nil or kind == wanted or kind == 'nil' or (wanted == 'number' and kind == 'time') then return nil end
+    return ('%s must be %s, and is %s%s'):format(what, text, parameters.describe(one), declared and parameters.declare(one, declared) or '')
+  end
+end
+
+local is_number, is_text = of_type('number', 'a number', 'number'), of_type('string', 'text')
+
+local function is_whole(one, what)
+  local is = value.is(one)
+  if type(is) == 'number' and is % 1 ~= 0 then return what .. ' must be whole, and is ' .. is end
+  return is_number(one, what)
+end
+
+-- --- keys and values -------------------------------------------------------------------------------------------------------------
+
+local in_keys = { string = true, number = true, time = true, boolean = true, table = true, ['nil'] = true }
+local loop_options = { limit = true, reverse = true, after = true, where = true }
+
+-- Returns the first name in a table. A key can be a list, which has no names.
+local function name_in(one)
+  local fields = value.fields(one)
+  for _, name in ipairs(words.sorted(fields)) do if fields[name] then return name end end
+end
+
+local function key(one, what)
+  local kind = value.type_of(one)
+  if kind == nil then return nil end
+  local name = name_in(one)
+  if in_keys[kind] and not name then return nil end
+  if loop_options[name] and what == 'the prefix' then return 'the options come behind the prefix; write (nil, { ' .. name .. ' = ... })' end
+  return ('%s is text, a number, a boolean or a list of these, and this is %s'):format(what,
+    name and ("a table with names; write a list, like { %s, ... }"):format(name) or parameters.describe(one))
+end
+
+local no_values = { map = true, db = true, ctx = true, ['function'] = true }
+
+-- Checks a value that is stored, sent or answered.
+local function stored(one, what)
+  if no_values[value.type_of(one)] then
+    local is_map = value.type_of(one) == 'map'
+    return ('%s is %s, and can only be text, a number, a boolean, a list or a table of these%s'):format(what, parameters.describe(one),
+      is_map and '; collect its rows in a table' or '')
+  end
+  local fields = value.fields(one)
+  for _, name in ipairs(words.sorted(fields)) do
+    local inner = fields[name]
+    if inner and no_values[value.type_of(inner)] then return stored(inner, ("%s has a field '%s' that"):format(what, name)) end
+  end
+end
+
+-- --- times -----------------------------------------------------------------------------------------------------------------------
+
+local function duration(one, what)
+  if value.type_of(one) == 'time' then
+    return what .. ' is counted from now on, and this is a time; leave out ctx.now'
+  end
+  if value.type_of(one) == 'string' then
+    return ('%s must be a number of milliseconds, and is text%s'):format(what, parameters.declare(one, 'ms'))
+  end
+  return is_number(one, what)
+end
+
+local function time(one, what)
+  local is = value.is(one)
+  if type(is) == 'number' and is > 0 and is < YEAR_1973_MS then
+    return ('%s is in milliseconds since 1970, and %d has long passed; write ctx.now + %d'):format(what, is, is)
+  end
+  return duration(value.type_of(one) == 'time' and value.number or one, what)
+end
+
+-- --- options ---------------------------------------------------------------------------------------------------------------------
+
+local is_order, is_filter = of_type('boolean', 'true or false'), of_type('function', 'a function that gets key and row')
+
+-- Checks what `by` and `page` choose: a key, or a table with names.
+local selector
+
+-- The valid values of each option in the last argument, and how to write them.
+local options = {
+  put = { example = '{ ttl = 5000 }', ttl = duration, expires = time },
+  loop = { example = '{ limit = 10 }', limit = is_whole, reverse = is_order, after = key, where = is_filter },
+  by = { example = '{ limit = 10 }', limit = is_whole, reverse = is_order, where = is_filter },
+  page = { example = '{ limit = 10 }', limit = is_whole, reverse = is_order, where = is_filter, by = is_text, page = is_text,
+    keys = function(one) return selector(one, 'the key') end },
+  list = { row = of_type('function', 'a function that gets key and row, and returns what stands in the list') },
+  clear = { example = '{ limit = 1000 }', limit = is_whole },
+  sum = { field = is_text },
+  selector = { example = '{ from = 1, to = 10 }', from = key, to = key, prefix = key },
+}
+
+for _, more in ipairs { options.list, options.sum } do
+  for name, kind in pairs(options.page) do more[name] = name ~= 'page' and kind or nil end
+  more.after = key
+end
+
+local function checked_options(of)
+  local known, set = options[of], {}
+  for name in pairs(known) do set[name] = name ~= 'example' or nil end
+  return function(one)
+    local kind = value.type_of(one)
+    if kind == nil or kind == 'nil' then return nil end
+    if kind ~= 'table' then
+      local number = type(value.is(one)) == 'number' and known.example:gsub('%d+', tostring(value.is(one)))
+      return ('the options are a table, and this is %s; write %s'):format(parameters.describe(one), number or known.example)
+    end
+    local fields = value.fields(one)
+    for _, name in ipairs(words.sorted(fields)) do
+      if not set[name] then return ("there is no option '%s'; %s"):format(name, words.instead(name, set)) end
+      local why = known[name](fields[name], 'the option ' .. name)
+      if why then return why end
+    end
+  end
+end
+
+function selector(one, what)
+  if value.type_of(one) == 'table' and name_in(one) then return checked_options 'selector'(one) end
+  return key(one, what)
+end
+
+-- --- names -----------------------------------------------------------------------------------------------------------------------
+
+local function code(one)
+  local is = value.is(one)
+  if type(is) == 'string' then return words.bad_code(is) end
+  local why = is_text(one, 'the code')
+  return why and why .. "; write one like 'NOT_FOUND'"
+end
+
+local function message(one, what)
+  return value.type_of(one) ~= 'number' and is_text(one, what) or nil
+end
+
+local function topic(one)
+  local is = value.is(one)
+  if type(is) == 'string' and not words.is_word(is) then
+    return ("the topic '%s' is not made of a-z, 0-9 and _, after a letter; write '%s'"):format(is, words.as_word(is))
+  end
+  return is_text(one, 'the topic')
+end
+
+local function event_key(one)
+  local why = is_text(one, 'the key')
+  return why and (value.type_of(one) == 'number' and why .. ('; write tostring(%s)'):format(one.argument or '...') or why)
+end
+
+local function timer(one, _, module)
+  local is = value.is(one)
+  if value.type_of(one) == 'function' then
+    return "a timer is given by its name, and this is a function; write it as timers.NAME = function(ctx, ...), and 'NAME' here"
+  end
+  if type(is) ~= 'string' then return is_text(one, 'the timer') end
+  if module.timers[is] then return nil end
+  return ("there is no timer '%s'; %s"):format(is, next(module.timers) and words.instead(is, module.timers)
+    or ('write it: function timers.%s(ctx, ...)'):format(is))
+end
+
+-- Checks the third argument of map:add: a field, or the options.
+local function add_field(one)
+  if value.type_of(one) == 'table' then return checked_options 'put'(one) end
+  return is_text(one, 'the field')
+end
+
+-- Checks what map:patch sets.
+local function fields(one, what)
+  return of_type('table', 'a table like { open = false }')(one, what) or stored(one, what)
+end
+
+-- The kinds, each with the argument's name in errors.
+local kinds = {
+  key = { key, 'the key' }, prefix = { key, 'the prefix' }, value = { stored, 'the value' }, data = { stored, 'the data' },
+  answer = { stored, 'the answer' }, message = { message, 'the message' }, format = { is_text, 'the format' }, name = { is_text, 'the name' },
+  number = { is_number, 'the number' }, whole = { is_whole, 'the number' }, id = { is_whole, 'the id' },
+  change = { of_type('function', 'a function that gets the row and returns the new one'), 'the change' },
+  duration = { duration, 'the time' }, time = { time, 'the time' }, put_options = { checked_options 'put' },
+  loop_options = { checked_options 'loop' }, by_options = { checked_options 'by' }, clear_options = { checked_options 'clear' },
+  page_options = { checked_options 'page' }, list_options = { checked_options 'list' }, sum_options = { checked_options 'sum' },
+  add_field = { add_field }, fields = { fields, 'the fields' }, selector = { selector, 'the key' },
+  code = { code }, topic = { topic }, event_key = { event_key }, timer = { timer },
+}
+
+-- nil may be intended; otherwise tools/check/host.lua reports a missing argument.
+local function is_there(one) return not value.is_nil(one) end
+
+--- Explains why the arguments of a call are invalid; nil: no certain error.
+---@param module lint.module
+---@param takes string a kind for each argument, in order; further arguments may be anything
+---@param args lint.value[]
+---@param from integer the place of the first one
+---@return string?
+function parameters.look(module, takes, args, from)
+  for name in takes:gmatch '%S+' do
+    local kind, one = kinds[name], args[from] and value.filter(args[from], is_there)
+    local why = one and kind[1](one, kind[2], module)
+    if why then return why end
+    from = from + 1
+  end
+end
+
+return parameters

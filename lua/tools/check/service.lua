@@ -1,0 +1,153 @@
+-- tools/check/service.lua: checks a service that tidelock accepts: follows every function that the host calls (tools/check/flow.lua).
+local args, flow, module = require 'tools.check.args', require 'tools.check.flow', require 'tools.check.module'
+local escape, parameters = require 'internal.escape', require 'tools.check.parameters'
+local stored, value = require 'tools.check.stored', require 'tools.check.value'
+
+local service = {}
+
+local any = value.any
+
+local PLAIN_MAX = 4 -- arguments for which all combinations of types are tried
+
+---@class lint.finding
+---@field key string findings with the same key are reported once
+---@field file string
+---@field line integer
+---@field text string the error, and what to do
+---@field kind string? 'elsewhere': with other files it may be right; 'index': the line works, and an index stays empty
+---@field call string? of a trial: the command that never succeeds
+---@field doubt boolean? of a trial: the line may be right
+
+local types = { text = 'string', chars = 'string', int = 'number', number = 'number', ms = 'number', bool = 'boolean', flag = 'boolean' }
+
+-- Returns the arguments that the host passes to a command with declared `args`: each has its type, and further ones are nil.
+local function declared(where, text, params)
+  local list = args.parse(text)
+  local out = {}
+  for i, arg in ipairs(list) do
+    if arg.rest then return out, true end
+    out[i] = types[arg.type] and value.typed(types[arg.type], arg.name) or any
+    if arg.absent then out[i] = value.join(out[i], value.known(nil)) end
+  end
+  for i = #list + 1, params do
+    out[i] = value.missing(("%s takes an argument %d, and its args declare %d; declare it, too"):format(where, i, #list))
+  end
+  return out, false
+end
+
+-- Lists all functions that the host calls: { where, run, args, open: there may be more, answers: the result must be a value }.
+local function entries(is)
+  local out, t = {}, is.table
+  local function add(where, f, of, list, open)
+    if type(f) ~= 'function' then return end
+    out[#out + 1] = { where = where, run = f, args = { value.host('ctx', 'ctx', of), unpack(list or {}) }, open = open or false,
+      answers = of == 'query' or where:find '^commands' ~= nil }
+  end
+  for kind, of in pairs { commands = 'command', queries = 'query' } do
+    for name, one in pairs(is[kind]) do
+      local where, run = kind .. '.' .. name, type(one) == 'table' and one.run or one
+      if type(one) == 'table' and type(one.args) == 'string' and type(run) == 'function' then
+        add(where, run, of, declared(where, one.args, debug.getinfo(run, 'u').nparams - 1))
+      else add(where, run, of, nil, true) end
+    end
+  end
+  for name, one in pairs(is.timers) do add('timers.' .. name, type(one) == 'table' and one.run or one, 'timer', nil, true) end
+  add('init', t.init, 'command')
+  add('apply', t.apply, 'command', nil, true)
+  add('query', t.query, 'query', nil, true)
+  add('migrate', t.migrate, 'migrate', { value.number })
+  add('on_expire', t.on_expire, 'command', { value.text, any, value.copy })
+  add('on_session_end', t.on_session_end, 'command', { value.text })
+  add('workload', t.workload, 'workload')
+  add('invariant', t.invariant, 'invariant')
+  for _, name in ipairs { 'observe', 'review', 'admit' } do if is.kind == 'policy' then add(name, t[name], 'policy', nil, true) end end
+  if type(t.upgrade_row) == 'function' then -- this function gets no ctx
+    out[#out + 1] = { where = 'upgrade_row', run = t.upgrade_row, args = { value.text, any, value.copy, value.number } }
+  end
+  for map, state in pairs(type(t.state) == 'table' and t.state or {}) do -- nor do the functions of indexes
+    for name, f in pairs(type(state) == 'table' and state.index or {}) do
+      f = type(f) == 'table' and f.each or f
+      if type(f) == 'function' then out[#out + 1] = { where = ('state.%s.index.%s'):format(map, name), run = f, args = { any, value.copy } } end
+    end
+  end
+  table.sort(out, function(a, b) return a.where < b.where end)
+  return out
+end
+
+--- True if the line has a comment that allows the finding: `-- check: as it is`.
+---@param is lint.module
+---@param report { file: string, line: integer }
+function service.is_excused(is, report)
+  local line = 0
+  for text in (is.sources[report.file] or ''):gmatch '([^\n]*)\n?' do
+    line = line + 1
+    if line == report.line then return text:find '%-%-.*check: as it is' ~= nil end
+  end
+  return false
+end
+
+-- Checks the result of a command or query; nil: no error.
+local function look_at_answer(result)
+  local answer = result.returns and result.returns[1]
+  local why = answer and parameters.look({}, 'answer', { answer }, 1)
+  return why and { key = ('%s:%d:%s'):format(result.file, result.line, why), file = result.file, line = result.line, text = why }
+end
+
+local function is_before(a, b)
+  if a.file ~= b.file then return a.file < b.file end
+  if a.line ~= b.line then return a.line < b.line end
+  return a.text < b.text
+end
+
+-- Returns what all functions of a module share while they are followed.
+local function new_run(is)
+  return { module = is, names = module.names(is.env), codes = {}, foreign = {}, results = {}, called = {}, ways = {}, work = 0,
+    stored = stored.new() }
+end
+
+--- True if a function may work with numbers and texts as its arguments, so that made-up ones say something about it.
+---@param is lint.module
+---@param run function of a command or query, without declared args
+function service.takes_plain_values(is, run)
+  local params = debug.getinfo(run, 'u').nparams - 1
+  if params > PLAIN_MAX then return false end
+  for way = 0, 2 ^ math.max(0, params) - 1 do
+    local given = { value.host('ctx', 'ctx', 'command') }
+    for i = 1, params do given[i + 1] = bit.band(way, 2 ^ (i - 1)) == 0 and value.text or value.number end
+    if #flow.call(new_run(is), value.known(run), given, false, 0).reports == 0 then return true end
+  end
+  return false
+end
+
+--- Checks a loaded service.
+---@param is lint.module
+---@return lint.finding[] by file and line
+---@return boolean whole false: it was too large to check completely
+function service.look(is)
+  local found, seen, made, run = {}, {}, {}, new_run(is)
+  local function take(result, more)
+    for _, report in ipairs(result.reports) do
+      if not seen[report.key] and not service.is_excused(is, report) then found[#found + 1] = report end
+      seen[report.key] = true
+    end
+    for _, one in ipairs(result.made) do made[#made + 1] = one end
+    if more then take { reports = { more }, made = {} } end
+  end
+  for _, entry in ipairs(entries(is)) do
+    local result = flow.call(run, value.known(entry.run), entry.args, entry.open, 0)
+    take(result, entry.answers and look_at_answer(result) or nil)
+  end
+  while #made > 0 do -- functions that were created, and for which no call was found
+    local one = table.remove(made)
+    if not run.called[one.key] then take(flow.call(run, one, {}, true, 1)) end
+  end
+  if flow.is_whole(run) and not is.table.upgrade_row then take { reports = stored.look(run.stored, is.table.state), made = {} } end
+  if flow.is_whole(run) then take { reports = stored.look_at_fields(run.stored, is), made = {} } end
+  table.sort(found, is_before)
+  return found, flow.is_whole(run)
+end
+
+---@param finding lint.finding
+function service.text(finding) return escape.line(('%s:%d: %s'):format(finding.file, finding.line, finding.text)) end
+
+return service

@@ -1,0 +1,103 @@
+-- tools/cluster/tasks.lua: the concurrent tasks of a script: coroutines that wait for a time or an event.
+--
+-- The script itself runs outside any coroutine. While it waits, its tasks run. Tasks work the same on virtual and on real time; the driver
+-- hides the difference. driver.now() gives ms. driver.idle(at, list) lets time pass until `at`, or until a waiter in the list may have its
+-- event.
+local tasks = {}
+
+local TASKS_MAX = 10000
+
+local driver
+local waiting = {}    -- in the order in which they began to wait
+local current         -- the task that runs; nil: the script itself
+local alive, failed = 0, nil
+
+local task = {}
+task.__index = task
+
+function tasks.drive(by) driver = by end
+function tasks.now() return driver.now() end
+
+local function pack(...) return { n = select('#', ...), ... } end
+
+local function resume(self, ...)
+  local outer = current
+  current = self
+  local results = pack(coroutine.resume(self.thread, ...))
+  current = outer
+  if coroutine.status(self.thread) ~= 'dead' then return end
+  alive = alive - 1
+  self.done = true
+  if results[1] then self.results = results
+  else
+    self.failure = results[2]
+    failed = failed or self
+  end
+end
+
+-- Checks all waiters once, and resumes those whose event or time has come.
+local function turn()
+  local before, now = waiting, driver.now()
+  waiting = {}
+  for _, waiter in ipairs(before) do
+    local value = waiter.ready and waiter.ready()
+    if value or now >= waiter.at then
+      waiter.value, waiter.done = value, true
+      if waiter.task then resume(waiter.task) end
+    else waiting[#waiting + 1] = waiter end
+  end
+end
+
+-- Raises the error of a failed task for which no other task waited.
+function tasks.check()
+  local one = failed
+  failed = nil
+  if one then error(one.failure, 0) end
+end
+
+-- Waits until ready() returns a value, or until the time `at` (ms). Input on `socket`, if given, also triggers a check. -> the result of ready
+function tasks.wait(at, ready, socket)
+  local waiter = { at = at, ready = ready, socket = socket, task = current }
+  waiting[#waiting + 1] = waiter
+  if current then
+    coroutine.yield()
+    return waiter.value
+  end
+  while true do
+    turn()
+    if waiter.done then break end
+    tasks.check()
+    local soonest = math.huge
+    for _, one in ipairs(waiting) do soonest = math.min(soonest, one.at) end
+    if soonest == math.huge then error('every task waits for another: nothing will ever happen', 0) end
+    driver.idle(soonest, waiting)
+  end
+  tasks.check()
+  return waiter.value
+end
+
+function tasks.sleep(ms) tasks.wait(driver.now() + ms) end
+
+-- Starts f(...) as a task. It runs at once until it first waits.
+function tasks.go(f, ...)
+  if alive >= TASKS_MAX then error(('go: %d tasks run already'):format(TASKS_MAX), 3) end
+  local self = setmetatable({ thread = coroutine.create(f) }, task)
+  alive = alive + 1
+  resume(self, ...)
+  return self
+end
+
+-- Waits until the task has ended. -> the results of its function; raises its error if it failed
+function task:wait()
+  if not self.done then tasks.wait(math.huge, function() return self.done end) end
+  if failed == self then failed = nil end
+  if self.results then return unpack(self.results, 2, self.results.n) end
+  error(self.failure, 0)
+end
+
+-- Drops all tasks, because their cluster is gone.
+function tasks.drop()
+  waiting, alive = {}, 0
+end
+
+return tasks

@@ -1,0 +1,230 @@
+-- tools/native/machine.lua: a machine in this process (machine/machine.h), for trying a service and for replaying a log.
+--
+-- Answers and events are MessagePack bytes. An answer is: true, the value; or false, the error map.
+local native = require 'tools.native'
+local ffi, C = native.ffi, native.C
+if jit then jit.off(true, true) end
+
+local machine, methods = {}, {}
+methods.__index = methods
+
+local function whole(what, value) return native.whole(what, value, 0, 2 ^ 53) end
+
+local function free_results(results)
+  C.mem_free(results.list)
+  C.buffer_close(results.bytes)
+  C.buffer_close(results.events)
+end
+
+-- Takes over a struct machine, which was made with these options.
+function machine.wrap(pointer, options)
+  return setmetatable({ m = ffi.gc(pointer, C.machine_free), options = options,
+    results = ffi.gc(ffi.new 'struct machine_results', free_results) }, methods)
+end
+
+-- Makes an empty machine. fields: of struct machine_options.
+function machine.make(fields)
+  local options = ffi.new('struct machine_options', fields)
+  return machine.wrap(C.machine_new(options), options)
+end
+
+local flags = { copies = C.INSTRUMENT_ROW_COPIES, collect = C.INSTRUMENT_GC_ALWAYS, keep = C.INSTRUMENT_GC_NEVER,
+  mixed = C.INSTRUMENT_TABLES_HASHED, roomy = C.INSTRUMENT_TABLES_OVERSIZED, ballast = C.INSTRUMENT_HEAP_FILLED,
+  litter = C.INSTRUMENT_HEAP_SCARCE }
+
+-- options: runtime, a number of script/language/runtime.h (default: the newest); the flags above (tools/test/instrument.h)
+function machine.new(options)
+  local instruments = 0
+  for name, flag in pairs(flags) do instruments = instruments + (options[name] and flag or 0) end
+  return machine.make { instruments = instruments,
+    runtime = native.whole('runtime', options.runtime or C.RUNTIME_NEWEST, C.RUNTIME_FIRST, C.RUNTIME_NEWEST) }
+end
+
+local function reason(status, why) return why.size > 0 and native.text(why) or ffi.string(C.status_text(status)) end
+
+-- Builds a machine from the file of a snapshot. -> the machine; or nil, why
+local function build(disk, name, options, why)
+  local made, configuration = ffi.new 'struct machine *[1]', native.buffer()
+  local status = C.snapshot_build(disk, name, options, ffi.new 'struct snapshot_progress', made, nil, configuration, why)
+  if status ~= C.STATUS_OK then return nil, reason(status, why) end
+  return machine.wrap(made[0], options)
+end
+
+-- Returns an empty machine; or one from the snapshot at `index` in a node's directory; or nil, why.
+function machine.open(directory, index)
+  C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
+  if not directory then return machine.make {} end
+  local disk, why, name = ffi.new 'struct disk *[1]', native.buffer(), ffi.new('char[?]', C.DISK_NAME_MAX)
+  C.snapshot_name(name, whole('index', index)) -- may raise an error: before the directory is open
+  if C.disk_posix_open(directory, false, false, disk, why) ~= C.STATUS_OK then return nil, native.text(why) end
+  local made, wrong = build(disk[0], name, ffi.new 'struct machine_options', why)
+  disk[0].free(disk[0])
+  return made, wrong
+end
+
+local function restore_log(level, ok, ...)
+  C.log_set_level(level)
+  if not ok then error((...), 0) end
+  return ...
+end
+
+-- Returns the results of f(...). Meanwhile nothing is logged: made-up calls make services and timers complain.
+function machine.silently(f, ...) return restore_log(C.log_set_level(C.LOG_NONE), pcall(f, ...)) end
+
+-- --- entries and queries ---
+
+-- Returns the first answer; nil: there is none.
+local function answer(results)
+  if results.count == 0 then return nil end
+  local one = results.list[0]
+  return one.ok, ffi.string(results.bytes.data + one.offset, one.size)
+end
+
+-- Empties the results for the next call.
+local function cleared(self)
+  local results = self.results
+  results.count, results.bytes.size, results.events.size = 0, 0, 0
+  return results
+end
+
+-- The status is valid until the next call.
+local status = ffi.new 'struct machine_status'
+local function status_of(self)
+  C.machine_get_status(self.m, status)
+  return status
+end
+
+local function next_index(self) return tonumber(C.machine_applied(self.m)) + 1 end
+
+-- Applies the record of entry `index`.
+local function apply(self, record, index)
+  local results = cleared(self)
+  if C.machine_apply(self.m, record, true, results) ~= index then return nil, ffi.string(status_of(self).parked_why) end
+  return answer(results)
+end
+
+-- Applies a record of the log, which must be the next one. Returns the answer; nil: it has none; nil, why: the machine parked.
+function methods:apply_record(record)
+  local bytes, entry = native.slice(record), ffi.new 'struct entry'
+  if C.entry_decode(bytes, entry) ~= C.STATUS_OK or tonumber(entry.index) ~= next_index(self) then
+    error('apply_record: wants the next record', 0)
+  end
+  return apply(self, bytes, tonumber(entry.index))
+end
+
+-- Returns the events of the last entry as one list; nil: there are none.
+local function events_of(results)
+  if results.events.size == 0 then return nil end
+  local list, reader, event, count = native.buffer(), ffi.new 'struct pack_reader[1]', ffi.new 'struct slice', 0
+  local all = ffi.new('struct slice', { results.events.data, results.events.size })
+  reader[0] = C.pack_reader_make(all)
+  while reader[0].at < reader[0]['end'] and C.pack_skip(reader, C.PACK_DEPTH_MAX, event) == C.STATUS_OK do count = count + 1 end
+  C.pack_array(list, count)
+  return native.text(list) .. native.text(all)
+end
+
+-- Applies an entry as apply_record does. Returns the events, too.
+local entry, record = ffi.new 'struct entry', native.buffer()
+function methods:apply(index, term, kind, stamp_ms, payload)
+  record.size = 0
+  if index ~= next_index(self) then error('apply: wants the next index', 0) end
+  entry.index, entry.term, entry.stamp_ms = index, whole('term', term), whole('now', stamp_ms)
+  entry.kind, entry.payload = native.whole('kind', kind, 1, C.ENTRY_KINDS - 1), native.slice(payload)
+  C.entry_encode(record, entry, 0)
+  local ok, bytes = apply(self, ffi.new('struct slice', { record.data, record.size }), index)
+  return ok, bytes, events_of(self.results)
+end
+
+-- Answers a query at now_ms; 0: at the last entry's time. ticket: packed, for the name of the client's token
+function methods:query(name, args, now_ms, ticket)
+  C.machine_ask_for(self.m, native.slice(ticket or ''))
+  C.machine_query(self.m, native.slice(name), native.slice(args), whole('now', now_ms), cleared(self))
+  return answer(self.results)
+end
+
+-- Runs a command, and takes it back. ticket: nil, or a packed [session, seq, done_below].
+function methods:try(name, args, ticket, now_ms)
+  C.machine_try(self.m, native.slice(name), native.slice(args), native.slice(ticket or ''), whole('now', now_ms), cleared(self))
+  return answer(self.results)
+end
+
+-- Says that a later entry, or a part of it, will be skipped.
+function methods:note_skip(index, part)
+  C.machine_skip_part(self.m, whole('index', index), whole('part', part or 0))
+end
+
+-- --- reports ---
+
+function methods:status()
+  local s = status_of(self)
+  local out = { applied = tonumber(s.applied), now = tonumber(s.now_ms), rows = tonumber(s.rows), bytes = tonumber(s.quota_bytes),
+    sessions = tonumber(s.sessions), timers = tonumber(s.timers), timers_failed = tonumber(s.timers_failed), spent = tonumber(s.spent),
+    digest = native.hex(s.digest.hi) .. native.hex(s.digest.lo) }
+  if s.next_due_ms ~= -1ULL then out.next_due = tonumber(s.next_due_ms) end
+  if s.migrating or s.sweeping then out.migrating = ffi.string(s.migrating_mount) end
+  if s.parked_at > 0 then out.parked = ffi.string(s.parked_why) end
+  return out
+end
+
+-- One figure of the status: the whole takes as long as a short command.
+function methods:spent()
+  C.machine_get_marks(self.m, status)
+  return tonumber(status.spent)
+end
+
+function methods:row_count() return tonumber(status_of(self).rows) end
+
+-- Returns when a timer, a row or a session is due, in ms; nil: none is.
+function methods:next_due()
+  local due = status_of(self).next_due_ms
+  return due ~= -1ULL and tonumber(due) or nil
+end
+
+-- Returns the error of the first timer, on_expire or on_session_end that failed in this machine; nil: none failed.
+function methods:timer_failure() return native.string(C.machine_timer_failure(self.m)) end
+
+local function packed(pack, m)
+  local out = native.buffer()
+  pack(m, out)
+  return native.text(out)
+end
+
+-- Returns what status says of the services.
+function methods:info() return packed(C.machine_pack_info, self.m) end
+function methods:rows() return packed(C.machine_pack_rows, self.m) end
+function methods:indexes() return packed(C.machine_pack_indexes, self.m) end
+
+-- Returns what machine_pack_membership and machine_pack_membership_history write.
+function methods:membership()
+  return packed(C.machine_pack_membership, self.m), packed(C.machine_pack_membership_history, self.m)
+end
+
+-- Returns the warning about the service's code that ran; nil: there is none.
+function methods:remark() return native.string(C.machine_take_remark(self.m)) end
+
+-- With the option `copies`, returns the line of the services that ran last in the latest command: 'kv.lua:12'. nil: none ran.
+function methods:last_line() return (native.string(C.machine_last_line(self.m)) or ''):match '.+' end
+
+-- With the option `copies`, returns the line in the latest command's own function that ran last, also while that called others. 0: none ran.
+function methods:reached_line() return tonumber(C.machine_reached_line(self.m)) end
+
+-- Returns a machine that was made from a snapshot of this one; or nil, why. format: the bundle of a snapshot format, or nil.
+function methods:through(format)
+  if status_of(self).parked_at > 0 then error('through: the machine is parked', 0) end
+  local disk, why = C.sim_disk_new(1), native.buffer()
+  local frozen = C.machine_freeze(self.m)
+  local taken = C.snapshot_take(frozen, ffi.new('struct snapshot_options', { format = native.slice(format or '') }), disk, 'snapshot',
+    ffi.new 'struct snapshot_progress', ffi.new 'struct snapshot_seal', why)
+  C.machine_thaw(self.m, frozen)
+  local made, wrong = nil, reason(taken, why)
+  if taken == C.STATUS_OK then made, wrong = build(disk, 'snapshot', self.options, why) end
+  disk.free(disk)
+  return made, wrong
+end
+
+function methods:close()
+  C.machine_free(ffi.gc(self.m, nil))
+  native.close(self, 'the machine')
+end
+
+return machine

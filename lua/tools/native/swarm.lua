@@ -1,0 +1,203 @@
+-- tools/native/swarm.lua: runs seeds of the simulator with a user's service (tools/sim/workload/service.h).
+local native = require 'tools.native'
+local ffi, C = native.ffi, native.C
+if jit then jit.off(true, true) end
+
+local swarm = {}
+
+local CLIENTS, COMMANDS_PER_SECOND, FAULT_MS, FAULT_MS_MAX, TIMEOUT_MS, SEED_MAX = 8, 100, 15000, 3600000, 1000, 2 ^ 53
+
+-- --- options ---
+
+-- Returns the whole number `name` of a table; `standard` if it is missing.
+local function whole(from, name, standard, low, high)
+  local value = from[name]
+  if value == nil then value = standard end
+  return native.whole(name, value, low, high)
+end
+
+local function flag(from, name, standard)
+  if from[name] == nil then return standard end
+  return from[name] and true or false
+end
+
+local function text(from, name)
+  local value = from[name]
+  if type(value) ~= 'string' then error(name .. ': wants text', 0) end
+  return value
+end
+
+local function list(from, name)
+  local value = from[name]
+  if value ~= nil and type(value) ~= 'table' then error(name .. ': wants a list', 0) end
+  return value
+end
+
+local function fault_of(name)
+  if type(name) ~= 'string' then error('fault: wants a name', 0) end
+  local place = C.fault_named(name)
+  if place == C.faults_count() or C.fault_is_own(place) then error(("there is no fault '%s'"):format(name), 0) end
+  return tonumber(place)
+end
+
+local function faults_of(options)
+  local names = list(options, 'faults')
+  if not names then return -1ULL end
+  local bits = 0ULL
+  for _, name in ipairs(names) do
+    local one = ffi.cast('uint64_t', 2 ^ fault_of(name))
+    if bits / one % 2 == 0 then bits = bits + one end
+  end
+  return bits
+end
+
+local function requests_of(options, how)
+  local from = list(options, 'requests')
+  if not from then return nil end
+  local out = ffi.new('struct swarm_request[?]', #from + 1)
+  for i, one in ipairs(from) do
+    local to = out[i - 1]
+    to.at = whole(one, 'at', 0, 0, FAULT_MS_MAX)
+    to.client = whole(one, 'client', 1, 1, how.clients)
+    to.node = whole(one, 'node', 1, 1, how.nodes) - 1
+    to.timeout_ms = whole(one, 'timeout', TIMEOUT_MS, 1, FAULT_MS_MAX)
+    to.forward, to.query, to.again = flag(one, 'forward', true), flag(one, 'query', false), flag(one, 'again', false)
+    to.name, to.args = native.slice(text(one, 'name')), native.slice(text(one, 'args'))
+    if C.pack_check(to.args) ~= C.STATUS_OK then error('args: wants the bytes of a MessagePack list', 0) end
+  end
+  return out, #from
+end
+
+local function strikes_of(options, nodes)
+  local from = list(options, 'strikes')
+  if not from then return nil end
+  if #from > C.SWARM_STRIKES_MAX then error(('strikes: more than %d'):format(C.SWARM_STRIKES_MAX), 0) end
+  local out = ffi.new('struct strike[?]', #from + 1)
+  for i, one in ipairs(from) do
+    local to, node = out[i - 1], whole(one, 'node', 1, 1, nodes)
+    to.fault, to.node, to.peer = fault_of(one.fault), node - 1, whole(one, 'peer', node % nodes + 1, 1, nodes) - 1
+    local fault = C.fault_at(to.fault)
+    to.at, to.leader = whole(one, 'at', 0, 0, FAULT_MS_MAX), flag(one, 'leader', false)
+    to.amount, to.lasts = whole(one, 'amount', 0, 0, fault.amount_max), whole(one, 'lasts', fault.lasts_ms, 0, FAULT_MS_MAX)
+  end
+  return out, #from
+end
+
+-- --- results ---
+
+local function strikes_drawn(ran)
+  local count, out = ffi.new('size_t *[1]'), {}
+  local from = C.swarm_script(ran, count)
+  for i = 1, tonumber(count[0][0]) do
+    local one = from[i - 1]
+    out[i] = { fault = ffi.string(C.fault_at(one.fault).name), at = one.at, node = one.node + 1, peer = one.peer + 1, amount = one.amount,
+      lasts = one.lasts, leader = one.leader or nil }
+  end
+  return out
+end
+
+local function requests_made(ran)
+  local count, out = ffi.new('size_t[1]'), {}
+  local from = C.swarm_requests(ran, count)
+  for i = 1, tonumber(count[0]) do
+    local one = from[i - 1]
+    out[i] = { at = one.at, client = one.client, node = one.node + 1, timeout = one.timeout_ms, forward = one.forward, query = one.query,
+      again = one.again, name = native.text(one.name), args = native.text(one.args) }
+  end
+  return out
+end
+
+local function calls_of(service)
+  local count, out = ffi.new('struct service_count'), {}
+  while C.service_count(service, #out, count) do
+    out[#out + 1] = { name = ffi.string(count.name), query = count.query, begun = count.begun, ok = count.ok, refused = count.refused,
+      unknown = count.unknown, fails = count.fails, asked = true, weight = count.weight, alike = count.alike,
+      refusal = native.string(count.refusal) }
+  end
+  return out
+end
+
+-- MOUNT.TIMER, of the timers that ran, and of on_expire and on_session_end.
+local function timers_of(service)
+  local out = {}
+  repeat
+    local name = native.string(C.service_timer(service, #out))
+    out[#out + 1] = name
+  until not name
+  return out
+end
+
+local function report_of(ran, report, service)
+  local failed = native.string(report.broken)
+  local out = { failed = failed and failed:gsub('^at %d+ ms: ', ''), phase = ffi.string(report.phase),
+    at = tonumber(C.replica_world_now(C.swarm_world(ran))), hash = native.hex(report.hash), struck = {},
+    refusal = report.refusal[0] ~= 0 and ffi.string(report.refusal) or nil, calls = calls_of(service), timers = timers_of(service) }
+  for _, name in ipairs { 'ms', 'events', 'ok', 'refused', 'unknown', 'committed', 'nodes', 'form_ms' } do
+    out[name] = tonumber(report[name])
+  end
+  for i = 0, tonumber(C.faults_count()) - 1 do
+    local times = C.swarm_struck(ran, i)
+    if times > 0 then out.struck[ffi.string(C.fault_at(i).name)] = times end
+  end
+  if failed then out.strikes, out.requests = strikes_drawn(ran), requests_made(ran) end
+  return out
+end
+
+-- --- functions ---
+
+-- options: bundle, others (bundles of services that it calls), seed, nodes, clients, commands (a second), fault_ms, faults = { names },
+-- strikes, requests, form_ms, trace (to standard output). Returns the report; or nil, why the service cannot be tried. `strikes` and
+-- `requests`, sorted by time, replace those that the seed would draw. The report of a failed seed contains them.
+function swarm.run(options)
+  local how = ffi.new('struct swarm_options', { seed = whole(options, 'seed', 1, 0, SEED_MAX),
+    nodes = whole(options, 'nodes', 0, 0, C.REPLICA_WORLD_NODES_MAX), clients = whole(options, 'clients', CLIENTS, 1, C.SWARM_CLIENTS_MAX),
+    commands_per_second = whole(options, 'commands', COMMANDS_PER_SECOND, 1, 10000),
+    fault_ms = whole(options, 'fault_ms', FAULT_MS, 0, FAULT_MS_MAX), form_ms = whole(options, 'form_ms', 0, 0, FAULT_MS_MAX),
+    faults = faults_of(options), invariants = true })
+  if how.nodes == 0 and (options.strikes or options.requests) then
+    error('nodes: a script of strikes or requests wants their number', 0)
+  end
+  local strikes, strikes_count = strikes_of(options, how.nodes)
+  local requests, requests_count = requests_of(options, how)
+  local bundle, why = text(options, 'bundle'), native.buffer()
+  local service = C.service_new(native.slice(bundle), why)
+  if service == nil then return nil, native.text(why) end
+  ffi.gc(service, C.service_free)
+  local bundles = { unpack(options.others or {}) }
+  bundles[#bundles + 1] = bundle -- the other services exist when this one begins
+  bundles = native.pack_texts(bundles)
+  how.bundles, how.workload = native.slice(bundles), C.service_workload(service)
+  how.requests, how.requests_count = requests, requests_count or 0
+  local ran, report = ffi.gc(C.swarm_new(how), C.swarm_free), ffi.new('struct swarm_report')
+  if strikes then
+    local count = ffi.new('size_t *[1]')
+    ffi.copy(C.swarm_script(ran, count), strikes, strikes_count * ffi.sizeof('struct strike'))
+    count[0][0] = strikes_count
+  end
+  if options.trace then C.replica_world_trace(C.swarm_world(ran), ffi.new('struct trace_sink', { C.transcript_print })) end
+  local level = C.log_set_level(C.LOG_NONE) -- log lines of simulated nodes have wall-clock times, and the report already has the facts
+  C.swarm_run(ran, report)
+  C.log_set_level(level)
+  swarm.ran()
+  local out = report_of(ran, report, service)
+  C.swarm_free(ffi.gc(ran, nil))
+  C.service_free(ffi.gc(service, nil))
+  return out
+end
+
+-- Called when a seed has run. A script on virtual time puts a function here: this time does not count as a script that hangs.
+function swarm.ran() end
+
+-- Returns a list of { name, help, lasts, amount }; the last two are maxima.
+function swarm.faults()
+  local out = {}
+  for i = 0, tonumber(C.faults_count()) - 1 do
+    local fault = C.fault_at(i)
+    if not C.fault_is_own(i) then
+      out[#out + 1] = { name = ffi.string(fault.name), help = ffi.string(fault.help), lasts = fault.lasts_ms, amount = fault.amount_max }
+    end
+  end
+  return out
+end
+
+return swarm

@@ -1,0 +1,125 @@
+-- tools/test/random_calls.lua: makes random commands and queries for the tester of determinism, from a seed.
+--
+-- The calls are those of a simulated cluster's clients (tools/native/random_calls.lua): by the module's workload or its declared args, with
+-- what earlier calls took and answered. Here time passes between them, sessions come and go, and now and then an argument is an edge case.
+local clients, test, wire = require 'tools.native.random_calls', require 'tidelock.test', require 'tidelock.wire'
+
+local made_up = { SPINS_MAX = 4 }
+
+local function pick(draw, list) return list[draw(#list)] end
+
+-- --- edge cases ----------------------------------------------------------------------------------------------------------------
+
+local lists = { { 3, 1, 2, 5, 4 }, {}, { n = 1, name = 'a' } }
+
+-- By the type of the argument that they replace. A number or a duration may also come as text.
+local edges = {
+  string = { '', 'a\0b', ('x'):rep(2000), '\255\254', '\195\169', '0', 'a b', '-1', 'true', '\127', 'a/b', ('key'):rep(400), unpack(lists) },
+  number = { -0.0, 0, -1, 2 ^ 31, -2 ^ 31, 2 ^ 53, -2 ^ 53, 2 ^ 53 - 1, 1e300, 5e-324, 0.1, 0 / 0, 1 / 0, -1 / 0, 0.5, 1e15, '12', '5s', '1d',
+    unpack(lists) },
+  table = lists,
+}
+
+-- Puts an edge case in place of one argument.
+local function to_the_edge(draw, list)
+  local at = list.n > 0 and draw(list.n)
+  local choice = at and edges[type(list[at])]
+  if choice then list[at] = pick(draw, choice) end
+end
+
+-- --- sequences -----------------------------------------------------------------------------------------------------------------
+
+-- Returns what makes the calls of each mount, sorted by mount.
+local function makers_of(bundles, prng)
+  local mounts, makers, why = {}, {}, nil
+  for mount in pairs(bundles) do mounts[#mounts + 1] = mount end
+  table.sort(mounts)
+  for _, mount in ipairs(mounts) do
+    local maker, wrong = clients.new(bundles[mount], prng)
+    makers[#makers + 1], why = maker, why or wrong
+  end
+  if #makers == 0 then error(why, 0) end
+  return makers
+end
+
+local function unpack_list(bytes)
+  local list = { n = 0 }
+  for i, part in ipairs(wire.parts(bytes)) do
+    local _, value = wire.unpack(part)
+    list.n, list[i] = i, value
+  end
+  return list
+end
+
+-- Returns a step with the next call of some client; nil: it pauses. asked: by a workload.
+local function next_call(draw, maker, now_ms)
+  local name, args, query
+  local random = draw(3) == 1
+  if random then name, args, query = maker:make_up() end
+  if not name then name, args, query = maker:next(draw(4), now_ms) end
+  if not name then return nil end
+  local list = unpack_list(args)
+  if random and draw(2) == 1 then to_the_edge(draw, list) end
+  return { op = query and 'query' or 'call', name = name, args = test.pack_list(list.n, list), list = list, asked = not random }
+end
+
+local function pass_time(draw, h)
+  h.clock = h.clock + pick(draw, { 1, 10, 100, 1000, 10000, 60000 })
+  for _ = 1, 20 do
+    local due = h.machine:next_due()
+    if not due or due > h.clock then return end
+    h:step { op = 'due' }
+  end
+end
+
+-- Gives some commands the ticket of a session, and all that can only be called in one. session: { id, seq }, or {} before the first
+-- Returns true if an earlier command had the same ticket: this one gets its answer, and does not run.
+local function add_ticket(draw, h, session, step, demanded)
+  if draw(6) > 1 and not demanded then return end
+  if not session.id or draw(8) == 1 then
+    local ok, bytes = h:step { op = 'session', what = { 'open', pick(draw, { 1000, 60000, 600000 }) } }
+    session.id, session.seq = ok and select(2, wire.unpack(bytes)) or nil, 0
+  end
+  if not session.id then return end
+  local repeats = session.seq > 0 and draw(3) == 1
+  if not repeats then session.seq = session.seq + 1 end
+  step.ticket = { session.id, session.seq, math.max(1, session.seq - 3) }
+  return repeats
+end
+
+-- Notes a call that took its whole budget: step.spun. `spins`: how often each command did that; false: it has succeeded.
+local function note_budget(spins, step, ok, answer)
+  local name = step.name
+  if ok then spins[name] = false return end
+  local _, err = wire.unpack(answer)
+  step.spun = type(err) == 'table' and err.code == 'BUDGET'
+  if step.spun and spins[name] ~= false then spins[name] = (spins[name] or 0) + 1 end
+end
+
+-- Makes and runs `count` steps from a seed on a new host. Returns the list, for other hosts. A command that only ever takes its whole budget
+-- is given up after SPINS_MAX calls. `how` has these fields, or none. most: instructions after which the run ends. spins: a table that runs
+-- share, so that the calls of all count.
+function made_up.steps(bundles, seed, count, how)
+  how = how or {}
+  local spins = how.spins or {}
+  local draw, prng = clients.chance(seed)
+  local makers, session = makers_of(bundles, prng), {}
+  local h = test.host_of(bundles, { seed = seed, recording = true })
+  local began = h.clock
+  for _ = 1, count do
+    if draw(4) == 1 then pass_time(draw, h) end
+    local maker = pick(draw, makers)
+    local step = next_call(draw, maker, h.clock - began)
+    if step and (spins[step.name] or 0) < made_up.SPINS_MAX then
+      local repeats = step.op == 'call' and add_ticket(draw, h, session, step, maker:demands_session(step.name))
+      local ok, answer = h:step(step)
+      if not repeats then note_budget(spins, step, ok, answer) end
+      if ok and step.op == 'call' then maker:learn(step.name, step.args, answer) end
+    end
+    if how.most and h.machine:spent() > how.most then break end
+  end
+  h:close()
+  return h.steps
+end
+
+return made_up

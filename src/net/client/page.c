@@ -1,0 +1,113 @@
+/* net/client/page.c - see net/http/page.h. */
+#include "net/client/page.h"
+
+#include <string.h>
+
+#include "base/embed.h"
+#include "wire/http_args.h"
+#include "wire/http_field.h"
+
+static const char source[] = "src/web/";
+static const char page_folder[] = "/page/";
+static const char files_folder[] = "/files/";
+static const char front[] = "index.html";
+
+/* The page runs its own scripts alone, makes no markup of texts, talks to this node alone, and no other site can frame it. */
+#define POLICY(scripts)                                                                                            \
+    "default-src 'none'; script-src " scripts                                                                      \
+    "; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; "                                    \
+    "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+static const char page_policy[] = POLICY("'self'");
+
+/* The lab alone may compile WebAssembly. That does not let it run a text as JavaScript. */
+static const char lab[] = "lab.html";
+static const char lab_policy[] = POLICY("'self' 'wasm-unsafe-eval'");
+
+/* The operator's files do as they like, but no other site can lay them under its own page, and have its visitor click. */
+static const char operators_policy[] = "frame-ancestors 'self'";
+
+static bool ends_with(struct slice name, const char *ending)
+{
+    const size_t size = strlen(ending);
+    return name.size > size && memcmp(name.data + name.size - size, ending, size) == 0;
+}
+
+static const char *type_of(struct slice name)
+{
+    static const struct {
+        const char *ending;
+        const char *type;
+    } types[] = {{".html", "text/html; charset=utf-8"},
+                 {".css", "text/css; charset=utf-8"},
+                 {".js", "text/javascript; charset=utf-8"},
+                 {".mjs", "text/javascript; charset=utf-8"},
+                 {".json", "application/json"},
+                 {".txt", "text/plain; charset=utf-8"},
+                 {".svg", "image/svg+xml"},
+                 {".png", "image/png"},
+                 {".jpg", "image/jpeg"},
+                 {".jpeg", "image/jpeg"},
+                 {".gif", "image/gif"},
+                 {".webp", "image/webp"},
+                 {".ico", "image/x-icon"},
+                 {".woff2", "font/woff2"},
+                 {".wasm", "application/wasm"}};
+    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++)
+        if (ends_with(name, types[i].ending))
+            return types[i].type;
+    return "application/octet-stream";
+}
+
+static enum page_found find_embedded(struct slice name, struct page_file *file)
+{
+    for (unsigned long i = 0; i < embed_files_count; i++) {
+        const char *path = embed_files[i].path;
+        if (strncmp(path, source, sizeof source - 1) != 0 ||
+            !slice_equal(slice_text(path + sizeof source - 1), name))
+            continue;
+        *file = (struct page_file){.type = type_of(name),
+                                   .embedded = true,
+                                   .bytes = slice_make(embed_files[i].data, embed_files[i].size),
+                                   .policy = slice_equal(name, slice_text(lab)) ? lab_policy : page_policy};
+        return PAGE_FOUND;
+    }
+    return PAGE_ELSEWHERE;
+}
+
+static enum page_found find_operators(const struct operator_files *files, struct slice path, struct page_file *file)
+{
+    struct buffer name = {0};
+    bool found = false;
+    const bool readable = http_decode(path, false, &name);
+    if (name.size == 0 || name.data[name.size - 1] == '/')
+        buffer_append(&name, front, sizeof front - 1);
+    for (size_t i = 0; readable && !found && i < files->count; i++) {
+        const struct operator_file *one = &files->list[i];
+        found = slice_equal(one->name, buffer_slice(&name));
+        if (found)
+            *file = (struct page_file){.type = type_of(one->name), .bytes = one->bytes, .policy = operators_policy};
+    }
+    buffer_close(&name);
+    return found ? PAGE_FOUND : PAGE_MISSING;
+}
+
+/* Takes `prefix` from the front of a path. */
+static bool below(const char *prefix, struct slice path, struct slice *rest)
+{
+    const size_t size = strlen(prefix);
+    if (path.size < size || memcmp(path.data, prefix, size) != 0)
+        return false;
+    *rest = slice_make(path.data + size, path.size - size);
+    return true;
+}
+
+enum page_found page_find(const struct operator_files *files, struct slice path, struct slice accept,
+                          struct page_file *file)
+{
+    struct slice rest;
+    if (slice_equal(path, slice_text("/")))
+        return http_prefers_html(accept) ? find_embedded(slice_text(front), file) : PAGE_ELSEWHERE;
+    if (below(page_folder, path, &rest))
+        return find_embedded(rest, file);
+    return below(files_folder, path, &rest) ? find_operators(files, rest, file) : PAGE_ELSEWHERE;
+}

@@ -1,0 +1,40 @@
+/* net/client/page.h - files for browsers: the page that a node shows at "/", which is embedded in the binary (src/web/), and the
+ * operator's own below "/files/" (--http-files).
+ *
+ * All are in memory: no request waits for a disk, or gets a file that nobody meant to show.
+ */
+#ifndef NET_CLIENT_PAGE_H
+#define NET_CLIENT_PAGE_H
+
+#include "base/slice.h"
+
+struct page_file {
+    const char *type; /* "text/css; charset=utf-8" */
+    struct slice bytes;
+    const char *policy; /* what the browser lets it do; NULL: it is no file, but a plain text */
+    bool embedded;      /* in the binary */
+};
+
+/* A file of the operator's. */
+struct operator_file {
+    struct slice name; /* "guests.html", "img/a.png" */
+    struct slice bytes;
+};
+
+struct operator_files {
+    const struct operator_file *list;
+    size_t count; /* 0: the node was not told to show any */
+};
+
+enum page_found {
+    PAGE_ELSEWHERE, /* the path is not one of a file */
+    PAGE_FOUND,
+    PAGE_MISSING /* there is no such file below "/files/" */
+};
+
+/* Finds what is at `path`: the node's page at "/", for a browser alone, and its other files below "/page/"; `files`
+ * below "/files/", where a folder stands for its index.html. `accept`: the field Accept of the request. */
+enum page_found page_find(const struct operator_files *files, struct slice path, struct slice accept,
+                          struct page_file *file);
+
+#endif

@@ -1,0 +1,320 @@
+/* net/http/route.c - see net/http/route.h. */
+#include "net/http/route.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "wire/pack.h"
+
+static const char index_text[] = "This is a tidelock node. In a browser, this address is a page.\n"
+                                 "  POST /v1/MOUNT/COMMAND     a command: curl --json '[\"a\", 1]' HOST/v1/kv/set\n"
+                                 "  GET  /v1/MOUNT/QUERY       a query: curl HOST/v1/kv/get?key=a\n"
+                                 "  GET  /v1/openapi.json      all of them, described for programs\n"
+                                 "  GET  /livez /readyz        whether the node runs, and whether it serves\n"
+                                 "  GET  /metrics              its metrics, for Prometheus\n"
+                                 "`tidelock help http` has the rest.\n";
+
+enum { PROBE_TIMEOUT_MS = 800 }; /* those who ask whether a node is ready often wait for a second */
+
+/* Addresses that are no command or query. */
+static const struct place {
+    const char *path;
+    const char *name; /* of the request; NULL: `text` is the answer */
+    const char *text;
+    enum http_kind kind;
+    bool post; /* for POST, not for GET */
+} places[] = {
+    {"/", NULL, index_text, KIND_TEXT, false},
+    {"/livez", NULL, "ok\n", KIND_TEXT, false},
+    {"/readyz", "tidelock.ready", NULL, KIND_TEXT, false},
+    {"/metrics", "tidelock.metrics", NULL, KIND_TEXT, false},
+    {"/v1/openapi.json", "tidelock.openapi", NULL, KIND_DOCUMENT, false},
+    {"/v1/status", "tidelock.status", NULL, KIND_JSON, false},
+    {"/v1/watch", "tidelock.watch", NULL, KIND_EVENTS, false},
+    {"/v1/batch", "tidelock.batch", NULL, KIND_JSON, true},
+};
+
+static const char allow_get[] = "Allow: GET, HEAD, OPTIONS";
+static const char allow_all[] = "Allow: GET, HEAD, POST, OPTIONS";
+
+void http_route_refuse(struct http_route *route, int status, enum error_code code, const char *field,
+                       const char *why)
+{
+    route->status = status;
+    route->code = code;
+    route->field = field;
+    if (why != route->why)
+        snprintf(route->why, sizeof route->why, "%s", why);
+}
+
+static void refuse(struct http_route *route, int status, enum error_code code, const char *why)
+{
+    http_route_refuse(route, status, code, NULL, why);
+}
+
+bool http_route_is_stream(const struct http_route *route)
+{
+    return route->kind == KIND_EVENTS || route->kind == KIND_LIVE;
+}
+
+/* --- the address ------------------------------------------------------------------------------------------------------- */
+
+static bool reads(const struct http_request *http)
+{
+    return http->method == METHOD_GET || http->method == METHOD_HEAD;
+}
+
+static void refuse_method(struct http_route *route, const char *allow, const char *why)
+{
+    http_route_refuse(route, 405, ERROR_BAD_REQUEST, allow, why);
+}
+
+static void take_place(const struct http_request *http, const struct place *place, struct http_route *route)
+{
+    route->kind = place->kind;
+    if (place->text != NULL)
+        route->file = (struct page_file){.type = HTTP_TEXT_TYPE, .bytes = slice_text(place->text)};
+    if (place->name != NULL)
+        route->request.name = slice_text(place->name);
+    if (place->kind == KIND_TEXT)
+        route->request.timeout_ms = PROBE_TIMEOUT_MS;
+    if (place->post && http->method != METHOD_POST)
+        refuse_method(route, HTTP_ALLOW_POST,
+                      "this address takes POST, with a list of commands: [[\"kv.set\",[\"a\",1]]]");
+    else if (!place->post && !reads(http))
+        refuse_method(route, allow_get, "this address takes GET");
+}
+
+/* /v1/MOUNT/NAME becomes "MOUNT.NAME". */
+static bool take_name(struct slice path, struct http_route *route)
+{
+    static const char version[] = "/v1/";
+    struct buffer decoded = {0};
+    if (path.size <= sizeof version - 1 || memcmp(path.data, version, sizeof version - 1) != 0)
+        return false;
+    path = slice_make(path.data + sizeof version - 1, path.size - (sizeof version - 1));
+    const uint8_t *slash = memchr(path.data, '/', path.size);
+    const size_t mount = slash != NULL ? (size_t)(slash - path.data) : 0;
+    bool good = mount > 0 && mount + 1 < path.size && memchr(slash + 1, '/', path.size - mount - 1) == NULL;
+    if (good && memchr(path.data, '%', path.size) != NULL) { /* a name of a service that takes any */
+        good = http_decode(path, false, &decoded);
+        path = buffer_slice(&decoded);
+        slash = good ? memchr(path.data, '/', path.size) : NULL;
+    }
+    if (good && slash != NULL && path.size <= sizeof route->name) {
+        memcpy(route->name, path.data, path.size);
+        route->name[slash - path.data] = '.';
+        route->request.name = slice_make(route->name, path.size);
+    }
+    buffer_close(&decoded);
+    return route->request.name.size > 0;
+}
+
+static void find_place(const struct http_request *http, const struct operator_files *files,
+                       struct http_route *route)
+{
+    const struct slice path = http->path;
+    struct page_file file;
+    if (http->method == METHOD_OPTIONS && slice_equal(path, slice_text("*"))) {
+        refuse_method(route, allow_all, "");
+        return;
+    }
+    const enum page_found found = page_find(files, path, http->fields[FIELD_ACCEPT], &file);
+    if (found == PAGE_FOUND) {
+        take_place(http, &(struct place){.kind = KIND_TEXT}, route);
+        route->file = file;
+        return;
+    }
+    if (found == PAGE_MISSING) {
+        refuse(route, 404, ERROR_NOT_FOUND,
+               files->count > 0 ? "there is no such file among those of --http-files"
+                                : "this node shows no files: start it with --http-files FOLDER");
+        return;
+    }
+    for (size_t i = 0; i < sizeof places / sizeof places[0]; i++)
+        if (slice_equal(path, slice_text(places[i].path))) {
+            take_place(http, &places[i], route);
+            return;
+        }
+    if (!take_name(path, route)) {
+        refuse(route, 404, ERROR_UNKNOWN_COMMAND,
+               "there is nothing at this address; use POST /v1/MOUNT/COMMAND, or GET /v1/MOUNT/QUERY?name=value");
+        return;
+    }
+    if (!reads(http) && http->method != METHOD_POST)
+        refuse_method(route, allow_all, "use POST for a command, and GET for a query");
+    else if (slice_equal(route->request.name, slice_text("tidelock.watch")) ||
+             slice_equal(route->request.name, slice_text("tidelock.live")))
+        refuse(route, 404, ERROR_UNKNOWN_COMMAND, "events are at GET /v1/watch?mount=NAME");
+}
+
+/* --- the head ---------------------------------------------------------------------------------------------------------- */
+
+/* Some clients name their charset in Content-Encoding, which is harmless. */
+static bool is_encoded(struct slice codings)
+{
+    struct slice coding;
+    while (http_next_element(&codings, ',', &coding))
+        if (!http_same_word(coding, "identity") && !http_same_word(coding, "utf-8"))
+            return true;
+    return false;
+}
+
+void http_route_find(const struct http_request *http, const struct operator_files *files, struct http_route *route)
+{
+    *route = (struct http_route){
+        .request = {.timeout_ms = REQUEST_TIMEOUT_MS, .forward = true, .query_only = http->method != METHOD_POST}};
+    find_place(http, files, route);
+    if (http->method != METHOD_POST && (route->kind == KIND_JSON || route->kind == KIND_DOCUMENT) &&
+        http_query_is_live(http->query))
+        route->kind = KIND_LIVE;
+    if (route->status != 0 || http->method != METHOD_POST)
+        return;
+    /* A page of another site can send a form, but not this type without asking the node first. */
+    if (!http_is_media_type(http->fields[FIELD_CONTENT_TYPE], "application/json"))
+        http_route_refuse(route, 415, ERROR_BAD_REQUEST, "Accept: application/json",
+                          "send Content-Type: application/json, as curl --json '[\"a\",1]' does");
+    else if (is_encoded(http->fields[FIELD_CONTENT_ENCODING]))
+        http_route_refuse(route, 415, ERROR_BAD_REQUEST, "Accept-Encoding: identity",
+                          "this node does not decompress requests: send the body without Content-Encoding");
+}
+
+/* No response has an entity tag, so only "*" can match (RFC 9110, 13.1). A command whose client relies on a condition
+ * must not run without it. */
+void http_route_check_conditions(const struct http_request *http, struct http_route *route)
+{
+    const struct slice match = http->fields[FIELD_IF_MATCH];
+    if ((match.data != NULL && !http_list_has(match, "*")) ||
+        (http->method == METHOD_POST && http_list_has(http->fields[FIELD_IF_NONE_MATCH], "*")))
+        refuse(route, 412, ERROR_CONFLICT,
+               "this node has no entity tags: leave out If-Match and If-None-Match, and check the condition in a "
+               "command");
+}
+
+/* --- arguments and options --------------------------------------------------------------------------------------------- */
+
+static bool pack_field(const struct http_request *http, enum http_field field, const char *name,
+                       struct buffer *options)
+{
+    const struct slice value = http->fields[field];
+    if (value.data == NULL)
+        return false;
+    pack_name(options, name);
+    if (field == FIELD_SESSION || field == FIELD_READ)
+        pack_text(options, value);
+    else
+        http_pack_word(value, options);
+    return true;
+}
+
+/* The fields of the head are read by the same rules as the options of MessagePack-RPC. */
+static void read_fields(const struct http_request *http, struct http_route *route, struct buffer *options)
+{
+    if (http->fields[FIELD_TIMEOUT].data == NULL && http->fields[FIELD_READ].data == NULL &&
+        http->fields[FIELD_SESSION].data == NULL && http->fields[FIELD_SEQ].data == NULL &&
+        http->fields[FIELD_DONE_BELOW].data == NULL)
+        return;
+    buffer_append_byte(options, 0x80); /* a map, whose size follows */
+    const uint32_t count =
+        (uint32_t)pack_field(http, FIELD_TIMEOUT, "timeout_ms", options) +
+        pack_field(http, FIELD_READ, "read", options) + pack_field(http, FIELD_SESSION, "session", options) +
+        pack_field(http, FIELD_SEQ, "seq", options) + pack_field(http, FIELD_DONE_BELOW, "done_below", options);
+    options->data[0] = (uint8_t)(0x80 + count);
+    const char *why = request_read_options(buffer_slice(options), &route->request);
+    if (why == NULL)
+        return;
+    snprintf(route->why, sizeof route->why, "in the fields Tidelock-..., %s", why);
+    refuse(route, 400, ERROR_BAD_REQUEST, route->why);
+}
+
+/* GET /v1/watch?mount=kv&topic=&prefix=&from= */
+static void read_watch(const struct http_request *http, struct slice query, struct http_route *route,
+                       struct buffer *args)
+{
+    static const char *const names[] = {"mount", "topic", "prefix", "from"};
+    struct buffer values[4] = {0};
+    struct slice name;
+    struct slice value;
+    while (route->status == 0 && http_next_pair(&query, &name, &value)) {
+        size_t i = 0;
+        if (slice_equal(name, slice_text(HTTP_TOKEN_NAME)))
+            continue;
+        while (i < 4 && !slice_equal(name, slice_text(names[i])))
+            i++;
+        if (i == 4 || values[i].size > 0 || !http_decode(value, true, &values[i]))
+            refuse(route, 400, ERROR_BAD_ARGS, "a watch takes ?mount=NAME, and topic, prefix and from");
+    }
+    if (route->status == 0 && values[0].size == 0)
+        refuse(route, 400, ERROR_BAD_ARGS,
+               "the argument 'mount' is missing: name the service whose events you want, like /v1/watch?mount=kv");
+    if (http->fields[FIELD_LAST_EVENT_ID].size > 0) { /* a browser goes on */
+        buffer_clear(&values[3]);
+        buffer_append(&values[3], http->fields[FIELD_LAST_EVENT_ID].data, http->fields[FIELD_LAST_EVENT_ID].size);
+    }
+    pack_array(args, 5);
+    for (size_t i = 0; i < 4; i++) {
+        if (values[i].size > 0)
+            pack_text(args, buffer_slice(&values[i]));
+        else
+            pack_nil(args);
+        buffer_close(&values[i]);
+    }
+    pack_boolean(args, true); /* positions */
+}
+
+/* tidelock.live takes the query's name and arguments, and the id of the last answer that the client has. `by_name` of the
+ * request is about the query's arguments then. */
+static void subscribe(const struct http_request *http, struct http_route *route, struct buffer *args)
+{
+    struct buffer own = *args;
+    const struct slice last = http->fields[FIELD_LAST_EVENT_ID];
+    *args = (struct buffer){0};
+    pack_array(args, last.size > 0 ? 3 : 2);
+    pack_text(args, route->request.name);
+    buffer_append(args, own.data, own.size);
+    if (last.size > 0)
+        pack_text(args, last);
+    buffer_close(&own);
+    route->request.name = slice_text("tidelock.live");
+}
+
+/* /readyz?verbose asks for each check. */
+static void read_flags(struct slice query, struct buffer *args)
+{
+    pack_array(args, query.size > 0);
+    if (query.size > 0)
+        pack_text(args, query);
+}
+
+void http_route_args(const struct http_request *http, struct http_route *route, struct buffer *args,
+                     struct buffer *options)
+{
+    struct http_options said = {0};
+    bool by_name = false;
+    const struct slice query = http->query;
+    uint32_t count = 0;
+    read_fields(http, route, options);
+    if (route->status != 0)
+        return;
+    if (http->method == METHOD_POST && query.size > 0)
+        refuse(route, 400, ERROR_BAD_ARGS,
+               "give the arguments in the body, and options as fields like Tidelock-Read");
+    else if (route->kind == KIND_EVENTS)
+        read_watch(http, query, route, args);
+    else if (route->kind == KIND_TEXT)
+        read_flags(query, args);
+    else if (http->method == METHOD_POST ? !http_args_of_body(http->body, &by_name, args, route->why)
+                                         : !http_args_of_query(query, &said, args, route->why))
+        refuse(route, 400, ERROR_BAD_ARGS, route->why);
+    if (route->status != 0)
+        return;
+    if (said.has_read)
+        route->request.read = said.read;
+    if (route->kind == KIND_LIVE)
+        subscribe(http, route, args);
+    struct pack_reader reader = pack_reader_make(buffer_slice(args));
+    if (pack_read_array(&reader, &count) == STATUS_OK)
+        route->request.args_count = count;
+    route->request.args = buffer_slice(args);
+    route->request.by_name = by_name || said.by_name;
+}

@@ -1,0 +1,150 @@
+/* net/socket/connection.h - one stream socket, with bounded input and output.
+ *
+ * All connections of a loop read into one scratch buffer. A connection keeps only the bytes that its owner could not
+ * use yet. net_flush writes the output that was queued during a turn with one system call. Only connection_send writes
+ * at once, and only what is large. The owner, the other side, an error or an exceeded bound closes a connection; it is
+ * never left half closed.
+ *
+ * The buffers of all connections but links between members count towards two shares of the memory budget, one for input and
+ * one for output (net/socket/connection_memory.c).
+ */
+#ifndef NET_SOCKET_CONNECTION_H
+#define NET_SOCKET_CONNECTION_H
+
+#include "base/slice.h"
+#include "net/socket/output.h"
+#include "net/socket/stream.h"
+
+struct ev_loop;
+struct connection;
+
+enum {
+    NET_READ_BYTES = 256 * 1024,   /* most bytes read at once */
+    NET_AT_ONCE_BYTES = 16 * 1024, /* a smaller message is copied, and shares a system call */
+    NET_SMALL_BYTES = 4 * 1024,    /* of input and of output: a connection never waits for this much memory */
+    NET_STALL_SECONDS = 30         /* limit for an unfinished frame, or for unread output */
+};
+
+/* The functions of a connection's owner. */
+struct connection_owner {
+    /* Takes bytes, and returns how many it used. *need: size of the unfinished frame, 0 if unknown. *alive = false:
+     * close the connection after the queued output was sent. */
+    size_t (*received)(void *owner, struct connection *connection, struct slice bytes, size_t *need, bool *alive);
+    /* The other side sends no more, but may still read (shutdown, `nc -N`). Return true if answers are still to come;
+     * then the owner closes the connection after them. False, or no such function: the connection ends after the queued
+     * output was sent. */
+    bool (*finished)(void *owner, struct connection *connection);
+    /* The rest of an unfinished frame has not come within NET_STALL_SECONDS. Returns true if the owner answers that, and
+     * closes the connection. False, or no such function: it ends now. */
+    bool (*late)(void *owner, struct connection *connection);
+    /* The connection has ended; its memory is freed after this call. Called once, and only from net_flush or
+     * connection_abort. `why` is a short sentence. */
+    void (*closed)(void *owner, struct connection *connection, const char *why);
+};
+
+/* State that all connections of a loop share. */
+struct net;
+
+struct net *net_new(struct ev_loop *loop);
+void net_free(struct net *net);
+struct ev_loop *net_loop(const struct net *net);
+
+/* Writes the output that was queued in this turn, and ends the connections that are to end. Call it once a turn. */
+void net_flush(struct net *net);
+
+/* Number of open connections. */
+size_t net_connections(const struct net *net);
+
+/* Returns a number that grows whenever a client has taken some of its output. */
+uint64_t net_progress(const struct net *net);
+
+/* The uses of output memory. Each use may fill more of the memory than the one before it. */
+enum net_use {
+    NET_SURPLUS,  /* output beyond a client's own allowance */
+    NET_ORDINARY, /* an answer behind other answers */
+    NET_REQUEST,  /* the answer to a request that has not been read yet */
+    NET_URGENT    /* output that can be sent at once, and that other output may be waiting behind */
+};
+
+/* True if `bytes` more output should be produced now. If not, the caller is to wait, and unless the use is NET_SURPLUS,
+ * connections that hold output memory without progress are closed soon. */
+bool net_has_output_room(struct net *net, size_t bytes, enum net_use use);
+
+/* True if some connection still has to send the block with this key (net/socket/output.h). */
+bool net_has_block(const struct net *net, struct output_key key);
+
+/* Takes over the stream of a connected, non-blocking socket. `queue_max` is 0 for a client. For a link between members it bounds
+ * the output that connection_send queues. */
+struct connection *connection_new(struct net *net, struct stream stream, const struct connection_owner *ops,
+                                  void *owner, size_t queue_max);
+
+/* Closes the connection if the other machine does not acknowledge output for `ms`. Otherwise the kernel retries for
+ * many minutes, with growing pauses, even after the network is back. */
+void connection_expect(struct connection *connection, unsigned ms);
+
+/* Limits the output that the kernel accepts before it can send it, because that memory may count as this process's. */
+void connection_bound_unsent(struct connection *connection, size_t bytes);
+
+/* Gives the connection to another owner, once the first bytes show its protocol. */
+void connection_set_owner(struct connection *connection, const struct connection_owner *ops, void *owner,
+                          size_t queue_max);
+
+/* Call this from `received` after connection_set_owner: passes the bytes to the new owner's `received`, and returns its
+ * result. */
+size_t connection_hand_over(struct connection *connection, struct slice bytes, size_t *need, bool *alive);
+
+/* Ends all connections now, for example before net_free. */
+void net_close_all(struct net *net, const char *why);
+
+/* Ends all connections after their queued output was sent. Takes at most PARTINGS_FINISH_MS (net/socket/parting.h), works without the
+ * loop, and drops all input. */
+void net_finish(struct net *net, const char *why);
+
+/* Queues parts in order, for net_flush. If they have NET_AT_ONCE_BYTES and nothing is queued, writes at once what the
+ * socket takes, and copies only the rest. Returns false and sends nothing if they would not fit the queue, or if the
+ * connection is ending. A queue that is at most half full takes a message of any size. */
+bool connection_send(struct connection *connection, const struct slice *parts, size_t parts_count);
+
+/* Returns the output buffer. Call connection_queued after appending to it. */
+struct buffer *connection_output(struct connection *connection);
+void connection_queued(struct connection *connection);
+
+/* output_append_block and output_make_block (net/socket/output.h) for this connection. Call connection_queued afterwards. */
+bool connection_append_block(struct connection *connection, struct output_key key, uint32_t form);
+void connection_make_block(struct connection *connection, size_t start, struct output_key key, uint32_t form);
+
+/* True if nothing more can be sent, and `closed` is about to be called. */
+bool connection_is_broken(const struct connection *connection);
+
+/* Bytes of output that are still to be sent. */
+size_t connection_pending(const struct connection *connection);
+
+/* For protocols that answer in the order of the requests: tells how many bytes of answers the owner keeps, because an
+ * earlier answer is not there yet. They count like queued output. connection_unread returns both together.
+ * `for_input`: the owner keeps the bytes until the other side sends more, as in an open transaction. */
+void connection_waits(struct connection *connection, size_t bytes, bool for_input);
+size_t connection_unread(const struct connection *connection);
+
+/* Pauses or resumes reading, to slow down a client with too many requests. Resuming first delivers the bytes that were
+ * kept. */
+void connection_pause(struct connection *connection, bool paused);
+
+/* Ends the connection after its queued output was sent, within at most NET_STALL_SECONDS. Drops all further input.
+ * `why` is static. */
+void connection_close(struct connection *connection, const char *why);
+
+/* Ends the connection now: calls `closed` before it returns. Not allowed inside `received`. */
+void connection_abort(struct connection *connection, const char *why);
+
+/* True if the connection has TLS; and if the other side has shown that it holds the cluster's key, or a certificate of
+ * a trusted issuer. */
+bool connection_is_encrypted(const struct connection *connection);
+bool connection_is_proven(const struct connection *connection);
+
+/* Why TLS has failed, as a short sentence; "": it has not. Valid as long as the connection. */
+const char *connection_tls_problem(const struct connection *connection);
+
+/* The other side's address, "127.0.0.1:40112"; valid as long as the connection. */
+const char *connection_name(const struct connection *connection);
+
+#endif

@@ -1,0 +1,23 @@
+/* net/socket/lookup.h - finds the addresses of a host's name without blocking the loop. Only the loop's thread calls it.
+ *
+ * glibc asks the name servers on threads of its own, and cannot be told to stop. So a lookup goes on when nobody waits for
+ * it any more. The next one who asks for the same name takes it over: one lookup runs for each name, however long it takes.
+ */
+#ifndef NET_SOCKET_LOOKUP_H
+#define NET_SOCKET_LOOKUP_H
+
+#include <netdb.h>
+
+#include "base/status.h"
+
+/* Begins a lookup, unless there is one for this name and port. */
+void lookup_begin(const char *host, unsigned port);
+
+/* Says that the caller will not fetch the result. */
+void lookup_leave(const char *host, unsigned port);
+
+/* Fetches the result: OK, and the caller frees *list with freeaddrinfo; INCOMPLETE: the lookup still runs; NOT_FOUND: `why`
+ * has a short sentence, valid for good. */
+enum status lookup_find(const char *host, unsigned port, struct addrinfo **list, const char **why) MUST_USE;
+
+#endif

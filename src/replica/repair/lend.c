@@ -1,0 +1,95 @@
+/* replica/repair/lend.c - see replica/repair/lend.h. */
+#include "replica/repair/lend.h"
+
+#include "base/memory.h"
+#include "replica/log/log_writes.h"
+#include "replica/replica_private.h"
+#include "replica/shared/peers.h"
+#include "replica/shared/sending.h"
+#include "replica/snapshot/check.h"
+#include "replica/snapshot/send.h"
+
+enum { LEND_JOBS_MAX = 4, LEND_BYTES = 256 * 1024 /* of the disk for one answer: writes wait behind the read */ };
+
+/* True if the question is about entries for which this node's snapshot is to stand. */
+static bool asks_for_snapshot(const struct replica *replica, const struct message_fetch *question)
+{
+    struct raft_status raft;
+    if (!question->check || replica->raft == NULL)
+        return false;
+    raft_get_status(replica->raft, &raft);
+    return question->first <= raft.base_index;
+}
+
+void lend_asked(struct replica *replica, node_id from, const struct message_fetch *question)
+{
+    const struct mending *mending = &replica->mending;
+    if (replica->lending.jobs == LEND_JOBS_MAX || replica->stopping || mending->writing ||
+        (replica->raft == NULL && mending->log == NULL))
+        return;
+    if (asks_for_snapshot(replica, question))
+        snapshot_check_for_peer(replica);
+    struct log_job *job = mem_zalloc(1, sizeof *job);
+    job->type = LOG_JOB_LEND;
+    job->mend = mending->log;
+    job->for_peer = from;
+    job->fetch = *question;
+    job->first = question->first;
+    job->last = question->last;
+    job->bytes_max = LEND_BYTES;
+    replica->lending.jobs++;
+    log_submit(replica, job);
+}
+
+/* A witness answers for the entries before its log by its snapshot, so it must have found that whole just now. */
+static bool has_snapshot(const struct replica *replica)
+{
+    const struct snapshots *snapshots = &replica->snapshots;
+    return snapshots->files_count > 0 && snapshot_check_is_recent(replica) &&
+           snapshots->files[0].index != snapshots->damaged;
+}
+
+/* Describes this log as it is now, and not as it was at the question. The link that takes the answer leads to the
+ * peer's present life, so all that the peer got in earlier ones was sent before. A learner is no witness: it cannot be
+ * elected, so it could never send what voters drop on its word. */
+static void describe(struct replica *replica, struct message_fetch *answer)
+{
+    struct raft_status raft;
+    const struct peer *self = replica_peer(replica, replica->identity.id);
+    if (replica->raft == NULL || self == NULL || !members_votes(self))
+        return;
+    raft_get_status(replica->raft, &raft);
+    answer->base = has_snapshot(replica) ? raft.base_index : 0;
+    answer->durable = raft.durable_index;
+    answer->durable_term = raft_term_at(replica->raft, raft.durable_index);
+    /* A later leader may have cut entries of that term here, but none that an acknowledgement in it has committed. */
+    if (answer->durable_term == replica->lending.led && raft.last_log_term == replica->lending.led)
+        answer->led_to = raft.last_log_index;
+}
+
+/* The term is at least the one in which the snapshot's entries were committed. */
+static void offer_snapshot(const struct replica *replica, const struct peer *peer, struct message *answer)
+{
+    const raft_term term = replica->raft != NULL ? replica->effects.term : replica->mending.state.term;
+    answer->snapshot = snapshot_send_lendable(replica, peer, answer->fetch.last);
+    answer->fetch.term = term > answer->snapshot.term ? term : answer->snapshot.term;
+}
+
+void lend_read(struct replica *replica, const struct log_job *job)
+{
+    struct message message = {
+        .type = MESSAGE_FETCH,
+        .fetch = {.answer = true, .check = job->fetch.check, .first = job->range.first, .last = job->last}};
+    const struct slice records = buffer_slice(&job->records);
+    const struct peer *peer = replica_peer(replica, job->for_peer);
+    replica->lending.jobs--;
+    if (peer == NULL || !peer->mends)
+        return; /* it has started again, as an older version */
+    if (job->status != STATUS_OK || replica->lending.found)
+        return; /* this log is damaged, too: the node answers when it has started again */
+    describe(replica, &message.fetch);
+    if (!job->fetch.check)
+        offer_snapshot(replica, peer, &message);
+    (void)link_send_message(replica, job->for_peer, &message, &records,
+                            job->fetch.check || records.size == 0 ? 0 : 1);
+}

@@ -1,0 +1,44 @@
+/* storage/disk/unreadable.c - see storage/disk/unreadable.h. */
+#include "storage/disk/unreadable.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+
+enum status unreadable_read_around(struct disk *disk, struct disk_file *file, uint64_t offset, uint8_t *blocks,
+                                   size_t size, size_t *got, struct unreadable *found)
+{
+    if (found != NULL)
+        found->count = 0;
+    enum status status = disk->read_at(disk, file, offset, blocks, size, got);
+    if (status != STATUS_CORRUPT)
+        return status;
+    size_t part = DISK_BLOCK_BYTES;
+    for (*got = 0; *got < size && part == DISK_BLOCK_BYTES; *got += part) {
+        status = disk->read_at(disk, file, offset + *got, blocks + *got, DISK_BLOCK_BYTES, &part);
+        if (status == STATUS_OK)
+            continue;
+        if (status != STATUS_CORRUPT)
+            return status;
+        part = DISK_BLOCK_BYTES;
+        memset(blocks + *got, 0, part);
+        if (found != NULL) {
+            MEM_RESERVE(found->offsets, found->capacity, found->count + 1);
+            found->offsets[found->count++] = offset + *got;
+        }
+    }
+    return STATUS_OK;
+}
+
+uint64_t unreadable_first(const struct unreadable *found, uint64_t from, uint64_t to)
+{
+    for (size_t i = 0; i < found->count && found->offsets[i] < to; i++)
+        if (found->offsets[i] >= from)
+            return found->offsets[i];
+    return to;
+}
+
+bool unreadable_at(const struct unreadable *found, uint64_t offset)
+{
+    return unreadable_first(found, offset, offset + 1) == offset;
+}

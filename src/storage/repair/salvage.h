@@ -1,0 +1,62 @@
+/* storage/repair/salvage.h - what is left of a damaged log: its intact records, and where it ended. Private to storage/.
+ *
+ * A record has its own checksum, so it is found without its frame or its segment's header. Such a record is only a
+ * candidate: it may have been cut, or be left over in a reused file. The chain decides (storage/repair/mend.h).
+ *
+ * The frame with the highest write number says where the log ended, also if its records are damaged. The end is unknown
+ * if later frames may have gone without a trace: the last file is too short, is missing, is packed, or belongs to another
+ * log. It is unknown, too, if an unreadable block or a damaged header follows (storage/log/last_frame.h), if garbage goes up to the
+ * end of the last frame, or if the disk has put that frame in a wrong place: nothing shows what followed the right one.
+ */
+#ifndef STORAGE_REPAIR_SALVAGE_H
+#define STORAGE_REPAIR_SALVAGE_H
+
+#include "storage/log/log.h"
+
+enum { SALVAGE_RUN_BYTES = 1024 * 1024 /* a run ends when its records have so many */ };
+
+/* Intact records in one file. Each follows the one before it. */
+struct salvage_run {
+    uint64_t segment;
+    uint64_t from, to; /* offsets */
+    raft_index first, last;
+    raft_term last_term;
+    raft_index stood; /* entries above it were cut later, or are left over */
+};
+
+/* A damaged record in a frame whose header is intact. */
+struct salvage_flaw {
+    raft_index index;
+    uint64_t segment, offset;
+};
+
+struct salvage {
+    struct disk *disk;
+    struct salvage_run *runs; /* in the order of the files */
+    size_t runs_count, runs_capacity;
+    struct salvage_flaw *flaws;
+    size_t flaws_count, flaws_capacity;
+    struct storage_base end; /* the last entry of the log; if that is not known, the last one that is */
+    bool end_known;
+    bool guessed;     /* neither a header nor a next frame says which frames of the last file count */
+    bool may_be_torn; /* a crash can have left the last frame so, or the last two: a sound log would cut them */
+    struct storage_base before_torn; /* then: the last entry before those */
+    uint64_t newest;                 /* number of the last segment; 0: there is none */
+    uint64_t write_number;           /* the highest */
+    struct buffer configuration;     /* payload of the last intact entry CONFIGURATION */
+    raft_index configuration_index;  /* 0: there is none */
+    uint64_t loaded;                 /* the segment in `bytes`; 0: none */
+    uint8_t *bytes;
+    uint64_t size;
+    struct unreadable unreadable;
+};
+
+/* Reads all segments, and changes none. Returns OK, or the disk's error. Close `salvage` in either case. */
+enum status salvage_open(struct disk *disk, struct salvage *salvage) MUST_USE;
+void salvage_close(struct salvage *salvage);
+
+/* Appends the run's records from `first` to `last` that are still intact. Returns OK, or the disk's error. */
+enum status salvage_read(struct salvage *salvage, const struct salvage_run *run, raft_index first, raft_index last,
+                         struct buffer *records) MUST_USE;
+
+#endif

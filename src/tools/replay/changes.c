@@ -1,0 +1,534 @@
+/* tools/replay/changes.c - see tools/replay/changes.h. */
+#include "tools/replay/changes.h"
+
+#include <stdio.h>
+
+#include "base/check.h"
+#include "base/memory.h"
+#include "machine/apply/sweep.h"
+#include "machine/machine_private.h"
+#include "rows/deadlines.h"
+#include "rows/host_rows.h"
+#include "tools/replay/write_notes.h"
+#include "state/key.h"
+#include "wire/pack.h"
+
+struct map_name {
+    uint32_t number;
+    char mount[HOST_TEXT_BYTES];
+    char map[HOST_TEXT_BYTES];
+};
+
+/* A timer or handler that has made the changes from..to - 1 of the undo list. */
+struct part {
+    tree_mark from, to;
+    char what[160];
+    size_t args_offset, args_size; /* in changes.args */
+};
+
+struct changes {
+    struct buffer mount, map; /* empty: all rows */
+    struct buffer keys[CHANGES_KEYS_MAX];
+    size_t keys_count;
+    uint32_t number; /* of the watched map; 0: there is none now */
+    uint32_t was;    /* the same before this entry */
+    bool saw_map;
+    enum changes_detail detail;
+    bool lines;             /* this entry runs with them */
+    bool in_row;            /* the last entry has changed a watched row, so the next one may, too */
+    struct map_name *names; /* of all maps that there were: no number comes twice */
+    size_t names_count, names_capacity;
+    struct part *parts;
+    size_t parts_count, parts_capacity;
+    struct slice next_args;
+    struct buffer args;
+    struct buffer writes;
+    struct buffer *kept; /* those from `oldest` to `end` - 1 wait */
+    size_t oldest, end, kept_capacity;
+    uint64_t kept_bytes, keep, count;
+};
+
+/* --- maps ----------------------------------------------------------------------------------------------------------------- */
+
+/* Calls `each` for the maps that modules have; not for indexes, and not for what deploys have left. */
+static void each_map(struct tree *tree, void (*each)(void *context, const struct map_name *name), void *context)
+{
+    struct tree_cursor *cursor = row_cursor(tree, HOST_MAPS, (struct slice){0});
+    struct slice key;
+    struct slice value;
+    while (tree_cursor_next(cursor, &key, &value)) {
+        struct pack_reader reader = pack_reader_make(value);
+        struct map_name name;
+        uint64_t number = 0;
+        CHECK(host_texts(key, name.mount, name.map) && pack_read_u64(&reader, &number) == STATUS_OK);
+        name.number = (uint32_t)number;
+        if (!sweep_is_old(name.map) && strchr(name.map, INDEX_MARK) == NULL)
+            each(context, &name);
+    }
+    tree_cursor_close(cursor);
+}
+
+static struct map_name *find_name(const struct changes *changes, uint32_t number)
+{
+    for (size_t i = 0; i < changes->names_count; i++)
+        if (changes->names[i].number == number)
+            return &changes->names[i];
+    return NULL;
+}
+
+static void learn_name(void *context, const struct map_name *name)
+{
+    struct changes *changes = context;
+    struct map_name *known = find_name(changes, name->number);
+    if (known == NULL) {
+        MEM_RESERVE(changes->names, changes->names_capacity, changes->names_count + 1);
+        known = &changes->names[changes->names_count++];
+    }
+    *known = *name;
+    if (slice_equal(slice_text(name->mount), buffer_slice(&changes->mount)) &&
+        slice_equal(slice_text(name->map), buffer_slice(&changes->map)))
+        changes->number = name->number;
+}
+
+static void learn_names(struct machine *machine)
+{
+    machine->changes->number = 0;
+    each_map(machine->tree, learn_name, machine->changes);
+    machine->changes->saw_map |= machine->changes->number != 0;
+}
+
+struct map_list {
+    struct buffer names;
+    uint32_t count;
+};
+
+static void list_name(void *context, const struct map_name *name)
+{
+    struct map_list *list = context;
+    char text[2 * HOST_TEXT_BYTES];
+    snprintf(text, sizeof text, "%s.%s", name->mount, name->map);
+    pack_text(&list->names, slice_text(text));
+    list->count++;
+}
+
+void machine_pack_maps(const struct machine *machine, struct buffer *out)
+{
+    struct map_list list = {0};
+    each_map(machine->tree, list_name, &list);
+    pack_array(out, list.count);
+    buffer_append(out, list.names.data, list.names.size);
+    buffer_close(&list.names);
+}
+
+/* --- watching --------------------------------------------------------------------------------------------------------------- */
+
+static bool append_element(struct buffer *key, const struct pack_item *item)
+{
+    if (item->type == PACK_BOOLEAN)
+        key_append_boolean(key, item->boolean);
+    else if (item->type == PACK_INT)
+        key_append_number(key, (double)item->integer);
+    else if (item->type == PACK_FLOAT && item->number - item->number == 0) /* finite */
+        key_append_number(key, item->number);
+    else if (item->type == PACK_STR || item->type == PACK_BIN)
+        key_append_text(key, item->bytes);
+    else
+        return false;
+    return true;
+}
+
+static bool read_key(struct pack_reader *reader, struct buffer *key)
+{
+    struct pack_item item;
+    if (pack_read(reader, &item) != STATUS_OK)
+        return false;
+    if (item.type != PACK_ARRAY)
+        return append_element(key, &item);
+    bool good = item.count > 0 && item.count <= KEY_ELEMENTS_MAX;
+    for (uint32_t left = item.count; good && left > 0; left--)
+        good = pack_read(reader, &item) == STATUS_OK && append_element(key, &item);
+    return good;
+}
+
+void changes_free(struct machine *machine)
+{
+    struct changes *changes = machine->changes;
+    if (changes == NULL)
+        return;
+    vm_note_writes(machine->vm, false);
+    write_notes_free(machine->vm);
+    for (size_t i = 0; i < changes->keys_count; i++)
+        buffer_close(&changes->keys[i]);
+    for (size_t i = changes->oldest; i < changes->end; i++)
+        buffer_close(&changes->kept[i]);
+    buffer_close(&changes->mount);
+    buffer_close(&changes->map);
+    buffer_close(&changes->args);
+    buffer_close(&changes->writes);
+    mem_free(changes->names);
+    mem_free(changes->parts);
+    mem_free(changes->kept);
+    mem_free(changes);
+    machine->changes = NULL;
+}
+
+bool machine_watch_changes(struct machine *machine, const struct changes_rows *rows, uint64_t keep)
+{
+    changes_free(machine);
+    struct changes *changes = machine->changes = mem_zalloc(1, sizeof *changes);
+    changes->keep = keep;
+    changes->detail = CHANGES_LINES;
+    buffer_append(&changes->mount, rows->mount.data, rows->mount.size);
+    buffer_append(&changes->map, rows->map.data, rows->map.size);
+    learn_names(machine);
+    if (rows->keys.size == 0)
+        return true;
+    for (struct pack_reader reader = pack_reader_make(rows->keys); reader.at < reader.end;) {
+        if (changes->keys_count == CHANGES_KEYS_MAX || !read_key(&reader, &changes->keys[changes->keys_count++])) {
+            changes_free(machine);
+            return false;
+        }
+    }
+    return true;
+}
+
+void machine_set_detail(struct machine *machine, enum changes_detail detail)
+{
+    if (machine->changes != NULL)
+        machine->changes->detail = detail;
+}
+
+uint64_t machine_changes_count(const struct machine *machine)
+{
+    return machine->changes != NULL ? machine->changes->count : 0;
+}
+
+bool machine_changes_saw_map(const struct machine *machine)
+{
+    return machine->changes != NULL && machine->changes->saw_map;
+}
+
+/* Makes the tree's key of a watched row, in the map with this number. */
+static struct slice tree_key(struct buffer *key, uint32_t number, const struct buffer *watched)
+{
+    buffer_clear(key);
+    row_number_write(buffer_reserve(key, ROW_NUMBER_BYTES), number);
+    key->size = ROW_NUMBER_BYTES;
+    buffer_append(key, watched->data, watched->size);
+    return buffer_slice(key);
+}
+
+bool machine_has_watched_row(const struct machine *machine)
+{
+    const struct changes *changes = machine->changes;
+    struct buffer key = {0};
+    struct slice value;
+    bool has = false;
+    for (size_t i = 0; changes != NULL && changes->number != 0 && i < changes->keys_count && !has; i++)
+        has = tree_get(machine->tree, tree_key(&key, changes->number, &changes->keys[i]), &value) &&
+              deadline_split(&value) > machine->now_ms;
+    buffer_close(&key);
+    return has;
+}
+
+static void drop_oldest(struct changes *changes)
+{
+    changes->kept_bytes -= changes->kept[changes->oldest].capacity;
+    buffer_close(&changes->kept[changes->oldest++]);
+    if (changes->oldest < changes->end - changes->oldest)
+        return;
+    changes->end -= changes->oldest;
+    memmove(changes->kept, changes->kept + changes->oldest, changes->end * sizeof *changes->kept);
+    changes->oldest = 0;
+}
+
+bool machine_take_change(struct machine *machine, struct buffer *out)
+{
+    struct changes *changes = machine->changes;
+    if (changes == NULL || changes->oldest == changes->end)
+        return false;
+    buffer_append(out, changes->kept[changes->oldest].data, changes->kept[changes->oldest].size);
+    drop_oldest(changes);
+    return true;
+}
+
+/* --- while an entry runs ------------------------------------------------------------------------------------------------------ */
+
+/* One change of a row, as the tree stores its values. NULL data: there is no row. */
+struct write {
+    struct slice key, before, after;
+};
+
+/* True if the change at `at` of the undo list has made a watched row another. */
+static bool is_watched(const struct machine *machine, tree_mark at, struct write *write)
+{
+    const struct changes *changes = machine->changes;
+    *write = (struct write){0};
+    (void)tree_change(machine->tree, at, &write->key, &write->before);
+    const uint32_t number = row_number(write->key);
+    bool watched = changes->mount.size == 0 && find_name(changes, number) != NULL;
+    if (number >= USER_MAPS_FIRST && (number == changes->number || number == changes->was))
+        for (size_t i = 0; i < changes->keys_count && !watched; i++)
+            watched = slice_equal(row_key(write->key), buffer_slice(&changes->keys[i]));
+    if (!watched)
+        return false;
+    (void)tree_change_after(machine->tree, at, &write->after);
+    return !slice_equal(write->before, write->after);
+}
+
+static void begin_run(struct machine *machine, bool lines)
+{
+    struct changes *changes = machine->changes;
+    changes->lines = lines;
+    changes->parts_count = 0;
+    buffer_clear(&changes->args);
+    vm_note_writes(machine->vm, lines);
+}
+
+void changes_begin(struct machine *machine, const struct entry *entry)
+{
+    struct changes *changes = machine->changes;
+    const bool repeats = (entry->kind == ENTRY_COMMAND || entry->kind == ENTRY_BATCH) && !machine->debugged;
+    changes->was = changes->number;
+    begin_run(machine, changes->detail == CHANGES_LINES && (!repeats || changes->in_row));
+}
+
+bool changes_want_lines(struct machine *machine)
+{
+    struct write write;
+    if (machine->changes->lines || machine->changes->detail != CHANGES_LINES)
+        return false;
+    for (tree_mark at = 0; at < tree_savepoint(machine->tree); at++) {
+        if (is_watched(machine, at, &write)) {
+            begin_run(machine, true);
+            return true;
+        }
+    }
+    return false;
+}
+
+void changes_note_args(struct machine *machine, struct slice args)
+{
+    if (machine->changes != NULL)
+        machine->changes->next_args = args;
+}
+
+void changes_note_part(struct machine *machine, const char *what, size_t from)
+{
+    struct changes *changes = machine->changes;
+    struct part part = {.from = from,
+                        .to = tree_savepoint(machine->tree),
+                        .args_offset = changes->args.size,
+                        .args_size = changes->next_args.size};
+    snprintf(part.what, sizeof part.what, "%s", what);
+    buffer_append(&changes->args, changes->next_args.data, changes->next_args.size);
+    MEM_RESERVE(changes->parts, changes->parts_capacity, changes->parts_count + 1);
+    changes->parts[changes->parts_count++] = part;
+}
+
+/* --- after an entry ------------------------------------------------------------------------------------------------------------ */
+
+static void pack_field_bin(struct buffer *out, const char *name, struct slice bytes)
+{
+    pack_name(out, name);
+    pack_bin(out, bytes);
+}
+
+/* The functions up to pack_write append fields, and return how many. */
+static uint32_t pack_value(struct buffer *out, const char *name, struct slice value)
+{
+    char field[32];
+    if (value.size == 0)
+        return 0;
+    const uint64_t deadline_ms = deadline_split(&value);
+    const uint64_t version = write_take_version(&value);
+    pack_field_bin(out, name, value);
+    if (deadline_ms != DEADLINE_NEVER) {
+        snprintf(field, sizeof field, "%s_expires", name);
+        pack_field_u64(out, field, deadline_ms);
+    }
+    if (version != 0) {
+        snprintf(field, sizeof field, "%s_version", name);
+        pack_field_u64(out, field, version);
+    }
+    return 1u + (deadline_ms != DEADLINE_NEVER) + (version != 0);
+}
+
+void machine_pack_watched_rows(const struct machine *machine, struct buffer *out)
+{
+    const struct changes *changes = machine->changes;
+    struct buffer rows = {0};
+    struct buffer key = {0};
+    struct slice value;
+    uint32_t count = 0;
+    for (size_t i = 0; changes != NULL && changes->number != 0 && i < changes->keys_count; i++) {
+        if (!tree_get(machine->tree, tree_key(&key, changes->number, &changes->keys[i]), &value))
+            continue;
+        const size_t head = rows.size;
+        pack_map(&rows, 0);
+        buffer_clear(&key);
+        row_key_pack(&key, buffer_slice(&changes->keys[i]));
+        pack_field_bin(&rows, "key", buffer_slice(&key));
+        const uint32_t fields = 1 + pack_value(&rows, "after", value);
+        rows.data[head] |= (uint8_t)fields;
+        count++;
+    }
+    pack_array(out, count);
+    buffer_append(out, rows.data, rows.size);
+    buffer_close(&rows);
+    buffer_close(&key);
+}
+
+static uint32_t pack_place(const struct machine *machine, const struct write_place *place, struct buffer *out)
+{
+    struct buffer key = {0};
+    struct slice bundle = {0};
+    char text[200];
+    pack_name(out, "lines");
+    pack_array(out, place != NULL ? (uint32_t)place->count : 0);
+    if (place == NULL || place->count == 0)
+        return 1;
+    host_key(&key, HOST_BUNDLES, slice_text(place->mount), slice_make(NULL, 0));
+    (void)tree_get(machine->tree, buffer_slice(&key), &bundle);
+    buffer_close(&key);
+    unsigned first = 0;
+    const struct slice code = write_find_code(place, bundle, &first);
+    for (size_t i = 0; i < place->count; i++) {
+        snprintf(text, sizeof text, "%s:%u", place->lines[i].file, i == 0 ? first : place->lines[i].number);
+        pack_text(out, slice_text(text));
+    }
+    const bool batch = machine->entry->kind == ENTRY_BATCH;
+    if (batch)
+        pack_field_u64(out, "call", place->call);
+    if (code.size > 0)
+        pack_field_text(out, "code", code);
+    return 1u + batch + (code.size > 0);
+}
+
+static uint32_t pack_part(const struct changes *changes, tree_mark at, struct buffer *out)
+{
+    for (size_t i = 0; i < changes->parts_count; i++) {
+        const struct part *part = &changes->parts[i];
+        if (at < part->from || at >= part->to)
+            continue;
+        pack_field_text(out, "part", slice_text(part->what));
+        if (part->args_size == 0)
+            return 1;
+        pack_field_bin(out, "part_args", slice_make(changes->args.data + part->args_offset, part->args_size));
+        return 2;
+    }
+    return 0;
+}
+
+/* Adds a write to those of this entry; `at` is its place in the undo list. */
+static void pack_write(struct machine *machine, tree_mark at, const struct write *write)
+{
+    struct changes *changes = machine->changes;
+    struct buffer *out = &changes->writes;
+    const struct map_name *name = find_name(changes, row_number(write->key));
+    struct buffer key = {0};
+    const size_t head = out->size;
+    pack_map(out, 0);
+    row_key_pack(&key, row_key(write->key));
+    pack_field_text(out, "mount", slice_text(name->mount));
+    pack_field_text(out, "map", slice_text(name->map));
+    pack_field_bin(out, "key", buffer_slice(&key));
+    buffer_close(&key);
+    uint32_t fields = 3 + pack_value(out, "before", write->before);
+    fields += pack_value(out, "after", write->after);
+    const struct write_place *place = vm_find_write(machine->vm, at, write->key);
+    fields += pack_place(machine, place, out);
+    if (place == NULL && name->number == changes->was && changes->was != changes->number) {
+        pack_field_boolean(out, "dropped", true);
+        fields++;
+    }
+    fields += pack_part(changes, at, out);
+    CHECK(fields < 16);
+    out->data[head] |= (uint8_t)fields; /* the head of a small map has its count */
+}
+
+/* The entry has dropped the watched map. Its rows are gone for the service, though later entries may remove them. */
+static uint32_t pack_dropped(struct machine *machine)
+{
+    const struct changes *changes = machine->changes;
+    struct buffer key = {0};
+    uint32_t count = 0;
+    for (size_t i = 0; i < changes->keys_count; i++) {
+        struct write write = {.key = tree_key(&key, changes->was, &changes->keys[i])};
+        if (!tree_get(machine->tree, write.key, &write.before))
+            continue;
+        pack_write(machine, tree_savepoint(machine->tree), &write);
+        count++;
+    }
+    buffer_close(&key);
+    return count;
+}
+
+/* Returns an entry's payload without the code in it. */
+static struct slice payload_shown(const struct entry *entry)
+{
+    struct pack_reader reader = pack_reader_make(entry->payload);
+    struct slice facts = {0};
+    if (entry->kind == ENTRY_DEPLOY)
+        return pack_skip(&reader, PACK_DEPTH_MAX, &facts) == STATUS_OK ? facts : (struct slice){0};
+    return entry->kind == ENTRY_BUNDLE ? facts : entry->payload;
+}
+
+static void keep(struct machine *machine, const struct entry *entry, uint32_t writes)
+{
+    struct changes *changes = machine->changes;
+    const bool whole = changes->detail != CHANGES_INDEXES;
+    struct buffer out = {0};
+    pack_map(&out, whole ? 5 : 3);
+    pack_field_u64(&out, "index", entry->index);
+    pack_field_u64(&out, "stamp", machine->now_ms);
+    pack_field_text(&out, "kind", slice_text(entry_kind_name(entry->kind)));
+    if (whole) {
+        pack_field_bin(&out, "payload", payload_shown(entry));
+        pack_name(&out, "writes");
+        pack_array(&out, writes);
+        buffer_append(&out, changes->writes.data, changes->writes.size);
+    }
+    MEM_RESERVE(changes->kept, changes->kept_capacity, changes->end + 1);
+    changes->kept[changes->end++] = out;
+    changes->kept_bytes += out.capacity;
+    changes->count++;
+    while (changes->end - changes->oldest > (changes->kept_bytes > CHANGES_BYTES_MAX ? 1 : changes->keep))
+        drop_oldest(changes);
+}
+
+static bool maps_differ(const struct tree *tree)
+{
+    struct slice key;
+    struct slice before;
+    for (tree_mark at = 0; at < tree_savepoint(tree); at++) {
+        (void)tree_change(tree, at, &key, &before);
+        if (row_number(key) == HOST_MAPS)
+            return true;
+    }
+    return false;
+}
+
+void changes_end(struct machine *machine, const struct entry *entry)
+{
+    struct changes *changes = machine->changes;
+    struct write write;
+    uint32_t writes = 0;
+    if (maps_differ(machine->tree))
+        learn_names(machine);
+    buffer_clear(&changes->writes);
+    for (tree_mark at = 0; at < tree_savepoint(machine->tree); at++) {
+        if (!is_watched(machine, at, &write))
+            continue;
+        if (changes->detail != CHANGES_INDEXES)
+            pack_write(machine, at, &write);
+        writes++;
+    }
+    if (changes->was != 0 && changes->was != changes->number)
+        writes += pack_dropped(machine);
+    changes->in_row = writes > 0;
+    if (writes > 0)
+        keep(machine, entry, writes);
+    if (changes->lines)
+        begin_run(machine, false); /* queries run between entries */
+}

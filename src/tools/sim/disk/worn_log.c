@@ -1,0 +1,284 @@
+/* tools/sim/disk/worn_log.c - see tools/sim/disk/worn_log.h. */
+#include "tools/sim/disk/worn_log.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+#include "replica/log/committed.h"
+#include "tools/sim/disk/directory.h"
+#include "storage/identity.h"
+#include "storage/log/log.h"
+#include "storage/repair/mend.h"
+#include "storage/snapshot/snapshot_file.h"
+
+enum { ZEROED_BLOCKS_MAX = 6, STRETCH_BYTES = 512, HEAD_BYTES = 64 };
+
+/* Returns NULL if there is no such segment. The name keeps the inode alive. */
+static struct inode *inode_of(struct disk *disk, uint64_t number)
+{
+    struct disk_file *file = NULL;
+    char name[DISK_NAME_MAX];
+    segment_name(name, number);
+    if (disk->open(disk, name, 0, &file) != STATUS_OK)
+        return NULL;
+    struct inode *inode = file->inode;
+    disk->close(disk, file);
+    return inode;
+}
+
+/* The newest frame, or header, of all segments. */
+struct newest {
+    uint64_t number; /* of the write */
+    uint64_t segment, offset;
+    uint64_t spared; /* from this offset on; if the newest frame may be torn, that of the one before it */
+    bool next, entries;
+};
+
+static void find_newest(const struct inode *inode, uint64_t number, struct newest *newest)
+{
+    const struct buffer *bytes = &inode->durable;
+    struct segment segment;
+    struct frame frame;
+    if (bytes->size >= DISK_BLOCK_BYTES && segment_decode(bytes->data, &segment))
+        *newest = (struct newest){.number = segment.before, .segment = number};
+    for (uint64_t at = 0; at + DISK_BLOCK_BYTES <= bytes->size; at += DISK_BLOCK_BYTES)
+        if (frame_decode(bytes->data + at, &frame) && frame.number > newest->number)
+            *newest = (struct newest){.number = frame.number,
+                                      .segment = number,
+                                      .offset = at,
+                                      .spared = frame.type != FRAME_ENTRIES ? at
+                                                : newest->segment == number ? newest->offset
+                                                                            : 0,
+                                      .next = frame.type == FRAME_NEXT,
+                                      .entries = frame.type == FRAME_ENTRIES};
+}
+
+static void set_bytes(struct inode *inode, uint64_t at, const uint8_t *data, size_t size)
+{
+    inode_note_harm(inode, at, inode->durable.data + at, size);
+    inode_set_bytes(&inode->durable, at, data, size);
+    inode_set_bytes(&inode->now, at, data, size);
+}
+
+static bool cut(struct inode *inode, uint64_t at)
+{
+    inode_note_harm(inode, at, inode->durable.data + at, inode->durable.size - (size_t)at);
+    inode->durable.size = inode->now.size = (size_t)at;
+    return true;
+}
+
+static bool flip(struct inode *inode, uint64_t bytes, struct prng *prng)
+{
+    uint64_t at = prng_below(prng, bytes / DISK_BLOCK_BYTES) * DISK_BLOCK_BYTES;
+    uint64_t used = DISK_BLOCK_BYTES;
+    while (used > 1 && inode->durable.data[at + used - 1] == 0)
+        used--;
+    at += prng_below(prng, used);
+    const uint8_t byte = inode->durable.data[at] ^ (uint8_t)(1u << prng_below(prng, 8));
+    set_bytes(inode, at, &byte, 1);
+    return true;
+}
+
+static bool strike_blocks(struct inode *inode, uint64_t bytes, enum wear wear, struct prng *prng)
+{
+    static const uint8_t zeros[DISK_BLOCK_BYTES];
+    uint64_t at = prng_below(prng, bytes / DISK_BLOCK_BYTES) * DISK_BLOCK_BYTES;
+    for (uint64_t left = prng_between(prng, 1, ZEROED_BLOCKS_MAX); left > 0 && at < bytes; left--) {
+        if (wear == WEAR_UNREADABLE)
+            inode_lose_block(inode, at);
+        else
+            set_bytes(inode, at, zeros, sizeof zeros);
+        at += sizeof zeros;
+    }
+    return true;
+}
+
+static bool is_whole(const struct buffer *bytes, uint64_t offset, struct frame *frame)
+{
+    struct entry entry;
+    if (offset + DISK_BLOCK_BYTES > bytes->size || !frame_decode(bytes->data + offset, frame) ||
+        offset + frame_space(frame->bytes) > bytes->size)
+        return false;
+    for (size_t at = FRAME_HEADER_BYTES; at < frame->bytes; at += entry.size)
+        if (entry_decode(slice_make(bytes->data + offset + at, frame->bytes - at), &entry) != STATUS_OK)
+            return false;
+    return true;
+}
+
+/* Only the salt shows that a damaged header was written. So the header of the file must be there, and the salt stays. */
+static bool strike_newest(struct inode *inode, uint64_t offset, enum wear wear, struct prng *prng)
+{
+    enum { AFTER_SALT = 16 };
+    struct segment segment;
+    struct frame frame;
+    if (!is_whole(&inode->durable, offset, &frame) || !segment_decode(inode->durable.data, &segment) ||
+        segment.salt != frame.salt)
+        return false;
+    const uint64_t garbage = prng_next(prng);
+    const uint64_t at = offset + prng_below(prng, frame.bytes);
+    const uint8_t flipped = inode->durable.data[at] ^ (uint8_t)(1u << prng_below(prng, 8));
+    if (wear == WEAR_LAST_BIT)
+        set_bytes(inode, at, &flipped, 1);
+    else
+        set_bytes(inode, offset + prng_between(prng, AFTER_SALT, FRAME_HEADER_BYTES - sizeof garbage),
+                  (const uint8_t *)&garbage, sizeof garbage);
+    return true;
+}
+
+/* A node that owes entries does not hold its log against the note. */
+static bool zero_tail(struct disk *disk, struct inode *inode)
+{
+    static const uint8_t zeros[DISK_BLOCK_BYTES];
+    const struct buffer *bytes = &inode->durable;
+    struct committed_entry noted;
+    struct identity identity;
+    struct buffer why = {0};
+    struct segment segment;
+    struct frame frame;
+    uint64_t from = 0;
+    const bool held = committed_load(disk, &noted) == STATUS_OK &&
+                      identity_load(disk, &identity, &why) == STATUS_OK && identity.owed.term == 0;
+    buffer_close(&why);
+    if (!held || bytes->size < DISK_BLOCK_BYTES || !segment_decode(bytes->data, &segment))
+        return false;
+    for (uint64_t at = DISK_BLOCK_BYTES; at + DISK_BLOCK_BYTES <= bytes->size; at += DISK_BLOCK_BYTES)
+        if (frame_decode(bytes->data + at, &frame) && frame.salt == segment.salt && frame.type == FRAME_ENTRIES &&
+            frame.first <= noted.index && noted.index <= frame.last)
+            from = at;
+    for (uint64_t at = from; from != 0 && at + DISK_BLOCK_BYTES <= bytes->size; at += DISK_BLOCK_BYTES)
+        set_bytes(inode, at, zeros, sizeof zeros);
+    return from != 0;
+}
+
+static bool remove_segments(struct disk *disk, const uint64_t *numbers, size_t count)
+{
+    char name[DISK_NAME_MAX];
+    for (size_t i = 0; i < count; i++) {
+        segment_name(name, numbers[i]);
+        (void)disk->remove(disk, name);
+    }
+    (void)disk->sync_directory(disk);
+    return true;
+}
+
+static bool strike(struct disk *disk, const struct segment_numbers *all, enum wear wear, struct prng *prng)
+{
+    struct newest newest = {0};
+    struct newest before_last = {0};
+    struct segment header;
+    for (size_t i = 0; i < all->count; i++) {
+        before_last = newest;
+        find_newest(inode_of(disk, all->list[i]), all->list[i], &newest);
+    }
+    if (wear == WEAR_LAST_BIT || wear == WEAR_LAST_HEADER)
+        return newest.entries && strike_newest(inode_of(disk, newest.segment), newest.offset, wear, prng);
+    if (wear == WEAR_TAIL && newest.segment == all->list[all->count - 1] &&
+        zero_tail(disk, inode_of(disk, newest.segment)))
+        return true;
+    wear = wear == WEAR_TAIL ? WEAR_CUT : wear;
+    const size_t place = prng_below(prng, 2) == 0 ? all->count - 1 : (size_t)prng_below(prng, all->count);
+    const uint64_t number = all->list[place];
+    struct inode *inode = inode_of(disk, number);
+    uint64_t bytes = inode->durable.size < inode->now.size ? inode->durable.size : inode->now.size;
+    if (wear == WEAR_REMOVE_ALL)
+        return remove_segments(disk, all->list, all->count);
+    /* Something must show that the log went on: the file's header, or the next frame of the file before it. */
+    if (wear == WEAR_REMOVE)
+        return (place + 1 < all->count ? newest.segment > number : place == 0 || before_last.next) &&
+               remove_segments(disk, &number, 1);
+    const bool headed = bytes >= DISK_BLOCK_BYTES && segment_decode(inode->durable.data, &header);
+    if (headed && bytes < header.bytes)
+        return false;
+    if (wear == WEAR_CUT && headed)
+        return cut(inode, prng_below(prng, bytes));
+    bytes = number > newest.segment ? 0 : number == newest.segment && newest.spared < bytes ? newest.spared : bytes;
+    bytes -= bytes % DISK_BLOCK_BYTES;
+    if (bytes == 0 || wear == WEAR_CUT)
+        return false;
+    return wear == WEAR_FLIP ? flip(inode, bytes, prng) : strike_blocks(inode, bytes, wear, prng);
+}
+
+bool worn_log_strike(struct disk *disk, enum wear wear, struct prng *prng)
+{
+    struct segment_numbers all = {0};
+    const bool struck =
+        segment_list(disk, "log-", &all) == STATUS_OK && all.count > 0 && strike(disk, &all, wear, prng);
+    mem_free(all.list);
+    return struck;
+}
+
+void worn_file_lose_block(struct disk *disk, const char *name, uint64_t offset)
+{
+    inode_lose_block(directory_find(&sim_disk_names(disk)->now, name)->inode, offset - offset % DISK_BLOCK_BYTES);
+}
+
+bool worn_log_is_unmarked(struct disk *disk)
+{
+    struct segment_numbers all = {0};
+    struct newest newest = {0};
+    if (segment_list(disk, "log-", &all) != STATUS_OK)
+        all.count = 0;
+    for (size_t i = 0; i < all.count; i++)
+        find_newest(inode_of(disk, all.list[i]), all.list[i], &newest);
+    mem_free(all.list);
+    return newest.entries;
+}
+
+bool worn_snapshot_strike(struct disk *disk, enum wear wear, struct prng *prng)
+{
+    static const uint8_t zeros[STRETCH_BYTES];
+    struct disk_file *file = NULL;
+    char name[DISK_NAME_MAX];
+    raft_index index = 0;
+    size_t count = 0;
+    if (snapshot_list(disk, &index, 1, &count) != STATUS_OK || count == 0)
+        return false;
+    snapshot_name(name, index);
+    if (disk->open(disk, name, 0, &file) != STATUS_OK)
+        return false;
+    struct inode *inode = file->inode;
+    disk->close(disk, file);
+    const uint64_t size = inode->durable.size;
+    if (size == 0 || size != inode->now.size)
+        return false;
+    const uint64_t at = prng_below(prng, prng_below(prng, 8) == 0 && size > HEAD_BYTES ? HEAD_BYTES : size);
+    const uint8_t flipped = inode->durable.data[at] ^ (uint8_t)(1u << prng_below(prng, 8));
+    if (wear == WEAR_FLIP)
+        set_bytes(inode, at, &flipped, 1);
+    else if (wear == WEAR_ZEROS)
+        set_bytes(inode, at, zeros, size - at < sizeof zeros ? (size_t)(size - at) : sizeof zeros);
+    else if (wear == WEAR_UNREADABLE)
+        inode_lose_block(inode, at - at % DISK_BLOCK_BYTES);
+    else if (wear == WEAR_CUT)
+        return cut(inode, at);
+    else
+        return disk->remove(disk, name) == STATUS_OK && disk->sync_directory(disk) == STATUS_OK;
+    return true;
+}
+
+static bool has_record(const uint8_t *bytes, size_t size, raft_index index, raft_term term)
+{
+    struct entry entry;
+    for (size_t at = 0; at < size; at += sizeof(uint64_t))
+        if (entry_decode(slice_make(bytes + at, size - at), &entry) == STATUS_OK && entry.index == index &&
+            entry.term == term)
+            return true;
+    return false;
+}
+
+bool worn_log_holds(struct disk *disk, raft_index index, raft_term term)
+{
+    struct segment_numbers all = {0};
+    struct buffer kept = {0};
+    bool held =
+        storage_get_file(disk, MEND_KEPT_FILE, &kept) == STATUS_OK && has_record(kept.data, kept.size, index, term);
+    if (segment_list(disk, "log-", &all) != STATUS_OK)
+        all.count = 0;
+    for (size_t i = 0; i < all.count && !held; i++) {
+        const struct buffer *bytes = &inode_of(disk, all.list[i])->now;
+        held = has_record(bytes->data, bytes->size - bytes->size % DISK_BLOCK_BYTES, index, term);
+    }
+    buffer_close(&kept);
+    mem_free(all.list);
+    return held;
+}

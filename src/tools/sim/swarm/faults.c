@@ -1,0 +1,417 @@
+/* tools/sim/swarm/faults.c - see tools/sim/swarm/faults.h. The faults here that destroy bytes which a disk had promised strike any
+ * file, and so a minority of nodes at most. They spare the last frame of a log before it is marked: a node cannot tell
+ * that from a torn end. worn_logs.c damages the logs of all nodes. */
+#include "tools/sim/swarm/faults.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "tools/sim/swarm/operator_faults.h"
+#include "tools/sim/swarm/snapshot_faults.h"
+#include "tools/sim/disk/sim_disk.h"
+
+typedef struct fault_field field_t;
+
+static struct replica_world_status status_of(const field_t *field, uint32_t node)
+{
+    struct replica_world_status status;
+    replica_world_status(field->world, node, &status);
+    return status;
+}
+
+/* --- processes ----------------------------------------------------------------------------------------------------------- */
+
+static void strike_crash(field_t *field, const struct strike *strike)
+{
+    replica_world_crash(field->world, strike->node);
+}
+
+/* The machine dies within one of the next operations of its disk. */
+static void strike_crash_in_write(field_t *field, const struct strike *strike)
+{
+    if (status_of(field, strike->node).up)
+        replica_world_fail_disk(field->world, strike->node, strike->amount);
+}
+
+static void strike_stop(field_t *field, const struct strike *strike)
+{
+    if (status_of(field, strike->node).up)
+        replica_world_stop(field->world, strike->node);
+}
+
+/* Starts the node again if it is down; the watchman of swarm.c does so, too. */
+static void mend_down(field_t *field, const struct strike *strike)
+{
+    if (!status_of(field, strike->node).up && !field->joining[strike->node])
+        (void)replica_world_start(field->world, strike->node);
+}
+
+static void strike_pause(field_t *field, const struct strike *strike)
+{
+    replica_world_pause(field->world, strike->node, strike->lasts);
+}
+
+static void strike_slow_script(field_t *field, const struct strike *strike)
+{
+    replica_world_slow(field->world, strike->node, field->write_ms_max, strike->amount);
+}
+
+static void strike_stuck_script(field_t *field, const struct strike *strike)
+{
+    replica_world_hang_machine(field->world, strike->node, strike->lasts);
+}
+
+static void mend_slow(field_t *field, const struct strike *strike)
+{
+    replica_world_slow(field->world, strike->node, field->write_ms_max, field->apply_ms_max);
+}
+
+/* --- partitions ------------------------------------------------------------------------------------------------------------ */
+
+enum partition { HALVES, ISOLATED, DEAF, DUMB, RING, BRIDGE, ONE_WAY, PARTITIONS };
+
+/* Whether this partition cuts from -> to. amount: its kind, then a bit a node that says in which half it is. */
+static bool cuts(const field_t *field, const struct strike *strike, uint32_t from, uint32_t to)
+{
+    uint32_t half = strike->amount / PARTITIONS;
+    bool split = ((half >> from ^ half >> to) & 1) != 0;
+    uint32_t apart = (from + field->nodes - to) % field->nodes;
+    switch ((enum partition)(strike->amount % PARTITIONS)) {
+    case HALVES:
+        return split;
+    case ISOLATED:
+        return from == strike->node || to == strike->node;
+    case DEAF:
+        return to == strike->node;
+    case DUMB:
+        return from == strike->node;
+    case RING:
+        return apart != 1 && apart != field->nodes - 1;
+    case BRIDGE: /* one node sees both halves */
+        return split && from != strike->node && to != strike->node;
+    case ONE_WAY:
+        return from == strike->node && to == strike->peer;
+    default:
+        UNREACHABLE();
+    }
+}
+
+static void set_partition(field_t *field, const struct strike *strike, bool on)
+{
+    for (uint32_t from = 0; from < field->nodes; from++) {
+        for (uint32_t to = 0; to < field->nodes; to++) {
+            if (from == to || !cuts(field, strike, from, to))
+                continue;
+            field->cuts[from][to] += on ? 1 : -1u;
+            replica_world_cut(field->world, from, to, field->cuts[from][to] > 0);
+        }
+    }
+}
+
+static void strike_partition(field_t *field, const struct strike *strike)
+{
+    set_partition(field, strike, true);
+}
+
+static void mend_partition(field_t *field, const struct strike *strike)
+{
+    set_partition(field, strike, false);
+}
+
+/* --- links ------------------------------------------------------------------------------------------------------------------- */
+
+static void strike_break(field_t *field, const struct strike *strike)
+{
+    replica_world_break(field->world, strike->node, strike->peer);
+}
+
+static void strike_half_open(field_t *field, const struct strike *strike)
+{
+    replica_world_half_open(field->world, strike->node, strike->peer);
+}
+
+static void strike_stall(field_t *field, const struct strike *strike)
+{
+    replica_world_stall(field->world, strike->node, strike->peer, true);
+}
+
+static void mend_stall(field_t *field, const struct strike *strike)
+{
+    replica_world_stall(field->world, strike->node, strike->peer, false);
+}
+
+static void strike_delay(field_t *field, const struct strike *strike)
+{
+    replica_world_delay(field->world, field->delay_ms_max + strike->amount);
+}
+
+static void mend_delay(field_t *field, const struct strike *strike)
+{
+    (void)strike;
+    replica_world_delay(field->world, field->delay_ms_max);
+}
+
+/* amount: thousandths of the core's frames. */
+static void strike_loss(field_t *field, const struct strike *strike)
+{
+    replica_world_lose(field->world, (struct replica_world_loss){.lost = strike->amount * 1000});
+}
+
+static void strike_double(field_t *field, const struct strike *strike)
+{
+    replica_world_lose(field->world, (struct replica_world_loss){.doubled = strike->amount * 1000});
+}
+
+static void strike_reorder(field_t *field, const struct strike *strike)
+{
+    replica_world_lose(field->world, (struct replica_world_loss){.overtaken = strike->amount * 1000});
+}
+
+static void mend_loss(field_t *field, const struct strike *strike)
+{
+    (void)strike;
+    replica_world_lose(field->world, (struct replica_world_loss){0});
+}
+
+/* --- disks --------------------------------------------------------------------------------------------------------------------- */
+
+static void strike_hang(field_t *field, const struct strike *strike)
+{
+    replica_world_hang(field->world, strike->node, strike->lasts);
+}
+
+static void strike_slow_disk(field_t *field, const struct strike *strike)
+{
+    replica_world_slow(field->world, strike->node, strike->amount, field->apply_ms_max);
+}
+
+/* One operation that changes the disk fails: a write or a sync, as it comes. */
+static void strike_disk_error(field_t *field, const struct strike *strike)
+{
+    struct disk *disk = replica_world_disk(field->world, strike->node);
+    sim_disk_fail_at(disk, sim_disk_operations(disk) + 1 + strike->amount, STATUS_IO);
+}
+
+static void strike_read_error(field_t *field, const struct strike *strike)
+{
+    sim_disk_fail_read(replica_world_disk(field->world, strike->node), 1 + strike->amount);
+}
+
+static void strike_full(field_t *field, const struct strike *strike)
+{
+    sim_disk_full(replica_world_disk(field->world, strike->node), true);
+}
+
+static void mend_full(field_t *field, const struct strike *strike)
+{
+    sim_disk_full(replica_world_disk(field->world, strike->node), false);
+}
+
+/* True if this node's disk may lose what it promised: a minority of them, and none before the cluster has formed. */
+static bool may_destroy(field_t *field, uint32_t node)
+{
+    uint32_t count = field->destroyed[node] ? 0 : 1;
+    for (uint32_t i = 0; i < field->nodes; i++)
+        count += field->spoiled[i] != 0 ? field->nodes : field->destroyed[i];
+    return count * 2 < field->nodes && replica_world_committed(field->world) > 0 && status_of(field, node).raft;
+}
+
+static void strike_flip(field_t *field, const struct strike *strike)
+{
+    if (may_destroy(field, strike->node) &&
+        sim_disk_flip(replica_world_disk(field->world, strike->node), prng_next(&field->prng)))
+        field->destroyed[strike->node] = true;
+}
+
+static void strike_lost_write(field_t *field, const struct strike *strike)
+{
+    if (!may_destroy(field, strike->node))
+        return;
+    sim_disk_lose_write(replica_world_disk(field->world, strike->node), 0);
+    field->destroyed[strike->node] = true;
+}
+
+static void strike_misdirected_write(field_t *field, const struct strike *strike)
+{
+    if (!may_destroy(field, strike->node))
+        return;
+    sim_disk_misdirect_write(replica_world_disk(field->world, strike->node), 0);
+    field->destroyed[strike->node] = true;
+}
+
+/* --- clocks -------------------------------------------------------------------------------------------------------------------- */
+
+/* amount: ms, half of them back. */
+static void strike_wall_clock(field_t *field, const struct strike *strike)
+{
+    replica_world_skew(field->world, strike->node,
+                       (int64_t)(strike->amount / 2) * (strike->amount % 2 == 0 ? 1 : -1));
+}
+
+/* amount: parts in a million, half of them slow. */
+static void strike_drift(field_t *field, const struct strike *strike)
+{
+    replica_world_drift(field->world, strike->node,
+                        (int32_t)(strike->amount / 2) * (strike->amount % 2 == 0 ? 1 : -1));
+}
+
+static void mend_drift(field_t *field, const struct strike *strike)
+{
+    replica_world_drift(field->world, strike->node, 0);
+}
+
+/* --- snapshots ------------------------------------------------------------------------------------------------------------------- */
+
+/* All that are on their way now, or one. */
+static void strike_transfer(field_t *field, const struct strike *strike)
+{
+    for (uint32_t to = 0; to < field->nodes; to++)
+        if (strike->amount % 2 == 0 || to == strike->peer)
+            (void)replica_world_break_bulk(field->world, strike->node, to);
+}
+
+static void strike_slow_snapshots(field_t *field, const struct strike *strike)
+{
+    replica_world_slow_snapshots(field->world, strike->node, strike->amount);
+}
+
+static void mend_slow_snapshots(field_t *field, const struct strike *strike)
+{
+    replica_world_slow_snapshots(field->world, strike->node, field->snapshot_ms_max);
+}
+
+/* --- parked nodes ---------------------------------------------------------------------------------------------------------------- */
+
+enum { REBUILD_MS = 20000 };
+
+static void strike_starve(field_t *field, const struct strike *strike)
+{
+    if (status_of(field, strike->node).raft && replica_world_starve(field->world, strike->node))
+        field->starved[strike->node] = true;
+}
+
+void faults_feed(struct fault_field *field, uint32_t node)
+{
+    const struct replica_world_status status = status_of(field, node);
+    if (!field->starved[node])
+        return;
+    field->starved[node] = false;
+    if (!status.up || (!status.parked && status.parked_at == 0))
+        return; /* it was rebuilt, or has died since */
+    replica_world_crash(field->world, node);
+    (void)replica_world_start(field->world, node);
+}
+
+void faults_rebuild(struct fault_field *field, uint32_t node)
+{
+    field->rebuilds[node] = replica_world_rebuild(field->world, node, REBUILD_MS) + 1;
+}
+
+bool faults_rebuilds(const struct fault_field *field, uint32_t node)
+{
+    if (field->rebuilds[node] == 0)
+        return false;
+    const struct replica_world_reply reply = replica_world_reply(field->world, field->rebuilds[node] - 1);
+    return reply.replies == 0 && !reply.node_died;
+}
+
+/* An operator sees that it is parked, and has it take the leader's state, or starts it again. */
+static void mend_starved(field_t *field, const struct strike *strike)
+{
+    if (strike->amount % 2 != 0)
+        faults_feed(field, strike->node);
+    else if (field->starved[strike->node] && status_of(field, strike->node).parked)
+        faults_rebuild(field, strike->node);
+}
+
+/* --- the table ------------------------------------------------------------------------------------------------------------------- */
+
+static const struct fault table[] = {
+    {"crash", "a process is killed, and starts again", 3000, 3000, 0, strike_crash, mend_down, FAULT_ANY},
+    {"crash-in-write", "a machine loses power during a disk operation: torn and lost writes", 3000, 3000, 12,
+     strike_crash_in_write, mend_down, FAULT_ANY},
+    {"stop", "a node gets SIGTERM, and starts again", 5000, 2000, 0, strike_stop, mend_down, FAULT_ANY},
+    {"pause", "a process is paused", 3000, 3000, 0, strike_pause, NULL, FAULT_ANY},
+    {"slow-script", "a node applies entries slowly", 3000, 3000, 80, strike_slow_script, mend_slow, FAULT_ANY},
+    {"partition",
+     "the network splits: halves, one node alone, one that only sends or only receives, ring, bridge, one way",
+     1500, 3000, PARTITIONS * 128 - 1, strike_partition, mend_partition, FAULT_ANY},
+    {"flap", "a partition comes and goes quickly", 150, 120, PARTITIONS * 128 - 1, strike_partition, mend_partition,
+     FAULT_ANY},
+    {"break", "a connection breaks, and the data in transit is lost", 500, 0, 0, strike_break, NULL, FAULT_ANY},
+    {"stall", "a connection stalls: it stays open, and nothing arrives", 1000, 1500, 0, strike_stall, mend_stall,
+     FAULT_ANY},
+    {"delay", "data arrives late", 3000, 3000, 150, strike_delay, mend_delay, FAULT_ANY},
+    {"loss", "messages between nodes are lost", 2000, 2000, 400, strike_loss, mend_loss, FAULT_ANY},
+    {"duplicate", "messages between nodes arrive twice", 2000, 2000, 400, strike_double, mend_loss, FAULT_ANY},
+    {"reorder", "messages between nodes arrive in another order", 2000, 2000, 400, strike_reorder, mend_loss,
+     FAULT_ANY},
+    {"hang", "a disk hangs", 3000, 3000, 0, strike_hang, NULL, FAULT_ANY},
+    {"slow-disk", "a disk is slow", 3000, 3000, 150, strike_slow_disk, mend_slow, FAULT_ANY},
+    {"disk-error", "a write or a sync fails", 4000, 0, 12, strike_disk_error, NULL, FAULT_ANY},
+    {"read-error", "a read fails", 4000, 0, 3, strike_read_error, NULL, FAULT_ANY},
+    {"full", "a disk has no space left", 5000, 2500, 0, strike_full, mend_full, FAULT_ANY},
+    {"flip", "a bit on a disk flips", 5000, 0, 0, strike_flip, NULL, FAULT_DESTROYS},
+    {"lost-write", "a disk reports a write that it did not make", 5000, 0, 0, strike_lost_write, NULL,
+     FAULT_DESTROYS},
+    {"misdirected-write", "a disk writes to the wrong place", 5000, 0, 0, strike_misdirected_write, NULL,
+     FAULT_DESTROYS},
+    {"wall-clock", "a wall clock jumps", 2000, 0, 20000000, strike_wall_clock, NULL, FAULT_ANY},
+    {"transfer", "the connections for snapshots break", 300, 0, 1, strike_transfer, NULL, FAULT_ANY},
+    {"slow-snapshot", "snapshots are taken, sent and read slowly", 3000, 4000, 2000, strike_slow_snapshots,
+     mend_slow_snapshots, FAULT_ANY},
+    {"snapshot", "an operator asks for a snapshot", 1000, 0, 5000, operator_snapshot, NULL, FAULT_ANY},
+    {"drift", "a boot clock runs fast or slow", 4000, 6000, 200000, strike_drift, mend_drift, FAULT_ANY},
+    {"starve", "a service runs out of memory on one node, which parks, and is rebuilt or started again", 4000, 1500,
+     1, strike_starve, mend_starved, FAULT_OWN},
+    {"deploy", "an operator deploys a version of the simulator's own service", 1500, 0, 10 * 64 - 1,
+     operator_deploy, NULL, FAULT_OWN},
+    {"stuck-script", "a node stops applying entries for a while", 4000, 6000, 0, strike_stuck_script, NULL,
+     FAULT_ANY},
+    {"handover", "an operator transfers leadership", 1500, 0, 840, operator_hand_over, NULL, FAULT_ANY},
+    {"burst", "hundreds of requests arrive at once", 6000, 0, 400, operator_burst, NULL, FAULT_OWN},
+    {"rebuild", "an operator rebuilds a node from the leader's state", 4000, 0, 0, operator_rebuild, NULL,
+     FAULT_OWN},
+    {"skip", "an operator skips an entry", 1500, 0, 2, operator_skip, NULL, FAULT_OWN},
+    {"long-query", "stale queries run for a long time", 200, 0, 3, operator_query_long, NULL, FAULT_OWN},
+    {"restart", "a node gets SIGTERM while all others are up, and starts again", 1500, 1000, 0, operator_restart,
+     mend_down, FAULT_ENDS},
+    {"half-open", "one end of a connection is gone, and the other end learns it late", 1500, 1000, 0,
+     strike_half_open, strike_break, FAULT_ENDS},
+    {"snapshot-rot", "a snapshot file is damaged, on any node", 1000, 1000, SNAPSHOT_FAULT_AMOUNTS - 1,
+     snapshot_fault_strike, mend_down, FAULT_OWN},
+};
+
+size_t faults_count(void)
+{
+    return sizeof table / sizeof *table;
+}
+
+const struct fault *fault_at(size_t place)
+{
+    CHECK(place < faults_count());
+    return &table[place];
+}
+
+bool fault_is_own(size_t place)
+{
+    return fault_at(place)->sort == FAULT_OWN || fault_ends(place);
+}
+
+bool fault_ends(size_t place)
+{
+    return fault_at(place)->sort == FAULT_ENDS;
+}
+
+bool fault_destroys(size_t place)
+{
+    return fault_at(place)->sort == FAULT_DESTROYS;
+}
+
+size_t fault_named(const char *name)
+{
+    size_t place = 0;
+    while (place < faults_count() && strcmp(table[place].name, name) != 0)
+        place++;
+    return place;
+}

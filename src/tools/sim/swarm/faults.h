@@ -1,0 +1,59 @@
+/* tools/sim/swarm/faults.h - the table of faults: the effect of each on a world, how it is undone, how often it strikes.
+ * Later features add rows. */
+#ifndef TOOLS_SIM_SWARM_FAULTS_H
+#define TOOLS_SIM_SWARM_FAULTS_H
+
+#include "tools/sim/swarm/swarm.h"
+
+/* The data that strikes need and keep. */
+struct fault_field {
+    struct replica_world *world;
+    const struct workload *workload;
+    struct prng prng; /* for what a strike finds only when it comes */
+    uint32_t nodes;
+    uint32_t delay_ms_max; /* as drawn, without faults */
+    uint32_t write_ms_max, apply_ms_max, snapshot_ms_max;
+    uint32_t cuts[REPLICA_WORLD_NODES_MAX][REPLICA_WORLD_NODES_MAX]; /* how many partitions cut this way now */
+    bool destroyed[REPLICA_WORLD_NODES_MAX]; /* its disk lost what it promised; a minority of nodes, at most */
+    /* the index of its last snapshot file that was damaged (snapshot_faults.h); 0: none */
+    uint64_t spoiled[REPLICA_WORLD_NODES_MAX];
+    bool joining[REPLICA_WORLD_NODES_MAX]; /* it was not let in yet: a fault that ends does not start it */
+    bool starved[REPLICA_WORLD_NODES_MAX]; /* its machine's memory ran out, so it is parked, or about to be */
+    /* 1 more than the request by which an operator last wanted it rebuilt; 0: none */
+    uint32_t rebuilds[REPLICA_WORLD_NODES_MAX];
+};
+
+struct fault {
+    const char *name;  /* "crash" */
+    const char *help;  /* one line */
+    uint32_t every_ms; /* mean time between two strikes, where it is on; a seed draws a third to three times that */
+    uint32_t lasts_ms; /* at most */
+    uint32_t amount_max; /* drawn from 0 to this */
+    void (*strike)(struct fault_field *field, const struct strike *strike);
+    void (*mend)(struct fault_field *field, const struct strike *strike); /* NULL: nothing to undo */
+    enum { FAULT_ANY, FAULT_OWN, FAULT_DESTROYS, FAULT_ENDS } sort; /* fault_is_own, fault_destroys, fault_ends */
+};
+
+/* An operator has a node take the leader's state; and whether it has yet to be told what came of that. */
+void faults_rebuild(struct fault_field *field, uint32_t node);
+bool faults_rebuilds(const struct fault_field *field, uint32_t node);
+
+/* A node that is parked because its memory ran out is started again. */
+void faults_feed(struct fault_field *field, uint32_t node);
+
+enum { FAULTS_MAX = 64 };
+
+size_t faults_count(void);
+const struct fault *fault_at(size_t place);
+/* Whether the fault needs the simulator's own service. Other services have no versions to deploy, and there a node
+ * that parks is a failure. */
+bool fault_is_own(size_t place);
+/* Whether the fault is about nodes that end well. Such faults need the simulator's own service, and have seeds of
+ * their own. */
+bool fault_ends(size_t place);
+/* Whether the fault destroys data that a disk had reported as durable. */
+bool fault_destroys(size_t place);
+/* Returns the place of the fault of this name; faults_count(): there is none. */
+size_t fault_named(const char *name);
+
+#endif

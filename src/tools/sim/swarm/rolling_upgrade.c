@@ -1,0 +1,64 @@
+/* tools/sim/swarm/rolling_upgrade.c - a rolling upgrade under faults: some nodes begin as a released version, which knows
+ * only an earlier runtime (script/language/runtime.h). A node that starts again runs the newest version, or now and then
+ * the old one once more. After the faults all nodes run the newest, and the cluster must move to its runtime.
+ * See tools/sim/swarm/swarm.h. */
+#include <string.h>
+
+#include "script/language/runtime.h"
+#include "tools/sim/swarm/swarm_private.h"
+
+enum { SEEDS = 5, OLD_AGAIN = 3 };
+
+/* The seeds that upgrade take turns among the earlier runtimes. */
+static uint64_t old_runtime(const struct swarm *swarm)
+{
+    return RUNTIME_FIRST + swarm->options.seed / SEEDS % (RUNTIME_NEWEST - RUNTIME_FIRST);
+}
+
+void swarm_upgrade_begin(struct swarm *swarm)
+{
+    swarm->upgrades =
+        swarm->options.workload.begun == NULL && swarm->options.churn == 0 && swarm->options.seed % SEEDS == 2;
+    for (uint32_t i = 0; i < swarm->field.nodes && swarm->upgrades; i++)
+        replica_world_rules(swarm->world, i,
+                            i == 0 || prng_below(&swarm->own_prng, 4) == 0 ? old_runtime(swarm) : RUNTIME_NEWEST);
+}
+
+void swarm_upgrade_start(struct swarm *swarm, uint32_t node)
+{
+    if (swarm->upgrades)
+        replica_world_rules(swarm->world, node,
+                            prng_below(&swarm->own_prng, OLD_AGAIN) == 0 ? old_runtime(swarm) : RUNTIME_NEWEST);
+}
+
+void swarm_upgrade_all(struct swarm *swarm)
+{
+    for (uint32_t i = 0; i < swarm->field.nodes && swarm->upgrades; i++) {
+        replica_world_rules(swarm->world, i, RUNTIME_NEWEST);
+        (void)replica_world_ended(swarm->world, i); /* as an older version perhaps */
+        if (swarm_is_up(swarm, i))
+            replica_world_crash(swarm->world, i);
+        if (swarm_may_start(swarm, i))
+            (void)replica_world_start(swarm->world, i);
+    }
+    swarm->upgrades = false; /* no node goes back any more */
+    swarm->upgraded = true;
+}
+
+bool swarm_upgrade_ends(const struct swarm *swarm, const char *why)
+{
+    return (swarm->upgrades || swarm->upgraded) && strstr(why, "a newer version wrote it") != NULL;
+}
+
+bool swarm_is_upgraded(const struct swarm *swarm)
+{
+    struct replica_world_status status;
+    bool newest = true;
+    for (uint32_t i = 0; i < swarm->field.nodes; i++) {
+        replica_world_status(swarm->world, i, &status);
+        if (!status.up)
+            return true;
+        newest = newest && status.runtime == RUNTIME_NEWEST;
+    }
+    return newest || !swarm->upgraded;
+}

@@ -1,0 +1,58 @@
+/* tools/sim/workload/service.h - a user's service as the workload of a seed (tools/sim/swarm/swarm.h).
+ *
+ * The module's workload(ctx) chooses the clients' requests; without one, they are random calls by the declared
+ * arguments of its commands and queries. A client that does not know how its command ended repeats it half the time, as
+ * clients do. At the end, a fresh machine applies the log once more, and its results are compared with the answers that
+ * clients got:
+ *
+ *   - every answer of a command, ok or refused, is what its entry gives, and the entry is that command;
+ *   - no entry answers two commands; what certainly had no effect is not in the log, nothing is there more often than it
+ *     was asked for, nothing that no client asked for;
+ *   - a query's answer is what the state gave at the index it was read at (unless the query looks at the clock);
+ *   - no answer is older than any that a client had when the request began: a command comes after that, a query
+ *     sees it;
+ *   - the state is the one that the nodes have.
+ */
+#ifndef TOOLS_SIM_WORKLOAD_SERVICE_H
+#define TOOLS_SIM_WORKLOAD_SERVICE_H
+
+#include "tools/sim/swarm/swarm.h"
+
+struct service;
+
+/* The answers that clients got to a command or query, over a run. */
+struct service_count {
+    const char *name; /* valid as long as the service */
+    bool query;
+    uint32_t begun, ok, refused, unknown;
+    bool fails;             /* with SCRIPT_ERROR, at least once */
+    uint32_t weight, alike; /* of the refusal below, and how many others weighed as much, itself included */
+    /* "CODE: message" of the first that the service gave, of those that weigh most; NULL: none */
+    const char *refusal;
+};
+
+/* How much a refusal says about a command that never succeeds. 4: SCRIPT_ERROR. 3: the budget or the depth ran out. 2: the
+ * host refused a line of the service. 1: the service refused the call, or something is too large. 0: a row or session is
+ * missing or the arguments do not suit, which hides all that would come after. */
+uint32_t service_refusal_weight(struct slice code, struct slice message);
+
+/* `bundle` is borrowed. NULL: `why` gets a sentence (it cannot be loaded, or there is no way to think of commands). */
+struct service *service_new(struct slice bundle, struct buffer *why);
+void service_free(struct service *service);
+
+/* Of those that were called or could be, by name; false: there are no more. */
+bool service_count(const struct service *service, size_t at, struct service_count *count);
+
+/* MOUNT.TIMER, of those that ran in a seed that came to its end, MOUNT.on_expire and MOUNT.on_session_end among them;
+ * NULL: there are no more. Valid as long as the service. */
+const char *service_timer(const struct service *service, size_t at);
+
+/* For struct swarm_options; valid as long as the service, for one run. */
+struct workload service_workload(struct service *service);
+
+/* Makes up a call from declared arguments and from what commands answered so far, whether or not there is a workload:
+ * appends a name and a MessagePack list. False: nothing declares a command. */
+bool service_make_up(struct service *service, struct prng *prng, struct buffer *name, struct buffer *args,
+                     bool *query);
+
+#endif

@@ -1,0 +1,64 @@
+/* tools/sim/workload/service_private.h - what service.c and service_verdict.c share. Private to sim/. */
+#ifndef TOOLS_SIM_WORKLOAD_SERVICE_PRIVATE_H
+#define TOOLS_SIM_WORKLOAD_SERVICE_PRIVATE_H
+
+#include "tools/test/sim_hooks.h"
+#include "tools/sim/workload/service.h"
+
+/* One request. Bytes lie in service.bytes. */
+struct service_op {
+    uint32_t client;
+    bool query;
+    size_t place; /* among service.calls */
+    enum swarm_outcome outcome;
+    uint64_t index;         /* of the answer; 0: it came from outside the log */
+    uint64_t known;         /* the highest index that any client had been told of when it began */
+    size_t call, call_size; /* name, arguments and ticket: the contents of a command's entry */
+    bool ticketed;          /* its entry may be in the log several times, and is answered alike */
+    size_t value, value_size;
+};
+
+/* The results of the calls of a command or query. */
+struct service_call {
+    char name[VM_NAME_MAX];
+    struct service_count count;
+    char refusal[300];
+    uint32_t spins; /* calls that took a whole budget */
+};
+
+struct service {
+    struct slice bundle;
+    char mount[64];
+    struct tree *tree; /* of the host below, which has to have one */
+    struct vm *vm;
+    char (*names)[VM_NAME_MAX]; /* commands, then queries, each sorted */
+    size_t commands, queries;
+    struct service_op *ops;
+    size_t count, capacity;
+    struct buffer bytes;
+    size_t current[SWARM_CLIENTS_MAX + 1]; /* of each client: its op, plus 1 */
+    uint64_t told;                         /* the highest index that any client has been told of */
+    struct service_call *calls;
+    size_t calls_count;
+    char (*timers)[VM_NAME_MAX]; /* that ran */
+    size_t timers_count;
+    struct vm_known known;
+    bool judged;
+    char wrong[1600];
+};
+
+/* Says what is wrong, once. */
+__attribute__((format(printf, 2, 3))) void service_wrong(struct service *service, const char *format, ...);
+
+/* service_calls.c: names what there is; an op has begun; it has ended. */
+void service_count_all(struct service *service);
+void service_count_begun(struct service *service, struct service_op *op);
+void service_count_ended(struct service *service, const struct service_op *op);
+
+/* One of its timers, or of another service's, runs in the log; or on_expire or on_session_end, as if it were one. */
+void service_timer_runs(void *service, struct slice mount, struct slice timer);
+
+/* service_verdict.c: holds what clients were told against the log. */
+void service_judge(struct service *service, struct replica_world *world, uint32_t node);
+
+#endif

@@ -1,0 +1,273 @@
+/* tools/test/instrument.c - see tools/test/instrument.h. */
+#include "tools/test/instrument.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "rows/deadlines.h"
+#include "rows/host_rows.h"
+#include "script/host/index.h"
+#include "script/host/vm_private.h"
+#include "tools/replay/debugger.h"
+#include "tools/test/row_copies.h"
+#include "tools/replay/write_notes.h"
+#include "state/key.h"
+#include "wire/pack.h"
+
+enum {
+    SPARE_LIST = 29,
+    SPARE_FIELDS = 17,
+    BALLAST_TEXTS = 20000,
+    LITTER_LEFT = 4096, /* for the call */
+    LITTER_PIECE = 64 * 1024 * 1024,
+    LITTER_HEAD = 128 /* at least what Lua adds to a piece */
+};
+
+/* --- what must not matter --------------------------------------------------------------------------------------------------------- */
+
+static void fill_heap(lua_State *L)
+{
+    lua_newtable(L);
+    for (int i = 1; i <= BALLAST_TEXTS; i++) {
+        lua_pushfstring(L, "ballast %d", i);
+        if (i % 3 == 0)
+            lua_newtable(L);
+        else
+            lua_pushboolean(L, 1);
+        lua_rawset(L, -3);
+    }
+    lua_setfield(L, LUA_REGISTRYINDEX, "tidelock.ballast");
+}
+
+/* Replaces the table at the top by one that is equal and has another history: its list lies among its fields, or has
+ * room to spare [-1, +1]. The depth of values is bounded. */
+static void regrow(lua_State *L, bool roomy)
+{
+    luaL_checkstack(L, 8, "too deep");
+    int old = lua_gettop(L);
+    int count = (int)lua_objlen(L, old);
+    lua_createtable(L, roomy ? count + SPARE_LIST : 0, roomy ? SPARE_FIELDS : 2 * count);
+    for (int i = count; i >= 1; i--) {
+        lua_rawgeti(L, old, i);
+        if (lua_istable(L, -1))
+            regrow(L, roomy);
+        lua_rawseti(L, old + 1, i);
+    }
+    for (lua_pushnil(L); lua_next(L, old) != 0; lua_pop(L, 1)) {
+        if (lua_type(L, -2) == LUA_TNUMBER)
+            continue; /* it is in the list */
+        lua_pushvalue(L, -2);
+        lua_pushvalue(L, -2);
+        if (lua_istable(L, -1))
+            regrow(L, roomy);
+        lua_rawset(L, old + 1);
+    }
+    if (lua_getmetatable(L, old)) /* what marks an empty map */
+        lua_setmetatable(L, old + 1);
+    lua_replace(L, old);
+}
+
+static void take_arguments(lua_State *L, int first)
+{
+    struct vm *vm = vm_of(L);
+    if ((vm->instruments & (INSTRUMENT_TABLES_HASHED | INSTRUMENT_TABLES_OVERSIZED)) == 0)
+        return;
+    for (int i = first; i <= lua_gettop(L); i++) {
+        if (!lua_istable(L, i))
+            continue;
+        lua_pushvalue(L, i);
+        regrow(L, (vm->instruments & INSTRUMENT_TABLES_OVERSIZED) != 0);
+        lua_replace(L, i);
+    }
+}
+
+/* Fills the memory with garbage. The collector rests until it is told to collect all. */
+static void litter(struct vm *vm)
+{
+    vm_collect(vm);
+    lua_gc(vm->L, LUA_GCSTOP, 0);
+    while (vm->lua_bytes + LITTER_LEFT + 2 * LITTER_HEAD < vm->lua_bytes_max) {
+        size_t left = vm->lua_bytes_max - vm->lua_bytes - LITTER_LEFT;
+        (void)lua_newuserdata(vm->L, (left < LITTER_PIECE ? left : LITTER_PIECE) - LITTER_HEAD);
+        lua_pop(vm->L, 1);
+    }
+}
+
+static void begin(struct vm *vm, bool querying)
+{
+    if ((vm->instruments & INSTRUMENT_GC_ALWAYS) != 0) {
+        vm_collect(vm);
+        lua_gc(vm->L, LUA_GCSETPAUSE, 50);
+    }
+    if ((vm->instruments & INSTRUMENT_GC_NEVER) != 0 && !vm->collects_eagerly)
+        lua_gc(vm->L, LUA_GCSTOP, 0);
+    if ((vm->instruments & INSTRUMENT_HEAP_SCARCE) != 0 && !vm->collects_eagerly)
+        litter(vm);
+    if (vm->row_copies != NULL)
+        row_copies_begin(vm, querying);
+    write_notes_begin(vm);
+    if (vm->debugger != NULL)
+        debugger_note_call(vm->debugger, true);
+}
+
+static void end(struct vm *vm, bool refused)
+{
+    row_copies_end(vm, refused);
+    if (vm->debugger != NULL)
+        debugger_note_call(vm->debugger, false);
+}
+
+static void give_copy(lua_State *L, struct slice key, const char *map)
+{
+    struct vm *vm = vm_of(L);
+    if (!lua_istable(L, -1))
+        return;
+    if ((vm->instruments & (INSTRUMENT_TABLES_HASHED | INSTRUMENT_TABLES_OVERSIZED)) != 0)
+        regrow(L, (vm->instruments & INSTRUMENT_TABLES_OVERSIZED) != 0);
+    if (vm->row_copies != NULL)
+        row_copies_watch(L, key, map);
+}
+
+static void note_write(struct vm *vm, struct slice key)
+{
+    row_copies_note_write(vm, key);
+    write_notes_write(vm, key);
+}
+
+static void note_line(lua_State *L, void *debug)
+{
+    write_notes_line(L, debug);
+    row_copies_note_line(L, debug);
+    if (vm_of(L)->debugger != NULL)
+        debugger_note_line(vm_of(L)->debugger, L, debug);
+}
+
+static const struct test_hooks hooks = {.begin = begin,
+                                        .end = end,
+                                        .mark = row_copies_mark,
+                                        .undo = row_copies_undo,
+                                        .take_arguments = take_arguments,
+                                        .give_copy = give_copy,
+                                        .note_write = note_write,
+                                        .note_use = row_copies_note_use,
+                                        .note_nothing = row_copies_note_nothing,
+                                        .note_line = note_line,
+                                        .free = row_copies_free};
+
+void vm_note_writes(struct vm *vm, bool on)
+{
+    write_notes_switch(vm, on, &hooks);
+}
+
+void vm_set_debugger(struct vm *vm, struct debugger *debugger)
+{
+    vm->debugger = debugger;
+    vm->test_hooks = &hooks;
+    vm->budget.lines = true;
+}
+
+void vm_set_instruments(struct vm *vm, unsigned flags)
+{
+    vm->instruments = flags;
+    if ((flags & INSTRUMENT_ROW_COPIES) != 0)
+        row_copies_open(vm);
+    vm->test_hooks = flags != 0 || vm->row_copies != NULL ? &hooks : NULL;
+    vm->budget.lines = (flags & INSTRUMENT_ROW_COPIES) != 0;
+    if ((flags & INSTRUMENT_HEAP_FILLED) != 0)
+        fill_heap(vm->L);
+}
+
+/* --- the rows ------------------------------------------------------------------------------------------------------------------------ */
+
+static uint32_t pack_map_rows(struct vm *vm, const struct vm_mount *mount, const struct vm_map *map,
+                              struct buffer *out)
+{
+    struct buffer lo = {0};
+    struct buffer hi = {0};
+    row_bounds(map->number, &lo, &hi);
+    struct rows_cursor cursor = rows_open(&vm->rows, buffer_slice(&lo), buffer_slice(&hi), false);
+    struct slice key;
+    struct slice value;
+    uint64_t deadline_ms = 0;
+    uint32_t count = 0;
+    for (; rows_next(&cursor, &key, &value, &deadline_ms); count++) {
+        pack_array(out, deadline_ms != DEADLINE_NEVER ? 5 : 4);
+        pack_text(out, slice_text(mount->name));
+        pack_text(out, slice_text(map->name));
+        row_key_pack(out, row_key(key));
+        buffer_append(out, value.data, value.size);
+        if (deadline_ms != DEADLINE_NEVER)
+            pack_u64(out, deadline_ms);
+    }
+    rows_close(&cursor);
+    buffer_close(&lo);
+    buffer_close(&hi);
+    return count;
+}
+
+void vm_pack_rows(struct vm *vm, struct buffer *out)
+{
+    struct buffer rows = {0};
+    uint32_t count = 0;
+    for (const struct vm_mount *mount = vm->mounts; mount != NULL; mount = mount->next)
+        for (size_t i = 0; i < mount->maps_count; i++)
+            count += pack_map_rows(vm, mount, &mount->maps[i], &rows);
+    pack_array(out, count);
+    buffer_append(out, rows.data, rows.size);
+    buffer_close(&rows);
+}
+
+/* Appends [[key, key of its row], ...]. */
+static void pack_index_entries(struct vm *vm, const struct vm_map *map, const struct vm_index *index,
+                               struct buffer *out)
+{
+    struct buffer pairs = {0};
+    struct buffer elements = {0};
+    struct buffer lo = {0};
+    struct buffer hi = {0};
+    index_begin_entry(&lo, index, true);
+    buffer_append(&hi, lo.data, lo.size);
+    key_after_prefix(&hi);
+    struct rows_cursor cursor = rows_open(&vm->rows, buffer_slice(&lo), buffer_slice(&hi), false);
+    struct slice entry;
+    struct slice key;
+    struct slice value;
+    uint64_t deadline_ms = 0;
+    uint32_t count = 0;
+    for (; index_next(vm, map, &cursor, false, &entry, &key, &value, &deadline_ms); count++) {
+        buffer_clear(&elements);
+        const struct slice row = index_split_entry(entry, &elements);
+        pack_array(&pairs, 2);
+        row_key_pack(&pairs, buffer_slice(&elements));
+        row_key_pack(&pairs, row);
+    }
+    rows_close(&cursor);
+    pack_array(out, count);
+    buffer_append(out, pairs.data, pairs.size);
+    buffer_close(&pairs);
+    buffer_close(&elements);
+    buffer_close(&lo);
+    buffer_close(&hi);
+}
+
+void vm_pack_indexes(struct vm *vm, struct buffer *out)
+{
+    struct buffer indexes = {0};
+    uint32_t count = 0;
+    for (const struct vm_mount *mount = vm->mounts; mount != NULL; mount = mount->next) {
+        for (size_t i = 0; i < mount->maps_count; i++) {
+            const struct vm_map *map = &mount->maps[i];
+            for (size_t at = 0; at < map->indexes_count; at++, count++) {
+                pack_array(&indexes, 5);
+                pack_text(&indexes, slice_text(mount->name));
+                pack_text(&indexes, slice_text(map->name));
+                pack_text(&indexes, slice_text(map->indexes[at].declared.name));
+                pack_boolean(&indexes, map->indexes[at].declared.unique);
+                pack_index_entries(vm, map, &map->indexes[at], &indexes);
+            }
+        }
+    }
+    pack_array(out, count);
+    buffer_append(out, indexes.data, indexes.size);
+    buffer_close(&indexes);
+}

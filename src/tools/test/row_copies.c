@@ -1,0 +1,566 @@
+/* tools/test/row_copies.c - watches copies of rows while an author tries a service out: see
+ * tools/test/row_copies.h.
+ *
+ * Each table of a copy is a part, with a hash of its own contents. A part was changed if its hash differs. A change
+ * that goes into a row, an event, a timer or an answer is not lost, so the parts are hashed anew then. The order of a
+ * list does not count: many services sort a copy only to read it.
+ *
+ * A field that the row did not have is not lost either, if a later line reads one of its name: many services keep there
+ * what they have computed. A field that the row had is, for a command mostly looks at what it wrote.
+ */
+#include "tools/test/row_copies.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include <lauxlib.h>
+#include <lua.h>
+
+#include "base/checksum.h"
+#include "base/memory.h"
+#include "script/module/bytecode.h"
+#include "tools/test/instrument.h"
+#include "script/language/lua_state.h"
+
+enum {
+    COPIES_MAX = 256, /* of one call; more are not watched */
+    PARTS_MAX = 4096, /* likewise */
+    LATEST = 16,      /* of these every line is told apart; of the others only the end */
+    PLACE_BYTES = 96,
+    FIELDS_MAX = 64, /* of a line; more are not looked at */
+    NESTED_MAX = 32,
+    COMMAND_LEVEL =
+        1 /* of the stack, while a command's own function runs: the host calls it from a function of C */
+};
+
+/* A copy that a command was given. */
+struct copy {
+    size_t first, count;       /* its parts */
+    struct buffer key;         /* of its row */
+    char map[104];             /* as script/host/map.h names maps */
+    char got[PLACE_BYTES];     /* "kv.lua:12" */
+    char changed[PLACE_BYTES]; /* empty: not changed */
+    char latest[PLACE_BYTES];  /* the last change */
+    uint64_t change;           /* change_of, at the last look */
+    uint64_t changed_at;       /* row_copies.clock */
+    bool written;
+};
+
+struct row_copies {
+    struct copy copies[COPIES_MAX];
+    size_t count;
+    uint64_t parts[PARTS_MAX + 1]; /* the hash that each had; from 1 */
+    size_t parts_count;
+    /* In the registry: the table of each part by its number, and its number by the table; the fields of each by its
+     * number + PARTS_MAX (take_part); what functions read (push_reads). */
+    int tables;
+    uint64_t clock;
+    bool taken;     /* a field that was read may not be lost: look_again */
+    uint64_t names; /* of fields that copies got since: a bit for each hash */
+    bool watching;
+    char line[PLACE_BYTES]; /* that runs */
+    unsigned line_number;   /* in the function that the registry has by the address of this struct */
+    unsigned reached;       /* the line of the command's own function that ran last */
+    char remark[512];
+    bool told;     /* the remark was asked for */
+    bool remarked; /* it is of an earlier call of this entry */
+};
+
+void row_copies_open(struct vm *vm)
+{
+    if (vm->row_copies != NULL)
+        return;
+    vm->row_copies = mem_zalloc(1, sizeof *vm->row_copies);
+    vm->row_copies->tables = LUA_NOREF;
+}
+
+/* --- parts ------------------------------------------------------------------------------------------------------------------- */
+
+static uint64_t hash_value(lua_State *L, int at)
+{
+    size_t size = 0;
+    double number = 0;
+    switch (lua_type(L, at)) {
+    case LUA_TSTRING: {
+        const char *text = lua_tolstring(L, at, &size);
+        return hash64(text, size);
+    }
+    case LUA_TNUMBER:
+        number = lua_tonumber(L, at);
+        return hash64(&number, sizeof number);
+    case LUA_TBOOLEAN:
+        return 1 + (uint64_t)lua_toboolean(L, at);
+    default:
+        return (uint64_t)(uintptr_t)lua_topointer(L, at);
+    }
+}
+
+static uint64_t name_bit(const char *name, size_t size)
+{
+    return UINT64_C(1) << hash64(name, size) % 64;
+}
+
+/* Hashes the own contents of the table at `at`: fields, and a list in any order. `fields`: 0, or the table of its fields
+ * (take_part). Those that have the same value there are left out, and `names` gets the bits of others that it lacks. */
+static uint64_t hash_part(lua_State *L, int at, int fields, uint64_t *names)
+{
+    uint64_t sum = 0;
+    for (lua_pushnil(L); lua_next(L, at) != 0; lua_pop(L, 1)) {
+        if (fields != 0) {
+            lua_pushvalue(L, -2);
+            lua_rawget(L, fields);
+            const bool same = lua_rawequal(L, -1, -2) != 0;
+            const bool absent = lua_isnil(L, -1);
+            lua_pop(L, 1);
+            if (same)
+                continue;
+            size_t size = 0;
+            if (absent && lua_type(L, -2) == LUA_TSTRING) {
+                const char *name = lua_tolstring(L, -2, &size);
+                *names |= name_bit(name, size);
+            }
+        }
+        const uint64_t pair[2] = {lua_type(L, -2) == LUA_TNUMBER ? 0 : hash_value(L, -2), hash_value(L, -1)};
+        sum += hash64(pair, sizeof pair);
+    }
+    return sum;
+}
+
+/* The number of the table at `at`; 0: it is no part of a copy. `tables` is a stack index. */
+static size_t part_at(lua_State *L, int tables, int at)
+{
+    lua_pushvalue(L, at);
+    lua_rawget(L, tables);
+    size_t part = (size_t)lua_tointeger(L, -1);
+    lua_pop(L, 1);
+    return part;
+}
+
+/* Takes the part, which is the table at the top, as it is. Its fields are named in a table: with `tables` itself, which is
+ * no value of a row; or with the value that was read of one that came later. */
+static void take_part(lua_State *L, struct row_copies *row_copies, int tables, size_t part)
+{
+    const int at = lua_gettop(L);
+    row_copies->parts[part] = hash_part(L, at, 0, NULL);
+    lua_newtable(L);
+    for (lua_pushnil(L); lua_next(L, at) != 0; lua_pop(L, 1)) {
+        lua_pushvalue(L, -2);
+        lua_pushvalue(L, tables);
+        lua_rawset(L, at + 1);
+    }
+    lua_rawseti(L, tables, (int)part + PARTS_MAX);
+}
+
+/* Notes the table at the top and those inside it. */
+static void add_parts(lua_State *L, struct row_copies *row_copies, int tables, int depth)
+{
+    int at = lua_gettop(L);
+    if (row_copies->parts_count == PARTS_MAX || depth == NESTED_MAX || !lua_checkstack(L, 8))
+        return;
+    size_t part = ++row_copies->parts_count;
+    take_part(L, row_copies, tables, part);
+    lua_pushvalue(L, at);
+    lua_rawseti(L, tables, (int)part);
+    lua_pushvalue(L, at);
+    lua_pushinteger(L, (lua_Integer)part);
+    lua_rawset(L, tables);
+    for (lua_pushnil(L); lua_next(L, at) != 0; lua_pop(L, 1))
+        if (lua_istable(L, -1))
+            add_parts(L, row_copies, tables, depth + 1);
+}
+
+void row_copies_watch(lua_State *L, struct slice key, const char *map)
+{
+    struct row_copies *row_copies = vm_of(L)->row_copies;
+    if (!row_copies->watching || row_copies->count == COPIES_MAX || !lua_checkstack(L, 8))
+        return;
+    struct copy *copy = &row_copies->copies[row_copies->count++];
+    memset(copy, 0, sizeof *copy);
+    buffer_append(&copy->key, key.data, key.size);
+    snprintf(copy->map, sizeof copy->map, "%s", map);
+    snprintf(copy->got, sizeof copy->got, "%s", row_copies->line);
+    copy->first = row_copies->parts_count + 1;
+    if (row_copies->tables == LUA_NOREF) {
+        lua_newtable(L);
+        row_copies->tables = luaL_ref(L, LUA_REGISTRYINDEX);
+    }
+    lua_rawgeti(L, LUA_REGISTRYINDEX, row_copies->tables);
+    lua_pushvalue(L, -2);
+    add_parts(L, row_copies, lua_gettop(L) - 1, 0);
+    lua_pop(L, 2);
+    copy->count = row_copies->parts_count + 1 - copy->first;
+}
+
+/* 0 if all parts of the copy are as they were; else a hash of what they are. `tables` is a stack index. */
+static uint64_t change_of(lua_State *L, struct row_copies *row_copies, const struct copy *copy, int tables)
+{
+    uint64_t change = 0;
+    for (size_t i = copy->first; i < copy->first + copy->count; i++) {
+        lua_rawgeti(L, tables, (int)i);
+        lua_rawgeti(L, tables, (int)i + PARTS_MAX);
+        const uint64_t pair[2] = {i, hash_part(L, lua_gettop(L) - 1, lua_gettop(L), &row_copies->names)};
+        if (pair[1] != row_copies->parts[i])
+            change += hash64(pair, sizeof pair) | 1;
+        lua_pop(L, 2);
+    }
+    return change;
+}
+
+/* Looks which of the copies from `first` on have changed since: at the line that ran. */
+static void look(lua_State *L, struct row_copies *row_copies, size_t first)
+{
+    if (row_copies->count == 0)
+        return;
+    lua_rawgeti(L, LUA_REGISTRYINDEX, row_copies->tables);
+    for (size_t i = first; i < row_copies->count; i++) {
+        struct copy *copy = &row_copies->copies[i];
+        const uint64_t change = copy->written ? copy->change : change_of(L, row_copies, copy, lua_gettop(L));
+        if (change == copy->change)
+            continue;
+        copy->change = change;
+        snprintf(copy->latest, sizeof copy->latest, "%s", row_copies->line);
+        if (change == 0 || copy->changed[0] != 0)
+            continue;
+        snprintf(copy->changed, sizeof copy->changed, "%s", row_copies->line);
+        copy->changed_at = ++row_copies->clock;
+    }
+    lua_pop(L, 1);
+}
+
+/* Some of the changes are not lost any more. */
+static void look_again(lua_State *L, struct row_copies *row_copies, int tables)
+{
+    for (size_t i = 0; i < row_copies->count; i++) {
+        struct copy *copy = &row_copies->copies[i];
+        if (copy->changed[0] == 0)
+            continue;
+        const uint64_t change = change_of(L, row_copies, copy, tables);
+        if (change == 0)
+            copy->changed[0] = 0;
+        else if (change != copy->change)
+            memcpy(copy->changed, copy->latest, sizeof copy->changed);
+        copy->change = change;
+    }
+}
+
+/* --- fields that were computed ------------------------------------------------------------------------------------------------ */
+
+static int append_dump(lua_State *L, const void *bytes, size_t size, void *context)
+{
+    (void)L;
+    buffer_append(context, bytes, size);
+    return 0;
+}
+
+/* Replaces the function at the top by a table: its dump, and `false` for each line that is known to read no field
+ * [-1, +1]. */
+static void push_reads(lua_State *L, int tables)
+{
+    const int function = lua_gettop(L);
+    lua_pushvalue(L, function);
+    lua_rawget(L, tables);
+    if (lua_isnil(L, -1)) {
+        struct buffer dump = {0};
+        lua_pushvalue(L, function);
+        (void)lua_dump(L, append_dump, &dump);
+        lua_settop(L, function);
+        lua_newtable(L);
+        lua_pushlstring(L, (const char *)dump.data, dump.size);
+        lua_rawseti(L, -2, 0);
+        buffer_close(&dump);
+        lua_pushvalue(L, function);
+        lua_pushvalue(L, -2);
+        lua_rawset(L, tables);
+    }
+    lua_remove(L, function);
+}
+
+/* Lists the fields that the line reads and writes; `reads`: a stack index, of push_reads. Returns how many. */
+static uint32_t fields_of(lua_State *L, int reads, unsigned line, struct bytecode_field *fields)
+{
+    size_t size = 0;
+    lua_rawgeti(L, reads, (int)line);
+    const bool none = lua_isboolean(L, -1);
+    lua_rawgeti(L, reads, 0);
+    const char *dump = lua_tolstring(L, -1, &size); /* the table keeps it */
+    lua_pop(L, 2);
+    const uint32_t count = none ? 0 : bytecode_fields(slice_make(dump, size), line, fields, FIELDS_MAX);
+    if (count == 0 && !none) {
+        lua_pushboolean(L, 0);
+        lua_rawseti(L, reads, (int)line);
+    }
+    return count;
+}
+
+/* Takes a part with a field that was read, if it did not have that field at first. */
+static void take_field(lua_State *L, int tables, size_t part, struct slice name)
+{
+    const int top = lua_gettop(L);
+    lua_rawgeti(L, tables, (int)part + PARTS_MAX);
+    lua_pushlstring(L, (const char *)name.data, name.size);
+    lua_pushvalue(L, -1);
+    lua_rawget(L, top + 1);
+    if (lua_rawequal(L, -1, tables) == 0) {
+        lua_rawgeti(L, tables, (int)part);
+        lua_pushvalue(L, top + 2);
+        lua_rawget(L, -2);
+        lua_replace(L, top + 3);
+        lua_settop(L, top + 3);
+        lua_rawset(L, top + 1);
+    }
+    lua_settop(L, top);
+}
+
+static bool is_lost(const struct copy *copy)
+{
+    return copy->changed[0] != 0 && !copy->written;
+}
+
+/* A field of this name is read from a table that the call has: `table` is a stack index, 0 if nobody knows which. */
+static void note_read(lua_State *L, struct row_copies *row_copies, int tables, int table, struct slice name)
+{
+    const size_t part = table != 0 && lua_istable(L, table) ? part_at(L, tables, table) : 0;
+    if ((row_copies->names & name_bit((const char *)name.data, name.size)) == 0)
+        return;
+    row_copies->taken = true;
+    if (part > 0) {
+        take_field(L, tables, part, name);
+        return;
+    }
+    for (size_t i = 0; i < row_copies->count; i++) {
+        const struct copy *copy = &row_copies->copies[i];
+        for (size_t at = copy->first; is_lost(copy) && at < copy->first + copy->count; at++)
+            take_field(L, tables, at, name);
+    }
+}
+
+/* Which of the fields of a line are read: before it runs those that it does not write, then those that it wrote before.
+ * A line that only adds to a field reads it for nothing else. */
+static bool is_read(const struct bytecode_field *fields, uint32_t count, uint32_t at, bool ran)
+{
+    bool before = false;
+    bool after = false;
+    for (uint32_t i = 0; i < count; i++) {
+        const bool writes = fields[i].write && slice_equal(fields[i].name, fields[at].name);
+        before = before || (writes && i < at);
+        after = after || (writes && i > at);
+    }
+    return !fields[at].write && (ran ? before : !before && !after);
+}
+
+/* Looks what the line reads that is about to run (`debug`), or the one that ran (NULL). */
+static void look_at_reads(lua_State *L, struct row_copies *row_copies, lua_Debug *debug)
+{
+    const int top = lua_gettop(L);
+    struct bytecode_field fields[FIELDS_MAX];
+    bool lost = false;
+    for (size_t i = 0; i < row_copies->count && !lost; i++)
+        lost = is_lost(&row_copies->copies[i]);
+    if (!lost)
+        return;
+    const int tables = top + 1;
+    lua_rawgeti(L, LUA_REGISTRYINDEX, row_copies->tables);
+    lua_pushlightuserdata(L, row_copies);
+    lua_rawget(L, LUA_REGISTRYINDEX);
+    push_reads(L, tables);
+    const uint32_t count = fields_of(L, tables + 1, row_copies->line_number, fields);
+    row_copies->taken = false;
+    for (uint32_t i = 0; i < count; i++) {
+        if (!is_read(fields, count, i, debug == NULL))
+            continue;
+        const char *local = debug != NULL ? lua_getlocal(L, debug, (int)fields[i].table + 1) : NULL;
+        const bool named = local != NULL && local[0] != '(';
+        if (!named || (lua_istable(L, -1) && part_at(L, tables, lua_gettop(L)) > 0))
+            note_read(L, row_copies, tables, local != NULL ? lua_gettop(L) : 0, fields[i].name);
+        lua_settop(L, tables + 1);
+    }
+    if (row_copies->taken)
+        look_again(L, row_copies, tables);
+    lua_settop(L, top);
+}
+
+/* --- what becomes of them ---------------------------------------------------------------------------------------------------------- */
+
+/* Takes the table at the top as it is, and those inside it. `seen`, `tables` are stack indexes. */
+static void settle(lua_State *L, struct row_copies *row_copies, int tables, int seen, int depth)
+{
+    int at = lua_gettop(L);
+    if (depth == NESTED_MAX || !lua_checkstack(L, 8) || part_at(L, seen, at) > 0)
+        return;
+    lua_pushvalue(L, at);
+    lua_pushinteger(L, 1);
+    lua_rawset(L, seen);
+    size_t part = part_at(L, tables, at);
+    if (part > 0)
+        take_part(L, row_copies, tables, part);
+    for (lua_pushnil(L); lua_next(L, at) != 0; lua_pop(L, 1))
+        if (lua_istable(L, -1))
+            settle(L, row_copies, tables, seen, depth + 1);
+}
+
+void row_copies_note_use(lua_State *L, int at)
+{
+    struct row_copies *row_copies = vm_of(L)->row_copies;
+    if (row_copies == NULL || !row_copies->watching || row_copies->count == 0 || !lua_istable(L, at) ||
+        !lua_checkstack(L, 8))
+        return;
+    int top = lua_gettop(L);
+    at = at < 0 ? top + 1 + at : at;
+    look(L, row_copies, 0);
+    lua_rawgeti(L, LUA_REGISTRYINDEX, row_copies->tables);
+    lua_newtable(L);
+    lua_pushvalue(L, at);
+    settle(L, row_copies, top + 1, top + 2, 0);
+    look_again(L, row_copies, top + 1);
+    lua_settop(L, top);
+}
+
+void row_copies_note_write(struct vm *vm, struct slice key)
+{
+    if (vm->row_copies == NULL)
+        return;
+    for (size_t i = 0; i < vm->row_copies->count; i++)
+        if (slice_equal(buffer_slice(&vm->row_copies->copies[i].key), key))
+            vm->row_copies->copies[i].written = true;
+}
+
+uint64_t row_copies_mark(const struct vm *vm)
+{
+    return vm->row_copies != NULL ? vm->row_copies->clock : 0;
+}
+
+void row_copies_undo(struct vm *vm, uint64_t mark)
+{
+    struct row_copies *row_copies = vm->row_copies;
+    if (row_copies == NULL || !row_copies->watching || !lua_checkstack(vm->L, 8))
+        return;
+    look(vm->L, row_copies, 0);
+    for (size_t i = 0; i < row_copies->count; i++)
+        if (row_copies->copies[i].changed[0] != 0 && row_copies->copies[i].changed_at > mark)
+            row_copies->copies[i].written = true; /* the change was undone, so it is not lost */
+}
+
+/* Whether the function may return something; a function of C may. */
+static bool gives_something(lua_State *L, int function)
+{
+    struct buffer dump = {0};
+    lua_pushvalue(L, function);
+    bool gives = lua_dump(L, append_dump, &dump) != 0 || bytecode_gives(buffer_slice(&dump));
+    lua_pop(L, 1);
+    buffer_close(&dump);
+    return gives;
+}
+
+void row_copies_note_nothing(lua_State *L, int function, struct slice key, const char *map)
+{
+    struct row_copies *row_copies = vm_of(L)->row_copies;
+    if (row_copies == NULL || !row_copies->watching || row_copies->remark[0] != 0 || !lua_checkstack(L, 8))
+        return;
+    look(L, row_copies, 0);
+    const struct copy *copy = NULL;
+    for (size_t i = 0; i < row_copies->count; i++)
+        if (slice_equal(buffer_slice(&row_copies->copies[i].key), key))
+            copy = &row_copies->copies[i];
+    if (copy == NULL || copy->changed[0] == 0)
+        return;
+    snprintf(
+        row_copies->remark, sizeof row_copies->remark,
+        "%s%s: the function that %s:update was given changes the row and returns nothing: that deletes the row; "
+        "return what the row is to be, or `return nil` if it is to go",
+        gives_something(L, function) ? "note: " : "", copy->changed, map);
+}
+
+/* --- a call -------------------------------------------------------------------------------------------------------------------------- */
+
+void row_copies_begin(struct vm *vm, bool querying)
+{
+    struct row_copies *row_copies = vm->row_copies;
+    row_copies->watching = !querying && vm->format == NULL;
+    row_copies->line[0] = 0;
+    row_copies->reached = 0;
+    if (row_copies->told)
+        row_copies->remark[0] = 0;
+    row_copies->told = false;
+    row_copies->remarked = row_copies->remark[0] != 0;
+}
+
+void row_copies_note_line(lua_State *L, void *event)
+{
+    struct row_copies *row_copies = vm_of(L)->row_copies;
+    lua_Debug *debug = event;
+    if (row_copies == NULL || !row_copies->watching || !lua_checkstack(L, 16))
+        return;
+    look(L, row_copies, row_copies->count > LATEST ? row_copies->count - LATEST : 0);
+    look_at_reads(L, row_copies, NULL);
+    lua_pushlightuserdata(L, row_copies);
+    lua_getinfo(L, "Sf", debug);
+    lua_rawset(L, LUA_REGISTRYINDEX);
+    snprintf(row_copies->line, sizeof row_copies->line, "%s:%d", debug->short_src, debug->currentline);
+    row_copies->line_number = (unsigned)debug->currentline;
+    lua_Debug caller;
+    if (lua_getstack(L, COMMAND_LEVEL + 1, &caller) == 0)
+        row_copies->reached = row_copies->line_number;
+    look_at_reads(L, row_copies, debug);
+}
+
+static void forget(struct vm *vm)
+{
+    struct row_copies *row_copies = vm->row_copies;
+    for (size_t i = 0; i < row_copies->count; i++)
+        buffer_close(&row_copies->copies[i].key);
+    row_copies->count = 0;
+    row_copies->parts_count = 0;
+    row_copies->names = 0;
+    luaL_unref(vm->L, LUA_REGISTRYINDEX, row_copies->tables);
+    row_copies->tables = LUA_NOREF;
+}
+
+void row_copies_end(struct vm *vm, bool refused)
+{
+    struct row_copies *row_copies = vm->row_copies;
+    if (row_copies == NULL || !row_copies->watching)
+        return;
+    row_copies->watching = false;
+    if (refused && !row_copies->remarked)
+        row_copies->remark[0] = 0;
+    else if (!refused && lua_checkstack(vm->L, 16)) {
+        look(vm->L, row_copies, 0);
+        look_at_reads(vm->L, row_copies, NULL);
+    }
+    bool free = row_copies->remark[0] == 0 || strncmp(row_copies->remark, "note: ", 6) == 0;
+    for (size_t i = 0; i < row_copies->count && free && !refused; i++) {
+        const struct copy *copy = &row_copies->copies[i];
+        free = copy->written || copy->changed[0] == 0;
+        if (!free)
+            snprintf(row_copies->remark, sizeof row_copies->remark,
+                     "%s: this writes to the copy of a row that %s gave at %s, and the row is never put: what was "
+                     "written is lost; put it back, or write to a table of your own",
+                     copy->changed, copy->map, copy->got);
+    }
+    forget(vm);
+}
+
+const char *vm_take_warning(struct vm *vm)
+{
+    if (vm->row_copies == NULL || vm->row_copies->remark[0] == 0 || vm->row_copies->told)
+        return NULL;
+    vm->row_copies->told = true;
+    return vm->row_copies->remark;
+}
+
+const char *vm_last_line(const struct vm *vm)
+{
+    return vm->row_copies != NULL ? vm->row_copies->line : NULL;
+}
+
+unsigned vm_reached_line(const struct vm *vm)
+{
+    return vm->row_copies != NULL ? vm->row_copies->reached : 0;
+}
+
+void row_copies_free(struct vm *vm)
+{
+    for (size_t i = 0; vm->row_copies != NULL && i < vm->row_copies->count; i++)
+        buffer_close(&vm->row_copies->copies[i].key);
+    mem_free(vm->row_copies);
+}
