@@ -132,6 +132,18 @@ describe('the source', function()
     end
   end)
 
+  it('links the node without the tools', function()
+    local defined, wrong = {}, {}
+    for file, calls in pairs(graph.read(BUILD, '')) do
+      defined[file] = true
+      for to in pairs(calls) do
+        if to:find('^tools/') and not file:find('^tools/') and not file:find('^cli/') then wrong[#wrong + 1] = file .. ' calls ' .. to end
+      end
+    end
+    assert.same({}, wrong)
+    assert.is_true(defined['node/node'] and defined['tools/test/instrument'])
+  end)
+
   -- FFI looks a name up when the call comes, and the linker passes over one that is nowhere.
   it('declares and exports the C functions that lua/tools/native/ calls', function()
     local C, there, wrong, count = require('spec.support.core').load('cli/native.h'), {}, {}, 0

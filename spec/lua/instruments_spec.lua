@@ -140,7 +140,7 @@ end } }
 ]]
 
 local function remark(m)
-  local text = C.machine_take_remark(m.m)
+  local text = C.machine_take_warning(m.m)
   return text ~= nil and ffi.string(text) or nil
 end
 

@@ -17,6 +17,7 @@
 #include "script/language/runtime.h"
 #include "tools/replay/debugger.h"
 #include "tools/test/instrument.h"
+#include "tools/test/machine_tools.h"
 #include "tools/sim/cluster/followers.h"
 #include "tools/sim/cluster/watchers.h"
 #include "tools/sim/cluster/steering.h"

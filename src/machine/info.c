@@ -9,7 +9,6 @@
 #include "rows/host_rows.h"
 #include "machine/apply/limits.h"
 #include "machine/membership/membership_private.h"
-#include "tools/test/instrument.h"
 #include "wire/pack.h"
 
 struct listing {
@@ -89,34 +88,9 @@ void machine_pack_info(const struct machine *machine, struct buffer *out)
     buffer_append(out, machine->refused.data, machine->refused.size);
 }
 
-void machine_pack_rows(const struct machine *machine, struct buffer *out)
-{
-    vm_pack_rows(machine->vm, out);
-}
-
-void machine_pack_indexes(const struct machine *machine, struct buffer *out)
-{
-    vm_pack_indexes(machine->vm, out);
-}
-
 const char *machine_timer_failure(const struct machine *machine)
 {
     return machine->timer_failure[0] != 0 ? machine->timer_failure : NULL;
-}
-
-const char *machine_take_remark(struct machine *machine)
-{
-    return vm_take_warning(machine->vm);
-}
-
-const char *machine_last_line(const struct machine *machine)
-{
-    return vm_last_line(machine->vm);
-}
-
-unsigned machine_reached_line(const struct machine *machine)
-{
-    return vm_reached_line(machine->vm);
 }
 
 static void list_name(void *context, const char *name, enum vm_kind kind)

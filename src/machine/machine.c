@@ -8,7 +8,6 @@
 #include "base/check.h"
 #include "base/memory_budget.h"
 #include "base/trace.h"
-#include "tools/replay/changes.h"
 #include "machine/apply/run_entry.h"
 #include "machine/apply/skip.h"
 #include "machine/code/deploy_private.h"
@@ -24,7 +23,6 @@
 #include "rows/host_rows.h"
 #include "script/language/runtime.h"
 #include "script/language/sandbox.h"
-#include "tools/test/sim_hooks.h"
 #include "script/host/vm.h"
 #include "state/footprint.h"
 #include "wire/error.h"
@@ -163,7 +161,7 @@ static enum vm_outcome take_configuration(struct machine *machine, const struct 
 static __attribute__((noinline)) void hold_invariants(struct machine *machine, const struct entry *entry)
 {
     machine_begin(machine, entry, 0, NULL);
-    bool holds = vm_check_invariants(machine->vm, &machine->broken);
+    bool holds = machine->check_invariants(machine->vm, &machine->broken);
     vm_end(machine->vm);
     CHECK_EQ(tree_savepoint(machine->tree), 0);
     if (holds)
@@ -271,9 +269,9 @@ static __attribute__((noinline)) enum vm_outcome apply_watched(struct machine *m
     const tree_mark mark = tree_savepoint(machine->tree);
     const uint64_t spent = vm_spent(machine->vm);
     const uint64_t results_hash = machine->results_hash;
-    changes_begin(machine, entry);
+    machine->change_hooks->begin(machine, entry);
     const enum vm_outcome outcome = apply_payload(machine, entry, skipped, &machine->result);
-    if (outcome == VM_PARK || !changes_want_lines(machine))
+    if (outcome == VM_PARK || !machine->change_hooks->want_lines(machine))
         return outcome;
     tree_rollback(machine->tree, mark);
     vm_unspend(machine->vm, spent);
@@ -325,7 +323,7 @@ static void keep_entry(struct machine *machine, const struct entry *entry, enum 
     if (machine->live != NULL)
         live_changed(machine->live, machine->tree, entry->index, machine->frozen != NULL);
     if (machine->changes != NULL)
-        changes_end(machine, entry);
+        machine->change_hooks->end(machine, entry);
     if (machine->entry_ends != NULL)
         machine->entry_ends(machine->part_context);
     if (entry->index % LOOKAHEAD_EVERY == 0)
@@ -338,7 +336,7 @@ static void keep_entry(struct machine *machine, const struct entry *entry, enum 
         skip_forget_applied(machine);
     give_results(machine, entry, outcome, want, results);
     digest_history_add(machine->digests, entry->index, machine_digest_now(machine));
-    if (machine->invariants && machine->broken_at == 0)
+    if (machine->check_invariants != NULL && machine->broken_at == 0)
         hold_invariants(machine, entry);
 }
 

@@ -10,6 +10,7 @@
 
 #include "base/checksum.h"
 #include "machine/topics.h"
+#include "machine/tool_hooks.h"
 #include "wire/entry.h"
 
 struct machine;
@@ -26,6 +27,7 @@ struct machine_options {
     void (*part_runs)(void *context, struct slice mount, struct slice name);
     void *context;
     unsigned instruments; /* enum instrument_flags (tools/test/instrument.h): tidelock test's; 0 on a node */
+    const struct tool_hooks *hooks; /* required with `invariants` or `instruments`; NULL on a node */
     /* By which rules a new machine computes (script/language/runtime.h); 0: by those that every log begins with. And
      * the newest that it is to know: 0: RUNTIME_NEWEST; less plays an older version. */
     uint64_t runtime, runtime_newest;
@@ -193,23 +195,6 @@ void machine_catalog(const struct machine *machine, struct buffer *out);
 
 /* Appends the tokens' rows as access_new reads them (machine/apply/access.h). */
 void machine_pack_access(const struct machine *machine, struct buffer *out);
-
-/* Appends the services' rows as they are now: a MessagePack list of [mount, map, key, value], and the deadline of one
- * with a ttl. */
-void machine_pack_rows(const struct machine *machine, struct buffer *out);
-
-/* Appends their indexes as vm_pack_indexes does (tools/test/instrument.h). */
-void machine_pack_indexes(const struct machine *machine, struct buffer *out);
-
-/* With the option `instruments`: returns the warning about the service's code that ran since the last call; NULL: no
- * warning. */
-const char *machine_take_remark(struct machine *machine);
-
-/* As vm_last_line does (tools/test/instrument.h). */
-const char *machine_last_line(const struct machine *machine);
-
-/* As vm_reached_line does. */
-unsigned machine_reached_line(const struct machine *machine);
 
 /* The error of the first timer, on_expire or on_session_end that failed in this machine; NULL: none failed. */
 const char *machine_timer_failure(const struct machine *machine);

@@ -96,15 +96,17 @@ struct machine {
     struct slice user;    /* for whom queries run; empty: nobody */
     struct slice visible; /* machine_show_only */
     bool debugged;        /* a debugger hears of its lines, so no command runs twice for them */
-    bool invariants;
+    /* Checks the invariants of the services after each entry; NULL on a node */
+    bool (*check_invariants)(struct vm *vm, struct buffer *why);
     bool query_timed;
     raft_index broken_at; /* 0: the invariants have held */
     struct buffer broken; /* zero-terminated */
     struct digests *digests;
     struct lookahead lookahead;
-    struct live *live;       /* machine/apply/live.h; NULL: no live query has run here yet */
-    struct changes *changes; /* tools/replay/changes.h; NULL: none are watched, as on a node */
-    struct read_notes notes; /* what the live query read that ran last */
+    struct live *live;                       /* machine/apply/live.h; NULL: no live query has run here yet */
+    struct changes *changes;                 /* tools/replay/changes.h; NULL: none are watched, as on a node */
+    const struct change_hooks *change_hooks; /* valid while `changes` is set */
+    struct read_notes notes;                 /* what the live query read that ran last */
 };
 
 /* --- machine.c -------------------------------------------------------------------------------------------------------- */

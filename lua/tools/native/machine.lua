@@ -25,6 +25,7 @@ end
 -- Makes an empty machine. fields: of struct machine_options.
 function machine.make(fields)
   local options = ffi.new('struct machine_options', fields)
+  options.hooks = C.machine_tool_hooks()
   return machine.wrap(C.machine_new(options), options)
 end
 
@@ -200,7 +201,7 @@ function methods:membership()
 end
 
 -- Returns the warning about the service's code that ran; nil: there is none.
-function methods:remark() return native.string(C.machine_take_remark(self.m)) end
+function methods:remark() return native.string(C.machine_take_warning(self.m)) end
 
 -- With the option `copies`, returns the line of the services that ran last in the latest command: 'kv.lua:12'. nil: none ran.
 function methods:last_line() return (native.string(C.machine_last_line(self.m)) or ''):match '.+' end

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/check.h"
-#include "tools/replay/changes.h"
 #include "machine/apply/run_entry.h"
 #include "rows/host_rows.h"
 #include "machine/machine_private.h"
@@ -57,9 +56,11 @@ static enum vm_outcome run_timer(struct machine *machine, const struct firing *f
         machine->part_runs(machine->part_context, firing->mount, firing->name);
     snprintf(text, sizeof text, "the timer %.*s.%.*s", (int)firing->mount.size, (const char *)firing->mount.data,
              (int)firing->name.size, (const char *)firing->name.data);
-    changes_note_args(machine, firing->args);
+    if (machine->changes != NULL)
+        machine->change_hooks->note_args(machine, firing->args);
     const enum vm_outcome outcome = machine_run_part(machine, text, call, firing);
-    changes_note_args(machine, (struct slice){0});
+    if (machine->changes != NULL)
+        machine->change_hooks->note_args(machine, (struct slice){0});
     return outcome;
 }
 

@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "base/memory_budget.h"
 #include "base/trace.h"
-#include "tools/replay/changes.h"
 #include "machine/apply/failures.h"
 #include "machine/apply/refused.h"
 #include "machine/apply/session.h"
@@ -178,7 +177,7 @@ enum vm_outcome machine_run_part(struct machine *machine, const char *what, mach
     enum vm_outcome outcome = call(machine->vm, context, &result);
     vm_end(machine->vm);
     if (machine->changes != NULL)
-        changes_note_part(machine, what, from);
+        machine->change_hooks->note_part(machine, what, from);
     if (outcome != VM_PARK)
         machine_hash_answer(machine, outcome, buffer_slice(&result));
     if (outcome == VM_REFUSED) {

@@ -3,13 +3,11 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
-#include "tools/replay/changes.h"
 #include "machine/apply/limits.h"
 #include "machine/apply/live.h"
 #include "machine/membership/membership_private.h"
 #include "rows/host_rows.h"
 #include "script/language/runtime.h"
-#include "tools/test/instrument.h"
 
 uint64_t machine_runtime_newest(const struct machine_options *options)
 {
@@ -27,9 +25,10 @@ struct machine *machine_new_empty(const struct machine_options *options)
     machine->tree = tree_new();
     tree_set_first_user_map(machine->tree, USER_MAPS_FIRST);
     machine->vm = vm_new(machine->tree, machine_lua_bytes(options));
-    vm_set_instruments(machine->vm, options->instruments);
+    if (options->instruments != 0)
+        options->hooks->set_instruments(machine->vm, options->instruments);
     machine->membership = membership_new();
-    machine->invariants = options->invariants;
+    machine->check_invariants = options->invariants ? options->hooks->check_invariants : NULL;
     machine->part_runs = options->part_runs;
     machine->part_context = options->context;
     machine->digests = mem_pages(sizeof *machine->digests);
@@ -41,7 +40,8 @@ struct machine *machine_new_empty(const struct machine_options *options)
 void machine_free(struct machine *machine)
 {
     CHECK(machine->frozen == NULL);
-    changes_free(machine);
+    if (machine->changes != NULL)
+        machine->change_hooks->free(machine);
     membership_free(machine->membership);
     vm_forget_waiting(machine->vm);
     vm_free(machine->vm);

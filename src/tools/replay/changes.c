@@ -150,7 +150,7 @@ static bool read_key(struct pack_reader *reader, struct buffer *key)
     return good;
 }
 
-void changes_free(struct machine *machine)
+static void changes_free(struct machine *machine)
 {
     struct changes *changes = machine->changes;
     if (changes == NULL)
@@ -170,26 +170,6 @@ void changes_free(struct machine *machine)
     mem_free(changes->kept);
     mem_free(changes);
     machine->changes = NULL;
-}
-
-bool machine_watch_changes(struct machine *machine, const struct changes_rows *rows, uint64_t keep)
-{
-    changes_free(machine);
-    struct changes *changes = machine->changes = mem_zalloc(1, sizeof *changes);
-    changes->keep = keep;
-    changes->detail = CHANGES_LINES;
-    buffer_append(&changes->mount, rows->mount.data, rows->mount.size);
-    buffer_append(&changes->map, rows->map.data, rows->map.size);
-    learn_names(machine);
-    if (rows->keys.size == 0)
-        return true;
-    for (struct pack_reader reader = pack_reader_make(rows->keys); reader.at < reader.end;) {
-        if (changes->keys_count == CHANGES_KEYS_MAX || !read_key(&reader, &changes->keys[changes->keys_count++])) {
-            changes_free(machine);
-            return false;
-        }
-    }
-    return true;
 }
 
 void machine_set_detail(struct machine *machine, enum changes_detail detail)
@@ -285,7 +265,7 @@ static void begin_run(struct machine *machine, bool lines)
     vm_note_writes(machine->vm, lines);
 }
 
-void changes_begin(struct machine *machine, const struct entry *entry)
+static void changes_begin(struct machine *machine, const struct entry *entry)
 {
     struct changes *changes = machine->changes;
     const bool repeats = (entry->kind == ENTRY_COMMAND || entry->kind == ENTRY_BATCH) && !machine->debugged;
@@ -293,7 +273,7 @@ void changes_begin(struct machine *machine, const struct entry *entry)
     begin_run(machine, changes->detail == CHANGES_LINES && (!repeats || changes->in_row));
 }
 
-bool changes_want_lines(struct machine *machine)
+static bool changes_want_lines(struct machine *machine)
 {
     struct write write;
     if (machine->changes->lines || machine->changes->detail != CHANGES_LINES)
@@ -307,13 +287,12 @@ bool changes_want_lines(struct machine *machine)
     return false;
 }
 
-void changes_note_args(struct machine *machine, struct slice args)
+static void changes_note_args(struct machine *machine, struct slice args)
 {
-    if (machine->changes != NULL)
-        machine->changes->next_args = args;
+    machine->changes->next_args = args;
 }
 
-void changes_note_part(struct machine *machine, const char *what, size_t from)
+static void changes_note_part(struct machine *machine, const char *what, size_t from)
 {
     struct changes *changes = machine->changes;
     struct part part = {.from = from,
@@ -509,7 +488,7 @@ static bool maps_differ(const struct tree *tree)
     return false;
 }
 
-void changes_end(struct machine *machine, const struct entry *entry)
+static void changes_end(struct machine *machine, const struct entry *entry)
 {
     struct changes *changes = machine->changes;
     struct write write;
@@ -531,4 +510,31 @@ void changes_end(struct machine *machine, const struct entry *entry)
         keep(machine, entry, writes);
     if (changes->lines)
         begin_run(machine, false); /* queries run between entries */
+}
+
+bool machine_watch_changes(struct machine *machine, const struct changes_rows *rows, uint64_t keep)
+{
+    static const struct change_hooks hooks = {.begin = changes_begin,
+                                              .want_lines = changes_want_lines,
+                                              .note_args = changes_note_args,
+                                              .note_part = changes_note_part,
+                                              .end = changes_end,
+                                              .free = changes_free};
+    changes_free(machine);
+    machine->change_hooks = &hooks;
+    struct changes *changes = machine->changes = mem_zalloc(1, sizeof *changes);
+    changes->keep = keep;
+    changes->detail = CHANGES_LINES;
+    buffer_append(&changes->mount, rows->mount.data, rows->mount.size);
+    buffer_append(&changes->map, rows->map.data, rows->map.size);
+    learn_names(machine);
+    if (rows->keys.size == 0)
+        return true;
+    for (struct pack_reader reader = pack_reader_make(rows->keys); reader.at < reader.end;) {
+        if (changes->keys_count == CHANGES_KEYS_MAX || !read_key(&reader, &changes->keys[changes->keys_count++])) {
+            changes_free(machine);
+            return false;
+        }
+    }
+    return true;
 }

@@ -42,23 +42,4 @@ bool machine_take_change(struct machine *machine, struct buffer *out);
 /* Appends a MessagePack list of the services' maps: "kv.rows". */
 void machine_pack_maps(const struct machine *machine, struct buffer *out);
 
-/* --- private to machine/: only while machine->changes is there -------------------------------------------------------- */
-
-/* Call it before an entry runs. */
-void changes_begin(struct machine *machine, const struct entry *entry);
-
-/* Call it after an entry has run. True: take it back and run it again. */
-bool changes_want_lines(struct machine *machine);
-
-/* The parts of the entry have these arguments, borrowed until the next call. Any machine may call it. */
-void changes_note_args(struct machine *machine, struct slice args);
-
-/* A part of the entry has ended, which began at `from` of the undo list. */
-void changes_note_part(struct machine *machine, const char *what, size_t from);
-
-/* Call it when the entry's changes are final, before the undo list is emptied. */
-void changes_end(struct machine *machine, const struct entry *entry);
-
-void changes_free(struct machine *machine);
-
 #endif

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "replica/steer.h"
 #include "tools/sim/cluster/world_private.h"
+#include "tools/test/machine_tools.h"
 #include "wire/pack.h"
 
 static bool runs(const struct world_node *node)

@@ -13,6 +13,7 @@
 #include "replica/restore/restore.h"
 #include "tools/sim/disk/sim_disk.h"
 #include "tools/sim/cluster/world_private.h"
+#include "tools/test/machine_tools.h"
 #include "wire/pack.h"
 
 enum {
@@ -175,7 +176,8 @@ static struct machine_options machine_options(const struct world_node *node)
 {
     return (struct machine_options){.lua_bytes_max = node->lua_bytes_max,
                                     .runtime_newest = node->rules,
-                                    .invariants = node->world->options.invariants};
+                                    .invariants = node->world->options.invariants,
+                                    .hooks = machine_tool_hooks()};
 }
 
 static void make_replica(struct world_node *node, const struct identity *identity, const struct buffer *bundles,

@@ -1,0 +1,38 @@
+/* tools/test/machine_tools.c - see tools/test/machine_tools.h. */
+#include "tools/test/machine_tools.h"
+
+#include "machine/machine_private.h"
+#include "tools/test/instrument.h"
+#include "tools/test/sim_hooks.h"
+
+const struct tool_hooks *machine_tool_hooks(void)
+{
+    static const struct tool_hooks hooks = {.set_instruments = vm_set_instruments,
+                                            .check_invariants = vm_check_invariants};
+    return &hooks;
+}
+
+void machine_pack_rows(const struct machine *machine, struct buffer *out)
+{
+    vm_pack_rows(machine->vm, out);
+}
+
+void machine_pack_indexes(const struct machine *machine, struct buffer *out)
+{
+    vm_pack_indexes(machine->vm, out);
+}
+
+const char *machine_take_warning(struct machine *machine)
+{
+    return vm_take_warning(machine->vm);
+}
+
+const char *machine_last_line(const struct machine *machine)
+{
+    return vm_last_line(machine->vm);
+}
+
+unsigned machine_reached_line(const struct machine *machine)
+{
+    return vm_reached_line(machine->vm);
+}

@@ -1,0 +1,17 @@
+/* tools/test/machine_tools.h - connects a machine to the tools, and shows them what is inside it. */
+#ifndef TOOLS_TEST_MACHINE_TOOLS_H
+#define TOOLS_TEST_MACHINE_TOOLS_H
+
+#include "machine/machine.h"
+
+/* Returns the value for machine_options.hooks. */
+const struct tool_hooks *machine_tool_hooks(void);
+
+/* Each of these calls the function of tools/test/instrument.h with the same ending, on the machine's Lua host. */
+void machine_pack_rows(const struct machine *machine, struct buffer *out);
+void machine_pack_indexes(const struct machine *machine, struct buffer *out);
+const char *machine_take_warning(struct machine *machine);
+const char *machine_last_line(const struct machine *machine);
+unsigned machine_reached_line(const struct machine *machine);
+
+#endif
