@@ -1,4 +1,4 @@
--- Real nodes mend their damaged logs, within their processes (replica/repair/fetch.h). sim/replica_mend_spec.lua has the rules.
+-- Real nodes mend their damaged logs, within their processes (replica/repair/repair.h). sim/replica_mend_spec.lua has the rules.
 local P = require 'spec.support.processes'
 local core = require 'spec.support.core'
 local ffi, C = core.ffi, core.load('storage/disk/disk.h', 'storage/identity.h')

@@ -1,4 +1,4 @@
--- Nodes that mend fetch a snapshot from a peer that does not lead (replica/repair/borrow.h).
+-- Nodes that mend fetch a snapshot from a peer that does not lead (replica/repair/repair.h).
 local S, files = require 'spec.support.spoiled', require 'spec.support.log_files'
 local C = require('spec.support.replicas').C
 

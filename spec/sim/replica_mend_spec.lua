@@ -1,4 +1,4 @@
--- Nodes with damaged logs mend them from each other (replica/repair/fetch.h). The world's checks hold each restart, vote and campaign against
+-- Nodes with damaged logs mend them from each other (replica/repair/repair.h). The world's checks hold each restart, vote and campaign against
 -- what the node had made durable.
 local core = require 'spec.support.core'
 local W, files = require 'spec.support.replicas', require 'spec.support.log_files'

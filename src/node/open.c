@@ -139,7 +139,7 @@ static const char mended_at_file[] = "mended-at";
  * the address that has passed the check. Without room for that, it goes on without a note. */
 static void note_place(struct node *node, const struct identity *identity, const char *here)
 {
-    const bool mends = replica_mends(node->replica) != NULL;
+    const bool mends = replica_repair_state(node->replica) != NULL;
     if ((!mends && identity->owed.term == 0) ||
         storage_put_file(node->disk, mended_at_file, slice_text(here)) != STATUS_OK)
         (void)node->disk->remove(node->disk, mended_at_file);
@@ -414,14 +414,14 @@ static int open_state(void *context)
     struct node *node = opening->node;
     const struct machine_options how = {.lua_bytes_max = opening->options->lua_bytes_max};
     const struct storage_options log = {.seed = node_random(), .progress = &node->reading.log};
-    const struct mend_start start = {.disk = node->disk,
-                                     .identity = opening->identity,
-                                     .log = &log,
-                                     .machine = &how,
-                                     .progress = &node->reading.snapshot,
-                                     .will_vote = true,
-                                     .log_is_read = log_is_read,
-                                     .context = opening};
+    const struct repair_open_options start = {.disk = node->disk,
+                                              .identity = opening->identity,
+                                              .log = &log,
+                                              .machine = &how,
+                                              .progress = &node->reading.snapshot,
+                                              .will_vote = true,
+                                              .log_is_read = log_is_read,
+                                              .context = opening};
     enum status status = disk_posix_open(opening->options->data, false, false, &node->snapshot_disk, node->why);
     if (status == STATUS_OK)
         status = disk_posix_open(opening->options->data, false, false, &node->transfer_disk, node->why);
@@ -429,7 +429,7 @@ static int open_state(void *context)
         opening->ahead =
             (struct read_ahead){.disk = node->snapshot_disk, .options = &how, .progress = start.progress};
         read_ahead_begin(&opening->ahead);
-        status = mend_open_state(&start, &node->storage, opening->recovered, node->why);
+        status = repair_open_state(&start, &node->storage, opening->recovered, node->why);
     }
     if (node->storage != NULL && storage_was_torn(node->storage))
         LOG(LOG_INFO, "log",

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/trace.h"
+#include "replica/disk_space/disk_space.h"
 #include "replica/links/formation_steps.h"
 #include "replica/log/compact.h"
 #include "replica/log/core_step.h"
@@ -13,9 +14,8 @@
 #include "replica/log/pack_log.h"
 #include "replica/log/send_entries.h"
 #include "replica/log/skip.h"
-#include "replica/members/membership_change.h"
-#include "replica/repair/fetch.h"
-#include "replica/repair/lend.h"
+#include "replica/members/members.h"
+#include "replica/repair/repair.h"
 #include "replica/repair/watch.h"
 #include "replica/replica_private.h"
 #include "replica/requests/live.h"
@@ -23,12 +23,11 @@
 #include "replica/requests/requests.h"
 #include "replica/shared/digests.h"
 #include "replica/shared/job_memory.h"
-#include "replica/snapshot/backup.h"
-#include "replica/snapshot/check.h"
 #include "replica/snapshot/files.h"
-#include "replica/snapshot/past.h"
+#include "replica/snapshot/check.h"
+#include "replica/snapshot/policy.h"
 #include "replica/snapshot/receive.h"
-#include "replica/snapshot/take.h"
+#include "replica/snapshot/writer.h"
 #include "replica/snapshot/send.h"
 #include "replica/state/apply.h"
 #include "replica/state/divergence.h"
@@ -43,7 +42,7 @@
 static void written(struct replica *replica, const struct log_job *job)
 {
     log_written(replica, job);
-    compact_wrote(replica, job->bytes);
+    disk_space_log_written(replica, job->bytes);
     if (replica->identity.joined && !replica->identity.begun && replica->persisted_index > 0 &&
         !replica->identity_saving) {
         replica->identity.begun = true;
@@ -63,22 +62,39 @@ static void written(struct replica *replica, const struct log_job *job)
     }
 }
 
+static void measured(struct replica *replica, const struct log_job *job)
+{
+    const struct disk_space_change change = disk_space_measured(replica, job);
+    if (change.log_full_changed) { /* at once: the vote of a lone voter may be durable before the next turn */
+        struct raft_event event = {.type = RAFT_EVENT_LOG_FULL, .log_full = {.on = replica->disk_space.log_full}};
+        replica_step(replica, &event);
+    }
+    disk_space_log_change(replica, change);
+    if (change.no_longer_full)
+        give_way_disk_recovered(replica);
+    if (change.no_longer_tight)
+        snapshot_writer_skip_backoff(replica);
+    compact_retry(replica);
+}
+
 /* Handles the jobs whose failure does not fail the log. False: this is another one. */
 static bool log_done_aside(struct replica *replica, struct log_job *job)
 {
     switch (job->type) {
     case LOG_JOB_COMPACT:
-    case LOG_JOB_MEASURE:
         compact_done(replica, job);
         break;
+    case LOG_JOB_MEASURE:
+        measured(replica, job);
+        break;
     case LOG_JOB_LOOK:
-        compact_looked(replica, job);
+        disk_space_looked(replica, job);
         if (job->status == STATUS_OK)
-            mend_cover_removed(replica, job->removed);
+            repair_cover_removed(replica, job->removed);
         break;
     case LOG_JOB_PACK:
         pack_log_done(replica, job);
-        (void)mend_found_damage(replica, job);
+        (void)repair_found_damage(replica, job);
         break;
     case LOG_JOB_KEEP:
         snapshot_kept(replica, job);
@@ -91,8 +107,8 @@ static bool log_done_aside(struct replica *replica, struct log_job *job)
         return false;
     }
     if ((job->type == LOG_JOB_MEASURE || job->type == LOG_JOB_LOOK) && job->status == STATUS_OK)
-        snapshot_take_review_failure(replica);
-    snapshot_trim_past(replica, &job->room);
+        snapshot_writer_review_failure(replica);
+    snapshot_trim_past(replica, &job->budget);
     return true;
 }
 
@@ -105,7 +121,7 @@ void replica_log_done(struct replica *replica, struct log_job *job, struct repli
         return;
     }
     const bool damage =
-        mend_found_damage(replica, job) ||
+        repair_found_damage(replica, job) ||
         (job->type == LOG_JOB_REWRITE && (job->status == STATUS_CORRUPT || job->status == STATUS_REFUSED));
     if (job->status != STATUS_OK && !damage) {
         char sentence[900];
@@ -137,17 +153,17 @@ void replica_log_done(struct replica *replica, struct log_job *job, struct repli
         else
             apply_read_back(replica, job);
         break;
-    case LOG_JOB_LEND:
+    case LOG_JOB_READ_BACK:
         if (job->for_peer != 0)
-            lend_read(replica, job);
+            repair_serve_done(replica, job);
         else
-            mend_scrubbed(replica, job);
+            repair_scrubbed(replica, job);
         break;
     case LOG_JOB_OFFER:
     case LOG_JOB_CUT_TORN:
     case LOG_JOB_REWRITE:
     case LOG_JOB_ADOPT:
-        mend_job_done(replica, job);
+        repair_job_done(replica, job);
         break;
     case LOG_JOB_MARK:
         replica->marking = false;
@@ -177,7 +193,7 @@ static void done_aside(struct replica *replica, struct machine_job *job)
         skip_told(replica);
         break;
     case MACHINE_JOB_FREEZE:
-        snapshot_take_frozen(replica, job);
+        snapshot_writer_frozen(replica, job);
         break;
     case MACHINE_JOB_SHARE:
         if (job->number == SHARE_SCRUB)
@@ -225,7 +241,7 @@ void replica_machine_done(struct replica *replica, struct machine_job *job, stru
         replica->apply_jobs--;
         apply_adapt(replica, job);
         replica->applied = job->applied;
-        replica->snapshots.work += job->work;
+        snapshot_policy_applied(replica, job->work);
         events_add(replica->events, buffer_slice(&job->results.events), job->results.events_lost,
                    &job->results.topics_lost);
         apply_catalog(replica, job);
@@ -247,13 +263,13 @@ void replica_machine_done(struct replica *replica, struct machine_job *job, stru
 void replica_snapshot_done(struct replica *replica, struct snapshot_job *job, struct replica_time now)
 {
     replica->now = now;
-    replica->snapshots.jobs--;
+    snapshot_job_returned(replica);
     switch (job->type) {
     case SNAPSHOT_JOB_TAKE:
-        snapshot_take_written(replica, job);
+        snapshot_writer_written(replica, job);
         break;
     case SNAPSHOT_JOB_PUBLISH:
-        snapshot_take_published(replica, job);
+        snapshot_writer_published(replica, job);
         break;
     case SNAPSHOT_JOB_CHECK:
         snapshot_check_done(replica, job);

@@ -10,11 +10,11 @@
 #include "base/trace.h"
 #include "machine/brief.h"
 #include "machine/membership/membership.h"
+#include "replica/disk_space/budget.h"
 #include "replica/log/committed.h"
-#include "replica/log/compact.h"
 #include "replica/log/pack_log.h"
 #include "replica/log/startup.h"
-#include "replica/repair/mend_jobs.h"
+#include "replica/repair/repair.h"
 #include "replica/replica.h"
 #include "replica/shared/log_cache.h"
 #include "storage/names.h"
@@ -143,11 +143,11 @@ static void run_log_job(struct log_job *job, struct storage *storage, struct dis
         run_identity(job, disk);
         return;
     case LOG_JOB_MEASURE:
-        job->status = compact_measure(&job->room, storage, disk);
+        job->status = space_budget_measure(&job->budget, storage, disk);
         snprintf(job->why, sizeof job->why, "%s", storage_why_unnamed(storage));
         return;
     case LOG_JOB_LOOK:
-        job->status = compact_look(&job->room, storage, disk);
+        job->status = space_budget_look(&job->budget, storage, disk);
         snprintf(job->why, sizeof job->why, "%s",
                  job->status == STATUS_OK ? storage_why_unnamed(storage) : disk->error(disk));
         if (job->status == STATUS_OK)
@@ -163,12 +163,12 @@ static void run_log_job(struct log_job *job, struct storage *storage, struct dis
     case LOG_JOB_LOCATE:
         run_past(job, storage);
         return;
-    case LOG_JOB_LEND:
+    case LOG_JOB_READ_BACK:
     case LOG_JOB_OFFER:
     case LOG_JOB_CUT_TORN:
     case LOG_JOB_REWRITE:
     case LOG_JOB_ADOPT:
-        mend_job_run(job, storage, disk);
+        repair_job_run(job, storage, disk);
         return;
     default:
         UNREACHABLE();
@@ -180,7 +180,7 @@ static void run_log_job(struct log_job *job, struct storage *storage, struct dis
 void log_job_run(struct log_job *job, struct storage *storage, struct disk *disk)
 {
     run_log_job(job, storage, disk);
-    const bool reads = job->type == LOG_JOB_READ || job->type == LOG_JOB_LEND || job->type == LOG_JOB_PACK;
+    const bool reads = job->type == LOG_JOB_READ || job->type == LOG_JOB_READ_BACK || job->type == LOG_JOB_PACK;
     const bool looks = job->type == LOG_JOB_LOOK && job->status == STATUS_OK;
     const bool misses = reads && (job->status == STATUS_NOT_FOUND || job->status == STATUS_CORRUPT);
     job->removed = 0;

@@ -11,6 +11,7 @@
 #include "machine/snapshot/compare.h"
 #include "machine/reader.h"
 #include "machine/snapshot/snapshot.h"
+#include "replica/disk_space/budget.h"
 #include "replica/log/committed.h"
 #include "rows/read_notes.h"
 #include "storage/repair/mend.h"
@@ -20,22 +21,22 @@
 #include "wire/message.h"
 
 enum log_job_type {
-    LOG_JOB_WRITE,    /* vote, cut, records: durable when it comes back */
-    LOG_JOB_READ,     /* old records, for a lagging follower or for applying after a start */
-    LOG_JOB_IDENTITY, /* formation: identity, and the bundles that wait to be entries (kept or removed) */
-    LOG_JOB_MARK,     /* nothing was written for a while */
-    LOG_JOB_COMPACT,  /* entries up to `last` are wanted no more */
-    LOG_JOB_MEASURE,  /* how much of the volume the log takes, and may take */
-    LOG_JOB_LOOK,     /* the room that is left, and files that are gone: also while nothing is written */
-    LOG_JOB_PACK,     /* one step of packing a segment; with identity.packs, saves the identity instead */
-    LOG_JOB_LEND,     /* reads from `last` backward: for a peer that mends its log, or for the scrub */
-    LOG_JOB_OFFER,    /* gives a peer's records to the damaged log */
-    LOG_JOB_CUT_TORN, /* ends the damaged log before its torn last frame */
-    LOG_JOB_REWRITE,  /* replaces the damaged log by one that has at least the entry `first` */
-    LOG_JOB_ADOPT,    /* beside a damaged log: stores fetch.term, and publishes the received snapshot `publish` */
-    LOG_JOB_KEEP,     /* the snapshot of index `last` becomes a file of the past (storage/archive/past.h) */
-    LOG_JOB_PAST,     /* how far the past reaches: `got` is its base, and its snapshots are added to `records` */
-    LOG_JOB_LOCATE    /* where the entries from `first` on are, for a client */
+    LOG_JOB_WRITE,     /* vote, cut, records: durable when it comes back */
+    LOG_JOB_READ,      /* old records, for a lagging follower or for applying after a start */
+    LOG_JOB_IDENTITY,  /* formation: identity, and the bundles that wait to be entries (kept or removed) */
+    LOG_JOB_MARK,      /* nothing was written for a while */
+    LOG_JOB_COMPACT,   /* entries up to `last` are wanted no more */
+    LOG_JOB_MEASURE,   /* how much of the volume the log takes, and may take */
+    LOG_JOB_LOOK,      /* the room that is left, and files that are gone: also while nothing is written */
+    LOG_JOB_PACK,      /* one step of packing a segment; with identity.packs, saves the identity instead */
+    LOG_JOB_READ_BACK, /* reads from `last` backward: for a peer that repairs its log, or for the scrub */
+    LOG_JOB_OFFER,     /* gives a peer's records to the damaged log */
+    LOG_JOB_CUT_TORN,  /* ends the damaged log before its torn last frame */
+    LOG_JOB_REWRITE,   /* replaces the damaged log by one that has at least the entry `first` */
+    LOG_JOB_ADOPT,     /* beside a damaged log: stores fetch.term, and publishes the received snapshot `publish` */
+    LOG_JOB_KEEP,      /* the snapshot of index `last` becomes a file of the past (storage/archive/past.h) */
+    LOG_JOB_PAST,      /* how far the past reaches: `got` is its base, and its snapshots are added to `records` */
+    LOG_JOB_LOCATE     /* where the entries from `first` on are, for a client */
 };
 
 /* Waiting writes gather in one job, up to so many bytes, which is a frame of the log. So a disk that takes long for
@@ -44,37 +45,6 @@ enum { LOG_JOB_BYTES_MAX = 4 * 1024 * 1024 };
 
 struct chunk; /* replica/shared/log_cache.h: records in memory, counted */
 
-/* Bytes on disk, by the rules of replica/log/compact.c. */
-struct log_room {
-    /* Asked with: */
-    raft_index snapshot;     /* the newest that counts; 0: none */
-    uint64_t snapshot_bytes; /* what the next one will take */
-    uint64_t keep_bytes;     /* of the policy, behind a snapshot; 0: no bound */
-    uint64_t lacked;         /* bytes of a leader's entry that found no room; 0: none */
-    bool yields;             /* a leader's snapshot found no room: the log takes no more than it must */
-    bool tends_past;         /* as the policy says */
-    uint64_t past_bytes;     /* that the past may take, if the disk has room */
-    /* Answered: */
-    raft_index past_snapshot; /* not 0: this snapshot of the past is to be removed */
-    bool past_more;           /* more files of the past are to be removed */
-    uint64_t after;           /* what entries after the snapshot take */
-    uint64_t due;             /* when they take so much, the next snapshot is due */
-    raft_index gives;     /* not 0: room is scarce, and a snapshot at this entry or later gives log files back */
-    uint64_t again;       /* ask again when so much more was written */
-    raft_index keep_from; /* entries up to here are too many to be kept behind the snapshot */
-    raft_index lag_from;  /* entries up to here are kept for no follower: it gets a newer snapshot */
-    uint64_t room;        /* bytes that the log can still take */
-    uint64_t reserve;     /* with less room than this the log takes nothing new */
-    bool tight;           /* there is no room for one more snapshot: nothing is kept behind the newest */
-    uint64_t held;        /* bytes of the log's segments */
-    uint64_t in_files;    /* bytes of entries that fit into those files, whatever others do to the volume */
-    uint64_t for_terms;   /* of these, what only the first entries of terms may take */
-    uint64_t volume;      /* bytes of the whole volume */
-    uint64_t others;      /* bytes of the volume that are neither free nor the log's; snapshots are among them */
-    bool packs;           /* a segment is worth packing */
-    enum status unnamed;  /* as in struct storage_files; if not OK, the log has no room at all */
-};
-
 struct log_job {
     enum log_job_type type;
     enum status status;       /* set by log_job_run */
@@ -82,7 +52,7 @@ struct log_job {
     char why[640];            /* the sentence, if not OK; else of MEASURE and LOOK: storage_why_unnamed */
     raft_index removed;       /* LOOK, and a job that misses entries: as storage_removed_up_to returns it */
     bool lists_foreign;       /* LOOK: `records` gets the result of names_describe_foreign */
-    uint64_t identity_missed; /* LOOK: as in struct keeping; the job counts it on. If not 0, `identity` is set */
+    uint64_t identity_missed; /* LOOK: as in struct disk_space; the job counts it on. If not 0, `identity` is set */
     /* WRITE */
     bool vote_is_lost; /* set, if not OK: as storage_vote_is_lost returns it */
     uint64_t number;   /* raft's write number */
@@ -114,11 +84,11 @@ struct log_job {
     /* COMPACT, PACK */
     bool more; /* set: not all of it was done yet */
     /* MEASURE, LOOK; PACK leaves its `reserve` free */
-    struct log_room room;
+    struct space_budget budget;
     /* PAST, LOCATE; `number` is the token of the request */
     uint32_t snapshots;     /* in `records` */
     struct past_span *span; /* owned */
-    /* LEND, OFFER, REWRITE, ADOPT; they use fields of READ and IDENTITY, too */
+    /* READ_BACK, OFFER, REWRITE, ADOPT; they use fields of READ and IDENTITY, too */
     struct mend *mend;          /* the damaged log, borrowed from the replica; NULL: the log is open */
     struct mend_state mended;   /* set, with `mend` */
     struct storage_range range; /* set, without it */

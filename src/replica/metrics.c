@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "replica/log/compact.h"
+#include "replica/disk_space/disk_space.h"
 #include "replica/replica_private.h"
 #include "wire/metrics_write.h"
 
@@ -87,24 +87,24 @@ static void write_state(const struct replica *replica, struct buffer *out)
 
 static void write_log(const struct replica *replica, struct buffer *out)
 {
-    const struct keeping *keeping = &replica->snapshots.keeping;
+    const struct disk_space *space = &replica->disk_space;
     metrics_gauge(out, "tidelock_disk_full", "1 if this node takes no more entries, for its disk is nearly full.",
-                  replica->raft != NULL && compact_looks_full(replica));
+                  replica->raft != NULL && disk_space_looks_full(replica));
     metrics_gauge(out, "tidelock_log_damaged",
                   "1 if this node's log is damaged, or has yet to get back what it lost.",
-                  replica->mending.log != NULL || replica->identity.owed.term != 0);
+                  replica->repair.log != NULL || replica->identity.owed.term != 0);
     metrics_counter(out, "tidelock_log_mended_total", "Times that the log of this data directory was mended.",
                     (double)replica->identity.mended);
     metrics_counter(out, "tidelock_log_scrubs_total", "Passes of the scrub over the whole log.",
-                    (double)replica->lending.scrubbed);
-    if (!keeping->measured)
+                    (double)replica->log_scrub.passes);
+    if (!space->measured)
         return;
     metrics_gauge(out, "tidelock_log_bytes", "Bytes of the log's files that hold entries, when last measured.",
-                  (double)keeping->seen.held);
+                  (double)space->observed.log_bytes);
     metrics_gauge(out, "tidelock_log_room_bytes", "Bytes that the disk has left for the log, when last measured.",
-                  (double)keeping->seen.room);
+                  (double)space->observed.available);
     metrics_gauge(out, "tidelock_log_reserve_bytes", "With less room than this, this node takes no more entries.",
-                  (double)keeping->seen.reserve);
+                  (double)space->observed.reserve);
 }
 
 static void write_snapshots(const struct replica *replica, struct buffer *out)

@@ -9,7 +9,7 @@
  *     link   -> link_receive ----+-> replica_turn -> core -+-> env.send (to peers)
  *     jobs done, time -----------+                         +-> env.apply -> replica_machine_done -> env.reply
  *
- * A snapshot (§7) is published once a majority has the same state. Taking one (snapshot/take.c):
+ * A snapshot (§7) is published once a majority has the same state. Taking one (snapshot/policy.c):
  *     freeze the state -> write the file and read it back -> a majority has its digest, and the log is durable up to there
  *     -> publish: the file gets its name -> tell the core, and give back the log before it
  * Installing a leader's (snapshot/receive.c, state/replace.c):
@@ -39,6 +39,7 @@ enum {
     REPLICA_READERS = 3,                      /* view jobs out at once: threads that run them */
     REPLICA_LIVE_MAX = 20000,                 /* followers of live queries at this node; beyond it: BUSY */
     REPLICA_LIVE_ID_BYTES = 40,
+    REPLICA_EXIT_CONFIG = 78, /* EX_CONFIG: the files or flags do not fit the cluster, so a restart will not help */
     REPLICA_LINK_QUEUE_MAX = 64 * 1024 * 1024 /* bytes that env.send may hold back on a bulk link */
 };
 
@@ -94,7 +95,7 @@ struct replica_env {
     bool (*live_takes)(void *context, void *follower, const struct replica_live *answer);
     void (*live_tell)(void *context, void *follower, const struct replica_live *answer);
     /* The log has failed, or this directory does not belong here: the process must end with this one last line.
-     * exit_code: 1 log failure, 78 configuration. Nothing is called afterwards. */
+     * exit_code: 1 for a failed log, or REPLICA_EXIT_CONFIG. Nothing is called afterwards. */
     void (*fatal)(void *context, int exit_code, const char *sentence);
     /* The cluster removed this node: it takes no more requests. Once it has answered those in progress
      * (replica_stopped) the process must end with this one last line. */
@@ -134,9 +135,9 @@ struct replica_snapshots {
     uint64_t every_ms; /* after the last one, if there are new entries; 0: off */
     uint64_t work; /* instructions of entries after the last one, and not before they are as many as the state has
                            * bytes: a node that starts again repeats them; 0: off */
-    uint64_t rest_ms;     /* without a new entry; then a shorter log is enough (replica/snapshot/take.c); 0: off */
-    uint64_t keep;        /* entries kept in the log behind a snapshot: about that many */
-    uint64_t keep_bytes;  /* and not more than about so many bytes; 0: no bound */
+    uint64_t rest_ms;    /* without a new entry; then a shorter log is enough (replica/snapshot/writer.c); 0: off */
+    uint64_t keep;       /* entries kept in the log behind a snapshot: about that many */
+    uint64_t keep_bytes; /* and not more than about so many bytes; 0: no bound */
     uint32_t chunk_bytes; /* of chunks in the file, and of pieces sent; 0: default */
     uint64_t rate;        /* bytes a second that are sent, to all followers together; 0: no bound */
     uint64_t scrub_rate;  /* bytes a second at which the newest file is read again; 0: only when it is suspected */
@@ -424,7 +425,7 @@ raft_index replica_parked_at(const struct replica *replica); /* 0: not parked */
 const struct raft *
 replica_raft(const struct replica *replica); /* NULL while the cluster forms, or the log is damaged */
 /* Returns how far a damaged log is mended; NULL: the log is not damaged. */
-const struct mend_state *replica_mends(const struct replica *replica);
+const struct mend_state *replica_repair_state(const struct replica *replica);
 const struct identity *replica_identity(const struct replica *replica);
 
 #endif

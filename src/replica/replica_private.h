@@ -9,6 +9,9 @@
 #include "base/prng.h"
 #include "machine/apply/access.h"
 #include "machine/catalog.h"
+#include "replica/disk_space/disk_space.h"
+#include "replica/log/compact.h"
+#include "replica/log/pack_log.h"
 #include "replica/members/data.h"
 #include "replica/repair/data.h"
 #include "replica/replica.h"
@@ -27,7 +30,7 @@ enum {
     MARK_MS = 5,                   /* after so long without a write the end of the log is marked */
     UNCOMMITTED_MAX = 131072, /* entries; a power of two: proposals are found by index in a ring of this size */
     LONG_QUERIES_MAX = 256,   /* that wait for a reader with a view; others wait among the reads */
-    OWN_REQUESTS_MAX = 2,     /* begun by this node itself in a turn: attributes.c and moved.c begin one each */
+    OWN_REQUESTS_MAX = 2,     /* begun by this node itself in a turn: joining.c and moved.c begin one each */
     PROTOCOL = 1
 };
 
@@ -52,7 +55,7 @@ struct peer {
     bool stranger;                 /* it says that it is a member in a newer configuration than this node knows */
     bool dialled;                  /* a link to it is wanted */
     bool parked;                   /* it said so last */
-    struct message_disk disk;      /* as it said last to this leader (log/peer_disks.h) */
+    struct message_disk disk;      /* as it said last to this leader (disk_space/disk_space.h) */
     uint64_t lost_until;           /* boot_ms until which it counts as a node without a state, for it said so */
     uint64_t spared_until; /* boot_ms until which it may be parked, because this leader let it take another state */
     /* before it may park, a snapshot must come about that includes this entry; 0: it has not asked */
@@ -79,7 +82,7 @@ struct peer {
     int64_t wall_offset;              /* its wall clock less this node's boot clock, in ms, when it last spoke */
     bool wall_known;
     bool mends; /* it knows FETCH */
-    enum lender lender;
+    enum fetch_state fetch;
     bool reading;        /* entries for it are being read from the disk */
     bool append_blocked; /* the core waits for SENT of `blocked_append`, which could not be sent yet */
     struct raft_message blocked_append;
@@ -92,7 +95,7 @@ struct peer {
     bool digest_request_known; /* a majority has one, `wants_digest` */
     struct hash128 wants_digest;
     bool differs; /* its state is not the majority's, and that was logged */
-    struct send send;
+    struct snapshot_sender send;
 };
 
 /* An entry SKIP that is not applied yet (log/skip.c). */
@@ -162,15 +165,14 @@ struct replica {
     struct prng prng;
     struct link *links;
     struct replica_self self;
-    uint64_t announce_wait;
-    uint64_t announce_at;                 /* boot_ms before which it does not ask again (members/attributes.c) */
-    char address[MEMBER_ADDRESS_BYTES];   /* the address at which others find this node */
     struct peer peers[REPLICA_PEERS_MAX]; /* a peer keeps its place; those of identity.members come first */
     size_t peers_count;                   /* places in use, with gaps */
     struct leadership leadership;
-    struct membering membering;
-    struct changing changing;
-    struct observing observing;
+    struct configurations configurations;
+    struct membership_state membership;
+    struct membership_change change;
+    struct member_observer observer;
+    struct handover handover;
     struct recorder *recorder;
     struct steering steering;
 
@@ -202,8 +204,13 @@ struct replica {
     struct buffer frame;
     struct raft_run *runs; /* the terms of the message being taken */
     size_t runs_capacity;
-    struct mending mending;
-    struct lending lending;
+    struct disk_space disk_space;
+    struct compaction compaction;
+    struct log_packing packing;
+    struct log_repair repair;
+    struct repair_server repair_server;
+    struct log_scrub log_scrub;
+    struct removed_files removed_files;
 
     /* the machine */
     struct gate gate;
@@ -282,7 +289,6 @@ struct replica {
     uint64_t next_scan; /* boot_ms of the next look at the deadlines */
     bool stopping;      /* this node ends: it takes no more requests */
     bool ended;         /* it has answered everything, and takes nothing more */
-    bool handed_over;   /* it has tried to transfer leadership, because it ends */
 
     struct leasing leasing;
     struct living living;

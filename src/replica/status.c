@@ -2,9 +2,8 @@
 #include <stdio.h>
 
 #include "base/memory_budget.h"
-#include "replica/log/compact.h"
-#include "replica/repair/borrow.h"
-#include "replica/repair/fetch.h"
+#include "replica/disk_space/disk_space.h"
+#include "replica/repair/repair.h"
 #include "replica/repair/watch.h"
 #include "replica/replica_private.h"
 #include "replica/shared/clock.h"
@@ -71,8 +70,8 @@ static const char *doing(const struct replica *replica)
     const struct snapshots *snapshots = &replica->snapshots;
     if (snapshots->receive.state != RECEIVE_IDLE)
         return receives[snapshots->receive.state];
-    if (snapshots->take.state != TAKE_IDLE)
-        return takes[snapshots->take.state];
+    if (snapshots->writer.state != WRITER_IDLE)
+        return takes[snapshots->writer.state];
     for (size_t i = 0; i < replica->peers_count; i++)
         if (replica->peers[i].send.pulled)
             return "sending";
@@ -88,17 +87,17 @@ static uint64_t part(uint64_t done, uint64_t all)
 static uint64_t percent(const struct replica *replica)
 {
     const struct snapshots *snapshots = &replica->snapshots;
-    const struct receiving *receive = &snapshots->receive;
-    const struct snapshot_progress *progress = &snapshots->take.progress;
+    const struct snapshot_receiver *receive = &snapshots->receive;
+    const struct snapshot_progress *progress = &snapshots->writer.progress;
     if (receive->state == RECEIVE_RESUMING || receive->state == RECEIVE_PULLING)
         return part(receive->offset, receive->file.bytes);
     if (receive->state != RECEIVE_IDLE)
         progress = &receive->progress;
-    if (receive->state != RECEIVE_IDLE || snapshots->take.state != TAKE_IDLE)
+    if (receive->state != RECEIVE_IDLE || snapshots->writer.state != WRITER_IDLE)
         return part(atomic_load(&progress->rows_done), atomic_load(&progress->rows));
     uint64_t least = UINT64_MAX;
     for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct send *send = &replica->peers[i].send;
+        const struct snapshot_sender *send = &replica->peers[i].send;
         uint64_t here = part(send->acked, send->file.bytes);
         least = send->pulled && here < least ? here : least;
     }
@@ -119,7 +118,7 @@ void replica_get_snapshots(const struct replica *replica, struct replica_snapsho
                                                .base = raft.base_index,
                                                .agreed = replica->digests.agreed.index,
                                                .differs = replica->digests.differs,
-                                               .installing = snapshot_receive_installs(replica),
+                                               .installing = snapshots_installing(&replica->snapshots),
                                                .doing = doing(replica),
                                                .why = snapshots->why};
     if (snapshots->files_count > 0) {
@@ -166,21 +165,22 @@ static void pack_agreement(const struct replica *replica, struct buffer *out)
 /* The volume of the data directory, in bytes; all 0 until it is measured. */
 static void pack_volume(const struct replica *replica, struct buffer *out)
 {
-    const struct log_room *seen = &replica->snapshots.keeping.seen;
+    const struct space_budget *seen = &replica->disk_space.observed;
     pack_map(out, 3);
     pack_field_u64(out, "bytes", seen->volume);
-    pack_field_u64(out, "needed", compact_volume_needed(replica)); /* not 0: the state has outgrown it */
-    pack_field_u64(out, "reserve", seen->reserve);                 /* that the log leaves to the next snapshot */
+    pack_field_u64(out, "needed", disk_space_volume_needed(replica)); /* not 0: the state has outgrown it */
+    pack_field_u64(out, "reserve", seen->reserve);                    /* that the log leaves to the next snapshot */
 }
 
 /* The facts in `damage` of a node with the role mending, for programs. */
 static void pack_mending(const struct replica *replica, struct buffer *out)
 {
-    const struct mend_state *state = replica_mends(replica);
+    const struct mend_state *state = replica_repair_state(replica);
     const bool waits = state != NULL && (state->wanted != 0 || !state->end_known);
     pack_map(out, 3);
-    pack_field_u64(out, "lender", state != NULL ? borrow_lender(replica) : 0); /* whose snapshot it fetches */
-    pack_field_boolean(out, "misses_file", mend_misses_file(replica));
+    pack_field_u64(out, "lender",
+                   state != NULL ? repair_snapshot_source(replica) : 0); /* whose snapshot it fetches */
+    pack_field_boolean(out, "misses_file", repair_misses_file(replica));
     pack_field_u64(out, "whole_to", waits ? state->whole : 0); /* its own log is whole up to this entry */
 }
 
@@ -198,11 +198,11 @@ static void pack_parked(const struct replica *replica, struct buffer *out)
 /* Files that somebody has removed (storage/repair/removed.h). */
 static void pack_removed(const struct replica *replica, struct buffer *out)
 {
-    const bool holds = compact_holds_removed(replica) != STATUS_OK;
+    const bool holds = disk_space_restore_error(replica) != STATUS_OK;
     pack_map(out, 3);
-    pack_field_boolean(out, "copy_fails", compact_copy_fails(replica)); /* then `full` is not about room */
-    pack_field_u64(out, "up_to", mend_uncovered(replica)); /* of earlier files that no snapshot covers yet */
-    pack_field_text(out, "why", slice_text(holds ? replica->snapshots.keeping.why_unnamed : ""));
+    pack_field_boolean(out, "copy_fails", disk_space_copy_fails(replica)); /* then `full` is not about room */
+    pack_field_u64(out, "up_to", repair_uncovered(replica)); /* of earlier files that no snapshot covers yet */
+    pack_field_text(out, "why", slice_text(holds ? replica->disk_space.restore_why : ""));
 }
 
 /* A lone voter's never ends. */
@@ -224,7 +224,7 @@ static const char *role_of(const struct replica *replica, const struct raft_stat
 {
     static const char *const roles[] = {"follower", "candidate", "candidate", "leader"};
     static const char *const formations[] = {"forming", "forming", "formed"};
-    if (replica->mending.log != NULL)
+    if (replica->repair.log != NULL)
         return "mending";
     return replica->raft == NULL ? formations[replica->identity.formation] : roles[raft->role];
 }
@@ -243,7 +243,7 @@ static void pack_memory(const struct replica *replica, struct buffer *out)
 void replica_pack_status(const struct replica *replica, struct buffer *out)
 {
     struct raft_status raft = {0};
-    char text[MEND_TEXT_BYTES];
+    char text[REPAIR_TEXT_BYTES];
     if (replica->raft != NULL)
         raft_get_status(replica->raft, &raft);
     pack_map(out, 44);
@@ -261,18 +261,18 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     snprintf(text, sizeof text, "%016llx", (unsigned long long)replica->identity.cluster_id);
     pack_field_text(out, "cluster", slice_text(text));
     pack_field_u64(out, "commit", raft.commit_index);
-    mend_tell(replica, text);
+    repair_describe(replica, text);
     pack_field_text(out, "damage", slice_text(text));
     hash128_text(replica->machine.digest, text);
     pack_field_text(out, "digest", slice_text(text));
     /* it takes no more requests */
     pack_field_boolean(out, "ending", replica->stopping);
-    pack_field_text(out, "foreign_files", slice_text(replica->snapshots.keeping.foreign_files));
+    pack_field_text(out, "foreign_files", slice_text(replica->disk_space.foreign_files));
     /* its disk nearly is: it takes no more entries */
     const bool tells_full = replica->raft != NULL;
-    pack_field_boolean(out, "full", tells_full && compact_refuses(replica));
+    pack_field_boolean(out, "full", tells_full && disk_space_refuses(replica));
     /* a file that it cannot put back (storage/repair/removed.h): it must not be stopped */
-    pack_field_boolean(out, "holds_removed", compact_holds_removed(replica) != STATUS_OK);
+    pack_field_boolean(out, "holds_removed", disk_space_restore_error(replica) != STATUS_OK);
     pack_field_u64(out, "id", replica->identity.id);
     pack_field_u64(out, "last", raft.last_log_index);
     pack_field_u64(out, "leader", raft.leader);
@@ -284,7 +284,7 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     pack_name(out, "mending");
     pack_mending(replica, out);
     /* `full`, or others have filled the disk since this node last wrote: it will take no more */
-    pack_field_boolean(out, "nearly_full", tells_full && compact_looks_full(replica));
+    pack_field_boolean(out, "nearly_full", tells_full && disk_space_looks_full(replica));
     pack_field_u64(out, "now", replica->machine.now_ms);
     pack_parked(replica, out);
     pack_field_u64(out, "quota_bytes", replica->machine.quota_bytes); /* of what the limit quota bounds */
@@ -307,7 +307,7 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     pack_field_u64(out, "timers", replica->machine.timers);
     pack_field_u64(out, "timers_failed", replica->machine.timers_failed);
     /* the leader has committed no entry of its term, so it answers no query */
-    pack_field_boolean(out, "uncommitted_term", compact_term_is_uncommitted(replica));
+    pack_field_boolean(out, "uncommitted_term", replica_term_is_uncommitted(replica));
     pack_field_text(out, "version", slice_text(TIDELOCK_VERSION));
     pack_name(out, "volume");
     pack_volume(replica, out);

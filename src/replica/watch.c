@@ -23,7 +23,7 @@ static void pack_id(const struct replica *replica, struct event_id id, struct bu
 /* Returns true if this node can start no watch now; `error` then says why. */
 static bool refuse(const struct replica *replica, struct buffer *error)
 {
-    if (replica->mending.log != NULL)
+    if (replica->repair.log != NULL)
         error_pack(error, ERROR_NO_LEADER, "this node repairs its log (see tidelock status); watch another");
     else if (replica->raft == NULL)
         error_pack(error, ERROR_NO_LEADER, "the cluster has not formed yet");

@@ -40,7 +40,7 @@ struct identity {
     /* The node joined an existing cluster: `members` holds only this node. cluster_id 0: the cluster has not accepted
      * it yet. */
     bool joined;
-    struct identity_owed owed; /* until the log is that far again (replica/repair/fetch.h) */
+    struct identity_owed owed; /* until the log is that far again (replica/repair/repair.h) */
     uint64_t mended;           /* how often the log was mended */
     bool packs;                /* the log may have packed segments (replica/log/pack_log.h) */
     uint64_t lua_bytes;   /* the most memory with which the node may have applied its log (replica/log/skip.c) */

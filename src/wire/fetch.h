@@ -1,8 +1,8 @@
 /* wire/fetch.h - the body of the message FETCH, by which a node with a damaged log asks for entries, and is answered
- * (replica/repair/fetch.h). Only a node whose HELLO says `mends` gets one.
+ * (replica/repair/repair.h). Only a node whose HELLO says `mends` gets one.
  *
  * It is a MessagePack list of the fields below. The records of an answer follow the body. An answer may offer a snapshot
- * (replica/repair/borrow.h). Only then do `term` and the fields of that file end the list. An older version skips them.
+ * (replica/repair/repair.h). Only then do `term` and the fields of that file end the list. An older version skips them.
  */
 #ifndef WIRE_FETCH_H
 #define WIRE_FETCH_H

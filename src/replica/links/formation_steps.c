@@ -13,6 +13,7 @@
 #include "replica/shared/formation.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/say_hello.h"
+#include "replica/snapshot/policy.h"
 
 static void pin(struct replica *replica)
 {
@@ -85,11 +86,11 @@ void replica_begin_raft(struct replica *replica)
         replica->persisted_index = formed_at;
     }
     members_restore_raft(replica);
-    replica->snapshots.counted_at = replica->now.boot_ms;
+    snapshot_policy_core_started(replica);
     committed = committed > replica->applied ? committed : replica->applied;
     raft_start(replica->raft, replica->now.boot_ms, committed > formed_at ? committed : formed_at,
                &replica->effects);
-    replica->membering.led_at = replica->now.boot_ms;
+    members_heard_leader(replica);
     log_take_effects(replica, &replica->effects.write, NULL);
     if (members_now(replica) != NULL)
         members_sync(replica);

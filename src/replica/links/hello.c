@@ -229,7 +229,7 @@ static void link_agreed(struct replica *replica, struct link *link, struct peer 
         return;
     }
     if (link->bulk || !link->outgoing || peer->out == link ||
-        (replica->raft == NULL && replica->mending.log == NULL) || peer->formation < FORMATION_PINNED)
+        (replica->raft == NULL && replica->repair.log == NULL) || peer->formation < FORMATION_PINNED)
         return;
     peer->out = link;
     peer->unsaid_since = replica->now.boot_ms;
@@ -408,5 +408,5 @@ void link_end_contradicted(struct replica *replica, node_id other, raft_index in
         "nodes, and tidelock recover --data DIR --force-new-cluster here. To do without them: set this "
         "directory aside and let the node join anew (tidelock help disks)",
         (unsigned long long)other, (unsigned long long)index);
-    replica->env.fatal(replica->env.context, 78, why);
+    replica->env.fatal(replica->env.context, REPLICA_EXIT_CONFIG, why);
 }

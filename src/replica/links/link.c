@@ -12,13 +12,11 @@
 #include "base/memory.h"
 #include "base/trace.h"
 #include "replica/links/hello.h"
-#include "replica/log/compact.h"
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
-#include "replica/log/peer_disks.h"
+#include "replica/disk_space/disk_space.h"
 #include "replica/members/members.h"
-#include "replica/repair/fetch.h"
-#include "replica/repair/lend.h"
+#include "replica/repair/repair.h"
 #include "replica/replica_private.h"
 #include "replica/requests/follower_read.h"
 #include "replica/requests/forward.h"
@@ -135,51 +133,12 @@ static bool is_term_near(const struct replica *replica, raft_term term)
     return term <= RAFT_NUMBER_MAX / 2 || term <= replica->effects.term + TERMS_AT_ONCE;
 }
 
-/* Notes that an entry found no room, if this node needs it to go on. The node then says that it is full. A leader without a
- * majority refuses commands for that, so no later entry would come and clear the note. */
-static void note_lacked(struct replica *replica, raft_term leader_term, const struct entry *entry)
-{
-    const bool is_outdated = leader_term < replica->effects.term;
-    const bool has =
-        entry->index <= replica->effects.commit_index || raft_term_at(replica->raft, entry->index) == entry->term;
-    if (!is_outdated && !has)
-        replica->snapshots.keeping.lacked = entry->size;
-}
-
-/* Keeps the entries of a message for which there is room, and if it can the first of the leader's term. Without that one
- * nothing is ever committed again (§5.4.2), so no query is answered, and no snapshot makes room. Entries of earlier terms
- * come before it: they may use up the log's files. So may the last ones of a leader that refuses commands. */
-static void keep_what_fits(struct replica *replica, struct message *message)
-{
-    struct raft_append_entries *append = &message->raft.append_entries;
-    const struct slice records = message->records;
-    const bool begins = append->prev_log_term < message->raft.term;
-    const bool closing = message->closing && append->prev_log_term == message->raft.term;
-    struct entry entry;
-    size_t size = 0;
-    append->last_index = append->prev_log_index;
-    while (entry_decode((struct slice){records.data + size, records.size - size}, &entry) == STATUS_OK) {
-        const bool first = size == 0 && begins && entry.term == message->raft.term &&
-                           compact_takes_term_start(replica, entry.size);
-        const bool earlier = entry.term < message->raft.term;
-        const bool needed = (earlier || closing) && compact_takes_needed(replica, size + entry.size);
-        if (!first && !needed && compact_is_full(replica, size + entry.size)) {
-            note_lacked(replica, message->raft.term, &entry);
-            break;
-        }
-        replica->snapshots.keeping.lacked = 0;
-        size += entry.size;
-        append->last_index++;
-    }
-    message->records.size = size;
-}
-
 static bool take_raft(struct replica *replica, struct link *link, const struct message *message)
 {
     struct message bare;
     struct raft_event event = {.type = RAFT_EVENT_MESSAGE};
-    if (replica->mending.log != NULL && message->raft.from == link->peer)
-        mend_overheard(replica, &message->raft);
+    if (replica->repair.log != NULL && message->raft.from == link->peer)
+        repair_overheard(replica, &message->raft);
     if (replica->raft == NULL)
         return true; /* it formed before us, and asks again */
     if (message->raft.from != link->peer || !is_term_near(replica, message->raft.term))
@@ -187,16 +146,9 @@ static bool take_raft(struct replica *replica, struct link *link, const struct m
     clock_heard(replica, link->peer, message->wall_ms);
     if (link->bulk)
         return false;
-    if (message->raft.type == RAFT_APPEND_ENTRIES && message->records.size > 0 &&
-        compact_is_full(replica, message->records.size)) {
-        if (!compact_answers(replica))
-            return true;
-        bare = *message; /* the leader sends the others again */
-        keep_what_fits(replica, &bare);
-        message = &bare;
-    } else if (message->records.size > 0) {
-        replica->snapshots.keeping.lacked = 0;
-    }
+    message = disk_space_admit(replica, message, &bare);
+    if (message == NULL)
+        return true;
     if (message->raft.type == RAFT_APPEND_ENTRIES && !check_records(replica, message, &event))
         return false;
     if (members_is_stray(replica, link->peer) &&
@@ -204,7 +156,7 @@ static bool take_raft(struct replica *replica, struct link *link, const struct m
         return true; /* its promises are not the member's */
     event.message.message = &message->raft;
     event.message.runs = replica->runs;
-    event.message.configurations = replica->membering.configurations;
+    event.message.configurations = replica->configurations.incoming;
     replica->incoming = message;
     replica_step(replica, &event);
     replica->incoming = NULL;
@@ -218,15 +170,14 @@ static bool take_raft(struct replica *replica, struct link *link, const struct m
     if (peer != NULL) {
         peer->heard_at = replica->now.boot_ms;
         note_held(replica, peer, &message->raft);
-        if (message->raft.type == RAFT_APPEND_ENTRIES &&
-            message->raft.append_entries.leader_commit > replica->membering.told_commit)
-            replica->membering.told_commit = message->raft.append_entries.leader_commit;
+        if (message->raft.type == RAFT_APPEND_ENTRIES)
+            members_heard_commit(replica, message->raft.append_entries.leader_commit);
         digest_heard(replica, peer, message);
-        peer_disks_heard(replica, peer, message);
+        disk_space_heard(replica, peer, message);
     }
     if ((message->raft.type == RAFT_APPEND_ENTRIES || message->raft.type == RAFT_INSTALL_SNAPSHOT) &&
         message->raft.term == replica->effects.term)
-        replica->membering.led_at = replica->now.boot_ms;
+        members_heard_leader(replica);
     if (message->raft.type == RAFT_INSTALL_SNAPSHOT && replica->effects.snapshot_offered)
         snapshot_receive_offered(replica, link->peer, &message->snapshot);
     return true;
@@ -267,7 +218,7 @@ static void take_forwarded(struct replica *replica, struct link *link, const str
  * request that removed this node, above all. */
 static void end_as_removed(struct replica *replica, raft_index configuration)
 {
-    const bool missed_it = replica->membering.removed_at == 0;
+    const bool missed_it = replica->membership.removed_at == 0;
     for (uint32_t i = 0; missed_it && i < replica->requests_capacity && replica->requests_count > 0; i++) {
         const enum request_state state = replica->requests[i].state;
         if (state == REQUEST_FORWARDED)
@@ -284,7 +235,7 @@ static void end_as_told(struct replica *replica, node_id peer, const char *why)
 {
     char sentence[400];
     snprintf(sentence, sizeof sentence, "node %llu refused this node: %s", (unsigned long long)peer, why);
-    replica->env.fatal(replica->env.context, 78, sentence);
+    replica->env.fatal(replica->env.context, REPLICA_EXIT_CONFIG, sentence);
 }
 
 /* Of comparing, rebuilding and reading at a follower. */
@@ -324,7 +275,7 @@ static bool take_message(struct replica *replica, struct link *link, const struc
             memcpy(peer->complaint, why, sizeof why);
             LOG(LOG_WARN, "link", "node %llu refused this node: %s", (unsigned long long)link->peer, why);
         }
-        if (peer == NULL || !message->goodbye.end || replica->membering.left || !members_may_end(replica))
+        if (peer == NULL || !message->goodbye.end || replica->membership.left || !members_may_end(replica))
             return false;
         if (message->goodbye.removed > 0)
             end_as_removed(replica, message->goodbye.removed);
@@ -334,7 +285,7 @@ static bool take_message(struct replica *replica, struct link *link, const struc
     }
     if (!link->agreed || link->outgoing)
         return false;
-    const bool formed = replica->raft != NULL || replica->mending.log != NULL;
+    const bool formed = replica->raft != NULL || replica->repair.log != NULL;
     if (formed && message->type == MESSAGE_SNAPSHOT_PIECE)
         return link->bulk && snapshot_receive_piece(replica, message);
     if (message->type == MESSAGE_RAFT)
@@ -346,9 +297,9 @@ static bool take_message(struct replica *replica, struct link *link, const struc
     if (replica->raft != NULL && take_later(replica, link, message))
         return true;
     if (message->type == MESSAGE_FETCH && message->fetch.answer)
-        mend_answered(replica, link->peer, message);
+        repair_answered(replica, link->peer, message);
     if (message->type == MESSAGE_FETCH && !message->fetch.answer)
-        lend_asked(replica, link->peer, &message->fetch);
+        repair_serve(replica, link->peer, &message->fetch);
     if (message->type == MESSAGE_FORWARD)
         return take_forward(replica, link, &message->forward);
     if (message->type == MESSAGE_FORWARDED)

@@ -3,8 +3,7 @@
 
 #include <stdio.h>
 
-#include "replica/log/compact.h"
-#include "replica/log/peer_disks.h"
+#include "replica/disk_space/disk_space.h"
 #include "replica/replica_private.h"
 #include "replica/shared/request_table.h"
 
@@ -56,13 +55,13 @@ static const char *why_refused(struct replica *replica, const struct pending *re
     const size_t bytes_max = cached > BACKLOG_BYTES_LEAST ? cached : BACKLOG_BYTES_LEAST;
     const size_t batch = replica->batch_bytes.size;
     const struct earlier_end *since = unapplied_since(replica);
-    const bool is_full = compact_is_full(replica, batch);
+    const bool is_full = disk_space_is_full(replica, batch);
     if (replica->backlog_bytes + batch >= bytes_max ||
         replica->last_index - replica->persisted_index >= UNCOMMITTED_MAX)
         return "the leader's disk is behind: too much waits to be written; try again";
-    if (is_full && compact_copy_fails(replica))
+    if (is_full && disk_space_copy_fails(replica))
         return copy_fails;
-    if (is_full && compact_volume_needed(replica) != 0)
+    if (is_full && disk_space_volume_needed(replica) != 0)
         return "the leader's disk is nearly full, for the state has outgrown its volume: make the volumes larger "
                "(tidelock status says how large); then try again";
     if (is_full)
@@ -83,7 +82,7 @@ static const char *why_refused(struct replica *replica, const struct pending *re
 bool log_takes(struct replica *replica, struct pending *request)
 {
     char text[200];
-    const node_id full = compact_is_full(replica, 0) ? 0 : peer_disks_block_writes(replica);
+    const node_id full = disk_space_is_full(replica, 0) ? 0 : disk_space_blocking_voter(replica);
     if (full != 0)
         snprintf(text, sizeof text,
                  "the disk of node %llu is nearly full, and no majority can store a command: make room there "
@@ -98,11 +97,11 @@ bool log_takes(struct replica *replica, struct pending *request)
 
 bool log_takes_urgent(struct replica *replica, struct pending *request)
 {
-    if (compact_log_can_grow(replica, request_args(request).size))
+    if (disk_space_log_can_grow(replica, request_args(request).size))
         return true;
     request_fail(
         replica, request, ERROR_BUSY,
-        compact_copy_fails(replica)
+        disk_space_copy_fails(replica)
             ? copy_fails
             : "the leader's disk is full: free some space there, or make its volume larger; then try again");
     return false;

@@ -243,16 +243,25 @@ void log_write_formation(struct replica *replica)
     log_submit_write(replica);
 }
 
-void log_submit_identity(struct replica *replica, bool drop_bundles)
+static void submit_identity(struct replica *replica, bool drop_bundles, bool drop_moved)
 {
     struct log_job *job = mem_zalloc(1, sizeof *job);
     job->type = LOG_JOB_IDENTITY;
     job->identity = replica->identity;
     job->drop_bundles = drop_bundles;
-    job->drop_moved = replica->membering.moved_ended;
-    replica->membering.moved_ended = false;
+    job->drop_moved = drop_moved;
     replica->identity_saving++;
     log_submit(replica, job);
+}
+
+void log_submit_identity(struct replica *replica, bool drop_bundles)
+{
+    submit_identity(replica, drop_bundles, false);
+}
+
+void log_drop_moved_file(struct replica *replica)
+{
+    submit_identity(replica, false, true);
 }
 
 void log_written(struct replica *replica, const struct log_job *job)

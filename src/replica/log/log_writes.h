@@ -11,6 +11,8 @@ void log_take_effects(struct replica *replica, const struct raft_write *write, c
 void log_write_formation(struct replica *replica);
 /* Writes the identity. `drop_bundles`: the log has the founding services now, so their file is removed. */
 void log_submit_identity(struct replica *replica, bool drop_bundles);
+/* Saves the identity, and removes the file of replica/members/moved.c. */
+void log_drop_moved_file(struct replica *replica);
 /* Gives a job to the thread of the log, which owns it until it comes back. */
 void log_submit(struct replica *replica, struct log_job *job);
 /* A write has come back: counts what is on the disk. */

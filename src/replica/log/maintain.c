@@ -67,15 +67,11 @@ static void forget_read(struct replica *replica, size_t kept)
     cache_shrink(&replica->cache, index, kept);
 }
 
-size_t replica_rest(struct replica *replica)
+size_t log_rest(struct replica *replica)
 {
     const size_t before = replica->cache.bytes;
     forget_read(replica, replica->cache.bytes_max / REST_PART);
-    chains_forget(&replica->chains, replica->snapshots.compacted);
-    if (replica->snapshots.past.jobs == 0) {
-        past_reader_free(replica->snapshots.past.reader);
-        replica->snapshots.past.reader = NULL;
-    }
+    chains_forget(&replica->chains, replica->compaction.index);
     job_memory_free_spares(replica);
     return before - replica->cache.bytes + cache_free_spares(&replica->cache);
 }

@@ -8,4 +8,7 @@
  * a disk that hangs. */
 void log_maintain(struct replica *replica);
 
+/* The part of replica_rest that concerns the log. */
+size_t log_rest(struct replica *replica);
+
 #endif

@@ -73,8 +73,7 @@ void log_restore_notes(struct replica *replica, struct storage *storage)
         struct entry entry;
         buffer_clear(&bytes);
         if (storage_read(storage, next, replica->last_index, READ_BYTES_MAX, &bytes, &got) != STATUS_OK) {
-            replica->membering.unreadable = true;
-            snprintf(replica->membering.unread, sizeof replica->membering.unread, "%s", storage_why(storage));
+            configurations_read_failed(replica, storage_why(storage));
             break;
         }
         for (struct slice rest = buffer_slice(&bytes); rest.size > 0;

@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "base/trace.h"
+#include "replica/disk_space/disk_space.h"
 #include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
 #include "script/language/runtime.h"
@@ -13,7 +14,7 @@
 void pack_log_run(struct log_job *job, struct storage *storage, struct disk *disk)
 {
     if (!job->identity.packs) {
-        job->status = storage_packing_step(storage, job->room.reserve, &job->more);
+        job->status = storage_packing_step(storage, job->budget.reserve, &job->more);
         if (job->status != STATUS_OK)
             snprintf(job->why, sizeof job->why, "%s", storage_why(storage));
         return;
@@ -27,14 +28,14 @@ void pack_log_run(struct log_job *job, struct storage *storage, struct disk *dis
 
 void pack_log_turn(struct replica *replica)
 {
-    struct keeping *keeping = &replica->snapshots.keeping;
-    struct log_packing *packing = &replica->snapshots.packing;
-    if (!replica->snapshots.policy.packs || !(keeping->room.packs || packing->goes_on) || packing->out ||
+    const struct space_budget *budget = &replica->disk_space.budget;
+    struct log_packing *packing = &replica->packing;
+    if (!replica->snapshots.options.packs || !(budget->wants_packing || packing->goes_on) || packing->out ||
         replica->stopping || replica->effects.leader == 0 || replica->machine.runtime <= RUNTIME_FIRST)
         return;
     struct log_job *job = mem_zalloc(1, sizeof *job);
     job->type = LOG_JOB_PACK;
-    job->room.reserve = keeping->room.reserve;
+    job->budget.reserve = budget->reserve;
     packing->unnoted |= !replica->identity.packs;
     replica->identity.packs |= packing->unnoted; /* each later save has it, too */
     if (packing->unnoted)
@@ -45,15 +46,13 @@ void pack_log_turn(struct replica *replica)
 
 void pack_log_done(struct replica *replica, const struct log_job *job)
 {
-    struct keeping *keeping = &replica->snapshots.keeping;
-    struct log_packing *packing = &replica->snapshots.packing;
+    struct log_packing *packing = &replica->packing;
     packing->out = false;
     packing->goes_on = job->more;
     packing->unnoted &= job->status != STATUS_OK;
     if (job->more)
         return;
-    keeping->room.packs = false; /* the next measurement tells of the next segment */
-    keeping->shrunk = job->status == STATUS_OK;
+    disk_space_packing_ended(replica, job->status == STATUS_OK);
     if (job->status == STATUS_IO && !packing->failed)
         LOG(LOG_WARN, "log", "a file of the log could not be packed: %s; this node keeps it as it is", job->why);
     packing->failed = job->status == STATUS_IO;

@@ -1,6 +1,6 @@
 /* replica/log/pack_log.h - has the log thread pack segments that are mostly padding (storage/log/packing.h).
  *
- * Private to replica/. A measurement (replica/log/compact.h) says that there is such a segment. One step is out at a
+ * Private to replica/. A measurement (replica/disk_space/budget.h) says that there is such a segment. One step is out at a
  * time, so a write waits for one at most. A node packs only while it knows a leader: elections need the disk.
  *
  * Version 0.1.0 cannot read a packed segment. So a node packs none before its state has left runtime 1, and first notes
@@ -12,6 +12,13 @@
 #include "replica/jobs.h"
 
 struct replica;
+
+struct log_packing {
+    bool out;     /* a PACK job is running */
+    bool goes_on; /* the last one has left more to do */
+    bool unnoted; /* the identity on disk does not say yet that this node packs */
+    bool failed;  /* the last attempt failed, and that was logged */
+};
 
 /* Runs a LOG_JOB_PACK, on the log thread. */
 void pack_log_run(struct log_job *job, struct storage *storage, struct disk *disk);

@@ -87,8 +87,8 @@ void requests_encode_batch(struct replica *replica, const struct raft_write *wri
             replica->running.proposed_in = entry.term;
         }
         if (proposal->kind == ENTRY_OBSERVATION) {
-            replica->observing.brought = entry.index;
-            replica->observing.brought_in = entry.term;
+            replica->observer.brought = entry.index;
+            replica->observer.brought_in = entry.term;
         }
         struct pending *request = request_of(replica, proposal->token);
         if (request != NULL)

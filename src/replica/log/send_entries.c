@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
-#include "replica/log/peer_disks.h"
+#include "replica/disk_space/disk_space.h"
 #include "replica/replica_private.h"
 #include "replica/shared/digests.h"
 #include "replica/shared/peers.h"
@@ -20,7 +20,7 @@ bool log_send_raft(struct replica *replica, struct message *message, const struc
     if (peer == NULL)
         return false;
     digest_attach(replica, peer, message);
-    peer_disks_attach(replica, message);
+    disk_space_attach(replica, message);
     if (message->raft.type == RAFT_APPEND_ENTRIES)
         (void)log_find_chain(replica, append->prev_log_index, append->prev_log_term, &message->prev_chain);
     return link_send_message(replica, message->raft.to, message, records, count);
@@ -99,7 +99,7 @@ void log_send_append(struct replica *replica, struct raft_message *raft)
             want(peer, raft);
         return;
     }
-    if (first <= replica->snapshots.compacted) {
+    if (first <= replica->compaction.index) {
         say_sent(replica, raft->to, append->epoch, append->prev_log_index, 0); /* a snapshot stands for them now */
         return;
     }

@@ -21,7 +21,7 @@
 #include "base/memory.h"
 #include "base/memory_budget.h"
 #include "base/trace.h"
-#include "replica/log/compact.h"
+#include "replica/disk_space/disk_space.h"
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
 #include "replica/log/notes.h"
@@ -50,8 +50,8 @@ static void forget_more_memory(struct replica *replica)
 {
     const size_t lua_bytes = machine_lua_bytes(&replica->snapshots.machine);
     if (replica->identity.lua_bytes <= lua_bytes || replica->applied < replica->last_index ||
-        replica->identity.owed.term != 0 || replica->stopping || !replica->snapshots.keeping.measured ||
-        compact_looks_full(replica))
+        replica->identity.owed.term != 0 || replica->stopping || !replica->disk_space.measured ||
+        disk_space_looks_full(replica))
         return;
     if (replica_is_parked(replica))
         return;

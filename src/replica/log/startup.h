@@ -33,7 +33,7 @@ struct replica_recovered {
     char log_damage[300];             /* then: file, offset, and what is wrong there */
     bool misses_file;                 /* then: the log begins after the newest snapshot */
     raft_index spoiled;               /* then: the index of the newest snapshot if that is damaged, too; else 0 */
-    struct committed_entry committed; /* as an earlier life has noted it; mend_open_state reads that */
+    struct committed_entry committed; /* as an earlier life has noted it; repair_open_state reads that */
     uint64_t cluster_id;
     raft_index configuration_index;
     /* The payload of the entry that made the configuration there; empty: it was restored, and is

@@ -1,7 +1,5 @@
-/* replica/members/data.h - what struct replica keeps of its members: data alone.
- *
- * A part of replica/replica_private.h, which includes it.
- */
+/* replica/members/data.h - the state of membership and leadership handover. Only this folder writes it, except for
+ * struct configurations, which belongs to shared/configurations.c because the log updates it. */
 #ifndef REPLICA_MEMBERS_DATA_H
 #define REPLICA_MEMBERS_DATA_H
 
@@ -9,60 +7,77 @@
 #include "replica/replica.h"
 #include "wire/members.h"
 
+/* The configurations in the log, with the addresses and attributes that the core does not know. The list follows every
+ * append, truncation and snapshot, so its last element is always the core's active configuration (thesis §4.1).
+ *
+ * Invariant: the list is in the order of the log. */
+struct configurations {
+    struct members **list; /* the newest configuration known to be committed, and those after it */
+    size_t count, capacity;
+    bool unreadable;                     /* a configuration in the log could not be read */
+    char read_error[256];                /* the file and offset, if the disk is the cause */
+    bool had_self;                       /* some configuration of this run has listed this node */
+    struct raft_configuration *incoming; /* those of the message that is being received; allocated on first use */
+    struct members *scratch;             /* a buffer for decoding them; allocated on first use */
+};
+
 /* A member that is at another address than its configuration says (moved.c). */
 struct moved {
     node_id id;
-    char from[MEMBER_ADDRESS_BYTES]; /* its address in the log; when the log has another one, this has ended */
+    char from[MEMBER_ADDRESS_BYTES]; /* its address in the log; the move is complete when the log has another */
     char to[MEMBER_ADDRESS_BYTES];
 };
 
-/* The members, as the log says them (shared/configurations.c, members.c). */
-struct membering {
-    struct members **list; /* the newest configuration known as committed, and those after it */
-    size_t count, capacity;
-    bool unreadable;  /* a configuration in the log could not be read */
-    char unread[256]; /* why, if the disk is the cause: file and offset */
-    bool ever;        /* some configuration of this life had this node as a member */
-    uint64_t version; /* grows when the answer of replica_peers changes */
-    bool returns;     /* at the start, this node's log said that it is no member: it may have been let in since */
-    uint64_t removed_at;    /* boot_ms since when this node is no member any more; 0: it is one */
-    bool left;              /* this node ends, because it was removed */
-    raft_index told_commit; /* the commit index that the leader told last */
-    uint64_t look_at;       /* boot_ms at which to drop peers that are not needed any more */
-    uint64_t led_at;        /* boot_ms when a leader last spoke to this node, or the node began */
-    uint64_t ask_at;        /* boot_ms at which a node that hears no leader asks whether it is a member */
-    struct moved *moved;    /* members at other addresses than the log may have */
+/* This node's own membership, and its address and attributes (members.c, moved.c, joining.c). The node concludes from
+ * its log that it was removed only when that configuration is committed and it has every entry that the leader has
+ * reported as committed, because a later entry may have added it again.
+ *
+ * Invariants: a node that has left is stopping. Every member of the active configuration is a peer. */
+struct membership_state {
+    uint64_t version;                   /* grows when the result of replica_peers changes */
+    bool started_removed;               /* at the start, the log ended with this node's removal */
+    uint64_t removed_at;                /* boot_ms since when this node is not a member; 0: it is one */
+    bool left;                          /* this node is stopping because it was removed */
+    raft_index leader_commit;           /* the highest commit index that a leader has reported */
+    uint64_t led_at;                    /* boot_ms of the last message of a leader, or of the start */
+    uint64_t look_at;                   /* boot_ms at which to drop peers that are no longer needed */
+    uint64_t ask_at;                    /* boot_ms at which a node without a leader asks whether it is a member */
+    char address[MEMBER_ADDRESS_BYTES]; /* where other nodes reach this one */
+    struct moved *moved;                /* members that are at other addresses than the log may have */
     size_t moved_count;
-    bool moved_ended; /* the log has all new addresses: the next write of the identity removes their file */
-    uint64_t tell_at; /* boot_ms at which to ask the cluster again to note this node's address */
-    struct raft_configuration *configurations; /* those of the message being taken; NULL: no message had any yet */
-    struct members *scratch;                   /* room to read them; NULL: likewise */
+    uint64_t tell_at;       /* boot_ms at which to ask the cluster again to record this node's address */
+    uint64_t announce_at;   /* the same, for its attributes */
+    uint64_t announce_wait; /* the backoff of that request, in ms */
 };
 
-/* The machine's decision about members, and how far this leader has carried it out (membership_change.c). */
-struct changing {
+/* The state machine's decision about members, and how far this leader has carried it out (membership_change.c). The
+ * decision is replicated, so a new leader continues it, and the rest of this state may be lost at any time.
+ *
+ * Invariants: there is no goal without a decision. `asked` is set only during a step of the core. */
+struct membership_change {
     raft_index decision;   /* the index of the entry that decided; 0: nothing is decided */
-    struct members *goal;  /* the members that there shall be; NULL: the decision is a transfer */
+    struct members *goal;  /* the decided members; NULL: the decision is a transfer */
     struct members *asked; /* the goal, while the core is stepped with it; else NULL */
-    uint64_t expected;     /* the id of the configuration that was decided about */
+    uint64_t expected;     /* the id of the configuration that the decision is based on */
     bool force;
-    node_id transfer_to; /* the node that shall lead; 0: the decision is no transfer */
+    node_id transfer_to; /* the node that is to lead; 0: the decision is not a transfer */
     bool transferring;   /* the core has begun the transfer */
-    uint64_t since;      /* boot_ms since when this leader tries; 0: it does not yet */
-    /* How far the logs of a joint configuration's voters reach towards its entry: the sum of their indexes */
-    raft_index held;
-    uint64_t held_since; /* boot_ms since when `held` has not grown; 0: no joint configuration waits */
+    uint64_t since;      /* boot_ms of this leader's first attempt; 0: none yet */
     uint64_t try_at;     /* boot_ms of the next attempt */
+    raft_index held; /* progress of a joint configuration: the sum of its voters' match indexes, up to its entry */
+    uint64_t held_since; /* boot_ms since when `held` is unchanged; 0: no joint configuration is waiting */
 };
 
-/* The machine's knowledge of the members, and when it gets the next observation (observations.c). */
-struct observing {
-    uint64_t led_at;      /* boot_ms since when this node leads; 0: it does not */
-    uint64_t look_at;     /* boot_ms before which nothing is proposed */
-    raft_index brought;   /* the last entry OBSERVATION that this leader proposed */
-    raft_term brought_in; /* the term of that entry */
-    uint64_t observer;    /* the node whose observations the machine has */
-    bool wanted;          /* a policy, an invitation or a transfer needs observations */
+/* A copy of the observations in the state machine, so that the leader proposes only what has changed (observations.c).
+ *
+ * Invariant: `seen` has at most one element for each possible member. */
+struct member_observer {
+    uint64_t led_at;  /* boot_ms since when this node leads; 0: it does not */
+    uint64_t look_at; /* boot_ms before which nothing is proposed */
+    raft_index brought;
+    raft_term brought_in;
+    node_id source; /* the node whose observations the state machine has */
+    bool wanted;    /* a policy, an invitation or a transfer needs observations */
     size_t seen_count;
     struct seen {
         node_id id;
@@ -70,6 +85,18 @@ struct observing {
         uint64_t lag;
         bool caught_up, parked;
     } seen[RAFT_MEMBERS_MAX];
+};
+
+/* The attempts of a leader to give up leadership by itself (give_way.c, leadership_transfer.c). Each kind has a rate
+ * limit, so nodes that all have the same problem do not pass leadership around for ever.
+ *
+ * Invariant: only a stopping node has `tried_at_stop`. */
+struct handover {
+    uint64_t handed_at; /* boot_ms of the last handover because of the disk; 0: none counts */
+    uint64_t
+        stranded_since;  /* boot_ms since when a peer waits for entries that only another voter has; 0: none does */
+    uint32_t steps_down; /* how often this run has stepped down for such a peer; each time doubles the wait */
+    bool tried_at_stop;  /* the node is stopping, and has tried a transfer */
 };
 
 #endif

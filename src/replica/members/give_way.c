@@ -1,9 +1,9 @@
-/* replica/members/give_way.c - see replica/members/give_way.h. */
-#include "replica/members/give_way.h"
+/* replica/members/give_way.c - a leader gives up leadership because of its disk: that is nearly full, or has no
+ * snapshot for a peer that needs one. */
+#include "replica/members/members.h"
 
-#include "replica/log/compact.h"
 #include "replica/log/core_step.h"
-#include "replica/log/peer_disks.h"
+#include "replica/disk_space/disk_space.h"
 #include "replica/replica_private.h"
 #include "replica/shared/digests.h"
 #include "replica/shared/peers.h"
@@ -19,13 +19,18 @@ enum {
 
 static bool handed_over_lately(const struct replica *replica)
 {
-    const struct keeping *keeping = &replica->snapshots.keeping;
-    return keeping->handed_at != 0 && replica->now.boot_ms < keeping->handed_at + HAND_OVER_MS;
+    const struct handover *handover = &replica->handover;
+    return handover->handed_at != 0 && replica->now.boot_ms < handover->handed_at + HAND_OVER_MS;
+}
+
+void give_way_disk_recovered(struct replica *replica)
+{
+    replica->handover.handed_at = 0;
 }
 
 bool give_way_has_yielded(const struct replica *replica)
 {
-    return compact_lacks_room(replica) && handed_over_lately(replica);
+    return disk_space_was_full(replica) && handed_over_lately(replica);
 }
 
 /* Returns the entry that a snapshot must include for the parked members that ask for one; 0: none asks. */
@@ -42,7 +47,7 @@ static raft_index snapshot_needed(const struct replica *replica)
 
 bool give_way_would_follow(const struct replica *replica, const struct peer *peer)
 {
-    return peer_disks_is_full(peer) || peer->disk.snapshot < snapshot_needed(replica);
+    return disk_space_peer_is_full(peer) || peer->disk.snapshot < snapshot_needed(replica);
 }
 
 static bool may_succeed(const struct replica *replica, const struct peer *peer)
@@ -56,7 +61,7 @@ static bool may_succeed(const struct replica *replica, const struct peer *peer)
 static bool has_successor(const struct replica *replica, bool with_room)
 {
     for (size_t i = 0; i < replica->peers_count; i++)
-        if (may_succeed(replica, &replica->peers[i]) && !(with_room && peer_disks_is_full(&replica->peers[i])))
+        if (may_succeed(replica, &replica->peers[i]) && !(with_room && disk_space_peer_is_full(&replica->peers[i])))
             return true;
     return false;
 }
@@ -64,23 +69,23 @@ static bool has_successor(const struct replica *replica, bool with_room)
 /* True if this leader's next snapshot has long waited for an agreed digest. */
 static bool snapshot_is_overdue(const struct replica *replica)
 {
-    const struct taking *take = &replica->snapshots.take;
+    const struct snapshot_writer *writer = &replica->snapshots.writer;
     const uint64_t patience_ms = STRANDED_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
-    return take->state == TAKE_WAITING && replica->now.boot_ms >= take->wanted_at + patience_ms;
+    return writer->state == WRITER_CONFIRMING && replica->now.boot_ms >= writer->wanted_at + patience_ms;
 }
 
 /* Returns a voter that has the snapshot for a parked member, if this leader has none and fails to make one; else 0. */
-static node_id find_lender(const struct replica *replica)
+static node_id find_voter_with_snapshot(const struct replica *replica)
 {
     const struct snapshots *snapshots = &replica->snapshots;
-    const bool fails = snapshots->take.state == TAKE_IDLE && snapshots->take.failures > 0;
+    const bool fails = snapshots->writer.state == WRITER_IDLE && snapshots->writer.failures > 0;
     const raft_index need = fails || snapshot_is_overdue(replica) ? snapshot_needed(replica) : 0;
     const raft_index own = snapshots->files_count > 0 ? snapshots->files[0].index : 0;
     if (need == 0 || (own >= need && own != snapshots->damaged))
         return 0;
     for (size_t i = 0; i < replica->peers_count; i++) {
         const struct peer *peer = &replica->peers[i];
-        if (peer->disk.snapshot >= need && may_succeed(replica, peer) && !peer_disks_is_full(peer))
+        if (peer->disk.snapshot >= need && may_succeed(replica, peer) && !disk_space_peer_is_full(peer))
             return peer->member.id;
     }
     return 0;
@@ -127,15 +132,15 @@ static bool another_may_help(const struct replica *replica)
  * voter, so it rests. */
 static void let_another_try(struct replica *replica)
 {
-    struct keeping *keeping = &replica->snapshots.keeping;
+    struct handover *handover = &replica->handover;
     if (!another_may_help(replica))
-        keeping->strands_since = 0;
-    else if (keeping->strands_since == 0)
-        keeping->strands_since = replica->now.boot_ms;
-    const uint64_t patience_ms = (uint64_t)replica->raft_options.election_timeout_ms << keeping->steps_down;
-    if (keeping->strands_since == 0 || replica->now.boot_ms < keeping->strands_since + patience_ms)
+        handover->stranded_since = 0;
+    else if (handover->stranded_since == 0)
+        handover->stranded_since = replica->now.boot_ms;
+    const uint64_t patience_ms = (uint64_t)replica->raft_options.election_timeout_ms << handover->steps_down;
+    if (handover->stranded_since == 0 || replica->now.boot_ms < handover->stranded_since + patience_ms)
         return;
-    keeping->steps_down += keeping->steps_down < STEPS_DOWN_DOUBLED;
+    handover->steps_down += handover->steps_down < STEPS_DOWN_DOUBLED;
     struct raft_event event = {.type = RAFT_EVENT_STEP_DOWN, .step_down = {.why = "a peer lacks what it has cut"}};
     if (!replica_is_parked(replica))
         event.step_down.rest = REST_ELECTIONS;
@@ -148,12 +153,12 @@ static void hand_over(struct replica *replica)
 {
     if (!replica_leads(replica) || replica->stopping || handed_over_lately(replica))
         return;
-    const node_id lender = find_lender(replica);
-    const bool is_full = compact_lacks_room(replica) && has_successor(replica, true);
-    if (lender == 0 && !is_full && !strands_a_peer(replica))
+    const node_id successor = find_voter_with_snapshot(replica);
+    const bool is_full = disk_space_was_full(replica) && has_successor(replica, true);
+    if (successor == 0 && !is_full && !strands_a_peer(replica))
         return;
-    replica->snapshots.keeping.handed_at = replica->now.boot_ms;
-    struct raft_event event = {.type = RAFT_EVENT_TRANSFER, .transfer = {.to = lender}};
+    replica->handover.handed_at = replica->now.boot_ms;
+    struct raft_event event = {.type = RAFT_EVENT_TRANSFER, .transfer = {.to = successor}};
     replica_step(replica, &event);
 }
 

@@ -1,12 +1,16 @@
-/* replica/members/joining.c - what the leader refuses of tidelock.join, by what it sees itself.
+/* replica/members/joining.c - tidelock.join: what the leader refuses of it, and how a member reports its attributes.
  *
  * A node asks to be let in, or a member asks to be found at another address. The machine judges the rest
  * (machine/membership/membership.h). A refusal here writes nothing, so a node that asks again and again does not fill
  * the log.
+ *
+ * A member also sends tidelock.join if it was started with another zone, tags or priority than the configuration has.
+ * Another change may be in the way, so it repeats the request, with backoff, until the configuration agrees.
  */
-#include "replica/members/joining.h"
+#include "replica/members/members.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
@@ -54,7 +58,7 @@ static bool is_heard(const struct replica *replica, const struct peer *peer)
            replica->now.boot_ms - peer->heard_at <= replica->raft_options.election_timeout_ms;
 }
 
-/* A node that joins asks the members. One that reports the attributes it was started with (attributes.c) takes itself
+/* A node that joins asks the members. One that reports the attributes it was started with takes itself
  * for a member. If it was removed, it has yet to hear so, and must not join again. */
 static bool is_gone(const struct pending *request, const struct said *said, const struct member *member)
 {
@@ -98,4 +102,56 @@ bool joining_refuse(struct replica *replica, struct pending *request)
         return true;
     }
     return false;
+}
+
+/* --- reporting attributes --- */
+
+enum { ANNOUNCE_MS = 1000, ANNOUNCE_MS_MAX = 60000 };
+
+static bool has_news(const struct replica_self *self, const struct member *member)
+{
+    return (self->zone_given && strcmp(self->zone, member->zone) != 0) ||
+           (self->priority_given && self->priority != member->priority) ||
+           (self->tags_given &&
+            !slice_equal(slice_make(self->tags, self->tags_bytes), slice_make(member->tags, member->tags_bytes)));
+}
+
+static void pack_self(const struct replica_self *self, const struct member *member, struct buffer *args)
+{
+    const uint8_t *tags = self->tags_given ? self->tags : member->tags;
+    const size_t tags_bytes = self->tags_given ? self->tags_bytes : member->tags_bytes;
+    pack_array(args, 1);
+    pack_map(args, 6);
+    pack_field_text(args, "address", slice_text(member->address));
+    pack_field_u64(args, "id", member->id);
+    pack_field_u64(args, "incarnation", member->incarnation);
+    pack_field_u64(args, "priority", self->priority_given ? self->priority : member->priority);
+    pack_name(args, "tags");
+    if (tags_bytes > 0)
+        buffer_append(args, tags, tags_bytes);
+    else
+        pack_map(args, 0);
+    pack_field_text(args, "zone", slice_text(self->zone_given ? self->zone : member->zone));
+}
+
+void attributes_turn(struct replica *replica)
+{
+    const struct members *now = members_now(replica);
+    if (replica->now.boot_ms < replica->membership.announce_at || replica->effects.leader == 0 ||
+        replica->stopping || !members_has_self(replica))
+        return;
+    const struct member *member = members_find(now, replica->identity.id);
+    if (!has_news(&replica->self, member)) {
+        replica->membership.announce_wait = 0;
+        return;
+    }
+    struct buffer args = {0};
+    const uint64_t wait = replica->membership.announce_wait * 2;
+    replica->membership.announce_wait = wait < ANNOUNCE_MS       ? ANNOUNCE_MS
+                                        : wait < ANNOUNCE_MS_MAX ? wait
+                                                                 : ANNOUNCE_MS_MAX;
+    replica->membership.announce_at = replica->now.boot_ms + replica->membership.announce_wait;
+    pack_self(&replica->self, member, &args);
+    requests_ask(replica, "tidelock.join", buffer_slice(&args), ANNOUNCE_MS);
+    buffer_close(&args);
 }

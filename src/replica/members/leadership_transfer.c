@@ -11,13 +11,12 @@
  * that waits because its runtime is not the leader's is the last choice, and only if most voters have its runtime. That
  * is so at the end of a rolling upgrade, when the last old leader ends.
  */
-#include "replica/members/leadership_transfer.h"
+#include "replica/members/members.h"
 
 #include <stdio.h>
 
-#include "replica/log/compact.h"
+#include "replica/disk_space/disk_space.h"
 #include "replica/log/core_step.h"
-#include "replica/members/give_way.h"
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
@@ -82,7 +81,7 @@ static enum raft_standing own_standing(struct replica *replica)
     if (!replica_is_parked(replica) && give_way_has_yielded(replica))
         return RAFT_UNABLE; /* the leader does not know, and may prefer it */
     if (!replica_is_parked(replica))
-        return compact_lacks_room(replica) ? RAFT_LAST_CHOICE : RAFT_ABLE; /* it would refuse commands */
+        return disk_space_was_full(replica) ? RAFT_LAST_CHOICE : RAFT_ABLE; /* it would refuse commands */
     const bool waits = replica->machine.parked_at == 0 && replica->diverging.state == DIVERGE_NONE;
     return waits && is_common(replica, replica->fingerprint, replica->running.newest) ? RAFT_LAST_CHOICE
                                                                                       : RAFT_UNABLE;
@@ -200,10 +199,10 @@ void leadership_transfer_leader_known(struct replica *replica)
 /* Whether a transfer has yet to be tried, or is in progress. */
 static bool hands_over(struct replica *replica)
 {
-    if (replica->now.boot_ms < replica->observing.led_at + replica->raft_options.heartbeat_ms)
+    if (replica->now.boot_ms < replica->observer.led_at + replica->raft_options.heartbeat_ms)
         return true; /* it has just begun to lead: the others have yet to say whether they can */
-    if (!replica->handed_over) {
-        replica->handed_over = true;
+    if (!replica->handover.tried_at_stop) {
+        replica->handover.tried_at_stop = true;
         step(replica, 0);
     }
     return leadership_transfer_goes_on(replica);

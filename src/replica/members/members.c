@@ -7,7 +7,6 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/trace.h"
-#include "replica/members/moved.h"
 #include "replica/replica_private.h"
 #include "replica/shared/configurations.h"
 #include "replica/shared/peers.h"
@@ -74,14 +73,14 @@ static void follow_member(struct replica *replica, const struct member *member)
 
 /* The members of the first configuration and the last two are peers. A restart may find others in between; their
  * members need not be known, because a leader is in the newest, or says so. */
-static bool is_followed(const struct membering *all, size_t place)
+static bool is_followed(const struct configurations *all, size_t place)
 {
     return place == 0 || place + 2 >= all->count;
 }
 
 static const struct member *find_listed(const struct replica *replica, node_id id)
 {
-    const struct membering *all = &replica->membering;
+    const struct configurations *all = &replica->configurations;
     for (size_t i = all->count; i > 0; i--) {
         const struct member *member = is_followed(all, i - 1) ? members_find(all->list[i - 1], id) : NULL;
         if (member != NULL)
@@ -109,7 +108,7 @@ static bool is_told(const struct raft_status *status, node_id id)
 /* For how many ms this node has heard no leader. A node without a vote keeps naming the last one. */
 static uint64_t leader_unheard_ms(const struct replica *replica)
 {
-    return replica_leads(replica) ? 0 : replica->now.boot_ms - replica->membering.led_at;
+    return replica_leads(replica) ? 0 : replica->now.boot_ms - replica->membership.led_at;
 }
 
 /* Whether this node needs a link to the peer: the peer is a member, speaks to this node, or hears from this leader that
@@ -125,7 +124,7 @@ static bool is_wanted(const struct replica *replica, const struct peer *peer, co
 
 static void look_at_peers(struct replica *replica)
 {
-    struct membering *all = &replica->membering;
+    struct membership_state *all = &replica->membership;
     struct raft_status status = {0};
     if (replica->raft != NULL)
         raft_get_status(replica->raft, &status);
@@ -152,7 +151,7 @@ static void look_at_peers(struct replica *replica)
 
 void members_follow(struct replica *replica)
 {
-    struct membering *all = &replica->membering;
+    const struct configurations *all = &replica->configurations;
     const struct members *now = members_now(replica);
     if (all->count > 1 && all->list[1]->id <= replica->effects.commit_index) {
         size_t gone = 0;
@@ -168,7 +167,7 @@ void members_follow(struct replica *replica)
 
 void members_sync(struct replica *replica)
 {
-    struct membering *all = &replica->membering;
+    const struct configurations *all = &replica->configurations;
     const struct members *now = members_now(replica);
     CHECK_EQ(now->id, replica->effects.configuration_id);
     for (size_t i = 0; i < replica->peers_count; i++) {
@@ -183,7 +182,7 @@ void members_sync(struct replica *replica)
     for (size_t m = 0; m < now->count; m++)
         replica_peer(replica, now->list[m].id)->roles = now->list[m].roles;
     look_at_peers(replica);
-    all->version++;
+    replica->membership.version++;
     replica->route_again = true;
     LOG(LOG_INFO, "members", "configuration %llu is in force: %zu members", (unsigned long long)now->id,
         now->count);
@@ -241,14 +240,14 @@ struct peer *members_adopt(struct replica *replica, const struct message_hello *
     name_peer(peer, &one);
     peer->stranger = true;
     peer->dialled = true;
-    replica->membering.version++;
+    replica->membership.version++;
     return peer;
 }
 
 bool members_was_removed(const struct replica *replica, const struct message_hello *hello)
 {
     const struct members *committed = members_committed(replica);
-    if (replica->effects.leader == 0 || replica->membering.told_commit > replica->effects.commit_index)
+    if (replica->effects.leader == 0 || replica->membership.leader_commit > replica->effects.commit_index)
         return false; /* its knowledge is old, or may be */
     if (leader_unheard_ms(replica) > replica->raft_options.election_timeout_ms)
         return false;
@@ -256,22 +255,54 @@ bool members_was_removed(const struct replica *replica, const struct message_hel
         hello->from == replica->identity.id || hello->to != replica->identity.id ||
         committed->id > replica->effects.commit_index || hello->configuration > committed->id)
         return false;
-    for (size_t i = 0; i < replica->membering.count; i++) {
-        const struct member *member = members_find(replica->membering.list[i], hello->from);
+    for (size_t i = 0; i < replica->configurations.count; i++) {
+        const struct member *member = members_find(replica->configurations.list[i], hello->from);
         if (member != NULL && member->incarnation == hello->incarnation)
             return false;
     }
     return true;
 }
 
+void members_init(struct replica *replica, const char *address)
+{
+    snprintf(replica->membership.address, sizeof replica->membership.address, "%s", address);
+}
+
+void members_check_invariants(const struct replica *replica)
+{
+    const struct configurations *all = &replica->configurations;
+    const struct membership_change *change = &replica->change;
+    const struct members *now = replica->raft != NULL ? members_now(replica) : NULL;
+    size_t members = 0;
+    for (size_t i = 1; i < all->count; i++)
+        CHECK(all->list[i - 1]->id < all->list[i]->id);
+    for (size_t i = 0; now != NULL && i < replica->peers_count; i++)
+        members += members_find(now, replica->peers[i].member.id) != NULL;
+    CHECK(now == NULL || (now->id == replica->effects.configuration_id && members == now->count));
+    CHECK(replica->stopping || (!replica->membership.left && !replica->handover.tried_at_stop));
+    CHECK(change->asked == NULL && (change->decision != 0 || (change->goal == NULL && change->transfer_to == 0)));
+    CHECK(replica->observer.seen_count <= RAFT_MEMBERS_MAX);
+}
+
+void members_heard_leader(struct replica *replica)
+{
+    replica->membership.led_at = replica->now.boot_ms;
+}
+
+void members_heard_commit(struct replica *replica, raft_index commit)
+{
+    if (commit > replica->membership.leader_commit)
+        replica->membership.leader_commit = commit;
+}
+
 void members_start(struct replica *replica)
 {
-    replica->membering.returns = members_now(replica) != NULL && !members_has_self(replica);
+    replica->membership.started_removed = members_now(replica) != NULL && !members_has_self(replica);
 }
 
 bool members_may_end(const struct replica *replica)
 {
-    return !replica->identity.joined || replica->membering.ever ||
+    return !replica->identity.joined || replica->configurations.had_self ||
            leader_unheard_ms(replica) > ALONE_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
 }
 
@@ -282,17 +313,17 @@ bool members_may_end(const struct replica *replica)
 static bool is_removed(const struct replica *replica)
 {
     const struct members *now = members_now(replica);
-    return now != NULL && replica->membering.ever && !members_has_self(replica) &&
+    return now != NULL && replica->configurations.had_self && !members_has_self(replica) &&
            now->id <= replica->effects.commit_index && !replica_leads(replica) &&
-           replica->membering.told_commit <= replica->last_index;
+           replica->membership.leader_commit <= replica->last_index;
 }
 
 /* A removed node first sends its last messages, and tells its successor to lead. One that comes back gives a leader that
  * let it in again time to say so. */
 static bool may_leave(const struct replica *replica)
 {
-    const uint64_t since = replica->now.boot_ms - replica->membering.removed_at;
-    if (replica->membering.returns && replica->effects.leader == 0)
+    const uint64_t since = replica->now.boot_ms - replica->membership.removed_at;
+    if (replica->membership.started_removed && replica->effects.leader == 0)
         return since > ALONE_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
     const bool led_on = replica->effects.leader != 0 && replica->effects.leader != replica->identity.id;
     return since > replica->raft_options.election_timeout_ms ||
@@ -307,9 +338,9 @@ void members_leave(struct replica *replica, raft_index configuration)
         "this node was removed from the cluster by the configuration at entry %llu; to have it back, invite it "
         "(tidelock members add %llu=HOST:PORT), and start it with --join HOST:PORT",
         (unsigned long long)configuration, (unsigned long long)replica->identity.id);
-    replica->membering.left = true;
+    replica->membership.left = true;
     replica_take_no_more(replica); /* and no HELLO: others would end the links on which answers are yet to come */
-    replica->env.leave(replica->env.context, 78, why);
+    replica->env.leave(replica->env.context, REPLICA_EXIT_CONFIG, why);
 }
 
 /* A leader tells nodes that it removed, and removed nodes that ask it for votes. But it gives up on a silent node. A
@@ -317,13 +348,13 @@ void members_leave(struct replica *replica, raft_index configuration)
  * no leader has to ask. */
 static bool has_to_ask(const struct replica *replica)
 {
-    return replica->membering.removed_at == 0 && !replica_leads(replica);
+    return replica->membership.removed_at == 0 && !replica_leads(replica);
 }
 
 /* A HELLO on a link that is there asks whether this node is still a member: link_take_hello. */
 static void ask_whether_member(struct replica *replica)
 {
-    struct membering *all = &replica->membering;
+    struct membership_state *all = &replica->membership;
     const uint64_t wait = replica->raft_options.election_timeout_ms;
     const struct peer *leader =
         replica->effects.leader != 0 ? replica_peer(replica, replica->effects.leader) : NULL;
@@ -339,16 +370,16 @@ static void ask_whether_member(struct replica *replica)
 
 uint64_t members_wake_at(const struct replica *replica)
 {
-    return has_to_ask(replica) && !replica->membering.left ? replica->membering.ask_at : UINT64_MAX;
+    return has_to_ask(replica) && !replica->membership.left ? replica->membership.ask_at : UINT64_MAX;
 }
 
 void members_turn(struct replica *replica)
 {
-    struct membering *all = &replica->membering;
+    struct membership_state *all = &replica->membership;
     if (replica_leads(replica))
         all->led_at = replica->now.boot_ms;
-    if (all->returns && members_has_self(replica))
-        all->returns = false;
+    if (all->started_removed && members_has_self(replica))
+        all->started_removed = false;
     if (!is_removed(replica))
         all->removed_at = 0;
     else if (all->removed_at == 0)
@@ -364,11 +395,6 @@ void members_turn(struct replica *replica)
 
 void members_free(struct replica *replica)
 {
-    struct membering *all = &replica->membering;
-    members_forget(replica, all->count);
-    mem_free(all->list);
-    mem_free(all->configurations);
-    mem_free(all->moved);
-    mem_free(all->scratch);
-    mem_free(replica->changing.goal);
+    mem_free(replica->membership.moved);
+    mem_free(replica->change.goal);
 }

@@ -1,12 +1,21 @@
-/* replica/members/members.h - the nodes that this one knows follow the configurations in its log. Private to
- * replica/. */
+/* replica/members/members.h - membership and leadership handover; data.h has their state. Private to replica/. */
 #ifndef REPLICA_MEMBERS_MEMBERS_H
 #define REPLICA_MEMBERS_MEMBERS_H
 
 #include "replica/replica.h"
 
 struct peer;
+struct pending;
 
+void members_init(struct replica *replica, const char *address);
+void members_check_invariants(const struct replica *replica);
+
+/* --- members.c: the peers follow the configurations in the log --- */
+
+/* A leader has spoken, or the node starts. It judges from here for how long it has been without a leader. */
+void members_heard_leader(struct replica *replica);
+/* An AppendEntries has reported this commit index. */
+void members_heard_commit(struct replica *replica, raft_index commit);
 /* After each step of the core: drops configurations that a later committed one replaces, and follows the one in
  * force. */
 void members_follow(struct replica *replica);
@@ -39,5 +48,64 @@ void members_leave(struct replica *replica, raft_index configuration);
 /* Call this at the start, when the log was read. If the log ends with this node's removal, the cluster may have let it in
  * again since. So the node waits long for a leader before it ends by its own log. */
 void members_start(struct replica *replica);
+
+/* --- membership_change.c --- */
+
+/* Reads what the machine says of members: the bytes of machine_pack_membership, or none. */
+void change_heard(struct replica *replica, struct slice packed);
+/* Once a turn: the leader takes the next step of the decision. */
+void change_turn(struct replica *replica);
+/* The core has ended a transfer. If it was the decision, and has failed, the machine hears why. */
+void change_transfer_ended(struct replica *replica);
+
+/* --- observations.c --- */
+
+/* Once a turn: the leader proposes what has changed, where a policy or a change of members needs it. */
+void observations_turn(struct replica *replica);
+/* Proposes what has changed before a request to change members, which the machine judges by it. */
+void observations_before_request(struct replica *replica);
+
+/* --- leadership_transfer.c --- */
+
+/* Serves tidelock.transfer at the leader. The request ends when the other node leads, or when the transfer has
+ * failed. */
+void leadership_transfer_serve(struct replica *replica, struct pending *request);
+/* Once a turn: tells the core which members can lead. */
+void leadership_transfer_turn(struct replica *replica);
+/* The core has said whether a transfer began or failed. */
+void leadership_transfer_effects(struct replica *replica);
+/* Some node leads: answers those who asked for a transfer. */
+void leadership_transfer_leader_known(struct replica *replica);
+/* Last in a turn: a leader that ends gives leadership up, once what is in its log has been answered. */
+void leadership_transfer_end(struct replica *replica);
+
+/* --- give_way.c --- */
+
+/* Once a turn, after the core has heard who can lead. */
+void give_way_turn(struct replica *replica);
+/* The disk has space again, so the next full disk causes a handover at once. */
+void give_way_disk_recovered(struct replica *replica);
+
+/* Whether this node lacks room, and gave up leadership for that lately. Then it does not lead again when it is told
+ * to. */
+bool give_way_has_yielded(const struct replica *replica);
+
+/* Whether the peer would have to give way in turn: it is full, or lacks the snapshot that a parked member waits for. */
+bool give_way_would_follow(const struct replica *replica, const struct peer *peer);
+
+/* --- moved.c --- */
+
+/* The address at which this node looks for the member. Borrowed. */
+const char *moved_address(const struct replica *replica, const struct member *member);
+/* Once a turn: asks the cluster to note this node's new address, until the log has it. */
+void moved_turn(struct replica *replica);
+
+/* --- joining.c --- */
+
+/* Refuses a join that this leader can see to be wrong. True: the request has ended. */
+bool joining_refuse(struct replica *replica, struct pending *request);
+
+/* Once a turn: asks for a change if this node was started with other attributes than the configuration has. */
+void attributes_turn(struct replica *replica);
 
 #endif

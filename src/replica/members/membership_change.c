@@ -9,12 +9,12 @@
  * voter has stored anything towards that configuration for STILL_ELECTIONS election time-outs, the leader returns to
  * the old one.
  */
-#include "replica/members/membership_change.h"
+#include "replica/members/members.h"
 
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/trace.h"
-#include "replica/log/compact.h"
+#include "replica/disk_space/disk_space.h"
 #include "replica/log/core_step.h"
 #include "replica/log/proposals.h"
 #include "replica/replica_private.h"
@@ -32,7 +32,7 @@ static bool is_text(struct slice name, const char *text)
 }
 
 /* [[op, id, ...], ...]: of a transfer the only one. */
-static void read_changes(struct changing *all, struct slice value)
+static void read_changes(struct membership_change *all, struct slice value)
 {
     struct pack_reader reader = pack_reader_make(value);
     struct slice op;
@@ -45,7 +45,7 @@ static void read_changes(struct changing *all, struct slice value)
         CHECK(pack_read_u64(&reader, &all->transfer_to) == STATUS_OK);
 }
 
-static void read_goal(struct changing *all, struct slice value)
+static void read_goal(struct membership_change *all, struct slice value)
 {
     struct pack_reader reader = pack_reader_make(value);
     struct slice payload;
@@ -55,7 +55,7 @@ static void read_goal(struct changing *all, struct slice value)
     CHECK(members_unpack(payload, all->goal) == STATUS_OK);
 }
 
-static void read_decision(struct changing *all, struct slice value)
+static void read_decision(struct membership_change *all, struct slice value)
 {
     struct pack_reader reader = pack_reader_make(value);
     uint32_t count = 0;
@@ -89,7 +89,7 @@ static void read_decision(struct changing *all, struct slice value)
     all->transferring = false;
 }
 
-static void read_observed(struct observing *all, struct slice value)
+static void read_observed(struct member_observer *all, struct slice value)
 {
     struct pack_reader reader = pack_reader_make(value);
     uint32_t count = 0;
@@ -109,7 +109,7 @@ static void read_observed(struct observing *all, struct slice value)
 
 void change_heard(struct replica *replica, struct slice packed)
 {
-    struct observing *observing = &replica->observing;
+    struct member_observer *observer = &replica->observer;
     struct pack_reader reader = pack_reader_make(packed);
     uint32_t count = 0;
     bool manual = true;
@@ -127,11 +127,11 @@ void change_heard(struct replica *replica, struct slice packed)
         struct slice text;
         uint32_t entries = 0;
         if (is_text(name, "decision"))
-            read_decision(&replica->changing, value);
+            read_decision(&replica->change, value);
         else if (is_text(name, "observed"))
-            read_observed(observing, value);
+            read_observed(observer, value);
         else if (is_text(name, "leader"))
-            CHECK(pack_read_u64(&inside, &observing->observer) == STATUS_OK);
+            CHECK(pack_read_u64(&inside, &observer->source) == STATUS_OK);
         else if (is_text(name, "policy"))
             manual = pack_read_text(&inside, &text) == STATUS_OK && is_text(text, "manual");
         else if (is_text(name, "invited"))
@@ -139,14 +139,14 @@ void change_heard(struct replica *replica, struct slice packed)
         else if (is_text(name, "handing"))
             CHECK(pack_read_boolean(&inside, &handing) == STATUS_OK);
     }
-    observing->wanted = !manual || invited || handing;
+    observer->wanted = !manual || invited || handing;
 }
 
 /* --- carrying it out -------------------------------------------------------------------------------------------------------- */
 
 static void give_back(struct replica *replica, const char *why)
 {
-    struct changing *all = &replica->changing;
+    struct membership_change *all = &replica->change;
     struct buffer payload = {0};
     pack_array(&payload, 5);
     pack_name(&payload, "leader");
@@ -163,7 +163,7 @@ static void give_back(struct replica *replica, const char *why)
 
 static void again_later(struct replica *replica, const char *why)
 {
-    const struct changing *all = &replica->changing;
+    const struct membership_change *all = &replica->change;
     if (replica->now.boot_ms - all->since >
         PATIENCE_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms)
         give_back(replica, why);
@@ -187,12 +187,12 @@ static bool keeps_a_state(const struct replica *replica, const struct members *g
 
 static void change(struct replica *replica)
 {
-    struct changing *all = &replica->changing;
+    struct membership_change *all = &replica->change;
     const struct members *now = members_now(replica);
     struct raft_configuration goal;
     if (now == NULL || now->id != all->expected)
         return; /* it is under way, or the next one that is applied ends this */
-    if (!compact_log_can_grow(replica, 0))
+    if (!disk_space_log_can_grow(replica, 0))
         return; /* it waits for room */
     if (!keeps_a_state(replica, all->goal)) {
         again_later(replica, "all voters that would remain are parked, or do not answer");
@@ -232,7 +232,7 @@ static void change(struct replica *replica)
 
 static void transfer(struct replica *replica)
 {
-    struct changing *all = &replica->changing;
+    struct membership_change *all = &replica->change;
     if (all->transferring || leadership_transfer_goes_on(replica))
         return;
     if (all->transfer_to == replica->identity.id) {
@@ -249,7 +249,7 @@ static void transfer(struct replica *replica)
 
 void change_transfer_ended(struct replica *replica)
 {
-    struct changing *all = &replica->changing;
+    struct membership_change *all = &replica->change;
     if (!all->transferring || replica->effects.transfer != RAFT_TRANSFER_FAILED)
         return;
     all->transferring = false;
@@ -281,7 +281,7 @@ static bool is_joint(const struct members *members)
 
 static void give_up_where_nothing_moves(struct replica *replica)
 {
-    struct changing *all = &replica->changing;
+    struct membership_change *all = &replica->change;
     const struct members *now = members_now(replica);
     const uint64_t patience = STILL_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
     if (!replica_leads(replica) || now == NULL || now->id <= replica->effects.commit_index || !is_joint(now)) {
@@ -304,7 +304,7 @@ static void give_up_where_nothing_moves(struct replica *replica)
 
 void change_turn(struct replica *replica)
 {
-    struct changing *all = &replica->changing;
+    struct membership_change *all = &replica->change;
     give_up_where_nothing_moves(replica);
     if (!replica_leads(replica) || all->decision == 0) {
         all->since = all->try_at = 0;

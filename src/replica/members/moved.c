@@ -5,7 +5,7 @@
  * the old address. And it asks that its own address be changed (tidelock.members_change). Until the log has all of
  * them, the file "moved" keeps the line for later starts: [[id, from, to], ...].
  */
-#include "replica/members/moved.h"
+#include "replica/members/members.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -21,7 +21,7 @@
 
 enum { ASK_MS = 1000 };
 
-static void add_moved(struct membering *all, const struct moved *moved)
+static void add_moved(struct membership_state *all, const struct moved *moved)
 {
     if (all->moved == NULL)
         all->moved = mem_zalloc(RAFT_MEMBERS_MAX, sizeof *all->moved);
@@ -48,14 +48,14 @@ static bool read_line(struct replica *replica, const struct member *self, const 
         struct moved moved = {.id = member->id};
         memcpy(moved.from, member->address, sizeof moved.from);
         memcpy(moved.to, line[i].address, sizeof moved.to);
-        add_moved(&replica->membering, &moved);
+        add_moved(&replica->membership, &moved);
     }
     buffer_close(&ignored);
     mem_free(line);
     return named;
 }
 
-static void save(const struct membering *all, struct disk *disk)
+static void save(const struct membership_state *all, struct disk *disk)
 {
     struct buffer content = {0};
     pack_array(&content, (uint32_t)all->moved_count);
@@ -73,7 +73,7 @@ static void save(const struct membering *all, struct disk *disk)
 }
 
 /* Takes what an earlier start was told, if that has this node where it is now. */
-static void load(struct membering *all, struct disk *disk, const struct member *self, const char *address)
+static void load(struct membership_state *all, struct disk *disk, const struct member *self, const char *address)
 {
     struct buffer content = {0};
     enum status status = storage_get_file(disk, REPLICA_MOVED_FILE, &content);
@@ -102,7 +102,7 @@ static void load(struct membering *all, struct disk *disk, const struct member *
 
 bool replica_moved(struct replica *replica, struct disk *disk, const char *address, const char *line)
 {
-    struct membering *all = &replica->membering;
+    struct membership_state *all = &replica->membership;
     const struct members *now = members_now(replica);
     const struct member *self = now != NULL ? members_find(now, replica->identity.id) : NULL;
     if (self == NULL)
@@ -112,13 +112,13 @@ bool replica_moved(struct replica *replica, struct disk *disk, const char *addre
     else
         load(all, disk, self, address);
     if (all->moved_count > 0)
-        snprintf(replica->address, sizeof replica->address, "%s", address);
+        snprintf(replica->membership.address, sizeof replica->membership.address, "%s", address);
     return all->moved_count > 0;
 }
 
 const char *moved_address(const struct replica *replica, const struct member *member)
 {
-    const struct membering *all = &replica->membering;
+    const struct membership_state *all = &replica->membership;
     for (size_t i = 0; i < all->moved_count; i++)
         if (all->moved[i].id == member->id && strcmp(all->moved[i].from, member->address) == 0)
             return all->moved[i].to;
@@ -140,7 +140,7 @@ static void pack_change(const struct member *member, const char *address, struct
 /* The log has them all elsewhere than they were, and that is committed. */
 static bool have_arrived(const struct replica *replica)
 {
-    const struct membering *all = &replica->membering;
+    const struct membership_state *all = &replica->membership;
     const struct members *now = members_now(replica);
     for (size_t i = 0; i < all->moved_count; i++) {
         const struct member *member = members_find(now, all->moved[i].id);
@@ -152,13 +152,12 @@ static bool have_arrived(const struct replica *replica)
 
 void moved_turn(struct replica *replica)
 {
-    struct membering *all = &replica->membering;
+    struct membership_state *all = &replica->membership;
     if (all->moved_count == 0)
         return;
     if (members_now(replica) != NULL && have_arrived(replica)) {
         all->moved_count = 0;
-        all->moved_ended = true;
-        log_submit_identity(replica, false);
+        log_drop_moved_file(replica);
     }
     const struct member *self =
         members_has_self(replica) ? members_find(members_now(replica), replica->identity.id) : NULL;

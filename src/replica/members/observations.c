@@ -5,10 +5,9 @@
  * is not manual, an invitation, a decision or a learner, and before a request of an operator. So a cluster without
  * changes stays idle. A new leader says that it leads, because times are measured anew.
  */
-#include "replica/members/observations.h"
+#include "replica/members/members.h"
 
-#include "replica/log/compact.h"
-#include "replica/log/peer_disks.h"
+#include "replica/disk_space/disk_space.h"
 #include "replica/log/proposals.h"
 #include "replica/replica_private.h"
 #include "replica/shared/clock.h"
@@ -18,7 +17,7 @@
 
 enum { LAG_NEWS = 1024 }; /* entries: less is no news, more is when it has doubled or halved */
 
-static const struct seen *find_seen(const struct observing *all, node_id id)
+static const struct seen *find_seen(const struct member_observer *all, node_id id)
 {
     for (size_t i = 0; i < all->seen_count; i++)
         if (all->seen[i].id == id)
@@ -31,7 +30,7 @@ static const struct seen *find_seen(const struct observing *all, node_id id)
 static uint64_t lag_of(const struct replica *replica, const struct raft_status *status,
                        const struct raft_peer_status *peer)
 {
-    const struct seen *before = find_seen(&replica->observing, peer->id);
+    const struct seen *before = find_seen(&replica->observer, peer->id);
     const bool is_known = peer->match_index > 0 || (!peer->voter && before == NULL);
     const raft_index stored = is_known ? peer->match_index : peer->next_index - 1;
     const uint64_t lag = status->last_log_index > stored ? status->last_log_index - stored : 0;
@@ -46,7 +45,7 @@ static struct seen look(const struct replica *replica, const struct raft_status 
         const struct peer *peer = &replica->peers[i];
         if (peer->member.id != id || id == replica->identity.id)
             continue;
-        uint64_t from = peer->heard_at > replica->observing.led_at ? peer->heard_at : replica->observing.led_at;
+        uint64_t from = peer->heard_at > replica->observer.led_at ? peer->heard_at : replica->observer.led_at;
         uint64_t silent = replica->now.boot_ms - from;
         if (silent > replica->raft_options.election_timeout_ms)
             seen.silent_since_ms = stamp > silent ? stamp - silent : 1;
@@ -85,7 +84,7 @@ static void pack_seen(struct buffer *out, const struct seen *seen)
 /* Appends what is news; how many there are. */
 static uint32_t pack_news(struct replica *replica, struct buffer *out)
 {
-    const struct observing *all = &replica->observing;
+    const struct member_observer *all = &replica->observer;
     const struct members *now = members_now(replica);
     const uint64_t stamp = clock_look(replica);
     struct raft_status status;
@@ -116,7 +115,7 @@ static bool has_learner(const struct members *members)
 
 static bool may_observe(const struct replica *replica)
 {
-    const struct observing *all = &replica->observing;
+    const struct member_observer *all = &replica->observer;
     return replica_leads(replica) && !replica_is_parked(replica) && !replica->stopping &&
            members_now(replica) != NULL && raft_term_at(replica->raft, replica->applied) == replica->effects.term &&
            (all->brought_in != replica->effects.term || replica->applied >= all->brought);
@@ -124,11 +123,11 @@ static bool may_observe(const struct replica *replica)
 
 static void bring(struct replica *replica, bool always)
 {
-    struct observing *all = &replica->observing;
+    struct member_observer *all = &replica->observer;
     struct buffer news = {0};
     struct buffer payload = {0};
     const uint32_t count = pack_news(replica, &news);
-    if (count > 0 || always || all->observer != replica->identity.id) {
+    if (count > 0 || always || all->source != replica->identity.id) {
         pack_array(&payload, 2);
         pack_u64(&payload, replica->identity.id);
         pack_array(&payload, count);
@@ -148,7 +147,7 @@ void observations_before_request(struct replica *replica)
 
 void observations_turn(struct replica *replica)
 {
-    struct observing *all = &replica->observing;
+    struct member_observer *all = &replica->observer;
     const uint64_t now = replica->now.boot_ms;
     if (!replica_leads(replica)) {
         all->led_at = 0;
@@ -161,15 +160,15 @@ void observations_turn(struct replica *replica)
     if (now < all->look_at || !may_observe(replica))
         return;
     const struct members *members = members_now(replica);
-    if (!all->wanted && replica->changing.decision == 0 && !has_learner(members))
+    if (!all->wanted && replica->change.decision == 0 && !has_learner(members))
         return;
-    if (!compact_log_can_grow(replica, 0) ||
-        (replica->changing.decision == 0 && peer_disks_block_writes(replica) != 0))
+    if (!disk_space_log_can_grow(replica, 0) ||
+        (replica->change.decision == 0 && disk_space_blocking_voter(replica) != 0))
         return; /* the last room in the logs is for elections */
     all->look_at = now + replica->raft_options.heartbeat_ms;
     const uint64_t due = replica->machine.review_due_ms;
     const uint64_t stamp = clock_look(replica);
-    const bool pending = replica->changing.decision != 0 || members->id > replica->applied;
+    const bool pending = replica->change.decision != 0 || members->id > replica->applied;
     const bool review = due <= stamp && !pending;
     if (due != UINT64_MAX && due > stamp && !pending) {
         const uint64_t at = now + (due - stamp) + 1;

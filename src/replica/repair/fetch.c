@@ -1,13 +1,13 @@
-/* replica/repair/fetch.c - see replica/repair/fetch.h. */
-#include "replica/repair/fetch.h"
+/* replica/repair/fetch.c - fetches what a damaged log lacks. See replica/repair/repair.h. */
+#include "replica/repair/repair.h"
 
 #include <stdio.h>
 
+#include "base/check.h"
 #include "base/memory.h"
 #include "base/trace.h"
 #include "replica/log/log_writes.h"
 #include "replica/members/members.h"
-#include "replica/repair/borrow.h"
 #include "replica/repair/watch.h"
 #include "replica/replica_private.h"
 #include "replica/shared/configurations.h"
@@ -16,7 +16,12 @@
 #include "replica/snapshot/receive.h"
 #include "replica/snapshot/send.h"
 
-enum { OFFERS_MAX = 8, STUCK_ELECTIONS = 5 /* time-outs without progress, before the node reports it */ };
+/* In election timeouts. The node asks all peers once in each. */
+enum {
+    STUCK_ELECTIONS = 5, /* without progress, before the node reports that */
+    WAIT_ELECTIONS = 2,  /* before it accepts the offer of a snapshot */
+    SILENT_ELECTIONS = 4 /* before it accepts one from another peer */
+};
 
 static const char for_damage[] =
     "put the file back; if no intact copy is left, stop all nodes, and recover the one "
@@ -27,28 +32,28 @@ static const char for_missing_file[] =
 
 static bool is_active(const struct replica *replica)
 {
-    return replica->mending.log != NULL && !replica->mending.writing && !replica->stopping;
+    return replica->repair.log != NULL && !replica->repair.writing && !replica->stopping;
 }
 
 /* --- telling ------------------------------------------------------------------------------------------------------ */
 
-const struct mend_state *replica_mends(const struct replica *replica)
+const struct mend_state *replica_repair_state(const struct replica *replica)
 {
-    return replica->mending.log != NULL ? &replica->mending.state : NULL;
+    return replica->repair.log != NULL ? &replica->repair.state : NULL;
 }
 
 /* True if the log begins after the newest snapshot, and the wanted entry is not known to be damaged. */
-static bool misses_file(const struct mending *mending)
+static bool misses_file(const struct log_repair *repair)
 {
-    return mending->misses_file && mending->state.place[0] == 0;
+    return repair->misses_file && repair->state.place[0] == 0;
 }
 
-bool mend_misses_file(const struct replica *replica)
+bool repair_misses_file(const struct replica *replica)
 {
-    return replica->mending.log != NULL && replica->mending.state.wanted != 0 && misses_file(&replica->mending);
+    return replica->repair.log != NULL && replica->repair.state.wanted != 0 && misses_file(&replica->repair);
 }
 
-/* True if each other node that this one knows of is up, and of a version that lends entries. */
+/* True if each other node that this one knows of is up, and of a version that serves entries. */
 static bool can_ask_all(const struct replica *replica)
 {
     for (size_t i = 0; i < replica->peers_count; i++) {
@@ -63,43 +68,44 @@ static void tell_peers(const struct replica *replica, char *text, size_t size)
 {
     size_t asked = 0;
     for (size_t i = 0; i < replica->peers_count; i++)
-        asked += replica->peers[i].lender == LENDER_LACKS;
-    if (borrow_lender(replica) != 0)
-        snprintf(text, size, "it fetches a snapshot from node %llu", (unsigned long long)borrow_lender(replica));
+        asked += replica->peers[i].fetch == FETCH_LACKS;
+    if (repair_snapshot_source(replica) != 0)
+        snprintf(text, size, "it fetches a snapshot from node %llu",
+                 (unsigned long long)repair_snapshot_source(replica));
     else
         snprintf(text, size, "%zu of the other nodes said that they lack it", asked);
 }
 
-void mend_tell(const struct replica *replica, char *text)
+void repair_describe(const struct replica *replica, char *text)
 {
-    const struct mending *mending = &replica->mending;
-    const struct mend_state *state = &mending->state;
+    const struct log_repair *repair = &replica->repair;
+    const struct mend_state *state = &repair->state;
     char peers[64];
     tell_peers(replica, peers, sizeof peers);
     text[0] = 0;
-    if (mending->log == NULL && replica->identity.owed.term != 0)
-        snprintf(text, MEND_TEXT_BYTES,
+    if (repair->log == NULL && replica->identity.owed.term != 0)
+        snprintf(text, REPAIR_TEXT_BYTES,
                  "its log has lost entries: it does not campaign until a leader has sent them");
-    else if (mending->log != NULL && state->wanted != 0)
-        snprintf(text, MEND_TEXT_BYTES, "%sentry %llu%s (%s); %s; its own log is whole up to entry %llu",
-                 misses_file(mending) ? "it lacks " : "", (unsigned long long)state->wanted,
-                 misses_file(mending) ? ", or a snapshot that includes it" : " is damaged",
-                 state->place[0] != 0 ? state->place : mending->why, peers, (unsigned long long)state->whole);
-    else if (mending->log != NULL && !state->end_known)
-        snprintf(text, MEND_TEXT_BYTES,
+    else if (repair->log != NULL && state->wanted != 0)
+        snprintf(text, REPAIR_TEXT_BYTES, "%sentry %llu%s (%s); %s; its own log is whole up to entry %llu",
+                 misses_file(repair) ? "it lacks " : "", (unsigned long long)state->wanted,
+                 misses_file(repair) ? ", or a snapshot that includes it" : " is damaged",
+                 state->place[0] != 0 ? state->place : repair->why, peers, (unsigned long long)state->whole);
+    else if (repair->log != NULL && !state->end_known)
+        snprintf(text, REPAIR_TEXT_BYTES,
                  "its log is lost after entry %llu (%s); it waits until the others have a leader; its own log is "
                  "whole up to entry %llu",
-                 (unsigned long long)state->last, mending->why, (unsigned long long)state->whole);
-    else if (mending->log != NULL)
-        snprintf(text, MEND_TEXT_BYTES, "it writes its log anew (%s)", mending->why);
+                 (unsigned long long)state->last, repair->why, (unsigned long long)state->whole);
+    else if (repair->log != NULL)
+        snprintf(text, REPAIR_TEXT_BYTES, "it writes its log anew (%s)", repair->why);
 }
 
 static void refuse(struct replica *replica, const char *why)
 {
-    char text[2 * MEND_TEXT_BYTES];
-    snprintf(text, sizeof text, "%s; the log is damaged, and %s", replica->mending.why, why);
-    replica->mending.writing = true;
-    replica->env.fatal(replica->env.context, 78, text);
+    char text[2 * REPAIR_TEXT_BYTES];
+    snprintf(text, sizeof text, "%s; the log is damaged, and %s", replica->repair.why, why);
+    replica->repair.writing = true;
+    replica->env.fatal(replica->env.context, REPLICA_EXIT_CONFIG, text);
 }
 
 /* --- the new log -------------------------------------------------------------------------------------------------- */
@@ -108,7 +114,7 @@ static struct log_job *new_job(const struct replica *replica, enum log_job_type 
 {
     struct log_job *job = mem_zalloc(1, sizeof *job);
     job->type = type;
-    job->mend = replica->mending.log;
+    job->mend = replica->repair.log;
     return job;
 }
 
@@ -119,9 +125,9 @@ static void rewrite(struct replica *replica, struct identity_owed owed)
     if (identity_owed_before(replica->identity.owed, owed))
         replica->identity.owed = owed;
     job->identity = replica->identity;
-    job->first = replica->mending.least;
-    job->last = replica->mending.spoiled;
-    replica->mending.writing = true;
+    job->first = replica->repair.min_last;
+    job->last = replica->repair.bad_snapshot;
+    replica->repair.writing = true;
     log_submit(replica, job);
 }
 
@@ -139,7 +145,74 @@ static void rewritten(struct replica *replica, const struct log_job *job)
         LOG(LOG_INFO, "log",
             "the log is mended up to entry %llu, and a leader will send the rest; this node starts again",
             (unsigned long long)state->last);
-    mend_start_again(replica); /* also if more has rotted meanwhile */
+    repair_restart(replica); /* also if more has rotted meanwhile */
+}
+
+/* --- fetching a snapshot --- */
+
+static uint64_t after_elections(const struct replica *replica, uint64_t count)
+{
+    return replica->now.boot_ms + count * replica->raft_options.election_timeout_ms;
+}
+
+/* Peers that have the entry, and up-to-date voters, get some time first. */
+static void postpone_snapshot(struct replica *replica)
+{
+    replica->repair.offers_from = after_elections(replica, WAIT_ELECTIONS);
+}
+
+node_id repair_snapshot_source(const struct replica *replica)
+{
+    const struct snapshot_receiver *receive = &replica->snapshots.receive;
+    const bool heard = replica->now.boot_ms < replica->repair.source_until;
+    return receive->state >= RECEIVE_BUILDING || (receive->state != RECEIVE_IDLE && heard) ? receive->from : 0;
+}
+
+/* One absurd message must not use up the terms. */
+static bool is_sane(const struct log_repair *repair, const struct message *message)
+{
+    const raft_term term = message->fetch.term;
+    return message->snapshot.term <= term && (term <= RAFT_NUMBER_MAX / 2 || term <= repair->state.term);
+}
+
+static void snapshot_offered(struct replica *replica, node_id from, const struct message *message)
+{
+    struct log_repair *repair = &replica->repair;
+    const struct mend_state *state = &repair->state;
+    const node_id source = repair_snapshot_source(replica);
+    if (!state->end_known || state->wanted == 0 || message->snapshot.index < state->wanted ||
+        replica->now.boot_ms < repair->offers_from || !is_sane(repair, message))
+        return;
+    if (source != 0 && source != from)
+        return;
+    if (message->fetch.term > repair->offered_term)
+        repair->offered_term = message->fetch.term;
+    repair->source_until = after_elections(replica, SILENT_ELECTIONS);
+    snapshot_receive_offered(replica, from, &message->snapshot);
+}
+
+/* Begins to publish the fetched snapshot if it is complete and checked, and returns true then. */
+static bool adopt_snapshot(struct replica *replica)
+{
+    struct log_repair *repair = &replica->repair;
+    if (replica->snapshots.receive.state != RECEIVE_READY)
+        return false;
+    struct log_job *job = mem_zalloc(1, sizeof *job);
+    job->type = LOG_JOB_ADOPT;
+    job->mend = repair->log;
+    job->publish = replica->snapshots.receive.file.index;
+    job->last = repair->bad_snapshot;
+    job->fetch.term = repair->offered_term;
+    repair->writing = true;
+    log_submit(replica, job);
+    return true;
+}
+
+static void snapshot_adopted(struct replica *replica, const struct log_job *job)
+{
+    LOG(LOG_INFO, "snapshot", "this node has the snapshot of node %llu at entry %llu, and starts again",
+        (unsigned long long)replica->snapshots.receive.from, (unsigned long long)job->publish);
+    repair_restart(replica);
 }
 
 /* --- asking ------------------------------------------------------------------------------------------------------- */
@@ -154,23 +227,23 @@ static bool ask(struct replica *replica, node_id peer, bool check, raft_index fi
 /* Asks for the entries that would make a shortened log longer. */
 static void ask_for_gap(struct replica *replica, node_id peer)
 {
-    const struct mend_state *state = &replica->mending.state;
+    const struct mend_state *state = &replica->repair.state;
     if (state->gap != 0 && is_active(replica))
         (void)ask(replica, peer, false, state->whole + 1, state->gap);
 }
 
-static void ask_all_anew(struct replica *replica)
+static void ask_all_again(struct replica *replica)
 {
-    struct mending *mending = &replica->mending;
+    struct log_repair *repair = &replica->repair;
     for (size_t i = 0; i < replica->peers_count; i++)
-        replica->peers[i].lender = LENDER_UNASKED;
-    mending->witness = 0;
-    mending->ask_at = replica->now.boot_ms + replica->raft_options.election_timeout_ms;
+        replica->peers[i].fetch = FETCH_UNASKED;
+    repair->voter = 0;
+    repair->ask_at = replica->now.boot_ms + replica->raft_options.election_timeout_ms;
 }
 
 static void made_progress(struct replica *replica)
 {
-    replica->mending.tell_at =
+    replica->repair.report_at =
         replica->now.boot_ms + STUCK_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
 }
 
@@ -189,11 +262,11 @@ static bool is_alone(const struct replica *replica)
 /* True if the wanted entry is in a last frame that may be torn, and every other member has said that it lacks it. */
 static bool is_torn(const struct replica *replica)
 {
-    const struct mending *mending = &replica->mending;
-    if (!mending->state.torn || mending->witnessed || mending->offers > 0)
+    const struct log_repair *repair = &replica->repair;
+    if (!repair->state.torn || repair->found_voter || repair->offers > 0)
         return false;
     for (size_t i = 0; i < replica->peers_count; i++)
-        if (replica->peers[i].member.id != replica->identity.id && replica->peers[i].lender != LENDER_LACKS)
+        if (replica->peers[i].member.id != replica->identity.id && replica->peers[i].fetch != FETCH_LACKS)
             return false;
     return replica->peers_count > 1 || is_alone(replica);
 }
@@ -202,17 +275,17 @@ static void cut_torn(struct replica *replica)
 {
     LOG(LOG_WARN, "log",
         "the last write to the log looks torn by a crash, and no member has entry %llu: it is removed",
-        (unsigned long long)replica->mending.state.wanted);
-    replica->mending.offers++;
+        (unsigned long long)replica->repair.state.wanted);
+    replica->repair.offers++;
     log_submit(replica, new_job(replica, LOG_JOB_CUT_TORN));
     made_progress(replica);
 }
 
-static void tell_stuck(struct replica *replica)
+static void report_stuck(struct replica *replica)
 {
-    char text[MEND_TEXT_BYTES];
-    replica->mending.tell_at = 0;
-    if (is_alone(replica) && replica->mending.state.whole < replica->mending.spoiled) {
+    char text[REPAIR_TEXT_BYTES];
+    replica->repair.report_at = 0;
+    if (is_alone(replica) && replica->repair.state.whole < replica->repair.bad_snapshot) {
         refuse(replica, "no other member has a copy" REPLICA_SNAPSHOT_ADVICE);
         return;
     }
@@ -221,18 +294,18 @@ static void tell_stuck(struct replica *replica)
                         "(tidelock recover --data DIR --force-new-cluster --drop-damaged)");
         return;
     }
-    mend_tell(replica, text);
+    repair_describe(replica, text);
     LOG(LOG_ERROR, "log", "node %llu cannot go on: %s: %s%s (tidelock help disks)",
         (unsigned long long)replica->identity.id, text,
         can_ask_all(replica) ? "" : "start the members that are down, upgrade those of version 0.1.0, or ",
-        misses_file(&replica->mending) ? for_missing_file : for_damage);
+        misses_file(&replica->repair) ? for_missing_file : for_damage);
 }
 
-void mend_turn(struct replica *replica)
+void repair_turn(struct replica *replica)
 {
-    struct mending *mending = &replica->mending;
-    const struct mend_state *state = &mending->state;
-    if (mending->log == NULL)
+    struct log_repair *repair = &replica->repair;
+    const struct mend_state *state = &repair->state;
+    if (repair->log == NULL)
         return;
     snapshot_receive_turn(replica);
     snapshot_send_turn(replica);
@@ -242,113 +315,113 @@ void mend_turn(struct replica *replica)
         rewrite(replica, (struct identity_owed){0});
         return;
     }
-    if (borrow_adopt(replica))
+    if (adopt_snapshot(replica))
         return;
-    if (mending->doubts_file) {
+    if (replica->snapshots.repair_file_suspect) {
         LOG(LOG_WARN, "snapshot", "a peer cannot use this node's snapshot; this node starts again, to check it");
-        mend_start_again(replica);
+        repair_restart(replica);
         return;
     }
-    if (borrow_lender(replica) != 0)
+    if (repair_snapshot_source(replica) != 0)
         made_progress(replica);
-    if (replica->now.boot_ms >= mending->tell_at && is_torn(replica))
+    if (replica->now.boot_ms >= repair->report_at && is_torn(replica))
         cut_torn(replica);
-    if (mending->tell_at != 0 && replica->now.boot_ms >= mending->tell_at)
-        tell_stuck(replica);
-    if (replica->now.boot_ms >= mending->ask_at)
-        ask_all_anew(replica);
+    if (repair->report_at != 0 && replica->now.boot_ms >= repair->report_at)
+        report_stuck(replica);
+    if (replica->now.boot_ms >= repair->ask_at)
+        ask_all_again(replica);
     for (size_t i = 0; i < replica->peers_count; i++) {
         struct peer *peer = &replica->peers[i];
-        if (peer->lender == LENDER_UNASKED &&
+        if (peer->fetch == FETCH_UNASKED &&
             ask(replica, peer->member.id, false, state->snapshot + 1, state->wanted))
-            peer->lender = LENDER_ASKED;
+            peer->fetch = FETCH_ASKED;
     }
 }
 
-uint64_t mend_wake_at(const struct replica *replica)
+uint64_t repair_wake_at(const struct replica *replica)
 {
     if (!is_active(replica))
         return UINT64_MAX;
     const uint64_t send_at = snapshot_send_wake_at(replica);
-    return send_at < replica->mending.ask_at ? send_at : replica->mending.ask_at;
+    return send_at < replica->repair.ask_at ? send_at : replica->repair.ask_at;
 }
 
-/* --- the witness -------------------------------------------------------------------------------------------------- */
+/* --- the up-to-date voter -------------------------------------------------------------------------------------------------- */
 
 /* The most that the log can have had. */
-static struct identity_owed most_owed(const struct mending *mending)
+static struct identity_owed most_owed(const struct log_repair *repair)
 {
-    const struct mend_state *state = &mending->state;
+    const struct mend_state *state = &repair->state;
     if (state->end_known)
         return (struct identity_owed){.term = state->end.term, .index = state->end.index};
-    if (mending->led_to != 0)
-        return (struct identity_owed){.term = state->term, .index = mending->led_to};
+    if (repair->led_to != 0)
+        return (struct identity_owed){.term = state->term, .index = repair->led_to};
     return (struct identity_owed){.term = state->term + 1};
 }
 
 /* This node has heard of no term after its own, and all entries of that one came from its leader. So the end of that
  * leader's log bounds a lost end. Returns true if the answer is the first to tell it. */
-static bool learn_bound(struct mending *mending, const struct message_fetch *answer)
+static bool learn_bound(struct log_repair *repair, const struct message_fetch *answer)
 {
-    if (mending->state.end_known || mending->led_to != 0 || answer->durable_term != mending->state.term)
+    if (repair->state.end_known || repair->led_to != 0 || answer->durable_term != repair->state.term)
         return false;
-    mending->led_to = answer->led_to;
-    return mending->led_to != 0;
+    repair->led_to = answer->led_to;
+    return repair->led_to != 0;
 }
 
 /* True if the sender's durable log is at least as up to date as this one can have been, and reaches the end of its
  * damaged snapshot: that file may be the last copy, if the others have lost entries. */
-static bool is_witness(const struct mending *mending, const struct message_fetch *answer)
+static bool is_up_to_date(const struct log_repair *repair, const struct message_fetch *answer)
 {
     const struct identity_owed durable = {.term = answer->durable_term, .index = answer->durable};
-    if (durable.index < mending->spoiled)
+    if (durable.index < repair->bad_snapshot)
         return false;
-    return durable.term != 0 && !identity_owed_before(durable, most_owed(mending));
+    return durable.term != 0 && !identity_owed_before(durable, most_owed(repair));
 }
 
 static void check_next(struct replica *replica, raft_index base)
 {
-    struct mending *mending = &replica->mending;
-    mending->ask_at = replica->now.boot_ms + replica->raft_options.election_timeout_ms;
-    if (mending->checking > mending->check_above && mending->checking > base)
-        (void)ask(replica, mending->witness, true, mending->check_above + 1, mending->checking);
+    struct log_repair *repair = &replica->repair;
+    repair->ask_at = replica->now.boot_ms + replica->raft_options.election_timeout_ms;
+    if (repair->check_from > repair->check_above && repair->check_from > base)
+        (void)ask(replica, repair->voter, true, repair->check_above + 1, repair->check_from);
     else
-        rewrite(replica, most_owed(mending));
+        rewrite(replica, most_owed(repair));
 }
 
 static void begin_check(struct replica *replica, node_id from, const struct message_fetch *answer)
 {
-    struct mending *mending = &replica->mending;
-    const struct mend_state *state = &mending->state;
-    if (mending->witness != 0 || !is_witness(mending, answer))
+    struct log_repair *repair = &replica->repair;
+    const struct mend_state *state = &repair->state;
+    if (repair->voter != 0 || !is_up_to_date(repair, answer))
         return;
-    mending->witness = from;
-    mending->witnessed = true;
-    const raft_index dropped = mending->spoiled > state->highest ? mending->spoiled : state->highest;
-    mending->checking = dropped < answer->durable ? dropped : answer->durable;
-    mending->check_above = state->wanted == 0 ? state->last : state->snapshot;
+    repair->voter = from;
+    repair->found_voter = true;
+    const raft_index dropped = repair->bad_snapshot > state->highest ? repair->bad_snapshot : state->highest;
+    repair->check_from = dropped < answer->durable ? dropped : answer->durable;
+    repair->check_above = state->wanted == 0 ? state->last : state->snapshot;
     check_next(replica, answer->base);
 }
 
 static void checked(struct replica *replica, node_id from, const struct message_fetch *answer)
 {
-    struct mending *mending = &replica->mending;
-    if (from != mending->witness || answer->last != mending->checking)
+    struct log_repair *repair = &replica->repair;
+    if (from != repair->voter || answer->last != repair->check_from)
         return;
-    if (!is_witness(mending, answer) || answer->first > answer->last ||
+    if (!is_up_to_date(repair, answer) || answer->first > answer->last ||
         (answer->first == 0 && answer->last > answer->base)) {
-        mending->witness = 0;
+        repair->voter = 0;
         return;
     }
-    mending->checking = answer->first > 0 ? answer->first - 1 : 0;
+    repair->check_from = answer->first > 0 ? answer->first - 1 : 0;
     made_progress(replica);
     check_next(replica, answer->base);
 }
 
-/* A leader of an earlier term is no witness, and its successor will be. So it is told to step down (§5.1). */
-void mend_overheard(struct replica *replica, const struct raft_message *message)
+/* A leader of an earlier term is not up to date, but its successor will be. So it is told to step down (§5.1). */
+void repair_overheard(struct replica *replica, const struct raft_message *message)
 {
-    const raft_term term = replica->mending.state.term;
+    const raft_term term = replica->repair.state.term;
     if (!is_active(replica) || message->type != RAFT_APPEND_ENTRIES || message->term >= term)
         return;
     const struct message refusal = {
@@ -363,99 +436,117 @@ static void lacks(struct replica *replica, node_id from, const struct message_fe
 {
     struct peer *peer = replica_peer(replica, from);
     /* A busy leader's last entries are not durable yet. They will be when it is asked again. */
-    const bool again = learn_bound(&replica->mending, answer) && !is_witness(&replica->mending, answer);
+    const bool again = learn_bound(&replica->repair, answer) && !is_up_to_date(&replica->repair, answer);
     if (peer != NULL)
-        peer->lender = again ? LENDER_UNASKED : LENDER_LACKS;
+        peer->fetch = again ? FETCH_UNASKED : FETCH_LACKS;
     begin_check(replica, from, answer);
-    if (replica->mending.witness == 0)
+    if (replica->repair.voter == 0)
         ask_for_gap(replica, from);
 }
 
-void mend_answered(struct replica *replica, node_id from, const struct message *message)
+void repair_answered(struct replica *replica, node_id from, const struct message *message)
 {
-    struct mending *mending = &replica->mending;
+    struct log_repair *repair = &replica->repair;
     const struct message_fetch *answer = &message->fetch;
     if (!is_active(replica))
         return;
-    borrow_offered(replica, from, message);
+    snapshot_offered(replica, from, message);
     if (answer->check) {
         checked(replica, from, answer);
-    } else if (answer->last == mending->state.wanted && message->records.size == 0) {
+    } else if (answer->last == repair->state.wanted && message->records.size == 0) {
         lacks(replica, from, answer);
-    } else if ((answer->last == mending->state.wanted || answer->last == mending->state.gap) &&
-               message->records.size > 0 && mending->offers < OFFERS_MAX) {
+    } else if ((answer->last == repair->state.wanted || answer->last == repair->state.gap) &&
+               message->records.size > 0 && repair->offers < REPAIR_OFFERS_MAX) {
         struct log_job *job = new_job(replica, LOG_JOB_OFFER);
         job->for_peer = from;
         job->fetch = *answer;
         buffer_append(&job->records, message->records.data, message->records.size);
-        mending->offers++;
+        repair->offers++;
         log_submit(replica, job);
     }
 }
 
-void mend_job_done(struct replica *replica, const struct log_job *job)
+void repair_job_done(struct replica *replica, const struct log_job *job)
 {
-    struct mending *mending = &replica->mending;
+    struct log_repair *repair = &replica->repair;
     if (job->type == LOG_JOB_REWRITE) {
         rewritten(replica, job);
         return;
     }
     if (job->type == LOG_JOB_ADOPT) {
-        borrow_adopted(replica, job);
+        snapshot_adopted(replica, job);
         return;
     }
-    mending->offers--;
+    repair->offers--;
     if (!is_active(replica))
         return;
-    if (job->mended.wanted != mending->state.wanted) {
-        mending->state = job->mended;
+    if (job->mended.wanted != repair->state.wanted) {
+        repair->state = job->mended;
         made_progress(replica);
-        borrow_put_off(replica);
-        ask_all_anew(replica);
-    } else if (job->mended.gap != mending->state.gap || job->mended.whole != mending->state.whole) {
-        mending->state = job->mended;
+        postpone_snapshot(replica);
+        ask_all_again(replica);
+    } else if (job->mended.gap != repair->state.gap || job->mended.whole != repair->state.whole) {
+        repair->state = job->mended;
         made_progress(replica);
         for (size_t i = 0; i < replica->peers_count; i++)
             ask_for_gap(replica, replica->peers[i].member.id);
-    } else if (job->fetch.last == mending->state.wanted) {
+    } else if (job->fetch.last == repair->state.wanted) {
         lacks(replica, job->for_peer, &job->fetch); /* it has another entry there */
     }
 }
 
 /* --- beginning ---------------------------------------------------------------------------------------------------- */
 
-void mend_restore(struct replica *replica, const struct replica_recovered *recovered)
+void repair_init(struct replica *replica, const struct replica_options *options)
 {
-    struct mending *mending = &replica->mending;
+    const struct replica_recovered *recovered = options->recovered;
+    replica->log_scrub.rate = options->log_scrub_rate;
+    if (recovered->mend == NULL)
+        return;
+    struct log_repair *repair = &replica->repair;
     const bool in_cluster = recovered->configuration.size > 0;
     raft_index index = 0;
-    mending->log = recovered->mend;
-    mending->state = mend_state(mending->log);
-    mending->least = !in_cluster && recovered->file.index > 0 ? recovered->file.index + 1 : 0;
-    mending->spoiled = recovered->spoiled;
-    mending->misses_file = recovered->misses_file;
-    if (in_cluster && recovered->file.bytes != 0)
-        mending->file = recovered->file;
-    snprintf(mending->why, sizeof mending->why, "%s", recovered->log_damage);
+    repair->log = recovered->mend;
+    repair->state = mend_state(repair->log);
+    repair->min_last = !in_cluster && recovered->file.index > 0 ? recovered->file.index + 1 : 0;
+    repair->bad_snapshot = recovered->spoiled;
+    repair->misses_file = recovered->misses_file;
+    snprintf(repair->why, sizeof repair->why, "%s", recovered->log_damage);
     replica->set_differs = in_cluster && recovered->cluster_id != replica->identity.cluster_id;
     machine_get_status(recovered->machine, &replica->machine);
     /* These configurations only say whom to ask. */
-    const struct slice newest = mend_configuration(mending->log, &index);
+    const struct slice newest = mend_configuration(repair->log, &index);
     members_begin(replica, recovered->configuration_index, buffer_slice(&recovered->configuration));
     if (index > recovered->file.index)
         members_begin(replica, index, newest);
 }
 
-void mend_start(struct replica *replica)
+void repair_free(struct replica *replica)
+{
+    if (replica->repair.log != NULL)
+        mend_free(replica->repair.log);
+}
+
+void repair_check_invariants(const struct replica *replica)
+{
+    const struct log_repair *repair = &replica->repair;
+    CHECK(repair->log == NULL || replica->raft == NULL);
+    CHECK(repair->log != NULL || (repair->offers == 0 && repair->voter == 0 && !repair->writing));
+    CHECK(repair->offers <= REPAIR_OFFERS_MAX && replica->repair_server.jobs <= REPAIR_SERVE_JOBS_MAX);
+    CHECK(replica->log_scrub.busy || !replica->log_scrub.checks);
+    CHECK(replica->removed_files.up_to <= replica->removed_files.ever_up_to);
+}
+
+void repair_start(struct replica *replica)
 {
     const struct members *now = members_now(replica);
-    LOG(LOG_WARN, "log", "%s; this node mends its log, and does not vote until then", replica->mending.why);
+    LOG(LOG_WARN, "log", "%s; this node mends its log, and does not vote until then", replica->repair.why);
     replica->told_pinned = replica->told_formed = true;
-    replica->membering.led_at = replica->now.boot_ms;
+    members_heard_leader(replica);
     if (now != NULL) {
         replica->effects.configuration_id = now->id;
         members_sync(replica);
     }
     made_progress(replica);
-    borrow_put_off(replica);
+    postpone_snapshot(replica);
 }

@@ -32,7 +32,7 @@ static raft_index newest_snapshot(struct disk *disk)
 
 /* True, with a sentence, if a log that has opened is shorter than other files show. If it is gone, storage_open has made
  * an empty one. If the vote is gone, too, recover may still use the snapshot. */
-static bool is_short(const struct mend_start *start, const struct storage *storage, raft_index committed,
+static bool is_short(const struct repair_open_options *start, const struct storage *storage, raft_index committed,
                      struct buffer *why)
 {
     const struct identity *identity = start->identity;
@@ -57,7 +57,7 @@ static bool is_short(const struct mend_start *start, const struct storage *stora
 
 /* Refuses a member that has neither log nor vote, before storage_open makes new ones. Those would be in the way of the
  * files that the operator puts back. */
-static enum status check_not_emptied(const struct mend_start *start, struct buffer *why)
+static enum status check_not_emptied(const struct repair_open_options *start, struct buffer *why)
 {
     const struct identity *identity = start->identity;
     if (!start->will_vote || identity->formation != FORMATION_FORMED || (identity->joined && !identity->begun))
@@ -80,8 +80,8 @@ static enum status check_not_emptied(const struct mend_start *start, struct buff
 
 /* True if the log does not reach the newest snapshot. If it begins later, its first segments are missing, or a snapshot
  * is. If it ends earlier, a crash has interrupted the installing of a snapshot that is damaged since, or the mending of
- * both. But a directory from restore or recover has no log until its cluster forms, and nothing to mend. */
-static bool misses_snapshot(const struct mend_start *start, const struct storage *storage)
+ * both. But a directory from restore or recover has no log until its cluster forms, and nothing to repair. */
+static bool misses_snapshot(const struct repair_open_options *start, const struct storage *storage)
 {
     const raft_index newest = newest_snapshot(start->disk);
     const bool has_log = start->identity->formation == FORMATION_FORMED;
@@ -103,7 +103,7 @@ static void describe_file(struct disk *disk, const char *name, struct message_sn
 
 /* Reads the newest snapshot whole, because the entries that it includes will go. A damaged one counts as none. No older
  * one takes its place: only a sound log can show that it fits. */
-static enum status read_snapshot(const struct mend_start *start, struct replica_recovered *recovered,
+static enum status read_snapshot(const struct repair_open_options *start, struct replica_recovered *recovered,
                                  struct storage_base *last, struct buffer *why)
 {
     char name[DISK_NAME_MAX];
@@ -138,8 +138,8 @@ static enum status read_snapshot(const struct mend_start *start, struct replica_
     return status;
 }
 
-/* `why` says what is wrong with the log. If that cannot be mended, the reason takes the place of its advice. */
-static enum status open_damaged(const struct mend_start *start, raft_index committed,
+/* `why` says what is wrong with the log. If that cannot be repaired, the reason takes the place of its advice. */
+static enum status open_damaged(const struct repair_open_options *start, raft_index committed,
                                 struct replica_recovered *recovered, struct buffer *why)
 {
     struct buffer reason = {0};
@@ -189,8 +189,8 @@ static void log_foreign_files(struct disk *disk)
     buffer_close(&names);
 }
 
-enum status mend_open_state(const struct mend_start *start, struct storage **storage,
-                            struct replica_recovered *recovered, struct buffer *why)
+enum status repair_open_state(const struct repair_open_options *start, struct storage **storage,
+                              struct replica_recovered *recovered, struct buffer *why)
 {
     *storage = NULL;
     struct committed_entry noted;

@@ -1,10 +1,9 @@
 /* replica/repair/open.h - the start of a node whose log is damaged.
  *
- * If its newest snapshot is damaged, too, that counts as missing: the node wants all entries from the first on. With
- * those it makes its state from the log. If peers have compacted them, it needs a witness (replica/repair/fetch.h), which
- * must hold all that the damaged snapshot included. Only then does that file go, before the log becomes shorter than
- * it. The log is not mended from the snapshot's last entry on: the intact entries before it would go, and with the
- * snapshot damaged they may be the last copy.
+ * If its newest snapshot is damaged too, that counts as missing: the node fetches all entries from the first on, and
+ * builds its state from them. If peers have compacted them, it needs an up-to-date voter (replica/repair/repair.h) that
+ * has everything that the damaged snapshot included. Only then is that file removed, before the log becomes shorter than
+ * it. The repair does not begin at the snapshot's last entry: the intact entries before it may be the last copy.
  */
 #ifndef REPLICA_REPAIR_OPEN_H
 #define REPLICA_REPAIR_OPEN_H
@@ -12,7 +11,7 @@
 #include "replica/log/startup.h"
 
 /* All borrowed for the call, but for the disk, which recovered->mend keeps using. */
-struct mend_start {
+struct repair_open_options {
     struct disk *disk;
     const struct identity *identity;
     const struct storage_options *log;
@@ -30,7 +29,7 @@ struct mend_start {
  * damaged or gone, or begins after the snapshot, and the vote is sound, *storage is NULL, and
  * recovered->mend is for replica_new, which takes it over. Returns OK, or their errors with a sentence in `why`; then
  * there is nothing to free. */
-enum status mend_open_state(const struct mend_start *start, struct storage **storage,
-                            struct replica_recovered *recovered, struct buffer *why) MUST_USE;
+enum status repair_open_state(const struct repair_open_options *start, struct storage **storage,
+                              struct replica_recovered *recovered, struct buffer *why) MUST_USE;
 
 #endif

@@ -187,7 +187,7 @@ enum trust {
 
 static enum trust trust_in_tokens(const struct replica *replica)
 {
-    const bool has_none = replica->rebuilding.lost || replica->mending.log != NULL;
+    const bool has_none = replica->rebuilding.lost || replica->repair.log != NULL;
     const bool owes = replica->identity.owed.term != 0;
     /* A parked node may never apply them again, and must take `skip`. */
     const bool has_forgotten =
@@ -196,7 +196,7 @@ static enum trust trust_in_tokens(const struct replica *replica)
         return TRUST_NONE;
     const bool follows = replica->raft != NULL && replica->effects.leader != 0 &&
                          raft_term_at(replica->raft, replica->applied) == replica->effects.term;
-    const bool lacks_entries = replica->membering.told_commit > replica->last_index;
+    const bool lacks_entries = replica->membership.leader_commit > replica->last_index;
     const bool has_unapplied = replica->last_token > replica->applied;
     return follows && !lacks_entries && !has_unapplied ? TRUST_ALL : TRUST_KNOWN;
 }
@@ -206,7 +206,7 @@ static bool refuse_as_behind(const struct replica *replica, struct replica_refus
     refusal->code = ERROR_NO_LEADER;
     (void)snprintf(
         refusal->why, sizeof refusal->why, "%s",
-        replica->mending.log != NULL ? MEND_ASK_ANOTHER
+        replica->repair.log != NULL ? REPAIR_ASK_ANOTHER
         : replica->rebuilding.lost
             ? "this node is parked: its snapshot is damaged, and it waits for the state of another node: ask "
               "another, or see tidelock status"

@@ -12,12 +12,10 @@
 #include "machine/apply/tokens.h"
 #include "machine/code/deploy.h"
 #include "machine/membership/membership.h"
-#include "replica/log/compact.h"
-#include "replica/log/peer_disks.h"
+#include "replica/disk_space/disk_space.h"
 #include "replica/log/proposals.h"
 #include "replica/log/skip.h"
-#include "replica/members/joining.h"
-#include "replica/members/leadership_transfer.h"
+#include "replica/members/members.h"
 #include "replica/replica_private.h"
 #include "replica/requests/access.h"
 #include "replica/requests/session_owner.h"
@@ -375,7 +373,7 @@ void admin_requests_turn(struct replica *replica)
     replica->due_at = access_turn(replica);
     if (!replica_leads(replica) || replica->machine.parked_at != 0 || replica->stopping)
         return;
-    if (compact_is_full(replica, 0) || peer_disks_block_writes(replica) != 0) { /* due timers wait for room */
+    if (disk_space_is_full(replica, 0) || disk_space_blocking_voter(replica) != 0) { /* due timers wait for room */
         wake_at(replica, replica->now.boot_ms + replica->raft_options.election_timeout_ms);
         return;
     }

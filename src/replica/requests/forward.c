@@ -11,7 +11,7 @@
 #include "replica/requests/forward.h"
 
 #include "base/trace.h"
-#include "replica/log/compact.h"
+#include "replica/disk_space/disk_space.h"
 #include "replica/replica_private.h"
 #include "replica/requests/follower_read.h"
 #include "replica/requests/names.h"
@@ -237,19 +237,19 @@ void request_peer_ended(struct replica *replica, node_id id)
 /* Entries may not come for long: the disk takes none, or hangs, or a snapshot is on its way. */
 static bool is_stuck(const struct replica *replica, const struct read_wait *wait)
 {
-    return wait->index > replica->applied + READ_FAR_ENTRIES || compact_refuses(replica) ||
+    return wait->index > replica->applied + READ_FAR_ENTRIES || disk_space_refuses(replica) ||
            replica->now.boot_ms > wait->told_at + replica->raft_options.election_timeout_ms;
 }
 
 /* A snapshot is to have all that was acknowledged before it was asked for, and a full disk takes no more of that. */
 static bool refuse_snapshot(struct replica *replica, struct read_wait *wait, struct pending *request)
 {
-    if (!request->snapshot || wait->index <= replica->last_index || !compact_refuses(replica))
+    if (!request->snapshot || wait->index <= replica->last_index || !disk_space_refuses(replica))
         return false;
     wait->token = UINT64_MAX;
     request_fail(
         replica, request, ERROR_BUSY,
-        compact_copy_fails(replica)
+        disk_space_copy_fails(replica)
             ? "no snapshot was taken: this node holds a removed file that it cannot put back, and takes no "
               "entries; see tidelock status, or ask another node"
             : "no snapshot was taken: the disk of this node is nearly full, and it takes no more entries; free "

@@ -17,7 +17,7 @@
 #include "replica/shared/job_memory.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
-#include "replica/snapshot/take.h"
+#include "replica/snapshot/writer.h"
 #include "replica/state/apply.h"
 #include "replica/state/long_query.h"
 
@@ -96,7 +96,7 @@ void reads_turn(struct replica *replica)
         if (!access_admits_still(replica, request))
             continue;
         if (request->snapshot) {
-            snapshot_take_asked(replica, request);
+            snapshot_writer_serve(replica, request);
             continue;
         }
         if (request->ready) {

@@ -63,11 +63,11 @@ static void fail(struct replica *replica, struct pending *request, enum error_co
     struct buffer text = {0};
     const bool parked = replica_is_parked(replica);
     if (is_verbose(request)) {
-        say(&text, !parked && replica->mending.log == NULL && apply_code_ready(replica), "service: %s",
-            parked                         ? "this node is parked"
-            : replica->mending.log != NULL ? "this node mends its damaged log"
-            : apply_code_ready(replica)    ? "its code is there, and this node applies entries"
-                                           : "its code is not here yet");
+        say(&text, !parked && replica->repair.log == NULL && apply_code_ready(replica), "service: %s",
+            parked                        ? "this node is parked"
+            : replica->repair.log != NULL ? "this node mends its damaged log"
+            : apply_code_ready(replica)   ? "its code is there, and this node applies entries"
+                                          : "its code is not here yet");
         say_leader(replica, &text);
         say(&text, false, "state: not known to be current");
     }
@@ -82,7 +82,7 @@ bool ready_refuse(struct replica *replica, struct pending *request)
     const bool parked = replica_is_parked(replica);
     const char *why =
         parked                         ? "this node is parked: tidelock status says why"
-        : replica->mending.log != NULL ? "this node mends its damaged log: tidelock status says what it waits for"
+        : replica->repair.log != NULL  ? "this node mends its damaged log: tidelock status says what it waits for"
         : !apply_code_ready(replica)   ? "the service's code is not here yet"
         : replica->effects.leader == 0 ? "no leader is known here: tidelock status says which nodes are up"
                                        : NULL;

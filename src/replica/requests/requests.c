@@ -5,10 +5,10 @@
  * way a request goes. Queries are in reads.c, requests sent to the leader in forward.c, requests to the host in
  * admin_requests.c.
  */
+#include "replica/disk_space/disk_space.h"
 #include "replica/requests/ready.h"
 #include "replica/requests/requests.h"
 
-#include "replica/log/compact.h"
 #include "replica/log/core_step.h"
 #include "replica/replica_private.h"
 #include "replica/requests/access.h"
@@ -190,7 +190,7 @@ static const char term_uncommitted[] =
 /* A client waits minutes for a snapshot, which does not even begin in a stalled term. */
 static void refuse_snapshots(struct replica *replica)
 {
-    if (!compact_term_is_stalled(replica))
+    if (!disk_space_term_is_stalled(replica))
         return;
     for (uint32_t i = 0; i < replica->requests_capacity; i++) {
         struct pending *request = &replica->requests[i];
@@ -224,7 +224,7 @@ void requests_scan(struct replica *replica)
             request_fail(replica, request, ERROR_TIMEOUT,
                          "this node did not learn in time which entries are acknowledged: that needs a majority of "
                          "nodes; see tidelock status");
-        else if (request->is_query && !request->stale && compact_term_is_uncommitted(replica))
+        else if (request->is_query && !request->stale && replica_term_is_uncommitted(replica))
             request_fail(replica, request, ERROR_TIMEOUT, term_uncommitted);
         else if (sent || request->is_query)
             request_fail(replica, request, ERROR_TIMEOUT, "no answer in time");
@@ -243,7 +243,7 @@ void requests_scan(struct replica *replica)
         else if (replica_is_parked(replica))
             request_fail(replica, request, ERROR_PARKED,
                          "this node is parked (see tidelock status), and no other was found in time");
-        else if (!request->stale && compact_term_is_uncommitted(replica)) /* it has waited for the service's code */
+        else if (!request->stale && replica_term_is_uncommitted(replica)) /* it has waited for the service's code */
             request_fail(replica, request, ERROR_NO_LEADER, term_uncommitted);
         else if (replica_leads(replica) &&
                  (access_is_undecided(replica, request) || access_is_deferred(replica, request)))

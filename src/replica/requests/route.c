@@ -11,7 +11,7 @@
 #include "replica/log/admission.h"
 #include "replica/log/proposals.h"
 #include "replica/log/skip.h"
-#include "replica/members/observations.h"
+#include "replica/members/members.h"
 #include "replica/replica_private.h"
 #include "replica/requests/access.h"
 #include "replica/requests/admin_requests.h"
@@ -22,7 +22,7 @@
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
-#include "replica/snapshot/take.h"
+#include "replica/snapshot/writer.h"
 #include "replica/state/migrating.h"
 
 static void read(struct replica *replica, struct pending *request)
@@ -218,14 +218,14 @@ void request_route(struct replica *replica, uint64_t token)
         request->host = admin_request_find(request_name(request));
     if (request->ready && ready_refuse(replica, request))
         return;
-    if (replica->mending.log != NULL)
-        request_fail(replica, request, ERROR_NO_LEADER, MEND_ASK_ANOTHER);
+    if (replica->repair.log != NULL)
+        request_fail(replica, request, ERROR_NO_LEADER, REPAIR_ASK_ANOTHER);
     else if (request->ready || request->probe)
         route_own(replica, request, leader);
     else if (request->snapshot)
         route_own(replica, request, leader);
     else if (request->snapshot)
-        snapshot_take_asked(replica, request);
+        snapshot_writer_serve(replica, request);
     else if (request->live != 0)
         route_live(replica, request, leader);
     else if (request->stale && replica->raft != NULL && catalog_mounts(replica->catalog) > 0)

@@ -153,11 +153,11 @@ static enum status rebuild(struct disk *disk, const struct identity *identity,
                            struct restore_report *report, struct buffer *why)
 {
     const struct storage_options how = {.seed = seed};
-    const struct mend_start start = {
+    const struct repair_open_options start = {
         .disk = disk, .identity = identity, .log = &how, .machine = options, .progress = progress};
     struct storage *storage = NULL;
     struct replica_recovered recovered;
-    enum status status = mend_open_state(&start, &storage, &recovered, why);
+    enum status status = repair_open_state(&start, &storage, &recovered, why);
     if (status != STATUS_OK)
         return status;
     if (storage == NULL) {

@@ -1,6 +1,7 @@
 /* replica/shared/configurations.c - see replica/shared/configurations.h. */
 #include "replica/shared/configurations.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -14,7 +15,7 @@ enum { CONFIGURATIONS_MAX = 8 };
 
 void members_forget(struct replica *replica, size_t count)
 {
-    struct membering *all = &replica->membering;
+    struct configurations *all = &replica->configurations;
     for (size_t i = 0; i < count; i++)
         mem_free(all->list[i]);
     all->count -= count;
@@ -24,7 +25,7 @@ void members_forget(struct replica *replica, size_t count)
 
 static void push(struct replica *replica, raft_index id, struct slice payload)
 {
-    struct membering *all = &replica->membering;
+    struct configurations *all = &replica->configurations;
     struct members *members = mem_alloc(sizeof *members);
     if (members_unpack(payload, members) != STATUS_OK) {
         mem_free(members);
@@ -35,7 +36,21 @@ static void push(struct replica *replica, raft_index id, struct slice payload)
     members->id = id;
     MEM_RESERVE(all->list, all->capacity, all->count + 1);
     all->list[all->count++] = members;
-    all->ever |= members_list_self(replica, members);
+    all->had_self |= members_list_self(replica, members);
+}
+
+void configurations_free(struct replica *replica)
+{
+    members_forget(replica, replica->configurations.count);
+    mem_free(replica->configurations.list);
+    mem_free(replica->configurations.incoming);
+    mem_free(replica->configurations.scratch);
+}
+
+void configurations_read_failed(struct replica *replica, const char *why)
+{
+    replica->configurations.unreadable = true;
+    snprintf(replica->configurations.read_error, sizeof replica->configurations.read_error, "%s", why);
 }
 
 void members_begin(struct replica *replica, raft_index id, struct slice payload)
@@ -50,20 +65,20 @@ void members_note(struct replica *replica, const struct entry *entry)
         return;
     push(replica, entry->index, entry->payload);
     /* Of those that are committed, the last one is enough, and a log may bring very many at once. */
-    if (entry->index <= replica->effects.commit_index && replica->membering.count > 1)
-        members_forget(replica, replica->membering.count - 1);
+    if (entry->index <= replica->effects.commit_index && replica->configurations.count > 1)
+        members_forget(replica, replica->configurations.count - 1);
 }
 
 void members_cut(struct replica *replica, raft_index from)
 {
-    struct membering *all = &replica->membering;
+    struct configurations *all = &replica->configurations;
     while (all->count > 0 && all->list[all->count - 1]->id >= from)
         mem_free(all->list[--all->count]);
 }
 
 void members_installed(struct replica *replica, raft_index index, raft_index id, struct slice payload, bool reset)
 {
-    struct membering *all = &replica->membering;
+    struct configurations *all = &replica->configurations;
     size_t gone = 0;
     while (gone < all->count && (all->list[gone]->id <= index || reset))
         gone++;
@@ -77,15 +92,15 @@ void members_installed(struct replica *replica, raft_index index, raft_index id,
 void members_restore_raft(struct replica *replica)
 {
     struct raft_configuration configuration;
-    for (size_t i = 0; i < replica->membering.count; i++) {
-        members_to_raft(replica->membering.list[i], &configuration);
+    for (size_t i = 0; i < replica->configurations.count; i++) {
+        members_to_raft(replica->configurations.list[i], &configuration);
         raft_restore_configuration(replica->raft, &configuration);
     }
 }
 
 bool members_collect(struct replica *replica, const struct entry *entry, raft_index committed, size_t *count)
 {
-    struct membering *all = &replica->membering;
+    struct configurations *all = &replica->configurations;
     if (entry->kind != ENTRY_CONFIGURATION)
         return true;
     if (all->scratch == NULL)
@@ -93,13 +108,13 @@ bool members_collect(struct replica *replica, const struct entry *entry, raft_in
     if (members_unpack(entry->payload, all->scratch) != STATUS_OK)
         return false;
     all->scratch->id = entry->index;
-    struct raft_configuration *list = all->configurations;
+    struct raft_configuration *list = all->incoming;
     if (*count > 0 && entry->index <= committed)
         *count = 0; /* it stands for those before it */
     if (*count == CONFIGURATIONS_MAX)
         return false;
     if (list == NULL)
-        list = all->configurations = mem_zalloc(CONFIGURATIONS_MAX, sizeof *list);
+        list = all->incoming = mem_zalloc(CONFIGURATIONS_MAX, sizeof *list);
     members_to_raft(all->scratch, &list[(*count)++]);
     return true;
 }
@@ -151,7 +166,7 @@ static bool same_voters(const struct raft_configuration *left, const struct raft
  * configurations: the joint one that ends, or the one before it, if the change is given up. */
 void members_compose(struct replica *replica, raft_index id, struct buffer *payload)
 {
-    const struct membering *all = &replica->membering;
+    const struct configurations *all = &replica->configurations;
     struct raft_configuration next;
     struct raft_configuration now;
     struct members *members = mem_zalloc(1, sizeof *members);
@@ -159,8 +174,8 @@ void members_compose(struct replica *replica, raft_index id, struct buffer *payl
     CHECK_EQ(next.id, id);
     CHECK(all->count > 0);
     members_to_raft(all->list[all->count - 1], &now);
-    if (replica->changing.asked != NULL)
-        take_members(members, replica->changing.asked, &next);
+    if (replica->change.asked != NULL)
+        take_members(members, replica->change.asked, &next);
     else if (!same_voters(&now, &next) && all->count > 1)
         take_members(members, all->list[all->count - 2], &next);
     take_members(members, all->list[all->count - 1], &next);

@@ -11,6 +11,9 @@
 /* Before the replica starts: takes the configuration of a snapshot, or the set that is being written; empty: no
  * configuration. */
 void members_begin(struct replica *replica, raft_index id, struct slice payload);
+/* The start could not read the log's configurations from the disk. */
+void configurations_read_failed(struct replica *replica, const char *why);
+void configurations_free(struct replica *replica);
 /* Gives the core the configurations that the log had at the start. */
 void members_restore_raft(struct replica *replica);
 

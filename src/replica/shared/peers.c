@@ -15,13 +15,13 @@ struct peer *replica_peer(struct replica *replica, node_id id)
 
 const struct members *members_now(const struct replica *replica)
 {
-    const struct membering *all = &replica->membering;
+    const struct configurations *all = &replica->configurations;
     return all->count > 0 ? all->list[all->count - 1] : NULL;
 }
 
 const struct members *members_committed(const struct replica *replica)
 {
-    return replica->membering.count > 0 ? replica->membering.list[0] : NULL;
+    return replica->configurations.count > 0 ? replica->configurations.list[0] : NULL;
 }
 
 bool members_list_self(const struct replica *replica, const struct members *members)

@@ -43,10 +43,12 @@ bool leadership_transfer_goes_on(const struct replica *replica)
     return replica_leads(replica) && leadership_transfer_goal(replica) != 0;
 }
 
-bool snapshot_receive_installs(const struct replica *replica)
+bool replica_term_is_uncommitted(const struct replica *replica)
 {
-    enum receive_state state = replica->snapshots.receive.state;
-    return state == RECEIVE_WRITING || state == RECEIVE_SWAPPING;
+    const struct raft_effects *effects = &replica->effects;
+    return replica->raft != NULL && effects->leader != 0 &&
+           (replica_leads(replica) || replica->membership.leader_commit <= effects->commit_index) &&
+           raft_term_at(replica->raft, effects->commit_index) < effects->term;
 }
 
 bool route_leads_no_more(const struct replica *replica)

@@ -38,7 +38,7 @@ uint64_t runtime_told(const struct replica *replica);
 
 /* Whether the state has the code of all services that the cluster was formed with. */
 bool apply_code_ready(const struct replica *replica);
-/* Whether the core has taken a leader's snapshot, and its state is not in place yet. */
-bool snapshot_receive_installs(const struct replica *replica);
+/* True if there is a leader that, as far as this node knows, has committed no entry of its term. It answers no query. */
+bool replica_term_is_uncommitted(const struct replica *replica);
 
 #endif

@@ -13,10 +13,10 @@
  * answers for all that it may have had. */
 static raft_index answers_for(const struct replica *replica)
 {
-    const struct mend_state *damaged = &replica->mending.state;
+    const struct mend_state *damaged = &replica->repair.state;
     if (replica->identity.owed.term != 0)
         return RAFT_NUMBER_MAX;
-    if (replica->mending.log == NULL)
+    if (replica->repair.log == NULL)
         return replica->raft != NULL ? replica->persisted_index : 0;
     if (!damaged->end_known)
         return RAFT_NUMBER_MAX;
@@ -28,8 +28,7 @@ static raft_term term_of(const struct replica *replica)
 {
     if (replica->raft != NULL)
         return replica->effects.term;
-    return replica->mending.log != NULL && answers_for(replica) == RAFT_NUMBER_MAX ? replica->mending.state.term
-                                                                                   : 0;
+    return replica->repair.log != NULL && answers_for(replica) == RAFT_NUMBER_MAX ? replica->repair.state.term : 0;
 }
 
 /* 0: nobody is to wait for a campaign of this node. */
@@ -62,7 +61,7 @@ void link_say_hello(struct replica *replica, struct link *link)
                                .code_hash = identity->code_hash,
                                .set_hash = identity->cluster_id,
                                .fingerprint = runtime_told(replica),
-                               .address = slice_text(replica->address),
+                               .address = slice_text(replica->membership.address),
                                .last_index = answers_for(replica),
                                .bulk = link->bulk,
                                .restored = identity->restored,

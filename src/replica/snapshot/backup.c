@@ -3,13 +3,12 @@
  * A client asks for one piece after another. The file stays for as long as the client keeps asking. Only one file is
  * held so: otherwise clients could make a node keep all its files for ever.
  */
-#include "replica/snapshot/backup.h"
+#include "replica/snapshot/files.h"
 
 #include "base/memory.h"
 #include "replica/replica_private.h"
 #include "replica/shared/request_table.h"
 #include "replica/snapshot/check.h"
-#include "replica/snapshot/files.h"
 #include "wire/pack.h"
 
 enum { JOBS_MAX = 4, HELD_MS = 60 * 1000 };

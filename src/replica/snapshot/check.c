@@ -15,7 +15,7 @@ enum {
     RETRY_RESTS = 9       /* and so many times as long as the failed pass took */
 };
 
-static void drop_pass(struct checking *check)
+static void drop_pass(struct snapshot_check *check)
 {
     snapshot_scrub_close(&check->scrub);
     check->number++;
@@ -26,13 +26,13 @@ static uint64_t after_elections(const struct replica *replica, uint64_t count)
     return replica->now.boot_ms + count * replica->raft_options.election_timeout_ms;
 }
 
-void snapshot_check_anew(struct replica *replica)
+void snapshot_check_restart(struct replica *replica)
 {
-    struct checking *check = &replica->snapshots.check;
+    struct snapshot_check *check = &replica->snapshots.check;
     drop_pass(check);
     check->suspects = check->failed = false;
     check->trusted_until = after_elections(replica, RECENT_ELECTIONS);
-    check->next_at = replica->now.boot_ms + replica->snapshots.policy.scrub_ms / FIRST_PARTS;
+    check->next_at = replica->now.boot_ms + replica->snapshots.options.scrub_ms / FIRST_PARTS;
 }
 
 void snapshot_check_suspect(struct replica *replica, raft_index index)
@@ -68,13 +68,13 @@ uint64_t snapshot_check_wake_at(const struct replica *replica)
         return snapshots->check.failed ? snapshots->check.next_at : UINT64_MAX;
     if (snapshots->check.suspects)
         return 0;
-    return snapshots->policy.scrub_rate != 0 ? snapshots->check.next_at : UINT64_MAX;
+    return snapshots->options.scrub_rate != 0 ? snapshots->check.next_at : UINT64_MAX;
 }
 
 void snapshot_check_turn(struct replica *replica)
 {
-    struct checking *check = &replica->snapshots.check;
-    const uint64_t slice = replica->snapshots.policy.scrub_rate * SLICE_SECONDS;
+    struct snapshot_check *check = &replica->snapshots.check;
+    const uint64_t slice = replica->snapshots.options.scrub_rate * SLICE_SECONDS;
     if (replica->now.boot_ms < snapshot_check_wake_at(replica))
         return;
     if (check->scrub.reader == NULL)
@@ -93,7 +93,7 @@ void snapshot_check_turn(struct replica *replica)
 
 static void pass_failed(struct replica *replica, const struct snapshot_job *job)
 {
-    struct checking *check = &replica->snapshots.check;
+    struct snapshot_check *check = &replica->snapshots.check;
     if (!check->failed) {
         LOG(LOG_ERROR, "snapshot", "%s; this node takes a new snapshot to replace the damaged one", job->why);
         check->found++;
@@ -107,7 +107,7 @@ static void pass_failed(struct replica *replica, const struct snapshot_job *job)
 
 static void pass_succeeded(struct replica *replica, const struct snapshot_job *job)
 {
-    struct checking *check = &replica->snapshots.check;
+    struct snapshot_check *check = &replica->snapshots.check;
     if (check->failed) {
         LOG(LOG_WARN, "snapshot",
             "the snapshot at entry %llu is whole at another read, and counts again: check the disk",
@@ -123,19 +123,19 @@ static void pass_succeeded(struct replica *replica, const struct snapshot_job *j
 void snapshot_check_done(struct replica *replica, struct snapshot_job *job)
 {
     struct snapshots *snapshots = &replica->snapshots;
-    struct checking *check = &snapshots->check;
-    const struct replica_snapshots *policy = &snapshots->policy;
+    struct snapshot_check *check = &snapshots->check;
+    const struct replica_snapshots *options = &snapshots->options;
     check->busy = false;
     if (job->number != check->number)
         return;
     check->scrub = job->scrub;
     job->scrub.reader = NULL;
-    if (policy->scrub_rate != 0 && !check->failed)
-        check->next_at = replica->now.boot_ms + check->scrub.read * 1000 / policy->scrub_rate;
+    if (options->scrub_rate != 0 && !check->failed)
+        check->next_at = replica->now.boot_ms + check->scrub.read * 1000 / options->scrub_rate;
     if (check->scrub.reader != NULL)
         return;
-    if (check->next_at < check->began_at + policy->scrub_ms)
-        check->next_at = check->began_at + policy->scrub_ms;
+    if (check->next_at < check->began_at + options->scrub_ms)
+        check->next_at = check->began_at + options->scrub_ms;
     if (job->status == STATUS_OK)
         pass_succeeded(replica, job);
     else if (job->status == STATUS_CORRUPT || job->status == STATUS_NOT_FOUND || check->failed)

@@ -1,9 +1,9 @@
-/* replica/snapshot/past.c - see replica/snapshot/past.h, and replica_request_past in replica/replica.h.
+/* replica/snapshot/past.c - serves the archive to clients; see replica_request_past in replica/replica.h.
  *
  * A client gets only entries that this node has applied. Recent ones come from memory. For the others, the log thread
  * says where they are, and the transfer thread reads them. So no write waits for such a read.
  */
-#include "replica/snapshot/past.h"
+#include "replica/snapshot/files.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -12,7 +12,6 @@
 #include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
 #include "replica/shared/request_table.h"
-#include "replica/snapshot/files.h"
 #include "wire/pack.h"
 
 enum { JOBS_MAX = 4, NUMBERS_MAX = 3 };
@@ -185,8 +184,23 @@ static void fail_read(struct replica *replica, struct pending *request, const st
 {
     const bool of_log = job->span != NULL && strncmp(job->span->file, "log-", 4) == 0;
     if (of_log && (job->status == STATUS_CORRUPT || job->status == STATUS_NOT_FOUND))
-        replica->lending.suspect = job->span->first;
+        replica->snapshots.past.unreadable = job->span->first;
     request_fail(replica, request, ERROR_NOT_FOUND, job->why);
+}
+
+raft_index past_take_unreadable(struct replica *replica)
+{
+    const raft_index index = replica->snapshots.past.unreadable;
+    replica->snapshots.past.unreadable = 0;
+    return index;
+}
+
+void past_rest(struct replica *replica)
+{
+    if (replica->snapshots.past.jobs > 0)
+        return;
+    past_reader_free(replica->snapshots.past.reader);
+    replica->snapshots.past.reader = NULL;
 }
 
 void past_file_done(struct replica *replica, const struct snapshot_job *job)

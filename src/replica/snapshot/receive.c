@@ -3,7 +3,7 @@
  * The follower pulls: it says how far it is after each piece that it has written, and whenever the offer is repeated.
  * It fetches only the file of the offer, and reuses the part of it that an earlier start left. Nothing of this node
  * changes until the whole file has become a state with the right digest. replica/state/replace.c then replaces the
- * present state. A node that mends its log fetches from any peer, and starts again (replica/repair/borrow.h).
+ * present state. A node that repairs its log fetches from any peer, and starts again (replica/repair/repair.h).
  */
 #include "replica/snapshot/receive.h"
 
@@ -13,10 +13,12 @@
 #include "base/checksum.h"
 #include "base/memory.h"
 #include "base/trace.h"
+#include "replica/disk_space/disk_space.h"
+#include "replica/log/compact.h"
 #include "replica/replica_private.h"
 #include "replica/shared/sending.h"
 #include "replica/snapshot/files.h"
-#include "replica/snapshot/take.h"
+#include "replica/snapshot/writer.h"
 
 enum {
     WRITES_MAX = 32,                     /* pieces at the transfer thread */
@@ -42,7 +44,7 @@ static bool same_file(const struct message_snapshot *left, const struct message_
 
 /* --- ends of an attempt --------------------------------------------------------------------------------------------------- */
 
-void snapshot_receive_remove_file(struct replica *replica)
+static void remove_file(struct replica *replica)
 {
     replica->snapshots.receive.removed = true;
     struct snapshot_job *job = new_job(replica, SNAPSHOT_JOB_REMOVE);
@@ -54,7 +56,7 @@ void snapshot_receive_remove_file(struct replica *replica)
 static void fail(struct replica *replica, const char *why)
 {
     struct snapshots *snapshots = &replica->snapshots;
-    struct receiving *receive = &snapshots->receive;
+    struct snapshot_receiver *receive = &snapshots->receive;
     uint64_t wait =
         (uint64_t)RETRY_MS << (receive->failures < RETRIES_DOUBLED ? receive->failures : RETRIES_DOUBLED);
     receive->failures++;
@@ -71,16 +73,16 @@ static void fail(struct replica *replica, const char *why)
  * published yet. */
 static void give_up(struct replica *replica, const char *why)
 {
-    if (replica->snapshots.take.state == TAKE_WAITING)
-        snapshot_take_drop(replica);
-    snapshot_receive_remove_file(replica);
+    if (replica->snapshots.writer.state == WRITER_CONFIRMING)
+        snapshot_writer_cancel(replica);
+    remove_file(replica);
     fail(replica, why);
 }
 
 /* Removes a partly fetched snapshot, of this start or an earlier one, once the log has the entries that it covers. */
 static void forget_useless(struct replica *replica)
 {
-    struct receiving *receive = &replica->snapshots.receive;
+    struct snapshot_receiver *receive = &replica->snapshots.receive;
     const raft_index commit = replica->effects.commit_index;
     if (receive->removed || replica->rebuilding.on || replica->stopping)
         return;
@@ -92,10 +94,11 @@ static void forget_useless(struct replica *replica)
         return;
     receive->number++;
     receive->state = RECEIVE_IDLE;
-    snapshot_receive_remove_file(replica);
+    remove_file(replica);
 }
 
-void snapshot_receive_free_machine(struct replica *replica, struct machine *machine)
+/* Freeing a large state takes long, so the snapshot thread does it. */
+static void free_machine(struct replica *replica, struct machine *machine)
 {
     struct snapshot_job *job = new_job(replica, SNAPSHOT_JOB_FREE);
     job->machine = machine;
@@ -106,14 +109,14 @@ void snapshot_receive_free_machine(struct replica *replica, struct machine *mach
 
 static void pull(struct replica *replica, bool again)
 {
-    struct receiving *receive = &replica->snapshots.receive;
+    struct snapshot_receiver *receive = &replica->snapshots.receive;
     struct message message = {.type = MESSAGE_SNAPSHOT_PULL};
     message.pull = (struct message_pull){.index = receive->file.index,
                                          .hash = receive->file.hash,
                                          .offset = receive->offset,
                                          .progress = receive->offset + atomic_load(&receive->progress.rows_done),
                                          .again = again,
-                                         .borrows = replica->mending.log != NULL};
+                                         .borrows = replica->repair.log != NULL};
     (void)link_send_message(replica, receive->from, &message, NULL,
                             0); /* no link: the next offer has it said again */
 }
@@ -121,18 +124,18 @@ static void pull(struct replica *replica, bool again)
 /* Tells the sender that the fetched file is damaged, so that it checks its own copy. */
 static void say_bad(struct replica *replica)
 {
-    const struct receiving *receive = &replica->snapshots.receive;
+    const struct snapshot_receiver *receive = &replica->snapshots.receive;
     struct message message = {.type = MESSAGE_SNAPSHOT_PULL};
     message.pull = (struct message_pull){.index = receive->file.index,
                                          .hash = receive->file.hash,
                                          .bad = true,
-                                         .borrows = replica->mending.log != NULL};
+                                         .borrows = replica->repair.log != NULL};
     (void)link_send_message(replica, receive->from, &message, NULL, 0);
 }
 
 static void resume(struct replica *replica)
 {
-    struct receiving *receive = &replica->snapshots.receive;
+    struct snapshot_receiver *receive = &replica->snapshots.receive;
     receive->state = RECEIVE_RESUMING;
     receive->number++; /* pieces that are still being written belong to what was before */
     receive->removed = false;
@@ -142,7 +145,7 @@ static void resume(struct replica *replica)
 
 void snapshot_receive_offered(struct replica *replica, node_id from, const struct message_snapshot *file)
 {
-    struct receiving *receive = &replica->snapshots.receive;
+    struct snapshot_receiver *receive = &replica->snapshots.receive;
     bool same = same_file(file, &receive->file);
     bool fetching = receive->state == RECEIVE_RESUMING || receive->state == RECEIVE_PULLING;
     if (file->index == 0 || replica->stopping || (!fetching && receive->state > RECEIVE_BUILDING))
@@ -171,7 +174,7 @@ void snapshot_receive_offered(struct replica *replica, node_id from, const struc
 
 static void build(struct replica *replica)
 {
-    struct receiving *receive = &replica->snapshots.receive;
+    struct snapshot_receiver *receive = &replica->snapshots.receive;
     struct snapshot_job *job = new_job(replica, SNAPSHOT_JOB_BUILD);
     receive->state = RECEIVE_BUILDING;
     atomic_store(&receive->progress.cancel, false);
@@ -187,7 +190,7 @@ static void build(struct replica *replica)
  * to be trusted. */
 bool snapshot_receive_piece(struct replica *replica, const struct message *message)
 {
-    struct receiving *receive = &replica->snapshots.receive;
+    struct snapshot_receiver *receive = &replica->snapshots.receive;
     const struct message_piece *piece = &message->piece;
     const struct slice bytes = message->records;
     if (crc32c(0, bytes.data, bytes.size) != piece->crc)
@@ -209,7 +212,7 @@ bool snapshot_receive_piece(struct replica *replica, const struct message *messa
 
 static void piece_written(struct replica *replica, const struct snapshot_job *job)
 {
-    struct receiving *receive = &replica->snapshots.receive;
+    struct snapshot_receiver *receive = &replica->snapshots.receive;
     receive->writes--;
     if (job->number != receive->number || receive->state != RECEIVE_PULLING)
         return;
@@ -228,7 +231,7 @@ static void piece_written(struct replica *replica, const struct snapshot_job *jo
 
 static void resumed(struct replica *replica, const struct snapshot_job *job)
 {
-    struct receiving *receive = &replica->snapshots.receive;
+    struct snapshot_receiver *receive = &replica->snapshots.receive;
     if (job->number != receive->number || receive->state != RECEIVE_RESUMING)
         return;
     if (job->status != STATUS_OK) {
@@ -258,7 +261,7 @@ static bool has_members(const struct snapshot_job *job)
 
 static void built(struct replica *replica, struct snapshot_job *job)
 {
-    struct receiving *receive = &replica->snapshots.receive;
+    struct snapshot_receiver *receive = &replica->snapshots.receive;
     const char *why = job->why;
     CHECK(receive->state == RECEIVE_BUILDING);
     if (job->status == STATUS_OK && job->head.cluster_id != replica->identity.cluster_id)
@@ -282,20 +285,74 @@ static void built(struct replica *replica, struct snapshot_job *job)
         return;
     }
     if (job->machine != NULL) {
-        snapshot_receive_free_machine(replica, job->machine);
+        free_machine(replica, job->machine);
         job->machine = NULL;
     }
     if (job->status != STATUS_IO && job->status != STATUS_UNSUPPORTED)
-        snapshot_receive_remove_file(
-            replica); /* what another version could read stays, and need not be fetched again */
+        remove_file(replica); /* what another version could read stays, and need not be fetched again */
     if (job->status == STATUS_CORRUPT)
         say_bad(replica);
     fail(replica, why);
 }
 
+void snapshot_receive_begin_install(struct replica *replica)
+{
+    replica->snapshots.receive.state = RECEIVE_WRITING;
+}
+
+void snapshot_receive_discard(struct replica *replica)
+{
+    struct snapshot_receiver *receive = &replica->snapshots.receive;
+    LOG(LOG_INFO, "snapshot", "the received snapshot at entry %llu is obsolete; it is discarded",
+        (unsigned long long)receive->file.index);
+    receive->state = RECEIVE_IDLE;
+    free_machine(replica, receive->built);
+    receive->built = NULL;
+    remove_file(replica);
+}
+
+void snapshot_receive_swap(struct replica *replica, bool state_only)
+{
+    struct snapshot_receiver *receive = &replica->snapshots.receive;
+    CHECK(receive->state == RECEIVE_WRITING);
+    receive->state = RECEIVE_SWAPPING;
+    receive->state_only = state_only;
+    gate_replace(replica, receive->built);
+    receive->built = NULL;
+}
+
+void snapshot_receive_swapped(struct replica *replica, struct machine *old)
+{
+    struct snapshot_receiver *receive = &replica->snapshots.receive;
+    free_machine(replica, old);
+    receive->state = RECEIVE_IDLE;
+    receive->failures = 0;
+    receive->not_before = 0;
+    replica->snapshots.received++;
+    replica->snapshots.why[0] = 0;
+}
+
+void snapshot_receive_end_install(struct replica *replica, bool diverged)
+{
+    struct snapshots *snapshots = &replica->snapshots;
+    struct snapshot_receiver *receive = &snapshots->receive;
+    if (receive->state_only) {
+        /* The wrong state may have come from a final snapshot that no majority confirmed (writer.c). So the node's own
+         * file counts as damaged: the node offers it to nobody, and takes another. */
+        if (diverged)
+            snapshots->damaged = snapshots_newest(snapshots)->index;
+        remove_file(replica);
+    } else {
+        snapshot_writer_installed(replica, &receive->file, receive->head.stamp_ms);
+        disk_space_snapshot_installed(replica);
+        compact_installed(replica, receive->head.index);
+    }
+    receive->state_only = false;
+}
+
 void snapshot_receive_turn(struct replica *replica)
 {
-    struct receiving *receive = &replica->snapshots.receive;
+    struct snapshot_receiver *receive = &replica->snapshots.receive;
     if (replica->stopping)
         atomic_store(&receive->progress.cancel, true);
     forget_useless(replica);

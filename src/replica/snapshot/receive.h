@@ -15,9 +15,15 @@ void snapshot_receive_done(struct replica *replica, struct snapshot_job *job);
 /* Once a turn: removes what was fetched and is of no use any more. */
 void snapshot_receive_turn(struct replica *replica);
 
-/* Removes the file that is being received. */
-void snapshot_receive_remove_file(struct replica *replica);
-/* Frees a machine on the snapshot thread, for that may take long. */
-void snapshot_receive_free_machine(struct replica *replica, struct machine *machine);
+/* The steps of an installation, which replica/state/replace.c drives. The built state is offered to the core: */
+void snapshot_receive_begin_install(struct replica *replica);
+/* Nobody needs it after all: frees it, and removes the file. */
+void snapshot_receive_discard(struct replica *replica);
+/* Gives it to the state machine. With `state_only`, the log stays and the file is not published. */
+void snapshot_receive_swap(struct replica *replica, bool state_only);
+/* The state machine has switched. Takes over the `old` state, to free it. */
+void snapshot_receive_swapped(struct replica *replica, struct machine *old);
+/* Makes the file the newest, or removes it. `diverged`: the old state differed from the majority's. */
+void snapshot_receive_end_install(struct replica *replica, bool diverged);
 
 #endif

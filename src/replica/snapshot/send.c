@@ -5,10 +5,10 @@
  * and they go out on a link of their own.
  *
  * While a follower makes progress, however slowly, the file stays for it. So do the entries after the file, until the
- * follower has caught up with the newest snapshot, or they are too many (replica/log/compact.c): then a newer snapshot
+ * follower has caught up with the newest snapshot, or they are too many (replica/disk_space/budget.c): then a newer snapshot
  * follows. The leader gives up on a follower without progress.
  *
- * Any node lends its file to a peer that mends its log (replica/repair/borrow.h). It keeps no entries for that peer, and
+ * Any node serves its file to a peer that repairs its log (replica/repair/repair.h). It keeps no entries for that peer, and
  * lets go when the link for the pieces ends.
  */
 #include "replica/snapshot/send.h"
@@ -22,6 +22,7 @@
 #include "replica/shared/sending.h"
 #include "replica/snapshot/check.h"
 #include "replica/snapshot/files.h"
+#include "replica/snapshot/policy.h"
 
 enum {
     PIECE_BYTES = 256 * 1024,          /* default */
@@ -34,7 +35,7 @@ enum {
 
 static uint64_t piece_bytes(const struct replica *replica)
 {
-    uint32_t bytes = replica->snapshots.policy.chunk_bytes;
+    uint32_t bytes = replica->snapshots.options.chunk_bytes;
     return bytes == 0 ? PIECE_BYTES : bytes < PIECE_BYTES_MAX ? bytes : PIECE_BYTES_MAX;
 }
 
@@ -43,13 +44,11 @@ static bool same_hash(struct hash128 left, struct hash128 right)
     return left.lo == right.lo && left.hi == right.hi;
 }
 
-static bool is_moving(const struct replica *replica, const struct send *send)
+static bool is_moving(const struct replica *replica, const struct snapshot_sender *send)
 {
     uint64_t bound = LET_GO_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
     return replica->now.boot_ms - send->moved_at <= bound;
 }
-
-/* --- what is kept for them -------------------------------------------------------------------------------------------------- */
 
 /* --- offers ------------------------------------------------------------------------------------------------------------------- */
 
@@ -66,39 +65,39 @@ bool snapshot_send_offer(struct replica *replica, struct message *message)
         replica_is_parked(replica))
         return false;
     if (snapshots->files[0].index == replica->restored_at) {
-        if (snapshots->take.asked_for <= replica->restored_at)
-            replica->snapshots.take.asked_for = replica->applied; /* one that says who the members are */
+        if (snapshots->policy.requested_index <= replica->restored_at)
+            snapshot_policy_request(replica, replica->applied); /* one that says who the members are */
         return false;
     }
     message->snapshot = snapshots->files[0];
-    if (peer->send.file.index != 0 && !peer->send.lent && is_moving(replica, &peer->send))
+    if (peer->send.file.index != 0 && !peer->send.for_repair && is_moving(replica, &peer->send))
         message->snapshot = peer->send.file;
     install->last_included_index = message->snapshot.index;
     install->last_included_term = message->snapshot.term;
     return true;
 }
 
-/* A parked node lends, too: its file is one that it would start from. A restored file names no members. */
-struct message_snapshot snapshot_send_lendable(const struct replica *replica, const struct peer *peer,
-                                               raft_index index)
+/* A parked node serves its file too: its file is one that it would start from. A restored file names no members. */
+struct message_snapshot snapshot_send_file_for_repair(const struct replica *replica, const struct peer *peer,
+                                                      raft_index index)
 {
     const struct snapshots *snapshots = &replica->snapshots;
     const struct message_snapshot *file =
-        snapshots->files_count > 0 ? &snapshots->files[0] : &replica->mending.file;
+        snapshots->files_count > 0 ? &snapshots->files[0] : &replica->snapshots.repair_file;
     if (index == 0 || file->index < index || file->index == replica->restored_at ||
         file->index == snapshots->damaged)
         return (struct message_snapshot){0};
     /* The peer stays with a node for as long as that offers. So a failed read is followed by a pause. */
     if (peer->send.failed && is_moving(replica, &peer->send))
         return (struct message_snapshot){0};
-    return peer->send.lent && peer->send.file.index >= index ? peer->send.file : *file;
+    return peer->send.for_repair && peer->send.file.index >= index ? peer->send.file : *file;
 }
 
-/* A node that mends has no scrub. It starts again instead, which reads the file. */
+/* A node that repairs its log has no scrub. It starts again instead, which reads the file. */
 static void suspect(struct replica *replica, raft_index index)
 {
     snapshot_check_suspect(replica, index);
-    replica->mending.doubts_file = replica->mending.log != NULL;
+    replica->snapshots.repair_file_suspect = replica->repair.log != NULL;
 }
 
 static const struct message_snapshot *find_file(const struct replica *replica, raft_index index,
@@ -108,7 +107,7 @@ static const struct message_snapshot *find_file(const struct replica *replica, r
     for (size_t i = 0; i < snapshots->files_count; i++)
         if (snapshots->files[i].index == index && same_hash(snapshots->files[i].hash, hash))
             return &snapshots->files[i];
-    const struct message_snapshot *file = &replica->mending.file;
+    const struct message_snapshot *file = &replica->snapshots.repair_file;
     return index != 0 && file->index == index && same_hash(file->hash, hash) ? file : NULL;
 }
 
@@ -117,10 +116,10 @@ static const struct message_snapshot *find_file(const struct replica *replica, r
 /* A rate lets a piece go when those before it have had their time. */
 static bool has_turn(const struct replica *replica)
 {
-    return replica->snapshots.policy.rate == 0 || replica->now.boot_ms * 1000 >= replica->snapshots.send_at;
+    return replica->snapshots.options.rate == 0 || replica->now.boot_ms * 1000 >= replica->snapshots.send_at;
 }
 
-static bool wants_piece(const struct replica *replica, const struct send *send)
+static bool wants_piece(const struct replica *replica, const struct snapshot_sender *send)
 {
     if (replica->snapshots.reads_out >= READS_MAX)
         return false;
@@ -130,7 +129,7 @@ static bool wants_piece(const struct replica *replica, const struct send *send)
 
 static void read_piece(struct replica *replica, struct peer *peer)
 {
-    struct send *send = &peer->send;
+    struct snapshot_sender *send = &peer->send;
     if (!wants_piece(replica, send) || !has_turn(replica))
         return;
     struct snapshot_job *job = mem_zalloc(1, sizeof *job);
@@ -143,17 +142,17 @@ static void read_piece(struct replica *replica, struct peer *peer)
     send->reading = ++replica->snapshots.reads;
     job->number = send->reading;
     replica->snapshots.reads_out++;
-    if (replica->snapshots.policy.rate != 0) {
+    if (replica->snapshots.options.rate != 0) {
         uint64_t now = replica->now.boot_ms * 1000;
         uint64_t from = replica->snapshots.send_at > now ? replica->snapshots.send_at : now;
-        replica->snapshots.send_at = from + job->size * 1000000 / replica->snapshots.policy.rate;
+        replica->snapshots.send_at = from + job->size * 1000000 / replica->snapshots.options.rate;
     }
     snapshot_submit(replica, job);
 }
 
 uint64_t snapshot_send_wake_at(const struct replica *replica)
 {
-    if (replica->snapshots.policy.rate == 0)
+    if (replica->snapshots.options.rate == 0)
         return UINT64_MAX;
     for (size_t i = 0; i < replica->peers_count; i++)
         if (wants_piece(replica, &replica->peers[i].send))
@@ -163,7 +162,7 @@ uint64_t snapshot_send_wake_at(const struct replica *replica)
 
 static void end_file(struct replica *replica, struct peer *peer)
 {
-    struct send *send = &peer->send;
+    struct snapshot_sender *send = &peer->send;
     if (send->bulk != NULL) {
         send->bulk->closing = true;
         replica->env.close(replica->env.context, send->bulk);
@@ -171,7 +170,7 @@ static void end_file(struct replica *replica, struct peer *peer)
     send->bulk = NULL;
     send->file = (struct message_snapshot){0};
     send->pulled = false;
-    send->rebuild = send->lent = false;
+    send->rebuild = send->for_repair = false;
     send->reading = NOT_READING;
     snapshot_clean(replica);
 }
@@ -180,7 +179,7 @@ static void end_file(struct replica *replica, struct peer *peer)
 void snapshot_send_piece(struct replica *replica, struct snapshot_job *job)
 {
     struct peer *peer = replica_peer(replica, job->peer);
-    struct send *send = peer != NULL ? &peer->send : NULL;
+    struct snapshot_sender *send = peer != NULL ? &peer->send : NULL;
     replica->snapshots.reads_out--;
     if (send == NULL || send->reading != job->number)
         return;
@@ -210,10 +209,24 @@ void snapshot_send_piece(struct replica *replica, struct snapshot_job *job)
 
 /* --- what followers say -------------------------------------------------------------------------------------------------------- */
 
-static void go_on_from(struct send *send, uint64_t offset)
+static void go_on_from(struct snapshot_sender *send, uint64_t offset)
 {
     send->acked = send->read = offset;
     send->reading = NOT_READING; /* the piece that is being read is not the next one wanted */
+}
+
+void snapshot_send_state_needed(struct peer *peer, raft_index need, uint64_t until)
+{
+    peer->send.need = need;
+    peer->send.need_until = until;
+}
+
+struct message_snapshot snapshot_send_begin_rebuild(const struct replica *replica, struct peer *peer)
+{
+    struct snapshot_sender *send = &peer->send;
+    const bool continues = send->rebuild && send->file.index >= send->need;
+    send->rebuild = true;
+    return continues ? send->file : *snapshots_newest(&replica->snapshots);
 }
 
 void snapshot_send_rebuilt(struct replica *replica, struct peer *peer)
@@ -227,7 +240,7 @@ void snapshot_send_rebuilt(struct replica *replica, struct peer *peer)
 
 void snapshot_send_pulled(struct replica *replica, struct peer *peer, const struct message_pull *pull)
 {
-    struct send *send = &peer->send;
+    struct snapshot_sender *send = &peer->send;
     const struct message_snapshot *file = find_file(replica, pull->index, pull->hash);
     const bool sends = pull->borrows ? !replica->stopping : replica_leads(replica) && !replica_is_parked(replica);
     if (!sends || file == NULL || pull->offset > file->bytes)
@@ -250,8 +263,8 @@ void snapshot_send_pulled(struct replica *replica, struct peer *peer, const stru
     }
     if (pull->progress != send->progress || pull->offset > send->acked)
         send->moved_at = replica->now.boot_ms;
-    send->lent = pull->borrows;
-    send->pin = send->lent ? 0 : file->index;
+    send->for_repair = pull->borrows;
+    send->pin = send->for_repair ? 0 : file->index;
     send->progress = pull->progress;
     if (pull->offset > send->acked)
         send->acked = pull->offset;
@@ -282,7 +295,7 @@ void snapshot_send_bulk_closed(struct replica *replica, const struct link *link)
     if (peer->send.bulk != link)
         return;
     peer->send.bulk = NULL;
-    if (peer->send.lent)
+    if (peer->send.for_repair)
         peer->send.pulled = false;
 }
 
@@ -309,7 +322,7 @@ static void let_go(struct replica *replica, struct peer *peer, bool said)
 
 static void look_after(struct replica *replica, struct peer *peer, const struct raft_peer_status *status)
 {
-    struct send *send = &peer->send;
+    struct snapshot_sender *send = &peer->send;
     const struct snapshots *snapshots = &replica->snapshots;
     if (send->file.index != 0 && !send->rebuild && status->match_index >= send->file.index) {
         LOG(LOG_INFO, "snapshot", "node %llu has installed the snapshot at entry %llu",
@@ -329,7 +342,7 @@ static void look_after(struct replica *replica, struct peer *peer, const struct 
         read_piece(replica, peer);
 }
 
-static void look_after_lent(struct replica *replica, struct peer *peer)
+static void look_after_repair(struct replica *replica, struct peer *peer)
 {
     if (!peer->send.pulled || replica->stopping || !is_moving(replica, &peer->send))
         end_file(replica, peer);
@@ -353,8 +366,8 @@ void snapshot_send_turn(struct replica *replica)
         struct peer *peer = &replica->peers[i];
         if (peer->send.pin == 0 && peer->send.file.index == 0)
             continue;
-        if (peer->send.lent) {
-            look_after_lent(replica, peer);
+        if (peer->send.for_repair) {
+            look_after_repair(replica, peer);
             continue;
         }
         if (!replica_leads(replica)) {

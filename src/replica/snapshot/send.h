@@ -8,14 +8,18 @@ struct peer;
 
 /* Adds to the core's offer which file it is. False: there is no file to offer. */
 bool snapshot_send_offer(struct replica *replica, struct message *message);
-/* Returns the file to offer to a peer that mends its log, and lacks the entry `index`; index 0: there is none. */
-struct message_snapshot snapshot_send_lendable(const struct replica *replica, const struct peer *peer,
-                                               raft_index index);
+/* Returns the file to offer to a peer that repairs its log, and lacks the entry `index`; index 0: there is none. */
+struct message_snapshot snapshot_send_file_for_repair(const struct replica *replica, const struct peer *peer,
+                                                      raft_index index);
 /* A follower says how far it is. */
 void snapshot_send_pulled(struct replica *replica, struct peer *peer, const struct message_pull *pull);
 /* A piece was read, or could not be: sends it. */
 void snapshot_send_piece(struct replica *replica, struct snapshot_job *job);
-/* A node that asked for this state (replica/state/rebuild.c) has it. */
+/* A peer that rebuilds its state (replica/state/rebuild.c) waits until `until` for a snapshot that includes `need`. */
+void snapshot_send_state_needed(struct peer *peer, raft_index need, uint64_t until);
+/* Returns the file to offer to that peer. The newest must be intact, and include that entry. */
+struct message_snapshot snapshot_send_begin_rebuild(const struct replica *replica, struct peer *peer);
+/* That peer has the state now. */
 void snapshot_send_rebuilt(struct replica *replica, struct peer *peer);
 /* The link for pieces is there, or gone. */
 void snapshot_send_bulk_opened(struct replica *replica, struct link *link);

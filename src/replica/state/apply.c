@@ -8,7 +8,7 @@
 #include "replica/replica_private.h"
 #include "replica/shared/job_memory.h"
 #include "replica/shared/questions.h"
-#include "replica/snapshot/take.h"
+#include "replica/snapshot/writer.h"
 #include "replica/state/divergence.h"
 
 enum { YIELD_MS = 10 }; /* a follower that has no request lets entries wait so long for a core */
@@ -57,7 +57,7 @@ static void submit_committed(struct replica *replica)
     commit = diverge_limit(replica) < commit ? diverge_limit(replica) : commit;
     commit = skip_limit(replica) < commit ? skip_limit(replica) : commit;
     raft_index until = UINT64_MAX;
-    while (may_apply(replica) && snapshot_take_before_apply(replica, commit, &until) && apply_has_room(replica) &&
+    while (may_apply(replica) && snapshot_writer_before_apply(replica, commit, &until) && apply_has_room(replica) &&
            replica->apply_next <= commit && !replica->apply_reading) {
         struct chunk *chunk = cache_find(&replica->cache, replica->apply_next);
         if (chunk == NULL) {

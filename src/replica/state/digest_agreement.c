@@ -25,7 +25,7 @@
 #include "replica/shared/job_memory.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
-#include "replica/snapshot/take.h"
+#include "replica/snapshot/writer.h"
 #include "replica/state/divergence.h"
 
 enum { NAMED_ELECTIONS = 2 }; /* election timeouts that an unanswered name stands while others wait */
@@ -96,7 +96,7 @@ static void agreed(struct replica *replica, raft_index index, struct hash128 dig
     digests->undecided = 0;
     if (digests->wanted.index == index) {
         digests->wanted = (struct digest_slot){0};
-        snapshot_take_agreed(replica, digest);
+        snapshot_writer_agreed(replica, digest);
     }
     if (digests->differs)
         diverge_found(replica, index);

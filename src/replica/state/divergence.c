@@ -25,7 +25,7 @@
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "replica/shared/sending.h"
-#include "replica/snapshot/take.h"
+#include "replica/snapshot/writer.h"
 #include "replica/state/long_query.h"
 #include "replica/state/step_aside.h"
 #include "wire/pack.h"
@@ -118,7 +118,7 @@ static void begin(struct replica *replica, raft_index index, const char *why)
     buffer_clear(&own->hi);
     snprintf(own->why, sizeof own->why, "%s", why);
     LOG(LOG_ERROR, "replica", "%s; this node answers no more requests (tidelock help consistency)", why);
-    snapshot_take_drop(replica);
+    snapshot_writer_cancel(replica);
     step_aside(replica);
 }
 

@@ -2,7 +2,6 @@
 #include "replica/state/lost_state.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "replica/log/core_step.h"
 #include "replica/log/startup.h"
@@ -13,13 +12,8 @@
 
 void lost_state_begin(struct replica *replica, const struct replica_recovered *recovered)
 {
-    struct snapshots *snapshots = &replica->snapshots;
-    snapshots->check.found = recovered->damage[0] != 0;
     if (!recovered->lost)
         return;
-    snapshots->damaged = recovered->file.index;
-    memcpy(snapshots->unused, recovered->unused, sizeof snapshots->unused);
-    snprintf(snapshots->why, sizeof snapshots->why, "%s", recovered->damage);
     replica->rebuilding.lost = true;
     replica->rebuilding.on = true;
 }
@@ -45,13 +39,13 @@ bool lost_state_may_start(struct replica *replica)
         return true;
     snprintf(why, sizeof why, "%s; this node knows no other voter that could send it the state%s",
              replica->snapshots.why, REPLICA_SNAPSHOT_ADVICE);
-    replica->env.fatal(replica->env.context, 78, why);
+    replica->env.fatal(replica->env.context, REPLICA_EXIT_CONFIG, why);
     return false;
 }
 
 bool lost_state_take_members(struct replica *replica, const struct raft_configuration *configuration)
 {
-    const struct receiving *receive = &replica->snapshots.receive;
+    const struct snapshot_receiver *receive = &replica->snapshots.receive;
     const struct members *first = members_committed(replica);
     if (first != NULL && first->id <= replica->effects.commit_index)
         return true;

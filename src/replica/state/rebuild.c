@@ -3,7 +3,7 @@
  *
  * Its log may lack nothing, so the core would take no snapshot. The node asks for one itself, until it is offered one
  * that includes all that it has applied. If the leader has none, it takes one, or hands over to a voter that has one
- * (replica/members/give_way.h). The snapshot is fetched and built like any other (replica/snapshot/receive.c). Then it
+ * (replica/members/members.h). The snapshot is fetched and built like any other (replica/snapshot/receive.c). Then it
  * replaces the state alone, and the entries after it are applied from this node's log. The file does not count here: a
  * restart begins from the own snapshot. A node whose state was not the majority's takes a new one at once.
  *
@@ -16,7 +16,7 @@
 #include "replica/state/rebuild.h"
 
 #include "base/trace.h"
-#include "replica/log/compact.h"
+#include "replica/disk_space/disk_space.h"
 #include "replica/log/core_step.h"
 #include "replica/log/skip.h"
 #include "replica/replica_private.h"
@@ -24,8 +24,9 @@
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "replica/shared/sending.h"
+#include "replica/snapshot/policy.h"
 #include "replica/snapshot/receive.h"
-#include "replica/snapshot/take.h"
+#include "replica/snapshot/writer.h"
 #include "replica/snapshot/send.h"
 #include "replica/state/divergence.h"
 #include "replica/state/step_aside.h"
@@ -85,7 +86,7 @@ static bool can_spare(const struct replica *replica, node_id id)
     bool counts[REPLICA_PEERS_MAX] = {false};
     for (size_t i = 0; i < replica->peers_count; i++) {
         const struct peer *peer = &replica->peers[i];
-        const uint64_t led_at = replica->observing.led_at;
+        const uint64_t led_at = replica->observer.led_at;
         const uint64_t heard_at = peer->heard_at > led_at ? peer->heard_at : led_at;
         const bool leaves = peer->spared_until > replica->now.boot_ms;
         const bool answers = peer->out != NULL && !peer->parked && !leaves &&
@@ -106,7 +107,7 @@ static bool has_snapshot(const struct replica *replica, raft_index need)
  * say. */
 static bool has_tried(struct replica *replica, struct peer *peer, raft_index need, bool *fails)
 {
-    struct snapshots *snapshots = &replica->snapshots;
+    const struct snapshots *snapshots = &replica->snapshots;
     const bool forgotten =
         replica->now.boot_ms >= peer->spared_until + 4 * ASK_MS; /* it asks for another request */
     if (peer->spare_index == 0 || forgotten) {
@@ -119,8 +120,8 @@ static bool has_tried(struct replica *replica, struct peer *peer, raft_index nee
         peer->spare_index = 0;
         return true;
     }
-    if (snapshots->take.asked_for < peer->spare_index && replica->applied >= peer->spare_index)
-        snapshots->take.asked_for = peer->spare_index;
+    if (replica->applied >= peer->spare_index)
+        snapshot_policy_request(replica, peer->spare_index);
     return false;
 }
 
@@ -228,7 +229,7 @@ void replica_request_rebuild(struct replica *replica, uint64_t client, uint32_t 
 /* The leader can have a snapshot that makes room here: it has committed entries that this disk does not take. */
 static bool leader_has_more(const struct replica *replica)
 {
-    return replica->membering.told_commit >= replica->apply_next;
+    return replica->membership.leader_commit >= replica->apply_next;
 }
 
 /* A full disk takes no entries, and its own snapshot, which would make room, waits for a majority that cannot say its
@@ -236,7 +237,7 @@ static bool leader_has_more(const struct replica *replica)
 static bool is_stuck(const struct replica *replica)
 {
     return replica->rebuilding.borrows ||
-           (snapshot_take_is_late(replica) && replica->snapshots.take.file.index >= replica->applied &&
+           (snapshot_writer_is_late(replica) && replica->snapshots.writer.file.index >= replica->applied &&
             leader_has_more(replica));
 }
 
@@ -245,7 +246,7 @@ static void borrow(struct replica *replica)
 {
     struct rebuilding *rebuild = &replica->rebuilding;
     if (!rebuild->borrows)
-        snapshot_take_drop(replica);
+        snapshot_writer_cancel(replica);
     if (!rebuild->borrows || replica->snapshots.receive.state != RECEIVE_IDLE)
         rebuild->borrows_until =
             replica->now.boot_ms + BORROW_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
@@ -309,7 +310,7 @@ void rebuild_turn(struct replica *replica)
         ask_whether(replica);
     if (rebuild->on && !replica_is_parked(replica))
         end_wish(replica);
-    if (!compact_refuses(replica) || replica_leads(replica) || borrows_in_vain(replica))
+    if (!disk_space_refuses(replica) || replica_leads(replica) || borrows_in_vain(replica))
         end_borrowing(replica);
     /* A new leader is to hear of it before it hands over by priority. */
     if (!may_ask(replica) || (replica->now.boot_ms < rebuild->ask_at && rebuild->asked_in == replica->effects.term))
@@ -323,22 +324,18 @@ void rebuild_turn(struct replica *replica)
 
 static void offer(struct replica *replica, struct peer *peer, raft_index need)
 {
-    const struct snapshots *snapshots = &replica->snapshots;
     if (replica_is_parked(replica) || !replica_leads(replica))
         return;
     if (need <= replica->restored_at)
         need = replica->restored_at + 1; /* one that says who the members are */
-    peer->send.need = need;
-    peer->send.need_until = replica->now.boot_ms + 4 * ASK_MS;
+    snapshot_send_state_needed(peer, need, replica->now.boot_ms + 4 * ASK_MS);
     if (!has_snapshot(replica, need)) {
-        if (replica->applied >= need && snapshots->take.asked_for < need)
-            replica->snapshots.take.asked_for = need;
+        if (replica->applied >= need)
+            snapshot_policy_request(replica, need);
         return; /* it asks again */
     }
-    struct message message = {.type = MESSAGE_REBUILD, .rebuild = {.need = need, .file = snapshots->files[0]}};
-    if (peer->send.rebuild && peer->send.file.index >= need)
-        message.rebuild.file = peer->send.file;
-    peer->send.rebuild = true;
+    struct message message = {.type = MESSAGE_REBUILD,
+                              .rebuild = {.need = need, .file = snapshot_send_begin_rebuild(replica, peer)}};
     (void)link_send_message(replica, peer->member.id, &message, NULL, 0);
 }
 

@@ -4,14 +4,13 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/trace.h"
-#include "replica/log/compact.h"
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "replica/snapshot/receive.h"
-#include "replica/snapshot/take.h"
+#include "replica/snapshot/writer.h"
 #include "replica/state/apply.h"
 #include "replica/state/digest_agreement.h"
 #include "replica/state/divergence.h"
@@ -23,10 +22,10 @@
 /* The core is asked once nothing of the old state is out, and nothing can come (replica/shared/gate.h). */
 static void offer_to_core(struct replica *replica)
 {
-    struct receiving *receive = &replica->snapshots.receive;
-    const struct taking *take = &replica->snapshots.take;
-    if (take->state != TAKE_IDLE && take->state != TAKE_PUBLISHING)
-        snapshot_take_drop(replica);
+    const struct snapshot_receiver *receive = &replica->snapshots.receive;
+    const struct snapshot_writer *writer = &replica->snapshots.writer;
+    if (writer->state != WRITER_IDLE && writer->state != WRITER_PUBLISHING)
+        snapshot_writer_cancel(replica);
     gate_shut(replica);
     long_query_recall(replica);
     diverge_recall(replica);
@@ -46,32 +45,22 @@ static void offer_to_core(struct replica *replica)
         .type = RAFT_EVENT_SNAPSHOT_READY,
         .snapshot_ready = {
             .index = head->index, .term = head->term, .configuration = &configuration, .differs = differs}};
-    receive->state = RECEIVE_WRITING;
+    snapshot_receive_begin_install(replica);
     replica_step(replica, &event);
     if (replica->effects.snapshot_taken)
         return;
     if (rebuild_fits(replica, &receive->head) && lost_state_take_members(replica, &configuration)) {
-        receive->state_only = true;
-        replace_written(replica);
+        snapshot_receive_swap(replica, true);
         return;
     }
-    LOG(LOG_INFO, "snapshot", "the received snapshot at entry %llu is obsolete; it is discarded",
-        (unsigned long long)receive->file.index);
-    receive->state = RECEIVE_IDLE;
-    snapshot_receive_free_machine(replica, receive->built);
-    receive->built = NULL;
-    snapshot_receive_remove_file(replica);
+    snapshot_receive_discard(replica);
     gate_open(replica, false);
 }
 
 /* The file counts and the log fits it, durably: now the state. */
 void replace_written(struct replica *replica)
 {
-    struct receiving *receive = &replica->snapshots.receive;
-    CHECK(receive->state == RECEIVE_WRITING);
-    receive->state = RECEIVE_SWAPPING;
-    gate_replace(replica, receive->built);
-    receive->built = NULL;
+    snapshot_receive_swap(replica, false);
 }
 
 /* Requests whose entries the snapshot stands for: they were applied, elsewhere. */
@@ -85,41 +74,19 @@ static void end_covered(struct replica *replica, raft_index index)
     }
 }
 
-/* The state that was not the majority's may have come from this node's snapshot, if it took that without a majority
- * (replica/snapshot/take.c). So the file counts as damaged: the node offers it to nobody, and takes another. */
-static void distrust_own_snapshot(struct replica *replica)
-{
-    struct snapshots *snapshots = &replica->snapshots;
-    if (snapshots->files_count > 0)
-        snapshots->damaged = snapshots->files[0].index;
-}
-
 void replace_swapped(struct replica *replica, struct machine_job *job)
 {
-    struct receiving *receive = &replica->snapshots.receive;
-    snapshot_receive_free_machine(replica, job->built);
+    const struct snapshot_receiver *receive = &replica->snapshots.receive;
+    const bool diverged = replica->digests.differs;
+    snapshot_receive_swapped(replica, job->built);
     job->built = NULL;
-    receive->state = RECEIVE_IDLE;
-    receive->failures = 0;
-    receive->not_before = 0;
-    replica->snapshots.received++;
-    replica->snapshots.why[0] = 0;
     replica->applied = receive->head.index;
     replica->apply_next = replica->applied + 1;
     events_reset(replica->events, replica->applied);
     end_covered(replica, receive->head.index);
     apply_catalog(replica, job);
-    if (receive->state_only && replica->digests.differs)
-        distrust_own_snapshot(replica);
     digest_swapped(replica);
-    if (receive->state_only) {
-        snapshot_receive_remove_file(replica);
-    } else {
-        snapshot_take_counts(replica, &receive->file, receive->head.stamp_ms);
-        snapshot_take_installed(replica);
-        compact_installed(replica, receive->head.index);
-    }
-    receive->state_only = false;
+    snapshot_receive_end_install(replica, diverged);
     diverge_reset(replica);
     rebuild_swapped(replica);
     LOG(LOG_INFO, "snapshot", "this node installed the snapshot at entry %llu",

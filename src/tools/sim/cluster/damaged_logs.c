@@ -181,7 +181,7 @@ bool replica_world_is_beyond_repair(struct replica_world *world)
         damaged |= replica == NULL && strstr(node->fatal, REPLICA_WORLD_NO_COPY) != NULL;
         if (replica == NULL)
             continue;
-        const struct mend_state *state = replica_mends(replica);
+        const struct mend_state *state = replica_repair_state(replica);
         if (state != NULL ? is_within_reach(world, i, state)
                           : may_be_elected(world, node) && may_spread_state(world, node))
             return false;

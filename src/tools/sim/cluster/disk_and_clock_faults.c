@@ -156,7 +156,7 @@ void replica_world_status(const struct replica_world *world, uint32_t number, st
     status->cluster_id = identity->cluster_id;
     status->incarnation = identity->incarnation;
     status->formation = identity->formation;
-    status->mending = replica_mends(node->replica) != NULL;
+    status->mending = replica_repair_state(node->replica) != NULL;
     status->owes = identity->owed.term != 0;
     status->mended = identity->mended;
     struct replica_snapshot_status snapshots;

@@ -1,4 +1,4 @@
-/* tools/sim/cluster/lost_entries.c - checks a node that has mended its log by making it shorter (replica/repair/fetch.h). It
+/* tools/sim/cluster/lost_entries.c - checks a node that has mended its log by making it shorter (replica/repair/repair.h). It
  * must behave in elections as if it still had the longer one. See tools/sim/cluster/invariant_checker.h. */
 #include "tools/sim/cluster/invariant_checker_private.h"
 

@@ -240,13 +240,13 @@ static bool open_state(struct world_node *node, const struct identity *identity,
                                             options->segment_bytes > 0 ? options->segment_bytes : SEGMENT_BYTES,
                                         .seed = prng_next(&node->world->prng)};
     struct snapshot_progress progress = {0};
-    const struct mend_start start = {.disk = node->disk,
-                                     .identity = identity,
-                                     .log = &how,
-                                     .machine = &machine,
-                                     .progress = &progress,
-                                     .will_vote = true};
-    return mend_open_state(&start, &node->storage, recovered, why) == STATUS_OK || refuse(node, 78, why);
+    const struct repair_open_options start = {.disk = node->disk,
+                                              .identity = identity,
+                                              .log = &how,
+                                              .machine = &machine,
+                                              .progress = &progress,
+                                              .will_vote = true};
+    return repair_open_state(&start, &node->storage, recovered, why) == STATUS_OK || refuse(node, 78, why);
 }
 
 bool replica_world_start(struct replica_world *world, uint32_t number)

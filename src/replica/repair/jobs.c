@@ -1,5 +1,5 @@
-/* replica/repair/mend_jobs.c - see replica/repair/mend_jobs.h. */
-#include "replica/repair/mend_jobs.h"
+/* replica/repair/jobs.c - the jobs of a repair, which run on the log thread. */
+#include "replica/repair/repair.h"
 
 #include <stdio.h>
 
@@ -51,7 +51,7 @@ static enum status adopt(const struct log_job *job, struct disk *disk)
     return status == STATUS_OK || status == STATUS_NOT_FOUND ? disk->sync_directory(disk) : status;
 }
 
-void mend_job_run(struct log_job *job, struct storage *storage, struct disk *disk)
+void repair_job_run(struct log_job *job, struct storage *storage, struct disk *disk)
 {
     if (job->mend == NULL) {
         job->status = storage_read_back(storage, job->first, job->last, job->bytes_max, &job->records, &job->range);
@@ -59,7 +59,7 @@ void mend_job_run(struct log_job *job, struct storage *storage, struct disk *dis
             snprintf(job->why, sizeof job->why, "%s", storage_why(storage));
         return;
     }
-    if (job->type == LOG_JOB_LEND)
+    if (job->type == LOG_JOB_READ_BACK)
         job->status = mend_lend(job->mend, job->first, job->last, &job->records);
     else if (job->type == LOG_JOB_OFFER)
         job->status = mend_offer(job->mend, buffer_slice(&job->records));

@@ -1,5 +1,5 @@
-/* replica/repair/lend.c - see replica/repair/lend.h. */
-#include "replica/repair/lend.h"
+/* replica/repair/serve.c - answers a peer that repairs its log, with entries or the offer of a snapshot. */
+#include "replica/repair/repair.h"
 
 #include "base/memory.h"
 #include "replica/log/log_writes.h"
@@ -9,7 +9,7 @@
 #include "replica/snapshot/check.h"
 #include "replica/snapshot/send.h"
 
-enum { LEND_JOBS_MAX = 4, LEND_BYTES = 256 * 1024 /* of the disk for one answer: writes wait behind the read */ };
+enum { SERVE_BYTES = 256 * 1024 /* of the disk for one answer: writes wait behind the read */ };
 
 /* True if the question is about entries for which this node's snapshot is to stand. */
 static bool asks_for_snapshot(const struct replica *replica, const struct message_fetch *question)
@@ -21,37 +21,35 @@ static bool asks_for_snapshot(const struct replica *replica, const struct messag
     return question->first <= raft.base_index;
 }
 
-void lend_asked(struct replica *replica, node_id from, const struct message_fetch *question)
+void repair_serve(struct replica *replica, node_id from, const struct message_fetch *question)
 {
-    const struct mending *mending = &replica->mending;
-    if (replica->lending.jobs == LEND_JOBS_MAX || replica->stopping || mending->writing ||
-        (replica->raft == NULL && mending->log == NULL))
+    const struct log_repair *repair = &replica->repair;
+    if (replica->repair_server.jobs == REPAIR_SERVE_JOBS_MAX || replica->stopping || repair->writing ||
+        (replica->raft == NULL && repair->log == NULL))
         return;
     if (asks_for_snapshot(replica, question))
         snapshot_check_for_peer(replica);
     struct log_job *job = mem_zalloc(1, sizeof *job);
-    job->type = LOG_JOB_LEND;
-    job->mend = mending->log;
+    job->type = LOG_JOB_READ_BACK;
+    job->mend = repair->log;
     job->for_peer = from;
     job->fetch = *question;
     job->first = question->first;
     job->last = question->last;
-    job->bytes_max = LEND_BYTES;
-    replica->lending.jobs++;
+    job->bytes_max = SERVE_BYTES;
+    replica->repair_server.jobs++;
     log_submit(replica, job);
 }
 
-/* A witness answers for the entries before its log by its snapshot, so it must have found that whole just now. */
+/* The snapshot stands for the compacted entries only if it was found intact a moment ago. */
 static bool has_snapshot(const struct replica *replica)
 {
-    const struct snapshots *snapshots = &replica->snapshots;
-    return snapshots->files_count > 0 && snapshot_check_is_recent(replica) &&
-           snapshots->files[0].index != snapshots->damaged;
+    return snapshots_have_intact(&replica->snapshots) && snapshot_check_is_recent(replica);
 }
 
-/* Describes this log as it is now, and not as it was at the question. The link that takes the answer leads to the
- * peer's present life, so all that the peer got in earlier ones was sent before. A learner is no witness: it cannot be
- * elected, so it could never send what voters drop on its word. */
+/* Describes this log as it is now, and not as it was at the question. The link for the answer leads to the peer's
+ * current run, so everything that the peer received in earlier runs was sent before. A learner does not describe its
+ * log: it cannot be elected, so it could never send the entries that a voter drops on its word. */
 static void describe(struct replica *replica, struct message_fetch *answer)
 {
     struct raft_status raft;
@@ -63,29 +61,29 @@ static void describe(struct replica *replica, struct message_fetch *answer)
     answer->durable = raft.durable_index;
     answer->durable_term = raft_term_at(replica->raft, raft.durable_index);
     /* A later leader may have cut entries of that term here, but none that an acknowledgement in it has committed. */
-    if (answer->durable_term == replica->lending.led && raft.last_log_term == replica->lending.led)
+    if (answer->durable_term == replica->repair_server.led && raft.last_log_term == replica->repair_server.led)
         answer->led_to = raft.last_log_index;
 }
 
 /* The term is at least the one in which the snapshot's entries were committed. */
 static void offer_snapshot(const struct replica *replica, const struct peer *peer, struct message *answer)
 {
-    const raft_term term = replica->raft != NULL ? replica->effects.term : replica->mending.state.term;
-    answer->snapshot = snapshot_send_lendable(replica, peer, answer->fetch.last);
+    const raft_term term = replica->raft != NULL ? replica->effects.term : replica->repair.state.term;
+    answer->snapshot = snapshot_send_file_for_repair(replica, peer, answer->fetch.last);
     answer->fetch.term = term > answer->snapshot.term ? term : answer->snapshot.term;
 }
 
-void lend_read(struct replica *replica, const struct log_job *job)
+void repair_serve_done(struct replica *replica, const struct log_job *job)
 {
     struct message message = {
         .type = MESSAGE_FETCH,
         .fetch = {.answer = true, .check = job->fetch.check, .first = job->range.first, .last = job->last}};
     const struct slice records = buffer_slice(&job->records);
     const struct peer *peer = replica_peer(replica, job->for_peer);
-    replica->lending.jobs--;
+    replica->repair_server.jobs--;
     if (peer == NULL || !peer->mends)
         return; /* it has started again, as an older version */
-    if (job->status != STATUS_OK || replica->lending.found)
+    if (job->status != STATUS_OK || replica->log_scrub.found)
         return; /* this log is damaged, too: the node answers when it has started again */
     describe(replica, &message.fetch);
     if (!job->fetch.check)
