@@ -186,7 +186,7 @@ end)
 
 describe('help', function()
   it('lists them, and shows each', function()
-    local said = p:says('help', 0)
+    local said = p:says('help --all', 0)
     for _, name in ipairs { 'snapshot', 'backup', 'restore', 'recover' } do
       assert.truthy(said:find('\n  ' .. name .. ' +%l'), said)
       p:says('help ' .. name, 0, 'tidelock ' .. name)

@@ -426,7 +426,7 @@ end)
 describe('the example of the manual', function()
   it('does what the manual says', function()
     local page = assert(io.open 'lua/help/services.md'):read '*a'
-    local m = machine.new { shop = assert(page:match '## Indexes.-```lua\n(.-)```') }
+    local m = machine.new { shop = assert(page:match '## Add a schema and indexes.-```lua\n(.-)```') }
     m:call('shop.add', 1, { name = 'Pear', price = 3, tags = { 'green' }, code = 'a' })
     m:call('shop.add', 2, { name = 'Fig', price = 2, code = 'b' })
     m:call('shop.add', 3, { name = 'Melon', price = 10 })

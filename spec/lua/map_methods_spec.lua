@@ -156,7 +156,7 @@ end)
 describe('the examples of the manual', function()
   it('do what the manual says', function()
     local manual = assert(io.open 'lua/help/services.md'):read '*a'
-    local shop, lists = manual:match '## Indexes.-```lua\n(.-)return shop\n```', manual:match '\n## Lists(.-)\n## '
+    local shop, lists = manual:match '## Add a schema and indexes.-```lua\n(.-)return shop\n```', manual:match '\n## List rows(.-)\n## '
     for example in lists:gmatch '```lua\n(.-)```' do shop = shop .. example end
     local m = machine.new { shop = shop .. 'return shop' }
     m:call('shop.add', { 'a', 'b' }, { name = 'Pear', tags = { 'green' } })

@@ -424,7 +424,8 @@ end)
 describe('the example of the manual', function()
   it('does what the manual says', function()
     local manual = assert(io.open 'lua/help/services.md'):read '*a'
-    local shop, query = manual:match '## Indexes.-```lua\n(.-)return shop\n```', manual:match '## Pages.-```lua\n(.-)```'
+    local shop = manual:match '## Add a schema and indexes.-```lua\n(.-)return shop\n```'
+    local query = manual:match '## Return rows in pages.-```lua\n(.-)```'
     local m = machine.new { shop = shop .. query .. 'return shop' }
     for i = 1, 150 do m:call('shop.add', i, { name = 'Pear', tags = { 'green', i ~= 7 and 'hot' or nil }, code = i }) end
     local first = m:query 'shop.hot'
