@@ -13,6 +13,37 @@ end)
 
 after_each(function() p:close() end)
 
+-- Prints the fields of the status in file arg[1]: `role`, and one level below, `volume.bytes`. The items of a list count as the list.
+local LIST_FIELDS = [[
+local status = require 'tidelock.json'.decode(io.open(arg[1]):read '*a')
+for _, object in ipairs { status.summary, unpack(status.nodes) } do
+  for name, value in pairs(object) do
+    print(name)
+    local inner = type(value) == 'table' and (value[1] or value)
+    for field in pairs(type(inner) == 'table' and inner or {}) do print(name .. '.' .. field) end
+  end
+end]]
+
+-- Compares the fields of a real status with lua/help/status.md. A list item there names its fields before the first colon: "`a`, `b`:",
+-- "`a` (`x`, `y`):" or "`a.x`:". Those that the page calls optional need not be in the answer.
+local function assert_documented(json)
+  local real, documented, wrong = {}, {}, {}
+  local listed = p:says(('run %s %s'):format(p:write('fields.lua', LIST_FIELDS), p:write('status.json', json)), 0)
+  for field in listed:gmatch '%S+' do real[field] = true end
+  for head in assert(io.open 'lua/help/status.md'):read '*a':gmatch '\n%- (`[^:]+):' do
+    local parent, inner = head:match '^`([%l_]+)` %((`.*`)%)$'
+    if parent then head = ('`%s` %s'):format(parent, inner:gsub('`([%l_]+)`', '`' .. parent .. '.%1`')) end
+    for field in head:gmatch '`([%l_.]+)`' do
+      documented[field] = true
+      if not real[field] and not head:find '%(optional%)' then wrong[#wrong + 1] = field .. ' is not in the answer' end
+    end
+  end
+  for field in pairs(real) do
+    if not documented[field] then wrong[#wrong + 1] = field .. ' is not in the manual' end
+  end
+  assert.same({}, wrong)
+end
+
 describe('status', function()
   it('leaves the lag of a dead leader unknown, and does not take it for the whole log', function()
     p:transfer(1)
@@ -39,6 +70,7 @@ describe('status', function()
     p:says('status --timeout 20000', 0, ' leads; 2 of 3 nodes are up; WRITES STOP IF ONE MORE IS LOST\n' .. named .. ' does not answer')
     p:says('status --up all', 3, named)
     p:says('status --up 1,2', 0)
+    assert_documented(p:says('status --json', 0)) -- with a leader, a follower and a node that is down
     p:stop(2, 'KILL')
     local said = p:says('status', 3, 'NOBODY LEADS: writes stop. 1 of 3 voters is up, and 2 are needed') -- from the first moment on
     assert.equal(1, said:find('NOBODY LEADS', 1, true), said)
