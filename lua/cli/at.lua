@@ -2,7 +2,7 @@
 local call, console = require 'cli.call', require 'cli.console'
 
 local at = {
-  summary = 'a console in the state as it was; step through entries and Lua',
+  summary = 'open a console on a past state, and step through entries',
   usage = [[
 tidelock at INDEX|TIME|first|last
 

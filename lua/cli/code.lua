@@ -78,7 +78,7 @@ local function show(options, c, mount, cli)
 end
 
 return {
-  summary = 'show what services take; show or save the code in force',
+  summary = 'show the commands of deployed services, or save their sources',
   usage = [[
 tidelock code                      mounts, modules, versions, hashes
 tidelock code MOUNT                arguments of its commands and queries (...: any), its rows, schedules and events

@@ -2,22 +2,22 @@
 local call, deploy, sys, wire = require 'cli.call', require 'internal.deploy', require 'tidelock.sys', require 'tidelock.wire'
 
 local command = {
-  summary = 'put new code in force in a running cluster',
+  summary = 'deploy new code to a running cluster',
   usage = [[
 tidelock deploy [MOUNT=]FILE
 
   tidelock deploy kv=examples/kv_v2.lua
   tidelock deploy kv=examples/kv_v2.lua --dry-run    say what would change, and change nothing
-  tidelock deploy kv=examples/kv_v2.lua --shadow 10m run it beside the code in force, say what differs, and change nothing
+  tidelock deploy kv=examples/kv_v2.lua --shadow 10m run it beside the deployed code, say what differs, and change nothing
   tidelock deploy --format jsonl.lua                 write snapshots in this format
   tidelock deploy --format default                   write snapshots as rows again
   tidelock deploy --policy autopilot.lua             let this policy decide about members
   tidelock deploy --policy manual                    let operators alone decide about members again
 
-tidelock checks the file and all that it requires, compares them with the code in force, and writes them to the log as one entry. On every
+tidelock checks the file and all that it requires, compares them with the deployed code, and writes them to the log as one entry. On every
 node, commands before that entry run the old code, and commands after it the new code. Problems that `tidelock check` finds by reading the
 code are printed on standard error, and do not stop the deploy. Only --dry-run also calls the commands, as check does. The module's version
-must be higher than the one in force. Its migrate runs at that entry; if it fails, nothing changes. If somebody else deploys at the same
+must be higher than the deployed one. Its migrate runs at that entry; if it fails, nothing changes. If somebody else deploys at the same
 time, one of you gets a CONFLICT. A policy keeps the memory that it still declares.
 
   --dry-run          print what would change; exit 1 if the file would be refused, 6 if only its version is wrong. Errors that depend on

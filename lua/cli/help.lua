@@ -1,43 +1,65 @@
 -- cli/help.lua: prints the list of commands, the help of one command, and the pages of the manual.
 local pages, page, manual = require 'tidelock.pages', require 'cli.page', require 'cli.manual'
 
-local help = { summary = 'print this list, help of one command, or a page of the manual', usage = 'tidelock help [COMMAND|TOPIC]', raw = true }
+local help = { summary = 'list commands and topics, or explain one', raw = true,
+  usage = 'tidelock help [COMMAND|TOPIC]\ntidelock help --all    describe every command and topic, and list the exit codes' }
 
--- Lists pages, with their content. before: the text before each name
-local function list_pages(topics, before)
+local WIDTH, TITLE_WIDTH = 80, 17
+
+-- Lists names with their summaries, one on each line after `prefix`.
+local function described(names, summary_of, prefix)
   local lines = {}
-  for i, topic in ipairs(topics) do lines[i] = ('  %s%-12s %s\n'):format(before, topic, manual.about[topic]) end
+  for i, name in ipairs(names) do lines[i] = ('  %s%-12s %s\n'):format(prefix or '', name, summary_of(name)) end
   return table.concat(lines)
 end
 
-function help.text()
-  local lines = { [[
-tidelock: a Raft node whose service is written in Lua
+local function command_summary(name) return require('cli.' .. name).summary end
+local function topic_summary(topic) return manual.about[topic] end
 
-  tidelock dev examples/kv.lua            three nodes on this machine, ready to call
-  tidelock call kv.set colour teal        change something
-  tidelock query kv.get colour            read it, from any node
-  tidelock status                         who leads, who is missing, and what to do
-
-commands
-]] }
-  for _, name in ipairs(require('cli.cli').commands) do
-    local command = require('cli.' .. name)
-    lines[#lines + 1] = ('  %-12s %s\n'):format(name, command.summary)
+-- Lists only the names, wrapped beside the title of their part.
+local function packed(title, names)
+  local text, line = '', ('  %-' .. TITLE_WIDTH - 3 .. 's'):format(title)
+  for _, name in ipairs(names) do
+    if #line + 1 + #name >= WIDTH then text, line = text .. line .. '\n', (' '):rep(TITLE_WIDTH - 1) end
+    line = line .. ' ' .. name
   end
-  lines[#lines + 1] = '\ntidelock COMMAND --help explains a command.\n\nmanual: tidelock help TOPIC\n'
-    .. list_pages(pages.topics(), '') .. '\nResults go to stdout, messages to stderr.\n'
-    .. 'exit codes: 0 done, 1 the service refused, 2 usage, 3 no leader (not done), 4 outcome unknown, 5 not found,\n'
-    .. '            6 conflict or exists, 7 not allowed, 70 bug, 75 try again later (start: port or directory in use),\n'
-    .. '            78 configuration (restore, recover: directory in use), 130 interrupted\n'
-  return table.concat(lines)
+  return text .. line .. '\n'
+end
+
+local INTRO = [[
+tidelock: a Raft node whose state machine is a Lua module
+Try `tidelock dev examples/kv.lua`, or read `tidelock help tutorial`.
+]]
+
+local EXIT_CODES = [[
+Results go to stdout, messages to stderr. Exit codes:
+  0 done, 1 the service refused, 2 usage, 3 no leader (not done),
+  4 outcome unknown, 5 not found, 6 conflict or exists, 7 not allowed, 70 bug,
+  75 try again later (start: port or directory in use),
+  78 configuration (restore, recover: directory in use), 130 interrupted
+]]
+
+-- Returns the overview. To fit one screen, it describes only the everyday commands, unless `all` is set.
+function help.text(all)
+  local function section(heading, first_part, field, summary_of)
+    local text = all and '' or '\n' .. heading .. '\n'
+    for i = first_part, #manual.parts do
+      local title, names = manual.parts[i].title, manual.parts[i][field]
+      text = text .. (all and ('\n%s: %s\n'):format(heading, title) .. described(names, summary_of) or packed(title, names))
+    end
+    return text
+  end
+  return INTRO .. '\nEveryday commands\n' .. described(manual.parts[1].commands, command_summary)
+    .. section('More commands', 2, 'commands', command_summary) .. section('Manual', 1, 'topics', topic_summary)
+    .. '\n`tidelock COMMAND --help` explains a command, and `tidelock help TOPIC` prints\n'
+    .. (all and 'a page.\n\n' .. EXIT_CODES or 'a page. `tidelock help --all` describes every command and topic.\n')
 end
 
 -- Returns the help of a command, with the pages that explain it. shown: leaves out this page
 function help.of(name, shown)
   local command, topics = require('cli.' .. name), {}
   for _, topic in ipairs(manual.pages_of(name)) do if topic ~= shown then topics[#topics + 1] = topic end end
-  local more = topics[1] and '\nsee also:\n' .. list_pages(topics, 'tidelock help ') or ''
+  local more = topics[1] and '\nsee also:\n' .. described(topics, topic_summary, 'tidelock help ') or ''
   return command.summary .. '\n\n' .. command.usage .. '\n' .. more
 end
 
@@ -77,8 +99,8 @@ local function pages_about(word)
 end
 
 function help.run(words, cli)
-  if words[1] == nil then
-    io.stdout:write(help.text())
+  if words[1] == nil or words[1] == '--all' then
+    io.stdout:write(help.text(words[1] ~= nil))
     return 0
   end
   if words[1] == '--help' or words[1] == '-h' then words[1] = 'help' end

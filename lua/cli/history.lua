@@ -18,7 +18,7 @@ local function print_json(file, r, why, line)
 end
 
 return {
-  summary = 'check whether histories of clients are linearizable',
+  summary = 'check client histories for linearizability',
   usage = [[
 tidelock history check FILE...
 

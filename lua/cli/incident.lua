@@ -7,7 +7,7 @@ local PROBES = 5     -- of a node's clock; the quickest answer counts
 local LINES_MAX = 40 -- of the time line
 
 local incident = {
-  summary = 'write the last minutes of a cluster as a script for the simulator',
+  summary = 'export the last minutes of a cluster as a simulator script',
   usage = [[
 tidelock incident [FILE.lua] [--from WHEN] [--until WHEN] [--to H:P]
 

@@ -38,7 +38,7 @@ local function site(files)
 end
 
 return {
-  summary = 'play the Raft core in a browser: a tour, lessons, and a cluster to break',
+  summary = 'explore Raft in a browser, with lessons and a cluster to break',
   usage = [[
 tidelock lab [FILE.txt...]
 

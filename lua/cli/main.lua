@@ -1,9 +1,8 @@
 -- cli/main.lua: finds the subcommand, reads its options, and turns failures into exit codes.
 --
--- A subcommand is a file beside this one that returns { summary, usage, options = { name = 'value'|'flag'|'many' }, run }.
-local commands = { 'dev', 'start', 'call', 'query', 'repl', 'at', 'watch', 'status', 'doctor', 'members', 'transfer', 'deploy', 'undeploy',
-  'code', 'snapshot', 'backup', 'restore', 'rebuild', 'recover', 'limits', 'key', 'token', 'skip', 'new', 'check', 'types', 'test', 'run',
-  'sim', 'incident', 'lab', 'bench', 'history', 'log', 'why', 'rehearse', 'version', 'help' }
+-- A subcommand is a file beside this one that returns { summary, usage, options = { name = 'value'|'flag'|'many' }, run },
+-- and has a row in cli/manual.lua.
+local commands = require 'cli.manual'.commands
 
 -- Names from other programs, and the commands that do the same here.
 local elsewhere = { get = 'query', put = 'call', set = 'call', member = 'members', endpoint = 'status',

@@ -1,55 +1,83 @@
--- cli/manual.lua: the content of each page of the manual, and which pages explain a command.
+-- cli/manual.lua: the table of contents: every command and every page of the manual (lua/help), grouped by reader.
 --
--- `tidelock help`, COMMAND --help and the manual pages for `man` (src/package/manual.lua) read this table.
+-- The dispatch of commands, `tidelock help`, COMMAND --help, completion and the man pages (src/package/manual.lua) all derive from it.
 local manual = {}
 
--- The content of each page (lua/help), in a line.
-manual.about = {
-  bench = 'how to measure a cluster, and read the numbers',
-  calling = 'how arguments, options and addresses are written; batches, dry runs',
-  consistency = 'which values reads see; transfers, parked nodes, states that differ',
-  console = 'how to type commands, look at rows, and step through the past',
-  deploy = 'how to change a running service: versions, migrations, the way back',
-  disks = 'what a node does when its disk is damaged, full, gone or set back',
-  errors = 'error codes and exit codes, and what to do',
-  histories = 'the format of histories, and what the checker finds',
-  http = 'calls over HTTP; the page of a node, and pages of your own',
-  incidents = 'how to repeat the last minutes of a cluster on virtual time',
-  installing = 'packages, containers, and where the files are',
-  lab = 'the Raft core in a browser: a tour, lessons, free play',
-  limits = 'how large, how many and how long things may be',
-  lua = 'the client for programs in Lua',
-  members = 'how nodes join, vote, move and leave',
-  metrics = 'metrics for Prometheus, and the alarms to set',
-  policies = 'modules that decide who is a member',
-  protocol = 'MessagePack-RPC, and every request to tidelock itself',
-  redis = 'how Redis clients call services',
-  rewind = 'why a row is as it is; what a node keeps of its past',
-  running = 'how to start, watch, end and upgrade nodes',
-  scripts = 'how to drive clients and clusters from Lua scripts',
-  security = 'encryption, tokens and certificates',
-  services = 'how to write a service: arguments, ctx, maps, indexes, time',
-  sessions = 'commands that run exactly once; events and live queries',
-  simulator = 'how to try a service under faults, and repeat a failure',
-  snapshots = 'snapshots and their formats, backup and restore, a lost majority',
-  testing = 'specs, tidelock check, determinism, types for editors',
-  trials = 'how to try a version on real commands and real data; what if a command had never come',
+-- The parts of the manual. A topic is the name of a page, followed by its summary.
+local START = { title = 'Start',
+  'tutorial    write, test, run and deploy a service in 15 minutes',
+  'concepts    replicated state machines, the three hooks, a glossary',
+  'installing  from source, as a package, or in containers' }
+local WRITE = { title = 'Write services',
+  'services    how to write a service: maps, indexes, timers, events',
+  'deploy      new versions, migrations, rolling back',
+  'snapshots   backup and restore; snapshots and their formats',
+  'policies    modules that manage the membership',
+  'testing     specs, static checks, determinism, types for editors' }
+local CALL = { title = 'Call them',
+  'calling     calls from the shell: arguments, batches, dry runs',
+  'sessions    exactly-once commands, events and live queries',
+  'consistency guarantees, read levels, parked nodes',
+  'http        calls over HTTP, and web pages',
+  'redis       calls from Redis clients',
+  'lua         the Lua client',
+  'console     the interactive console' }
+local OPERATE = { title = 'Operate',
+  'running     starting, monitoring, stopping and upgrading nodes',
+  'members     adding, replacing and removing nodes',
+  'security    encryption, tokens and certificates',
+  'disks       what to do about a damaged, full or lost disk',
+  'metrics     Prometheus metrics and alerts' }
+local TOOLS = { title = 'Tools',
+  'scripts     Lua scripts that drive clients and clusters',
+  'simulator   testing a service under simulated faults',
+  'trials      trying a version on real commands and real data',
+  'rewind      finding the commands that changed a row',
+  'incidents   replaying the last minutes of a cluster',
+  'histories   checking client histories for linearizability',
+  'lab         learning Raft in a browser',
+  'bench       measuring throughput and latency' }
+local REFERENCE = { title = 'Reference',
+  'api         module fields, ctx, maps, the Lua dialect, libraries',
+  'status      the fields of tidelock status --json',
+  'errors      error codes and exit codes',
+  'limits      limits on sizes, counts and times',
+  'protocol    MessagePack-RPC, and the admin requests' }
+
+-- Each command, its part (START has the everyday ones), and the pages that explain it, the most useful first.
+-- Of two names that are equally close to a typo, "did you mean" suggests the earlier one.
+local commands = {
+  { 'dev', START, 'running deploy' }, { 'start', START, 'running security members' },
+  { 'call', START, 'calling errors sessions' }, { 'query', START, 'calling consistency sessions' },
+  { 'repl', START, 'console calling' }, { 'at', TOOLS, 'console' }, { 'watch', CALL, 'sessions' },
+  { 'status', START, 'running status snapshots' }, { 'doctor', OPERATE, 'running security' },
+  { 'members', OPERATE, 'members policies' }, { 'transfer', OPERATE, 'consistency members' },
+  { 'deploy', START, 'deploy trials policies snapshots' }, { 'undeploy', WRITE, 'deploy' }, { 'code', WRITE, 'deploy services' },
+  { 'snapshot', OPERATE, 'snapshots' }, { 'backup', START, 'snapshots' }, { 'restore', OPERATE, 'snapshots' },
+  { 'rebuild', OPERATE, 'consistency' }, { 'recover', OPERATE, 'disks snapshots' }, { 'limits', OPERATE, 'limits' },
+  { 'key', OPERATE, 'security' }, { 'token', OPERATE, 'security' }, { 'skip', OPERATE, 'consistency' },
+  { 'new', START, 'tutorial services testing' }, { 'check', WRITE, 'testing' }, { 'types', WRITE, 'testing' }, { 'test', START, 'testing' },
+  { 'run', TOOLS, 'scripts' }, { 'sim', TOOLS, 'simulator scripts' }, { 'incident', TOOLS, 'incidents' },
+  { 'lab', TOOLS, 'lab simulator' }, { 'bench', TOOLS, 'bench' }, { 'history', TOOLS, 'histories' }, { 'log', OPERATE, 'disks trials' },
+  { 'why', TOOLS, 'rewind' }, { 'rehearse', TOOLS, 'trials deploy' }, { 'version', REFERENCE, 'running' }, { 'help', REFERENCE, 'tutorial' },
 }
 
--- The pages that explain each command, the one with the most about it first.
-local explained = {
-  lab = 'lab simulator',
-  dev = 'running deploy', start = 'running security members', call = 'calling errors sessions', query = 'calling consistency sessions',
-  watch = 'sessions', status = 'running snapshots', doctor = 'running security', members = 'members policies', transfer = 'consistency members',
-  deploy = 'deploy trials policies snapshots', undeploy = 'deploy', code = 'deploy services', snapshot = 'snapshots', backup = 'snapshots',
-  restore = 'snapshots', rebuild = 'consistency', recover = 'snapshots', limits = 'limits', key = 'security', token = 'security',
-  skip = 'consistency', new = 'services testing', check = 'testing', types = 'testing', test = 'testing', run = 'scripts',
-  why = 'rewind',
-  help = 'services running', repl = 'console calling', at = 'console',
-  incident = 'incidents',
-  sim = 'simulator scripts', bench = 'bench', history = 'histories', log = 'disks snapshots trials', version = 'running',
-  rehearse = 'trials deploy',
-}
+manual.parts = { START, WRITE, CALL, OPERATE, TOOLS, REFERENCE } ---@type { title: string, commands: string[], topics: string[] }[]
+manual.commands = {} ---@type string[]
+manual.about = {} ---@type table<string, string> the summary of each topic
+local explained = {}
+
+for _, part in ipairs(manual.parts) do
+  part.commands, part.topics = {}, {}
+  for i, line in ipairs(part) do
+    local topic, about = line:match '^(%l+) +(.*)'
+    part.topics[i], manual.about[topic] = topic, about
+  end
+end
+for i, row in ipairs(commands) do
+  local name, part, pages = unpack(row)
+  manual.commands[i], part.commands[#part.commands + 1], explained[name] = name, name, pages
+end
 
 -- Returns the names of the pages that explain a command.
 function manual.pages_of(command)

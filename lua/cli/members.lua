@@ -4,7 +4,7 @@ local call, status, text = require 'cli.call', require 'cli.status', require 'cl
 local membership, join_options, shell = require 'internal.members', require 'cli.join_options', require 'internal.shell'
 
 local members = {
-  summary = 'list the members; let nodes join, vote, leave',
+  summary = 'list, add, promote and remove members',
   usage = [[
 tidelock members [CHANGE...] [--force]
 tidelock members history
@@ -19,11 +19,11 @@ tidelock members history
   tidelock members promote 4 demote 2           several at once are one change
   tidelock members history                      what was decided, by whom, and why
 
-The command waits until the change is done, for at most --timeout. If a policy is in force (deploy --policy), it may refuse the
+The command waits until the change is done, for at most --timeout. If a policy is deployed (deploy --policy), it may refuse the
 change. --force skips the policy, and lets a node vote that has not caught up; the history records it.
 
   --why TEXT      the reason, for the history
-  --expect ID     only if this configuration is in force (members --json shows it)
+  --expect ID     only if this is the current configuration (members --json shows it)
   --no-wait       wait neither for a node that has yet to join, nor until the change is done
   --force         skip the policy, and the check that a node has caught up
   --read LEVEL    of a list or the history: linearizable (default), lease, or stale, which needs no leader

@@ -2,7 +2,7 @@
 local call = require 'cli.call'
 
 local query = {
-  summary = 'read from the service; refuses commands',
+  summary = 'run a read-only query of a service',
   usage = (call.usage:gsub('tidelock call MOUNT.*$', '')) .. [[
 tidelock query MOUNT.NAME ARG...
 

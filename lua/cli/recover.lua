@@ -3,7 +3,7 @@ local files, sys, wire = require 'tidelock.files', require 'tidelock.sys', requi
 local restore = require 'cli.restore'
 
 local recover = {
-  summary = 'make a stopped node a cluster of one, after a majority is lost for good',
+  summary = 'make one node a new cluster after losing the majority',
   usage = [[
 tidelock recover --data DIR --force-new-cluster [--drop-damaged] [--listen H:P]
 

@@ -3,7 +3,7 @@ local call, client, console = require 'cli.call', require 'tidelock.client', req
 local terminal, wire = require 'tidelock.terminal', require 'tidelock.wire'
 
 local repl = {
-  summary = 'a console on the running services: commands, queries, rows',
+  summary = 'open a console to call services and browse their rows',
   usage = [[
 tidelock repl
 

@@ -252,7 +252,7 @@ local function faults_help()
 end
 
 return {
-  summary = 'test a service under faults on virtual time; run a script or a scenario',
+  summary = 'simulate a service under faults, or run a script or scenario',
   usage = [[
 tidelock sim SERVICE.lua [OTHER.lua...] [--seed N | --seeds A..B] [--faults LIST] [--nodes N] [--trace] [--shrink] [--strict] [--json]
 tidelock sim SERVICE.lua [OTHER.lua...] --exhaustive N [--plan FILE] [--once LIST] [--faults LIST] [--seed N] [--strict] [--json]

@@ -2,7 +2,7 @@
 local types = require 'internal.service_types'
 
 return {
-  summary = "write a service's types for your editor: its maps and their rows",
+  summary = 'generate type definitions of a service for your editor',
   usage = [[
 tidelock types FILE.lua ...
 

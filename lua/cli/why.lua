@@ -5,7 +5,7 @@ local pack_args = require 'cli.pack_args'
 local LIMIT, LIMIT_MAX, ELEMENTS_MAX = 20, 100000, 16
 
 local why = {
-  summary = 'list what has changed a row, the newest first',
+  summary = 'list the commands that changed a row, newest first',
   usage = [[
 tidelock why MOUNT.MAP KEY...
 

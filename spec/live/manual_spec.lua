@@ -81,8 +81,8 @@ describe('the manual', function()
   end)
 
   it('has pages that explain each command, and COMMAND --help names them', function()
-    local list, wrong, count = select(2, sh(P.BIN .. ' help')), {}, 0
-    for command in list:match '\ncommands\n(.-)\n\n':gmatch '%f[^\n%z]  (%l+) ' do
+    local list, wrong, count = select(2, sh(P.BIN .. ' help --all')), {}, 0
+    for command in list:match '^(.-)\nManual: ':gmatch '\n  (%l+) ' do
       count = count + 1
       local status, said = sh(('%s %s --help 2>&1'):format(P.BIN, command))
       local also = said:match '\nsee also:\n(.*)$' or ''
@@ -97,7 +97,7 @@ describe('the manual', function()
     end
     assert.same({}, wrong)
     assert.truthy(count > 25, count)
-    for name in pairs(pages) do assert.truthy(list:match '\nmanual: .*':find('\n  ' .. name .. ' +%a'), name) end
+    for name in pairs(pages) do assert.truthy(list:match '\nManual: .*':find('\n  ' .. name .. ' +%a'), name) end
   end)
 
   it('has each page that a message names, and messages name them as in: (tidelock help limits)', function()
@@ -144,7 +144,7 @@ describe('the manual', function()
     assert.truthy(#told > 20)
   end)
 
-  -- `tidelock help` defines a command by a line that begins with its name, and COMMAND --help by a first line `tidelock COMMAND`. A flag is
+  -- `help --all` defines a command by a line that begins with its name, and COMMAND --help by a first line `tidelock COMMAND`. A flag is
   -- defined where a line of COMMAND --help begins with it after two blanks, or where it follows another flag so defined: after three blanks,
   -- or a comma. A help with several synopses may define it once below each. Flags that all commands share are in the table of one page.
   it('has one definition of each command, and of each flag', function()
@@ -161,7 +161,7 @@ describe('the manual', function()
         for flag in pairs(flags) do io.write(' ', flag) end
         io.write('\n', command.usage, '\n')
       end]]):format(keys('lua/cli/words.lua', 'own'), keys('lua/cli/run.lua', 'options'))
-    local list = select(2, sh(P.BIN .. ' help')):match '^(.-)\nmanual: ' -- a page can have the name of a command
+    local list = select(2, sh(P.BIN .. ' help --all')):match '^(.-)\nManual: ' -- a page can have the name of a command
     local status, all = sh(("%s run -e '%s' 2>&1"):format(P.BIN, (script:gsub("'", "'\\''"))))
     assert.equal(0, status, all)
     local wrong, count = {}, 0
@@ -281,7 +281,7 @@ describe('the manual', function()
         for start in pairs(not_run) do if command.line:sub(1, #start) == start then why = start end end
         if why then left_out[why] = true else commands[#commands + 1] = command end
       end
-      if #commands > 0 then
+      if #commands > 0 and name ~= 'tutorial' then -- tutorial_spec.lua follows that page
         it('runs the commands of ' .. name, function()
           for _, command in ipairs(commands) do
             for word, other in pairs(words[name] or {}) do
