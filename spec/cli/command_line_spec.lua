@@ -337,7 +337,7 @@ describe('the command line', function()
     says('errors', 2, 'did you mean help errors?')
     says('stop', 2, 'did you mean help running?')
     says('help cron', 2, 'there is no command or page cron; the word is in: tidelock help api, tidelock help services\n')
-    says('help indexes', 2, 'the word is in: tidelock help services, tidelock help api, tidelock help deploy')
+    says('help indexes', 2, 'the word is in: tidelock help api, tidelock help services, tidelock help deploy')
     assert.falsy(select(2, run 'help foo'):find('did you mean', 1, true))
   end)
 
