@@ -34,8 +34,8 @@ describe('a leader of version 0.1.0', function()
   -- The simulator's old nodes read FORWARD_BY_NAME, and real ones do not. So this looks at what the follower has sent.
   local function forwarded(w, node)
     local replica = w.world.nodes[node].replica
-    for i = 0, replica.requests_capacity - 1 do
-      local request = replica.requests[i]
+    for i = 0, replica.requests.capacity - 1 do
+      local request = replica.requests.slots[i]
       if request.state == W.C.REQUEST_FORWARDED then
         return core.ffi.string(request.bytes.data + request.name_size, request.args_size)
       end

@@ -150,7 +150,7 @@ describe('a query at a follower', function()
       w:run(1)
     end
     assert.equal(1, value(w, node, { timeout = 1000 }).value)
-    assert.is_true(w.world.nodes[node].replica.reads_count < 600)
+    assert.is_true(w.world.nodes[node].replica.reads.count < 600)
   end)
 
   it('is right under random faults', function()

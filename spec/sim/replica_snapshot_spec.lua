@@ -97,7 +97,7 @@ describe('a snapshot by hand', function()
     for i = 0, 2 do
       local s = w:status(i)
       assert.equal(tonumber(s.snapshot) - 5, tonumber(s.base))
-      local cache = w.world.nodes[i].replica.cache
+      local cache = w.world.nodes[i].replica.log.cache
       assert.is_true(cache.count > 0 and cache.count <= 10, 'entries stay in memory that the log has given back')
     end
     for i = 0, 2 do w:crash(i) end

@@ -152,11 +152,11 @@ describe('a follower that was down while the log was cut', function()
       w:start(down)
       w:until_true('it fetches', function() return w:status(down).fetched > 0 end)
       w.C.replica_world_hang(w.world, down, 5000)
-      w:until_true('the snapshot is to count', function() return node.replica.write_out ~= nil and node.replica.write_out.publish > 0 end)
+      w:until_true('the snapshot is to count', function() return node.replica.log.write_out ~= nil and node.replica.log.write_out.publish > 0 end)
       w:crash(leader)
       w:until_true('it is to write entries behind the snapshot', function()
         if w:leader() < w.nodes then w:ask(w:leader(), {}, 'counter.add', 'x') end
-        return node.replica.last_index > node.replica.write_out.publish
+        return node.replica.log.last_index > node.replica.log.write_out.publish
       end, 4000)
       w.C.sim_disk_fail_at(disk, w.C.sim_disk_operations(disk) + 1, w.C.STATUS_IO)
       w:until_true('it ends', function() return not w:status(down).up end)

@@ -19,11 +19,11 @@ describe('an idle cluster', function()
   it('logs one entry a day, so that a restart does not take the idle time for a jump', function()
     local w = W.formed { nodes = 1 }
     local replica = w.world.nodes[0].replica
-    replica.limits_clock_jumps = true
+    replica.config.limits_clock_jumps = true
     w:run(1000)
     local applied = w:status(0).applied
     for hours = 10, 60, 10 do
-      replica.stamp = replica.stamp + 10 * 3600000 -- simulating the heartbeats of these hours would take too long
+      replica.clock.stamp = replica.clock.stamp + 10 * 3600000 -- simulating the heartbeats of these hours would take too long
       w:run(1000)
       assert.equal(math.floor(hours / 30), tonumber(w:status(0).applied - applied))
     end

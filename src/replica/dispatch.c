@@ -43,20 +43,20 @@ static void written(struct replica *replica, const struct log_job *job)
 {
     log_written(replica, job);
     disk_space_log_written(replica, job->bytes);
-    if (replica->identity.joined && !replica->identity.begun && replica->persisted_index > 0 &&
-        !replica->identity_saving) {
+    if (replica->identity.joined && !replica->identity.begun && replica->log.persisted_index > 0 &&
+        !replica->log.identity_saving) {
         replica->identity.begun = true;
         log_submit_identity(replica, false);
     }
-    if (replica->formation_writing) {
-        replica->formation_writing = false;
+    if (replica->log.formation_writing) {
+        replica->log.formation_writing = false;
         replica->identity.formation = FORMATION_FORMED;
         log_submit_identity(replica, false);
         replica_begin_raft(replica);
     } else {
         if (job->publish != 0)
             replace_written(replica);
-        replica->persisted = job->number;
+        replica->log.persisted = job->number;
         struct raft_event event = {.type = RAFT_EVENT_PERSISTED, .persisted = {.write_number = job->number}};
         replica_step(replica, &event);
     }
@@ -115,7 +115,7 @@ static bool log_done_aside(struct replica *replica, struct log_job *job)
 void replica_log_done(struct replica *replica, struct log_job *job, struct replica_time now)
 {
     replica->now = now;
-    replica->log_jobs--;
+    replica->log.jobs--;
     if (log_done_aside(replica, job)) {
         log_job_free(job);
         return;
@@ -166,10 +166,10 @@ void replica_log_done(struct replica *replica, struct log_job *job, struct repli
         repair_job_done(replica, job);
         break;
     case LOG_JOB_MARK:
-        replica->marking = false;
+        replica->log.marking = false;
         break;
     default:
-        replica->identity_saving--;
+        replica->log.identity_saving--;
         formation_progress(replica);
         break;
     }
@@ -225,9 +225,9 @@ void replica_machine_done(struct replica *replica, struct machine_job *job, stru
     gate_returned(replica, job);
     live_hits(replica, job);
     if (job->access.size > 0) {
-        access_free(replica->access);
-        replica->access = access_new(buffer_slice(&job->access));
-        replica->access_version++;
+        access_free(replica->applier.access);
+        replica->applier.access = access_new(buffer_slice(&job->access));
+        replica->applier.access_version++;
     }
     change_heard(replica, buffer_slice(&job->membership));
     if (job->type != MACHINE_JOB_APPLY && job->type != MACHINE_JOB_QUERY) {
@@ -237,20 +237,21 @@ void replica_machine_done(struct replica *replica, struct machine_job *job, stru
         return;
     }
     if (job->type == MACHINE_JOB_APPLY) {
-        raft_index first = replica->applied + 1;
-        replica->apply_jobs--;
+        raft_index first = replica->applier.applied + 1;
+        replica->applier.jobs--;
         apply_adapt(replica, job);
-        replica->applied = job->applied;
+        replica->applier.applied = job->applied;
         snapshot_policy_applied(replica, job->work);
-        events_add(replica->events, buffer_slice(&job->results.events), job->results.events_lost,
+        events_add(replica->applier.events, buffer_slice(&job->results.events), job->results.events_lost,
                    &job->results.topics_lost);
         apply_catalog(replica, job);
         digest_at(replica, job->applied, &job->status.digest);
-        requests_applied(replica, first, job->status.parked_at == 0 ? job->applied : replica->apply_next - 1, job);
-        if (replica->apply_jobs == 0)
-            replica->apply_next = replica->applied + 1; /* a parked machine did not apply its entries */
-        if (replica->waiting_count > 0)
-            replica->route_again = true; /* a name may be there now */
+        requests_applied(replica, first, job->status.parked_at == 0 ? job->applied : replica->applier.next - 1,
+                         job);
+        if (replica->applier.jobs == 0)
+            replica->applier.next = replica->applier.applied + 1; /* a parked machine did not apply its entries */
+        if (replica->requests.waiting_count > 0)
+            replica->requests.route_again = true; /* a name may be there now */
     } else {
         reads_answered(replica, job);
     }

@@ -16,9 +16,10 @@ enum { PATIENCE = 4 }; /* election time-outs, while a majority answers: votes ma
 
 void leadership_changed(struct replica *replica)
 {
-    struct leadership *all = &replica->leadership;
-    const raft_term term = replica->effects.term;
-    const node_id leader = replica->effects.role == RAFT_LEADER ? replica->identity.id : replica->effects.leader;
+    struct leadership_log *all = &replica->leadership;
+    const raft_term term = replica->core.effects.term;
+    const node_id leader =
+        replica->core.effects.role == RAFT_LEADER ? replica->identity.id : replica->core.effects.leader;
     char who[40] = "this node";
     char after[80] = "";
     if (leader == 0) {
@@ -45,9 +46,10 @@ static bool majority_answers(const struct replica *replica, char *gone, size_t g
     bool heard[REPLICA_PEERS_MAX] = {false};
     size_t used = 0;
     gone[0] = 0;
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct peer *peer = &replica->peers[i];
-        heard[i] = peer->member.id == replica->identity.id || peer->heard_at >= replica->leadership.none_since;
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
+        heard[i] =
+            peer->member.id == replica->identity.id || peer->contact.heard_at >= replica->leadership.none_since;
         if (heard[i] || !members_votes(peer) || used >= gone_size)
             continue;
         used += (size_t)snprintf(gone + used, gone_size - used, "%snode %llu", used > 0 ? ", " : "",
@@ -58,9 +60,9 @@ static bool majority_answers(const struct replica *replica, char *gone, size_t g
 
 void leadership_turn(struct replica *replica)
 {
-    struct leadership *all = &replica->leadership;
+    struct leadership_log *all = &replica->leadership;
     const uint64_t now = replica->now.boot_ms;
-    const uint64_t timeout = replica->raft_options.election_timeout_ms;
+    const uint64_t timeout = replica->core.options.election_timeout_ms;
     const struct peer *self = replica_peer(replica, replica->identity.id);
     char gone[RAFT_MEMBERS_MAX * 28];
     all->none_since = all->none_since == 0 ? now : all->none_since;

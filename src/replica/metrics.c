@@ -9,8 +9,8 @@
 static struct raft_status raft_status(const struct replica *replica)
 {
     struct raft_status raft = {0};
-    if (replica->raft != NULL)
-        raft_get_status(replica->raft, &raft);
+    if (replica->core.raft != NULL)
+        raft_get_status(replica->core.raft, &raft);
     return raft;
 }
 
@@ -25,7 +25,7 @@ static void write_raft(const struct replica *replica, const struct raft_status *
     metrics_gauge(out, "tidelock_commit_index", "The last entry that this node knows as committed.",
                   (double)raft->commit_index);
     metrics_gauge(out, "tidelock_applied_index", "The last entry that this node has applied.",
-                  (double)replica->applied);
+                  (double)replica->applier.applied);
 }
 
 static void write_member(struct buffer *out, const char *name, node_id id, double value)
@@ -37,7 +37,7 @@ static void write_member(struct buffer *out, const char *name, node_id id, doubl
 
 static bool is_other_member(const struct replica *replica, const struct peer *peer)
 {
-    return peer->member.id != 0 && peer->member.id != replica->identity.id && peer->roles != 0;
+    return peer->member.id != 0 && peer->member.id != replica->identity.id && peer->membership.roles != 0;
 }
 
 static void write_members(const struct replica *replica, const struct raft_status *raft, struct buffer *out)
@@ -50,13 +50,13 @@ static void write_members(const struct replica *replica, const struct raft_statu
         if (raft->peers[i].id != replica->identity.id && raft->peers[i].match_index > 0) /* 0: not known */
             write_member(out, lag, raft->peers[i].id, (double)(raft->last_log_index - raft->peers[i].match_index));
     metrics_head(out, linked, "gauge", "1 if this node has a connection to the member.");
-    for (size_t i = 0; i < replica->peers_count; i++)
-        if (is_other_member(replica, &replica->peers[i]))
-            write_member(out, linked, replica->peers[i].member.id, replica->peers[i].out != NULL);
+    for (size_t i = 0; i < replica->peers.count; i++)
+        if (is_other_member(replica, &replica->peers.list[i]))
+            write_member(out, linked, replica->peers.list[i].member.id, replica->peers.list[i].contact.out != NULL);
     metrics_head(out, differs, "gauge", "1 if the member's state is not the majority's; told by the leader alone.");
-    for (size_t i = 0; i < replica->peers_count && raft->role == RAFT_LEADER; i++)
-        if (is_other_member(replica, &replica->peers[i]))
-            write_member(out, differs, replica->peers[i].member.id, replica->peers[i].differs);
+    for (size_t i = 0; i < replica->peers.count && raft->role == RAFT_LEADER; i++)
+        if (is_other_member(replica, &replica->peers.list[i]))
+            write_member(out, differs, replica->peers.list[i].member.id, replica->peers.list[i].digests.differs);
 }
 
 static void write_state(const struct replica *replica, struct buffer *out)
@@ -89,7 +89,7 @@ static void write_log(const struct replica *replica, struct buffer *out)
 {
     const struct disk_space *space = &replica->disk_space;
     metrics_gauge(out, "tidelock_disk_full", "1 if this node takes no more entries, for its disk is nearly full.",
-                  replica->raft != NULL && disk_space_looks_full(replica));
+                  replica->core.raft != NULL && disk_space_looks_full(replica));
     metrics_gauge(out, "tidelock_log_damaged",
                   "1 if this node's log is damaged, or has yet to get back what it lost.",
                   replica->repair.log != NULL || replica->identity.owed.term != 0);
@@ -136,15 +136,15 @@ void replica_write_metrics(const struct replica *replica, struct buffer *out)
     write_log(replica, out);
     write_snapshots(replica, out);
     metrics_gauge(out, "tidelock_requests_in_progress", "Requests that this node has yet to answer.",
-                  (double)replica->requests_count);
+                  (double)replica->requests.count);
     metrics_gauge(out, "tidelock_live_subscriptions", "Clients' subscriptions to live queries.",
-                  (double)replica->living.followers);
+                  (double)replica->live.followers);
 }
 
 struct slice replica_counted_name(const struct replica *replica, struct slice name,
                                   char text[REPLICA_COUNTED_BYTES])
 {
-    const enum catalog_kind kind = catalog_find(replica->catalog, name);
+    const enum catalog_kind kind = catalog_find(replica->applier.catalog, name);
     if (kind == CATALOG_COMMAND || kind == CATALOG_QUERY)
         return name;
     if (kind != CATALOG_RAW)

@@ -16,9 +16,9 @@
 static size_t list_members(const struct replica *replica, const struct peer *list[REPLICA_PEERS_MAX])
 {
     size_t count = 0;
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct peer *peer = &replica->peers[i];
-        if (peer->member.id == 0 || (members_now(replica) != NULL && peer->roles == 0))
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
+        if (peer->member.id == 0 || (members_now(replica) != NULL && peer->membership.roles == 0))
             continue;
         size_t at = count++;
         for (; at > 0 && list[at - 1]->member.id > peer->member.id; at--)
@@ -38,9 +38,9 @@ static void pack_members(const struct replica *replica, struct buffer *out, cons
         pack_map(out, 6);
         pack_field_text(out, "address", slice_text(peer->member.address));
         /* why it was refused here, or refused this node */
-        pack_field_text(out, "complaint", slice_text(peer->complaint));
+        pack_field_text(out, "complaint", slice_text(peer->contact.complaint));
         pack_field_u64(out, "id", peer->member.id);
-        pack_field_boolean(out, "linked", peer->out != NULL || peer->member.id == replica->identity.id);
+        pack_field_boolean(out, "linked", peer->contact.out != NULL || peer->member.id == replica->identity.id);
         raft_index match = peer->member.id == replica->identity.id ? raft->durable_index : 0;
         for (size_t p = 0; p < raft->peers_count; p++)
             if (raft->peers[p].id == peer->member.id)
@@ -54,8 +54,8 @@ static void pack_members(const struct replica *replica, struct buffer *out, cons
  * before it. */
 static bool is_asked(const struct replica *replica)
 {
-    for (uint32_t i = 0; i < replica->requests_capacity; i++) {
-        const struct pending *request = &replica->requests[i];
+    for (uint32_t i = 0; i < replica->requests.capacity; i++) {
+        const struct pending *request = &replica->requests.slots[i];
         if (request->snapshot && (request->state == REQUEST_READING || request->state == REQUEST_WAITING))
             return true;
     }
@@ -72,8 +72,8 @@ static const char *doing(const struct replica *replica)
         return receives[snapshots->receive.state];
     if (snapshots->writer.state != WRITER_IDLE)
         return takes[snapshots->writer.state];
-    for (size_t i = 0; i < replica->peers_count; i++)
-        if (replica->peers[i].send.pulled)
+    for (size_t i = 0; i < replica->peers.count; i++)
+        if (replica->peers.list[i].send.pulled)
             return "sending";
     return is_asked(replica) ? "asked" : "";
 }
@@ -96,8 +96,8 @@ static uint64_t percent(const struct replica *replica)
     if (receive->state != RECEIVE_IDLE || snapshots->writer.state != WRITER_IDLE)
         return part(atomic_load(&progress->rows_done), atomic_load(&progress->rows));
     uint64_t least = UINT64_MAX;
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct snapshot_sender *send = &replica->peers[i].send;
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct snapshot_sender *send = &replica->peers.list[i].send;
         uint64_t here = part(send->acked, send->file.bytes);
         least = send->pulled && here < least ? here : least;
     }
@@ -108,8 +108,8 @@ void replica_get_snapshots(const struct replica *replica, struct replica_snapsho
 {
     const struct snapshots *snapshots = &replica->snapshots;
     struct raft_status raft = {0};
-    if (replica->raft != NULL)
-        raft_get_status(replica->raft, &raft);
+    if (replica->core.raft != NULL)
+        raft_get_status(replica->core.raft, &raft);
     *status = (struct replica_snapshot_status){.taken = snapshots->taken,
                                                .failed = snapshots->failed,
                                                .sent = snapshots->sent,
@@ -150,16 +150,16 @@ static void pack_snapshot(const struct replica *replica, struct buffer *out)
 static void pack_agreement(const struct replica *replica, struct buffer *out)
 {
     uint32_t count = 0;
-    for (size_t i = 0; i < replica->peers_count; i++)
-        count += replica->peers[i].differs;
+    for (size_t i = 0; i < replica->peers.count; i++)
+        count += replica->peers.list[i].digests.differs;
     pack_map(out, 3);
     pack_field_boolean(out, "differs", replica->digests.differs); /* this node's was not the majority's */
     pack_field_u64(out, "index", replica->digests.agreed.index);
     pack_name(out, "others"); /* of a leader: the nodes whose digest was not */
     pack_array(out, count);
-    for (size_t i = 0; i < replica->peers_count; i++)
-        if (replica->peers[i].differs)
-            pack_u64(out, replica->peers[i].member.id);
+    for (size_t i = 0; i < replica->peers.count; i++)
+        if (replica->peers.list[i].digests.differs)
+            pack_u64(out, replica->peers.list[i].member.id);
 }
 
 /* The volume of the data directory, in bytes; all 0 until it is measured. */
@@ -210,13 +210,13 @@ static uint64_t lease_left(const struct replica *replica, const struct raft_stat
 {
     const uint64_t now = replica->now.boot_ms;
     if (raft->lease_until == UINT64_MAX)
-        return replica->raft_options.election_timeout_ms;
+        return replica->core.options.election_timeout_ms;
     return raft->lease_until > now ? raft->lease_until - now : 0;
 }
 
 static bool waits_for_runtime(const struct replica *replica)
 {
-    return replica->machine.parked_at == 0 && replica->diverging.state == DIVERGE_NONE &&
+    return replica->machine.parked_at == 0 && replica->divergence.state == DIVERGE_NONE &&
            runtime_differs(replica) != NULL;
 }
 
@@ -226,7 +226,7 @@ static const char *role_of(const struct replica *replica, const struct raft_stat
     static const char *const formations[] = {"forming", "forming", "formed"};
     if (replica->repair.log != NULL)
         return "mending";
-    return replica->raft == NULL ? formations[replica->identity.formation] : roles[raft->role];
+    return replica->core.raft == NULL ? formations[replica->identity.formation] : roles[raft->role];
 }
 
 /* The node's memory, which limit sets it, and how much of it the state takes. */
@@ -244,12 +244,12 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
 {
     struct raft_status raft = {0};
     char text[REPAIR_TEXT_BYTES];
-    if (replica->raft != NULL)
-        raft_get_status(replica->raft, &raft);
+    if (replica->core.raft != NULL)
+        raft_get_status(replica->core.raft, &raft);
     pack_map(out, 44);
     pack_name(out, "agreed");
     pack_agreement(replica, out);
-    pack_field_u64(out, "applied", replica->applied);
+    pack_field_u64(out, "applied", replica->applier.applied);
     pack_field_u64(out, "base", raft.base_index); /* the log begins after it */
     pack_field_u64(out, "bytes", replica->machine.bytes);
     /* the entry that it has to reach, if that takes long, and the one that it has reached; 0: neither */
@@ -266,10 +266,10 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     hash128_text(replica->machine.digest, text);
     pack_field_text(out, "digest", slice_text(text));
     /* it takes no more requests */
-    pack_field_boolean(out, "ending", replica->stopping);
+    pack_field_boolean(out, "ending", replica->shutdown.stopping);
     pack_field_text(out, "foreign_files", slice_text(replica->disk_space.foreign_files));
     /* its disk nearly is: it takes no more entries */
-    const bool tells_full = replica->raft != NULL;
+    const bool tells_full = replica->core.raft != NULL;
     pack_field_boolean(out, "full", tells_full && disk_space_refuses(replica));
     /* a file that it cannot put back (storage/repair/removed.h): it must not be stopped */
     pack_field_boolean(out, "holds_removed", disk_space_restore_error(replica) != STATUS_OK);
@@ -294,8 +294,8 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     pack_field_u64(out, "rows", replica->machine.rows);
     pack_field_u64(out, "scrubbed", replica_scrubbed(replica)); /* passes over the whole state, in this life */
     pack_name(out, "service");
-    if (replica->info.size > 0)
-        buffer_append(out, replica->info.data, replica->info.size);
+    if (replica->applier.info.size > 0)
+        buffer_append(out, replica->applier.info.data, replica->applier.info.size);
     else
         pack_map(out, 0);
     /* of `rows`, those that are not the host's own */

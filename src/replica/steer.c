@@ -12,12 +12,12 @@ void replica_delay_timeouts(struct replica *replica, uint32_t ms)
 
 void replica_time_out(struct replica *replica, bool lost, struct replica_time now)
 {
-    const size_t before = replica->outbox.count;
+    const size_t before = replica->core.outbox.count;
     struct raft_event event = {.type = RAFT_EVENT_CAMPAIGN};
     replica->now = now;
     replica_step(replica, &event);
     if (lost)
-        replica->outbox.count = before;
+        replica->core.outbox.count = before;
 }
 
 void replica_step_down(struct replica *replica, struct replica_time now)
@@ -39,8 +39,9 @@ bool replica_has_steps_to_go(const struct replica *replica)
     const struct steering *steering = &replica->steering;
     if (!replica_leads(replica))
         return false;
-    if (replica->applied_term != replica->effects.term ||
-        (replica->migrate_term == replica->effects.term && replica->applied < replica->migrate_index))
+    if (replica->requests.applied_term != replica->core.effects.term ||
+        (replica->proposals.last[ENTRY_MIGRATE].term == replica->core.effects.term &&
+         replica->applier.applied < replica->proposals.last[ENTRY_MIGRATE].index))
         return true;
     return (replica->machine.migrating || replica->machine.sweeping) && (!steering->paced || steering->steps > 0);
 }

@@ -10,7 +10,7 @@
 /* The position after everything that this node has applied. */
 static struct event_id applied_position(const struct replica *replica)
 {
-    return (struct event_id){.index = replica->applied + 1};
+    return (struct event_id){.index = replica->applier.applied + 1};
 }
 
 static void pack_id(const struct replica *replica, struct event_id id, struct buffer *out)
@@ -25,9 +25,9 @@ static bool refuse(const struct replica *replica, struct buffer *error)
 {
     if (replica->repair.log != NULL)
         error_pack(error, ERROR_NO_LEADER, "this node repairs its log (see tidelock status); watch another");
-    else if (replica->raft == NULL)
+    else if (replica->core.raft == NULL)
         error_pack(error, ERROR_NO_LEADER, "the cluster has not formed yet");
-    else if (replica->stopping)
+    else if (replica->shutdown.stopping)
         error_pack(error, ERROR_NO_LEADER, "this node is stopping; watch another");
     else if (replica_is_parked(replica))
         error_pack(error, ERROR_PARKED, "this node is parked (see tidelock status); watch another");
@@ -42,7 +42,7 @@ bool replica_watch_open(struct replica *replica, struct replica_watch *watch, co
     struct event_id first = {0};
     bool foreign = false;
     replica->now = now;
-    *watch = (struct replica_watch){.number = replica->requests_number,
+    *watch = (struct replica_watch){.number = replica->requests.last_number,
                                     .deadline = now.boot_ms + request->timeout_ms,
                                     .ends = replica->streams.ends};
     const char *why = events_read_watch(request->args, replica->identity.cluster_id, &watch->filter, &watch->told,
@@ -53,7 +53,8 @@ bool replica_watch_open(struct replica *replica, struct replica_watch *watch, co
     }
     if (refuse(replica, error))
         return false;
-    if (!watch->from_now && (!events_seek(replica->events, watch->told, &watch->cursor, &first) || foreign)) {
+    if (!watch->from_now &&
+        (!events_seek(replica->applier.events, watch->told, &watch->cursor, &first) || foreign)) {
         events_pack_compacted(foreign ? why : "events after this id are no longer here", first,
                               replica->identity.cluster_id, error);
         return false;
@@ -73,7 +74,7 @@ void replica_watch_close(struct replica *replica)
 
 uint64_t replica_watch_version(const struct replica *replica)
 {
-    return events_version(replica->events) + replica->streams.version;
+    return events_version(replica->applier.events) + replica->streams.version;
 }
 
 void replica_watch_start_here(const struct replica *replica, struct replica_watch *watch)
@@ -81,7 +82,7 @@ void replica_watch_start_here(const struct replica *replica, struct replica_watc
     struct event_id first;
     watch->from_now = false;
     watch->told = applied_position(replica);
-    CHECK(events_seek(replica->events, watch->told, &watch->cursor, &first));
+    CHECK(events_seek(replica->applier.events, watch->told, &watch->cursor, &first));
 }
 
 static enum watch_step await_probe(struct replica *replica, const struct replica_watch *watch, struct buffer *out)
@@ -108,7 +109,7 @@ static enum watch_step start(struct replica *replica, struct replica_watch *watc
             return await_probe(replica, watch, out);
         watch->ends = streams->ends;
         watch->told = (struct event_id){.index = streams->confirmed_index + 1};
-        if (!events_seek(replica->events, watch->told, &watch->cursor, &first))
+        if (!events_seek(replica->applier.events, watch->told, &watch->cursor, &first))
             replica_watch_start_here(replica, watch); /* a snapshot went past it */
     }
     watch->started = true;
@@ -123,8 +124,8 @@ static enum watch_step idle(const struct replica *replica, struct replica_watch 
                             struct buffer *out)
 {
     const uint64_t now = replica->now.boot_ms;
-    if (watch->wants_positions && watch->told.index <= replica->applied &&
-        (ends || replica->stopping || now >= watch->position_at)) {
+    if (watch->wants_positions && watch->told.index <= replica->applier.applied &&
+        (ends || replica->shutdown.stopping || now >= watch->position_at)) {
         watch->told = applied_position(replica);
         watch->position_at = now - now % WATCH_POSITION_MS + WATCH_POSITION_MS;
         pack_array(out, 1);
@@ -149,8 +150,8 @@ enum watch_step replica_watch_next(struct replica *replica, struct replica_watch
         streams_pack_end(replica, out);
         return WATCH_ENDED;
     }
-    events_skip_others(replica->events, &watch->filter, &watch->cursor);
-    switch (events_next(replica->events, &watch->cursor, &event, &first)) {
+    events_skip_others(replica->applier.events, &watch->filter, &watch->cursor);
+    switch (events_next(replica->applier.events, &watch->cursor, &event, &first)) {
     case EVENT_NONE:
         return idle(replica, watch, ends, out);
     case EVENT_LOST:

@@ -39,7 +39,7 @@ void disk_space_check_invariants(const struct replica *replica)
 bool disk_space_is_full(const struct replica *replica, uint64_t more)
 {
     const struct disk_space *space = &replica->disk_space;
-    const uint64_t unmeasured = 2 * (space->written + replica->backlog_bytes + more);
+    const uint64_t unmeasured = 2 * (space->written + replica->log.backlog_bytes + more);
     return space->measured && space->budget.available < space->budget.reserve + unmeasured;
 }
 
@@ -51,14 +51,14 @@ bool disk_space_was_full(const struct replica *replica)
 bool disk_space_refuses(const struct replica *replica)
 {
     const uint64_t refused_at = replica->disk_space.refused_at;
-    const uint64_t recent_ms = 2 * (uint64_t)replica->raft_options.election_timeout_ms;
+    const uint64_t recent_ms = 2 * (uint64_t)replica->core.options.election_timeout_ms;
     return disk_space_is_full(replica, 0) || (refused_at != 0 && replica->now.boot_ms < refused_at + recent_ms);
 }
 
 bool disk_space_log_can_grow(const struct replica *replica, uint64_t bytes)
 {
     const struct disk_space *space = &replica->disk_space;
-    const uint64_t unmeasured = space->written + replica->backlog_bytes + replica->batch_bytes.size;
+    const uint64_t unmeasured = space->written + replica->log.backlog_bytes + replica->proposals.bytes.size;
     return !space->measured || space->budget.available > 0 || unmeasured + bytes < space->budget.preallocated;
 }
 
@@ -67,7 +67,7 @@ static bool fits_preallocated(const struct replica *replica, uint64_t bytes)
 {
     const struct disk_space *space = &replica->disk_space;
     const bool is_exact = !space->measuring && !space->measure_failed && space->written == 0 &&
-                          replica->write_out == NULL && replica->queue_first == NULL;
+                          replica->log.write_out == NULL && replica->log.queue_first == NULL;
     return is_exact && bytes <= space->budget.preallocated;
 }
 
@@ -75,9 +75,9 @@ static bool fits_preallocated(const struct replica *replica, uint64_t bytes)
  * a leader without a majority refuses commands, and no later entry would clear the note. */
 static void note_refused(struct replica *replica, raft_term leader_term, const struct entry *entry)
 {
-    const bool is_outdated = leader_term < replica->effects.term;
-    const bool is_stored =
-        entry->index <= replica->effects.commit_index || raft_term_at(replica->raft, entry->index) == entry->term;
+    const bool is_outdated = leader_term < replica->core.effects.term;
+    const bool is_stored = entry->index <= replica->core.effects.commit_index ||
+                           raft_term_at(replica->core.raft, entry->index) == entry->term;
     if (!is_outdated && !is_stored)
         replica->disk_space.refused_bytes = entry->size;
 }
@@ -120,7 +120,7 @@ const struct message *disk_space_admit(struct replica *replica, const struct mes
         return message;
     }
     /* Each answer makes the leader send the entries again at once. So answer only once per heartbeat interval. */
-    if (replica->now.boot_ms < space->refused_at + replica->raft_options.heartbeat_ms)
+    if (replica->now.boot_ms < space->refused_at + replica->core.options.heartbeat_ms)
         return NULL;
     space->refused_at = replica->now.boot_ms;
     *trimmed = *message;
@@ -131,16 +131,16 @@ const struct message *disk_space_admit(struct replica *replica, const struct mes
 bool disk_space_term_is_stalled(struct replica *replica)
 {
     struct disk_space *space = &replica->disk_space;
-    const struct raft_effects *effects = &replica->effects;
-    const bool lags = replica->raft != NULL && effects->leader != 0 && disk_space_refuses(replica) &&
-                      raft_term_at(replica->raft, effects->commit_index) < effects->term;
+    const struct raft_effects *effects = &replica->core.effects;
+    const bool lags = replica->core.raft != NULL && effects->leader != 0 && disk_space_refuses(replica) &&
+                      raft_term_at(replica->core.raft, effects->commit_index) < effects->term;
     if (!lags && !replica_term_is_uncommitted(replica))
         return false;
     if (space->stalled_term != effects->term) {
         space->stalled_term = effects->term;
         space->stalled_at = replica->now.boot_ms;
     }
-    const uint64_t timeout_ms = STALLED_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
+    const uint64_t timeout_ms = STALLED_ELECTIONS * (uint64_t)replica->core.options.election_timeout_ms;
     return replica->now.boot_ms >= space->stalled_at + timeout_ms;
 }
 
@@ -159,28 +159,28 @@ void disk_space_attach(const struct replica *replica, struct message *message)
 
 void disk_space_heard(const struct replica *replica, struct peer *peer, const struct message *message)
 {
-    if (message->raft.type == RAFT_APPEND_RESPONSE && message->raft.term == replica->effects.term)
+    if (message->raft.type == RAFT_APPEND_RESPONSE && message->raft.term == replica->core.effects.term)
         peer->disk = message->disk;
 }
 
 bool disk_space_peer_is_full(const struct peer *peer)
 {
-    return peer->disk.full && peer->unsaid_since == 0;
+    return peer->disk.full && peer->digests.unsaid_since == 0;
 }
 
 node_id disk_space_blocking_voter(const struct replica *replica)
 {
     node_id full = 0;
-    for (size_t i = 0; i < replica->peers_count && full == 0; i++)
-        if (disk_space_peer_is_full(&replica->peers[i]) && members_votes(&replica->peers[i]))
-            full = replica->peers[i].member.id;
+    for (size_t i = 0; i < replica->peers.count && full == 0; i++)
+        if (disk_space_peer_is_full(&replica->peers.list[i]) && members_votes(&replica->peers.list[i]))
+            full = replica->peers.list[i].member.id;
     if (full == 0)
         return 0;
     bool stores[REPLICA_PEERS_MAX] = {false};
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct peer *peer = &replica->peers[i];
-        stores[i] =
-            peer->member.id == replica->identity.id || (peer->out != NULL && !disk_space_peer_is_full(peer));
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
+        stores[i] = peer->member.id == replica->identity.id ||
+                    (peer->contact.out != NULL && !disk_space_peer_is_full(peer));
     }
     return members_majority(replica, stores) ? 0 : full;
 }
@@ -274,7 +274,7 @@ static bool is_out_of_date(const struct replica *replica)
     const bool full = refused || disk_space_is_full(replica, space->refused_bytes);
     return !space->measured || space->files_changed || space->written >= budget->remeasure_bytes ||
            budget->snapshot_index != snapshots_newest(&replica->snapshots)->index ||
-           budget->receive_failed != snapshots_receive_failed(&replica->snapshots, replica->applied) ||
+           budget->receive_failed != snapshots_receive_failed(&replica->snapshots, replica->applier.applied) ||
            (aged && (budget->tight || full || space->written > 0)) || (full && space->written > 0);
 }
 
@@ -289,13 +289,14 @@ static struct log_job *new_job(const struct replica *replica, enum log_job_type 
     const uint64_t archive_bytes = by_count > options->past_bytes ? by_count : options->past_bytes;
     struct log_job *job = mem_zalloc(1, sizeof *job);
     job->type = type;
-    job->budget = (struct space_budget){.snapshot_index = newest->index,
-                                        .next_snapshot_bytes = has_grown ? replica->machine.bytes : newest->bytes,
-                                        .keep_bytes = options->keep_bytes,
-                                        .refused_bytes = replica->disk_space.refused_bytes,
-                                        .receive_failed = snapshots_receive_failed(snapshots, replica->applied),
-                                        .manages_archive = options->tends_past,
-                                        .archive_bytes_max = snapshots->writer.disk_was_full ? 0 : archive_bytes};
+    job->budget =
+        (struct space_budget){.snapshot_index = newest->index,
+                              .next_snapshot_bytes = has_grown ? replica->machine.bytes : newest->bytes,
+                              .keep_bytes = options->keep_bytes,
+                              .refused_bytes = replica->disk_space.refused_bytes,
+                              .receive_failed = snapshots_receive_failed(snapshots, replica->applier.applied),
+                              .manages_archive = options->tends_past,
+                              .archive_bytes_max = snapshots->writer.disk_was_full ? 0 : archive_bytes};
     return job;
 }
 
@@ -304,7 +305,7 @@ struct log_job *disk_space_turn(struct replica *replica)
     struct disk_space *space = &replica->disk_space;
     if (replica_leads(replica))
         space->refused_bytes = 0; /* no node will send that entry again */
-    if (space->measuring || replica->stopping || !is_out_of_date(replica))
+    if (space->measuring || replica->shutdown.stopping || !is_out_of_date(replica))
         return NULL;
     space->measuring = true;
     space->files_changed = false;
@@ -365,7 +366,7 @@ struct log_job *disk_space_look(struct replica *replica)
 {
     struct disk_space *space = &replica->disk_space;
     struct log_job *job = new_job(replica, LOG_JOB_LOOK);
-    job->budget.manages_archive &= !replica->stopping; /* listing the archive would delay the shutdown */
+    job->budget.manages_archive &= !replica->shutdown.stopping; /* listing the archive would delay the shutdown */
     job->lists_foreign = space->looks++ % LOOKS_PER_LISTING == 0 || space->foreign_files[0] != 0;
     job->identity_missed = space->identity_missed;
     if (job->identity_missed > 0)

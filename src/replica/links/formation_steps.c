@@ -18,13 +18,13 @@
 static void pin(struct replica *replica)
 {
     for (size_t i = 0; i < replica->identity.members_count; i++) {
-        if (replica->peers[i].member.incarnation == 0)
+        if (replica->peers.list[i].member.incarnation == 0)
             return;
-        replica->identity.members[i].incarnation = replica->peers[i].member.incarnation;
+        replica->identity.members[i].incarnation = replica->peers.list[i].member.incarnation;
     }
-    buffer_clear(&replica->set);
-    formation_pack_set(replica->identity.members, replica->identity.members_count, &replica->set);
-    replica->identity.cluster_id = formation_cluster_id(buffer_slice(&replica->set));
+    buffer_clear(&replica->formation.set);
+    formation_pack_set(replica->identity.members, replica->identity.members_count, &replica->formation.set);
+    replica->identity.cluster_id = formation_cluster_id(buffer_slice(&replica->formation.set));
     replica->identity.formation = FORMATION_PINNED;
     LOG(LOG_INFO, "formation", "all %zu members are known: they form cluster %016llx",
         replica->identity.members_count, (unsigned long long)replica->identity.cluster_id);
@@ -34,16 +34,17 @@ static void pin(struct replica *replica)
 static bool all_pinned(const struct replica *replica)
 {
     for (size_t i = 0; i < replica->identity.members_count; i++) {
-        const struct peer *peer = &replica->peers[i];
-        bool same = peer->set_hash == replica->identity.cluster_id;
-        if (peer->member.id != replica->identity.id && same && peer->formation == FORMATION_FORMED)
+        const struct peer *peer = &replica->peers.list[i];
+        bool same = peer->hello.set_hash == replica->identity.cluster_id;
+        if (peer->member.id != replica->identity.id && same && peer->hello.formation == FORMATION_FORMED)
             return true; /* it knew that all had pinned */
     }
     for (size_t i = 0; i < replica->identity.members_count; i++) {
-        const struct peer *peer = &replica->peers[i];
+        const struct peer *peer = &replica->peers.list[i];
         if (peer->member.id == replica->identity.id)
             continue;
-        bool pinned = peer->formation >= FORMATION_PINNED && peer->set_hash == replica->identity.cluster_id;
+        bool pinned =
+            peer->hello.formation >= FORMATION_PINNED && peer->hello.set_hash == replica->identity.cluster_id;
         if (!pinned)
             return false;
     }
@@ -52,20 +53,20 @@ static bool all_pinned(const struct replica *replica)
 
 void formation_progress(struct replica *replica)
 {
-    if (replica->identity_saving || replica->formation_writing)
+    if (replica->log.identity_saving || replica->log.formation_writing)
         return;
     if (replica->identity.formation == FORMATION_NEW) {
         pin(replica);
         return; /* continues when the identity is durable */
     }
-    if (!replica->told_pinned) {
-        replica->told_pinned = true;
+    if (!replica->formation.told_pinned) {
+        replica->formation.told_pinned = true;
         link_hello_all(replica);
     }
     if (replica->identity.formation == FORMATION_PINNED && all_pinned(replica))
         log_write_formation(replica);
-    else if (replica->identity.formation == FORMATION_FORMED && !replica->told_formed) {
-        replica->told_formed = true;
+    else if (replica->identity.formation == FORMATION_FORMED && !replica->formation.told_formed) {
+        replica->formation.told_formed = true;
         link_hello_all(replica);
     }
 }
@@ -74,30 +75,32 @@ void formation_progress(struct replica *replica)
 void replica_begin_raft(struct replica *replica)
 {
     /* A log that was mended may lack that entry, like that of a node that joins. */
-    const raft_index formed_at =
-        replica->identity.joined || replica->last_index < replica->formed_at ? 0 : replica->formed_at;
-    raft_index committed = replica->committed_at;
-    if (replica->raft == NULL) {
-        replica->raft = raft_new(&replica->raft_options);
-        raft_restore_vote(replica->raft, replica->formed_in, 0);
+    const raft_index formed_at = replica->identity.joined || replica->log.last_index < replica->formation.formed_at
+                                     ? 0
+                                     : replica->formation.formed_at;
+    raft_index committed = replica->log.committed_at;
+    if (replica->core.raft == NULL) {
+        replica->core.raft = raft_new(&replica->core.options);
+        raft_restore_vote(replica->core.raft, replica->formation.formed_in, 0);
         if (formed_at > 1)
-            raft_restore_base(replica->raft, formed_at - 1, replica->formed_in - 1);
-        raft_restore_entries(replica->raft, formed_at, formed_at, replica->formed_in);
-        replica->persisted_index = formed_at;
+            raft_restore_base(replica->core.raft, formed_at - 1, replica->formation.formed_in - 1);
+        raft_restore_entries(replica->core.raft, formed_at, formed_at, replica->formation.formed_in);
+        replica->log.persisted_index = formed_at;
     }
     members_restore_raft(replica);
     snapshot_policy_core_started(replica);
-    committed = committed > replica->applied ? committed : replica->applied;
-    raft_start(replica->raft, replica->now.boot_ms, committed > formed_at ? committed : formed_at,
-               &replica->effects);
+    committed = committed > replica->applier.applied ? committed : replica->applier.applied;
+    raft_start(replica->core.raft, replica->now.boot_ms, committed > formed_at ? committed : formed_at,
+               &replica->core.effects);
     members_heard_leader(replica);
-    log_take_effects(replica, &replica->effects.write, NULL);
+    log_take_effects(replica, &replica->core.effects.write, NULL);
     if (members_now(replica) != NULL)
         members_sync(replica);
     /* Links that agreed while the cluster formed count from now on. */
-    for (struct link *link = replica->links; link != NULL; link = link->next) {
+    for (struct link *link = replica->links.first; link != NULL; link = link->next) {
         struct peer *peer = link->peer != 0 ? replica_peer(replica, link->peer) : NULL;
-        if (peer != NULL && link->outgoing && !link->bulk && link->agreed && peer->formation >= FORMATION_PINNED)
-            peer->out = link;
+        if (peer != NULL && link->outgoing && !link->bulk && link->agreed &&
+            peer->hello.formation >= FORMATION_PINNED)
+            peer->contact.out = link;
     }
 }

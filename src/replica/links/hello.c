@@ -38,8 +38,8 @@ static bool refuse(struct replica *replica, struct link *link, const char *why, 
         message.goodbye.removed = members_committed(replica)->id;
     (void)link_send_frame(replica, link, &message, NULL, 0, false);
     struct peer *peer = replica_peer(replica, link->peer);
-    if (peer != NULL && strcmp(peer->complaint, why) != 0) {
-        snprintf(peer->complaint, sizeof peer->complaint, "%s", why);
+    if (peer != NULL && strcmp(peer->contact.complaint, why) != 0) {
+        snprintf(peer->contact.complaint, sizeof peer->contact.complaint, "%s", why);
         LOG(LOG_WARN, "link", "refused node %llu: %s", (unsigned long long)link->peer, why);
     }
     link->closing = true;
@@ -98,11 +98,11 @@ static const char *object_to(const struct replica *replica, const struct message
             return "its --cluster line differs: give every node the same line";
         if (hello->restored != identity->restored && identity->formation != FORMATION_FORMED)
             return object_to_restored(replica, hello, text);
-        if (hello->build != replica->fingerprint && identity->formation != FORMATION_FORMED) {
+        if (hello->build != replica->config.fingerprint && identity->formation != FORMATION_FORMED) {
             snprintf(
                 text, REASON_BYTES,
                 "its runtime differs (%016llx, here %016llx): start every node with the same version of tidelock",
-                (unsigned long long)hello->build, (unsigned long long)replica->fingerprint);
+                (unsigned long long)hello->build, (unsigned long long)replica->config.fingerprint);
             return text;
         }
         if (hello->code_hash != identity->code_hash && identity->formation != FORMATION_FORMED) {
@@ -132,10 +132,10 @@ static raft_index find_promised(const struct replica *replica, const struct mess
                                 const struct peer *peer)
 {
     struct raft_status status;
-    raft_index promised = peer->held;
-    if (!replica_leads(replica) || hello->term == 0 || hello->term > replica->effects.term)
+    raft_index promised = peer->directory.held;
+    if (!replica_leads(replica) || hello->term == 0 || hello->term > replica->core.effects.term)
         return promised;
-    raft_get_status(replica->raft, &status);
+    raft_get_status(replica->core.raft, &status);
     for (size_t i = 0; i < status.peers_count; i++)
         if (status.peers[i].id == hello->from && status.peers[i].match_index > promised)
             promised = status.peers[i].match_index;
@@ -148,11 +148,11 @@ static bool has_forgotten(const struct replica *replica, const struct message_he
                           char text[REASON_BYTES])
 {
     /* A node that has lost the end of its log bounds the loss by its term (repair/fetch.c), so that must not be old. */
-    if (hello->last_index == RAFT_NUMBER_MAX && hello->term != 0 && hello->term < peer->held_term) {
+    if (hello->last_index == RAFT_NUMBER_MAX && hello->term != 0 && hello->term < peer->directory.held_term) {
         snprintf(text, REASON_BYTES,
                  "its term is %llu, and it has acknowledged entries of term %llu: its data directory is an older "
                  "copy; put the newer one back, or set it aside and let the node join anew",
-                 (unsigned long long)hello->term, (unsigned long long)peer->held_term);
+                 (unsigned long long)hello->term, (unsigned long long)peer->directory.held_term);
         return true;
     }
     const raft_index promised = find_promised(replica, hello, peer);
@@ -175,12 +175,12 @@ static const char only_one_text[] = "; only one may run: end that one, or set th
 static bool is_copy(const struct replica *replica, const struct link *link, const struct message_hello *hello,
                     const struct peer *peer, char text[REASON_BYTES])
 {
-    if (replica->identity.formation == FORMATION_NEW || !lives_lack(&hello->lives, peer->life) ||
-        (link->outgoing && !peer->life_answers))
+    if (replica->identity.formation == FORMATION_NEW || !lives_lack(&hello->lives, peer->directory.life) ||
+        (link->outgoing && !peer->directory.life_answers))
         return false;
-    if (link->outgoing || (peer->life_answers && peer->out == NULL))
+    if (link->outgoing || (peer->directory.life_answers && peer->contact.out == NULL))
         snprintf(text, REASON_BYTES, "%s", older_text);
-    else if (peer->life_answers)
+    else if (peer->directory.life_answers)
         snprintf(text, REASON_BYTES, "another process runs with a copy of its data directory, at %.80s%s",
                  peer->member.address, only_one_text);
     else
@@ -192,15 +192,15 @@ static bool is_copy(const struct replica *replica, const struct link *link, cons
 static bool is_contradicted(const struct replica *replica, const struct message_hello *hello)
 {
     uint64_t own = 0;
-    return hello->committed != 0 && hello->committed <= replica->effects.commit_index &&
-           chains_find(&replica->chains, hello->committed, &own) && own != hello->committed_chain;
+    return hello->committed != 0 && hello->committed <= replica->core.effects.commit_index &&
+           chains_find(&replica->log.chains, hello->committed, &own) && own != hello->committed_chain;
 }
 
 /* Refuses the link: each of the two nodes could depose the other's leader, and end its followers. The node that has a
  * leader keeps serving; the other one ends. */
 static bool refuse_contradicted(struct replica *replica, struct link *link, const struct message_hello *hello)
 {
-    if (hello->leader != 0 && replica->effects.leader == 0)
+    if (hello->leader != 0 && replica->core.effects.leader == 0)
         link_end_contradicted(replica, hello->from, hello->committed);
     if (!link->outgoing)
         link_say_hello(replica, link); /* so that it finds that, too */
@@ -228,15 +228,15 @@ static void link_agreed(struct replica *replica, struct link *link, struct peer 
         snapshot_send_bulk_opened(replica, link);
         return;
     }
-    if (link->bulk || !link->outgoing || peer->out == link ||
-        (replica->raft == NULL && replica->repair.log == NULL) || peer->formation < FORMATION_PINNED)
+    if (link->bulk || !link->outgoing || peer->contact.out == link ||
+        (replica->core.raft == NULL && replica->repair.log == NULL) || peer->hello.formation < FORMATION_PINNED)
         return;
-    peer->out = link;
-    peer->unsaid_since = replica->now.boot_ms;
+    peer->contact.out = link;
+    peer->digests.unsaid_since = replica->now.boot_ms;
     LOG(LOG_DEBUG, "link", "linked to node %llu", (unsigned long long)peer->member.id);
     struct raft_event event = {.type = RAFT_EVENT_PEER_UP, .peer = {.peer = peer->member.id}};
     replica_step(replica, &event);
-    replica->route_again = true;
+    replica->requests.route_again = true;
 }
 
 static void hear_log(struct replica *replica, const struct message_hello *hello)
@@ -244,14 +244,14 @@ static void hear_log(struct replica *replica, const struct message_hello *hello)
     struct raft_event event = {
         .type = RAFT_EVENT_PEER_LOG,
         .peer_log = {.peer = hello->from, .term = hello->last_term, .index = hello->last_index}};
-    if (replica->raft_options.longest_first)
+    if (replica->core.options.longest_first)
         replica_step(replica, &event);
 }
 
 /* A second link from the same peer: the first is dead, whether we know it or not; answers on it are lost. */
 static void replace_older(struct replica *replica, const struct link *link)
 {
-    for (struct link *older = replica->links; older != NULL; older = older->next) {
+    for (struct link *older = replica->links.first; older != NULL; older = older->next) {
         if (older == link || older->outgoing || !older->agreed || older->peer != link->peer ||
             older->bulk != link->bulk)
             continue;
@@ -269,10 +269,11 @@ static void hear_life(struct replica *replica, const struct link *link, const st
                       struct peer *peer)
 {
     const struct life life = lives_last(&hello->lives);
-    if (link->outgoing && lives_lack(&hello->lives, peer->life))
+    if (link->outgoing && lives_lack(&hello->lives, peer->directory.life))
         replace_older(replica, link);
-    peer->life_answers = link->outgoing || (peer->life_answers && life.number == peer->life.number);
-    peer->life = life;
+    peer->directory.life_answers =
+        link->outgoing || (peer->directory.life_answers && life.number == peer->directory.life.number);
+    peer->directory.life = life;
 }
 
 /* Whether the sender wants to form a cluster with a new directory, although its id already has a directory in a
@@ -288,7 +289,7 @@ static bool began_anew(const struct replica *replica, const struct message_hello
 /* The code hash that version 0.1.0 would compute for this node's modules, had their files been saved in this way. */
 static uint64_t hash_saved(const struct replica *replica, unsigned way)
 {
-    struct pack_reader reader = pack_reader_make(buffer_slice(&replica->bundles));
+    struct pack_reader reader = pack_reader_make(buffer_slice(&replica->initial_code.bundles));
     struct buffer all = {0};
     struct slice bundle;
     uint32_t count = 0;
@@ -311,8 +312,9 @@ static uint64_t hash_saved(const struct replica *replica, unsigned way)
 static void agree_on_files(struct replica *replica, const struct message_hello *hello)
 {
     struct identity *identity = &replica->identity;
-    if (identity->formation != FORMATION_NEW || identity->restored != 0 || replica->bundles.size == 0 ||
-        hello->line_hash != identity->line_hash || hello->code_hash == identity->code_hash)
+    if (identity->formation != FORMATION_NEW || identity->restored != 0 ||
+        replica->initial_code.bundles.size == 0 || hello->line_hash != identity->line_hash ||
+        hello->code_hash == identity->code_hash)
         return;
     for (unsigned way = 1; way < BUNDLE_WAYS; way++) {
         if (hash_saved(replica, way) != hello->code_hash)
@@ -335,7 +337,7 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
     if (!first && hello->from != link->peer)
         return false;
     /* It may come late, when the node has started again: then its new life may have accepted what was forwarded. */
-    const bool of_older_life = peer != NULL && lives_lack(&hello->lives, peer->life);
+    const bool of_older_life = peer != NULL && lives_lack(&hello->lives, peer->directory.life);
     if (hello->ended && !of_older_life && !first && !link->outgoing && !link->bulk)
         request_peer_ended(replica, link->peer);
     link->peer = hello->from;
@@ -356,33 +358,33 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
     if (first && !link->outgoing && has_forgotten(replica, hello, peer, text))
         return refuse(replica, link, text, true);
     if (is_copy(replica, link, hello, peer, text))
-        return refuse(replica, link, text, peer->life_answers);
+        return refuse(replica, link, text, peer->directory.life_answers);
     link->committed = hello->committed;
     if (is_contradicted(replica, hello))
         return refuse_contradicted(replica, link, hello);
     if (replica->identity.formation == FORMATION_NEW)
         peer->member.incarnation = hello->incarnation;
     hear_life(replica, link, hello, peer);
-    peer->heard = true;
-    peer->heard_at = replica->now.boot_ms;
+    peer->hello.heard = true;
+    peer->contact.heard_at = replica->now.boot_ms;
     clock_heard(replica, hello->from, hello->wall_ms);
     /* A node may apply an entry before its own disk has it. After a crash, only the logs of the others tell of that entry. */
-    raft_index *applied = &replica->running.may_have_applied;
-    if (peer->fingerprint == 0 && *applied > 0 && hello->last_index > *applied)
+    raft_index *applied = &replica->skips.may_have_applied;
+    if (peer->hello.fingerprint == 0 && *applied > 0 && hello->last_index > *applied)
         *applied = hello->last_index;
-    peer->fingerprint = hello->build;
-    peer->runtime = hello->runtime;
-    peer->runtime_newest = hello->runtime_newest;
-    peer->ending = hello->ending;
-    peer->mends = hello->mends;
-    peer->lua_bytes = hello->lua_bytes;
-    peer->state_bytes = hello->state_bytes;
-    peer->starved = (struct entry_part){hello->starved_at, hello->starved_part};
+    peer->hello.fingerprint = hello->build;
+    peer->hello.runtime = hello->runtime;
+    peer->hello.runtime_newest = hello->runtime_newest;
+    peer->hello.ending = hello->ending;
+    peer->hello.can_fetch = hello->mends;
+    peer->hello.lua_bytes = hello->lua_bytes;
+    peer->hello.state_bytes = hello->state_bytes;
+    peer->hello.starved = (struct entry_part){hello->starved_at, hello->starved_part};
     if (link->outgoing)
-        peer->complaint[0] = 0; /* both agree: the next complaint is new */
-    if (hello->formation >= peer->formation) {
-        peer->formation = hello->formation;
-        peer->set_hash = hello->set_hash;
+        peer->contact.complaint[0] = 0; /* both agree: the next complaint is new */
+    if (hello->formation >= peer->hello.formation) {
+        peer->hello.formation = hello->formation;
+        peer->hello.set_hash = hello->set_hash;
     }
     if (first && !link->outgoing)
         replace_older(replica, link);

@@ -50,10 +50,10 @@ node_id link_member(const struct link *link)
 
 static void add_run(struct replica *replica, size_t *count, const struct entry *entry)
 {
-    if (*count > 0 && replica->runs[*count - 1].term == entry->term)
+    if (*count > 0 && replica->links.runs[*count - 1].term == entry->term)
         return;
-    MEM_RESERVE(replica->runs, replica->runs_capacity, *count + 1);
-    replica->runs[(*count)++] = (struct raft_run){.first = entry->index, .term = entry->term};
+    MEM_RESERVE(replica->links.runs, replica->links.runs_capacity, *count + 1);
+    replica->links.runs[(*count)++] = (struct raft_run){.first = entry->index, .term = entry->term};
 }
 
 /* Holds this log against the sender's entry at (index, term); nothing more once they differ. */
@@ -115,22 +115,22 @@ static bool check_records(struct replica *replica, const struct message *message
 static void note_held(const struct replica *replica, struct peer *peer, const struct raft_message *message)
 {
     if (message->type != RAFT_APPEND_RESPONSE || !message->append_response.success || !replica_leads(replica) ||
-        message->term != replica->effects.term)
+        message->term != replica->core.effects.term)
         return;
     const raft_index match = message->append_response.match_index;
-    const raft_index commit = replica->effects.commit_index;
+    const raft_index commit = replica->core.effects.commit_index;
     const raft_index held = match < commit ? match : commit;
-    if (held <= peer->held)
+    if (held <= peer->directory.held)
         return;
-    peer->held = held;
-    peer->held_term = raft_term_at(replica->raft, held);
+    peer->directory.held = held;
+    peer->directory.held_term = raft_term_at(replica->core.raft, held);
 }
 
 /* One absurd message must not use up the terms: beyond half of them they rise by as much as elections can make them
  * rise. */
 static bool is_term_near(const struct replica *replica, raft_term term)
 {
-    return term <= RAFT_NUMBER_MAX / 2 || term <= replica->effects.term + TERMS_AT_ONCE;
+    return term <= RAFT_NUMBER_MAX / 2 || term <= replica->core.effects.term + TERMS_AT_ONCE;
 }
 
 static bool take_raft(struct replica *replica, struct link *link, const struct message *message)
@@ -139,7 +139,7 @@ static bool take_raft(struct replica *replica, struct link *link, const struct m
     struct raft_event event = {.type = RAFT_EVENT_MESSAGE};
     if (replica->repair.log != NULL && message->raft.from == link->peer)
         repair_overheard(replica, &message->raft);
-    if (replica->raft == NULL)
+    if (replica->core.raft == NULL)
         return true; /* it formed before us, and asks again */
     if (message->raft.from != link->peer || !is_term_near(replica, message->raft.term))
         return false;
@@ -155,20 +155,20 @@ static bool take_raft(struct replica *replica, struct link *link, const struct m
         (message->raft.type == RAFT_VOTE_RESPONSE || message->raft.type == RAFT_APPEND_RESPONSE))
         return true; /* its promises are not the member's */
     event.message.message = &message->raft;
-    event.message.runs = replica->runs;
+    event.message.runs = replica->links.runs;
     event.message.configurations = replica->configurations.incoming;
-    replica->incoming = message;
+    replica->core.incoming = message;
     replica_step(replica, &event);
-    replica->incoming = NULL;
-    if (replica->effects.contradicted != 0) {
-        link_end_contradicted(replica, link->peer, replica->effects.contradicted);
+    replica->core.incoming = NULL;
+    if (replica->core.effects.contradicted != 0) {
+        link_end_contradicted(replica, link->peer, replica->core.effects.contradicted);
         return false;
     }
-    if (replica->effects.lacked != 0)
-        return link_refuse_longer(replica, link, replica->effects.lacked);
+    if (replica->core.effects.lacked != 0)
+        return link_refuse_longer(replica, link, replica->core.effects.lacked);
     struct peer *peer = replica_peer(replica, link->peer);
     if (peer != NULL) {
-        peer->heard_at = replica->now.boot_ms;
+        peer->contact.heard_at = replica->now.boot_ms;
         note_held(replica, peer, &message->raft);
         if (message->raft.type == RAFT_APPEND_ENTRIES)
             members_heard_commit(replica, message->raft.append_entries.leader_commit);
@@ -176,9 +176,9 @@ static bool take_raft(struct replica *replica, struct link *link, const struct m
         disk_space_heard(replica, peer, message);
     }
     if ((message->raft.type == RAFT_APPEND_ENTRIES || message->raft.type == RAFT_INSTALL_SNAPSHOT) &&
-        message->raft.term == replica->effects.term)
+        message->raft.term == replica->core.effects.term)
         members_heard_leader(replica);
-    if (message->raft.type == RAFT_INSTALL_SNAPSHOT && replica->effects.snapshot_offered)
+    if (message->raft.type == RAFT_INSTALL_SNAPSHOT && replica->core.effects.snapshot_offered)
         snapshot_receive_offered(replica, link->peer, &message->snapshot);
     return true;
 }
@@ -219,13 +219,13 @@ static void take_forwarded(struct replica *replica, struct link *link, const str
 static void end_as_removed(struct replica *replica, raft_index configuration)
 {
     const bool missed_it = replica->membership.removed_at == 0;
-    for (uint32_t i = 0; missed_it && i < replica->requests_capacity && replica->requests_count > 0; i++) {
-        const enum request_state state = replica->requests[i].state;
+    for (uint32_t i = 0; missed_it && i < replica->requests.capacity && replica->requests.count > 0; i++) {
+        const enum request_state state = replica->requests.slots[i].state;
         if (state == REQUEST_FORWARDED)
-            forward_doubt(replica, &replica->requests[i]);
+            forward_doubt(replica, &replica->requests.slots[i]);
         else if (state == REQUEST_PROPOSED || state == REQUEST_READING || state == REQUEST_TRANSFER ||
                  state == REQUEST_FORWARDED)
-            request_fail(replica, &replica->requests[i], ERROR_NO_LEADER,
+            request_fail(replica, &replica->requests.slots[i], ERROR_NO_LEADER,
                          "this node was removed from the cluster; ask another");
     }
     members_leave(replica, configuration);
@@ -271,8 +271,8 @@ static bool take_message(struct replica *replica, struct link *link, const struc
         char why[256];
         const struct slice text = message->goodbye.text;
         snprintf(why, sizeof why, "%.*s", (int)(text.size < 250 ? text.size : 250), (const char *)text.data);
-        if (peer != NULL && strcmp(peer->complaint, why) != 0) {
-            memcpy(peer->complaint, why, sizeof why);
+        if (peer != NULL && strcmp(peer->contact.complaint, why) != 0) {
+            memcpy(peer->contact.complaint, why, sizeof why);
             LOG(LOG_WARN, "link", "node %llu refused this node: %s", (unsigned long long)link->peer, why);
         }
         if (peer == NULL || !message->goodbye.end || replica->membership.left || !members_may_end(replica))
@@ -285,7 +285,7 @@ static bool take_message(struct replica *replica, struct link *link, const struc
     }
     if (!link->agreed || link->outgoing)
         return false;
-    const bool formed = replica->raft != NULL || replica->repair.log != NULL;
+    const bool formed = replica->core.raft != NULL || replica->repair.log != NULL;
     if (formed && message->type == MESSAGE_SNAPSHOT_PIECE)
         return link->bulk && snapshot_receive_piece(replica, message);
     if (message->type == MESSAGE_RAFT)
@@ -294,7 +294,7 @@ static bool take_message(struct replica *replica, struct link *link, const struc
         snapshot_send_pulled(replica, replica_peer(replica, link->peer), &message->pull);
         return true;
     }
-    if (replica->raft != NULL && take_later(replica, link, message))
+    if (replica->core.raft != NULL && take_later(replica, link, message))
         return true;
     if (message->type == MESSAGE_FETCH && message->fetch.answer)
         repair_answered(replica, link->peer, message);
@@ -342,13 +342,12 @@ struct link *link_opened(struct replica *replica, node_id peer, bool bulk, void 
 {
     replica->now = now;
     struct link *link = mem_zalloc(1, sizeof *link);
-    link->replica = replica;
     link->context = context;
     link->peer = peer;
     link->outgoing = peer != 0;
     link->bulk = bulk;
-    link->next = replica->links;
-    replica->links = link;
+    link->next = replica->links.first;
+    replica->links.first = link;
     if (link->outgoing)
         link_say_hello(replica, link);
     return link;
@@ -360,18 +359,18 @@ static void forget_unpinned(struct replica *replica, node_id id)
     struct peer *peer = replica_peer(replica, id);
     if (peer == NULL || replica->identity.formation != FORMATION_NEW)
         return;
-    for (const struct link *link = replica->links; link != NULL; link = link->next)
+    for (const struct link *link = replica->links.first; link != NULL; link = link->next)
         if (link->peer == id && link->agreed)
             return;
     peer->member.incarnation = 0;
-    peer->formation = FORMATION_NEW;
-    peer->set_hash = 0;
+    peer->hello.formation = FORMATION_NEW;
+    peer->hello.set_hash = 0;
 }
 
 /* Whether the node has a link to this one, on which its answers come. */
 static bool is_heard(const struct replica *replica, node_id id)
 {
-    for (const struct link *link = replica->links; link != NULL; link = link->next)
+    for (const struct link *link = replica->links.first; link != NULL; link = link->next)
         if (link->peer == id && link->agreed && !link->outgoing && !link->bulk && !link->closing)
             return true;
     return false;
@@ -380,15 +379,15 @@ static bool is_heard(const struct replica *replica, node_id id)
 void link_closed(struct replica *replica, struct link *link, struct replica_time now)
 {
     replica->now = now;
-    struct link **at = &replica->links;
+    struct link **at = &replica->links.first;
     while (*at != link)
         at = &(*at)->next;
     *at = link->next;
     struct peer *peer = link->peer != 0 ? replica_peer(replica, link->peer) : NULL;
     if (link->bulk) {
         snapshot_send_bulk_closed(replica, link);
-    } else if (peer != NULL && peer->out == link) {
-        peer->out = NULL;
+    } else if (peer != NULL && peer->contact.out == link) {
+        peer->contact.out = NULL;
         struct raft_event event = {.type = RAFT_EVENT_PEER_DOWN, .peer = {.peer = link->peer}};
         replica_step(replica, &event);
         request_link_lost(replica, link->peer, is_heard(replica, link->peer));
@@ -402,9 +401,9 @@ void link_closed(struct replica *replica, struct link *link, struct replica_time
 
 void link_free_all(struct replica *replica)
 {
-    while (replica->links != NULL) {
-        struct link *next = replica->links->next;
-        mem_free(replica->links);
-        replica->links = next;
+    while (replica->links.first != NULL) {
+        struct link *next = replica->links.first->next;
+        mem_free(replica->links.first);
+        replica->links.first = next;
     }
 }

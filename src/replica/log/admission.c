@@ -16,26 +16,26 @@ static const char copy_fails[] =
 
 /* Entries that wait to be applied are counted from an earlier end of the log. Once the entry there is applied, they are
  * counted from the present end. */
-static const struct earlier_end *unapplied_since(struct replica *replica)
+static const struct log_position *unapplied_since(struct replica *replica)
 {
-    struct earlier_end *since = &replica->unapplied_since;
-    if (replica->applied >= since->index || replica->applied == replica->last_index)
-        *since = (struct earlier_end){
-            .index = replica->last_index, .appended = replica->cache.appended, .at = replica->now.boot_ms};
+    struct log_position *since = &replica->log.unapplied_since;
+    if (replica->applier.applied >= since->index || replica->applier.applied == replica->log.last_index)
+        *since = (struct log_position){
+            .index = replica->log.last_index, .appended = replica->log.cache.appended, .at = replica->now.boot_ms};
     return since;
 }
 
 /* Too much waits to be applied: `bytes_max`, or as many entries as requests may be in progress. No more than twice that
  * ever waits, and nothing is refused while less does. */
-static bool machine_is_behind(const struct replica *replica, const struct earlier_end *since, size_t bytes_max)
+static bool machine_is_behind(const struct replica *replica, const struct log_position *since, size_t bytes_max)
 {
-    return replica->cache.appended - since->appended + replica->batch_bytes.size >= bytes_max ||
-           replica->last_index + replica->batch_count >= since->index + REPLICA_REQUESTS_MAX;
+    return replica->log.cache.appended - since->appended + replica->proposals.bytes.size >= bytes_max ||
+           replica->log.last_index + replica->proposals.count >= since->index + REPLICA_REQUESTS_MAX;
 }
 
 /* The entries before this request have waited longer than the request can wait. It would run after its client has given
  * up, and delay others. */
-static bool comes_too_late(const struct replica *replica, const struct earlier_end *since,
+static bool comes_too_late(const struct replica *replica, const struct log_position *since,
                            const struct pending *request)
 {
     const uint64_t now = replica->now.boot_ms;
@@ -43,21 +43,21 @@ static bool comes_too_late(const struct replica *replica, const struct earlier_e
 }
 
 /* The entries that wait are durable here, and have not been committed for an election time-out. */
-static bool majority_lags(const struct replica *replica, const struct earlier_end *since)
+static bool majority_lags(const struct replica *replica, const struct log_position *since)
 {
-    return replica->effects.commit_index < since->index && since->index <= replica->persisted_index &&
-           replica->now.boot_ms >= since->at + replica->raft_options.election_timeout_ms;
+    return replica->core.effects.commit_index < since->index && since->index <= replica->log.persisted_index &&
+           replica->now.boot_ms >= since->at + replica->core.options.election_timeout_ms;
 }
 
 static const char *why_refused(struct replica *replica, const struct pending *request)
 {
-    const size_t cached = replica->cache.bytes_max;
+    const size_t cached = replica->log.cache.bytes_max;
     const size_t bytes_max = cached > BACKLOG_BYTES_LEAST ? cached : BACKLOG_BYTES_LEAST;
-    const size_t batch = replica->batch_bytes.size;
-    const struct earlier_end *since = unapplied_since(replica);
+    const size_t batch = replica->proposals.bytes.size;
+    const struct log_position *since = unapplied_since(replica);
     const bool is_full = disk_space_is_full(replica, batch);
-    if (replica->backlog_bytes + batch >= bytes_max ||
-        replica->last_index - replica->persisted_index >= UNCOMMITTED_MAX)
+    if (replica->log.backlog_bytes + batch >= bytes_max ||
+        replica->log.last_index - replica->log.persisted_index >= UNCOMMITTED_MAX)
         return "the leader's disk is behind: too much waits to be written; try again";
     if (is_full && disk_space_copy_fails(replica))
         return copy_fails;

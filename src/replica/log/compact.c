@@ -18,7 +18,7 @@ void compact_init(struct replica *replica, struct storage *storage)
 void compact_check_invariants(const struct replica *replica)
 {
     CHECK(replica->compaction.index <= snapshots_newest(&replica->snapshots)->index);
-    CHECK(replica->compaction.index <= replica->last_index);
+    CHECK(replica->compaction.index <= replica->log.last_index);
 }
 
 static raft_index most(raft_index left, raft_index right)
@@ -29,8 +29,8 @@ static raft_index most(raft_index left, raft_index right)
 /* Lowers `index` so that the entries stay which followers need after their snapshot transfers. */
 static raft_index keep_for_followers(const struct replica *replica, raft_index index)
 {
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        raft_index pin = replica->peers[i].send.pin;
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        raft_index pin = replica->peers.list[i].send.pin;
         if (pin != 0 && pin < index)
             index = pin;
     }
@@ -44,7 +44,7 @@ static raft_index last_unneeded(const struct replica *replica)
     const raft_index snapshot = snapshots_newest(&replica->snapshots)->index;
     const uint64_t keep = replica->snapshots.options.keep;
     /* A node without a state has no snapshot to send instead, and the only node with a state may lack the entries. */
-    if (replica->rebuilding.lost && !budget->tight)
+    if (replica->rebuild.lost && !budget->tight)
         return 0;
     /* Until it has met a leader, the node may find that the others contradict these entries, and stop. It needs the
      * entries to find that again at each start. */
@@ -69,9 +69,9 @@ static void submit(struct replica *replica)
 static bool is_durable(const struct replica *replica, raft_index index)
 {
     struct raft_status status;
-    if (index > replica->persisted_index)
+    if (index > replica->log.persisted_index)
         return false;
-    raft_get_status(replica->raft, &status);
+    raft_get_status(replica->core.raft, &status);
     return index <= status.durable_index;
 }
 
@@ -82,7 +82,7 @@ void compact_turn(struct replica *replica)
     if (measurement != NULL)
         log_submit(replica, measurement);
     const raft_index index = last_unneeded(replica);
-    if (compaction->leftovers && !compaction->running && !replica->stopping) {
+    if (compaction->leftovers && !compaction->running && !replica->shutdown.stopping) {
         compaction->leftovers = false;
         submit(replica);
     }
@@ -90,7 +90,7 @@ void compact_turn(struct replica *replica)
         !is_durable(replica, index))
         return;
     compaction->index = index;
-    cache_forget(&replica->cache, index);
+    cache_forget(&replica->log.cache, index);
     struct raft_event event = {.type = RAFT_EVENT_COMPACTED, .compacted = {.index = index}};
     replica_step(replica, &event);
     submit(replica);
@@ -101,7 +101,7 @@ void compact_installed(struct replica *replica, raft_index index)
     if (index <= replica->compaction.index)
         return;
     replica->compaction.index = index;
-    cache_forget(&replica->cache, index);
+    cache_forget(&replica->log.cache, index);
     if (!replica->compaction.running)
         submit(replica);
 }
@@ -123,12 +123,12 @@ void compact_done(struct replica *replica, const struct log_job *job)
 
 void compact_retry(struct replica *replica)
 {
-    if (replica->compaction.failed && !replica->compaction.running && !replica->stopping)
+    if (replica->compaction.failed && !replica->compaction.running && !replica->shutdown.stopping)
         submit(replica);
 }
 
 void replica_look_at_room(struct replica *replica)
 {
-    if (replica->disk_space.measured && !replica->disk_space.looking && !replica->stopping)
+    if (replica->disk_space.measured && !replica->disk_space.looking && !replica->shutdown.stopping)
         log_submit(replica, disk_space_look(replica));
 }

@@ -1,7 +1,7 @@
 /* replica/log/core_step.h - the one place where the core is stepped (raft/raft.h).
  *
  * The core's writes go to the log at once; its messages wait in the outbox for the end of the turn. Other folders
- * handle its effects on members, leadership, transfers and reads: replica->told passes them on (replica/replica.c)
+ * handle its effects on members, leadership, transfers and reads: replica->core.on_effects passes them on (replica/replica.c)
  * before replica_step returns. So this folder does not depend on those, and the caller of replica_step finds all
  * effects carried out.
  *
@@ -14,7 +14,7 @@
 
 struct outbox;
 
-/* Gives the core an event, and carries out its effects. They stay in replica->effects until the next step. */
+/* Gives the core an event, and carries out its effects. They stay in replica->core.effects until the next step. */
 void replica_step(struct replica *replica, struct raft_event *event);
 
 /* Lets this node campaign as before step_aside (replica/state/step_aside.h), unless it is parked. True: it was held back

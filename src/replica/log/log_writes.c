@@ -19,16 +19,16 @@
 
 void log_submit(struct replica *replica, struct log_job *job)
 {
-    replica->log_jobs++;
+    replica->log.jobs++;
     replica->env.log(replica->env.context, job);
 }
 
 static struct log_job *queue_pop(struct replica *replica)
 {
-    struct log_job *job = replica->queue_first;
-    replica->queue_first = job->next;
-    if (replica->queue_first == NULL)
-        replica->queue_last = NULL;
+    struct log_job *job = replica->log.queue_first;
+    replica->log.queue_first = job->next;
+    if (replica->log.queue_first == NULL)
+        replica->log.queue_last = NULL;
     job->next = NULL;
     job->write.records = job->parts;
     return job;
@@ -36,9 +36,9 @@ static struct log_job *queue_pop(struct replica *replica)
 
 static void note_out(struct replica *replica, struct log_job *job)
 {
-    replica->write_out = job;
-    replica->write_since = replica->now.boot_ms;
-    replica->hang_reported = false;
+    replica->log.write_out = job;
+    replica->log.write_since = replica->now.boot_ms;
+    replica->log.hang_reported = false;
 }
 
 /* True if the thread may begin this write before the replica knows that the last one is durable. Writes that change which
@@ -46,59 +46,60 @@ static void note_out(struct replica *replica, struct log_job *job)
  * not published, the log has no place for them. */
 static bool may_offer(const struct replica *replica, const struct log_job *job)
 {
-    return replica->env.log_next != NULL && replica->write_next == NULL && replica->write_out->publish == 0 &&
-           job->write.cut_from == 0 && !job->write.reset && job->publish == 0;
+    return replica->env.log_next != NULL && replica->log.write_next == NULL &&
+           replica->log.write_out->publish == 0 && job->write.cut_from == 0 && !job->write.reset &&
+           job->publish == 0;
 }
 
 void log_submit_write(struct replica *replica)
 {
-    if (replica->queue_first == NULL)
+    if (replica->log.queue_first == NULL)
         return;
-    if (replica->write_out == NULL) {
+    if (replica->log.write_out == NULL) {
         note_out(replica, queue_pop(replica));
-        log_submit(replica, replica->write_out);
-    } else if (may_offer(replica, replica->queue_first)) {
-        replica->write_next = queue_pop(replica);
-        replica->log_jobs++;
-        replica->env.log_next(replica->env.context, replica->write_next);
+        log_submit(replica, replica->log.write_out);
+    } else if (may_offer(replica, replica->log.queue_first)) {
+        replica->log.write_next = queue_pop(replica);
+        replica->log.jobs++;
+        replica->env.log_next(replica->env.context, replica->log.write_next);
     }
 }
 
 /* Puts the offered write back to the head of the queue, unless the thread has begun it. */
 static void take_back(struct replica *replica)
 {
-    struct log_job *job = replica->write_next;
+    struct log_job *job = replica->log.write_next;
     if (job == NULL || !replica->env.log_back(replica->env.context))
         return;
-    replica->write_next = NULL;
-    replica->log_jobs--;
-    job->next = replica->queue_first;
-    replica->queue_first = job;
-    if (replica->queue_last == NULL)
-        replica->queue_last = job;
+    replica->log.write_next = NULL;
+    replica->log.jobs--;
+    job->next = replica->log.queue_first;
+    replica->log.queue_first = job;
+    if (replica->log.queue_last == NULL)
+        replica->log.queue_last = job;
 }
 
 /* The job that takes the next write: the youngest that waits, if it may be added to. */
 static struct log_job *open_job(struct replica *replica, bool cut)
 {
-    if (replica->queue_last == NULL && !cut)
+    if (replica->log.queue_last == NULL && !cut)
         take_back(replica);
-    struct log_job *job = replica->queue_last;
+    struct log_job *job = replica->log.queue_last;
     if (job != NULL && !cut && job->bytes < LOG_JOB_BYTES_MAX)
         return job;
     job = job_memory_log(replica, LOG_JOB_WRITE);
-    if (replica->queue_last != NULL)
-        replica->queue_last->next = job;
+    if (replica->log.queue_last != NULL)
+        replica->log.queue_last->next = job;
     else
-        replica->queue_first = job;
-    replica->queue_last = job;
+        replica->log.queue_first = job;
+    replica->log.queue_last = job;
     return job;
 }
 
 /* Gives the job the youngest chunk of the cache, and notes what its entries say. */
 static void add_records(struct replica *replica, struct log_job *job, raft_index first, raft_index last)
 {
-    struct chunk *chunk = cache_find(&replica->cache, first);
+    struct chunk *chunk = cache_find(&replica->log.cache, first);
     CHECK(chunk != NULL);
     CHECK_EQ(chunk->first, first);
     CHECK_EQ(chunk->last, last);
@@ -106,30 +107,31 @@ static void add_records(struct replica *replica, struct log_job *job, raft_index
     for (struct slice rest = buffer_slice(&chunk->bytes); rest.size > 0;
          rest.data += entry.size, rest.size -= entry.size) {
         CHECK(entry_peek(rest, &entry) == STATUS_OK);
-        chains_put(&replica->chains, entry.index, entry.chain);
+        chains_put(&replica->log.chains, entry.index, entry.chain);
         (entry.kind == ENTRY_TIME ? clock_set : clock_seen)(replica, entry.stamp_ms);
         log_note(replica, &entry);
     }
-    replica->last_index = last;
-    replica->last_chain = entry.chain;
+    replica->log.last_index = last;
+    replica->log.last_chain = entry.chain;
     if (job->write.records_count == 0)
         job->write.first = first;
     job->write.last = last;
     log_job_add(job, chunk, chunk_records(chunk, first, last));
-    replica->backlog_bytes += job->parts[job->write.records_count - 1].size;
+    replica->log.backlog_bytes += job->parts[job->write.records_count - 1].size;
 }
 
 /* Puts an entry that this node makes into the cache. */
 static void make_record(struct replica *replica, struct entry *entry)
 {
-    struct chunk *chunk = cache_begin(&replica->cache, entry->index, entry->index, entry_size(entry->payload.size));
-    entry_encode(&chunk->bytes, entry, replica->last_chain);
-    cache_end(&replica->cache, chunk);
+    struct chunk *chunk =
+        cache_begin(&replica->log.cache, entry->index, entry->index, entry_size(entry->payload.size));
+    entry_encode(&chunk->bytes, entry, replica->log.last_chain);
+    cache_end(&replica->log.cache, chunk);
 }
 
 static void make_noop(struct replica *replica, const struct raft_write *write)
 {
-    replica->unapplied_since.index = 0; /* what waited when this node led before tells nothing of now */
+    replica->log.unapplied_since.index = 0; /* what waited when this node led before tells nothing of now */
     clock_lead(replica);
     struct entry entry = {
         .index = write->first, .term = write->append_term, .stamp_ms = clock_stamp(replica), .kind = ENTRY_NOOP};
@@ -160,7 +162,7 @@ static void take_records(struct replica *replica, const struct raft_write *write
         if (entry.index >= write->first)
             break;
     }
-    (void)cache_append(&replica->cache, rest, write->first, write->last);
+    (void)cache_append(&replica->log.cache, rest, write->first, write->last);
 }
 
 /* A snapshot takes its place in the log (§7): its file counts from this write on. Reset: nothing of the log fits it. */
@@ -176,16 +178,16 @@ static void take_base(struct replica *replica, struct log_job *job, const struct
     job->write.reset = true;
     job->write.base =
         (struct storage_base){.index = write->base_index, .term = write->base_term, .chain = head->chain};
-    chains_reset(&replica->chains, write->base_index, head->chain);
-    cache_close(&replica->cache);
+    chains_reset(&replica->log.chains, write->base_index, head->chain);
+    cache_close(&replica->log.cache);
     skip_cut(replica, 1);
     log_cut_notes(replica, write->base_index);
-    replica->last_token = write->base_index; /* the snapshot may change tokens */
-    replica->last_index = write->base_index;
-    replica->last_chain = head->chain;
+    replica->notes.last_token = write->base_index; /* the snapshot may change tokens */
+    replica->log.last_index = write->base_index;
+    replica->log.last_chain = head->chain;
     clock_set(replica, head->stamp_ms);
-    if (replica->persisted_index > write->base_index)
-        replica->persisted_index = write->base_index;
+    if (replica->log.persisted_index > write->base_index)
+        replica->log.persisted_index = write->base_index;
 }
 
 void log_take_effects(struct replica *replica, const struct raft_write *write, const struct message *message)
@@ -201,21 +203,21 @@ void log_take_effects(struct replica *replica, const struct raft_write *write, c
     }
     if (write->cut_from != 0) {
         job->write.cut_from = write->cut_from;
-        cache_cut(&replica->cache, write->cut_from);
+        cache_cut(&replica->log.cache, write->cut_from);
         skip_cut(replica, write->cut_from);
         log_cut_notes(replica, write->cut_from - 1);
         members_cut(replica, write->cut_from);
-        replica->last_index = write->cut_from - 1;
-        if (replica->persisted_index >= write->cut_from)
-            replica->persisted_index = write->cut_from - 1;
+        replica->log.last_index = write->cut_from - 1;
+        if (replica->log.persisted_index >= write->cut_from)
+            replica->log.persisted_index = write->cut_from - 1;
     }
     if (write->base_index != 0)
         take_base(replica, job, write);
     if (write->source == RAFT_APPEND_NONE)
         return;
     /* Entries behind a cut of an older chunk can leave the cache with a gap at its end: it begins anew then. */
-    if (replica->cache.count > 0 && cache_last(&replica->cache) + 1 != write->first)
-        cache_close(&replica->cache);
+    if (replica->log.cache.count > 0 && cache_last(&replica->log.cache) + 1 != write->first)
+        cache_close(&replica->log.cache);
     if (write->source == RAFT_APPEND_NOOP)
         make_noop(replica, write);
     else if (write->source == RAFT_APPEND_CONFIGURATION)
@@ -229,17 +231,17 @@ void log_take_effects(struct replica *replica, const struct raft_write *write, c
 
 void log_write_formation(struct replica *replica)
 {
-    struct entry entry = {.index = replica->formed_at,
-                          .term = replica->formed_in,
-                          .stamp_ms = replica->stamp,
+    struct entry entry = {.index = replica->formation.formed_at,
+                          .term = replica->formation.formed_in,
+                          .stamp_ms = replica->clock.stamp,
                           .kind = ENTRY_CONFIGURATION,
-                          .payload = buffer_slice(&replica->set)};
+                          .payload = buffer_slice(&replica->formation.set)};
     make_record(replica, &entry);
     struct log_job *job = open_job(replica, false);
     job->write.vote = true;
     job->write.term = entry.term;
     add_records(replica, job, entry.index, entry.index);
-    replica->formation_writing = true;
+    replica->log.formation_writing = true;
     log_submit_write(replica);
 }
 
@@ -250,7 +252,7 @@ static void submit_identity(struct replica *replica, bool drop_bundles, bool dro
     job->identity = replica->identity;
     job->drop_bundles = drop_bundles;
     job->drop_moved = drop_moved;
-    replica->identity_saving++;
+    replica->log.identity_saving++;
     log_submit(replica, job);
 }
 
@@ -268,41 +270,42 @@ void log_written(struct replica *replica, const struct log_job *job)
 {
     recorder_written(replica);
     take_back(replica);
-    note_out(replica, replica->write_next); /* the thread has begun it; NULL: none */
-    replica->write_next = NULL;
-    replica->written_at = replica->now.boot_ms;
-    replica->backlog_bytes -= job->bytes;
+    note_out(replica, replica->log.write_next); /* the thread has begun it; NULL: none */
+    replica->log.write_next = NULL;
+    replica->log.written_at = replica->now.boot_ms;
+    replica->log.backlog_bytes -= job->bytes;
     if (job->write.records_count > 0)
-        replica->persisted_index = job->write.last < replica->last_index ? job->write.last : replica->last_index;
+        replica->log.persisted_index =
+            job->write.last < replica->log.last_index ? job->write.last : replica->log.last_index;
     if (job->write.reset)
-        replica->persisted_index =
+        replica->log.persisted_index =
             job->write.records_count > 0 ? job->write.last : job->write.base.index; /* nothing before it is there */
-    for (const struct log_job *next = replica->queue_first; next != NULL; next = next->next)
-        if (next->write.cut_from != 0 && replica->persisted_index >= next->write.cut_from)
-            replica->persisted_index = next->write.cut_from - 1; /* the entries there will be replaced */
+    for (const struct log_job *next = replica->log.queue_first; next != NULL; next = next->next)
+        if (next->write.cut_from != 0 && replica->log.persisted_index >= next->write.cut_from)
+            replica->log.persisted_index = next->write.cut_from - 1; /* the entries there will be replaced */
 }
 
 void log_write_refused(struct replica *replica, struct log_job *job)
 {
-    if (job != replica->write_out) { /* the thread began it behind the one that was refused first */
+    if (job != replica->log.write_out) { /* the thread began it behind the one that was refused first */
         log_job_free(job);
         return;
     }
     take_back(replica);
-    replica->write_next = NULL;
-    job->next = replica->queue_first;
-    replica->queue_first = job;
-    if (replica->queue_last == NULL)
-        replica->queue_last = job;
+    replica->log.write_next = NULL;
+    job->next = replica->log.queue_first;
+    replica->log.queue_first = job;
+    if (replica->log.queue_last == NULL)
+        replica->log.queue_last = job;
 }
 
 bool log_is_stuck(const struct replica *replica)
 {
-    return replica->write_out != NULL && replica->write_out == replica->queue_first;
+    return replica->log.write_out != NULL && replica->log.write_out == replica->log.queue_first;
 }
 
 bool log_find_chain(const struct replica *replica, raft_index index, raft_term term, uint64_t *chain)
 {
-    return index > 0 && index <= replica->last_index && raft_term_at(replica->raft, index) == term &&
-           chains_find(&replica->chains, index, chain);
+    return index > 0 && index <= replica->log.last_index && raft_term_at(replica->core.raft, index) == term &&
+           chains_find(&replica->log.chains, index, chain);
 }

@@ -21,31 +21,31 @@ enum {
 static bool note_is_due(const struct replica *replica)
 {
     const uint64_t now = replica->now.boot_ms;
-    if (replica->effects.commit_index <= replica->noted)
+    if (replica->core.effects.commit_index <= replica->log.noted)
         return false;
-    return now >= replica->noted_at + NOTE_MS ||
-           (replica->distrusts_log_end && replica->written_at == 0 && now >= replica->idle_since + IDLE_MS &&
-            committed_now(replica).index > replica->noted);
+    return now >= replica->log.noted_at + NOTE_MS ||
+           (replica->config.distrusts_log_end && replica->log.written_at == 0 &&
+            now >= replica->log.idle_since + IDLE_MS && committed_now(replica).index > replica->log.noted);
 }
 
 /* Marks the end of an idle log, and now and then notes how far it is committed. */
 static void mark(struct replica *replica)
 {
     const uint64_t now = replica->now.boot_ms;
-    const bool written = replica->written_at != 0 && now >= replica->written_at + MARK_MS;
+    const bool written = replica->log.written_at != 0 && now >= replica->log.written_at + MARK_MS;
     const bool note = note_is_due(replica);
-    if (replica->write_out != NULL || replica->marking || !(written || note))
+    if (replica->log.write_out != NULL || replica->log.marking || !(written || note))
         return;
     struct log_job *job = job_memory_log(replica, LOG_JOB_MARK);
-    replica->marking = true;
+    replica->log.marking = true;
     if (written) {
-        replica->idle_since = replica->written_at;
-        replica->written_at = 0;
+        replica->log.idle_since = replica->log.written_at;
+        replica->log.written_at = 0;
     }
     if (note) {
         job->committed = committed_now(replica);
-        replica->noted = job->committed.index;
-        replica->noted_at = now;
+        replica->log.noted = job->committed.index;
+        replica->log.noted_at = now;
     }
     log_submit(replica, job);
 }
@@ -55,37 +55,37 @@ static void mark(struct replica *replica)
 static void forget_read(struct replica *replica, size_t kept)
 {
     struct raft_status status;
-    if (replica->cache.bytes <= kept || replica->raft == NULL)
+    if (replica->log.cache.bytes <= kept || replica->core.raft == NULL)
         return;
-    raft_get_status(replica->raft, &status);
-    raft_index index = replica->apply_next - 1;
-    if (replica->persisted_index < index)
-        index = replica->persisted_index;
+    raft_get_status(replica->core.raft, &status);
+    raft_index index = replica->applier.next - 1;
+    if (replica->log.persisted_index < index)
+        index = replica->log.persisted_index;
     for (size_t i = 0; i < status.peers_count; i++)
         if (status.peers[i].match_index < index)
             index = status.peers[i].match_index;
-    cache_shrink(&replica->cache, index, kept);
+    cache_shrink(&replica->log.cache, index, kept);
 }
 
 size_t log_rest(struct replica *replica)
 {
-    const size_t before = replica->cache.bytes;
-    forget_read(replica, replica->cache.bytes_max / REST_PART);
-    chains_forget(&replica->chains, replica->compaction.index);
+    const size_t before = replica->log.cache.bytes;
+    forget_read(replica, replica->log.cache.bytes_max / REST_PART);
+    chains_forget(&replica->log.chains, replica->compaction.index);
     job_memory_free_spares(replica);
-    return before - replica->cache.bytes + cache_free_spares(&replica->cache);
+    return before - replica->log.cache.bytes + cache_free_spares(&replica->log.cache);
 }
 
 void log_maintain(struct replica *replica)
 {
-    forget_read(replica, replica->cache.bytes_max / READ_PART);
+    forget_read(replica, replica->log.cache.bytes_max / READ_PART);
     log_submit_write(replica);
     log_send_wanted(replica);
     mark(replica);
-    uint64_t bound = replica->raft_options.election_timeout_ms;
-    if (replica->write_out != NULL && !replica->hang_reported && replica->raft != NULL &&
-        replica->now.boot_ms - replica->write_since > bound) {
-        replica->hang_reported = true;
+    uint64_t bound = replica->core.options.election_timeout_ms;
+    if (replica->log.write_out != NULL && !replica->log.hang_reported && replica->core.raft != NULL &&
+        replica->now.boot_ms - replica->log.write_since > bound) {
+        replica->log.hang_reported = true;
         LOG(LOG_WARN, "log", "the disk has not answered a write for %llu ms%s", (unsigned long long)bound,
             replica_leads(replica) ? ": this leader steps down" : "");
         if (!replica_leads(replica))

@@ -24,14 +24,14 @@ static void note_skip(struct replica *replica, const struct entry *entry)
     struct skip skip = {.at = entry->index};
     if (entry->kind != ENTRY_SKIP || !skip_read(entry->payload, &skip.names, &skip.part))
         return;
-    MEM_RESERVE(replica->skips, replica->skips_capacity, replica->skips_count + 1);
-    replica->skips[replica->skips_count++] = skip;
+    MEM_RESERVE(replica->skips.list, replica->skips.capacity, replica->skips.count + 1);
+    replica->skips.list[replica->skips.count++] = skip;
 }
 
 void skip_cut(struct replica *replica, raft_index from)
 {
-    while (replica->skips_count > 0 && replica->skips[replica->skips_count - 1].at >= from)
-        replica->skips_count--;
+    while (replica->skips.count > 0 && replica->skips.list[replica->skips.count - 1].at >= from)
+        replica->skips.count--;
 }
 
 /* A start does not look for deploys in the log. So the first entry of a term stands for all before it. */
@@ -47,32 +47,33 @@ void log_note(struct replica *replica, const struct entry *entry)
     else if (entry->kind == ENTRY_CONFIGURATION)
         members_note(replica, entry);
     else if (entry->kind == ENTRY_TOKEN)
-        replica->last_token = entry->index;
+        replica->notes.last_token = entry->index;
     else if (may_change_code(entry))
-        replica->last_code = entry->index;
+        replica->notes.last_code = entry->index;
 }
 
 void log_cut_notes(struct replica *replica, raft_index last)
 {
-    if (replica->last_token_at_start > last)
-        replica->last_token_at_start = last;
-    if (replica->last_token > last)
-        replica->last_token = last;
+    if (replica->notes.last_token_at_start > last)
+        replica->notes.last_token_at_start = last;
+    if (replica->notes.last_token > last)
+        replica->notes.last_token = last;
 }
 
 void log_restore_notes(struct replica *replica, struct storage *storage)
 {
     struct buffer bytes = {0};
     raft_index base = storage_base(storage).index;
-    raft_index next = storage_next_notable(storage, replica->applied > base ? replica->applied + 1 : base + 1);
-    replica->last_token = storage_last_token(storage);
-    replica->last_token_at_start = replica->last_token;
-    replica->tokens_unseen = replica->identity.joined && replica->last_index == 0;
+    raft_index next =
+        storage_next_notable(storage, replica->applier.applied > base ? replica->applier.applied + 1 : base + 1);
+    replica->notes.last_token = storage_last_token(storage);
+    replica->notes.last_token_at_start = replica->notes.last_token;
+    replica->access_control.tokens_unseen = replica->identity.joined && replica->log.last_index == 0;
     while (next != 0) {
         raft_index got = 0;
         struct entry entry;
         buffer_clear(&bytes);
-        if (storage_read(storage, next, replica->last_index, READ_BYTES_MAX, &bytes, &got) != STATUS_OK) {
+        if (storage_read(storage, next, replica->log.last_index, READ_BYTES_MAX, &bytes, &got) != STATUS_OK) {
             configurations_read_failed(replica, storage_why(storage));
             break;
         }

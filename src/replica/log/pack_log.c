@@ -31,7 +31,8 @@ void pack_log_turn(struct replica *replica)
     const struct space_budget *budget = &replica->disk_space.budget;
     struct log_packing *packing = &replica->packing;
     if (!replica->snapshots.options.packs || !(budget->wants_packing || packing->goes_on) || packing->out ||
-        replica->stopping || replica->effects.leader == 0 || replica->machine.runtime <= RUNTIME_FIRST)
+        replica->shutdown.stopping || replica->core.effects.leader == 0 ||
+        replica->machine.runtime <= RUNTIME_FIRST)
         return;
     struct log_job *job = mem_zalloc(1, sizeof *job);
     job->type = LOG_JOB_PACK;

@@ -12,22 +12,22 @@
 static void begin_proposal(struct replica *replica, uint64_t token, uint8_t kind)
 {
     _Static_assert(ENTRY_KINDS <= 32, "batch_kinds has a bit for each");
-    replica->batch_kinds |= 1U << kind;
-    MEM_RESERVE(replica->batch, replica->batch_capacity, replica->batch_count + 1);
-    replica->batch[replica->batch_count++] =
-        (struct proposal){.token = token, .kind = kind, .offset = replica->batch_bytes.size};
+    replica->proposals.kinds |= 1U << kind;
+    MEM_RESERVE(replica->proposals.list, replica->proposals.capacity, replica->proposals.count + 1);
+    replica->proposals.list[replica->proposals.count++] =
+        (struct proposal){.token = token, .kind = kind, .offset = replica->proposals.bytes.size};
 }
 
 static void end_proposal(struct replica *replica)
 {
-    struct proposal *proposal = &replica->batch[replica->batch_count - 1];
-    proposal->size = replica->batch_bytes.size - proposal->offset;
+    struct proposal *proposal = &replica->proposals.list[replica->proposals.count - 1];
+    proposal->size = replica->proposals.bytes.size - proposal->offset;
 }
 
 void requests_propose_own(struct replica *replica, uint8_t kind, struct slice payload)
 {
     begin_proposal(replica, UINT64_MAX, kind);
-    buffer_append(&replica->batch_bytes, payload.data, payload.size);
+    buffer_append(&replica->proposals.bytes, payload.data, payload.size);
     end_proposal(replica);
 }
 
@@ -41,7 +41,7 @@ static void proposed(struct pending *request)
 void requests_propose_host(struct replica *replica, struct pending *request, struct slice payload)
 {
     begin_proposal(replica, request_token(replica, request), request->host->kind);
-    buffer_append(&replica->batch_bytes, payload.data, payload.size);
+    buffer_append(&replica->proposals.bytes, payload.data, payload.size);
     end_proposal(replica);
     proposed(request);
 }
@@ -50,49 +50,37 @@ void requests_propose(struct replica *replica, struct pending *request)
 {
     begin_proposal(replica, request_token(replica, request), request->batch ? ENTRY_BATCH : ENTRY_COMMAND);
     if (!request->batch)
-        pack_text(&replica->batch_bytes, request_name(request));
-    buffer_append(&replica->batch_bytes, request_args(request).data, request_args(request).size);
-    buffer_append(&replica->batch_bytes, request_ticket(request).data, request_ticket(request).size);
+        pack_text(&replica->proposals.bytes, request_name(request));
+    buffer_append(&replica->proposals.bytes, request_args(request).data, request_args(request).size);
+    buffer_append(&replica->proposals.bytes, request_ticket(request).data, request_ticket(request).size);
     end_proposal(replica);
     proposed(request);
 }
 
 void requests_encode_batch(struct replica *replica, const struct raft_write *write)
 {
-    CHECK_EQ(write->last - write->first + 1, replica->batch_count);
+    CHECK_EQ(write->last - write->first + 1, replica->proposals.count);
     uint64_t stamp = clock_stamp(replica);
-    struct chunk *chunk = cache_begin(&replica->cache, write->first, write->last,
-                                      replica->batch_bytes.size + replica->batch_count * (ENTRY_HEADER_BYTES + 7));
-    for (size_t i = 0; i < replica->batch_count; i++) {
-        const struct proposal *proposal = &replica->batch[i];
+    struct chunk *chunk =
+        cache_begin(&replica->log.cache, write->first, write->last,
+                    replica->proposals.bytes.size + replica->proposals.count * (ENTRY_HEADER_BYTES + 7));
+    for (size_t i = 0; i < replica->proposals.count; i++) {
+        const struct proposal *proposal = &replica->proposals.list[i];
         if (proposal->kind == ENTRY_TIME)
             stamp = clock_of_voters(replica);
         struct entry entry = {.index = write->first + i,
                               .term = write->append_term,
                               .stamp_ms = stamp,
                               .kind = proposal->kind,
-                              .payload = slice_make(replica->batch_bytes.data + proposal->offset, proposal->size)};
-        entry_encode(&chunk->bytes, &entry, replica->last_chain);
-        replica->last_chain = entry.chain;
-        if (proposal->kind == ENTRY_MIGRATE) {
-            replica->migrate_index = entry.index;
-            replica->migrate_term = entry.term;
-        }
-        if (proposal->kind == ENTRY_DUE) {
-            replica->due_index = entry.index;
-            replica->due_term = entry.term;
-        }
-        if (proposal->kind == ENTRY_RUNTIME) {
-            replica->running.proposed = entry.index;
-            replica->running.proposed_in = entry.term;
-        }
-        if (proposal->kind == ENTRY_OBSERVATION) {
-            replica->observer.brought = entry.index;
-            replica->observer.brought_in = entry.term;
-        }
+                              .payload =
+                                  slice_make(replica->proposals.bytes.data + proposal->offset, proposal->size)};
+        entry_encode(&chunk->bytes, &entry, replica->log.last_chain);
+        replica->log.last_chain = entry.chain;
+        replica->proposals.last[proposal->kind].index = entry.index;
+        replica->proposals.last[proposal->kind].term = entry.term;
         struct pending *request = request_of(replica, proposal->token);
         if (request != NULL)
             request_has_entry(replica, request, entry.index, entry.term);
     }
-    cache_end(&replica->cache, chunk);
+    cache_end(&replica->log.cache, chunk);
 }

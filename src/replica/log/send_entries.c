@@ -41,7 +41,7 @@ static raft_index attach(struct replica *replica, raft_index first, raft_index l
     *count = 0;
     *bytes = 0;
     while (next <= last && *count < ATTACH_PARTS_MAX) {
-        const struct chunk *chunk = cache_find(&replica->cache, next);
+        const struct chunk *chunk = cache_find(&replica->log.cache, next);
         if (chunk == NULL)
             break;
         raft_index until = chunk->last < last ? chunk->last : last;
@@ -66,8 +66,8 @@ static raft_index attach(struct replica *replica, raft_index first, raft_index l
  * counts, for it asks anew after a loss or a refusal, while an earlier one may still wait for the disk. */
 static void want(struct peer *peer, const struct raft_message *raft)
 {
-    peer->append_blocked = true;
-    peer->blocked_append = *raft;
+    peer->replication.append_blocked = true;
+    peer->replication.blocked_append = *raft;
 }
 
 void log_send_append(struct replica *replica, struct raft_message *raft)
@@ -75,16 +75,16 @@ void log_send_append(struct replica *replica, struct raft_message *raft)
     struct raft_append_entries *append = &raft->append_entries;
     struct message message = {.type = MESSAGE_RAFT, .raft = *raft};
     struct peer *peer = replica_peer(replica, raft->to);
-    if (peer == NULL || peer->out == NULL)
+    if (peer == NULL || peer->contact.out == NULL)
         return; /* PEER_UP makes the core ask anew */
     if (append->last_index == append->prev_log_index) {
         (void)log_send_raft(replica, &message, NULL, 0);
         return;
     }
-    peer->append_blocked = false; /* drops the earlier message: the core has changed its mind */
+    peer->replication.append_blocked = false; /* drops the earlier message: the core has changed its mind */
     /* Messages gather until the turn, and this log may be another leader's by then: an entry of that does not follow
      * what this message says of the one before it. */
-    if (!replica_leads(replica) || replica->effects.term != raft->term)
+    if (!replica_leads(replica) || replica->core.effects.term != raft->term)
         return;
     struct slice parts[ATTACH_PARTS_MAX];
     size_t count = 0;
@@ -103,7 +103,7 @@ void log_send_append(struct replica *replica, struct raft_message *raft)
         say_sent(replica, raft->to, append->epoch, append->prev_log_index, 0); /* a snapshot stands for them now */
         return;
     }
-    if (peer->reading || first > replica->persisted_index) {
+    if (peer->replication.reading || first > replica->log.persisted_index) {
         want(peer, raft);
         return;
     }
@@ -113,9 +113,10 @@ void log_send_append(struct replica *replica, struct raft_message *raft)
     job->epoch = append->epoch;
     job->append = *raft;
     job->first = first;
-    job->last = append->last_index < replica->persisted_index ? append->last_index : replica->persisted_index;
+    job->last =
+        append->last_index < replica->log.persisted_index ? append->last_index : replica->log.persisted_index;
     job->bytes_max = append->bytes_max < READ_BYTES_MAX ? append->bytes_max : READ_BYTES_MAX;
-    peer->reading = true;
+    peer->replication.reading = true;
     log_submit(replica, job);
 }
 
@@ -124,27 +125,28 @@ void log_send_read(struct replica *replica, struct log_job *job)
     struct peer *peer = replica_peer(replica, job->for_peer);
     if (peer == NULL)
         return;
-    peer->reading = false;
-    if (!replica_leads(replica) || replica->effects.term != job->append.term || peer->append_blocked)
+    peer->replication.reading = false;
+    if (!replica_leads(replica) || replica->core.effects.term != job->append.term ||
+        peer->replication.append_blocked)
         return;
     struct message message = {.type = MESSAGE_RAFT, .raft = job->append};
     message.raft.append_entries.last_index = job->got;
     struct slice records = buffer_slice(&job->records);
     if (log_send_raft(replica, &message, &records, 1))
         say_sent(replica, job->for_peer, job->epoch, job->got, records.size);
-    else if (peer->out != NULL)
+    else if (peer->contact.out != NULL)
         want(peer, &job->append);
 }
 
 void log_send_wanted(struct replica *replica)
 {
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        struct peer *peer = &replica->peers[i];
-        if (!peer->append_blocked || peer->reading)
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        struct peer *peer = &replica->peers.list[i];
+        if (!peer->replication.append_blocked || peer->replication.reading)
             continue;
-        struct raft_message wanted = peer->blocked_append;
-        peer->append_blocked = false;
-        if (replica_leads(replica) && replica->effects.term == wanted.term)
+        struct raft_message wanted = peer->replication.blocked_append;
+        peer->replication.append_blocked = false;
+        if (replica_leads(replica) && replica->core.effects.term == wanted.term)
             log_send_append(replica, &wanted);
     }
 }

@@ -41,7 +41,7 @@ bool skip_read_request(struct slice args, raft_index *index)
 
 static bool is_due(const struct replica *replica, const struct skip *skip)
 {
-    return !skip->told && skip->at <= replica->effects.commit_index;
+    return !skip->told && skip->at <= replica->core.effects.commit_index;
 }
 
 /* A node without a state counts the entries of its damaged snapshot as applied, so a parked node forgets nothing. The write
@@ -49,8 +49,8 @@ static bool is_due(const struct replica *replica, const struct skip *skip)
 static void forget_more_memory(struct replica *replica)
 {
     const size_t lua_bytes = machine_lua_bytes(&replica->snapshots.machine);
-    if (replica->identity.lua_bytes <= lua_bytes || replica->applied < replica->last_index ||
-        replica->identity.owed.term != 0 || replica->stopping || !replica->disk_space.measured ||
+    if (replica->identity.lua_bytes <= lua_bytes || replica->applier.applied < replica->log.last_index ||
+        replica->identity.owed.term != 0 || replica->shutdown.stopping || !replica->disk_space.measured ||
         disk_space_looks_full(replica))
         return;
     if (replica_is_parked(replica))
@@ -78,15 +78,15 @@ static void announce_starvation(struct replica *replica)
 {
     const struct machine_status *machine = &replica->machine;
     struct entry_part starved = {0};
-    if (machine->applied > replica->running.may_have_applied)
-        replica->running.may_have_applied = machine->applied;
-    if (machine->parked_for == PARKED_FOR_MEMORY && machine->parked_at > replica->running.may_have_applied &&
+    if (machine->applied > replica->skips.may_have_applied)
+        replica->skips.may_have_applied = machine->applied;
+    if (machine->parked_for == PARKED_FOR_MEMORY && machine->parked_at > replica->skips.may_have_applied &&
         memory_budget().bytes > 0 && replica->snapshots.machine.lua_bytes_max == 0)
         starved = (struct entry_part){machine->parked_at, machine->parked_part};
-    if (is_same(starved, replica->running.starved))
+    if (is_same(starved, replica->skips.starved))
         return;
-    replica->running.starved = starved;
-    replica->running.skip_proposed_in = 0;
+    replica->skips.starved = starved;
+    replica->skips.proposed_in = 0;
     link_hello_all(replica);
 }
 
@@ -94,28 +94,29 @@ static void announce_starvation(struct replica *replica)
 static bool all_members_starve(struct replica *replica)
 {
     const struct members *now = members_now(replica);
-    bool all = now != NULL && now->id < replica->running.starved.index;
+    bool all = now != NULL && now->id < replica->skips.starved.index;
     for (size_t i = 0; all && i < now->count; i++) {
         const struct peer *peer = replica_peer(replica, now->list[i].id);
         all = now->list[i].id == replica->identity.id ||
-              (peer != NULL && peer->out != NULL && is_same(peer->starved, replica->running.starved));
+              (peer != NULL && peer->contact.out != NULL && is_same(peer->hello.starved, replica->skips.starved));
     }
     return all;
 }
 
 static void skip_unattended(struct replica *replica)
 {
-    struct running *running = &replica->running;
     struct buffer payload = {0};
-    if (running->starved.index == 0 || !replica_leads(replica) ||
-        running->skip_proposed_in == replica->effects.term || replica->stopping || !all_members_starve(replica))
+    if (replica->skips.starved.index == 0 || !replica_leads(replica) ||
+        replica->skips.proposed_in == replica->core.effects.term || replica->shutdown.stopping ||
+        !all_members_starve(replica))
         return;
-    for (size_t i = 0; i < replica->skips_count; i++)
-        if (is_same((struct entry_part){replica->skips[i].names, replica->skips[i].part}, running->starved))
+    for (size_t i = 0; i < replica->skips.count; i++)
+        if (is_same((struct entry_part){replica->skips.list[i].names, replica->skips.list[i].part},
+                    replica->skips.starved))
             return;
-    running->skip_proposed_in = replica->effects.term;
+    replica->skips.proposed_in = replica->core.effects.term;
     LOG(LOG_WARN, "replica", "no member has the memory for entry %llu: the cluster skips it",
-        (unsigned long long)running->starved.index);
+        (unsigned long long)replica->skips.starved.index);
     pack_skip_entry(replica, &payload);
     requests_propose_own(replica, ENTRY_SKIP, buffer_slice(&payload));
     buffer_close(&payload);
@@ -127,22 +128,22 @@ void skip_turn(struct replica *replica)
     forget_more_memory(replica);
     announce_starvation(replica);
     skip_unattended(replica);
-    replica->route_again |= replica->skip_asked;
-    while (gone < replica->skips_count && replica->skips[gone].at <= replica->applied)
+    replica->requests.route_again |= replica->skips.asked;
+    while (gone < replica->skips.count && replica->skips.list[gone].at <= replica->applier.applied)
         gone++;
-    for (size_t i = gone; i < replica->skips_count; i++)
-        replica->skips[i - gone] = replica->skips[i];
-    replica->skips_count -= gone;
-    for (size_t i = 0; i < replica->skips_count; i++) {
-        struct skip *skip = &replica->skips[i];
-        if (!is_due(replica, skip) || replica->apply_jobs > 0 || replica->skip_out)
+    for (size_t i = gone; i < replica->skips.count; i++)
+        replica->skips.list[i - gone] = replica->skips.list[i];
+    replica->skips.count -= gone;
+    for (size_t i = 0; i < replica->skips.count; i++) {
+        struct skip *skip = &replica->skips.list[i];
+        if (!is_due(replica, skip) || replica->applier.jobs > 0 || replica->skips.job_out)
             continue;
         struct machine_job *job = mem_zalloc(1, sizeof *job);
         job->type = MACHINE_JOB_SKIP;
         job->index = skip->names;
         job->part = skip->part;
         skip->told = true;
-        replica->skip_out = true;
+        replica->skips.job_out = true;
         gate_give(replica, job);
     }
 }
@@ -150,18 +151,18 @@ void skip_turn(struct replica *replica)
 /* A machine that resumes must not get entries that were meant for it while it was parked, with a gap before them. */
 bool skip_waits(const struct replica *replica)
 {
-    bool waits = replica->skip_out;
-    for (size_t i = 0; i < replica->skips_count && !waits; i++)
-        waits = is_due(replica, &replica->skips[i]);
+    bool waits = replica->skips.job_out;
+    for (size_t i = 0; i < replica->skips.count && !waits; i++)
+        waits = is_due(replica, &replica->skips.list[i]);
     return waits;
 }
 
 raft_index skip_limit(const struct replica *replica)
 {
     raft_index limit = UINT64_MAX;
-    for (size_t i = 0; i < replica->skips_count; i++) {
-        const struct skip *skip = &replica->skips[i];
-        if (!skip->told && skip->names >= replica->apply_next && skip->names <= limit)
+    for (size_t i = 0; i < replica->skips.count; i++) {
+        const struct skip *skip = &replica->skips.list[i];
+        if (!skip->told && skip->names >= replica->applier.next && skip->names <= limit)
             limit = skip->names - 1;
     }
     return limit;
@@ -169,12 +170,12 @@ raft_index skip_limit(const struct replica *replica)
 
 void skip_told(struct replica *replica)
 {
-    replica->skip_out = false;
+    replica->skips.job_out = false;
     if (!replica_campaign_again(replica))
         return;
-    replica->route_again = true;
+    replica->requests.route_again = true;
     LOG(LOG_WARN, "replica", "this node applies entries again, after entry %llu",
-        (unsigned long long)replica->applied);
+        (unsigned long long)replica->applier.applied);
 }
 
 bool skip_names_parked(const struct replica *replica, const struct pending *request)
@@ -186,15 +187,16 @@ bool skip_names_parked(const struct replica *replica, const struct pending *requ
 
 static bool is_linked_member(const struct replica *replica, const struct peer *peer)
 {
-    return peer->member.id != 0 && peer->member.id != replica->identity.id && peer->roles != 0 && peer->out != NULL;
+    return peer->member.id != 0 && peer->member.id != replica->identity.id && peer->membership.roles != 0 &&
+           peer->contact.out != NULL;
 }
 
 bool skip_is_too_early(const struct replica *replica)
 {
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct peer *peer = &replica->peers[i];
-        if (is_linked_member(replica, peer) && peer->unsaid_since != 0 &&
-            replica->now.boot_ms < peer->unsaid_since + replica->raft_options.election_timeout_ms)
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
+        if (is_linked_member(replica, peer) && peer->digests.unsaid_since != 0 &&
+            replica->now.boot_ms < peer->digests.unsaid_since + replica->core.options.election_timeout_ms)
             return true;
     }
     return false;
@@ -203,9 +205,9 @@ bool skip_is_too_early(const struct replica *replica)
 /* A member that answers and is not parked: it has applied the entry, or will. NULL: none. */
 static const struct peer *who_goes_on(const struct replica *replica)
 {
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct peer *peer = &replica->peers[i];
-        if (is_linked_member(replica, peer) && peer->unsaid_since == 0 && !peer->parked)
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
+        if (is_linked_member(replica, peer) && peer->digests.unsaid_since == 0 && !peer->digests.parked)
             return peer;
     }
     return NULL;
@@ -216,10 +218,10 @@ static uint64_t most_memory(const struct replica *replica, node_id *id)
 {
     uint64_t most = replica->identity.lua_bytes;
     *id = replica->identity.id;
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct peer *peer = &replica->peers[i];
-        if (peer->member.id != 0 && peer->roles != 0 && peer->lua_bytes > most) {
-            most = peer->lua_bytes;
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
+        if (peer->member.id != 0 && peer->membership.roles != 0 && peer->hello.lua_bytes > most) {
+            most = peer->hello.lua_bytes;
             *id = peer->member.id;
         }
     }
@@ -228,8 +230,8 @@ static uint64_t most_memory(const struct replica *replica, node_id *id)
 
 static bool any_is_parked(const struct replica *replica)
 {
-    for (size_t i = 0; i < replica->peers_count; i++)
-        if (is_linked_member(replica, &replica->peers[i]) && replica->peers[i].parked)
+    for (size_t i = 0; i < replica->peers.count; i++)
+        if (is_linked_member(replica, &replica->peers.list[i]) && replica->peers.list[i].digests.parked)
             return true;
     return replica_is_parked(replica);
 }
@@ -244,7 +246,7 @@ static bool refuse(struct replica *replica, struct pending *request)
     node_id larger = 0;
     const uint64_t lua_bytes = most_memory(replica, &larger);
     const struct peer *other = who_goes_on(replica);
-    replica->skip_asked = false;
+    replica->skips.asked = false;
     if (!skip_read_request(request_args(request), &index))
         request_fail(replica, request, ERROR_BAD_ARGS,
                      "tidelock.skip takes the index of the entry at which nodes are parked");
@@ -264,7 +266,7 @@ static bool refuse(struct replica *replica, struct pending *request)
                      "a newer version of tidelock wrote this entry, and may have applied it and those after it: "
                      "start the nodes with that version");
     } else if (skip_is_too_early(replica)) {
-        replica->skip_asked = true;
+        replica->skips.asked = true;
         request_wait(replica, request);
     } else if (other != NULL) {
         snprintf(text, sizeof text,

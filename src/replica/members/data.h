@@ -74,10 +74,8 @@ struct membership_change {
 struct member_observer {
     uint64_t led_at;  /* boot_ms since when this node leads; 0: it does not */
     uint64_t look_at; /* boot_ms before which nothing is proposed */
-    raft_index brought;
-    raft_term brought_in;
-    node_id source; /* the node whose observations the state machine has */
-    bool wanted;    /* a policy, an invitation or a transfer needs observations */
+    node_id source;   /* the node whose observations the state machine has */
+    bool wanted;      /* a policy, an invitation or a transfer needs observations */
     size_t seen_count;
     struct seen {
         node_id id;

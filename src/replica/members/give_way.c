@@ -37,9 +37,10 @@ bool give_way_has_yielded(const struct replica *replica)
 static raft_index snapshot_needed(const struct replica *replica)
 {
     raft_index need = 0;
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct peer *peer = &replica->peers[i];
-        if (peer->parked && replica->now.boot_ms < peer->send.need_until && (need == 0 || peer->send.need < need))
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
+        if (peer->digests.parked && replica->now.boot_ms < peer->send.need_until &&
+            (need == 0 || peer->send.need < need))
             need = peer->send.need;
     }
     return need;
@@ -53,15 +54,16 @@ bool give_way_would_follow(const struct replica *replica, const struct peer *pee
 static bool may_succeed(const struct replica *replica, const struct peer *peer)
 {
     const node_id id = peer->member.id;
-    return id != 0 && id != replica->identity.id && raft_why_no_transfer(replica->raft, id) == NULL &&
-           peer->unsaid_since == 0;
+    return id != 0 && id != replica->identity.id && raft_why_no_transfer(replica->core.raft, id) == NULL &&
+           peer->digests.unsaid_since == 0;
 }
 
 /* True if leadership could go to another member now. `with_room`: to one that is not full. */
 static bool has_successor(const struct replica *replica, bool with_room)
 {
-    for (size_t i = 0; i < replica->peers_count; i++)
-        if (may_succeed(replica, &replica->peers[i]) && !(with_room && disk_space_peer_is_full(&replica->peers[i])))
+    for (size_t i = 0; i < replica->peers.count; i++)
+        if (may_succeed(replica, &replica->peers.list[i]) &&
+            !(with_room && disk_space_peer_is_full(&replica->peers.list[i])))
             return true;
     return false;
 }
@@ -70,7 +72,7 @@ static bool has_successor(const struct replica *replica, bool with_room)
 static bool snapshot_is_overdue(const struct replica *replica)
 {
     const struct snapshot_writer *writer = &replica->snapshots.writer;
-    const uint64_t patience_ms = STRANDED_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
+    const uint64_t patience_ms = STRANDED_ELECTIONS * (uint64_t)replica->core.options.election_timeout_ms;
     return writer->state == WRITER_CONFIRMING && replica->now.boot_ms >= writer->wanted_at + patience_ms;
 }
 
@@ -83,8 +85,8 @@ static node_id find_voter_with_snapshot(const struct replica *replica)
     const raft_index own = snapshots->files_count > 0 ? snapshots->files[0].index : 0;
     if (need == 0 || (own >= need && own != snapshots->damaged))
         return 0;
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct peer *peer = &replica->peers[i];
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
         if (peer->disk.snapshot >= need && may_succeed(replica, peer) && !disk_space_peer_is_full(peer))
             return peer->member.id;
     }
@@ -98,8 +100,8 @@ static bool strands_a_peer(const struct replica *replica)
     const bool is_stuck = replica_is_parked(replica) && has_successor(replica, false);
     if (!(snapshot_is_overdue(replica) || is_stuck))
         return false;
-    for (size_t i = 0; i < replica->peers_count; i++)
-        if (digest_is_stranded(replica, &replica->peers[i]))
+    for (size_t i = 0; i < replica->peers.count; i++)
+        if (digest_is_stranded(replica, &replica->peers.list[i]))
             return true;
     return false;
 }
@@ -114,16 +116,16 @@ static bool another_may_help(const struct replica *replica)
     bool untried = false;
     if (!replica_leads(replica) || (!parked && (!snapshot_is_overdue(replica) || has_successor(replica, false))))
         return false;
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct peer *peer = &replica->peers[i];
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
         const bool is_stranded = digest_is_stranded(replica, peer);
-        const bool leaves = (peer->roles & (MEMBER_VOTER | MEMBER_OLD_VOTER)) == MEMBER_OLD_VOTER &&
+        const bool leaves = (peer->membership.roles & (MEMBER_VOTER | MEMBER_OLD_VOTER)) == MEMBER_OLD_VOTER &&
                             peer->member.id != replica->identity.id;
         stranded |= is_stranded && members_votes(peer);
         if (parked)
-            untried |= peer->parked || leaves;
+            untried |= peer->digests.parked || leaves;
         else
-            untried |= peer->parked && !is_stranded && members_votes(peer) && peer->out != NULL;
+            untried |= peer->digests.parked && !is_stranded && members_votes(peer) && peer->contact.out != NULL;
     }
     return stranded && untried;
 }
@@ -137,7 +139,7 @@ static void let_another_try(struct replica *replica)
         handover->stranded_since = 0;
     else if (handover->stranded_since == 0)
         handover->stranded_since = replica->now.boot_ms;
-    const uint64_t patience_ms = (uint64_t)replica->raft_options.election_timeout_ms << handover->steps_down;
+    const uint64_t patience_ms = (uint64_t)replica->core.options.election_timeout_ms << handover->steps_down;
     if (handover->stranded_since == 0 || replica->now.boot_ms < handover->stranded_since + patience_ms)
         return;
     handover->steps_down += handover->steps_down < STEPS_DOWN_DOUBLED;
@@ -151,7 +153,7 @@ static void let_another_try(struct replica *replica)
  * better. If none does, that costs an entry a minute. */
 static void hand_over(struct replica *replica)
 {
-    if (!replica_leads(replica) || replica->stopping || handed_over_lately(replica))
+    if (!replica_leads(replica) || replica->shutdown.stopping || handed_over_lately(replica))
         return;
     const node_id successor = find_voter_with_snapshot(replica);
     const bool is_full = disk_space_was_full(replica) && has_successor(replica, true);

@@ -55,7 +55,7 @@ static bool read_said(struct slice args, struct said *said)
 static bool is_heard(const struct replica *replica, const struct peer *peer)
 {
     return peer->member.id == replica->identity.id ||
-           replica->now.boot_ms - peer->heard_at <= replica->raft_options.election_timeout_ms;
+           replica->now.boot_ms - peer->contact.heard_at <= replica->core.options.election_timeout_ms;
 }
 
 /* A node that joins asks the members. One that reports the attributes it was started with takes itself
@@ -82,7 +82,8 @@ bool joining_refuse(struct replica *replica, struct pending *request)
     if (member == NULL || peer == NULL || member->incarnation != said.incarnation ||
         slice_equal(said.address, slice_text(member->address)))
         return false;
-    const struct life known = said.id == replica->identity.id ? lives_last(&replica->identity.lives) : peer->life;
+    const struct life known =
+        said.id == replica->identity.id ? lives_last(&replica->identity.lives) : peer->directory.life;
     if (lives_lack(&said.lives, known)) {
         snprintf(
             text, sizeof text,
@@ -137,11 +138,11 @@ static void pack_self(const struct replica_self *self, const struct member *memb
 void attributes_turn(struct replica *replica)
 {
     const struct members *now = members_now(replica);
-    if (replica->now.boot_ms < replica->membership.announce_at || replica->effects.leader == 0 ||
-        replica->stopping || !members_has_self(replica))
+    if (replica->now.boot_ms < replica->membership.announce_at || replica->core.effects.leader == 0 ||
+        replica->shutdown.stopping || !members_has_self(replica))
         return;
     const struct member *member = members_find(now, replica->identity.id);
-    if (!has_news(&replica->self, member)) {
+    if (!has_news(&replica->config.self, member)) {
         replica->membership.announce_wait = 0;
         return;
     }
@@ -151,7 +152,7 @@ void attributes_turn(struct replica *replica)
                                         : wait < ANNOUNCE_MS_MAX ? wait
                                                                  : ANNOUNCE_MS_MAX;
     replica->membership.announce_at = replica->now.boot_ms + replica->membership.announce_wait;
-    pack_self(&replica->self, member, &args);
+    pack_self(&replica->config.self, member, &args);
     requests_ask(replica, "tidelock.join", buffer_slice(&args), ANNOUNCE_MS);
     buffer_close(&args);
 }

@@ -56,50 +56,52 @@ static bool is_common(struct replica *replica, uint64_t fingerprint, uint64_t ne
             continue;
         voters++;
         if (id == replica->identity.id)
-            same += replica->fingerprint == fingerprint && replica->machine.runtime <= newest;
+            same += replica->config.fingerprint == fingerprint && replica->machine.runtime <= newest;
         else if (peer != NULL)
-            same += peer->fingerprint == fingerprint && peer->runtime <= newest;
+            same += peer->hello.fingerprint == fingerprint && peer->hello.runtime <= newest;
     }
     return same * 2 > voters;
 }
 
 static enum raft_standing standing_of(struct replica *replica, const struct peer *peer)
 {
-    if (peer->ending)
+    if (peer->hello.ending)
         return RAFT_UNABLE;
-    const bool waits = peer->fingerprint != 0 && (peer->fingerprint != replica->fingerprint ||
-                                                  peer->runtime_newest < replica->machine.runtime);
+    const bool waits = peer->hello.fingerprint != 0 && (peer->hello.fingerprint != replica->config.fingerprint ||
+                                                        peer->hello.runtime_newest < replica->machine.runtime);
     if (waits) /* and then it says that it is parked */
-        return is_common(replica, peer->fingerprint, peer->runtime_newest) ? RAFT_LAST_CHOICE : RAFT_UNABLE;
-    return peer->parked ? RAFT_UNABLE : give_way_would_follow(replica, peer) ? RAFT_LAST_CHOICE : RAFT_ABLE;
+        return is_common(replica, peer->hello.fingerprint, peer->hello.runtime_newest) ? RAFT_LAST_CHOICE
+                                                                                       : RAFT_UNABLE;
+    return peer->digests.parked ? RAFT_UNABLE : give_way_would_follow(replica, peer) ? RAFT_LAST_CHOICE : RAFT_ABLE;
 }
 
 static enum raft_standing own_standing(struct replica *replica)
 {
-    if (replica->stopping)
+    if (replica->shutdown.stopping)
         return RAFT_UNABLE; /* it refuses all commands */
     if (!replica_is_parked(replica) && give_way_has_yielded(replica))
         return RAFT_UNABLE; /* the leader does not know, and may prefer it */
     if (!replica_is_parked(replica))
         return disk_space_was_full(replica) ? RAFT_LAST_CHOICE : RAFT_ABLE; /* it would refuse commands */
-    const bool waits = replica->machine.parked_at == 0 && replica->diverging.state == DIVERGE_NONE;
-    return waits && is_common(replica, replica->fingerprint, replica->running.newest) ? RAFT_LAST_CHOICE
-                                                                                      : RAFT_UNABLE;
+    const bool waits = replica->machine.parked_at == 0 && replica->divergence.state == DIVERGE_NONE;
+    return waits && is_common(replica, replica->config.fingerprint, replica->runtime.newest) ? RAFT_LAST_CHOICE
+                                                                                             : RAFT_UNABLE;
 }
 
 static void tell(struct replica *replica, node_id id, enum raft_standing standing)
 {
     struct raft_event event = {.type = RAFT_EVENT_STANDING, .standing = {.id = id, .standing = standing}};
-    if (raft_get_standing(replica->raft, id) != standing)
+    if (raft_get_standing(replica->core.raft, id) != standing)
         replica_step(replica, &event);
 }
 
 void leadership_transfer_turn(struct replica *replica)
 {
     tell(replica, replica->identity.id, own_standing(replica));
-    for (size_t i = 0; i < replica->peers_count; i++)
-        if (replica->peers[i].roles != 0 && replica->peers[i].member.id != replica->identity.id)
-            tell(replica, replica->peers[i].member.id, standing_of(replica, &replica->peers[i]));
+    for (size_t i = 0; i < replica->peers.count; i++)
+        if (replica->peers.list[i].membership.roles != 0 &&
+            replica->peers.list[i].member.id != replica->identity.id)
+            tell(replica, replica->peers.list[i].member.id, standing_of(replica, &replica->peers.list[i]));
     give_way_turn(replica);
 }
 
@@ -110,7 +112,7 @@ static void end_well(struct replica *replica, struct pending *request, node_id l
     struct buffer value = {0};
     pack_map(&value, 2);
     pack_field_u64(&value, "leader", leader);
-    pack_field_u64(&value, "term", replica->effects.term);
+    pack_field_u64(&value, "term", replica->core.effects.term);
     request_end(replica, request, true, true, 0, buffer_slice(&value));
     buffer_close(&value);
 }
@@ -132,7 +134,7 @@ static void step(struct replica *replica, node_id to)
 
 static void refuse(struct replica *replica, struct pending *request, node_id to)
 {
-    const char *why = to != 0 ? raft_why_no_transfer(replica->raft, to) : NULL;
+    const char *why = to != 0 ? raft_why_no_transfer(replica->core.raft, to) : NULL;
     char text[200] = "there is no other voter that answers and can lead: this node leads on";
     if (why != NULL)
         snprintf(text, sizeof text, "node %llu %s: this node leads on", (unsigned long long)to, why);
@@ -168,25 +170,25 @@ void leadership_transfer_serve(struct replica *replica, struct pending *request)
 
 static void end_all(struct replica *replica, enum error_code code, const char *format)
 {
-    for (uint32_t i = 0; i < replica->requests_capacity; i++)
-        if (replica->requests[i].state == REQUEST_TRANSFER)
-            fail(replica, &replica->requests[i], code, format, replica->requests[i].peer);
+    for (uint32_t i = 0; i < replica->requests.capacity; i++)
+        if (replica->requests.slots[i].state == REQUEST_TRANSFER)
+            fail(replica, &replica->requests.slots[i], code, format, replica->requests.slots[i].peer);
 }
 
 void leadership_transfer_effects(struct replica *replica)
 {
-    if (replica->effects.transfer == RAFT_TRANSFER_FAILED)
+    if (replica->core.effects.transfer == RAFT_TRANSFER_FAILED)
         end_all(replica, ERROR_CONFLICT,
                 "node %llu did not take over within an election time-out: the old leader leads on");
-    if (replica->effects.transfer != RAFT_TRANSFER_BEGUN)
-        replica->route_again = true; /* what waited for it */
+    if (replica->core.effects.transfer != RAFT_TRANSFER_BEGUN)
+        replica->requests.route_again = true; /* what waited for it */
 }
 
 void leadership_transfer_leader_known(struct replica *replica)
 {
-    const node_id leader = replica->effects.leader;
-    for (uint32_t i = 0; i < replica->requests_capacity; i++) {
-        struct pending *request = &replica->requests[i];
+    const node_id leader = replica->core.effects.leader;
+    for (uint32_t i = 0; i < replica->requests.capacity; i++) {
+        struct pending *request = &replica->requests.slots[i];
         if (request->state != REQUEST_TRANSFER || leadership_transfer_goal(replica) != 0)
             continue;
         if (request->peer == leader || request->peer == 0)
@@ -199,7 +201,7 @@ void leadership_transfer_leader_known(struct replica *replica)
 /* Whether a transfer has yet to be tried, or is in progress. */
 static bool hands_over(struct replica *replica)
 {
-    if (replica->now.boot_ms < replica->observer.led_at + replica->raft_options.heartbeat_ms)
+    if (replica->now.boot_ms < replica->observer.led_at + replica->core.options.heartbeat_ms)
         return true; /* it has just begun to lead: the others have yet to say whether they can */
     if (!replica->handover.tried_at_stop) {
         replica->handover.tried_at_stop = true;
@@ -212,8 +214,8 @@ static bool hands_over(struct replica *replica)
  * queries, do not count: they may take long. */
 static bool serves_some(const struct replica *replica)
 {
-    for (uint32_t i = 0; i < replica->requests_capacity && replica->requests_count > 0; i++) {
-        const enum request_state state = replica->requests[i].state;
+    for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.count > 0; i++) {
+        const enum request_state state = replica->requests.slots[i].state;
         if (state == REQUEST_PROPOSED || state == REQUEST_READING)
             return true;
     }
@@ -223,7 +225,7 @@ static bool serves_some(const struct replica *replica)
 /* Gives up leadership once the requests that are in the log already have their real answers. */
 void leadership_transfer_end(struct replica *replica)
 {
-    if (!replica->stopping || !replica_leads(replica) || serves_some(replica) || hands_over(replica))
+    if (!replica->shutdown.stopping || !replica_leads(replica) || serves_some(replica) || hands_over(replica))
         return;
     struct raft_event event = {.type = RAFT_EVENT_STEP_DOWN, .step_down = {.why = "the node ends"}};
     replica_step(replica, &event);

@@ -22,19 +22,19 @@ enum { STRANGERS_MAX = REPLICA_PEERS_MAX - 3 * RAFT_MEMBERS_MAX, LOOK_MS = 500, 
 static struct peer *add_peer(struct replica *replica, const struct identity_member *member)
 {
     size_t at = 0;
-    while (at < replica->peers_count && replica->peers[at].member.id != 0)
+    while (at < replica->peers.count && replica->peers.list[at].member.id != 0)
         at++;
     if (at == REPLICA_PEERS_MAX)
         return NULL;
-    replica->peers_count = at < replica->peers_count ? replica->peers_count : at + 1;
-    replica->peers[at] = (struct peer){.member = *member, .heard_at = replica->now.boot_ms};
-    return &replica->peers[at];
+    replica->peers.count = at < replica->peers.count ? replica->peers.count : at + 1;
+    replica->peers.list[at] = (struct peer){.member = *member, .contact.heard_at = replica->now.boot_ms};
+    return &replica->peers.list[at];
 }
 
 /* Links of an earlier directory of that id are not its. */
 static void close_links(struct replica *replica, struct peer *peer)
 {
-    for (struct link *link = replica->links; link != NULL; link = link->next) {
+    for (struct link *link = replica->links.first; link != NULL; link = link->next) {
         if (link->peer != peer->member.id || link->closing)
             continue;
         link->closing = true;
@@ -47,12 +47,12 @@ static void close_links(struct replica *replica, struct peer *peer)
 static void name_peer(struct peer *peer, const struct identity_member *member)
 {
     if (peer->member.incarnation != member->incarnation && peer->member.incarnation != 0) {
-        peer->life = (struct life){0};
-        peer->held = 0;
-        peer->held_term = 0;
+        peer->directory.life = (struct life){0};
+        peer->directory.held = 0;
+        peer->directory.held_term = 0;
     }
     if (peer->member.incarnation != member->incarnation || strcmp(peer->member.address, member->address) != 0)
-        peer->life_answers = false;
+        peer->directory.life_answers = false;
     peer->member = *member;
 }
 
@@ -68,7 +68,7 @@ static void follow_member(struct replica *replica, const struct member *member)
         member->id != replica->identity.id)
         close_links(replica, peer);
     name_peer(peer, &one);
-    peer->stranger = false;
+    peer->membership.stranger = false;
 }
 
 /* The members of the first configuration and the last two are peers. A restart may find others in between; their
@@ -91,7 +91,7 @@ static const struct member *find_listed(const struct replica *replica, node_id i
 
 static bool has_link(const struct replica *replica, node_id id, bool incoming)
 {
-    for (const struct link *link = replica->links; link != NULL; link = link->next)
+    for (const struct link *link = replica->links.first; link != NULL; link = link->next)
         if (link->peer == id && (!incoming || (!link->outgoing && link->agreed && !link->closing)))
             return true;
     return false;
@@ -117,7 +117,7 @@ static uint64_t leader_unheard_ms(const struct replica *replica)
 static bool is_wanted(const struct replica *replica, const struct peer *peer, const struct raft_status *status)
 {
     const bool may_ask = members_may_end(replica);
-    if (replica->raft == NULL || (find_listed(replica, peer->member.id) != NULL && may_ask))
+    if (replica->core.raft == NULL || (find_listed(replica, peer->member.id) != NULL && may_ask))
         return true;
     return has_link(replica, peer->member.id, true) || is_told(status, peer->member.id);
 }
@@ -126,21 +126,21 @@ static void look_at_peers(struct replica *replica)
 {
     struct membership_state *all = &replica->membership;
     struct raft_status status = {0};
-    if (replica->raft != NULL)
-        raft_get_status(replica->raft, &status);
+    if (replica->core.raft != NULL)
+        raft_get_status(replica->core.raft, &status);
     all->look_at = replica->now.boot_ms + LOOK_MS;
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        struct peer *peer = &replica->peers[i];
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        struct peer *peer = &replica->peers.list[i];
         if (peer->member.id == 0 || peer->member.id == replica->identity.id)
             continue;
         const struct member *listed = find_listed(replica, peer->member.id);
-        if (listed != NULL && peer->stranger && !has_link(replica, peer->member.id, true))
+        if (listed != NULL && peer->membership.stranger && !has_link(replica, peer->member.id, true))
             follow_member(replica, listed); /* forgets what another node said in its name */
         const bool wanted = is_wanted(replica, peer, &status);
-        if (wanted != peer->dialled)
+        if (wanted != peer->membership.dialled)
             all->version++;
-        peer->dialled = wanted;
-        if (wanted || listed != NULL || peer->reading || peer->send.reading != 0)
+        peer->membership.dialled = wanted;
+        if (wanted || listed != NULL || peer->replication.reading || peer->send.reading != 0)
             continue;
         if (has_link(replica, peer->member.id, false))
             close_links(replica, peer);
@@ -153,37 +153,37 @@ void members_follow(struct replica *replica)
 {
     const struct configurations *all = &replica->configurations;
     const struct members *now = members_now(replica);
-    if (all->count > 1 && all->list[1]->id <= replica->effects.commit_index) {
+    if (all->count > 1 && all->list[1]->id <= replica->core.effects.commit_index) {
         size_t gone = 0;
-        while (gone + 1 < all->count && all->list[gone + 1]->id <= replica->effects.commit_index)
+        while (gone + 1 < all->count && all->list[gone + 1]->id <= replica->core.effects.commit_index)
             gone++;
         members_forget(replica, gone);
     }
-    if (replica->effects.configuration_changed && now != NULL)
+    if (replica->core.effects.configuration_changed && now != NULL)
         members_sync(replica);
-    for (size_t i = 0; now == NULL && i < replica->peers_count; i++)
-        replica->peers[i].roles = 0;
+    for (size_t i = 0; now == NULL && i < replica->peers.count; i++)
+        replica->peers.list[i].membership.roles = 0;
 }
 
 void members_sync(struct replica *replica)
 {
     const struct configurations *all = &replica->configurations;
     const struct members *now = members_now(replica);
-    CHECK_EQ(now->id, replica->effects.configuration_id);
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        struct peer *peer = &replica->peers[i];
+    CHECK_EQ(now->id, replica->core.effects.configuration_id);
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        struct peer *peer = &replica->peers.list[i];
         const struct member *member = members_find(now, peer->member.id);
-        peer->roles = member != NULL ? member->roles : 0;
+        peer->membership.roles = member != NULL ? member->roles : 0;
     }
     look_at_peers(replica);
     for (size_t i = 0; i < all->count; i++)
         for (size_t m = 0; m < all->list[i]->count && is_followed(all, i); m++)
             follow_member(replica, &all->list[i]->list[m]);
     for (size_t m = 0; m < now->count; m++)
-        replica_peer(replica, now->list[m].id)->roles = now->list[m].roles;
+        replica_peer(replica, now->list[m].id)->membership.roles = now->list[m].roles;
     look_at_peers(replica);
     replica->membership.version++;
-    replica->route_again = true;
+    replica->requests.route_again = true;
     LOG(LOG_INFO, "members", "configuration %llu is in force: %zu members", (unsigned long long)now->id,
         now->count);
 }
@@ -191,8 +191,8 @@ void members_sync(struct replica *replica)
 static size_t count_strangers(const struct replica *replica)
 {
     size_t count = 0;
-    for (size_t i = 0; i < replica->peers_count; i++)
-        count += replica->peers[i].stranger;
+    for (size_t i = 0; i < replica->peers.count; i++)
+        count += replica->peers.list[i].membership.stranger;
     return count;
 }
 
@@ -207,7 +207,7 @@ void members_take_back(struct replica *replica, const struct message_hello *hell
 {
     const struct peer *peer = replica_peer(replica, hello->from);
     const struct member *listed = find_listed(replica, hello->from);
-    if (peer != NULL && peer->stranger && listed != NULL && listed->incarnation == hello->incarnation &&
+    if (peer != NULL && peer->membership.stranger && listed != NULL && listed->incarnation == hello->incarnation &&
         peer->member.incarnation != listed->incarnation && hello->cluster_id == replica->identity.cluster_id)
         follow_member(replica, listed);
 }
@@ -216,10 +216,10 @@ bool members_is_stray(const struct replica *replica, node_id id)
 {
     const struct members *now = members_now(replica);
     const struct member *member = now != NULL ? members_find(now, id) : NULL;
-    for (size_t i = 0; i < replica->peers_count; i++)
-        if (replica->peers[i].member.id == id)
-            return replica->peers[i].stranger && member != NULL &&
-                   member->incarnation != replica->peers[i].member.incarnation;
+    for (size_t i = 0; i < replica->peers.count; i++)
+        if (replica->peers.list[i].member.id == id)
+            return replica->peers.list[i].membership.stranger && member != NULL &&
+                   member->incarnation != replica->peers.list[i].member.incarnation;
     return false;
 }
 
@@ -238,8 +238,8 @@ struct peer *members_adopt(struct replica *replica, const struct message_hello *
     if (peer == NULL)
         return NULL;
     name_peer(peer, &one);
-    peer->stranger = true;
-    peer->dialled = true;
+    peer->membership.stranger = true;
+    peer->membership.dialled = true;
     replica->membership.version++;
     return peer;
 }
@@ -247,13 +247,13 @@ struct peer *members_adopt(struct replica *replica, const struct message_hello *
 bool members_was_removed(const struct replica *replica, const struct message_hello *hello)
 {
     const struct members *committed = members_committed(replica);
-    if (replica->effects.leader == 0 || replica->membership.leader_commit > replica->effects.commit_index)
+    if (replica->core.effects.leader == 0 || replica->membership.leader_commit > replica->core.effects.commit_index)
         return false; /* its knowledge is old, or may be */
-    if (leader_unheard_ms(replica) > replica->raft_options.election_timeout_ms)
+    if (leader_unheard_ms(replica) > replica->core.options.election_timeout_ms)
         return false;
     if (committed == NULL || hello->cluster_id != replica->identity.cluster_id || hello->incarnation == 0 ||
         hello->from == replica->identity.id || hello->to != replica->identity.id ||
-        committed->id > replica->effects.commit_index || hello->configuration > committed->id)
+        committed->id > replica->core.effects.commit_index || hello->configuration > committed->id)
         return false;
     for (size_t i = 0; i < replica->configurations.count; i++) {
         const struct member *member = members_find(replica->configurations.list[i], hello->from);
@@ -272,14 +272,14 @@ void members_check_invariants(const struct replica *replica)
 {
     const struct configurations *all = &replica->configurations;
     const struct membership_change *change = &replica->change;
-    const struct members *now = replica->raft != NULL ? members_now(replica) : NULL;
+    const struct members *now = replica->core.raft != NULL ? members_now(replica) : NULL;
     size_t members = 0;
     for (size_t i = 1; i < all->count; i++)
         CHECK(all->list[i - 1]->id < all->list[i]->id);
-    for (size_t i = 0; now != NULL && i < replica->peers_count; i++)
-        members += members_find(now, replica->peers[i].member.id) != NULL;
-    CHECK(now == NULL || (now->id == replica->effects.configuration_id && members == now->count));
-    CHECK(replica->stopping || (!replica->membership.left && !replica->handover.tried_at_stop));
+    for (size_t i = 0; now != NULL && i < replica->peers.count; i++)
+        members += members_find(now, replica->peers.list[i].member.id) != NULL;
+    CHECK(now == NULL || (now->id == replica->core.effects.configuration_id && members == now->count));
+    CHECK(replica->shutdown.stopping || (!replica->membership.left && !replica->handover.tried_at_stop));
     CHECK(change->asked == NULL && (change->decision != 0 || (change->goal == NULL && change->transfer_to == 0)));
     CHECK(replica->observer.seen_count <= RAFT_MEMBERS_MAX);
 }
@@ -303,7 +303,7 @@ void members_start(struct replica *replica)
 bool members_may_end(const struct replica *replica)
 {
     return !replica->identity.joined || replica->configurations.had_self ||
-           leader_unheard_ms(replica) > ALONE_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
+           leader_unheard_ms(replica) > ALONE_ELECTIONS * (uint64_t)replica->core.options.election_timeout_ms;
 }
 
 /* --- the turn ------------------------------------------------------------------------------------------------------------- */
@@ -314,8 +314,8 @@ static bool is_removed(const struct replica *replica)
 {
     const struct members *now = members_now(replica);
     return now != NULL && replica->configurations.had_self && !members_has_self(replica) &&
-           now->id <= replica->effects.commit_index && !replica_leads(replica) &&
-           replica->membership.leader_commit <= replica->last_index;
+           now->id <= replica->core.effects.commit_index && !replica_leads(replica) &&
+           replica->membership.leader_commit <= replica->log.last_index;
 }
 
 /* A removed node first sends its last messages, and tells its successor to lead. One that comes back gives a leader that
@@ -323,11 +323,11 @@ static bool is_removed(const struct replica *replica)
 static bool may_leave(const struct replica *replica)
 {
     const uint64_t since = replica->now.boot_ms - replica->membership.removed_at;
-    if (replica->membership.started_removed && replica->effects.leader == 0)
-        return since > ALONE_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
-    const bool led_on = replica->effects.leader != 0 && replica->effects.leader != replica->identity.id;
-    return since > replica->raft_options.election_timeout_ms ||
-           (led_on && since >= replica->raft_options.heartbeat_ms);
+    if (replica->membership.started_removed && replica->core.effects.leader == 0)
+        return since > ALONE_ELECTIONS * (uint64_t)replica->core.options.election_timeout_ms;
+    const bool led_on = replica->core.effects.leader != 0 && replica->core.effects.leader != replica->identity.id;
+    return since > replica->core.options.election_timeout_ms ||
+           (led_on && since >= replica->core.options.heartbeat_ms);
 }
 
 void members_leave(struct replica *replica, raft_index configuration)
@@ -355,15 +355,15 @@ static bool has_to_ask(const struct replica *replica)
 static void ask_whether_member(struct replica *replica)
 {
     struct membership_state *all = &replica->membership;
-    const uint64_t wait = replica->raft_options.election_timeout_ms;
+    const uint64_t wait = replica->core.options.election_timeout_ms;
     const struct peer *leader =
-        replica->effects.leader != 0 ? replica_peer(replica, replica->effects.leader) : NULL;
-    if (leader != NULL && leader->heard_at + wait > all->ask_at)
-        all->ask_at = leader->heard_at + wait;
+        replica->core.effects.leader != 0 ? replica_peer(replica, replica->core.effects.leader) : NULL;
+    if (leader != NULL && leader->contact.heard_at + wait > all->ask_at)
+        all->ask_at = leader->contact.heard_at + wait;
     if (replica->now.boot_ms < all->ask_at || !has_to_ask(replica))
         return;
     all->ask_at = replica->now.boot_ms + wait;
-    for (struct link *link = replica->links; link != NULL; link = link->next)
+    for (struct link *link = replica->links.first; link != NULL; link = link->next)
         if (link->outgoing && link->agreed && !link->bulk && !link->closing)
             link_say_hello(replica, link);
 }

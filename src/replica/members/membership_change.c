@@ -156,7 +156,7 @@ static void give_back(struct replica *replica, const char *why)
     pack_text(&payload, slice_text(why));
     requests_propose_own(replica, ENTRY_MEMBERSHIP, buffer_slice(&payload));
     buffer_close(&payload);
-    all->try_at = replica->now.boot_ms + PATIENCE_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
+    all->try_at = replica->now.boot_ms + PATIENCE_ELECTIONS * (uint64_t)replica->core.options.election_timeout_ms;
     LOG(LOG_WARN, "members", "the change of members decided at entry %llu cannot be carried out: %s",
         (unsigned long long)all->decision, why);
 }
@@ -165,7 +165,7 @@ static void again_later(struct replica *replica, const char *why)
 {
     const struct membership_change *all = &replica->change;
     if (replica->now.boot_ms - all->since >
-        PATIENCE_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms)
+        PATIENCE_ELECTIONS * (uint64_t)replica->core.options.election_timeout_ms)
         give_back(replica, why);
 }
 
@@ -173,13 +173,14 @@ static void again_later(struct replica *replica, const char *why)
  * for a leader of its own version has one. */
 static bool keeps_a_state(const struct replica *replica, const struct members *goal)
 {
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct peer *peer = &replica->peers[i];
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
         const struct member *member = members_find(goal, peer->member.id);
         if (member == NULL || (member->roles & MEMBER_VOTER) == 0)
             continue;
         if (member->id == replica->identity.id ||
-            (peer->unsaid_since == 0 && (!peer->parked || peer->fingerprint != replica->fingerprint)))
+            (peer->digests.unsaid_since == 0 &&
+             (!peer->digests.parked || peer->hello.fingerprint != replica->config.fingerprint)))
             return true;
     }
     return false;
@@ -205,7 +206,7 @@ static void change(struct replica *replica)
     all->asked = all->goal;
     replica_step(replica, &event);
     all->asked = NULL;
-    switch (replica->effects.change) {
+    switch (replica->core.effects.change) {
     case RAFT_CHANGE_TAKEN:
         LOG(LOG_INFO, "members", "this leader carries out the change of members decided at entry %llu",
             (unsigned long long)all->decision);
@@ -241,16 +242,16 @@ static void transfer(struct replica *replica)
     }
     struct raft_event event = {.type = RAFT_EVENT_TRANSFER, .transfer = {.to = all->transfer_to}};
     replica_step(replica, &event);
-    if (replica->effects.transfer == RAFT_TRANSFER_BEGUN)
+    if (replica->core.effects.transfer == RAFT_TRANSFER_BEGUN)
         all->transferring = true;
-    else if (replica->effects.transfer == RAFT_TRANSFER_REFUSED)
+    else if (replica->core.effects.transfer == RAFT_TRANSFER_REFUSED)
         again_later(replica, "that node is not a voter, or does not answer");
 }
 
 void change_transfer_ended(struct replica *replica)
 {
     struct membership_change *all = &replica->change;
-    if (!all->transferring || replica->effects.transfer != RAFT_TRANSFER_FAILED)
+    if (!all->transferring || replica->core.effects.transfer != RAFT_TRANSFER_FAILED)
         return;
     all->transferring = false;
     give_back(replica, "that node did not take over within an election time-out");
@@ -261,7 +262,7 @@ static raft_index sum_held(const struct replica *replica, raft_index last)
 {
     struct raft_status status;
     raft_index sum = 0;
-    raft_get_status(replica->raft, &status);
+    raft_get_status(replica->core.raft, &status);
     for (size_t i = 0; i < status.peers_count; i++) {
         const struct member *member = members_find(members_now(replica), status.peers[i].id);
         const raft_index match = status.peers[i].match_index;
@@ -283,8 +284,8 @@ static void give_up_where_nothing_moves(struct replica *replica)
 {
     struct membership_change *all = &replica->change;
     const struct members *now = members_now(replica);
-    const uint64_t patience = STILL_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
-    if (!replica_leads(replica) || now == NULL || now->id <= replica->effects.commit_index || !is_joint(now)) {
+    const uint64_t patience = STILL_ELECTIONS * (uint64_t)replica->core.options.election_timeout_ms;
+    if (!replica_leads(replica) || now == NULL || now->id <= replica->core.effects.commit_index || !is_joint(now)) {
         all->held_since = 0;
         return;
     }
@@ -298,7 +299,7 @@ static void give_up_where_nothing_moves(struct replica *replica)
     struct raft_event event = {.type = RAFT_EVENT_ABORT_CHANGE};
     all->held_since = replica->now.boot_ms;
     replica_step(replica, &event);
-    if (replica->effects.change == RAFT_CHANGE_TAKEN)
+    if (replica->core.effects.change == RAFT_CHANGE_TAKEN)
         LOG(LOG_WARN, "members", "the new voters do not store entries: the change of members is undone");
 }
 
@@ -311,12 +312,12 @@ void change_turn(struct replica *replica)
         all->transferring = false;
         return;
     }
-    if (replica_is_parked(replica) || replica->stopping || replica->now.boot_ms < all->try_at ||
-        raft_term_at(replica->raft, replica->applied) != replica->effects.term)
+    if (replica_is_parked(replica) || replica->shutdown.stopping || replica->now.boot_ms < all->try_at ||
+        raft_term_at(replica->core.raft, replica->applier.applied) != replica->core.effects.term)
         return;
     if (all->since == 0)
         all->since = replica->now.boot_ms;
-    all->try_at = replica->now.boot_ms + replica->raft_options.heartbeat_ms;
+    all->try_at = replica->now.boot_ms + replica->core.options.heartbeat_ms;
     if (all->transfer_to != 0)
         transfer(replica);
     else if (all->goal != NULL)

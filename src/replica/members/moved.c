@@ -147,7 +147,7 @@ static bool have_arrived(const struct replica *replica)
         if (member != NULL && strcmp(member->address, all->moved[i].from) == 0)
             return false;
     }
-    return now->id <= replica->effects.commit_index;
+    return now->id <= replica->core.effects.commit_index;
 }
 
 void moved_turn(struct replica *replica)
@@ -161,7 +161,7 @@ void moved_turn(struct replica *replica)
     }
     const struct member *self =
         members_has_self(replica) ? members_find(members_now(replica), replica->identity.id) : NULL;
-    if (all->moved_count == 0 || self == NULL || replica->effects.leader == 0 || replica->stopping ||
+    if (all->moved_count == 0 || self == NULL || replica->core.effects.leader == 0 || replica->shutdown.stopping ||
         replica->now.boot_ms < all->tell_at)
         return;
     const char *address = moved_address(replica, self);

@@ -41,15 +41,16 @@ static uint64_t lag_of(const struct replica *replica, const struct raft_status *
 static struct seen look(const struct replica *replica, const struct raft_status *status, node_id id, uint64_t stamp)
 {
     struct seen seen = {.id = id, .caught_up = id == replica->identity.id};
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct peer *peer = &replica->peers[i];
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
         if (peer->member.id != id || id == replica->identity.id)
             continue;
-        uint64_t from = peer->heard_at > replica->observer.led_at ? peer->heard_at : replica->observer.led_at;
+        uint64_t from =
+            peer->contact.heard_at > replica->observer.led_at ? peer->contact.heard_at : replica->observer.led_at;
         uint64_t silent = replica->now.boot_ms - from;
-        if (silent > replica->raft_options.election_timeout_ms)
+        if (silent > replica->core.options.election_timeout_ms)
             seen.silent_since_ms = stamp > silent ? stamp - silent : 1;
-        seen.parked = peer->parked;
+        seen.parked = peer->digests.parked;
     }
     for (size_t i = 0; i < status->peers_count; i++) {
         const struct raft_peer_status *peer = &status->peers[i];
@@ -89,7 +90,7 @@ static uint32_t pack_news(struct replica *replica, struct buffer *out)
     const uint64_t stamp = clock_look(replica);
     struct raft_status status;
     uint32_t count = 0;
-    raft_get_status(replica->raft, &status);
+    raft_get_status(replica->core.raft, &status);
     for (size_t i = 0; i < now->count; i++) {
         const struct member *member = &now->list[i];
         const bool voter = (member->roles & MEMBER_VOTER) != 0;
@@ -115,10 +116,11 @@ static bool has_learner(const struct members *members)
 
 static bool may_observe(const struct replica *replica)
 {
-    const struct member_observer *all = &replica->observer;
-    return replica_leads(replica) && !replica_is_parked(replica) && !replica->stopping &&
-           members_now(replica) != NULL && raft_term_at(replica->raft, replica->applied) == replica->effects.term &&
-           (all->brought_in != replica->effects.term || replica->applied >= all->brought);
+    return replica_leads(replica) && !replica_is_parked(replica) && !replica->shutdown.stopping &&
+           members_now(replica) != NULL &&
+           raft_term_at(replica->core.raft, replica->applier.applied) == replica->core.effects.term &&
+           (replica->proposals.last[ENTRY_OBSERVATION].term != replica->core.effects.term ||
+            replica->applier.applied >= replica->proposals.last[ENTRY_OBSERVATION].index);
 }
 
 static void bring(struct replica *replica, bool always)
@@ -133,7 +135,7 @@ static void bring(struct replica *replica, bool always)
         pack_array(&payload, count);
         buffer_append(&payload, news.data, news.size);
         requests_propose_own(replica, ENTRY_OBSERVATION, buffer_slice(&payload));
-        all->look_at = replica->now.boot_ms + replica->raft_options.election_timeout_ms / 4;
+        all->look_at = replica->now.boot_ms + replica->core.options.election_timeout_ms / 4;
     }
     buffer_close(&news);
     buffer_close(&payload);
@@ -165,16 +167,16 @@ void observations_turn(struct replica *replica)
     if (!disk_space_log_can_grow(replica, 0) ||
         (replica->change.decision == 0 && disk_space_blocking_voter(replica) != 0))
         return; /* the last room in the logs is for elections */
-    all->look_at = now + replica->raft_options.heartbeat_ms;
+    all->look_at = now + replica->core.options.heartbeat_ms;
     const uint64_t due = replica->machine.review_due_ms;
     const uint64_t stamp = clock_look(replica);
-    const bool pending = replica->change.decision != 0 || members->id > replica->applied;
+    const bool pending = replica->change.decision != 0 || members->id > replica->applier.applied;
     const bool review = due <= stamp && !pending;
     if (due != UINT64_MAX && due > stamp && !pending) {
         const uint64_t at = now + (due - stamp) + 1;
-        replica->due_at = at < replica->due_at ? at : replica->due_at;
+        replica->clock.wake_at = at < replica->clock.wake_at ? at : replica->clock.wake_at;
     }
     bring(replica, review);
-    if (all->look_at < replica->due_at && !pending && due <= stamp)
-        replica->due_at = all->look_at;
+    if (all->look_at < replica->clock.wake_at && !pending && due <= stamp)
+        replica->clock.wake_at = all->look_at;
 }

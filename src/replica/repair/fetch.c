@@ -32,7 +32,7 @@ static const char for_missing_file[] =
 
 static bool is_active(const struct replica *replica)
 {
-    return replica->repair.log != NULL && !replica->repair.writing && !replica->stopping;
+    return replica->repair.log != NULL && !replica->repair.writing && !replica->shutdown.stopping;
 }
 
 /* --- telling ------------------------------------------------------------------------------------------------------ */
@@ -56,9 +56,10 @@ bool repair_misses_file(const struct replica *replica)
 /* True if each other node that this one knows of is up, and of a version that serves entries. */
 static bool can_ask_all(const struct replica *replica)
 {
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct peer *peer = &replica->peers[i];
-        if (peer->member.id != 0 && peer->member.id != replica->identity.id && (peer->out == NULL || !peer->mends))
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
+        if (peer->member.id != 0 && peer->member.id != replica->identity.id &&
+            (peer->contact.out == NULL || !peer->hello.can_fetch))
             return false;
     }
     return true;
@@ -67,8 +68,8 @@ static bool can_ask_all(const struct replica *replica)
 static void tell_peers(const struct replica *replica, char *text, size_t size)
 {
     size_t asked = 0;
-    for (size_t i = 0; i < replica->peers_count; i++)
-        asked += replica->peers[i].fetch == FETCH_LACKS;
+    for (size_t i = 0; i < replica->peers.count; i++)
+        asked += replica->peers.list[i].fetch == FETCH_LACKS;
     if (repair_snapshot_source(replica) != 0)
         snprintf(text, size, "it fetches a snapshot from node %llu",
                  (unsigned long long)repair_snapshot_source(replica));
@@ -152,7 +153,7 @@ static void rewritten(struct replica *replica, const struct log_job *job)
 
 static uint64_t after_elections(const struct replica *replica, uint64_t count)
 {
-    return replica->now.boot_ms + count * replica->raft_options.election_timeout_ms;
+    return replica->now.boot_ms + count * replica->core.options.election_timeout_ms;
 }
 
 /* Peers that have the entry, and up-to-date voters, get some time first. */
@@ -221,7 +222,7 @@ static bool ask(struct replica *replica, node_id peer, bool check, raft_index fi
 {
     const struct message message = {.type = MESSAGE_FETCH, .fetch = {.check = check, .first = first, .last = last}};
     const struct peer *to = replica_peer(replica, peer);
-    return to != NULL && to->mends && link_send_message(replica, peer, &message, NULL, 0);
+    return to != NULL && to->hello.can_fetch && link_send_message(replica, peer, &message, NULL, 0);
 }
 
 /* Asks for the entries that would make a shortened log longer. */
@@ -235,23 +236,23 @@ static void ask_for_gap(struct replica *replica, node_id peer)
 static void ask_all_again(struct replica *replica)
 {
     struct log_repair *repair = &replica->repair;
-    for (size_t i = 0; i < replica->peers_count; i++)
-        replica->peers[i].fetch = FETCH_UNASKED;
+    for (size_t i = 0; i < replica->peers.count; i++)
+        replica->peers.list[i].fetch = FETCH_UNASKED;
     repair->voter = 0;
-    repair->ask_at = replica->now.boot_ms + replica->raft_options.election_timeout_ms;
+    repair->ask_at = replica->now.boot_ms + replica->core.options.election_timeout_ms;
 }
 
 static void made_progress(struct replica *replica)
 {
     replica->repair.report_at =
-        replica->now.boot_ms + STUCK_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
+        replica->now.boot_ms + STUCK_ELECTIONS * (uint64_t)replica->core.options.election_timeout_ms;
 }
 
 /* True if this node is the only member that it knows of, and no other has come. The damaged entries may name more. */
 static bool is_alone(const struct replica *replica)
 {
     const struct members *now = members_now(replica);
-    for (const struct link *link = replica->links; link != NULL; link = link->next)
+    for (const struct link *link = replica->links.first; link != NULL; link = link->next)
         if (link->agreed)
             return false;
     if (now != NULL)
@@ -265,10 +266,10 @@ static bool is_torn(const struct replica *replica)
     const struct log_repair *repair = &replica->repair;
     if (!repair->state.torn || repair->found_voter || repair->offers > 0)
         return false;
-    for (size_t i = 0; i < replica->peers_count; i++)
-        if (replica->peers[i].member.id != replica->identity.id && replica->peers[i].fetch != FETCH_LACKS)
+    for (size_t i = 0; i < replica->peers.count; i++)
+        if (replica->peers.list[i].member.id != replica->identity.id && replica->peers.list[i].fetch != FETCH_LACKS)
             return false;
-    return replica->peers_count > 1 || is_alone(replica);
+    return replica->peers.count > 1 || is_alone(replica);
 }
 
 static void cut_torn(struct replica *replica)
@@ -330,8 +331,8 @@ void repair_turn(struct replica *replica)
         report_stuck(replica);
     if (replica->now.boot_ms >= repair->ask_at)
         ask_all_again(replica);
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        struct peer *peer = &replica->peers[i];
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        struct peer *peer = &replica->peers.list[i];
         if (peer->fetch == FETCH_UNASKED &&
             ask(replica, peer->member.id, false, state->snapshot + 1, state->wanted))
             peer->fetch = FETCH_ASKED;
@@ -382,7 +383,7 @@ static bool is_up_to_date(const struct log_repair *repair, const struct message_
 static void check_next(struct replica *replica, raft_index base)
 {
     struct log_repair *repair = &replica->repair;
-    repair->ask_at = replica->now.boot_ms + replica->raft_options.election_timeout_ms;
+    repair->ask_at = replica->now.boot_ms + replica->core.options.election_timeout_ms;
     if (repair->check_from > repair->check_above && repair->check_from > base)
         (void)ask(replica, repair->voter, true, repair->check_above + 1, repair->check_from);
     else
@@ -488,8 +489,8 @@ void repair_job_done(struct replica *replica, const struct log_job *job)
     } else if (job->mended.gap != repair->state.gap || job->mended.whole != repair->state.whole) {
         repair->state = job->mended;
         made_progress(replica);
-        for (size_t i = 0; i < replica->peers_count; i++)
-            ask_for_gap(replica, replica->peers[i].member.id);
+        for (size_t i = 0; i < replica->peers.count; i++)
+            ask_for_gap(replica, replica->peers.list[i].member.id);
     } else if (job->fetch.last == repair->state.wanted) {
         lacks(replica, job->for_peer, &job->fetch); /* it has another entry there */
     }
@@ -512,7 +513,7 @@ void repair_init(struct replica *replica, const struct replica_options *options)
     repair->bad_snapshot = recovered->spoiled;
     repair->misses_file = recovered->misses_file;
     snprintf(repair->why, sizeof repair->why, "%s", recovered->log_damage);
-    replica->set_differs = in_cluster && recovered->cluster_id != replica->identity.cluster_id;
+    replica->formation.set_differs = in_cluster && recovered->cluster_id != replica->identity.cluster_id;
     machine_get_status(recovered->machine, &replica->machine);
     /* These configurations only say whom to ask. */
     const struct slice newest = mend_configuration(repair->log, &index);
@@ -530,7 +531,7 @@ void repair_free(struct replica *replica)
 void repair_check_invariants(const struct replica *replica)
 {
     const struct log_repair *repair = &replica->repair;
-    CHECK(repair->log == NULL || replica->raft == NULL);
+    CHECK(repair->log == NULL || replica->core.raft == NULL);
     CHECK(repair->log != NULL || (repair->offers == 0 && repair->voter == 0 && !repair->writing));
     CHECK(repair->offers <= REPAIR_OFFERS_MAX && replica->repair_server.jobs <= REPAIR_SERVE_JOBS_MAX);
     CHECK(replica->log_scrub.busy || !replica->log_scrub.checks);
@@ -541,10 +542,10 @@ void repair_start(struct replica *replica)
 {
     const struct members *now = members_now(replica);
     LOG(LOG_WARN, "log", "%s; this node mends its log, and does not vote until then", replica->repair.why);
-    replica->told_pinned = replica->told_formed = true;
+    replica->formation.told_pinned = replica->formation.told_formed = true;
     members_heard_leader(replica);
     if (now != NULL) {
-        replica->effects.configuration_id = now->id;
+        replica->core.effects.configuration_id = now->id;
         members_sync(replica);
     }
     made_progress(replica);

@@ -15,17 +15,17 @@ enum { SERVE_BYTES = 256 * 1024 /* of the disk for one answer: writes wait behin
 static bool asks_for_snapshot(const struct replica *replica, const struct message_fetch *question)
 {
     struct raft_status raft;
-    if (!question->check || replica->raft == NULL)
+    if (!question->check || replica->core.raft == NULL)
         return false;
-    raft_get_status(replica->raft, &raft);
+    raft_get_status(replica->core.raft, &raft);
     return question->first <= raft.base_index;
 }
 
 void repair_serve(struct replica *replica, node_id from, const struct message_fetch *question)
 {
     const struct log_repair *repair = &replica->repair;
-    if (replica->repair_server.jobs == REPAIR_SERVE_JOBS_MAX || replica->stopping || repair->writing ||
-        (replica->raft == NULL && repair->log == NULL))
+    if (replica->repair_server.jobs == REPAIR_SERVE_JOBS_MAX || replica->shutdown.stopping || repair->writing ||
+        (replica->core.raft == NULL && repair->log == NULL))
         return;
     if (asks_for_snapshot(replica, question))
         snapshot_check_for_peer(replica);
@@ -54,12 +54,12 @@ static void describe(struct replica *replica, struct message_fetch *answer)
 {
     struct raft_status raft;
     const struct peer *self = replica_peer(replica, replica->identity.id);
-    if (replica->raft == NULL || self == NULL || !members_votes(self))
+    if (replica->core.raft == NULL || self == NULL || !members_votes(self))
         return;
-    raft_get_status(replica->raft, &raft);
+    raft_get_status(replica->core.raft, &raft);
     answer->base = has_snapshot(replica) ? raft.base_index : 0;
     answer->durable = raft.durable_index;
-    answer->durable_term = raft_term_at(replica->raft, raft.durable_index);
+    answer->durable_term = raft_term_at(replica->core.raft, raft.durable_index);
     /* A later leader may have cut entries of that term here, but none that an acknowledgement in it has committed. */
     if (answer->durable_term == replica->repair_server.led && raft.last_log_term == replica->repair_server.led)
         answer->led_to = raft.last_log_index;
@@ -68,7 +68,7 @@ static void describe(struct replica *replica, struct message_fetch *answer)
 /* The term is at least the one in which the snapshot's entries were committed. */
 static void offer_snapshot(const struct replica *replica, const struct peer *peer, struct message *answer)
 {
-    const raft_term term = replica->raft != NULL ? replica->effects.term : replica->repair.state.term;
+    const raft_term term = replica->core.raft != NULL ? replica->core.effects.term : replica->repair.state.term;
     answer->snapshot = snapshot_send_file_for_repair(replica, peer, answer->fetch.last);
     answer->fetch.term = term > answer->snapshot.term ? term : answer->snapshot.term;
 }
@@ -81,7 +81,7 @@ void repair_serve_done(struct replica *replica, const struct log_job *job)
     const struct slice records = buffer_slice(&job->records);
     const struct peer *peer = replica_peer(replica, job->for_peer);
     replica->repair_server.jobs--;
-    if (peer == NULL || !peer->mends)
+    if (peer == NULL || !peer->hello.can_fetch)
         return; /* it has started again, as an older version */
     if (job->status != STATUS_OK || replica->log_scrub.found)
         return; /* this log is damaged, too: the node answers when it has started again */

@@ -20,7 +20,7 @@ enum { COVER_MS = 60 * 1000 /* a new start waits so long for the snapshot that c
 
 void repair_restart(struct replica *replica)
 {
-    if (replica->stopping)
+    if (replica->shutdown.stopping)
         return;
     replica_take_no_more(replica);
     link_hello_all(replica); /* so that no leader hands over to it */
@@ -30,7 +30,7 @@ void repair_restart(struct replica *replica)
 static bool is_only_voter(const struct replica *replica)
 {
     struct raft_configuration members;
-    raft_get_configuration(replica->raft, &members);
+    raft_get_configuration(replica->core.raft, &members);
     return members.voters_count == 1 && members.old_voters_count == 0 && members.voters[0] == replica->identity.id;
 }
 
@@ -60,7 +60,7 @@ void repair_cover_removed(struct replica *replica, raft_index up_to)
 
 void replica_look_last(struct replica *replica)
 {
-    if (replica->raft == NULL)
+    if (replica->core.raft == NULL)
         return;
     snapshot_policy_allow_final(replica);
     snapshot_writer_skip_backoff(replica);
@@ -92,7 +92,7 @@ bool repair_found_damage(struct replica *replica, const struct log_job *job)
     if (scrubs && is_only_voter(replica)) {
         LOG(LOG_WARN, "log", "%s; this node is the only voter, so it keeps its state by a snapshot: check the disk",
             job->why);
-        snapshot_policy_request(replica, replica->persisted_index);
+        snapshot_policy_request(replica, replica->log.persisted_index);
         return true;
     }
     if (!replica->log_scrub.found)
@@ -112,12 +112,12 @@ static uint64_t time_for(const struct log_scrub *scrub, uint64_t bytes)
 
 static bool may_scrub(const struct replica *replica)
 {
-    return replica->log_scrub.rate != 0 && !replica->log_scrub.busy && !replica->stopping;
+    return replica->log_scrub.rate != 0 && !replica->log_scrub.busy && !replica->shutdown.stopping;
 }
 
 static bool may_check(const struct replica *replica)
 {
-    return replica->snapshots.past.unreadable != 0 && !replica->log_scrub.busy && !replica->stopping;
+    return replica->snapshots.past.unreadable != 0 && !replica->log_scrub.busy && !replica->shutdown.stopping;
 }
 
 uint64_t repair_watch_wake_at(const struct replica *replica)
@@ -154,8 +154,8 @@ static void scrub_step(struct replica *replica)
         return;
     if (scrub->index == 0)
         scrub->began_at = replica->now.boot_ms;
-    if (scrub->index == 0 || scrub->index > replica->persisted_index)
-        scrub->index = replica->persisted_index;
+    if (scrub->index == 0 || scrub->index > replica->log.persisted_index)
+        scrub->index = replica->log.persisted_index;
     read_back_from(replica, scrub->index);
 }
 
@@ -183,16 +183,17 @@ void repair_scrubbed(struct replica *replica, const struct log_job *job)
 
 void repair_watch_turn(struct replica *replica)
 {
-    if (replica->identity.owed.term != 0 && !raft_owes(replica->raft)) {
+    if (replica->identity.owed.term != 0 && !raft_owes(replica->core.raft)) {
         LOG(LOG_INFO, "log", "the log has again all that it may have lost: this node may lead");
         replica->identity.owed = (struct identity_owed){0};
-        replica->last_token_at_start = replica->last_token; /* it may have applied that before the damage */
+        replica->notes.last_token_at_start =
+            replica->notes.last_token; /* it may have applied that before the damage */
         log_submit_identity(replica, false);
     }
     if (replica_leads(replica))
-        replica->repair_server.led = replica->effects.term;
+        replica->repair_server.led = replica->core.effects.term;
     const uint64_t again_by = replica->removed_files.restart_by;
-    if (again_by != 0 && !replica->stopping &&
+    if (again_by != 0 && !replica->shutdown.stopping &&
         (snapshot_covers(replica, replica->removed_files.ever_up_to) || replica->now.boot_ms >= again_by)) {
         LOG(LOG_WARN, "log",
             "a peer has asked for entries whose file was removed; this node starts again, to mend its log");

@@ -27,7 +27,7 @@ struct need {
 
 static struct need of_service(const struct replica *replica, const struct request *request, struct slice name)
 {
-    const enum catalog_kind kind = catalog_find(replica->catalog, name);
+    const enum catalog_kind kind = catalog_find(replica->applier.catalog, name);
     /* A name that this node does not know yet may be a command where the request is forwarded to. A dry run tries a
      * command, also if its client asks for a query. */
     const bool as_query = request->query_only && !request->dry_run;
@@ -175,7 +175,7 @@ static uint64_t present(const struct replica *replica)
 
 uint64_t replica_access_version(const struct replica *replica)
 {
-    return replica->access_version;
+    return replica->applier.access_version;
 }
 
 /* How far a node can trust the tokens that it has applied. */
@@ -187,17 +187,17 @@ enum trust {
 
 static enum trust trust_in_tokens(const struct replica *replica)
 {
-    const bool has_none = replica->rebuilding.lost || replica->repair.log != NULL;
+    const bool has_none = replica->rebuild.lost || replica->repair.log != NULL;
     const bool owes = replica->identity.owed.term != 0;
     /* A parked node may never apply them again, and must take `skip`. */
     const bool has_forgotten =
-        (owes || replica->applied < replica->last_token_at_start) && !replica_is_parked(replica);
+        (owes || replica->applier.applied < replica->notes.last_token_at_start) && !replica_is_parked(replica);
     if (has_none || has_forgotten)
         return TRUST_NONE;
-    const bool follows = replica->raft != NULL && replica->effects.leader != 0 &&
-                         raft_term_at(replica->raft, replica->applied) == replica->effects.term;
-    const bool lacks_entries = replica->membership.leader_commit > replica->last_index;
-    const bool has_unapplied = replica->last_token > replica->applied;
+    const bool follows = replica->core.raft != NULL && replica->core.effects.leader != 0 &&
+                         raft_term_at(replica->core.raft, replica->applier.applied) == replica->core.effects.term;
+    const bool lacks_entries = replica->membership.leader_commit > replica->log.last_index;
+    const bool has_unapplied = replica->notes.last_token > replica->applier.applied;
     return follows && !lacks_entries && !has_unapplied ? TRUST_ALL : TRUST_KNOWN;
 }
 
@@ -207,7 +207,7 @@ static bool refuse_as_behind(const struct replica *replica, struct replica_refus
     (void)snprintf(
         refusal->why, sizeof refusal->why, "%s",
         replica->repair.log != NULL ? REPAIR_ASK_ANOTHER
-        : replica->rebuilding.lost
+        : replica->rebuild.lost
             ? "this node is parked: its snapshot is damaged, and it waits for the state of another node: ask "
               "another, or see tidelock status"
             : "this node does not know yet who may do this, as it has not caught up with a leader: try again, or "
@@ -238,27 +238,29 @@ static bool is_local(const struct request *request)
  * of tokens in its log that it does not apply. */
 static bool has_outdated_tokens(const struct replica *replica)
 {
-    return replica_is_parked(replica) ? replica->last_token > replica->applied : replica->tokens_unseen;
+    return replica_is_parked(replica) ? replica->notes.last_token > replica->applier.applied
+                                      : replica->access_control.tokens_unseen;
 }
 
 uint64_t access_turn(struct replica *replica)
 {
-    struct token_expiry *expiry = &replica->expiry;
+    struct token_expiry *expiry = &replica->access_control.expiry;
     const uint64_t now_ms = present(replica);
-    if (replica->tokens_unseen && trust_in_tokens(replica) == TRUST_ALL)
-        replica->tokens_unseen = false;
+    if (replica->access_control.tokens_unseen && trust_in_tokens(replica) == TRUST_ALL)
+        replica->access_control.tokens_unseen = false;
     if (expiry->here_ms != 0 && now_ms >= expiry->here_ms)
-        replica->access_version++;
-    if (expiry->access_version != replica->access_version || replica->machine.now_ms >= expiry->in_log_ms)
-        *expiry = (struct token_expiry){.access_version = replica->access_version,
-                                        .here_ms = access_next_expiry(replica->access, now_ms),
-                                        .in_log_ms = access_next_expiry(replica->access, replica->machine.now_ms)};
+        replica->applier.access_version++;
+    if (expiry->access_version != replica->applier.access_version || replica->machine.now_ms >= expiry->in_log_ms)
+        *expiry = (struct token_expiry){.access_version = replica->applier.access_version,
+                                        .here_ms = access_next_expiry(replica->applier.access, now_ms),
+                                        .in_log_ms =
+                                            access_next_expiry(replica->applier.access, replica->machine.now_ms)};
     return expiry->here_ms > RAFT_NUMBER_MAX ? UINT64_MAX : replica->now.boot_ms + (expiry->here_ms - now_ms);
 }
 
 bool replica_has_token(const struct replica *replica, const uint8_t *hash)
 {
-    return access_by_hash(replica->access, hash, present(replica)) != NULL;
+    return access_by_hash(replica->applier.access, hash, present(replica)) != NULL;
 }
 
 bool replica_knows_token(const struct replica *replica, const uint8_t *hash)
@@ -268,14 +270,14 @@ bool replica_knows_token(const struct replica *replica, const uint8_t *hash)
 
 const uint8_t *replica_token_hash(const struct replica *replica, struct slice name)
 {
-    const struct access_user *user = access_by_name(replica->access, name, present(replica));
+    const struct access_user *user = access_by_name(replica->applier.access, name, present(replica));
     return user != NULL && access_hash(user).size == ACCESS_HASH_BYTES ? access_hash(user).data : NULL;
 }
 
 uint64_t replica_anonymous(const struct replica *replica)
 {
     const struct access_user *user =
-        access_by_name(replica->access, slice_text(ACCESS_ANONYMOUS), present(replica));
+        access_by_name(replica->applier.access, slice_text(ACCESS_ANONYMOUS), present(replica));
     return user != NULL ? access_roles_hash(user) : 0;
 }
 
@@ -300,7 +302,7 @@ static bool has_role(const struct replica *replica, const struct replica_caller 
     if ((trust == TRUST_NONE && !is_for_any_role(request)) || (has_outdated_tokens(replica) && is_local(request)))
         return refuse_as_behind(replica, refusal);
     if (caller->token != NULL) {
-        user = access_by_hash(replica->access, caller->token, now_ms);
+        user = access_by_hash(replica->applier.access, caller->token, now_ms);
         if (user == NULL && trust == TRUST_ALL) {
             (void)snprintf(refusal->why, sizeof refusal->why,
                            "this token is not known here: it was revoked, has ended, or is of another cluster");
@@ -310,7 +312,7 @@ static bool has_role(const struct replica *replica, const struct replica_caller 
         request->user_mark = user != NULL ? mark_of(user) : 0;
     } else {
         request->anonymous = caller->closed ? REQUEST_ANONYMOUS_CLOSED : REQUEST_ANONYMOUS_OPEN;
-        user = access_by_name(replica->access, slice_text(ACCESS_ANONYMOUS), now_ms);
+        user = access_by_name(replica->applier.access, slice_text(ACCESS_ANONYMOUS), now_ms);
         if (user == NULL && !caller->closed)
             return true;
     }
@@ -357,8 +359,8 @@ static bool is_without_key(const struct request *request)
 /* Returns the row that has the name of the client's token, or the row for clients without one; NULL: there is none. */
 static const struct access_user *user_of(const struct replica *replica, const struct request *request)
 {
-    return access_by_name(replica->access, request->user.size > 0 ? request->user : slice_text(ACCESS_ANONYMOUS),
-                          present(replica));
+    return access_by_name(replica->applier.access,
+                          request->user.size > 0 ? request->user : slice_text(ACCESS_ANONYMOUS), present(replica));
 }
 
 /* Returns the client's roles; empty: it may do everything. */
@@ -403,12 +405,12 @@ struct slice access_visible(const struct replica *replica, const struct pending 
 /* Whether the proposal of this turn has an entry of this kind. The log does not know it yet. */
 static bool proposes(const struct replica *replica, enum entry_kind kind)
 {
-    return (replica->batch_kinds >> kind & 1) != 0;
+    return (replica->proposals.kinds >> kind & 1) != 0;
 }
 
 static bool has_pending_tokens(const struct replica *replica)
 {
-    return replica->last_token > replica->applied || proposes(replica, ENTRY_TOKEN);
+    return replica->notes.last_token > replica->applier.applied || proposes(replica, ENTRY_TOKEN);
 }
 
 void access_complete_entry(const struct replica *replica, const struct pending *pending, struct buffer *payload)
@@ -420,7 +422,7 @@ void access_complete_entry(const struct replica *replica, const struct pending *
         deploy_add_reach(replica_reach(replica, &request), payload);
     /* Where clients need no token, deleting the row "anonymous" would give them every right. Only the leader knows for certain
      * that there is no such row, in which case the answer is NOT_FOUND. */
-    if (pending->host->kind == ENTRY_TOKEN && replica->needs_no_token &&
+    if (pending->host->kind == ENTRY_TOKEN && replica->config.needs_no_token &&
         (replica_anonymous(replica) != 0 || has_pending_tokens(replica))) {
         buffer_clear(payload);
         CHECK(tokens_encode(tokens_keep_anonymous(request.args), payload) == NULL);
@@ -447,9 +449,9 @@ static bool may_still(const struct replica *replica, const struct pending *pendi
 bool access_admits_still(struct replica *replica, struct pending *request)
 {
     char why[ERROR_TEXT_BYTES];
-    if (request->access_version == replica->access_version)
+    if (request->access_version == replica->applier.access_version)
         return true;
-    request->access_version = replica->access_version;
+    request->access_version = replica->applier.access_version;
     const struct request asked = as_asked(request);
     if (!may_still(replica, request, why, sizeof why))
         request_fail(replica, request, ERROR_DENIED, why);
@@ -463,15 +465,15 @@ bool access_admits_still(struct replica *replica, struct pending *request)
 /* True if the request's entry needs runtime 3 to be secure, and the log may raise the runtime before that entry. */
 static bool awaits_runtime(const struct replica *replica, const struct pending *request)
 {
-    if (replica->machine.runtime >= 3 || replica->running.newest < 3 || request->host == NULL ||
+    if (replica->machine.runtime >= 3 || replica->runtime.newest < 3 || request->host == NULL ||
         (request->host->kind != ENTRY_DEPLOY &&
          !slice_equal(request_name(request), slice_text("tidelock.session_open"))))
         return false;
     return replica_leads(replica) && !replica_is_parked(replica) &&
-           (raft_term_at(replica->raft, replica->applied) != replica->effects.term ||
+           (raft_term_at(replica->core.raft, replica->applier.applied) != replica->core.effects.term ||
             proposes(replica, ENTRY_RUNTIME) ||
-            (replica->running.proposed_in == replica->effects.term &&
-             replica->applied < replica->running.proposed));
+            (replica->proposals.last[ENTRY_RUNTIME].term == replica->core.effects.term &&
+             replica->applier.applied < replica->proposals.last[ENTRY_RUNTIME].index));
 }
 
 bool access_is_undecided(const struct replica *replica, const struct pending *request)
@@ -479,8 +481,8 @@ bool access_is_undecided(const struct replica *replica, const struct pending *re
     if (awaits_runtime(replica, request))
         return true;
     const bool tokens_change = has_pending_tokens(replica);
-    const bool code_changes = replica->last_code > replica->applied || proposes(replica, ENTRY_DEPLOY) ||
-                              proposes(replica, ENTRY_MIGRATE);
+    const bool code_changes = replica->notes.last_code > replica->applier.applied ||
+                              proposes(replica, ENTRY_DEPLOY) || proposes(replica, ENTRY_MIGRATE);
     if ((!tokens_change && !code_changes) || replica_is_parked(replica))
         return false;
     const struct request asked = as_asked(request);
@@ -506,8 +508,8 @@ bool access_is_deferred(struct replica *replica, const struct pending *request)
     if (host != NULL && host->act != NULL)
         return false; /* an operator's way out of trouble */
     const bool alters_rights = host != NULL && (host->kind == ENTRY_TOKEN || host->kind == ENTRY_DEPLOY);
-    return (alters_rights && waits_before(replica, replica->undecided, request)) ||
-           waits_before(replica, replica->deferred, request);
+    return (alters_rights && waits_before(replica, replica->access_control.undecided, request)) ||
+           waits_before(replica, replica->access_control.deferred, request);
 }
 
 bool access_holds(struct replica *replica, struct pending *request)
@@ -515,7 +517,8 @@ bool access_holds(struct replica *replica, struct pending *request)
     const bool undecided = access_is_undecided(replica, request);
     if (!undecided && !access_is_deferred(replica, request))
         return false;
-    uint64_t *oldest = undecided && !awaits_runtime(replica, request) ? &replica->undecided : &replica->deferred;
+    uint64_t *oldest = undecided && !awaits_runtime(replica, request) ? &replica->access_control.undecided
+                                                                      : &replica->access_control.deferred;
     if (!waits_before(replica, *oldest, request))
         *oldest = request_token(replica, request);
     request_wait(replica, request);

@@ -320,7 +320,7 @@ bool replica_takes(struct slice name)
 
 static void wake_at(struct replica *replica, uint64_t boot_ms)
 {
-    replica->due_at = boot_ms < replica->due_at ? boot_ms : replica->due_at;
+    replica->clock.wake_at = boot_ms < replica->clock.wake_at ? boot_ms : replica->clock.wake_at;
 }
 
 /* When a stamp given here may be that late: clocks are slewed by a tenth at most (clock.c). */
@@ -335,7 +335,8 @@ static uint64_t reaches(const struct replica *replica, uint64_t stamp, uint64_t 
  * too many does nothing. */
 static void propose_step(struct replica *replica)
 {
-    if (replica->migrate_term == replica->effects.term && replica->applied < replica->migrate_index)
+    if (replica->proposals.last[ENTRY_MIGRATE].term == replica->core.effects.term &&
+        replica->applier.applied < replica->proposals.last[ENTRY_MIGRATE].index)
         return;
     if (replica->steering.paced && replica->steering.steps == 0)
         return;
@@ -352,14 +353,16 @@ static void propose_step(struct replica *replica)
 static void propose_due(struct replica *replica)
 {
     uint64_t due = replica->machine.next_due_ms;
-    due = replica->expiry.in_log_ms < due ? replica->expiry.in_log_ms : due;
+    due = replica->access_control.expiry.in_log_ms < due ? replica->access_control.expiry.in_log_ms : due;
     /* An idle cluster logs an entry a day, or its next start would take the idle time for a jump of the clocks. */
-    if (replica->limits_clock_jumps && due > replica->machine.now_ms + CLOCK_DAY_MS)
+    if (replica->config.limits_clock_jumps && due > replica->machine.now_ms + CLOCK_DAY_MS)
         due = replica->machine.now_ms + CLOCK_DAY_MS;
-    if (due == UINT64_MAX || raft_term_at(replica->raft, replica->applied) != replica->effects.term)
+    if (due == UINT64_MAX ||
+        raft_term_at(replica->core.raft, replica->applier.applied) != replica->core.effects.term)
         return;
     clock_decide_held_jump(replica);
-    if (replica->due_term == replica->effects.term && replica->applied < replica->due_index)
+    if (replica->proposals.last[ENTRY_DUE].term == replica->core.effects.term &&
+        replica->applier.applied < replica->proposals.last[ENTRY_DUE].index)
         return; /* it is on its way, and tells when it is applied what is due next */
     uint64_t stamp = clock_look(replica);
     if (stamp >= due)
@@ -370,11 +373,11 @@ static void propose_due(struct replica *replica)
 
 void admin_requests_turn(struct replica *replica)
 {
-    replica->due_at = access_turn(replica);
-    if (!replica_leads(replica) || replica->machine.parked_at != 0 || replica->stopping)
+    replica->clock.wake_at = access_turn(replica);
+    if (!replica_leads(replica) || replica->machine.parked_at != 0 || replica->shutdown.stopping)
         return;
     if (disk_space_is_full(replica, 0) || disk_space_blocking_voter(replica) != 0) { /* due timers wait for room */
-        wake_at(replica, replica->now.boot_ms + replica->raft_options.election_timeout_ms);
+        wake_at(replica, replica->now.boot_ms + replica->core.options.election_timeout_ms);
         return;
     }
     if (replica->machine.migrating || replica->machine.sweeping)

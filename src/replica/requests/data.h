@@ -8,25 +8,7 @@
 #include "base/owners.h"
 #include "replica/replica.h"
 
-#define READ_UNASKED UINT64_MAX /* as a read_id: a lease will do, and the core has not been asked yet */
-
-enum { READ_FAR_ENTRIES = 10000 }; /* a follower that is so far behind the leader has it answer queries */
-
 struct pending;
-
-enum request_state {
-    REQUEST_FREE,
-    REQUEST_WAITING,  /* for a leader, a link, or the service's code */
-    REQUEST_PROPOSED, /* in the batch of this turn, or in the log at `index` */
-    REQUEST_READING,  /* for a read index, then until the entry there is applied */
-    REQUEST_QUERYING, /* at the machine */
-    REQUEST_SNAPSHOT, /* until a snapshot counts that includes the entry `read_id` */
-    REQUEST_REBUILD,  /* until another state is in place */
-    REQUEST_ROT,      /* at the machine */
-    REQUEST_TRANSFER, /* until `peer` leads */
-    REQUEST_PIECE,    /* at the transfer thread */
-    REQUEST_FORWARDED /* at the leader `peer` */
-};
 
 /* A request to the host (admin_requests.c). */
 struct admin_request {
@@ -48,86 +30,11 @@ struct token_expiry {
     uint64_t in_log_ms;      /* the first that is still valid at the last applied entry */
 };
 
-#define ACCESS_UNSEEN UINT64_MAX
-
-/* A request in progress (shared/request_table.h). */
-struct pending {
-    enum request_state state;
-    uint32_t generation; /* the upper half of its token */
-    uint64_t client;     /* for env.reply; with an origin: that member's own number */
-    node_id origin;      /* the member that forwarded it to this node; 0: a client asked here */
-    uint64_t deadline;   /* boot_ms */
-    uint64_t number;     /* requests that came later have greater ones */
-    uint64_t sender;     /* the client whose commands keep their order (order.h); 0: none does */
-    uint32_t way;        /* REQUEST_FORWARDED: the number of the way that it went */
-    uint32_t timeout_ms; /* as its client gave it */
-    raft_index index;    /* of its entry; 0: it has none */
-    raft_term term;      /* of that entry */
-    uint64_t read_id;    /* REQUEST_SNAPSHOT: the entry that the snapshot must include */
-    node_id peer;        /* REQUEST_FORWARDED, REQUEST_TRANSFER: the other node */
-    bool batch;
-    bool query_only;     /* a command is refused */
-    bool stale;          /* a read: this node's present state is enough */
-    bool lease;          /* a read: a lease will do */
-    bool forward;        /* its client allows that another node answers */
-    bool is_query;       /* it is known to be a query */
-    bool looks_query;    /* forwarded: by the code that this node knows, it is a query */
-    bool once;           /* it has a session: it runs once, however often it is sent */
-    bool dry_run;        /* a command whose changes are undone: the leader reads */
-    bool snapshot;       /* tidelock.snapshot: it reads first, so that the snapshot has what was acknowledged */
-    bool by_name;        /* its argument is a map of all arguments by name, and not placed yet (requests/names.h) */
-    bool ready;          /* tidelock.ready: a read that this node alone answers */
-    bool probe;          /* the same read on behalf of this node's streams (streams.h) */
-    bool maybe_executed; /* an earlier attempt of it may have had an effect */
-    bool is_long;        /* a query that has exceeded its slice before */
-    bool crossed;        /* forwarded: `peer` has made a new link since, and may have answered on the old one */
-    /* Forwarded, and the link to `peer` broke: its answer may still come until then (boot_ms); 0: it did not break */
-    uint64_t doubtful_until;
-    /* Its row in the table of requests to the host; NULL: the service has to know it */
-    const struct admin_request *host;
-    uint32_t live;         /* it is for the live query of this number; 0: for none */
-    uint64_t known;        /* the hash of the answer that the new follower of a live query has; 0: none */
-    raft_index live_since; /* the index of that answer */
-    /* replica->access_version, when this node admitted it; ACCESS_UNSEEN: only the node that forwarded it has */
-    uint64_t access_version;
-    uint64_t user_mark; /* as in struct request */
-    enum request_anonymous anonymous;
-    struct buffer bytes; /* its name, arguments and ticket; empty once it has an entry */
-    uint32_t name_size;
-    uint32_t args_size;
-    uint32_t ticket_size;
-    uint32_t answer_size; /* of an answer that was dropped because the client had no room for it; 0: none */
-    uint32_t next_free;
-};
-
 /* How commands reach the leader (shared/ways.h). */
-struct ways {
+struct leader_route {
     uint32_t now;   /* the number of the present way */
     uint64_t since; /* boot_ms */
     bool differ;    /* commands that went an older one may have no answer yet */
-};
-
-/* An answer to the node that forwarded the request, until there is a link to it (shared/answers.c). */
-struct kept_answer {
-    node_id to;
-    uint64_t until; /* boot_ms at which its client gives up */
-    struct message_forwarded answer;
-    struct buffer value;
-};
-
-struct answers {
-    struct kept_answer *list;
-    size_t count, capacity;
-    size_t bytes;        /* bytes of the list and the values */
-    uint64_t lost_until; /* boot_ms until which a client may wait for an answer that was dropped */
-};
-
-/* A proposal of this turn (log/proposals.c). */
-struct proposal {
-    uint64_t token; /* of its request; UINT64_MAX: this leader's own */
-    uint8_t kind;
-    size_t offset; /* where its payload begins in replica->batch_bytes */
-    size_t size;
 };
 
 /* A client that follows a live query: it hears of the answers (live.c). */
@@ -170,7 +77,7 @@ struct live_queue {
     uint32_t first, last; /* numbers; 0: none */
 };
 
-struct living {
+struct live_queries {
     struct live_query *queries; /* by number; that at 0 is not used */
     size_t count, capacity;
     uint32_t free;
@@ -204,32 +111,76 @@ struct streams {
     uint64_t version;           /* grows when watches have to look at these fields again */
 };
 
-/* A query that waits until it may go to the machine (reads.c). */
-struct read_wait {
-    uint64_t token;
-    uint64_t read_id; /* the number of the question: to the core, or to `leader` */
-    raft_index index; /* the entry that must be applied first; 0: not known yet */
-    node_id leader;   /* the node that was asked for the index (follower_read.c); 0: the own core */
-    uint64_t told_at; /* boot_ms when that node answered */
-    uint64_t now_ms;  /* the cluster time that the query shall see; 0: the time when it runs */
+/* What this node knows about tokens beyond its applied state (access.c). */
+struct access_control {
+    struct token_expiry expiry;
+    bool tokens_unseen; /* The node joined with an empty log, and has not caught up with a leader since. */
+    uint64_t undecided; /* The oldest request that waits until the leader has applied a change of its rights. */
+    uint64_t deferred;  /* The oldest change of tokens or code that waits behind such a request. */
 };
 
-/* A follower asks for a read index (follower_read.c). */
+#define READ_UNASKED UINT64_MAX /* As a read_id: a lease is enough, and the core has not been asked yet. */
+
+enum { READ_FAR_ENTRIES = 10000 }; /* A follower that is so far behind forwards queries to the leader. */
+
+/* A query that waits until it may run. */
+struct read_wait {
+    uint64_t token;   /* Its request. The token may be stale. */
+    uint64_t read_id; /* The number of the question for its index: to the core, or to `leader`. */
+    raft_index index; /* The read index: the entry that must be applied first. 0: not known yet. */
+    node_id leader;   /* The node that was asked for the index, or 0 for this node's core. */
+    uint64_t told_at; /* The boot_ms when that node answered. */
+    uint64_t now_ms;  /* The cluster time that the query must see, or 0 for the time at which it runs. */
+};
+
+/* A follower's question for a read index, at the leader. */
 struct read_ask {
     node_id peer;
-    uint64_t id;      /* the follower's number of its question: the answer is for all questions up to it */
-    uint64_t read_id; /* the number of the question to the core */
+    uint64_t id;      /* The follower's number for it. The answer covers its earlier questions, too. */
+    uint64_t read_id; /* The number of the question to the core. */
 };
 
-/* Reads by lease (lease.c). */
-struct leasing {
-    uint64_t fed_ms;    /* the drift that the core knows of */
-    uint64_t noted_ms;  /* for how long this node may promise, by the identity on disk */
-    uint64_t asked_ms;  /* the same in the identity that is being saved */
-    uint64_t warned_ms; /* the limit when it was last looked at */
-    bool saving;        /* that identity is being written */
-    bool used;          /* the core may have promised in this life */
-    uint64_t quiet_at;  /* boot_ms at which the last promise of an earlier life has run out */
+/* Queries that wait for a read index, and then for the state machine to reach it (thesis §6.4).
+ *
+ * A read is linearizable if it sees all that was committed when it arrived. So a read only accepts the answer to a question
+ * that was asked after its arrival: it gets the number of the next question, and that is asked once, in the next turn, for
+ * all reads that have gathered. An answer also covers all lower numbers, because it was found later than they were asked.
+ *
+ * Invariant: a read without an index waits for a question that was asked, or that is wanted.
+ */
+struct read_queue {
+    struct read_wait *list; /* The oldest first. */
+    size_t count, capacity;
+    bool job_out; /* A QUERY job is at the machine. There is at most one, so that entries get their turn. */
+
+    /* At the leader */
+    uint64_t read_id;      /* The number of the last question to the core. */
+    bool round_wanted;     /* The next turn asks the core for a ReadIndex round. */
+    bool lease_wanted;     /* The next turn asks the core for an index under its lease. */
+    struct read_ask *asks; /* The oldest first. */
+    size_t asks_count, asks_capacity;
+
+    /* At a follower */
+    uint64_t ask_id; /* The number of the last question to a leader. Each boot begins at a random number. */
+    bool ask_wanted; /* The next turn asks the leader. */
+    bool ask_strict; /* Some read of that question does not accept a lease. */
+};
+
+/* Whether this node's core may grant read leases (lease.c, thesis §6.4.1).
+ *
+ * A lease is a promise not to vote for a while, and a restart would forget it. So the longest possible promise is written
+ * to the identity file before the core makes one, and a node that starts withholds its vote for that long.
+ *
+ * Invariant: while the core may promise, the disk covers the promise: fed_ms > 0 implies noted_ms > fed_ms.
+ */
+struct lease_state {
+    uint64_t fed_ms;    /* The clock drift that the core was given. 0: it grants no leases. */
+    uint64_t noted_ms;  /* For how long this node may promise, according to the identity on the disk. */
+    uint64_t asked_ms;  /* The same, according to the identity that is being written. */
+    uint64_t warned_ms; /* The limit lease_drift_ms at the last turn, so that a bad value is logged once. */
+    bool saving;        /* The identity with `asked_ms` is being written. */
+    bool used;          /* The core may have promised in this boot. */
+    uint64_t quiet_at;  /* The boot_ms at which the last promise of an earlier boot expires. */
 };
 
 #endif

@@ -24,33 +24,33 @@ bool read_may_ask(const struct replica *replica, const struct pending *request)
     if (request->origin != 0 || request->batch || request->host != NULL || request->dry_run ||
         replica_is_parked(replica) || !apply_code_ready(replica))
         return false;
-    if (replica->effects.commit_index > replica->applied + READ_FAR_ENTRIES && request->forward)
+    if (replica->core.effects.commit_index > replica->applier.applied + READ_FAR_ENTRIES && request->forward)
         return false;
     const struct slice name = slice_make(request->bytes.data, request->name_size);
-    enum catalog_kind kind = catalog_find(replica->catalog, name);
+    enum catalog_kind kind = catalog_find(replica->applier.catalog, name);
     return kind == CATALOG_QUERY || (kind == CATALOG_RAW && request->query_only);
 }
 
 void read_ask(struct replica *replica, struct pending *request)
 {
     struct read_wait *wait = request_read(replica, request);
-    wait->leader = replica->effects.leader;
-    wait->read_id = replica->ask_id + 2;
-    replica->asks_new = true;
-    replica->asks_strict = replica->asks_strict || !request->lease;
+    wait->leader = replica->core.effects.leader;
+    wait->read_id = replica->reads.ask_id + 2;
+    replica->reads.ask_wanted = true;
+    replica->reads.ask_strict = replica->reads.ask_strict || !request->lease;
 }
 
 void read_send(struct replica *replica)
 {
-    const node_id leader = replica->effects.leader;
-    if (!replica->asks_new)
+    const node_id leader = replica->core.effects.leader;
+    if (!replica->reads.ask_wanted)
         return;
-    replica->asks_new = false;
-    const bool lease = !replica->asks_strict;
-    replica->ask_id += 2;
+    replica->reads.ask_wanted = false;
+    const bool lease = !replica->reads.ask_strict;
+    replica->reads.ask_id += 2;
     struct message message = {.type = MESSAGE_READ,
-                              .read = {.id = replica->ask_id + (lease ? 1 : 0), .lease = lease}};
-    replica->asks_strict = false;
+                              .read = {.id = replica->reads.ask_id + (lease ? 1 : 0), .lease = lease}};
+    replica->reads.ask_strict = false;
     if (leader == 0 || leader == replica->identity.id || !link_send_message(replica, leader, &message, NULL, 0))
         read_lost(replica, leader);
 }
@@ -66,8 +66,8 @@ static void go_on(struct replica *replica, struct read_wait *wait)
 
 void read_lost(struct replica *replica, node_id leader)
 {
-    for (size_t i = 0; i < replica->reads_count; i++) {
-        struct read_wait *wait = &replica->reads[i];
+    for (size_t i = 0; i < replica->reads.count; i++) {
+        struct read_wait *wait = &replica->reads.list[i];
         if (wait->leader != 0 && wait->index == 0 && (leader == 0 || wait->leader == leader))
             go_on(replica, wait);
     }
@@ -76,8 +76,8 @@ void read_lost(struct replica *replica, node_id leader)
 void read_told(struct replica *replica, node_id from, const struct message_read *told)
 {
     const bool by_lease = told->id % 2 == 1;
-    for (size_t i = 0; i < replica->reads_count; i++) {
-        struct read_wait *wait = &replica->reads[i];
+    for (size_t i = 0; i < replica->reads.count; i++) {
+        struct read_wait *wait = &replica->reads.list[i];
         bool of_this_life = (told->id - wait->read_id) >> 32 == 0;
         if (wait->leader != from || wait->index != 0 || wait->read_id > told->id || !of_this_life)
             continue;
@@ -111,35 +111,36 @@ void read_asked(struct replica *replica, node_id from, const struct message_read
         return;
     }
     /* At most one of each follower for each round. */
-    const uint64_t read_id = asked->lease ? READ_UNASKED : replica->read_id + 1;
-    for (size_t i = 0; i < replica->asks_count; i++) {
-        struct read_ask *ask = &replica->asks[i];
+    const uint64_t read_id = asked->lease ? READ_UNASKED : replica->reads.read_id + 1;
+    for (size_t i = 0; i < replica->reads.asks_count; i++) {
+        struct read_ask *ask = &replica->reads.asks[i];
         if (ask->peer == from && ask->read_id == read_id) {
             ask->id = asked->id > ask->id ? asked->id : ask->id;
             return;
         }
     }
-    MEM_RESERVE(replica->asks, replica->asks_capacity, replica->asks_count + 1);
-    replica->asks[replica->asks_count++] = (struct read_ask){.peer = from, .id = asked->id, .read_id = read_id};
-    replica->reads_new = replica->reads_new || !asked->lease;
-    replica->leases_new = replica->leases_new || asked->lease;
+    MEM_RESERVE(replica->reads.asks, replica->reads.asks_capacity, replica->reads.asks_count + 1);
+    replica->reads.asks[replica->reads.asks_count++] =
+        (struct read_ask){.peer = from, .id = asked->id, .read_id = read_id};
+    replica->reads.round_wanted = replica->reads.round_wanted || !asked->lease;
+    replica->reads.lease_wanted = replica->reads.lease_wanted || asked->lease;
 }
 
 void read_confirmed(struct replica *replica)
 {
-    const struct raft_effects *effects = &replica->effects;
+    const struct raft_effects *effects = &replica->core.effects;
     size_t kept = 0;
-    for (size_t i = 0; i < replica->asks_count; i++) {
-        const struct read_ask ask = replica->asks[i];
+    for (size_t i = 0; i < replica->reads.asks_count; i++) {
+        const struct read_ask ask = replica->reads.asks[i];
         if (ask.read_id == READ_UNASKED)
-            replica->asks[kept++] = ask;
+            replica->reads.asks[kept++] = ask;
         else if ((effects->reads_ready_id != 0 && ask.read_id <= effects->reads_ready_id) ||
-                 (effects->read_leased && ask.read_id == replica->read_id))
+                 (effects->read_leased && ask.read_id == replica->reads.read_id))
             tell(replica, ask.peer, ask.id, effects->read_index);
         else if (effects->reads_failed_id != 0 && ask.read_id <= effects->reads_failed_id)
             tell(replica, ask.peer, ask.id, 0);
         else
-            replica->asks[kept++] = ask;
+            replica->reads.asks[kept++] = ask;
     }
-    replica->asks_count = kept;
+    replica->reads.asks_count = kept;
 }

@@ -51,7 +51,7 @@ void forward_refuse(struct replica *replica, struct pending *request, node_id le
 static bool places_names(struct replica *replica, node_id leader)
 {
     const struct peer *peer = replica_peer(replica, leader);
-    return peer == NULL || peer->mends;
+    return peer == NULL || peer->hello.can_fetch;
 }
 
 void forward_request(struct replica *replica, struct pending *request, node_id leader)
@@ -78,11 +78,11 @@ void forward_request(struct replica *replica, struct pending *request, node_id l
     }
     request->state = REQUEST_FORWARDED;
     request->peer = leader;
-    request->way = replica->ways.now;
+    request->way = replica->route.now;
     request->crossed = false;
     request->doubtful_until = 0;
     request->is_query = request->query_only || request->dry_run || admin_request_reads(request);
-    request->looks_query = catalog_find(replica->catalog, request_name(request)) == CATALOG_QUERY;
+    request->looks_query = catalog_find(replica->applier.catalog, request_name(request)) == CATALOG_QUERY;
 }
 
 /* --- answers that come ------------------------------------------------------------------------------------------------------------ */
@@ -131,7 +131,7 @@ static bool is_answer(const struct message_forwarded *answer)
 
 void request_forwarded(struct replica *replica, struct pending *request, const struct message_forwarded *answer)
 {
-    replica->route_again |= replica->ways.differ; /* others may have waited for it */
+    replica->requests.route_again |= replica->route.differ; /* others may have waited for it */
     if (!is_answer(answer)) {
         LOG(LOG_WARN, "link", "node %llu sent an invalid answer to a request", (unsigned long long)request->peer);
         lose(replica, request, "the leader's answer is invalid; the outcome is unknown");
@@ -154,8 +154,8 @@ void request_forwarded(struct replica *replica, struct pending *request, const s
  * be sent twice. The others keep waiting, for the answer may have been kept. */
 void request_link_new(struct replica *replica, node_id peer)
 {
-    for (uint32_t i = 0; i < replica->requests_capacity && replica->requests_count > 0; i++) {
-        struct pending *request = &replica->requests[i];
+    for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.count > 0; i++) {
+        struct pending *request = &replica->requests.slots[i];
         if (request->state != REQUEST_FORWARDED || request->peer != peer)
             continue;
         request->crossed = true;
@@ -163,7 +163,7 @@ void request_link_new(struct replica *replica, node_id peer)
             lose(replica, request, "");
     }
     read_lost(replica, peer);
-    replica->route_again = true;
+    replica->requests.route_again = true;
 }
 
 /* Another node leads. The old leader may hang for long while its links stay open, so requests that may be sent twice go
@@ -171,9 +171,11 @@ void request_link_new(struct replica *replica, node_id peer)
 void request_leader_new(struct replica *replica)
 {
     ways_end(replica);
-    for (uint32_t i = 0; i < replica->requests_capacity && replica->requests_count > 0 && !replica->stopping; i++) {
-        struct pending *request = &replica->requests[i];
-        if (request->state == REQUEST_FORWARDED && request->peer != replica->effects.leader && may_repeat(request))
+    for (uint32_t i = 0;
+         i < replica->requests.capacity && replica->requests.count > 0 && !replica->shutdown.stopping; i++) {
+        struct pending *request = &replica->requests.slots[i];
+        if (request->state == REQUEST_FORWARDED && request->peer != replica->core.effects.leader &&
+            may_repeat(request))
             lose(replica, request, "");
     }
 }
@@ -185,25 +187,25 @@ static const char link_broke[] = "the link to the leader broke; the outcome is u
  * this link. */
 void request_link_lost(struct replica *replica, node_id peer, bool answers_come)
 {
-    if (peer == replica->effects.leader)
+    if (peer == replica->core.effects.leader)
         ways_end(replica);
-    for (uint32_t i = 0; i < replica->requests_capacity && replica->requests_count > 0; i++) {
-        struct pending *request = &replica->requests[i];
+    for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.count > 0; i++) {
+        struct pending *request = &replica->requests.slots[i];
         if (request->state != REQUEST_FORWARDED || request->peer != peer)
             continue;
         if (!answers_come || may_repeat(request))
             lose(replica, request, link_broke);
         else if (request->doubtful_until == 0)
-            request->doubtful_until = replica->now.boot_ms + replica->raft_options.heartbeat_ms;
+            request->doubtful_until = replica->now.boot_ms + replica->core.options.heartbeat_ms;
     }
     read_lost(replica, peer);
-    replica->route_again = true;
+    replica->requests.route_again = true;
 }
 
 void forward_doubt(const struct replica *replica, struct pending *request)
 {
     if (request->doubtful_until == 0)
-        request->doubtful_until = replica->now.boot_ms + replica->raft_options.election_timeout_ms;
+        request->doubtful_until = replica->now.boot_ms + replica->core.options.election_timeout_ms;
 }
 
 bool forward_gives_up(struct replica *replica, struct pending *request)
@@ -221,9 +223,9 @@ void request_peer_ended(struct replica *replica, node_id id)
 {
     struct peer *peer = replica_peer(replica, id);
     if (peer != NULL)
-        peer->ending = true;
-    for (uint32_t i = 0; i < replica->requests_capacity && replica->requests_count > 0; i++) {
-        struct pending *request = &replica->requests[i];
+        peer->hello.ending = true;
+    for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.count > 0; i++) {
+        struct pending *request = &replica->requests.slots[i];
         if (request->state != REQUEST_FORWARDED || request->peer != id || request->deadline <= replica->now.boot_ms)
             continue;
         if (request->crossed)
@@ -231,20 +233,20 @@ void request_peer_ended(struct replica *replica, node_id id)
         else
             wait_again(replica, request);
     }
-    replica->route_again = true;
+    replica->requests.route_again = true;
 }
 
 /* Entries may not come for long: the disk takes none, or hangs, or a snapshot is on its way. */
 static bool is_stuck(const struct replica *replica, const struct read_wait *wait)
 {
-    return wait->index > replica->applied + READ_FAR_ENTRIES || disk_space_refuses(replica) ||
-           replica->now.boot_ms > wait->told_at + replica->raft_options.election_timeout_ms;
+    return wait->index > replica->applier.applied + READ_FAR_ENTRIES || disk_space_refuses(replica) ||
+           replica->now.boot_ms > wait->told_at + replica->core.options.election_timeout_ms;
 }
 
 /* A snapshot is to have all that was acknowledged before it was asked for, and a full disk takes no more of that. */
 static bool refuse_snapshot(struct replica *replica, struct read_wait *wait, struct pending *request)
 {
-    if (!request->snapshot || wait->index <= replica->last_index || !disk_space_refuses(replica))
+    if (!request->snapshot || wait->index <= replica->log.last_index || !disk_space_refuses(replica))
         return false;
     wait->token = UINT64_MAX;
     request_fail(
@@ -266,12 +268,12 @@ static bool any_node_answers(const struct pending *request)
 
 void read_pass_on(struct replica *replica)
 {
-    const node_id leader = replica->effects.leader;
+    const node_id leader = replica->core.effects.leader;
     if (leader == 0 || leader == replica->identity.id)
         return;
-    for (size_t i = 0; i < replica->reads_count; i++) {
-        struct read_wait *wait = &replica->reads[i];
-        if (wait->leader == 0 || wait->index <= replica->applied || !is_stuck(replica, wait))
+    for (size_t i = 0; i < replica->reads.count; i++) {
+        struct read_wait *wait = &replica->reads.list[i];
+        if (wait->leader == 0 || wait->index <= replica->applier.applied || !is_stuck(replica, wait))
             continue;
         struct pending *request = request_of(replica, wait->token);
         if (request == NULL || request->state != REQUEST_READING || refuse_snapshot(replica, wait, request) ||

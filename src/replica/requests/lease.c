@@ -21,54 +21,54 @@
 
 void lease_begin(struct replica *replica)
 {
-    replica->leasing.noted_ms = replica->identity.lease_ms;
-    replica->leasing.quiet_at = UINT64_MAX;
-    replica->raft_options.start_wait_ms = (uint32_t)replica->identity.lease_ms;
+    replica->lease.noted_ms = replica->identity.lease_ms;
+    replica->lease.quiet_at = UINT64_MAX;
+    replica->core.options.start_wait_ms = (uint32_t)replica->identity.lease_ms;
 }
 
 static void feed(struct replica *replica, uint64_t drift_ms)
 {
-    replica->leasing.fed_ms = drift_ms;
-    replica->leasing.used = replica->leasing.used || drift_ms > 0;
+    replica->lease.fed_ms = drift_ms;
+    replica->lease.used = replica->lease.used || drift_ms > 0;
     struct raft_event event = {.type = RAFT_EVENT_LEASES, .leases = {.drift_ms = (uint32_t)drift_ms}};
     replica_step(replica, &event);
 }
 
 static void note(struct replica *replica, uint64_t lease_ms)
 {
-    if (replica->identity_saving > 0)
+    if (replica->log.identity_saving > 0)
         return;
     replica->identity.lease_ms = lease_ms;
-    replica->leasing.asked_ms = lease_ms;
+    replica->lease.asked_ms = lease_ms;
     /* The disk may forget the longer one at any time from now on. */
-    if (lease_ms < replica->leasing.noted_ms)
-        replica->leasing.noted_ms = lease_ms;
-    replica->leasing.saving = true;
+    if (lease_ms < replica->lease.noted_ms)
+        replica->lease.noted_ms = lease_ms;
+    replica->lease.saving = true;
     log_submit_identity(replica, false);
 }
 
 void lease_turn(struct replica *replica)
 {
-    struct leasing *leasing = &replica->leasing;
-    const uint64_t timeout = replica->raft_options.election_timeout_ms;
+    struct lease_state *lease = &replica->lease;
+    const uint64_t timeout = replica->core.options.election_timeout_ms;
     const uint64_t limit = replica->machine.lease_drift_ms;
     const uint64_t drift = limit < timeout ? limit : 0;
-    if (limit > 0 && drift == 0 && leasing->warned_ms != limit)
+    if (limit > 0 && drift == 0 && lease->warned_ms != limit)
         LOG(LOG_WARN, "replica",
             "the limit lease_drift_ms (%llu) is not below this node's election time-out (%llu ms): this node "
             "grants no read leases until it is",
             (unsigned long long)limit, (unsigned long long)timeout);
-    leasing->warned_ms = limit;
-    if (leasing->quiet_at == UINT64_MAX)
-        leasing->quiet_at = replica->now.boot_ms + leasing->noted_ms;
-    if (leasing->saving && replica->identity_saving == 0) {
-        leasing->saving = false;
-        leasing->noted_ms = leasing->asked_ms;
+    lease->warned_ms = limit;
+    if (lease->quiet_at == UINT64_MAX)
+        lease->quiet_at = replica->now.boot_ms + lease->noted_ms;
+    if (lease->saving && replica->log.identity_saving == 0) {
+        lease->saving = false;
+        lease->noted_ms = lease->asked_ms;
     }
-    if (drift > 0 && leasing->noted_ms < timeout + drift)
+    if (drift > 0 && lease->noted_ms < timeout + drift)
         note(replica, timeout + drift);
-    else if (drift != leasing->fed_ms)
+    else if (drift != lease->fed_ms)
         feed(replica, drift);
-    else if (drift == 0 && !leasing->used && leasing->noted_ms > 0 && replica->now.boot_ms >= leasing->quiet_at)
+    else if (drift == 0 && !lease->used && lease->noted_ms > 0 && replica->now.boot_ms >= lease->quiet_at)
         note(replica, 0);
 }

@@ -25,7 +25,7 @@ enum {
 
 static struct live_query *query_of(const struct replica *replica, uint32_t number)
 {
-    return &replica->living.queries[number];
+    return &replica->live.queries[number];
 }
 
 /* --- queues ------------------------------------------------------------------------------------------------------------ */
@@ -56,14 +56,14 @@ static void hit(struct replica *replica, uint32_t number)
     if (query->state != LIVE_QUIET || query->followers == NULL)
         return;
     query->state = LIVE_WAITING;
-    push(replica, &replica->living.waiting, number);
+    push(replica, &replica->live.waiting, number);
 }
 
 /* --- queries ----------------------------------------------------------------------------------------------------------- */
 
 static uint32_t *bucket_of(const struct replica *replica, struct slice bytes)
 {
-    return &replica->living.buckets[hash64(bytes.data, bytes.size) % LIVE_BUCKETS];
+    return &replica->live.buckets[hash64(bytes.data, bytes.size) % LIVE_BUCKETS];
 }
 
 /* The number of the query with the name and the arguments of a request; a new one if nobody follows it yet. */
@@ -71,13 +71,13 @@ static uint32_t find_query(struct replica *replica, const struct request *reques
 {
     const struct slice name = request->name;
     const struct slice args = request->args;
-    struct living *living = &replica->living;
+    struct live_queries *live = &replica->live;
     struct buffer bytes = {0};
     buffer_append(&bytes, name.data, name.size);
     buffer_append(&bytes, args.data, args.size);
     buffer_append(&bytes, request->user.data, request->user.size);
-    if (living->buckets == NULL)
-        living->buckets = mem_zalloc(LIVE_BUCKETS, sizeof *living->buckets);
+    if (live->buckets == NULL)
+        live->buckets = mem_zalloc(LIVE_BUCKETS, sizeof *live->buckets);
     uint32_t *bucket = bucket_of(replica, buffer_slice(&bytes));
     for (uint32_t number = *bucket; number != 0; number = query_of(replica, number)->next_alike) {
         const struct live_query *query = query_of(replica, number);
@@ -87,13 +87,13 @@ static uint32_t find_query(struct replica *replica, const struct request *reques
             return number;
         }
     }
-    uint32_t number = living->free;
+    uint32_t number = live->free;
     if (number != 0) {
-        living->free = query_of(replica, number)->next;
+        live->free = query_of(replica, number)->next;
     } else {
-        living->count = living->count == 0 ? 1 : living->count;
-        number = (uint32_t)living->count++;
-        MEM_RESERVE(living->queries, living->capacity, living->count);
+        live->count = live->count == 0 ? 1 : live->count;
+        number = (uint32_t)live->count++;
+        MEM_RESERVE(live->queries, live->capacity, live->count);
     }
     *query_of(replica, number) = (struct live_query){.bytes = bytes,
                                                      .name_size = (uint32_t)name.size,
@@ -101,14 +101,14 @@ static uint32_t find_query(struct replica *replica, const struct request *reques
                                                      .by_name = request->by_name,
                                                      .next_alike = *bucket};
     *bucket = number;
-    living->bytes += bytes.size;
+    live->bytes += bytes.size;
     return number;
 }
 
 /* Forgets a query that nobody follows. Its number is free once the machine has been told. */
 static void forget_unused(struct replica *replica, uint32_t number)
 {
-    struct living *living = &replica->living;
+    struct live_queries *live = &replica->live;
     struct live_query *query = query_of(replica, number);
     if (query->state != LIVE_QUIET || query->followers != NULL || query->asking > 0)
         return;
@@ -116,27 +116,27 @@ static void forget_unused(struct replica *replica, uint32_t number)
     while (*place != number)
         place = &query_of(replica, *place)->next_alike;
     *place = query->next_alike;
-    living->bytes -= query->bytes.size;
+    live->bytes -= query->bytes.size;
     buffer_close(&query->bytes);
-    buffer_append(&living->ended, &number, sizeof number);
+    buffer_append(&live->ended, &number, sizeof number);
 }
 
 /* All of them in one job, once the machine takes one. */
 static void tell_ended(struct replica *replica)
 {
-    struct living *living = &replica->living;
-    if (living->ended.size == 0 || !gate_is_open(replica) || !gate_has_room(replica))
+    struct live_queries *live = &replica->live;
+    if (live->ended.size == 0 || !gate_is_open(replica) || !gate_has_room(replica))
         return;
-    for (size_t at = 0; at < living->ended.size; at += sizeof(uint32_t)) {
+    for (size_t at = 0; at < live->ended.size; at += sizeof(uint32_t)) {
         uint32_t number = 0;
-        memcpy(&number, living->ended.data + at, sizeof number);
-        query_of(replica, number)->next = living->free;
-        living->free = number;
+        memcpy(&number, live->ended.data + at, sizeof number);
+        query_of(replica, number)->next = live->free;
+        live->free = number;
     }
     struct machine_job *job = mem_zalloc(1, sizeof *job);
     job->type = MACHINE_JOB_LIVE_END;
-    job->bytes = living->ended;
-    living->ended = (struct buffer){0};
+    job->bytes = live->ended;
+    live->ended = (struct buffer){0};
     gate_give(replica, job);
 }
 
@@ -151,8 +151,8 @@ static void drop_follower(struct replica *replica, struct live_follower *followe
     if (follower->next != NULL)
         follower->next->before = follower->before;
     owners_remove(&follower->owned);
-    replica->living.followers--;
-    replica->living.behind -= follower->behind;
+    replica->live.followers--;
+    replica->live.behind -= follower->behind;
     mem_free(follower);
 }
 
@@ -169,7 +169,7 @@ static void end_followers(struct replica *replica, uint32_t number, struct slice
 
 bool replica_live_stop(struct replica *replica, const void *context, uint64_t request)
 {
-    const struct owners *clients = &replica->living.clients;
+    const struct owners *clients = &replica->live.clients;
     bool found = false;
     for (struct owned *owned = owners_next(clients, context, NULL), *next = NULL; owned != NULL; owned = next) {
         struct live_follower *follower = (struct live_follower *)owned;
@@ -218,14 +218,14 @@ void replica_live_pack(const struct replica_live *answer, struct buffer *out)
 /* Tells all followers of the query who have an older answer that differs. */
 static void tell(struct replica *replica, struct live_query *query, struct replica_live *answer, uint64_t hash)
 {
-    struct living *living = &replica->living;
+    struct live_queries *live = &replica->live;
     for (struct live_follower *follower = query->followers; follower != NULL; follower = follower->next) {
         if (follower->told == hash || answer->index < follower->index)
             continue;
         const bool takes = replica->env.live_takes(replica->env.context, follower->owned.owner, answer);
-        living->behind -= follower->behind;
+        live->behind -= follower->behind;
         follower->behind = !takes;
-        living->behind += follower->behind;
+        live->behind += follower->behind;
         if (!takes)
             continue;
         follower->told = hash;
@@ -257,9 +257,9 @@ static void begin_follower(struct replica *replica, const struct pending *reques
     if (follower->next != NULL)
         follower->next->before = follower;
     query->followers = follower;
-    owners_add(&replica->living.clients, &follower->owned, context);
+    owners_add(&replica->live.clients, &follower->owned, context);
     streams_begin(replica);
-    replica->living.followers++;
+    replica->live.followers++;
 }
 
 /* --- runs -------------------------------------------------------------------------------------------------------------- */
@@ -297,7 +297,7 @@ static void answered(struct replica *replica, const struct pending *request, boo
         query->late_at = 0;
     if (is_answer(ok, index, value)) {
         const uint64_t hash = hash_answer(ok, value);
-        struct replica_live answer = {.index = index, .serial = ++replica->living.serial, .ok = ok, .value = value};
+        struct replica_live answer = {.index = index, .serial = ++replica->live.serial, .ok = ok, .value = value};
         snprintf(answer.id, sizeof answer.id, "%llu-%016llx", (unsigned long long)index, (unsigned long long)hash);
         tell(replica, query, &answer, hash);
         if (first)
@@ -310,14 +310,14 @@ static void answered(struct replica *replica, const struct pending *request, boo
     }
     if (first) {
         query->asking--;
-        replica->living.asking--;
+        replica->live.asking--;
         if (query->hit)
             hit(replica, number); /* while it had no followers */
     } else {
-        replica->living.running--;
+        replica->live.running--;
         query->state = LIVE_PAUSING;
         query->pause_until = replica->now.boot_ms + LIVE_PAUSE_MS;
-        push(replica, &replica->living.pausing, number);
+        push(replica, &replica->live.pausing, number);
     }
     forget_unused(replica, number);
 }
@@ -336,14 +336,14 @@ static void run(struct replica *replica, uint32_t number)
                                  .query_only = true};
     query->hit = false;
     query->state = LIVE_RUNNING;
-    replica->living.running++;
+    replica->live.running++;
     const uint64_t token = request_add(replica, REPLICA_NOBODY, 0, &from, false);
     if (token == 0) { /* too many requests are in progress */
         query->hit = true;
-        replica->living.running--;
+        replica->live.running--;
         query->state = LIVE_PAUSING;
         query->pause_until = replica->now.boot_ms + LIVE_PAUSE_MS;
-        push(replica, &replica->living.pausing, number);
+        push(replica, &replica->live.pausing, number);
         return;
     }
     struct pending *request = request_of(replica, token);
@@ -364,8 +364,8 @@ void live_hits(struct replica *replica, const struct machine_job *job)
 
 static void hit_all(struct replica *replica)
 {
-    replica->living.all_hit = false;
-    for (uint32_t number = 1; number < replica->living.count; number++)
+    replica->live.all_hit = false;
+    for (uint32_t number = 1; number < replica->live.count; number++)
         hit(replica, number);
 }
 
@@ -373,7 +373,7 @@ static void end_all(struct replica *replica)
 {
     struct buffer error = {0};
     streams_pack_end(replica, &error);
-    for (uint32_t number = 1; number < replica->living.count && replica->living.followers > 0; number++) {
+    for (uint32_t number = 1; number < replica->live.count && replica->live.followers > 0; number++) {
         if (query_of(replica, number)->followers == NULL)
             continue;
         end_followers(replica, number, buffer_slice(&error));
@@ -396,10 +396,10 @@ static void end_if_late(struct replica *replica, uint32_t number)
 
 static void end_pauses(struct replica *replica)
 {
-    struct living *living = &replica->living;
-    while (living->pausing.first != 0 &&
-           query_of(replica, living->pausing.first)->pause_until <= replica->now.boot_ms) {
-        const uint32_t number = pop(replica, &living->pausing);
+    struct live_queries *live = &replica->live;
+    while (live->pausing.first != 0 &&
+           query_of(replica, live->pausing.first)->pause_until <= replica->now.boot_ms) {
+        const uint32_t number = pop(replica, &live->pausing);
         struct live_query *query = query_of(replica, number);
         query->state = LIVE_QUIET;
         if (query->hit)
@@ -411,34 +411,34 @@ static void end_pauses(struct replica *replica)
 /* Followers that can be told again get the newest answer: their queries run once more. */
 static void ask_those_behind(struct replica *replica)
 {
-    struct living *living = &replica->living;
-    if (living->behind == 0 || living->ask_at > replica->now.boot_ms)
+    struct live_queries *live = &replica->live;
+    if (live->behind == 0 || live->ask_at > replica->now.boot_ms)
         return;
-    living->ask_at = replica->now.boot_ms + LIVE_ASK_MS;
-    for (uint32_t number = 1; number < living->count; number++)
+    live->ask_at = replica->now.boot_ms + LIVE_ASK_MS;
+    for (uint32_t number = 1; number < live->count; number++)
         for (struct live_follower *follower = query_of(replica, number)->followers; follower != NULL;
              follower = follower->next)
             if (follower->behind && replica->env.live_takes(replica->env.context, follower->owned.owner, NULL)) {
                 follower->behind = false;
-                living->behind--;
+                live->behind--;
                 hit(replica, number);
             }
 }
 
 void live_turn(struct replica *replica)
 {
-    struct living *living = &replica->living;
+    struct live_queries *live = &replica->live;
     if (streams_turn(replica))
         end_all(replica);
-    if (living->count == 0)
+    if (live->count == 0)
         return;
     tell_ended(replica);
-    if (living->all_hit)
+    if (live->all_hit)
         hit_all(replica);
     end_pauses(replica);
     ask_those_behind(replica);
-    while (!replica->stopping && living->waiting.first != 0 && living->running < LIVE_RUNS_MAX) {
-        const uint32_t number = pop(replica, &living->waiting);
+    while (!replica->shutdown.stopping && live->waiting.first != 0 && live->running < LIVE_RUNS_MAX) {
+        const uint32_t number = pop(replica, &live->waiting);
         end_if_late(replica, number);
         if (query_of(replica, number)->followers != NULL) {
             run(replica, number);
@@ -451,12 +451,12 @@ void live_turn(struct replica *replica)
 
 uint64_t live_wake_at(const struct replica *replica)
 {
-    const struct living *living = &replica->living;
+    const struct live_queries *live = &replica->live;
     uint64_t at = streams_wake_at(replica);
-    if (living->behind > 0 && living->ask_at < at)
-        at = living->ask_at;
-    if (living->pausing.first != 0 && query_of(replica, living->pausing.first)->pause_until < at)
-        at = query_of(replica, living->pausing.first)->pause_until;
+    if (live->behind > 0 && live->ask_at < at)
+        at = live->ask_at;
+    if (live->pausing.first != 0 && query_of(replica, live->pausing.first)->pause_until < at)
+        at = query_of(replica, live->pausing.first)->pause_until;
     return at;
 }
 
@@ -529,7 +529,7 @@ static void refuse(struct replica *replica, uint64_t client, enum error_code cod
 
 void replica_live(struct replica *replica, uint64_t client, const struct request *from, struct replica_time now)
 {
-    struct living *living = &replica->living;
+    struct live_queries *live = &replica->live;
     struct request query = *from;
     raft_index index = 0;
     uint64_t hash = 0;
@@ -541,11 +541,11 @@ void replica_live(struct replica *replica, uint64_t client, const struct request
         refuse(replica, client, ERROR_BAD_ARGS, why);
         return;
     }
-    const size_t ended = living->ended.size / sizeof(uint32_t); /* the machine has not heard of their end */
-    const size_t count = living->followers + living->asking + ended;
+    const size_t ended = live->ended.size / sizeof(uint32_t); /* the machine has not heard of their end */
+    const size_t count = live->followers + live->asking + ended;
     const size_t bytes_max = memory_share(MEMORY_STREAMS);
     if (count >= REPLICA_LIVE_MAX || count >= bytes_max / FOLLOWER_BYTES ||
-        living->bytes + query.args.size > bytes_max) {
+        live->bytes + query.args.size > bytes_max) {
         refuse(replica, client, ERROR_BUSY, "too many live queries at this node; try another node");
         return;
     }
@@ -558,24 +558,24 @@ void replica_live(struct replica *replica, uint64_t client, const struct request
     request->known = hash;
     request->live_since = index;
     query_of(replica, request->live)->asking++;
-    living->asking++;
+    live->asking++;
     request_route(replica, token);
 }
 
 void live_start(struct replica *replica)
 {
-    replica->living.answered = answered;
+    replica->live.answered = answered;
 }
 
 void live_free_all(struct replica *replica)
 {
-    struct living *living = &replica->living;
-    for (uint32_t number = 1; number < living->count; number++) {
+    struct live_queries *live = &replica->live;
+    for (uint32_t number = 1; number < live->count; number++) {
         while (query_of(replica, number)->followers != NULL)
             drop_follower(replica, query_of(replica, number)->followers);
         buffer_close(&query_of(replica, number)->bytes);
     }
-    mem_free(living->queries);
-    mem_free(living->buckets);
-    buffer_close(&living->ended);
+    mem_free(live->queries);
+    mem_free(live->buckets);
+    buffer_close(&live->ended);
 }

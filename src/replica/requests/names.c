@@ -13,7 +13,7 @@ bool names_place(struct replica *replica, struct pending *request)
     uint32_t count = 0;
     if (!request->by_name)
         return true;
-    const int before = catalog_names_at(replica->catalog, request_name(request));
+    const int before = catalog_names_at(replica->applier.catalog, request_name(request));
     if (before < 0) {
         request_fail(replica, request, ERROR_BAD_ARGS,
                      "it takes any number of values, so send a list of arguments, not an object with names");
@@ -35,7 +35,7 @@ bool names_place(struct replica *replica, struct pending *request)
     const uint32_t args_size = (uint32_t)bytes.size - request->name_size;
     const struct slice ticket = request_ticket(request);
     buffer_append(&bytes, ticket.data, ticket.size);
-    replica->requests_bytes += bytes.size - request->bytes.size;
+    replica->requests.bytes += bytes.size - request->bytes.size;
     buffer_close(&request->bytes);
     request->bytes = bytes;
     request->args_size = args_size;

@@ -37,17 +37,17 @@ static bool may_write(const struct replica *replica, const struct pending *reque
 {
     return !request->is_query && !request->looks_query && !request->query_only && !request->stale &&
            !request->dry_run && request->live == 0 &&
-           catalog_find(replica->catalog, request_name(request)) != CATALOG_QUERY;
+           catalog_find(replica->applier.catalog, request_name(request)) != CATALOG_QUERY;
 }
 
 void order_begin(struct replica *replica, uint64_t token)
 {
     struct pending *request = request_of(replica, token);
-    const bool behind = (replica->waiting_count > 0 || (replica->ways.differ && request->sender != 0)) &&
-                        replica->effects.leader != 0;
+    const bool behind = (replica->requests.waiting_count > 0 || (replica->route.differ && request->sender != 0)) &&
+                        replica->core.effects.leader != 0;
     if (behind && may_write(replica, request)) {
         request_wait(replica, request);
-        replica->route_again |= replica->waiting_count <= ROUTED_AT_ONCE_MAX;
+        replica->requests.route_again |= replica->requests.waiting_count <= ROUTED_AT_ONCE_MAX;
     } else {
         request_route(replica, token);
     }
@@ -57,12 +57,12 @@ void order_begin(struct replica *replica, uint64_t token)
 static bool find_senders(const struct replica *replica, struct senders *senders)
 {
     bool any = false;
-    if (replica->now.boot_ms > replica->ways.since + 2 * replica->raft_options.heartbeat_ms)
+    if (replica->now.boot_ms > replica->route.since + 2 * replica->core.options.heartbeat_ms)
         return false;
     *senders = (struct senders){0};
-    for (uint32_t i = 0; i < replica->requests_capacity; i++) {
-        const struct pending *request = &replica->requests[i];
-        if (request->state != REQUEST_FORWARDED || request->sender == 0 || request->way == replica->ways.now ||
+    for (uint32_t i = 0; i < replica->requests.capacity; i++) {
+        const struct pending *request = &replica->requests.slots[i];
+        if (request->state != REQUEST_FORWARDED || request->sender == 0 || request->way == replica->route.now ||
             request->is_query || request->looks_query)
             continue;
         const uint32_t bit = hash(request->sender);
@@ -87,14 +87,14 @@ static int by_number(const void *left, const void *right)
 /* Takes all requests that wait, the oldest first. The caller frees the list. */
 static struct waiting *take_waiting(struct replica *replica, size_t *count)
 {
-    struct waiting *list = mem_alloc(replica->waiting_count * sizeof *list);
+    struct waiting *list = mem_alloc(replica->requests.waiting_count * sizeof *list);
     *count = 0;
-    for (size_t i = 0; i < replica->waiting_count; i++) {
-        const struct pending *request = request_of(replica, replica->waiting[i]);
+    for (size_t i = 0; i < replica->requests.waiting_count; i++) {
+        const struct pending *request = request_of(replica, replica->requests.waiting[i]);
         if (request != NULL && request->state == REQUEST_WAITING)
-            list[(*count)++] = (struct waiting){.number = request->number, .token = replica->waiting[i]};
+            list[(*count)++] = (struct waiting){.number = request->number, .token = replica->requests.waiting[i]};
     }
-    replica->waiting_count = 0;
+    replica->requests.waiting_count = 0;
     qsort(list, *count, sizeof *list, by_number);
     return list;
 }
@@ -103,13 +103,13 @@ void order_turn(struct replica *replica)
 {
     struct senders senders;
     size_t count = 0;
-    const bool again = replica->route_again && replica->waiting_count > 0;
-    replica->route_again = false;
+    const bool again = replica->requests.route_again && replica->requests.waiting_count > 0;
+    replica->requests.route_again = false;
     if (!again)
         return;
     struct waiting *list = take_waiting(replica, &count);
-    replica->ways.differ = replica->ways.differ && find_senders(replica, &senders);
-    const bool some_wait = replica->ways.differ;
+    replica->route.differ = replica->route.differ && find_senders(replica, &senders);
+    const bool some_wait = replica->route.differ;
     for (size_t i = 0; i < count; i++) {
         struct pending *request = request_of(replica, list[i].token);
         if (request == NULL || request->state != REQUEST_WAITING)
@@ -119,7 +119,7 @@ void order_turn(struct replica *replica)
         else
             request_route(replica, list[i].token);
     }
-    replica->route_again = false;
+    replica->requests.route_again = false;
     mem_free(list);
 }
 

@@ -45,22 +45,23 @@ static void add_query(struct machine_job *job, uint64_t token, const struct pend
  * accept one: others do not trust clocks, and wait for a round. */
 static void ask_core(struct replica *replica)
 {
-    if (replica->raft == NULL)
+    if (replica->core.raft == NULL)
         return;
-    if (replica->reads_new) {
-        replica->reads_new = false;
-        struct raft_event event = {.type = RAFT_EVENT_READ, .read = {.id = ++replica->read_id}};
+    if (replica->reads.round_wanted) {
+        replica->reads.round_wanted = false;
+        struct raft_event event = {.type = RAFT_EVENT_READ, .read = {.id = ++replica->reads.read_id}};
         replica_step(replica, &event);
     }
-    if (replica->leases_new) {
-        replica->leases_new = false;
-        struct raft_event event = {.type = RAFT_EVENT_READ, .read = {.id = ++replica->read_id, .lease = true}};
-        for (size_t i = 0; i < replica->reads_count; i++)
-            if (replica->reads[i].read_id == READ_UNASKED)
-                replica->reads[i].read_id = replica->read_id;
-        for (size_t i = 0; i < replica->asks_count; i++)
-            if (replica->asks[i].read_id == READ_UNASKED)
-                replica->asks[i].read_id = replica->read_id;
+    if (replica->reads.lease_wanted) {
+        replica->reads.lease_wanted = false;
+        struct raft_event event = {.type = RAFT_EVENT_READ,
+                                   .read = {.id = ++replica->reads.read_id, .lease = true}};
+        for (size_t i = 0; i < replica->reads.count; i++)
+            if (replica->reads.list[i].read_id == READ_UNASKED)
+                replica->reads.list[i].read_id = replica->reads.read_id;
+        for (size_t i = 0; i < replica->reads.asks_count; i++)
+            if (replica->reads.asks[i].read_id == READ_UNASKED)
+                replica->reads.asks[i].read_id = replica->reads.read_id;
         replica_step(replica, &event);
     }
 }
@@ -70,19 +71,19 @@ void reads_turn(struct replica *replica)
     ask_core(replica);
     read_send(replica);
     read_pass_on(replica);
-    if (replica->reads_count == 0 || replica->query_out || !apply_has_room(replica))
+    if (replica->reads.count == 0 || replica->reads.job_out || !apply_has_room(replica))
         return;
     struct machine_job *job = NULL;
     size_t kept = 0;
     uint64_t now_ms = replica_leads(replica) ? clock_tell(replica) : 0;
-    for (size_t i = 0; i < replica->reads_count; i++) {
-        struct read_wait *wait = &replica->reads[i];
+    for (size_t i = 0; i < replica->reads.count; i++) {
+        struct read_wait *wait = &replica->reads.list[i];
         struct pending *request = request_of(replica, wait->token);
         if (request == NULL || request->state != REQUEST_READING)
             continue; /* timed out, or asked anew */
         bool full = job != NULL && (job->queries_count == QUERIES_MAX || job->bytes.size > APPLY_BYTES_MAX);
-        if (full || wait->index == 0 || wait->index > replica->applied) {
-            replica->reads[kept++] = *wait;
+        if (full || wait->index == 0 || wait->index > replica->applier.applied) {
+            replica->reads.list[kept++] = *wait;
             continue;
         }
         if (request->probe) {
@@ -90,7 +91,7 @@ void reads_turn(struct replica *replica)
             continue;
         }
         if (!request_has_room(replica, request) || (request->is_long && !long_query_has_room(replica))) {
-            replica->reads[kept++] = *wait;
+            replica->reads.list[kept++] = *wait;
             continue;
         }
         if (!access_admits_still(replica, request))
@@ -113,26 +114,26 @@ void reads_turn(struct replica *replica)
                                       : now_ms);
         request->state = REQUEST_QUERYING;
     }
-    replica->reads_count = kept;
+    replica->reads.count = kept;
     if (job == NULL)
         return;
     job->views_unused = long_query_is_idle(replica);
-    replica->query_out = true;
+    replica->reads.job_out = true;
     gate_give(replica, job);
 }
 
 /* Carries out the core's effects on reads. */
 void reads_effects(struct replica *replica)
 {
-    const struct raft_effects *effects = &replica->effects;
-    for (size_t i = 0; i < replica->reads_count; i++) {
-        struct read_wait *wait = &replica->reads[i];
+    const struct raft_effects *effects = &replica->core.effects;
+    for (size_t i = 0; i < replica->reads.count; i++) {
+        struct read_wait *wait = &replica->reads.list[i];
         if (wait->read_id == 0 || wait->index != 0 || wait->leader != 0)
             continue;
         if (wait->read_id == READ_UNASKED)
             continue;
         if ((effects->reads_ready_id != 0 && wait->read_id <= effects->reads_ready_id) ||
-            (effects->read_leased && wait->read_id == replica->read_id)) {
+            (effects->read_leased && wait->read_id == replica->reads.read_id)) {
             wait->index = effects->read_index;
         } else if (effects->reads_failed_id != 0 && wait->read_id <= effects->reads_failed_id) {
             struct pending *request = request_of(replica, wait->token);
@@ -147,27 +148,27 @@ void reads_effects(struct replica *replica)
 /* Queries that were not reached are asked again, before the others. */
 static void ask_again(struct replica *replica, const struct machine_job *job)
 {
-    const size_t others = replica->reads_count;
+    const size_t others = replica->reads.count;
     for (size_t i = job->reached; i < job->queries_count; i++) {
         struct pending *request = request_of(replica, job->queries[i].request);
         if (request != NULL && request->state == REQUEST_QUERYING)
             request_read_again(replica, request, job->queries[i].now_ms);
     }
-    const size_t count = replica->reads_count - others;
+    const size_t count = replica->reads.count - others;
     if (others == 0 || count == 0)
         return;
-    struct read_wait *reads = mem_alloc(replica->reads_capacity * sizeof *reads);
-    memcpy(reads, replica->reads + others, count * sizeof *reads);
-    memcpy(reads + count, replica->reads, others * sizeof *reads);
-    mem_free(replica->reads);
-    replica->reads = reads;
+    struct read_wait *reads = mem_alloc(replica->reads.capacity * sizeof *reads);
+    memcpy(reads, replica->reads.list + others, count * sizeof *reads);
+    memcpy(reads + count, replica->reads.list, others * sizeof *reads);
+    mem_free(replica->reads.list);
+    replica->reads.list = reads;
 }
 
 /* Whether the request was a query when it arrived, and a deploy has made a command of it before it ran. */
 static bool became_command(const struct replica *replica, const struct pending *request)
 {
     return request->host == NULL && !request->batch && !request->query_only && !request->stale &&
-           !request->dry_run && catalog_find(replica->catalog, request_name(request)) == CATALOG_COMMAND;
+           !request->dry_run && catalog_find(replica->applier.catalog, request_name(request)) == CATALOG_COMMAND;
 }
 
 /* The machine may have applied a deploy just before a dry run, which then tried a command in place of a query. False: the
@@ -203,8 +204,8 @@ static void answer_queries(struct replica *replica, const struct machine_job *jo
 
 void reads_answered(struct replica *replica, const struct machine_job *job)
 {
-    replica->query_out = false;
+    replica->reads.job_out = false;
     answer_queries(replica, job);
-    replica->route_again |= replica->waiting_count > 0;
+    replica->requests.route_again |= replica->requests.waiting_count > 0;
     ask_again(replica, job);
 }

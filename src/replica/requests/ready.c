@@ -33,10 +33,10 @@ static bool is_verbose(const struct pending *request)
 
 static void say_leader(const struct replica *replica, struct buffer *text)
 {
-    const node_id leader = replica->effects.leader;
+    const node_id leader = replica->core.effects.leader;
     if (leader != 0)
         say(text, true, "leader: node %llu, term %llu", (unsigned long long)leader,
-            (unsigned long long)replica->effects.term);
+            (unsigned long long)replica->core.effects.term);
     else
         say(text, false, "leader: none is known here");
 }
@@ -48,11 +48,11 @@ void ready_answer(struct replica *replica, struct pending *request)
     if (is_verbose(request)) {
         say(&text, true, "service: its code is there, and this node applies entries");
         say_leader(replica, &text);
-        say(&text, true, "state: current at entry %llu", (unsigned long long)replica->applied);
+        say(&text, true, "state: current at entry %llu", (unsigned long long)replica->applier.applied);
     }
     buffer_append_text(&text, "ready\n");
     pack_text(&value, buffer_slice(&text));
-    request_end(replica, request, true, true, replica->applied, buffer_slice(&value));
+    request_end(replica, request, true, true, replica->applier.applied, buffer_slice(&value));
     buffer_close(&text);
     buffer_close(&value);
 }
@@ -81,11 +81,11 @@ bool ready_refuse(struct replica *replica, struct pending *request)
 {
     const bool parked = replica_is_parked(replica);
     const char *why =
-        parked                         ? "this node is parked: tidelock status says why"
-        : replica->repair.log != NULL  ? "this node mends its damaged log: tidelock status says what it waits for"
-        : !apply_code_ready(replica)   ? "the service's code is not here yet"
-        : replica->effects.leader == 0 ? "no leader is known here: tidelock status says which nodes are up"
-                                       : NULL;
+        parked                        ? "this node is parked: tidelock status says why"
+        : replica->repair.log != NULL ? "this node mends its damaged log: tidelock status says what it waits for"
+        : !apply_code_ready(replica)  ? "the service's code is not here yet"
+        : replica->core.effects.leader == 0 ? "no leader is known here: tidelock status says which nodes are up"
+                                            : NULL;
     if (why != NULL)
         fail(replica, request, parked ? ERROR_PARKED : ERROR_NO_LEADER, why);
     return why != NULL;

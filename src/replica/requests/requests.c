@@ -43,8 +43,8 @@ void replica_request(struct replica *replica, uint64_t client, const struct requ
 static void refuse_batch(struct replica *replica)
 {
     const bool leads = replica_leads(replica) && !route_leads_no_more(replica);
-    for (size_t i = 0; i < replica->batch_count; i++) {
-        struct pending *request = request_of(replica, replica->batch[i].token);
+    for (size_t i = 0; i < replica->proposals.count; i++) {
+        struct pending *request = request_of(replica, replica->proposals.list[i].token);
         if (request == NULL)
             continue;
         if (leads && !leadership_transfer_goes_on(replica))
@@ -52,26 +52,26 @@ static void refuse_batch(struct replica *replica)
         else
             request_wait(replica, request);
     }
-    replica->route_again = true;
+    replica->requests.route_again = true;
 }
 
 void requests_turn(struct replica *replica)
 {
-    for (size_t i = 0; i < replica->asked_count; i++)
-        request_route(replica, replica->asked[i]);
-    replica->asked_count = 0;
+    for (size_t i = 0; i < replica->requests.own_count; i++)
+        request_route(replica, replica->requests.own[i]);
+    replica->requests.own_count = 0;
     order_turn(replica);
-    if (replica->batch_count == 0)
+    if (replica->proposals.count == 0)
         return;
-    struct raft_event event = {.type = RAFT_EVENT_PROPOSE, .propose = {.count = replica->batch_count}};
+    struct raft_event event = {.type = RAFT_EVENT_PROPOSE, .propose = {.count = replica->proposals.count}};
     const bool too_late = route_leads_no_more(replica); /* since they were routed */
     if (!too_late)
         replica_step(replica, &event);
-    if (too_late || replica->effects.proposal_refused)
+    if (too_late || replica->core.effects.proposal_refused)
         refuse_batch(replica);
-    replica->batch_count = 0;
-    replica->batch_kinds = 0;
-    buffer_clear(&replica->batch_bytes);
+    replica->proposals.count = 0;
+    replica->proposals.kinds = 0;
+    buffer_clear(&replica->proposals.bytes);
 }
 
 /* Another entry was committed in its place: ours certainly did nothing. */
@@ -87,15 +87,15 @@ static void refuse_replaced(struct replica *replica, struct pending *request)
  * before it: a leader that was deposed, and led again, finds by index only what it was asked last. */
 static void end_older(struct replica *replica, raft_index applied)
 {
-    const raft_term term = raft_term_at(replica->raft, applied);
-    if (term <= replica->applied_term)
+    const raft_term term = raft_term_at(replica->core.raft, applied);
+    if (term <= replica->requests.applied_term)
         return;
-    replica->applied_term = term;
-    for (uint32_t i = 0; i < replica->requests_capacity && replica->proposed_count > 0; i++) {
-        struct pending *request = &replica->requests[i];
+    replica->requests.applied_term = term;
+    for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.proposed_count > 0; i++) {
+        struct pending *request = &replica->requests.slots[i];
         if (request->state != REQUEST_PROPOSED || request->index == 0 || request->term >= term)
             continue;
-        const raft_term there = request->index <= applied ? raft_term_at(replica->raft, request->index) : term;
+        const raft_term there = request->index <= applied ? raft_term_at(replica->core.raft, request->index) : term;
         if (there == request->term || there == 0)
             request_fail(replica, request, ERROR_LOST,
                          "the leader lost leadership, and the answer with it; the outcome is unknown");
@@ -124,13 +124,13 @@ static void answer_applied(struct replica *replica, struct pending *request, con
 void requests_applied(struct replica *replica, raft_index first, raft_index last, const struct machine_job *job)
 {
     size_t at = 0;
-    for (raft_index index = first; index <= last && replica->proposed_count > 0; index++) {
+    for (raft_index index = first; index <= last && replica->requests.proposed_count > 0; index++) {
         struct pending *request = request_by_index(replica, index);
         while (at < job->results.count && job->results.list[at].index < index)
             at++;
         if (request == NULL)
             continue;
-        const raft_term term = raft_term_at(replica->raft, index);
+        const raft_term term = raft_term_at(replica->core.raft, index);
         if (term != request->term && term != 0) {
             refuse_replaced(replica, request);
         } else if (term == 0 || index > job->applied || at >= job->results.count ||
@@ -154,29 +154,29 @@ void requests_applied(struct replica *replica, raft_index first, raft_index last
 /* Forgets tokens whose requests have ended, so that the list stays in proportion. */
 static void trim_waiting(struct replica *replica)
 {
-    if (replica->waiting_count <= 2 * replica->requests_count + 64)
+    if (replica->requests.waiting_count <= 2 * replica->requests.count + 64)
         return;
     size_t kept = 0;
-    for (size_t i = 0; i < replica->waiting_count; i++) {
-        const struct pending *request = request_of(replica, replica->waiting[i]);
+    for (size_t i = 0; i < replica->requests.waiting_count; i++) {
+        const struct pending *request = request_of(replica, replica->requests.waiting[i]);
         if (request != NULL && request->state == REQUEST_WAITING)
-            replica->waiting[kept++] = replica->waiting[i];
+            replica->requests.waiting[kept++] = replica->requests.waiting[i];
     }
-    replica->waiting_count = kept;
+    replica->requests.waiting_count = kept;
 }
 
 /* Reads, too: a machine that is busy for long takes none, and others answer them meanwhile. */
 static void trim_reads(struct replica *replica)
 {
-    if (replica->reads_count <= 2 * replica->requests_count + 64)
+    if (replica->reads.count <= 2 * replica->requests.count + 64)
         return;
     size_t kept = 0;
-    for (size_t i = 0; i < replica->reads_count; i++) {
-        const struct pending *request = request_of(replica, replica->reads[i].token);
+    for (size_t i = 0; i < replica->reads.count; i++) {
+        const struct pending *request = request_of(replica, replica->reads.list[i].token);
         if (request != NULL && request->state == REQUEST_READING)
-            replica->reads[kept++] = replica->reads[i];
+            replica->reads.list[kept++] = replica->reads.list[i];
     }
-    replica->reads_count = kept;
+    replica->reads.count = kept;
 }
 
 static const char nothing_applied[] =
@@ -192,8 +192,8 @@ static void refuse_snapshots(struct replica *replica)
 {
     if (!disk_space_term_is_stalled(replica))
         return;
-    for (uint32_t i = 0; i < replica->requests_capacity; i++) {
-        struct pending *request = &replica->requests[i];
+    for (uint32_t i = 0; i < replica->requests.capacity; i++) {
+        struct pending *request = &replica->requests.slots[i];
         if (request->state != REQUEST_FREE && request->snapshot && request->is_query)
             request_fail(replica, request, ERROR_BUSY,
                          "no snapshot was taken: this node knows of no commit since the leader's election, which "
@@ -204,15 +204,16 @@ static void refuse_snapshots(struct replica *replica)
 
 void requests_scan(struct replica *replica)
 {
-    if (replica->now.boot_ms < replica->next_scan || replica->requests_count == 0)
+    if (replica->now.boot_ms < replica->requests.next_scan || replica->requests.count == 0)
         return;
-    replica->next_scan = replica->now.boot_ms + SCAN_MS;
+    replica->requests.next_scan = replica->now.boot_ms + SCAN_MS;
     trim_waiting(replica);
     trim_reads(replica);
     refuse_snapshots(replica);
-    replica->route_again |= replica->waiting_count > 0; /* the event that it waits for may have come before it */
-    for (uint32_t i = 0; i < replica->requests_capacity; i++) {
-        struct pending *request = &replica->requests[i];
+    replica->requests.route_again |=
+        replica->requests.waiting_count > 0; /* the event that it waits for may have come before it */
+    for (uint32_t i = 0; i < replica->requests.capacity; i++) {
+        struct pending *request = &replica->requests.slots[i];
         if (request->state == REQUEST_FREE || forward_gives_up(replica, request) ||
             request->deadline > replica->now.boot_ms)
             continue;
@@ -237,7 +238,7 @@ void requests_scan(struct replica *replica)
         else if (request->state == REQUEST_REBUILD)
             request_fail(
                 replica, request, ERROR_TIMEOUT,
-                replica->rebuilding.asking
+                replica->rebuild.asking
                     ? "no leader said in time whether the others can do without this node: it keeps its state"
                     : "the new state is not installed yet; tidelock status says how far it is");
         else if (replica_is_parked(replica))
@@ -251,6 +252,7 @@ void requests_scan(struct replica *replica)
                          "the leader has not applied its log yet, so it does not know who may do this; try again");
         else
             request_fail(replica, request, ERROR_NO_LEADER,
-                         request->stale && replica->raft != NULL ? nothing_applied : "no leader was found in time");
+                         request->stale && replica->core.raft != NULL ? nothing_applied
+                                                                      : "no leader was found in time");
     }
 }

@@ -32,10 +32,10 @@ static void read(struct replica *replica, struct pending *request)
         wait_for->index = request->live_since > 0 ? request->live_since : 1; /* whatever is applied */
     } else if (request->lease) {
         wait_for->read_id = READ_UNASKED;
-        replica->leases_new = true;
+        replica->reads.lease_wanted = true;
     } else {
-        wait_for->read_id = replica->read_id + 1;
-        replica->reads_new = true;
+        wait_for->read_id = replica->reads.read_id + 1;
+        replica->reads.round_wanted = true;
     }
 }
 
@@ -56,7 +56,8 @@ static void serve_command(struct replica *replica, struct pending *request)
 /* True if this node leads, and its log may hold code of an earlier term that is not applied yet. */
 static bool may_lack_code(const struct replica *replica)
 {
-    return replica_leads(replica) && raft_term_at(replica->raft, replica->applied) != replica->effects.term;
+    return replica_leads(replica) &&
+           raft_term_at(replica->core.raft, replica->applier.applied) != replica->core.effects.term;
 }
 
 /* By the code that this node knows, this is nothing that it could do. One of a session may have run when there was such
@@ -75,7 +76,7 @@ static void refuse(struct replica *replica, struct pending *request, enum catalo
     } else if (once) {
         serve_command(replica, request);
     } else if (kind == CATALOG_REFUSED) {
-        catalog_refused(replica->catalog, name, text, sizeof text);
+        catalog_refused(replica->applier.catalog, name, text, sizeof text);
         request_fail(replica, request, ERROR_SCRIPT_ERROR, text);
     } else {
         snprintf(text, sizeof text, "there is no %s %.*s", request->query_only ? "query" : "command or query",
@@ -148,7 +149,7 @@ static void serve(struct replica *replica, struct pending *request)
             serve_command(replica, request);
         return;
     }
-    const enum catalog_kind kind = catalog_find(replica->catalog, request_name(request));
+    const enum catalog_kind kind = catalog_find(replica->applier.catalog, request_name(request));
     if (kind == CATALOG_COMMAND && request->by_name && may_lack_code(replica)) {
         request_wait(replica, request);
         return;
@@ -206,14 +207,14 @@ static void route_live(struct replica *replica, struct pending *request, node_id
 static bool is_ending(struct replica *replica, node_id leader)
 {
     const struct peer *peer = replica_peer(replica, leader);
-    return peer != NULL && peer->ending;
+    return peer != NULL && peer->hello.ending;
 }
 
 void request_route(struct replica *replica, uint64_t token)
 {
     struct pending *request = request_of(replica, token);
     CHECK(request != NULL);
-    node_id leader = replica->raft != NULL ? replica->effects.leader : 0;
+    node_id leader = replica->core.raft != NULL ? replica->core.effects.leader : 0;
     if (!request->batch)
         request->host = admin_request_find(request_name(request));
     if (request->ready && ready_refuse(replica, request))
@@ -228,7 +229,7 @@ void request_route(struct replica *replica, uint64_t token)
         snapshot_writer_serve(replica, request);
     else if (request->live != 0)
         route_live(replica, request, leader);
-    else if (request->stale && replica->raft != NULL && catalog_mounts(replica->catalog) > 0)
+    else if (request->stale && replica->core.raft != NULL && catalog_mounts(replica->applier.catalog) > 0)
         serve(replica, request);
     else if (replica_leads(replica) && (apply_code_ready(replica) || replica_is_parked(replica)))
         serve(replica, request);
@@ -270,7 +271,7 @@ void replica_request_snapshot(struct replica *replica, uint64_t client, uint32_t
     pending->snapshot = true;
     if (replica_is_parked(replica))
         request_fail(replica, pending, ERROR_PARKED, "this node is parked (see tidelock status); ask another");
-    else if (replica->applied == 0)
+    else if (replica->applier.applied == 0)
         request_fail(replica, pending, ERROR_NO_LEADER, "this node has applied nothing yet; try again");
     else
         request_route(replica, request_token(replica, pending));

@@ -59,10 +59,10 @@ bool session_owner_matches(const struct replica *replica, const struct request *
     /* A short id depends on the cluster that made it. A node that has applied nothing does not know its cluster yet, and the
      * request is checked again later. After a restore the owner cannot be verified. The machine then refuses all tokens, and
      * clients that the row "anonymous" limits are refused here. */
-    const bool is_restored =
-        replica->applied >= SNAPSHOT_ANEW_STEP && session_id_index(id) <= replica->applied - SNAPSHOT_ANEW_STEP;
+    const bool is_restored = replica->applier.applied >= SNAPSHOT_ANEW_STEP &&
+                             session_id_index(id) <= replica->applier.applied - SNAPSHOT_ANEW_STEP;
     const bool is_limited = request->anonymous != REQUEST_NOT_ANONYMOUS && has_anonymous_row;
-    return replica->applied == 0 || (is_restored && !is_limited) ||
+    return replica->applier.applied == 0 || (is_restored && !is_limited) ||
            session_id_has_user(id, replica->identity.cluster_id, request->user);
 }
 
@@ -71,7 +71,7 @@ void session_owner_add(const struct replica *replica, const struct request *requ
 {
     char suffix[SESSION_SUFFIX_DIGITS + 1] = "";
     if (replica->machine.runtime >= 3 && slice_equal(request->name, slice_text("tidelock.session_open"))) {
-        const uint64_t input[] = {replica->secret[0], replica->secret[1], number};
+        const uint64_t input[] = {replica->config.secret[0], replica->config.secret[1], number};
         uint8_t random[SHA256_BYTES];
         sha256(input, sizeof input, random);
         session_id_suffix(random, credential_of(request), suffix);

@@ -11,12 +11,12 @@ enum { STALE_ELECTIONS = 4, STALE_EXTRA_MS = 1000 };
 
 uint32_t replica_stream_stale_ms(const struct replica *replica)
 {
-    return STALE_ELECTIONS * replica->raft_options.election_timeout_ms + STALE_EXTRA_MS;
+    return STALE_ELECTIONS * replica->core.options.election_timeout_ms + STALE_EXTRA_MS;
 }
 
 static bool has_streams(const struct replica *replica)
 {
-    return replica->streams.watches > 0 || replica->living.followers > 0;
+    return replica->streams.watches > 0 || replica->live.followers > 0;
 }
 
 void streams_begin(struct replica *replica)
@@ -29,7 +29,7 @@ void streams_begin(struct replica *replica)
  * the streams open. */
 static void probe(struct replica *replica)
 {
-    replica->streams.probe_at = replica->now.boot_ms + replica->raft_options.election_timeout_ms / 2;
+    replica->streams.probe_at = replica->now.boot_ms + replica->core.options.election_timeout_ms / 2;
     struct pending *request =
         request_add_own(replica, REPLICA_NOBODY, "tidelock.probe", replica_stream_stale_ms(replica));
     if (request == NULL)
@@ -63,7 +63,7 @@ bool streams_turn(struct replica *replica)
         streams->ended_parked = replica_is_parked(replica);
         streams->stale_at = now + replica_stream_stale_ms(replica);
     }
-    if (ends || replica->stopping || now >= streams->timeout_at) {
+    if (ends || replica->shutdown.stopping || now >= streams->timeout_at) {
         streams->timeout_at = UINT64_MAX;
         streams->version++;
     }

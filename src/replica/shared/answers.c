@@ -60,7 +60,7 @@ static void note_dropped(struct replica *replica, uint64_t until)
 static void keep_answer(struct replica *replica, const struct pending *request,
                         const struct message_forwarded *answer)
 {
-    struct answers *answers = &replica->answers;
+    struct kept_answers *answers = &replica->answers;
     const size_t bytes = sizeof *answers->list + answer->value.size;
     if (answers->bytes + bytes > KEPT_BYTES_MAX || answers->bytes > memory_share(MEMORY_OUTPUT) / 2) {
         note_dropped(replica, request->deadline);
@@ -75,7 +75,7 @@ static void keep_answer(struct replica *replica, const struct pending *request,
 
 void answers_turn(struct replica *replica)
 {
-    struct answers *answers = &replica->answers;
+    struct kept_answers *answers = &replica->answers;
     size_t left = 0;
     for (size_t i = 0; i < answers->count; i++) {
         struct kept_answer *kept = &answers->list[i];
@@ -95,7 +95,8 @@ void answers_turn(struct replica *replica)
 bool answers_all_sent(struct replica *replica, const struct link *link)
 {
     const struct peer *peer = replica_peer(replica, link->peer);
-    if (!replica->ended || peer == NULL || peer->out != link) /* answers go on that link before this message */
+    if (!replica->shutdown.ended || peer == NULL ||
+        peer->contact.out != link) /* answers go on that link before this message */
         return false;
     for (size_t i = 0; i < replica->answers.count; i++)
         if (replica->answers.list[i].to == link->peer)

@@ -40,8 +40,8 @@ void clock_heard(struct replica *replica, node_id id, uint64_t wall_ms)
     struct peer *peer = replica_peer(replica, id);
     if (peer == NULL || wall_ms == 0)
         return;
-    peer->wall_offset = (int64_t)(wall_ms - replica->now.boot_ms);
-    peer->wall_known = is_sane(wall_ms);
+    peer->clock.offset = (int64_t)(wall_ms - replica->now.boot_ms);
+    peer->clock.known = is_sane(wall_ms);
 }
 
 /* The middle of the wall clocks that are known, own one included. Without any: whatever the time is, it is as good. */
@@ -49,12 +49,12 @@ static struct middle find_middle(const struct replica *replica)
 {
     int64_t offsets[REPLICA_PEERS_MAX];
     size_t count = 0;
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct peer *peer = &replica->peers[i];
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
         bool self = peer->member.id == replica->identity.id;
-        if (self ? !is_sane(replica->now.wall_ms) : !peer->wall_known || !members_votes(peer))
+        if (self ? !is_sane(replica->now.wall_ms) : !peer->clock.known || !members_votes(peer))
             continue;
-        int64_t offset = self ? (int64_t)(replica->now.wall_ms - replica->now.boot_ms) : peer->wall_offset;
+        int64_t offset = self ? (int64_t)(replica->now.wall_ms - replica->now.boot_ms) : peer->clock.offset;
         size_t at = count++;
         for (; at > 0 && offsets[at - 1] > offset; at--)
             offsets[at] = offsets[at - 1];
@@ -70,13 +70,13 @@ static struct middle find_middle(const struct replica *replica)
 
 void clock_set(struct replica *replica, uint64_t stamp_ms)
 {
-    replica->stamp = stamp_ms;
-    replica->stamp_at = replica->now.boot_ms;
+    replica->clock.stamp = stamp_ms;
+    replica->clock.stamp_at = replica->now.boot_ms;
 }
 
 void clock_seen(struct replica *replica, uint64_t stamp_ms)
 {
-    if (stamp_ms > replica->stamp)
+    if (stamp_ms > replica->clock.stamp)
         clock_set(replica, stamp_ms);
 }
 
@@ -84,20 +84,21 @@ void clock_lead(struct replica *replica)
 {
     const uint64_t median = find_middle(replica).low;
     /* A new or restored cluster has just been started on purpose. */
-    const bool is_new = replica->stamp == 0 || replica->last_index <= replica->formed_at;
-    replica->stamp += replica->now.boot_ms - replica->stamp_at;
-    replica->jump_held = replica->limits_clock_jumps && !is_new && median > replica->stamp + CLOCK_JUMP_MAX_MS;
-    if (!replica->jump_held && median > replica->stamp)
-        replica->stamp = median;
-    replica->stamp_at = replica->now.boot_ms;
-    replica->slewed_at = replica->now.boot_ms;
+    const bool is_new = replica->clock.stamp == 0 || replica->log.last_index <= replica->formation.formed_at;
+    replica->clock.stamp += replica->now.boot_ms - replica->clock.stamp_at;
+    replica->clock.jump_held =
+        replica->config.limits_clock_jumps && !is_new && median > replica->clock.stamp + CLOCK_JUMP_MAX_MS;
+    if (!replica->clock.jump_held && median > replica->clock.stamp)
+        replica->clock.stamp = median;
+    replica->clock.stamp_at = replica->now.boot_ms;
+    replica->clock.slewed_at = replica->now.boot_ms;
 }
 
 void clock_decide_held_jump(struct replica *replica)
 {
-    if (!replica->jump_held)
+    if (!replica->clock.jump_held)
         return;
-    replica->jump_held = false;
+    replica->clock.jump_held = false;
     const int64_t offset_ms = clock_offset(replica);
     if (replica->machine.runtime < CLOCK_SYNC_RUNTIME)
         clock_seen(replica, clock_of_voters(replica));
@@ -111,10 +112,10 @@ void clock_decide_held_jump(struct replica *replica)
 /* `entry`: in the log, others learn of it. Only then it may run ahead of what elapsed. */
 static uint64_t look(const struct replica *replica, bool entry)
 {
-    const uint64_t elapsed = replica->now.boot_ms - replica->stamp_at;
-    uint64_t slew = (replica->now.boot_ms - replica->slewed_at) / SLEW_PART;
+    const uint64_t elapsed = replica->now.boot_ms - replica->clock.stamp_at;
+    uint64_t slew = (replica->now.boot_ms - replica->clock.slewed_at) / SLEW_PART;
     const struct middle middle = find_middle(replica);
-    uint64_t time = replica->stamp + elapsed;
+    uint64_t time = replica->clock.stamp + elapsed;
     if (time < middle.low && entry) {
         time += middle.low - time < slew ? middle.low - time : slew;
     } else if (time > middle.high) {
@@ -129,10 +130,10 @@ static uint64_t give(struct replica *replica, bool entry)
     const uint64_t now = replica->now.boot_ms;
     const uint64_t time = look(replica, entry);
     /* The remainder of the division counts for the next stamp: a busy leader gives one each millisecond. */
-    if (entry || time < replica->stamp + (now - replica->stamp_at))
-        replica->slewed_at = now - ((now - replica->slewed_at) % SLEW_PART);
-    replica->stamp = time;
-    replica->stamp_at = now;
+    if (entry || time < replica->clock.stamp + (now - replica->clock.stamp_at))
+        replica->clock.slewed_at = now - ((now - replica->clock.slewed_at) % SLEW_PART);
+    replica->clock.stamp = time;
+    replica->clock.stamp_at = now;
     return time;
 }
 

@@ -65,7 +65,7 @@ void members_note(struct replica *replica, const struct entry *entry)
         return;
     push(replica, entry->index, entry->payload);
     /* Of those that are committed, the last one is enough, and a log may bring very many at once. */
-    if (entry->index <= replica->effects.commit_index && replica->configurations.count > 1)
+    if (entry->index <= replica->core.effects.commit_index && replica->configurations.count > 1)
         members_forget(replica, replica->configurations.count - 1);
 }
 
@@ -94,7 +94,7 @@ void members_restore_raft(struct replica *replica)
     struct raft_configuration configuration;
     for (size_t i = 0; i < replica->configurations.count; i++) {
         members_to_raft(replica->configurations.list[i], &configuration);
-        raft_restore_configuration(replica->raft, &configuration);
+        raft_restore_configuration(replica->core.raft, &configuration);
     }
 }
 
@@ -170,7 +170,7 @@ void members_compose(struct replica *replica, raft_index id, struct buffer *payl
     struct raft_configuration next;
     struct raft_configuration now;
     struct members *members = mem_zalloc(1, sizeof *members);
-    raft_get_configuration(replica->raft, &next);
+    raft_get_configuration(replica->core.raft, &next);
     CHECK_EQ(next.id, id);
     CHECK(all->count > 0);
     members_to_raft(all->list[all->count - 1], &now);

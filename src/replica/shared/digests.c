@@ -35,8 +35,8 @@ void digest_attach(struct replica *replica, struct peer *peer, struct message *m
     if (message->raft.type == RAFT_APPEND_ENTRIES) {
         const struct digest_slot *told = &digests->agreed;
         said->asked = digests->named.index;
-        said->index = peer->digest_request_known ? peer->digest_request : told->index;
-        said->digest = peer->digest_request_known ? peer->wants_digest : told->digest;
+        said->index = peer->digests.request_known ? peer->digests.request : told->index;
+        said->digest = peer->digests.request_known ? peer->digests.request_digest : told->digest;
         said->none = digests->none != 0;
         said->index = said->none ? digests->none : said->index;
     } else if (message->raft.type == RAFT_APPEND_RESPONSE) {
@@ -54,7 +54,7 @@ bool digest_is_stranded(const struct replica *replica, const struct peer *peer)
     struct raft_status raft;
     if (snapshots->files_count == 0 || snapshots->files[0].index != snapshots->damaged)
         return false;
-    raft_get_status(replica->raft, &raft);
+    raft_get_status(replica->core.raft, &raft);
     for (size_t i = 0; i < raft.peers_count; i++)
         if (raft.peers[i].id == peer->member.id)
             return raft.peers[i].snapshot && raft.peers[i].active;

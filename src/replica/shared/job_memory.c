@@ -12,7 +12,7 @@ enum { SPARE_PARTS_MAX = 4096, SPARE_BYTES_MAX = 2 * ANSWERS_BYTES_MAX };
 
 struct log_job *job_memory_log(struct replica *replica, enum log_job_type type)
 {
-    struct log_job *job = spares_take(&replica->spare_log_jobs);
+    struct log_job *job = spares_take(&replica->spares.log_jobs);
     if (job == NULL)
         job = mem_zalloc(1, sizeof *job);
     job->type = type;
@@ -54,7 +54,7 @@ void log_job_free(struct log_job *job)
 void job_memory_log_done(struct replica *replica, struct log_job *job)
 {
     const bool often = job->type == LOG_JOB_WRITE || job->type == LOG_JOB_MARK;
-    if (!often || job->parts_capacity > SPARE_PARTS_MAX || !spares_keep(&replica->spare_log_jobs, job)) {
+    if (!often || job->parts_capacity > SPARE_PARTS_MAX || !spares_keep(&replica->spares.log_jobs, job)) {
         log_job_free(job);
         return;
     }
@@ -66,7 +66,7 @@ void job_memory_log_done(struct replica *replica, struct log_job *job)
 
 struct machine_job *job_memory_machine(struct replica *replica, enum machine_job_type type)
 {
-    struct machine_job *job = spares_take(&replica->spare_machine_jobs);
+    struct machine_job *job = spares_take(&replica->spares.machine_jobs);
     if (job == NULL)
         job = mem_zalloc(1, sizeof *job);
     job->type = type;
@@ -114,7 +114,7 @@ void job_memory_machine_done(struct replica *replica, struct machine_job *job)
                          results.capacity * sizeof *results.list;
     const bool often =
         job->type == MACHINE_JOB_APPLY || job->type == MACHINE_JOB_QUERY || job->type == MACHINE_JOB_LOOK;
-    if (!often || bytes > SPARE_BYTES_MAX || !spares_keep(&replica->spare_machine_jobs, job)) {
+    if (!often || bytes > SPARE_BYTES_MAX || !spares_keep(&replica->spares.machine_jobs, job)) {
         machine_job_free(job);
         return;
     }
@@ -130,18 +130,18 @@ void job_memory_machine_done(struct replica *replica, struct machine_job *job)
 
 void job_memory_free_spares(struct replica *replica)
 {
-    for (struct log_job *job = NULL; (job = spares_take(&replica->spare_log_jobs)) != NULL;)
+    for (struct log_job *job = NULL; (job = spares_take(&replica->spares.log_jobs)) != NULL;)
         log_job_free(job);
-    for (struct machine_job *job = NULL; (job = spares_take(&replica->spare_machine_jobs)) != NULL;)
+    for (struct machine_job *job = NULL; (job = spares_take(&replica->spares.machine_jobs)) != NULL;)
         machine_job_free(job);
 }
 
 void job_memory_close(struct replica *replica)
 {
-    while (replica->queue_first != NULL) {
-        struct log_job *next = replica->queue_first->next;
-        log_job_free(replica->queue_first);
-        replica->queue_first = next;
+    while (replica->log.queue_first != NULL) {
+        struct log_job *next = replica->log.queue_first->next;
+        log_job_free(replica->log.queue_first);
+        replica->log.queue_first = next;
     }
     job_memory_free_spares(replica);
 }

@@ -7,9 +7,9 @@
 
 struct peer *replica_peer(struct replica *replica, node_id id)
 {
-    for (size_t i = 0; i < replica->peers_count && id != 0; i++)
-        if (replica->peers[i].member.id == id)
-            return &replica->peers[i];
+    for (size_t i = 0; i < replica->peers.count && id != 0; i++)
+        if (replica->peers.list[i].member.id == id)
+            return &replica->peers.list[i];
     return NULL;
 }
 
@@ -42,15 +42,15 @@ size_t members_bytes(const struct members *members)
 
 bool members_votes(const struct peer *peer)
 {
-    return (peer->roles & (MEMBER_VOTER | MEMBER_OLD_VOTER)) != 0;
+    return (peer->membership.roles & (MEMBER_VOTER | MEMBER_OLD_VOTER)) != 0;
 }
 
 static bool majority_of(const struct replica *replica, uint8_t role, const bool *counts)
 {
     size_t voters = 0;
     size_t votes = 0;
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        if ((replica->peers[i].roles & role) == 0)
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        if ((replica->peers.list[i].membership.roles & role) == 0)
             continue;
         voters++;
         votes += counts[i];
@@ -66,8 +66,8 @@ bool members_majority(const struct replica *replica, const bool *counts)
 size_t replica_peers(const struct replica *replica, struct identity_member peers[REPLICA_PEERS_MAX])
 {
     size_t count = 0;
-    for (size_t i = 0; i < replica->peers_count; i++)
-        if (replica->peers[i].member.id != replica->identity.id && replica->peers[i].dialled)
-            peers[count++] = replica->peers[i].member;
+    for (size_t i = 0; i < replica->peers.count; i++)
+        if (replica->peers.list[i].member.id != replica->identity.id && replica->peers.list[i].membership.dialled)
+            peers[count++] = replica->peers.list[i].member;
     return count;
 }

@@ -14,7 +14,7 @@ struct peer;
 struct peer *replica_peer(struct replica *replica, node_id id);
 /* Whether the peer votes in the configuration in force. */
 bool members_votes(const struct peer *peer);
-/* Whether the peers that count, by their place in replica->peers, are a majority of each set that votes. */
+/* Whether the peers that count, by their place in replica->peers.list, are a majority of each set that votes. */
 bool members_majority(const struct replica *replica, const bool *counts);
 
 /* The configuration in force. NULL: this node joins, and knows of none yet. */

@@ -13,28 +13,30 @@ extern inline bool replica_is_parked(const struct replica *replica);
 const char *replica_parked(const struct replica *replica, raft_index *index)
 {
     const bool machine = replica->machine.parked_at != 0;
-    const bool diverges = replica->diverging.state != DIVERGE_NONE;
-    *index = machine ? replica->machine.parked_at : diverges ? replica->diverging.index : replica->applied + 1;
-    return machine ? replica->machine.parked_why : diverges ? replica->diverging.why : runtime_differs(replica);
+    const bool diverges = replica->divergence.state != DIVERGE_NONE;
+    *index = machine    ? replica->machine.parked_at
+             : diverges ? replica->divergence.index
+                        : replica->applier.applied + 1;
+    return machine ? replica->machine.parked_why : diverges ? replica->divergence.why : runtime_differs(replica);
 }
 
 uint64_t runtime_told(const struct replica *replica)
 {
     return replica->machine.runtime <= RUNTIME_FIRST
-               ? replica->fingerprint
-               : hash64_of_two(replica->fingerprint, replica->machine.runtime);
+               ? replica->config.fingerprint
+               : hash64_of_two(replica->config.fingerprint, replica->machine.runtime);
 }
 
 bool apply_code_ready(const struct replica *replica)
 {
-    size_t mounts = catalog_mounts(replica->catalog);
-    return mounts > 0 && mounts >= replica->bundles_count;
+    size_t mounts = catalog_mounts(replica->applier.catalog);
+    return mounts > 0 && mounts >= replica->initial_code.count;
 }
 
 node_id leadership_transfer_goal(const struct replica *replica)
 {
     struct raft_status status;
-    raft_get_status(replica->raft, &status);
+    raft_get_status(replica->core.raft, &status);
     return status.transfer_to;
 }
 
@@ -45,10 +47,10 @@ bool leadership_transfer_goes_on(const struct replica *replica)
 
 bool replica_term_is_uncommitted(const struct replica *replica)
 {
-    const struct raft_effects *effects = &replica->effects;
-    return replica->raft != NULL && effects->leader != 0 &&
+    const struct raft_effects *effects = &replica->core.effects;
+    return replica->core.raft != NULL && effects->leader != 0 &&
            (replica_leads(replica) || replica->membership.leader_commit <= effects->commit_index) &&
-           raft_term_at(replica->raft, effects->commit_index) < effects->term;
+           raft_term_at(replica->core.raft, effects->commit_index) < effects->term;
 }
 
 bool route_leads_no_more(const struct replica *replica)
@@ -58,5 +60,5 @@ bool route_leads_no_more(const struct replica *replica)
 
 const struct raft *replica_raft(const struct replica *replica)
 {
-    return replica->raft;
+    return replica->core.raft;
 }

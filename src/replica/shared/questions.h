@@ -10,7 +10,7 @@
 
 inline bool replica_leads(const struct replica *replica)
 {
-    return replica->raft != NULL && replica->effects.role == RAFT_LEADER;
+    return replica->core.raft != NULL && replica->core.effects.role == RAFT_LEADER;
 }
 
 /* Whether this leader's log ends with a configuration without it. It leads until that is committed, and would never
@@ -23,13 +23,13 @@ bool leadership_transfer_goes_on(const struct replica *replica);
 /* Why this node waits for another leader: the runtimes differ (replica/state/runtimes.c). NULL: it does not wait. */
 inline const char *runtime_differs(const struct replica *replica)
 {
-    return replica->running.why[0] != 0 ? replica->running.why : NULL;
+    return replica->runtime.why[0] != 0 ? replica->runtime.why : NULL;
 }
 
 /* Whether this node applies and answers nothing. replica_parked (replica/replica.h) says why. */
 inline bool replica_is_parked(const struct replica *replica)
 {
-    return replica->machine.parked_at != 0 || replica->diverging.state != DIVERGE_NONE ||
+    return replica->machine.parked_at != 0 || replica->divergence.state != DIVERGE_NONE ||
            runtime_differs(replica) != NULL;
 }
 

@@ -104,12 +104,12 @@ static void add_event(struct replica *replica, enum kind kind, node_id peer, uin
     struct recorded *place = &recorder->events[recorder->events_count % RECORDER_EVENTS];
     if (recorder->events_count++ >= RECORDER_EVENTS && place->kind == ROLE)
         recorder->older_role = *place;
-    *place = (struct recorded){replica->now.boot_ms, peer, number, kind, replica->effects.role};
+    *place = (struct recorded){replica->now.boot_ms, peer, number, kind, replica->core.effects.role};
 }
 
 static bool is_long_ago(const struct replica *replica, uint64_t since, uint64_t now)
 {
-    return now > since && now - since > DELAY_HEARTBEATS * (uint64_t)replica->raft_options.heartbeat_ms;
+    return now > since && now - since > DELAY_HEARTBEATS * (uint64_t)replica->core.options.heartbeat_ms;
 }
 
 /* Makes the delay that lasts from `since` until `now`. 0 is the start of the node. */
@@ -133,40 +133,40 @@ static void heard(struct replica *replica, node_id id)
     this_second(replica)->received++;
     if (peer == NULL)
         return;
-    if (is_long_ago(replica, peer->received_at, replica->now.boot_ms))
-        add_delay(replica, UNHEARD, id, peer->received_at);
-    peer->received_at = replica->now.boot_ms;
+    if (is_long_ago(replica, peer->traffic.received_at, replica->now.boot_ms))
+        add_delay(replica, UNHEARD, id, peer->traffic.received_at);
+    peer->traffic.received_at = replica->now.boot_ms;
 }
 
 void recorder_sent(struct replica *replica, struct peer *peer)
 {
     this_second(replica)->sent++;
-    if (is_long_ago(replica, peer->sent_at, replica->now.boot_ms))
-        add_delay(replica, UNSENT, peer->member.id, peer->sent_at);
-    peer->sent_at = replica->now.boot_ms;
+    if (is_long_ago(replica, peer->traffic.sent_at, replica->now.boot_ms))
+        add_delay(replica, UNSENT, peer->member.id, peer->traffic.sent_at);
+    peer->traffic.sent_at = replica->now.boot_ms;
 }
 
 void recorder_before_step(struct replica *replica, const struct raft_event *event)
 {
     struct recorder *recorder = replica->recorder;
     /* The timer stays overdue for all messages that have waited. Only the first step ends the pause. */
-    if (is_long_ago(replica, replica->effects.wake_at, event->now) &&
+    if (is_long_ago(replica, replica->core.effects.wake_at, event->now) &&
         is_long_ago(replica, recorder->stepped_at, event->now))
         add_delay(replica, PAUSE, 0, recorder->stepped_at);
     recorder->stepped_at = event->now;
-    recorder->last_index = replica->last_index;
+    recorder->last_index = replica->log.last_index;
     if (event->type == RAFT_EVENT_MESSAGE)
         heard(replica, event->message.message->from);
     else if (event->type == RAFT_EVENT_PEER_UP || event->type == RAFT_EVENT_PEER_DOWN)
         add_event(replica, event->type == RAFT_EVENT_PEER_UP ? LINK_UP : LINK_DOWN, event->peer.peer, 0);
-    else if (event->type == RAFT_EVENT_TIMEOUT && replica->effects.role != RAFT_LEADER &&
-             event->now >= replica->effects.wake_at)
+    else if (event->type == RAFT_EVENT_TIMEOUT && replica->core.effects.role != RAFT_LEADER &&
+             event->now >= replica->core.effects.wake_at)
         add_event(replica, TIMEOUT, 0, 0);
 }
 
 void recorder_after_step(struct replica *replica)
 {
-    const struct raft_effects *effects = &replica->effects;
+    const struct raft_effects *effects = &replica->core.effects;
     if (effects->write.cut_from != 0)
         add_event(replica, CUT, 0, replica->recorder->last_index + 1 - effects->write.cut_from);
     if (!effects->leadership_changed)
@@ -178,13 +178,13 @@ void recorder_after_step(struct replica *replica)
 
 void recorder_written(struct replica *replica)
 {
-    if (is_long_ago(replica, replica->write_since, replica->now.boot_ms)) {
-        add_delay(replica, WRITE, 0, replica->write_since);
+    if (is_long_ago(replica, replica->log.write_since, replica->now.boot_ms)) {
+        add_delay(replica, WRITE, 0, replica->log.write_since);
         return;
     }
     struct second *second = this_second(replica);
     second->writes++;
-    second->writes_ms += (uint32_t)(replica->now.boot_ms - replica->write_since);
+    second->writes_ms += (uint32_t)(replica->now.boot_ms - replica->log.write_since);
 }
 
 /* --- requests ----------------------------------------------------------------------------------------------------- */
@@ -286,7 +286,7 @@ static bool is_command(const struct replica *replica, const struct pending *requ
         request->live != 0)
         return false;
     return name.size == 0 || ((name.size < sizeof host || memcmp(name.data, host, sizeof host - 1) != 0) &&
-                              catalog_find(replica->catalog, name) != CATALOG_QUERY);
+                              catalog_find(replica->applier.catalog, name) != CATALOG_QUERY);
 }
 
 void recorder_failed(struct replica *replica, const struct pending *request, bool definite, struct slice error)
@@ -348,17 +348,17 @@ static void pack_delays(const struct replica *replica, uint64_t now, struct buff
     const struct recorder *recorder = replica->recorder;
     struct recorded open[2 * REPLICA_PEERS_MAX + 1];
     uint32_t count = 0;
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct peer *peer = &replica->peers[i];
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
         if (peer->member.id == 0 || peer->member.id == replica->identity.id)
             continue;
-        if (is_long_ago(replica, peer->received_at, now))
-            open[count++] = delay_of(replica, UNHEARD, peer->member.id, peer->received_at, now);
-        if (is_long_ago(replica, peer->sent_at, now))
-            open[count++] = delay_of(replica, UNSENT, peer->member.id, peer->sent_at, now);
+        if (is_long_ago(replica, peer->traffic.received_at, now))
+            open[count++] = delay_of(replica, UNHEARD, peer->member.id, peer->traffic.received_at, now);
+        if (is_long_ago(replica, peer->traffic.sent_at, now))
+            open[count++] = delay_of(replica, UNSENT, peer->member.id, peer->traffic.sent_at, now);
     }
-    if (replica->write_out != NULL && is_long_ago(replica, replica->write_since, now))
-        open[count++] = delay_of(replica, WRITE, 0, replica->write_since, now);
+    if (replica->log.write_out != NULL && is_long_ago(replica, replica->log.write_since, now))
+        open[count++] = delay_of(replica, WRITE, 0, replica->log.write_since, now);
     const uint64_t first = oldest_of(recorder->delays_count, RECORDER_DELAYS);
     pack_array(out, (uint32_t)(recorder->delays_count - first) + count);
     for (uint64_t i = first; i < recorder->delays_count; i++)
@@ -426,12 +426,12 @@ static void pack_requests(const struct requests *ring, struct buffer *out)
 static void pack_linked(const struct replica *replica, struct buffer *out)
 {
     uint32_t count = 0;
-    for (size_t i = 0; i < replica->peers_count; i++)
-        count += replica->peers[i].out != NULL;
+    for (size_t i = 0; i < replica->peers.count; i++)
+        count += replica->peers.list[i].contact.out != NULL;
     pack_array(out, count);
-    for (size_t i = 0; i < replica->peers_count; i++)
-        if (replica->peers[i].out != NULL)
-            pack_u64(out, replica->peers[i].member.id);
+    for (size_t i = 0; i < replica->peers.count; i++)
+        if (replica->peers.list[i].contact.out != NULL)
+            pack_u64(out, replica->peers.list[i].member.id);
 }
 
 /* Returns the boot_ms before which a ring of events has lost some; 0: it has lost none. */
@@ -454,18 +454,18 @@ void replica_pack_recorded(const struct replica *replica, struct replica_time no
     pack_name(out, "deploys");
     pack_requests(&recorder->deploys, out);
     pack_field_u64(out, "deploys_lost", recorder->deploys.lost_at);
-    pack_field_u64(out, "election", replica->raft_options.election_timeout_ms);
+    pack_field_u64(out, "election", replica->core.options.election_timeout_ms);
     pack_name(out, "events");
     pack_events(recorder, out);
     pack_field_u64(out, "events_lost", lost_before(recorder->events, recorder->events_count, RECORDER_EVENTS));
-    pack_field_u64(out, "heartbeat", replica->raft_options.heartbeat_ms);
+    pack_field_u64(out, "heartbeat", replica->core.options.heartbeat_ms);
     pack_field_u64(out, "id", replica->identity.id);
-    pack_field_u64(out, "leader", replica->effects.leader);
+    pack_field_u64(out, "leader", replica->core.effects.leader);
     pack_name(out, "linked");
     pack_linked(replica, out);
     pack_field_u64(out, "now", now.boot_ms);
     pack_name(out, "seconds");
     pack_seconds(recorder, out);
-    pack_field_u64(out, "term", replica->effects.term);
+    pack_field_u64(out, "term", replica->core.effects.term);
     pack_field_u64(out, "wall", now.wall_ms);
 }

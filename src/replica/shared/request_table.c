@@ -26,7 +26,7 @@ extern inline struct slice request_ticket(const struct pending *request);
 /* Small buffers stay with their slot: no allocation for each command. The recorder reads them until the request ends. */
 static void drop_bytes(struct replica *replica, struct pending *request)
 {
-    replica->requests_bytes -= request->bytes.size;
+    replica->requests.bytes -= request->bytes.size;
     if (request->bytes.capacity > BYTES_KEPT_MAX)
         buffer_close(&request->bytes);
     else
@@ -36,16 +36,16 @@ static void drop_bytes(struct replica *replica, struct pending *request)
 static void release(struct replica *replica, struct pending *request)
 {
     if (request->index > 0) {
-        uint32_t *place = &replica->by_index[request->index % UNCOMMITTED_MAX];
-        if (*place == (uint32_t)(request - replica->requests) + 1)
+        uint32_t *place = &replica->requests.by_index[request->index % UNCOMMITTED_MAX];
+        if (*place == (uint32_t)(request - replica->requests.slots) + 1)
             *place = 0;
-        replica->proposed_count--;
+        replica->requests.proposed_count--;
     }
     drop_bytes(replica, request);
     request->state = REQUEST_FREE;
-    request->next_free = replica->requests_free;
-    replica->requests_free = (uint32_t)(request - replica->requests);
-    replica->requests_count--;
+    request->next_free = replica->requests.first_free;
+    replica->requests.first_free = (uint32_t)(request - replica->requests.slots);
+    replica->requests.count--;
 }
 
 void request_end(struct replica *replica, struct pending *request, bool ok, bool definite, uint64_t index,
@@ -61,7 +61,7 @@ void request_end(struct replica *replica, struct pending *request, bool ok, bool
     if (!ok && index == 0)
         recorder_failed(replica, request, definite, value);
     if (request->live != 0) {
-        replica->living.answered(replica, request, ok, index, value);
+        replica->live.answered(replica, request, ok, index, value);
     } else if (request->origin != 0) {
         answers_send(replica, request, ok, definite, index, value);
     } else if (request->client != REPLICA_NOBODY) {
@@ -91,35 +91,36 @@ void request_fail(struct replica *replica, struct pending *request, enum error_c
 
 static struct pending *new_request(struct replica *replica)
 {
-    if (replica->requests_free == UINT32_MAX) {
-        uint32_t old = replica->requests_capacity;
+    if (replica->requests.first_free == UINT32_MAX) {
+        uint32_t old = replica->requests.capacity;
         uint32_t grown = old == 0 ? 256 : old * 2;
-        replica->requests = mem_realloc(replica->requests, (size_t)grown * sizeof *replica->requests);
-        memset(replica->requests + old, 0, (size_t)(grown - old) * sizeof *replica->requests);
+        replica->requests.slots =
+            mem_realloc(replica->requests.slots, (size_t)grown * sizeof *replica->requests.slots);
+        memset(replica->requests.slots + old, 0, (size_t)(grown - old) * sizeof *replica->requests.slots);
         for (uint32_t i = grown; i > old; i--) {
-            replica->requests[i - 1].next_free = replica->requests_free;
-            replica->requests[i - 1].generation = replica->generation;
-            replica->requests_free = i - 1;
+            replica->requests.slots[i - 1].next_free = replica->requests.first_free;
+            replica->requests.slots[i - 1].generation = replica->requests.generation;
+            replica->requests.first_free = i - 1;
         }
-        replica->requests_capacity = grown;
+        replica->requests.capacity = grown;
     }
-    struct pending *request = &replica->requests[replica->requests_free];
+    struct pending *request = &replica->requests.slots[replica->requests.first_free];
     uint32_t generation = request->generation + 1;
-    replica->requests_free = request->next_free;
+    replica->requests.first_free = request->next_free;
     *request = (struct pending){.state = REQUEST_WAITING, .generation = generation, .bytes = request->bytes};
-    replica->requests_count++;
+    replica->requests.count++;
     return request;
 }
 
 void request_wait(struct replica *replica, struct pending *request)
 {
-    if (replica->stopping) {
+    if (replica->shutdown.stopping) {
         request_fail(replica, request, ERROR_NO_LEADER, "this node is ending; ask another");
         return;
     }
     request->state = REQUEST_WAITING;
-    MEM_RESERVE(replica->waiting, replica->waiting_capacity, replica->waiting_count + 1);
-    replica->waiting[replica->waiting_count++] = request_token(replica, request);
+    MEM_RESERVE(replica->requests.waiting, replica->requests.waiting_capacity, replica->requests.waiting_count + 1);
+    replica->requests.waiting[replica->requests.waiting_count++] = request_token(replica, request);
 }
 
 uint64_t request_add(struct replica *replica, uint64_t client, node_id origin, const struct request *from,
@@ -128,9 +129,9 @@ uint64_t request_add(struct replica *replica, uint64_t client, node_id origin, c
     struct pending *request = new_request(replica);
     request->client = client;
     request->origin = origin;
-    request->number = ++replica->requests_number;
+    request->number = ++replica->requests.last_number;
     request->sender = from->sender;
-    request->access_version = origin == 0 ? replica->access_version : ACCESS_UNSEEN;
+    request->access_version = origin == 0 ? replica->applier.access_version : ACCESS_UNSEEN;
     request->anonymous = from->anonymous;
     request->user_mark = from->user_mark;
     request->deadline = replica->now.boot_ms + from->timeout_ms;
@@ -149,17 +150,17 @@ uint64_t request_add(struct replica *replica, uint64_t client, node_id origin, c
     buffer_append(&request->bytes, from->args.data, from->args.size);
     request_pack_ticket(from, &request->bytes);
     request->ticket_size = (uint32_t)(request->bytes.size - from->name.size - from->args.size);
-    replica->requests_bytes += request->bytes.size;
+    replica->requests.bytes += request->bytes.size;
     if (from->args.size > request_args_max(from->name)) {
         request_fail(replica, request, ERROR_TOO_LARGE, "the arguments are larger than 1 MiB");
         return 0;
     }
-    if (replica->requests_count > replica->requests_bytes_max / REQUEST_BYTES ||
-        replica->requests_bytes > replica->requests_bytes_max) {
+    if (replica->requests.count > replica->requests.bytes_max / REQUEST_BYTES ||
+        replica->requests.bytes > replica->requests.bytes_max) {
         request_fail(replica, request, ERROR_BUSY, "too many requests in progress; try again");
         return 0;
     }
-    if (replica->stopping) {
+    if (replica->shutdown.stopping) {
         request_fail(replica, request, ERROR_NO_LEADER, "this node is ending; ask another");
         return 0;
     }
@@ -174,22 +175,22 @@ struct pending *request_add_own(struct replica *replica, uint64_t client, const 
 
 void request_has_entry(struct replica *replica, struct pending *request, raft_index index, raft_term term)
 {
-    uint32_t *place = &replica->by_index[index % UNCOMMITTED_MAX];
+    uint32_t *place = &replica->requests.by_index[index % UNCOMMITTED_MAX];
     request->index = index;
     request->term = term;
     if (request->host != NULL)
         recorder_host_entry(replica, request);
     drop_bytes(replica, request);
-    *place = (uint32_t)(request - replica->requests) + 1;
-    replica->proposed_count++;
+    *place = (uint32_t)(request - replica->requests.slots) + 1;
+    replica->requests.proposed_count++;
 }
 
 struct pending *request_by_index(struct replica *replica, raft_index index)
 {
-    uint32_t place = replica->by_index[index % UNCOMMITTED_MAX];
-    if (place == 0 || replica->requests[place - 1].index != index)
+    uint32_t place = replica->requests.by_index[index % UNCOMMITTED_MAX];
+    if (place == 0 || replica->requests.slots[place - 1].index != index)
         return NULL;
-    return &replica->requests[place - 1];
+    return &replica->requests.slots[place - 1];
 }
 
 void requests_ask(struct replica *replica, const char *name, struct slice args, uint32_t timeout_ms)
@@ -202,16 +203,16 @@ void requests_ask(struct replica *replica, const char *name, struct slice args, 
     uint64_t token = request_add(replica, REPLICA_NOBODY, 0, &request, false);
     if (token == 0)
         return;
-    CHECK(replica->asked_count < OWN_REQUESTS_MAX);
-    replica->asked[replica->asked_count++] = token;
+    CHECK(replica->requests.own_count < OWN_REQUESTS_MAX);
+    replica->requests.own[replica->requests.own_count++] = token;
 }
 
 struct read_wait *request_read(struct replica *replica, struct pending *request)
 {
-    MEM_RESERVE(replica->reads, replica->reads_capacity, replica->reads_count + 1);
+    MEM_RESERVE(replica->reads.list, replica->reads.capacity, replica->reads.count + 1);
     request->state = REQUEST_READING;
     request->is_query = true;
-    struct read_wait *wait_for = &replica->reads[replica->reads_count++];
+    struct read_wait *wait_for = &replica->reads.list[replica->reads.count++];
     *wait_for = (struct read_wait){.token = request_token(replica, request)};
     return wait_for;
 }
@@ -228,7 +229,7 @@ bool request_has_room(struct replica *replica, struct pending *request)
     if (request->origin != 0 || request->client == REPLICA_NOBODY || replica->env.has_room == NULL ||
         replica->env.has_room(replica->env.context, request->client, request->answer_size))
         return true;
-    if (!replica->stopping)
+    if (!replica->shutdown.stopping)
         request->deadline = replica->now.boot_ms + request->timeout_ms;
     else if (request->deadline > replica->now.boot_ms + STOPPING_WAIT_MS)
         request->deadline = replica->now.boot_ms + STOPPING_WAIT_MS;
@@ -248,13 +249,14 @@ bool request_holds_back(struct replica *replica, struct pending *request, size_t
 
 void replica_take_no_more(struct replica *replica)
 {
-    replica->stopping = true;
-    replica->route_again = true;
-    for (uint32_t i = 0; i < replica->requests_capacity; i++)
-        if (replica->requests[i].state == REQUEST_WAITING || replica->requests[i].state == REQUEST_SNAPSHOT ||
-            replica->requests[i].state == REQUEST_REBUILD ||
-            (replica->requests[i].state == REQUEST_READING && replica->requests[i].probe))
-            request_fail(replica, &replica->requests[i], ERROR_NO_LEADER, "this node is ending; ask another");
+    replica->shutdown.stopping = true;
+    replica->requests.route_again = true;
+    for (uint32_t i = 0; i < replica->requests.capacity; i++)
+        if (replica->requests.slots[i].state == REQUEST_WAITING ||
+            replica->requests.slots[i].state == REQUEST_SNAPSHOT ||
+            replica->requests.slots[i].state == REQUEST_REBUILD ||
+            (replica->requests.slots[i].state == REQUEST_READING && replica->requests.slots[i].probe))
+            request_fail(replica, &replica->requests.slots[i], ERROR_NO_LEADER, "this node is ending; ask another");
 }
 
 bool admin_request_reads(const struct pending *request)

@@ -32,15 +32,15 @@ void requests_ask(struct replica *replica, const char *name, struct slice args, 
 inline struct pending *request_of(struct replica *replica, uint64_t token)
 {
     uint32_t slot = (uint32_t)token;
-    if (slot >= replica->requests_capacity)
+    if (slot >= replica->requests.capacity)
         return NULL;
-    struct pending *request = &replica->requests[slot];
+    struct pending *request = &replica->requests.slots[slot];
     return request->state != REQUEST_FREE && request->generation == token >> 32 ? request : NULL;
 }
 
 inline uint64_t request_token(const struct replica *replica, const struct pending *request)
 {
-    return (uint64_t)request->generation << 32 | (uint64_t)(request - replica->requests);
+    return (uint64_t)request->generation << 32 | (uint64_t)(request - replica->requests.slots);
 }
 
 /* The request whose entry has this index; NULL: none has. */

@@ -17,7 +17,7 @@ static raft_index answers_for(const struct replica *replica)
     if (replica->identity.owed.term != 0)
         return RAFT_NUMBER_MAX;
     if (replica->repair.log == NULL)
-        return replica->raft != NULL ? replica->persisted_index : 0;
+        return replica->core.raft != NULL ? replica->log.persisted_index : 0;
     if (!damaged->end_known)
         return RAFT_NUMBER_MAX;
     return damaged->end.index > damaged->snapshot ? damaged->end.index : damaged->snapshot;
@@ -26,29 +26,29 @@ static raft_index answers_for(const struct replica *replica)
 /* 0: none. A node that mends says its term only in place of a lost end. */
 static raft_term term_of(const struct replica *replica)
 {
-    if (replica->raft != NULL)
-        return replica->effects.term;
+    if (replica->core.raft != NULL)
+        return replica->core.effects.term;
     return replica->repair.log != NULL && answers_for(replica) == RAFT_NUMBER_MAX ? replica->repair.state.term : 0;
 }
 
 /* 0: nobody is to wait for a campaign of this node. */
 static raft_term last_term_of(const struct replica *replica)
 {
-    if (!replica->distrusts_log_end || replica->raft == NULL || replica->identity.owed.term != 0 ||
-        replica->stopping)
+    if (!replica->config.distrusts_log_end || replica->core.raft == NULL || replica->identity.owed.term != 0 ||
+        replica->shutdown.stopping)
         return 0;
-    return raft_term_at(replica->raft, replica->persisted_index);
+    return raft_term_at(replica->core.raft, replica->log.persisted_index);
 }
 
 void link_say_hello(struct replica *replica, struct link *link)
 {
     const struct identity *identity = &replica->identity;
     struct message message = {.type = MESSAGE_HELLO};
-    const raft_index commit = replica->effects.commit_index;
+    const raft_index commit = replica->core.effects.commit_index;
     const raft_index committed = link->committed != 0 && link->committed < commit ? link->committed : commit;
-    const bool mends = replica->running.newest > RUNTIME_FIRST; /* else the simulator plays version 0.1.0 */
+    const bool mends = replica->runtime.newest > RUNTIME_FIRST; /* else the simulator plays version 0.1.0 */
     uint64_t chain = 0;
-    const bool known = chains_find(&replica->chains, committed, &chain);
+    const bool known = chains_find(&replica->log.chains, committed, &chain);
     message.hello =
         (struct message_hello){.protocol_min = PROTOCOL,
                                .protocol_max = PROTOCOL,
@@ -71,18 +71,18 @@ void link_say_hello(struct replica *replica, struct link *link)
                                .wall_ms = replica->now.wall_ms,
                                .committed = known ? committed : 0,
                                .committed_chain = chain,
-                               .leader = replica->effects.leader,
-                               .build = replica->fingerprint,
+                               .leader = replica->core.effects.leader,
+                               .build = replica->config.fingerprint,
                                .runtime = replica->machine.runtime,
-                               .runtime_newest = replica->running.newest,
-                               .ending = replica->stopping,
+                               .runtime_newest = replica->runtime.newest,
+                               .ending = replica->shutdown.stopping,
                                .ended = answers_all_sent(replica, link),
                                .mends = mends,
                                .last_term = last_term_of(replica),
                                .lua_bytes = identity->lua_bytes,
                                .state_bytes = memory_state_limit(),
-                               .starved_at = replica->running.starved.index,
-                               .starved_part = replica->running.starved.part};
+                               .starved_at = replica->skips.starved.index,
+                               .starved_part = replica->skips.starved.part};
     (void)link_send_frame(replica, link, &message, NULL, 0, link->outgoing && !link->marked);
     link->marked = true;
 }
@@ -90,7 +90,7 @@ void link_say_hello(struct replica *replica, struct link *link)
 /* Formation moved on here: tell everyone who listens. */
 void link_hello_all(struct replica *replica)
 {
-    for (struct link *link = replica->links; link != NULL; link = link->next)
+    for (struct link *link = replica->links.first; link != NULL; link = link->next)
         if (link->peer != 0 && !link->closing && !link->bulk && (link->outgoing || link->agreed))
             link_say_hello(replica, link);
 }

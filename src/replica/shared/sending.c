@@ -16,11 +16,11 @@ bool link_send_frame(struct replica *replica, struct link *link, const struct me
         parts[i + 1] = records[i];
         bytes += records[i].size;
     }
-    buffer_clear(&replica->frame);
+    buffer_clear(&replica->spares.frame);
     if (mark)
-        buffer_append_byte(&replica->frame, MESSAGE_MARK);
-    message_encode(&replica->frame, message, bytes);
-    parts[0] = buffer_slice(&replica->frame);
+        buffer_append_byte(&replica->spares.frame, MESSAGE_MARK);
+    message_encode(&replica->spares.frame, message, bytes);
+    parts[0] = buffer_slice(&replica->spares.frame);
     return replica->env.send(replica->env.context, link, parts, records_count + 1);
 }
 
@@ -28,13 +28,13 @@ bool link_send_message(struct replica *replica, node_id id, const struct message
                        const struct slice *records, size_t records_count)
 {
     struct peer *peer = replica_peer(replica, id);
-    if (peer == NULL || peer->out == NULL)
+    if (peer == NULL || peer->contact.out == NULL)
         return false;
     if (message->type == MESSAGE_RAFT)
         recorder_sent(replica, peer);
     struct message stamped = *message;
     stamped.wall_ms = replica->now.wall_ms;
-    return link_send_frame(replica, peer->out, &stamped, records, records_count, false);
+    return link_send_frame(replica, peer->contact.out, &stamped, records, records_count, false);
 }
 
 bool link_send_piece(struct replica *replica, struct link *link, const struct message *message)

@@ -5,13 +5,13 @@
 
 void ways_end(struct replica *replica)
 {
-    replica->ways.now++;
-    replica->ways.since = replica->now.boot_ms;
-    replica->ways.differ = true;
+    replica->route.now++;
+    replica->route.since = replica->now.boot_ms;
+    replica->route.differ = true;
 }
 
 void ways_came_back(struct replica *replica, const struct pending *request)
 {
-    if (request->way == replica->ways.now)
+    if (request->way == replica->route.now)
         ways_end(replica);
 }

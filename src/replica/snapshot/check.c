@@ -23,7 +23,7 @@ static void drop_pass(struct snapshot_check *check)
 
 static uint64_t after_elections(const struct replica *replica, uint64_t count)
 {
-    return replica->now.boot_ms + count * replica->raft_options.election_timeout_ms;
+    return replica->now.boot_ms + count * replica->core.options.election_timeout_ms;
 }
 
 void snapshot_check_restart(struct replica *replica)
@@ -62,7 +62,7 @@ void snapshot_check_for_peer(struct replica *replica)
 uint64_t snapshot_check_wake_at(const struct replica *replica)
 {
     const struct snapshots *snapshots = &replica->snapshots;
-    if (snapshots->files_count == 0 || snapshots->check.busy || replica->stopping)
+    if (snapshots->files_count == 0 || snapshots->check.busy || replica->shutdown.stopping)
         return UINT64_MAX;
     if (snapshots->files[0].index == snapshots->damaged)
         return snapshots->check.failed ? snapshots->check.next_at : UINT64_MAX;

@@ -59,15 +59,15 @@ void snapshots_check_invariants(const struct replica *replica)
     CHECK(snapshots->jobs >=
           snapshots->reads_out + snapshots->backup.jobs + receive->writes + snapshots->check.busy);
     CHECK(snapshots->policy.work_at_snapshot <= snapshots->policy.work);
-    CHECK(snapshots->policy.appended_at_snapshot <= replica->cache.appended);
+    CHECK(snapshots->policy.appended_at_snapshot <= replica->log.cache.appended);
     CHECK((writer->frozen != NULL) == (writer->state == WRITER_WRITING));
     CHECK(!writer->cancelled || writer->state == WRITER_FREEZING || writer->state == WRITER_WRITING ||
           writer->state == WRITER_PUBLISHING);
     CHECK((receive->built != NULL) == (receive->state == RECEIVE_READY || receive->state == RECEIVE_WRITING));
     CHECK(receive->state != RECEIVE_PULLING ||
           (receive->offset <= receive->expected && receive->expected <= receive->file.bytes));
-    for (size_t i = 0; i < replica->peers_count; i++)
-        CHECK(!replica->peers[i].send.for_repair || replica->peers[i].send.pin == 0);
+    for (size_t i = 0; i < replica->peers.count; i++)
+        CHECK(!replica->peers.list[i].send.for_repair || replica->peers.list[i].send.pin == 0);
 }
 
 /* One thread writes SNAPSHOT_NEW and removes it: a removal that came late would take the next attempt's file. */
@@ -102,8 +102,8 @@ void snapshot_remove_file(struct replica *replica, const char *name)
 /* Whether a follower fetches the file of this index. */
 static bool is_sent(const struct replica *replica, raft_index index)
 {
-    for (size_t i = 0; i < replica->peers_count; i++)
-        if (replica->peers[i].send.file.index == index)
+    for (size_t i = 0; i < replica->peers.count; i++)
+        if (replica->peers.list[i].send.file.index == index)
             return true;
     return false;
 }

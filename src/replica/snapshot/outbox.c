@@ -21,11 +21,11 @@ static void send_message(struct replica *replica, struct raft_message *raft)
 /* Sends what may go. Sending entries steps the core, which may want more sent: the outbox grows while it is drained. */
 void outbox_drain(struct replica *replica)
 {
-    struct outbox *outbox = &replica->outbox;
-    struct outbox *held = &replica->held;
+    struct outbox *outbox = &replica->core.outbox;
+    struct outbox *held = &replica->core.held;
     size_t kept = 0;
     for (size_t i = 0; i < held->count; i++) {
-        if (held->list[i].after_write <= replica->persisted)
+        if (held->list[i].after_write <= replica->log.persisted)
             outbox_add(outbox, &held->list[i]);
         else
             held->list[kept++] = held->list[i];
@@ -33,7 +33,7 @@ void outbox_drain(struct replica *replica)
     held->count = kept;
     for (size_t i = 0; i < outbox->count; i++) {
         struct raft_message message = outbox->list[i];
-        if (message.after_write > replica->persisted)
+        if (message.after_write > replica->log.persisted)
             outbox_add(held, &message);
         else
             send_message(replica, &message);

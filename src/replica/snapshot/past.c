@@ -45,8 +45,8 @@ static uint64_t sent(struct replica *replica, const struct pending *request)
 /* Returns the last entry that clients get. A state that was replaced alone may be ahead of what is committed in this log. */
 static raft_index last_told(const struct replica *replica)
 {
-    const raft_index commit = replica->effects.commit_index;
-    return commit < replica->applied ? commit : replica->applied;
+    const raft_index commit = replica->core.effects.commit_index;
+    return commit < replica->applier.applied ? commit : replica->applier.applied;
 }
 
 static size_t piece_bytes(uint64_t wanted)
@@ -96,7 +96,7 @@ static raft_index read_cache(const struct replica *replica, raft_index first, si
     const struct chunk *chunk = NULL;
     raft_index index = first;
     for (; index <= last_told(replica); index++) {
-        if ((chunk == NULL || index > chunk->last) && (chunk = cache_find(&replica->cache, index)) == NULL)
+        if ((chunk == NULL || index > chunk->last) && (chunk = cache_find(&replica->log.cache, index)) == NULL)
             break;
         const struct slice record = chunk_records(chunk, index, index);
         if (index > first && records->size + record.size > bytes)
@@ -112,7 +112,8 @@ static void locate(struct replica *replica, struct pending *request, raft_index 
     job->type = LOG_JOB_LOCATE;
     job->number = sent(replica, request);
     job->first = first;
-    job->last = last_told(replica) < replica->persisted_index ? last_told(replica) : replica->persisted_index;
+    job->last =
+        last_told(replica) < replica->log.persisted_index ? last_told(replica) : replica->log.persisted_index;
     job->bytes_max = bytes;
     job->span = mem_alloc(sizeof *job->span);
     log_submit(replica, job);
@@ -127,7 +128,7 @@ static void ask_records(struct replica *replica, struct pending *request, const 
         return;
     }
     const raft_index last = read_cache(replica, first, piece_bytes(numbers[1]), &records);
-    if (last >= first || first > last_told(replica) || first > replica->persisted_index)
+    if (last >= first || first > last_told(replica) || first > replica->log.persisted_index)
         answer(replica, request, last, buffer_slice(&records), false);
     else
         locate(replica, request, first, piece_bytes(numbers[1]));
@@ -281,7 +282,7 @@ void replica_request_past(struct replica *replica, uint64_t client, const struct
     pending->read_id = 0; /* counts failed reads */
     if (!read_numbers(request->args, row->numbers, numbers))
         request_fail(replica, pending, ERROR_BAD_ARGS, row->usage);
-    else if (replica->raft == NULL)
+    else if (replica->core.raft == NULL)
         request_fail(replica, pending, ERROR_BUSY, "this node forms its cluster or mends its log; ask another one");
     else if (replica->snapshots.past.jobs >= JOBS_MAX)
         request_fail(replica, pending, ERROR_BUSY, "other clients read the past; ask again");

@@ -42,7 +42,7 @@ static bool reaches(const struct replica *replica, uint64_t value, uint64_t thre
 static uint64_t log_bytes(const struct replica *replica)
 {
     const struct snapshot_policy *policy = &replica->snapshots.policy;
-    return replica->cache.appended - policy->appended_at_snapshot + policy->bytes_at_start;
+    return replica->log.cache.appended - policy->appended_at_snapshot + policy->bytes_at_start;
 }
 
 /* --- the triggers --- */
@@ -52,7 +52,7 @@ bool snapshot_policy_needs_final(const struct replica *replica)
 {
     const raft_index removed = replica->removed_files.up_to;
     return replica->snapshots.policy.final_until != 0 && removed > snapshots_newest(&replica->snapshots)->index &&
-           removed <= replica->effects.commit_index && !replica_is_parked(replica);
+           removed <= replica->core.effects.commit_index && !replica_is_parked(replica);
 }
 
 /* The two triggers of the disk, whose limits come from replica/disk_space/budget.c. The options cannot turn them off. */
@@ -64,7 +64,7 @@ static enum snapshot_reason disk_reason(const struct replica *replica)
     if (!replica->disk_space.measured || budget->snapshot_index != newest->index)
         return SNAPSHOT_NOT_DUE;
     /* A full node takes no entries, so it might never reach another threshold. */
-    if (budget->frees_from_index != 0 && replica->applied >= budget->frees_from_index)
+    if (budget->frees_from_index != 0 && replica->applier.applied >= budget->frees_from_index)
         return SNAPSHOT_DUE_DISK_FULL;
     /* The entries may use a quarter of the log's share of the volume, and less if they are mostly padding. */
     uint64_t limit = budget->snapshot_due_bytes;
@@ -83,8 +83,8 @@ static uint64_t idle_due_at(const struct replica *replica)
 {
     const struct snapshots *snapshots = &replica->snapshots;
     const struct replica_snapshots *options = &snapshots->options;
-    if (options->rest_ms == 0 || options->bytes == 0 || replica->applied != replica->last_index ||
-        replica->applied != snapshots->policy.idle_index)
+    if (options->rest_ms == 0 || options->bytes == 0 || replica->applier.applied != replica->log.last_index ||
+        replica->applier.applied != snapshots->policy.idle_index)
         return UINT64_MAX;
     const uint64_t bytes = log_bytes(replica);
     if (bytes * IDLE_BYTES_PARTS < options->bytes ||
@@ -112,16 +112,18 @@ bool snapshot_policy_is_newer(const struct replica *replica, raft_index index)
 static bool yields_to_transfer(const struct replica *replica)
 {
     const struct snapshots *snapshots = &replica->snapshots;
-    return replica->rebuilding.borrows ||
-           (snapshots_receive_failed(snapshots, replica->applied) && snapshots->receive.failures % 2 == 1);
+    return replica->rebuild.borrows ||
+           (snapshots_receive_failed(snapshots, replica->applier.applied) && snapshots->receive.failures % 2 == 1);
 }
 
 /* No trigger counts unless the node has a sound state with something new in it, which is not about to be replaced. */
 static bool is_allowed(const struct replica *replica)
 {
-    const bool is_final = snapshot_policy_needs_final(replica) && replica->applied >= replica->removed_files.up_to;
-    return replica->raft != NULL && replica->applied > 0 && snapshot_policy_is_newer(replica, replica->applied) &&
-           !replica_is_parked(replica) && !yields_to_transfer(replica) && (!replica->stopping || is_final) &&
+    const bool is_final =
+        snapshot_policy_needs_final(replica) && replica->applier.applied >= replica->removed_files.up_to;
+    return replica->core.raft != NULL && replica->applier.applied > 0 &&
+           snapshot_policy_is_newer(replica, replica->applier.applied) && !replica_is_parked(replica) &&
+           !yields_to_transfer(replica) && (!replica->shutdown.stopping || is_final) &&
            !snapshots_installing(&replica->snapshots);
 }
 
@@ -139,7 +141,7 @@ enum snapshot_reason snapshot_policy_reason(const struct replica *replica)
         return SNAPSHOT_DUE_FINAL;
     /* A node that is far behind catches up first: the others may no longer know their digests for its index. */
     if (snapshots_newest_is_damaged(&replica->snapshots) &&
-        replica->applied + MACHINE_DIGEST_STEP > replica->effects.commit_index)
+        replica->applier.applied + MACHINE_DIGEST_STEP > replica->core.effects.commit_index)
         return SNAPSHOT_DUE_DAMAGED;
     /* The remaining triggers wait until a new cluster has deployed its first services. */
     if (!apply_code_ready(replica))
@@ -147,7 +149,7 @@ enum snapshot_reason snapshot_policy_reason(const struct replica *replica)
     const enum snapshot_reason disk = disk_reason(replica);
     if (disk != SNAPSHOT_NOT_DUE)
         return disk;
-    const uint64_t entries = replica->applied - newest->index;
+    const uint64_t entries = replica->applier.applied - newest->index;
     const uint64_t bytes = log_bytes(replica);
     const uint64_t work = policy->work - policy->work_at_snapshot;
     /* `tidelock why` and `tidelock at` replay the log from a snapshot on. */
@@ -195,11 +197,11 @@ void snapshot_policy_core_started(struct replica *replica)
 void snapshot_policy_turn(struct replica *replica)
 {
     struct snapshot_policy *policy = &replica->snapshots.policy;
-    if (policy->idle_index != replica->applied) {
-        policy->idle_index = replica->applied;
+    if (policy->idle_index != replica->applier.applied) {
+        policy->idle_index = replica->applier.applied;
         policy->idle_since = replica->now.boot_ms;
     }
-    if (replica->stopping && replica->now.boot_ms >= policy->final_until)
+    if (replica->shutdown.stopping && replica->now.boot_ms >= policy->final_until)
         policy->final_until = 0;
 }
 

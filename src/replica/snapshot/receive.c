@@ -83,8 +83,8 @@ static void give_up(struct replica *replica, const char *why)
 static void forget_useless(struct replica *replica)
 {
     struct snapshot_receiver *receive = &replica->snapshots.receive;
-    const raft_index commit = replica->effects.commit_index;
-    if (receive->removed || replica->rebuilding.on || replica->stopping)
+    const raft_index commit = replica->core.effects.commit_index;
+    if (receive->removed || replica->rebuild.on || replica->shutdown.stopping)
         return;
     if (receive->state == RECEIVE_IDLE && receive->commit_before == 0)
         receive->commit_before = commit;
@@ -148,7 +148,7 @@ void snapshot_receive_offered(struct replica *replica, node_id from, const struc
     struct snapshot_receiver *receive = &replica->snapshots.receive;
     bool same = same_file(file, &receive->file);
     bool fetching = receive->state == RECEIVE_RESUMING || receive->state == RECEIVE_PULLING;
-    if (file->index == 0 || replica->stopping || (!fetching && receive->state > RECEIVE_BUILDING))
+    if (file->index == 0 || replica->shutdown.stopping || (!fetching && receive->state > RECEIVE_BUILDING))
         return;
     if (receive->state == RECEIVE_BUILDING) {
         receive->from = same ? from : receive->from;
@@ -195,7 +195,7 @@ bool snapshot_receive_piece(struct replica *replica, const struct message *messa
     const struct slice bytes = message->records;
     if (crc32c(0, bytes.data, bytes.size) != piece->crc)
         return false;
-    if (receive->state != RECEIVE_PULLING || replica->stopping || piece->index != receive->file.index ||
+    if (receive->state != RECEIVE_PULLING || replica->shutdown.stopping || piece->index != receive->file.index ||
         piece->hash.lo != receive->file.hash.lo || piece->hash.hi != receive->file.hash.hi ||
         piece->offset != receive->expected || bytes.size == 0 ||
         bytes.size > receive->file.bytes - receive->expected || receive->writes >= WRITES_MAX ||
@@ -353,7 +353,7 @@ void snapshot_receive_end_install(struct replica *replica, bool diverged)
 void snapshot_receive_turn(struct replica *replica)
 {
     struct snapshot_receiver *receive = &replica->snapshots.receive;
-    if (replica->stopping)
+    if (replica->shutdown.stopping)
         atomic_store(&receive->progress.cancel, true);
     forget_useless(replica);
 }

@@ -46,7 +46,7 @@ static bool same_hash(struct hash128 left, struct hash128 right)
 
 static bool is_moving(const struct replica *replica, const struct snapshot_sender *send)
 {
-    uint64_t bound = LET_GO_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
+    uint64_t bound = LET_GO_ELECTIONS * (uint64_t)replica->core.options.election_timeout_ms;
     return replica->now.boot_ms - send->moved_at <= bound;
 }
 
@@ -64,9 +64,9 @@ bool snapshot_send_offer(struct replica *replica, struct message *message)
     if (snapshots->files_count == 0 || snapshots->files[0].index == snapshots->damaged || peer == NULL ||
         replica_is_parked(replica))
         return false;
-    if (snapshots->files[0].index == replica->restored_at) {
-        if (snapshots->policy.requested_index <= replica->restored_at)
-            snapshot_policy_request(replica, replica->applied); /* one that says who the members are */
+    if (snapshots->files[0].index == replica->formation.restored_at) {
+        if (snapshots->policy.requested_index <= replica->formation.restored_at)
+            snapshot_policy_request(replica, replica->applier.applied); /* one that says who the members are */
         return false;
     }
     message->snapshot = snapshots->files[0];
@@ -84,7 +84,7 @@ struct message_snapshot snapshot_send_file_for_repair(const struct replica *repl
     const struct snapshots *snapshots = &replica->snapshots;
     const struct message_snapshot *file =
         snapshots->files_count > 0 ? &snapshots->files[0] : &replica->snapshots.repair_file;
-    if (index == 0 || file->index < index || file->index == replica->restored_at ||
+    if (index == 0 || file->index < index || file->index == replica->formation.restored_at ||
         file->index == snapshots->damaged)
         return (struct message_snapshot){0};
     /* The peer stays with a node for as long as that offers. So a failed read is followed by a pause. */
@@ -154,8 +154,8 @@ uint64_t snapshot_send_wake_at(const struct replica *replica)
 {
     if (replica->snapshots.options.rate == 0)
         return UINT64_MAX;
-    for (size_t i = 0; i < replica->peers_count; i++)
-        if (wants_piece(replica, &replica->peers[i].send))
+    for (size_t i = 0; i < replica->peers.count; i++)
+        if (wants_piece(replica, &replica->peers.list[i].send))
             return replica->snapshots.send_at / 1000 + 1;
     return UINT64_MAX;
 }
@@ -242,7 +242,8 @@ void snapshot_send_pulled(struct replica *replica, struct peer *peer, const stru
 {
     struct snapshot_sender *send = &peer->send;
     const struct message_snapshot *file = find_file(replica, pull->index, pull->hash);
-    const bool sends = pull->borrows ? !replica->stopping : replica_leads(replica) && !replica_is_parked(replica);
+    const bool sends =
+        pull->borrows ? !replica->shutdown.stopping : replica_leads(replica) && !replica_is_parked(replica);
     if (!sends || file == NULL || pull->offset > file->bytes)
         return; /* the next offer says what there is */
     if (pull->bad) {
@@ -344,7 +345,7 @@ static void look_after(struct replica *replica, struct peer *peer, const struct 
 
 static void look_after_repair(struct replica *replica, struct peer *peer)
 {
-    if (!peer->send.pulled || replica->stopping || !is_moving(replica, &peer->send))
+    if (!peer->send.pulled || replica->shutdown.stopping || !is_moving(replica, &peer->send))
         end_file(replica, peer);
     else
         read_piece(replica, peer);
@@ -362,8 +363,8 @@ void snapshot_send_turn(struct replica *replica)
 {
     struct raft_status status;
     status.id = 0; /* not fetched yet; to clear all of it would cost each turn */
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        struct peer *peer = &replica->peers[i];
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        struct peer *peer = &replica->peers.list[i];
         if (peer->send.pin == 0 && peer->send.file.index == 0)
             continue;
         if (peer->send.for_repair) {
@@ -375,7 +376,7 @@ void snapshot_send_turn(struct replica *replica)
             continue;
         }
         if (status.id == 0)
-            raft_get_status(replica->raft, &status);
+            raft_get_status(replica->core.raft, &status);
         const struct raft_peer_status *its = find_status(&status, peer->member.id);
         if (its != NULL)
             look_after(replica, peer, its);

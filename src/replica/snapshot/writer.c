@@ -51,8 +51,8 @@ static void end_requests(struct replica *replica, enum error_code code, const ch
 {
     const struct message_snapshot *newest = snapshots_newest(&replica->snapshots);
     struct buffer value = {0};
-    for (uint32_t i = 0; i < replica->requests_capacity && replica->requests_count > 0; i++) {
-        struct pending *request = &replica->requests[i];
+    for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.count > 0; i++) {
+        struct pending *request = &replica->requests.slots[i];
         if (request->state != REQUEST_SNAPSHOT)
             continue;
         if (why != NULL) {
@@ -76,8 +76,8 @@ void snapshot_writer_serve(struct replica *replica, struct pending *request)
 {
     request->state = REQUEST_SNAPSHOT;
     request->is_query = false;
-    request->read_id = replica->applied;
-    snapshot_policy_request(replica, replica->applied);
+    request->read_id = replica->applier.applied;
+    snapshot_policy_request(replica, replica->applier.applied);
     snapshot_writer_skip_backoff(replica);
     end_requests(replica, ERROR_BUSY, NULL);
 }
@@ -116,12 +116,12 @@ void snapshot_writer_review_failure(struct replica *replica)
 {
     struct snapshots *snapshots = &replica->snapshots;
     const struct space_budget *observed = &replica->disk_space.observed;
-    if (snapshots->why[0] == 0 || replica_is_parked(replica) || replica->rebuilding.lost)
+    if (snapshots->why[0] == 0 || replica_is_parked(replica) || replica->rebuild.lost)
         return;
     /* If a snapshot is due, the next attempt shows whether there is space. */
     const bool has_space = snapshots->writer.disk_was_full && observed->available >= observed->reserve &&
                            snapshot_policy_reason(replica) == SNAPSHOT_NOT_DUE;
-    if (snapshots->why_fetched != 0 ? replica->applied >= snapshots->why_fetched : has_space)
+    if (snapshots->why_fetched != 0 ? replica->applier.applied >= snapshots->why_fetched : has_space)
         snapshots->why[0] = 0;
 }
 
@@ -143,14 +143,14 @@ void snapshot_writer_cancel(struct replica *replica)
 bool snapshot_writer_before_apply(struct replica *replica, raft_index commit, raft_index *last)
 {
     struct snapshot_writer *writer = &replica->snapshots.writer;
-    const raft_index given = replica->apply_next - 1;
+    const raft_index given = replica->applier.next - 1;
     *last = UINT64_MAX;
     if (snapshots_installing(&replica->snapshots))
         return false;
     if (writer->state != WRITER_WANTED)
         return true;
     const bool quiet =
-        given >= commit && replica->now.boot_ms >= writer->wanted_at + replica->raft_options.heartbeat_ms;
+        given >= commit && replica->now.boot_ms >= writer->wanted_at + replica->core.options.heartbeat_ms;
     if (snapshot_policy_is_newer(replica, given) && (quiet || given % MACHINE_DIGEST_STEP == 0)) {
         struct machine_job *job = mem_zalloc(1, sizeof *job);
         job->type = MACHINE_JOB_FREEZE;
@@ -176,7 +176,7 @@ void snapshot_writer_frozen(struct replica *replica, struct machine_job *job)
     writer->file = (struct message_snapshot){.index = head->index, .term = head->term};
     writer->digest = head->digest;
     writer->stamp_ms = head->stamp_ms;
-    writer->appended = replica->cache.appended;
+    writer->appended = replica->log.cache.appended;
     writer->work = snapshots->policy.work;
     writer->state = WRITER_WRITING;
     atomic_store(&writer->progress.cancel, writer->cancelled);
@@ -239,7 +239,7 @@ void snapshot_writer_agreed(struct replica *replica, struct hash128 digest)
 
 static uint64_t confirm_timeout_ms(const struct replica *replica)
 {
-    return CONFIRM_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
+    return CONFIRM_ELECTIONS * (uint64_t)replica->core.options.election_timeout_ms;
 }
 
 bool snapshot_writer_is_late(const struct replica *replica)
@@ -256,8 +256,8 @@ static bool confirmation_has_failed(const struct replica *replica)
     const uint64_t remembered =
         (uint64_t)DIGESTS_RECENT * (writer->file.index % MACHINE_DIGEST_STEP == 0 ? MACHINE_DIGEST_STEP : 1);
     const uint64_t deadline = writer->wanted_at + (confirm_timeout_ms(replica) << doublings(writer));
-    return replica->applied > writer->file.index + remembered ||
-           (replica->applied > writer->file.index &&
+    return replica->applier.applied > writer->file.index + remembered ||
+           (replica->applier.applied > writer->file.index &&
             (replica->now.boot_ms >= deadline || snapshot_writer_is_late(replica)));
 }
 
@@ -269,7 +269,7 @@ static void publish_if_confirmed(struct replica *replica)
         fail(replica, ERROR_BUSY, "no majority could say in time whether it has the same state");
         return;
     }
-    if (awaits_digest(replica) || replica->persisted_index < writer->file.index)
+    if (awaits_digest(replica) || replica->log.persisted_index < writer->file.index)
         return;
     struct snapshot_job *job = new_job(SNAPSHOT_JOB_PUBLISH);
     job->file = writer->file;
@@ -308,7 +308,7 @@ void snapshot_writer_published(struct replica *replica, const struct snapshot_jo
 
 void snapshot_writer_installed(struct replica *replica, const struct message_snapshot *file, uint64_t stamp_ms)
 {
-    make_newest(replica, file, stamp_ms, replica->cache.appended, replica->snapshots.policy.work);
+    make_newest(replica, file, stamp_ms, replica->log.cache.appended, replica->snapshots.policy.work);
 }
 
 /* --- the final snapshot of a stopping node --- */
@@ -323,10 +323,10 @@ bool replica_takes_last_snapshot(const struct replica *replica, uint64_t *rows_d
 /* Returns when this node last heard from its leader; 0 if it has none, or the leader is stopping too. */
 static uint64_t leader_heard_at(const struct replica *replica)
 {
-    const node_id leader = replica_leads(replica) ? 0 : replica->effects.leader;
-    for (size_t i = 0; i < replica->peers_count && leader != 0; i++)
-        if (replica->peers[i].member.id == leader && !replica->peers[i].ending)
-            return replica->peers[i].heard_at;
+    const node_id leader = replica_leads(replica) ? 0 : replica->core.effects.leader;
+    for (size_t i = 0; i < replica->peers.count && leader != 0; i++)
+        if (replica->peers.list[i].member.id == leader && !replica->peers.list[i].hello.ending)
+            return replica->peers.list[i].contact.heard_at;
     return 0;
 }
 
@@ -336,7 +336,7 @@ static uint64_t unconfirmed_at(const struct replica *replica)
 {
     const uint64_t wanted_at = replica->snapshots.writer.wanted_at;
     const uint64_t heard_at = leader_heard_at(replica);
-    const uint64_t timeout_ms = FINAL_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
+    const uint64_t timeout_ms = FINAL_ELECTIONS * (uint64_t)replica->core.options.election_timeout_ms;
     return (heard_at > wanted_at ? heard_at : wanted_at) +
            (timeout_ms < SNAPSHOT_FINAL_MS / 2 ? timeout_ms : SNAPSHOT_FINAL_MS / 2);
 }
@@ -362,7 +362,7 @@ static void stopping_turn(struct replica *replica)
 uint64_t snapshot_writer_wake_at(const struct replica *replica)
 {
     const struct snapshot_writer *writer = &replica->snapshots.writer;
-    const uint64_t quiet_at = writer->wanted_at + replica->raft_options.heartbeat_ms;
+    const uint64_t quiet_at = writer->wanted_at + replica->core.options.heartbeat_ms;
     if (writer->state == WRITER_WANTED) /* after that, only applied entries can bring a suitable index */
         return quiet_at > replica->now.boot_ms ? quiet_at : UINT64_MAX;
     if (writer->state != WRITER_IDLE)
@@ -376,7 +376,7 @@ void snapshot_writer_turn(struct replica *replica)
 {
     struct snapshot_writer *writer = &replica->snapshots.writer;
     snapshot_policy_turn(replica);
-    if (replica->stopping)
+    if (replica->shutdown.stopping)
         stopping_turn(replica);
     if (writer->state == WRITER_IDLE && replica->now.boot_ms >= writer->not_before &&
         snapshot_policy_reason(replica) != SNAPSHOT_NOT_DUE) {

@@ -21,22 +21,22 @@ static bool may_apply(const struct replica *replica)
 
 static void submit_apply(struct replica *replica, struct machine_job *job, raft_index last)
 {
-    job->want_results = replica->proposed_count > 0;
-    if (!replica_leads(replica) && replica->requests_count == 0)
+    job->want_results = replica->requests.proposed_count > 0;
+    if (!replica_leads(replica) && replica->requests.count == 0)
         job->yields_until =
-            (replica->apply_behind_since != 0 ? replica->apply_behind_since : replica->now.boot_ms) + YIELD_MS;
+            (replica->applier.behind_since != 0 ? replica->applier.behind_since : replica->now.boot_ms) + YIELD_MS;
     job->results.bytes_max = memory_share(MEMORY_OUTPUT) / 2;
-    job->results.reached = &replica->catching_up.reached;
-    if (replica->apply_jobs == 0)
-        atomic_store(&replica->catching_up.reached, replica->applied);
-    replica->apply_next = last + 1;
-    replica->apply_jobs++;
+    job->results.reached = &replica->applier.catching_up.reached;
+    if (replica->applier.jobs == 0)
+        atomic_store(&replica->applier.catching_up.reached, replica->applier.applied);
+    replica->applier.next = last + 1;
+    replica->applier.jobs++;
     gate_give(replica, job);
 }
 
 bool apply_has_room(const struct replica *replica)
 {
-    return replica->apply_jobs + (replica->query_out ? 1 : 0) < MACHINE_JOBS_MAX;
+    return replica->applier.jobs + (replica->reads.job_out ? 1 : 0) < MACHINE_JOBS_MAX;
 }
 
 /* Reads back what the cache no longer has. */
@@ -44,38 +44,39 @@ static void read_back(struct replica *replica, raft_index commit)
 {
     struct log_job *job = mem_zalloc(1, sizeof *job);
     job->type = LOG_JOB_READ;
-    job->first = replica->apply_next;
-    job->last = commit < replica->persisted_index ? commit : replica->persisted_index;
+    job->first = replica->applier.next;
+    job->last = commit < replica->log.persisted_index ? commit : replica->log.persisted_index;
     job->bytes_max = READ_BYTES_MAX;
-    replica->apply_reading = true;
+    replica->applier.reading = true;
     log_submit(replica, job);
 }
 
 static void submit_committed(struct replica *replica)
 {
-    raft_index commit = replica->effects.commit_index;
+    raft_index commit = replica->core.effects.commit_index;
     commit = diverge_limit(replica) < commit ? diverge_limit(replica) : commit;
     commit = skip_limit(replica) < commit ? skip_limit(replica) : commit;
     raft_index until = UINT64_MAX;
     while (may_apply(replica) && snapshot_writer_before_apply(replica, commit, &until) && apply_has_room(replica) &&
-           replica->apply_next <= commit && !replica->apply_reading) {
-        struct chunk *chunk = cache_find(&replica->cache, replica->apply_next);
+           replica->applier.next <= commit && !replica->applier.reading) {
+        struct chunk *chunk = cache_find(&replica->log.cache, replica->applier.next);
         if (chunk == NULL) {
-            if (replica->apply_next > replica->persisted_index)
+            if (replica->applier.next > replica->log.persisted_index)
                 return; /* it will be there once it is written */
             read_back(replica, until < commit ? until : commit);
             return;
         }
         raft_index last = chunk->last < commit ? chunk->last : commit;
         last = last < until ? last : until;
-        if (last - replica->apply_next >= replica->apply_entries_max)
-            last = replica->apply_next + replica->apply_entries_max - 1;
-        while (last > replica->apply_next && chunk_records(chunk, replica->apply_next, last).size > APPLY_BYTES_MAX)
-            last = replica->apply_next + (last - replica->apply_next) / 2;
+        if (last - replica->applier.next >= replica->applier.entries_max)
+            last = replica->applier.next + replica->applier.entries_max - 1;
+        while (last > replica->applier.next &&
+               chunk_records(chunk, replica->applier.next, last).size > APPLY_BYTES_MAX)
+            last = replica->applier.next + (last - replica->applier.next) / 2;
         struct machine_job *job = job_memory_machine(replica, MACHINE_JOB_APPLY);
         chunk_hold(chunk);
         job->pinned = chunk;
-        job->records = chunk_records(chunk, replica->apply_next, last);
+        job->records = chunk_records(chunk, replica->applier.next, last);
         submit_apply(replica, job, last);
     }
 }
@@ -83,17 +84,17 @@ static void submit_committed(struct replica *replica)
 void apply_committed(struct replica *replica)
 {
     submit_committed(replica);
-    if (replica->apply_next > replica->effects.commit_index)
-        replica->apply_behind_since = 0;
-    else if (replica->apply_behind_since == 0)
-        replica->apply_behind_since = replica->now.boot_ms;
+    if (replica->applier.next > replica->core.effects.commit_index)
+        replica->applier.behind_since = 0;
+    else if (replica->applier.behind_since == 0)
+        replica->applier.behind_since = replica->now.boot_ms;
 }
 
 /* A read for the machine came back. */
 void apply_read_back(struct replica *replica, struct log_job *done)
 {
-    replica->apply_reading = false;
-    if (done->first != replica->apply_next || !may_apply(replica) || done->got > diverge_limit(replica) ||
+    replica->applier.reading = false;
+    if (done->first != replica->applier.next || !may_apply(replica) || done->got > diverge_limit(replica) ||
         done->got > skip_limit(replica))
         return; /* entries that are still wanted are read again */
     struct machine_job *job = job_memory_machine(replica, MACHINE_JOB_APPLY);
@@ -109,26 +110,26 @@ void apply_adapt(struct replica *replica, const struct machine_job *job)
 {
     const size_t bytes = job->results.bytes.size + job->results.events.size;
     const size_t entries = bytes > ANSWERS_BYTES_MAX
-                               ? (size_t)(job->applied - replica->applied) * ANSWERS_BYTES_MAX / bytes + 1
-                               : 2 * replica->apply_entries_max;
-    replica->apply_entries_max = entries < APPLY_ENTRIES_MAX ? entries : APPLY_ENTRIES_MAX;
+                               ? (size_t)(job->applied - replica->applier.applied) * ANSWERS_BYTES_MAX / bytes + 1
+                               : 2 * replica->applier.entries_max;
+    replica->applier.entries_max = entries < APPLY_ENTRIES_MAX ? entries : APPLY_ENTRIES_MAX;
 }
 
 void apply_catalog(struct replica *replica, const struct machine_job *job)
 {
     if (job->info.size > 0) {
-        buffer_clear(&replica->info);
-        buffer_append(&replica->info, job->info.data, job->info.size);
+        buffer_clear(&replica->applier.info);
+        buffer_append(&replica->applier.info, job->info.data, job->info.size);
     }
     if (job->catalog.size == 0)
         return;
-    catalog_free(replica->catalog);
-    replica->catalog = catalog_new(buffer_slice(&job->catalog));
-    replica->access_version++;
-    replica->route_again = true;
-    replica->living.all_hit = true;
-    if (apply_code_ready(replica) && replica->bundles_count > 0 && !replica->bundles_dropped) {
-        replica->bundles_dropped = true;
+    catalog_free(replica->applier.catalog);
+    replica->applier.catalog = catalog_new(buffer_slice(&job->catalog));
+    replica->applier.access_version++;
+    replica->requests.route_again = true;
+    replica->live.all_hit = true;
+    if (apply_code_ready(replica) && replica->initial_code.count > 0 && !replica->initial_code.dropped) {
+        replica->initial_code.dropped = true;
         log_submit_identity(replica, true);
     }
 }

@@ -8,20 +8,20 @@ enum { MOMENT_MS = 1000, SAY_MS = 5000 };
 
 raft_index catching_up_at(const struct replica *replica)
 {
-    const raft_index reached = replica->apply_jobs > 0 ? atomic_load(&replica->catching_up.reached) : 0;
-    return reached > replica->applied ? reached : replica->applied;
+    const raft_index reached = replica->applier.jobs > 0 ? atomic_load(&replica->applier.catching_up.reached) : 0;
+    return reached > replica->applier.applied ? reached : replica->applier.applied;
 }
 
 raft_index catching_up_to(const struct replica *replica)
 {
-    const struct catching_up *now = &replica->catching_up;
+    const struct catching_up *now = &replica->applier.catching_up;
     return now->goal != 0 && replica->now.boot_ms >= now->since + MOMENT_MS ? now->goal : 0;
 }
 
 void catching_up_turn(struct replica *replica)
 {
-    struct catching_up *now = &replica->catching_up;
-    const bool applies = replica->apply_jobs > 0 || replica->apply_reading; /* a parked node does not */
+    struct catching_up *now = &replica->applier.catching_up;
+    const bool applies = replica->applier.jobs > 0 || replica->applier.reading; /* a parked node does not */
     const raft_index at = catching_up_at(replica);
     if (applies && now->goal != 0 && at < now->goal) {
         if (replica->now.boot_ms < now->said + (now->said == now->since ? MOMENT_MS : SAY_MS))
@@ -31,6 +31,6 @@ void catching_up_turn(struct replica *replica)
         now->said = replica->now.boot_ms;
         return;
     }
-    now->goal = applies && at < replica->effects.commit_index ? replica->effects.commit_index : 0;
+    now->goal = applies && at < replica->core.effects.commit_index ? replica->core.effects.commit_index : 0;
     now->since = now->said = replica->now.boot_ms;
 }

@@ -26,6 +26,38 @@ struct catching_up {
     uint64_t said;            /* boot_ms when the log said so last */
 };
 
+/* Gives committed entries to the state machine, and keeps what the loop must know of the result (apply.h).
+ *
+ * The machine runs on another thread, so the loop never reads it. Each job brings back what has changed, and the loop
+ * routes and authorizes requests by these copies. They may lag behind the machine, but never run ahead of it.
+ *
+ * Invariant: applied < next. The entries between the two are in the jobs that are out.
+ */
+struct applier {
+    raft_index next;       /* The next entry that the machine will be given. */
+    raft_index applied;    /* The last entry that the machine has reported as applied. */
+    size_t jobs;           /* APPLY jobs at the machine. */
+    bool reading;          /* Entries that have left the cache are being read from the disk. */
+    size_t entries_max;    /* The most entries in one job. It is lower while entries have large results. */
+    uint64_t behind_since; /* The boot_ms since which committed entries wait for a job, or 0. */
+    struct catching_up catching_up;
+    struct catalog *catalog; /* The commands and queries of the deployed services. */
+    struct access *access;   /* The tokens and their roles. */
+    uint64_t access_version; /* Grows when `access` or `catalog` is replaced, or a token expires. */
+    struct buffer info;      /* The description of the deployed code, as MessagePack. */
+    struct events *events;   /* Recent events, for watches. */
+};
+
+/* The modules that were named on the command line. The first leader proposes them, and then the log has the code. */
+struct initial_code {
+    struct buffer bundles; /* The bundles that the cluster is formed with, as a MessagePack list. */
+    uint32_t count;        /* The length of that list. */
+    raft_term proposed_in; /* The term in which this node last proposed them. */
+    bool dropped;          /* The state has them, so their file is removed, or will be. */
+    struct buffer
+        given; /* Bundles named at a later start, until given_modules.c has compared them with the state. */
+};
+
 /* Comparing the voters' states (digest_agreement.c). */
 struct digests {
     struct digest_slot asked;  /* the leader asks this follower */
@@ -38,28 +70,16 @@ struct digests {
     raft_index undecided; /* the index for which the log said that no majority has one digest yet */
     bool differs;         /* this node's digest was not the majority's */
     uint64_t named_at;    /* boot_ms when `named` began */
-    size_t turn;          /* the place in replica->peers whose wish was served last */
-};
-
-/* An entry, or one of the timers that an entry DUE runs. */
-struct entry_part {
-    raft_index index; /* 0: none */
-    uint64_t part;    /* 0: the whole entry */
+    size_t turn;          /* the place in replica->peers.list whose wish was served last */
 };
 
 /* By which rules the state is computed (runtimes.c, script/language/runtime.h). */
-struct running {
+struct runtime_state {
     char why[256];          /* why this node waits for another leader; empty: it does not wait */
     uint64_t newest;        /* the newest rules that this node knows */
     uint64_t said;          /* the rules of the state that the last HELLOs named */
-    raft_index proposed;    /* the last entry RUNTIME that this leader proposed */
-    raft_term proposed_in;  /* the term of that entry */
     raft_term awaited_in;   /* the term in which the leader waits for members that have yet to say what they know */
     uint64_t awaited_until; /* boot_ms until which it waits */
-    /* For skipping an entry without an operator (replica/log/skip.c). */
-    raft_index may_have_applied; /* the last entry that this node may have applied, also before its start */
-    struct entry_part starved;   /* as the last HELLOs said */
-    raft_term skip_proposed_in;  /* the term in which this node proposed to skip it; 0: it has not */
 };
 
 /* A query that takes longer than a slice (long_query.c). */
@@ -80,7 +100,7 @@ enum diverge_state {
 };
 
 /* This node's state is not the majority's (divergence.c). */
-struct diverging {
+struct divergence {
     enum diverge_state state;
     raft_index index; /* the entry at which that was found */
     char why[256];
@@ -94,7 +114,7 @@ struct diverging {
 };
 
 /* Another node's state is not the majority's, and it asks this one to compare (divergence.c). */
-struct comparing {
+struct state_comparison {
     node_id with;        /* that node; 0: none */
     uint64_t number;     /* of the comparison */
     raft_index at_least; /* the state must include this entry */
@@ -108,7 +128,7 @@ struct comparing {
 };
 
 /* Memory that rots (scrub.c). */
-struct scrubbing {
+struct memory_scrubber {
     uint64_t rate;      /* bytes a second; 0: off */
     struct buffer from; /* the key at which the next look begins */
     uint64_t next_at;   /* boot_ms of the next look */
@@ -118,7 +138,7 @@ struct scrubbing {
 };
 
 /* This node takes the leader's state (rebuild.c). */
-struct rebuilding {
+struct rebuild_state {
     bool on;          /* it is parked until it has that state */
     bool lost;        /* with `on`: it started without a state (lost_state.h) */
     bool asking;      /* it is well, and waits until the leader says whether it may park */
@@ -130,7 +150,7 @@ struct rebuilding {
 };
 
 /* Views of the state that readers look at (long_query.c). */
-struct views {
+struct view_pool {
     bool full;                  /* a long query got no view: such queries wait until those in progress have ended */
     struct long_query *queries; /* those that wait for a reader, the oldest first: a ring of LONG_QUERIES_MAX */
     size_t first, count;

@@ -44,7 +44,7 @@ static bool is_self(const struct replica *replica, const struct peer *peer)
 
 static bool is_open(const struct replica *replica, const struct digest_slot *slot)
 {
-    return slot->index != 0 && slot->index <= replica->applied && !slot->known && !slot->lost;
+    return slot->index != 0 && slot->index <= replica->applier.applied && !slot->known && !slot->lost;
 }
 
 /* Asks the machine, one index at a time. */
@@ -120,25 +120,25 @@ void digest_begin_term(struct replica *replica)
     replica->digests.named = (struct digest_slot){0};
     replica->digests.asked = (struct digest_slot){0};
     replica->digests.none = 0;
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        struct peer *peer = &replica->peers[i];
-        peer->answered = peer->digest_request = 0;
-        peer->digest_request_known = peer->differs = false;
-        peer->unsaid_since = replica->now.boot_ms;
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        struct peer *peer = &replica->peers.list[i];
+        peer->digests.answered = peer->digests.request = 0;
+        peer->digests.request_known = peer->digests.differs = false;
+        peer->digests.unsaid_since = replica->now.boot_ms;
     }
 }
 
 /* The next index for which a snapshot somewhere waits, in turn; 0: no snapshot waits. */
 static raft_index next_wanted(struct replica *replica)
 {
-    const size_t count = replica->peers_count;
+    const size_t count = replica->peers.count;
     for (size_t i = 1; i <= count; i++) {
         size_t at = (replica->digests.turn + i) % count;
-        const struct peer *peer = &replica->peers[at];
-        raft_index wanted = peer->digest_request_known ? 0 : peer->digest_request;
+        const struct peer *peer = &replica->peers.list[at];
+        raft_index wanted = peer->digests.request_known ? 0 : peer->digests.request;
         if (is_self(replica, peer))
             wanted = replica->digests.wanted.index;
-        if (wanted == 0 || wanted > replica->applied)
+        if (wanted == 0 || wanted > replica->applier.applied)
             continue;
         replica->digests.turn = at;
         return wanted;
@@ -154,10 +154,10 @@ static bool is_agreed(const struct replica *replica)
 /* Whether a linked node has still to answer. */
 static bool some_owe(const struct replica *replica)
 {
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct peer *peer = &replica->peers[i];
-        if (peer->out != NULL && !is_self(replica, peer) && members_votes(peer) &&
-            peer->answered != replica->digests.named.index)
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
+        if (peer->contact.out != NULL && !is_self(replica, peer) && members_votes(peer) &&
+            peer->digests.answered != replica->digests.named.index)
             return true;
     }
     return false;
@@ -168,16 +168,17 @@ static void name(struct replica *replica)
 {
     struct digests *digests = &replica->digests;
     const uint64_t stood = replica->now.boot_ms - digests->named_at;
-    const bool late = stood > NAMED_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
+    const bool late = stood > NAMED_ELECTIONS * (uint64_t)replica->core.options.election_timeout_ms;
     raft_index next = digests->named.index;
     if (digests->named.index == 0 || is_agreed(replica) || late) {
         raft_index wanted = next_wanted(replica);
-        raft_index step = replica->applied - replica->applied % MACHINE_DIGEST_STEP;
+        raft_index step = replica->applier.applied - replica->applier.applied % MACHINE_DIGEST_STEP;
         if (wanted != 0)
             next = wanted;
-        else if (stood >= replica->raft_options.heartbeat_ms && (late || !some_owe(replica)))
-            next =
-                replica->applied == replica->last_index || step <= digests->named.index ? replica->applied : step;
+        else if (stood >= replica->core.options.heartbeat_ms && (late || !some_owe(replica)))
+            next = replica->applier.applied == replica->log.last_index || step <= digests->named.index
+                       ? replica->applier.applied
+                       : step;
     }
     if (next == digests->named.index)
         return;
@@ -191,15 +192,15 @@ static const struct hash128 *answer_of(const struct replica *replica, const stru
     const struct digest_slot *named = &replica->digests.named;
     if (is_self(replica, peer))
         return named->known ? &named->digest : NULL;
-    return peer->member.id != 0 && peer->answered == named->index ? &peer->answer : NULL;
+    return peer->member.id != 0 && peer->digests.answered == named->index ? &peer->digests.answer : NULL;
 }
 
 /* Whether a majority of the voters has `digest` at the named index; or could have, with those who have not answered. */
 static bool is_majority(const struct replica *replica, struct hash128 digest, bool with_silent)
 {
     bool counts[REPLICA_PEERS_MAX] = {false};
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct hash128 *answer = answer_of(replica, &replica->peers[i]);
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct hash128 *answer = answer_of(replica, &replica->peers.list[i]);
         counts[i] = answer != NULL ? same(*answer, digest) : with_silent;
     }
     return members_majority(replica, counts);
@@ -210,12 +211,12 @@ static bool is_unanimous(const struct replica *replica, struct hash128 digest)
 {
     const struct digest_slot *named = &replica->digests.named;
     bool some_lost = false;
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct peer *peer = &replica->peers[i];
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
         const struct hash128 *answer = answer_of(replica, peer);
         if (!members_votes(peer))
             continue;
-        if ((peer->parked && replica->now.boot_ms < peer->lost_until) ||
+        if ((peer->digests.parked && replica->now.boot_ms < peer->rebuild.lost_until) ||
             (answer == NULL && digest_is_stranded(replica, peer)))
             some_lost = true;
         else if (answer == NULL || !same(*answer, digest))
@@ -232,12 +233,12 @@ static void tell_wanting(struct replica *replica)
         return;
     if (replica->digests.wanted.index == told.index)
         agreed(replica, told.index, told.digest, &replica->digests.wanted);
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        struct peer *peer = &replica->peers[i];
-        if (peer->digest_request != told.index)
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        struct peer *peer = &replica->peers.list[i];
+        if (peer->digests.request != told.index)
             continue;
-        peer->digest_request_known = true;
-        peer->wants_digest = told.digest;
+        peer->digests.request_known = true;
+        peer->digests.request_digest = told.digest;
     }
 }
 
@@ -249,12 +250,12 @@ static void count_none(struct replica *replica)
     bool two = false;
     if (!digests->named.known)
         return;
-    for (size_t i = 0; i < replica->peers_count; i++)
-        silent[i] = answer_of(replica, &replica->peers[i]) == NULL;
+    for (size_t i = 0; i < replica->peers.count; i++)
+        silent[i] = answer_of(replica, &replica->peers.list[i]) == NULL;
     bool hope = members_majority(replica, silent);
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct hash128 *answer = answer_of(replica, &replica->peers[i]);
-        if (answer == NULL || !members_votes(&replica->peers[i]))
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct hash128 *answer = answer_of(replica, &replica->peers.list[i]);
+        if (answer == NULL || !members_votes(&replica->peers.list[i]))
             continue;
         hope |= is_majority(replica, *answer, true);
         two |= !same(*answer, digests->named.digest);
@@ -264,7 +265,7 @@ static void count_none(struct replica *replica)
             digests->none_since = replica->now.boot_ms;
         digests->none = digests->named.index;
     } else if (two && digests->undecided == 0 &&
-               replica->now.boot_ms >= digests->named_at + replica->raft_options.election_timeout_ms) {
+               replica->now.boot_ms >= digests->named_at + replica->core.options.election_timeout_ms) {
         digests->undecided = digests->named.index;
         LOG(LOG_ERROR, "replica",
             "the states of nodes differ at entry %llu, and no majority agrees on one yet: start the nodes that are "
@@ -278,8 +279,8 @@ static void count(struct replica *replica)
     const struct digest_slot named = replica->digests.named;
     if (named.index == 0 || is_agreed(replica))
         return;
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct hash128 *answer = answer_of(replica, &replica->peers[i]);
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct hash128 *answer = answer_of(replica, &replica->peers.list[i]);
         if (answer == NULL || (!is_majority(replica, *answer, false) && !is_unanimous(replica, *answer)))
             continue;
         agreed(replica, named.index, *answer, &named);
@@ -291,23 +292,23 @@ static void count(struct replica *replica)
 /* Logs once that a node's digest differs from the majority's. */
 static void compare(struct peer *peer, const struct digest_slot *agreed_on)
 {
-    if (peer->answered != agreed_on->index)
+    if (peer->digests.answered != agreed_on->index)
         return;
-    bool differs = !same(peer->answer, agreed_on->digest);
-    if (differs && !peer->differs)
+    bool differs = !same(peer->digests.answer, agreed_on->digest);
+    if (differs && !peer->digests.differs)
         LOG(LOG_ERROR, "replica", "the state of node %llu at entry %llu is not the majority's",
             (unsigned long long)peer->member.id, (unsigned long long)agreed_on->index);
-    peer->differs = differs;
+    peer->digests.differs = differs;
 }
 
 /* A member that asks for the digest of a snapshot has applied what that includes, so it is committed. A new leader may
  * not know: if that member's disk is full, it commits nothing of its own term until the snapshot counts. */
 static void learn_commit(struct replica *replica)
 {
-    for (size_t i = 0; i < replica->peers_count && replica_leads(replica); i++) {
+    for (size_t i = 0; i < replica->peers.count && replica_leads(replica); i++) {
         struct raft_event event = {.type = RAFT_EVENT_COMMITTED,
-                                   .committed = {.index = replica->peers[i].digest_request}};
-        if (replica->peers[i].digest_request > replica->effects.commit_index)
+                                   .committed = {.index = replica->peers.list[i].digests.request}};
+        if (replica->peers.list[i].digests.request > replica->core.effects.commit_index)
             replica_step(replica, &event);
     }
 }
@@ -319,9 +320,9 @@ void digest_turn(struct replica *replica)
     learn_commit(replica);
     if (replica_leads(replica) && replica->digests.none != 0) {
         /* first tells the others: then there is no leader for a while */
-        if (replica->now.boot_ms >= replica->digests.none_since + replica->raft_options.election_timeout_ms)
+        if (replica->now.boot_ms >= replica->digests.none_since + replica->core.options.election_timeout_ms)
             none_agrees(replica, replica->digests.none);
-    } else if (replica_leads(replica) && replica->applied > 0) {
+    } else if (replica_leads(replica) && replica->applier.applied > 0) {
         const raft_index settled = is_agreed(replica) ? replica->digests.named.index : 0;
         tell_wanting(replica);
         name(replica);
@@ -333,8 +334,8 @@ void digest_turn(struct replica *replica)
             count(replica);
             tell_wanting(replica);
         }
-        for (size_t i = 0; i < replica->peers_count && is_agreed(replica); i++)
-            compare(&replica->peers[i], &replica->digests.agreed);
+        for (size_t i = 0; i < replica->peers.count && is_agreed(replica); i++)
+            compare(&replica->peers.list[i], &replica->digests.agreed);
     }
     look(replica);
 }
@@ -344,15 +345,15 @@ void digest_turn(struct replica *replica)
 void digest_heard(struct replica *replica, struct peer *peer, const struct message *message)
 {
     const struct message_digests *said = &message->digests;
-    if (message->raft.term != replica->effects.term)
+    if (message->raft.term != replica->core.effects.term)
         return;
     if (message->raft.type == RAFT_APPEND_RESPONSE) {
-        peer->parked = said->none;
-        peer->unsaid_since = 0;
+        peer->digests.parked = said->none;
+        peer->digests.unsaid_since = 0;
     }
     if (replica_is_parked(replica))
         return;
-    if (message->raft.type == RAFT_APPEND_ENTRIES && replica->effects.leader == peer->member.id) {
+    if (message->raft.type == RAFT_APPEND_ENTRIES && replica->core.effects.leader == peer->member.id) {
         const struct digest_slot own = replica->digests.asked;
         if (said->none && own.index == said->index && own.known)
             none_agrees(replica, said->index);
@@ -363,11 +364,11 @@ void digest_heard(struct replica *replica, struct peer *peer, const struct messa
             set(replica, &replica->digests.asked, said->asked);
     } else if (message->raft.type == RAFT_APPEND_RESPONSE && replica_leads(replica)) {
         if (said->index != 0) {
-            peer->answered = said->index;
-            peer->answer = said->digest;
+            peer->digests.answered = said->index;
+            peer->digests.answer = said->digest;
         }
-        if (peer->digest_request != said->asked)
-            peer->digest_request_known = false;
-        peer->digest_request = said->asked;
+        if (peer->digests.request != said->asked)
+            peer->digests.request_known = false;
+        peer->digests.request = said->asked;
     }
 }

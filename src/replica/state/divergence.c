@@ -39,20 +39,20 @@ enum {
 /* Entries up to here may be applied. */
 raft_index diverge_limit(const struct replica *replica)
 {
-    switch (replica->diverging.state) {
+    switch (replica->divergence.state) {
     case DIVERGE_NONE:
-        return runtime_differs(replica) != NULL ? replica->apply_next - 1 : UINT64_MAX;
+        return runtime_differs(replica) != NULL ? replica->applier.next - 1 : UINT64_MAX;
     case DIVERGE_APPLYING:
-        return replica->diverging.until;
+        return replica->divergence.until;
     default:
-        return replica->apply_next - 1;
+        return replica->applier.next - 1;
     }
 }
 
 uint64_t diverge_wake_at(const struct replica *replica)
 {
-    const struct diverging *own = &replica->diverging;
-    const struct comparing *other = &replica->comparing;
+    const struct divergence *own = &replica->divergence;
+    const struct state_comparison *other = &replica->comparison;
     uint64_t at = UINT64_MAX;
     if (own->state == DIVERGE_FOUND)
         at = own->ask_at < own->give_up_at ? own->ask_at : own->give_up_at;
@@ -75,7 +75,7 @@ static void share(struct replica *replica, uint64_t number)
 
 static bool ask(struct replica *replica, raft_index at_least, bool end)
 {
-    const struct diverging *own = &replica->diverging;
+    const struct divergence *own = &replica->divergence;
     struct message message = {.type = MESSAGE_COMPARE};
     message.compare = (struct message_compare){.number = own->number,
                                                .at_least = at_least,
@@ -88,7 +88,7 @@ static bool ask(struct replica *replica, raft_index at_least, bool end)
 /* The machine parks, for the reason that is known by now. */
 static void park(struct replica *replica, const char *what)
 {
-    struct diverging *own = &replica->diverging;
+    struct divergence *own = &replica->divergence;
     const size_t size = strlen(own->why);
     if (what[0] != 0)
         snprintf(own->why + size, sizeof own->why - size, ": %s", what);
@@ -107,7 +107,7 @@ static void park(struct replica *replica, const char *what)
 /* From here on nothing of this node's state is told. */
 static void begin(struct replica *replica, raft_index index, const char *why)
 {
-    struct diverging *own = &replica->diverging;
+    struct divergence *own = &replica->divergence;
     own->state = DIVERGE_FOUND;
     own->index = index;
     own->number = prng_next(&replica->prng);
@@ -141,13 +141,13 @@ void diverge_park(struct replica *replica, raft_index index, const char *why)
 
 void diverge_reset(struct replica *replica)
 {
-    CHECK(replica->diverging.frozen == NULL);
-    replica->diverging.state = DIVERGE_NONE;
+    CHECK(replica->divergence.frozen == NULL);
+    replica->divergence.state = DIVERGE_NONE;
 }
 
 static void look_on(struct replica *replica)
 {
-    struct diverging *own = &replica->diverging;
+    struct divergence *own = &replica->divergence;
     own->state = DIVERGE_ASKING;
     own->give_up_at = replica->now.boot_ms + STEP_MS;
     if (!ask(replica, 0, false))
@@ -157,10 +157,10 @@ static void look_on(struct replica *replica)
 /* Takes the other node's message: the index that it compares at, or its sums. */
 void diverge_told(struct replica *replica, node_id from, const struct message_compared *told)
 {
-    struct diverging *own = &replica->diverging;
+    struct divergence *own = &replica->divergence;
     if (own->with != from || own->number != told->number)
         return;
-    if (own->state == DIVERGE_FOUND && told->index >= replica->apply_next - 1) {
+    if (own->state == DIVERGE_FOUND && told->index >= replica->applier.next - 1) {
         own->until = told->index;
         own->state = DIVERGE_APPLYING;
         own->give_up_at = replica->now.boot_ms + FIND_MS;
@@ -180,7 +180,7 @@ void diverge_told(struct replica *replica, node_id from, const struct message_co
 
 static void compared(struct replica *replica, struct view_job *job)
 {
-    struct diverging *own = &replica->diverging;
+    struct divergence *own = &replica->divergence;
     if (own->state != DIVERGE_LOOKING)
         return;
     switch (job->verdict) {
@@ -207,20 +207,20 @@ static void compared(struct replica *replica, struct view_job *job)
 
 static void find_other(struct replica *replica)
 {
-    struct diverging *own = &replica->diverging;
-    const node_id leader = replica->effects.leader;
+    struct divergence *own = &replica->divergence;
+    const node_id leader = replica->core.effects.leader;
     if (replica->now.boot_ms < own->ask_at)
         return;
     own->ask_at = replica->now.boot_ms + ASK_MS;
     if (leader == 0 || leader == replica->identity.id)
         return;
     own->with = leader;
-    (void)ask(replica, replica->apply_next - 1, false);
+    (void)ask(replica, replica->applier.next - 1, false);
 }
 
 static void own_turn(struct replica *replica)
 {
-    struct diverging *own = &replica->diverging;
+    struct divergence *own = &replica->divergence;
     if (own->state == DIVERGE_NONE || own->state == DIVERGE_PARKING)
         return;
     if (replica->machine.parked_at != 0) {
@@ -231,7 +231,7 @@ static void own_turn(struct replica *replica)
         park(replica, "no other node said in time which row differs");
     } else if (own->state == DIVERGE_FOUND) {
         find_other(replica);
-    } else if (own->state == DIVERGE_APPLYING && replica->applied == own->until) {
+    } else if (own->state == DIVERGE_APPLYING && replica->applier.applied == own->until) {
         own->state = DIVERGE_SHARING;
         share(replica, SHARE_OWN);
     }
@@ -250,7 +250,7 @@ static void tell(struct replica *replica, node_id with, uint64_t number, raft_in
 
 static void forget_other(struct replica *replica)
 {
-    struct comparing *other = &replica->comparing;
+    struct state_comparison *other = &replica->comparison;
     if (other->frozen != NULL && !other->looking)
         long_query_give_back(replica, other->frozen);
     if (!other->looking)
@@ -260,7 +260,7 @@ static void forget_other(struct replica *replica)
 
 void diverge_asked(struct replica *replica, node_id from, const struct message_compare *asked)
 {
-    struct comparing *other = &replica->comparing;
+    struct state_comparison *other = &replica->comparison;
     const bool known = other->with == from && other->number == asked->number;
     if (replica_is_parked(replica))
         return;
@@ -292,12 +292,12 @@ void diverge_asked(struct replica *replica, node_id from, const struct message_c
 
 static void other_turn(struct replica *replica)
 {
-    struct comparing *other = &replica->comparing;
+    struct state_comparison *other = &replica->comparison;
     if (other->with == 0)
         return;
     if (replica->now.boot_ms >= other->give_up_at || replica_is_parked(replica)) {
         forget_other(replica);
-    } else if (other->frozen == NULL && !other->sharing && replica->applied >= other->at_least) {
+    } else if (other->frozen == NULL && !other->sharing && replica->applier.applied >= other->at_least) {
         other->sharing = true;
         share(replica, SHARE_OTHER);
     } else if (other->wanted && !replica->views.looking) {
@@ -315,7 +315,7 @@ static void other_turn(struct replica *replica)
 
 static void summed(struct replica *replica, const struct view_job *job)
 {
-    struct comparing *other = &replica->comparing;
+    struct state_comparison *other = &replica->comparison;
     other->looking = false;
     if (other->with != 0 && other->number == job->request)
         tell(replica, other->with, other->number, other->index, buffer_slice(&job->told));
@@ -328,8 +328,8 @@ static void summed(struct replica *replica, const struct view_job *job)
 /* A state was frozen to be looked at. */
 void diverge_shared(struct replica *replica, struct machine_job *job)
 {
-    struct diverging *own = &replica->diverging;
-    struct comparing *other = &replica->comparing;
+    struct divergence *own = &replica->divergence;
+    struct state_comparison *other = &replica->comparison;
     struct machine_frozen *frozen = job->frozen;
     job->frozen = NULL;
     if (job->number == SHARE_OWN && own->state == DIVERGE_SHARING && frozen != NULL) {
@@ -353,7 +353,7 @@ void diverge_shared(struct replica *replica, struct machine_job *job)
 void diverge_recall(struct replica *replica)
 {
     forget_other(replica); /* it parks without a name */
-    if (replica->diverging.state == DIVERGE_ASKING)
+    if (replica->divergence.state == DIVERGE_ASKING)
         park(replica, "");
 }
 
@@ -390,7 +390,7 @@ void diverge_rotted(struct replica *replica, const struct machine_job *job)
     pack_map(&value, 1);
     pack_field_text(&value, "row", buffer_slice(&job->bytes));
     if (job->found)
-        request_end(replica, request, true, true, replica->applied, buffer_slice(&value));
+        request_end(replica, request, true, true, replica->applier.applied, buffer_slice(&value));
     else
         request_fail(replica, request, ERROR_NOT_FOUND, "there is no row that could rot");
     buffer_close(&value);

@@ -41,7 +41,7 @@ static bool is_in_force(const struct replica *replica, enum bundle_kind kind, st
 {
     static const char *const places[] = {
         [BUNDLE_MACHINE] = "mounts", [BUNDLE_FORMAT] = "format", [BUNDLE_POLICY] = "policy"};
-    struct slice code = find(buffer_slice(&replica->info), slice_text(places[kind]));
+    struct slice code = find(buffer_slice(&replica->applier.info), slice_text(places[kind]));
     char wanted[HASH128_TEXT_BYTES];
     struct slice text = {0};
     if (kind == BUNDLE_MACHINE)
@@ -88,14 +88,14 @@ void given_turn(struct replica *replica)
 {
     struct slice bundle;
     uint32_t count = 0;
-    if (replica->given.size == 0 || replica->effects.leader == 0 || !apply_code_ready(replica) ||
-        raft_term_at(replica->raft, replica->applied) != replica->effects.term)
+    if (replica->initial_code.given.size == 0 || replica->core.effects.leader == 0 || !apply_code_ready(replica) ||
+        raft_term_at(replica->core.raft, replica->applier.applied) != replica->core.effects.term)
         return;
-    struct pack_reader reader = pack_reader_make(buffer_slice(&replica->given));
+    struct pack_reader reader = pack_reader_make(buffer_slice(&replica->initial_code.given));
     CHECK(pack_read_array(&reader, &count) == STATUS_OK);
     for (; count > 0; count--) {
         CHECK(pack_read_text(&reader, &bundle) == STATUS_OK);
         compare(replica, bundle);
     }
-    buffer_close(&replica->given);
+    buffer_close(&replica->initial_code.given);
 }

@@ -22,7 +22,7 @@ void long_query_give_back(struct replica *replica, struct machine_frozen *frozen
 /* All that are not wanted any more, in one job, once the machine takes one. */
 void long_query_flush(struct replica *replica)
 {
-    struct views *views = &replica->views;
+    struct view_pool *views = &replica->views;
     if (views->back.size == 0 || !gate_has_room(replica))
         return;
     struct machine_job *job = mem_zalloc(1, sizeof *job);
@@ -44,7 +44,7 @@ bool long_query_has_room(const struct replica *replica)
 
 void long_query_add(struct replica *replica, const struct machine_query_item *item)
 {
-    struct views *views = &replica->views;
+    struct view_pool *views = &replica->views;
     struct pending *request = request_of(replica, item->request);
     bool waits = request != NULL && request->state == REQUEST_QUERYING;
     views->full = item->frozen == NULL;
@@ -87,7 +87,7 @@ static void submit(struct replica *replica, const struct long_query *query, cons
 
 void long_query_turn(struct replica *replica)
 {
-    struct views *views = &replica->views;
+    struct view_pool *views = &replica->views;
     while (views->count > 0 && views->querying < QUERY_READERS) {
         const struct long_query query = views->queries[views->first];
         struct pending *request = request_of(replica, query.token);
@@ -107,7 +107,7 @@ void long_query_turn(struct replica *replica)
 
 void long_query_recall(struct replica *replica)
 {
-    struct views *views = &replica->views;
+    struct view_pool *views = &replica->views;
     for (; views->count > 0; views->count--) {
         const struct long_query *query = &views->queries[views->first];
         struct pending *request = request_of(replica, query->token);

@@ -14,8 +14,8 @@ void lost_state_begin(struct replica *replica, const struct replica_recovered *r
 {
     if (!recovered->lost)
         return;
-    replica->rebuilding.lost = true;
-    replica->rebuilding.on = true;
+    replica->rebuild.lost = true;
+    replica->rebuild.on = true;
 }
 
 /* Only a voter can lead, and only a leader sends its state. */
@@ -34,8 +34,8 @@ static bool has_other_voter(const struct replica *replica)
 bool lost_state_may_start(struct replica *replica)
 {
     char why[SNAPSHOT_WHY_BYTES + 300];
-    if (!replica->rebuilding.lost ||
-        (replica->raft != NULL && replica->identity.formation == FORMATION_FORMED && has_other_voter(replica)))
+    if (!replica->rebuild.lost ||
+        (replica->core.raft != NULL && replica->identity.formation == FORMATION_FORMED && has_other_voter(replica)))
         return true;
     snprintf(why, sizeof why, "%s; this node knows no other voter that could send it the state%s",
              replica->snapshots.why, REPLICA_SNAPSHOT_ADVICE);
@@ -47,7 +47,7 @@ bool lost_state_take_members(struct replica *replica, const struct raft_configur
 {
     const struct snapshot_receiver *receive = &replica->snapshots.receive;
     const struct members *first = members_committed(replica);
-    if (first != NULL && first->id <= replica->effects.commit_index)
+    if (first != NULL && first->id <= replica->core.effects.commit_index)
         return true;
     if (replica_leads(replica))
         return false;

@@ -40,14 +40,14 @@ enum {
 static void ask(struct replica *replica, raft_index need, enum rebuild_word word)
 {
     struct message message = {.type = MESSAGE_REBUILD,
-                              .rebuild = {.need = need, .word = word, .lost = replica->rebuilding.lost}};
-    (void)link_send_message(replica, replica->effects.leader, &message, NULL, 0);
+                              .rebuild = {.need = need, .word = word, .lost = replica->rebuild.lost}};
+    (void)link_send_message(replica, replica->core.effects.leader, &message, NULL, 0);
 }
 
 /* All that was given to the machine, so that nothing is applied twice, and that at which it parked. */
 static raft_index needed(const struct replica *replica)
 {
-    const raft_index given = replica->apply_next - 1;
+    const raft_index given = replica->applier.next - 1;
     return replica->machine.parked_at > given ? replica->machine.parked_at : given;
 }
 
@@ -55,24 +55,24 @@ static raft_index needed(const struct replica *replica)
 
 static void begin(struct replica *replica)
 {
-    replica->rebuilding.asking = false;
-    replica->rebuilding.on = true;
-    replica->rebuilding.ask_at = replica->now.boot_ms;
+    replica->rebuild.asking = false;
+    replica->rebuild.on = true;
+    replica->rebuild.ask_at = replica->now.boot_ms;
     LOG(LOG_WARN, "replica", "an operator asked for a rebuild: this node replaces its state with the leader's");
-    diverge_park(replica, replica->applied, "it is being rebuilt from the leader's state");
+    diverge_park(replica, replica->applier.applied, "it is being rebuilt from the leader's state");
 }
 
 static void fail_all(struct replica *replica, const char *why)
 {
-    for (uint32_t i = 0; i < replica->requests_capacity && replica->requests_count > 0; i++)
-        if (replica->requests[i].state == REQUEST_REBUILD)
-            request_fail(replica, &replica->requests[i], ERROR_CONFLICT, why);
+    for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.count > 0; i++)
+        if (replica->requests.slots[i].state == REQUEST_REBUILD)
+            request_fail(replica, &replica->requests.slots[i], ERROR_CONFLICT, why);
 }
 
 /* `fails`: the leader tried to make a snapshot, and could not. */
 static void refuse(struct replica *replica, bool fails)
 {
-    replica->rebuilding.asking = false;
+    replica->rebuild.asking = false;
     fail_all(replica,
              fails ? "the leader cannot make a snapshot, and this node would stay parked: tidelock status says "
                      "why it fails"
@@ -84,13 +84,13 @@ static void refuse(struct replica *replica, bool fails)
 static bool can_spare(const struct replica *replica, node_id id)
 {
     bool counts[REPLICA_PEERS_MAX] = {false};
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        const struct peer *peer = &replica->peers[i];
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
         const uint64_t led_at = replica->observer.led_at;
-        const uint64_t heard_at = peer->heard_at > led_at ? peer->heard_at : led_at;
-        const bool leaves = peer->spared_until > replica->now.boot_ms;
-        const bool answers = peer->out != NULL && !peer->parked && !leaves &&
-                             replica->now.boot_ms - heard_at <= replica->raft_options.election_timeout_ms;
+        const uint64_t heard_at = peer->contact.heard_at > led_at ? peer->contact.heard_at : led_at;
+        const bool leaves = peer->rebuild.spared_until > replica->now.boot_ms;
+        const bool answers = peer->contact.out != NULL && !peer->digests.parked && !leaves &&
+                             replica->now.boot_ms - heard_at <= replica->core.options.election_timeout_ms;
         counts[i] = peer->member.id != id && (peer->member.id == replica->identity.id || answers);
     }
     return members_majority(replica, counts);
@@ -109,26 +109,26 @@ static bool has_tried(struct replica *replica, struct peer *peer, raft_index nee
 {
     const struct snapshots *snapshots = &replica->snapshots;
     const bool forgotten =
-        replica->now.boot_ms >= peer->spared_until + 4 * ASK_MS; /* it asks for another request */
-    if (peer->spare_index == 0 || forgotten) {
-        peer->spare_index = need;
-        peer->spare_failed = snapshots->failed;
+        replica->now.boot_ms >= peer->rebuild.spared_until + 4 * ASK_MS; /* it asks for another request */
+    if (peer->rebuild.spare_index == 0 || forgotten) {
+        peer->rebuild.spare_index = need;
+        peer->rebuild.spare_failed = snapshots->failed;
     }
-    const bool has = has_snapshot(replica, peer->spare_index);
-    *fails = !has && snapshots->failed > peer->spare_failed;
+    const bool has = has_snapshot(replica, peer->rebuild.spare_index);
+    *fails = !has && snapshots->failed > peer->rebuild.spare_failed;
     if (has || *fails) {
-        peer->spare_index = 0;
+        peer->rebuild.spare_index = 0;
         return true;
     }
-    if (replica->applied >= peer->spare_index)
-        snapshot_policy_request(replica, peer->spare_index);
+    if (replica->applier.applied >= peer->rebuild.spare_index)
+        snapshot_policy_request(replica, peer->rebuild.spare_index);
     return false;
 }
 
 static void answer(struct replica *replica, struct peer *peer, raft_index need)
 {
     struct message message = {.type = MESSAGE_REBUILD, .rebuild = {.word = REBUILD_YES}};
-    const uint64_t spared_until = replica->now.boot_ms + replica->raft_options.election_timeout_ms;
+    const uint64_t spared_until = replica->now.boot_ms + replica->core.options.election_timeout_ms;
     bool fails = false;
     if (replica_is_parked(replica) || !replica_leads(replica) || skip_is_too_early(replica))
         return; /* it asks again */
@@ -137,19 +137,19 @@ static void answer(struct replica *replica, struct peer *peer, raft_index need)
         message.rebuild.word = has ? REBUILD_YES : REBUILD_NO;
         message.rebuild.need = has ? replica->snapshots.files[0].index : need;
     } else if (!has_tried(replica, peer, need, &fails)) {
-        peer->spared_until = spared_until; /* no other node may park meanwhile */
+        peer->rebuild.spared_until = spared_until; /* no other node may park meanwhile */
         return;
     } else if (fails) {
         message.rebuild.word = REBUILD_NO;
     }
     if (message.rebuild.word == REBUILD_YES) /* by then it says that it is parked */
-        peer->spared_until = spared_until;
+        peer->rebuild.spared_until = spared_until;
     (void)link_send_message(replica, peer->member.id, &message, NULL, 0);
 }
 
 static void answered(struct replica *replica, node_id from, const struct message_rebuild *said)
 {
-    if (!replica->rebuilding.asking || from != replica->effects.leader)
+    if (!replica->rebuild.asking || from != replica->core.effects.leader)
         return;
     if (said->word == REBUILD_NO)
         refuse(replica, said->need == 0);
@@ -159,8 +159,8 @@ static void answered(struct replica *replica, node_id from, const struct message
 
 static bool is_waited_for(const struct replica *replica)
 {
-    for (uint32_t i = 0; i < replica->requests_capacity && replica->requests_count > 0; i++)
-        if (replica->requests[i].state == REQUEST_REBUILD)
+    for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.count > 0; i++)
+        if (replica->requests.slots[i].state == REQUEST_REBUILD)
             return true;
     return false;
 }
@@ -169,9 +169,9 @@ static bool is_waited_for(const struct replica *replica)
  * node takes over, it parks all the same. */
 static bool hands_over(struct replica *replica)
 {
-    if (replica->rebuilding.handed_over)
+    if (replica->rebuild.handed_over)
         return false;
-    replica->rebuilding.handed_over = true;
+    replica->rebuild.handed_over = true;
     struct raft_event event = {.type = RAFT_EVENT_TRANSFER, .transfer = {.to = 0}};
     replica_step(replica, &event);
     return true;
@@ -179,8 +179,8 @@ static bool hands_over(struct replica *replica)
 
 static void ask_whether(struct replica *replica)
 {
-    struct rebuilding *rebuild = &replica->rebuilding;
-    const node_id leader = replica->effects.leader;
+    struct rebuild_state *rebuild = &replica->rebuild;
+    const node_id leader = replica->core.effects.leader;
     if (replica_is_parked(replica))
         begin(replica);
     else if (!is_waited_for(replica))
@@ -200,13 +200,13 @@ void replica_request_rebuild(struct replica *replica, uint64_t client, uint32_t 
 {
     replica->now = now;
     struct pending *pending = request_add_own(replica, client, "tidelock.rebuild", timeout_ms);
-    struct rebuilding *rebuild = &replica->rebuilding;
+    struct rebuild_state *rebuild = &replica->rebuild;
     if (pending == NULL)
         return;
-    if (replica->raft == NULL || members_now(replica) == NULL || members_now(replica)->count == 1) {
-        request_fail(replica, pending, replica->raft == NULL ? ERROR_NO_LEADER : ERROR_BAD_REQUEST,
-                     replica->raft == NULL ? "the cluster has not formed yet"
-                                           : "there is no other node whose state this one could take");
+    if (replica->core.raft == NULL || members_now(replica) == NULL || members_now(replica)->count == 1) {
+        request_fail(replica, pending, replica->core.raft == NULL ? ERROR_NO_LEADER : ERROR_BAD_REQUEST,
+                     replica->core.raft == NULL ? "the cluster has not formed yet"
+                                                : "there is no other node whose state this one could take");
         return;
     }
     if (runtime_differs(replica) != NULL) {
@@ -229,27 +229,27 @@ void replica_request_rebuild(struct replica *replica, uint64_t client, uint32_t 
 /* The leader can have a snapshot that makes room here: it has committed entries that this disk does not take. */
 static bool leader_has_more(const struct replica *replica)
 {
-    return replica->membership.leader_commit >= replica->apply_next;
+    return replica->membership.leader_commit >= replica->applier.next;
 }
 
 /* A full disk takes no entries, and its own snapshot, which would make room, waits for a majority that cannot say its
  * digest there any more. It can take no later one. The leader's takes its place. */
 static bool is_stuck(const struct replica *replica)
 {
-    return replica->rebuilding.borrows ||
-           (snapshot_writer_is_late(replica) && replica->snapshots.writer.file.index >= replica->applied &&
+    return replica->rebuild.borrows ||
+           (snapshot_writer_is_late(replica) && replica->snapshots.writer.file.index >= replica->applier.applied &&
             leader_has_more(replica));
 }
 
 /* Drops this node's own snapshot, which would take the room that the leader's snapshot needs. */
 static void borrow(struct replica *replica)
 {
-    struct rebuilding *rebuild = &replica->rebuilding;
+    struct rebuild_state *rebuild = &replica->rebuild;
     if (!rebuild->borrows)
         snapshot_writer_cancel(replica);
     if (!rebuild->borrows || replica->snapshots.receive.state != RECEIVE_IDLE)
         rebuild->borrows_until =
-            replica->now.boot_ms + BORROW_ELECTIONS * (uint64_t)replica->raft_options.election_timeout_ms;
+            replica->now.boot_ms + BORROW_ELECTIONS * (uint64_t)replica->core.options.election_timeout_ms;
     rebuild->borrows = true;
 }
 
@@ -257,38 +257,38 @@ static void borrow(struct replica *replica)
  * nothing tries one of its own again. */
 static bool borrows_in_vain(const struct replica *replica)
 {
-    return replica->rebuilding.borrows && replica->snapshots.receive.state == RECEIVE_IDLE &&
-           (!leader_has_more(replica) || replica->now.boot_ms >= replica->rebuilding.borrows_until);
+    return replica->rebuild.borrows && replica->snapshots.receive.state == RECEIVE_IDLE &&
+           (!leader_has_more(replica) || replica->now.boot_ms >= replica->rebuild.borrows_until);
 }
 
 /* The leader keeps its snapshot for this node until it hears that. */
 static void end_borrowing(struct replica *replica)
 {
-    if (replica->rebuilding.borrows)
+    if (replica->rebuild.borrows)
         ask(replica, 0, REBUILD_SNAPSHOT);
-    replica->rebuilding.borrows = false;
+    replica->rebuild.borrows = false;
 }
 
 /* The snapshot must include this entry: all that was given to the machine; or more than that, where it is to make
  * room. */
 static raft_index wanted(const struct replica *replica)
 {
-    return replica->rebuilding.on ? needed(replica) : replica->apply_next;
+    return replica->rebuild.on ? needed(replica) : replica->applier.next;
 }
 
 static bool may_ask(const struct replica *replica)
 {
-    const node_id leader = replica->effects.leader;
-    const bool rebuilds = replica->rebuilding.on && replica->machine.parked_at != 0;
+    const node_id leader = replica->core.effects.leader;
+    const bool rebuilds = replica->rebuild.on && replica->machine.parked_at != 0;
     return leader != 0 && leader != replica->identity.id && replica->snapshots.receive.state < RECEIVE_BUILDING &&
            (rebuilds || is_stuck(replica));
 }
 
 uint64_t rebuild_wake_at(const struct replica *replica)
 {
-    const node_id leader = replica->effects.leader;
-    const bool asks = replica->rebuilding.asking && leader != 0;
-    return asks || may_ask(replica) ? replica->rebuilding.ask_at : UINT64_MAX;
+    const node_id leader = replica->core.effects.leader;
+    const bool asks = replica->rebuild.asking && leader != 0;
+    return asks || may_ask(replica) ? replica->rebuild.ask_at : UINT64_MAX;
 }
 
 /* Ends a request for another state once its reason is gone: the node resumes with its own state because, say, an
@@ -296,14 +296,14 @@ uint64_t rebuild_wake_at(const struct replica *replica)
  * parks next. */
 static void end_wish(struct replica *replica)
 {
-    replica->rebuilding.on = false;
+    replica->rebuild.on = false;
     fail_all(replica, "this node is no longer parked, so it keeps its own state; to replace that with the leader's "
                       "all the same, ask again");
 }
 
 void rebuild_turn(struct replica *replica)
 {
-    struct rebuilding *rebuild = &replica->rebuilding;
+    struct rebuild_state *rebuild = &replica->rebuild;
     if (rebuild->lost && replica_is_parked(replica))
         step_aside(replica);
     if (rebuild->asking)
@@ -313,9 +313,10 @@ void rebuild_turn(struct replica *replica)
     if (!disk_space_refuses(replica) || replica_leads(replica) || borrows_in_vain(replica))
         end_borrowing(replica);
     /* A new leader is to hear of it before it hands over by priority. */
-    if (!may_ask(replica) || (replica->now.boot_ms < rebuild->ask_at && rebuild->asked_in == replica->effects.term))
+    if (!may_ask(replica) ||
+        (replica->now.boot_ms < rebuild->ask_at && rebuild->asked_in == replica->core.effects.term))
         return;
-    rebuild->asked_in = replica->effects.term;
+    rebuild->asked_in = replica->core.effects.term;
     rebuild->ask_at = replica->now.boot_ms + ASK_MS;
     if (!rebuild->on)
         borrow(replica);
@@ -326,11 +327,11 @@ static void offer(struct replica *replica, struct peer *peer, raft_index need)
 {
     if (replica_is_parked(replica) || !replica_leads(replica))
         return;
-    if (need <= replica->restored_at)
-        need = replica->restored_at + 1; /* one that says who the members are */
+    if (need <= replica->formation.restored_at)
+        need = replica->formation.restored_at + 1; /* one that says who the members are */
     snapshot_send_state_needed(peer, need, replica->now.boot_ms + 4 * ASK_MS);
     if (!has_snapshot(replica, need)) {
-        if (replica->applied >= need)
+        if (replica->applier.applied >= need)
             snapshot_policy_request(replica, need);
         return; /* it asks again */
     }
@@ -343,10 +344,10 @@ void rebuild_heard(struct replica *replica, struct peer *peer, const struct mess
 {
     if (peer == NULL)
         return;
-    peer->lost_until = said->lost ? replica->now.boot_ms + 4 * ASK_MS : 0;
+    peer->rebuild.lost_until = said->lost ? replica->now.boot_ms + 4 * ASK_MS : 0;
     if (said->word == REBUILD_MAY_I)
         answer(replica, peer, said->need);
-    else if (said->word != REBUILD_SNAPSHOT || (replica->rebuilding.asking && said->file.index != 0))
+    else if (said->word != REBUILD_SNAPSHOT || (replica->rebuild.asking && said->file.index != 0))
         answered(replica, peer->member.id, said);
     else if (said->file.index == 0 && said->need == 0)
         snapshot_send_rebuilt(replica, peer);
@@ -358,22 +359,24 @@ void rebuild_heard(struct replica *replica, struct peer *peer, const struct mess
 
 bool rebuild_fits(const struct replica *replica, const struct snapshot_head *head)
 {
-    return replica->rebuilding.on && replica->machine.parked_at != 0 && head->index >= needed(replica) &&
-           head->index <= replica->effects.commit_index && raft_term_at(replica->raft, head->index) == head->term;
+    return replica->rebuild.on && replica->machine.parked_at != 0 && head->index >= needed(replica) &&
+           head->index <= replica->core.effects.commit_index &&
+           raft_term_at(replica->core.raft, head->index) == head->term;
 }
 
 void rebuild_swapped(struct replica *replica)
 {
     struct buffer value = {0};
     end_borrowing(replica);
-    if (!replica->rebuilding.on)
+    if (!replica->rebuild.on)
         return;
-    replica->rebuilding.on = replica->rebuilding.lost = false;
+    replica->rebuild.on = replica->rebuild.lost = false;
     ask(replica, 0, REBUILD_SNAPSHOT);
     pack_map(&value, 1);
-    pack_field_u64(&value, "index", replica->applied);
-    for (uint32_t i = 0; i < replica->requests_capacity && replica->requests_count > 0; i++)
-        if (replica->requests[i].state == REQUEST_REBUILD)
-            request_end(replica, &replica->requests[i], true, true, replica->applied, buffer_slice(&value));
+    pack_field_u64(&value, "index", replica->applier.applied);
+    for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.count > 0; i++)
+        if (replica->requests.slots[i].state == REQUEST_REBUILD)
+            request_end(replica, &replica->requests.slots[i], true, true, replica->applier.applied,
+                        buffer_slice(&value));
     buffer_close(&value);
 }

@@ -47,7 +47,7 @@ static void offer_to_core(struct replica *replica)
             .index = head->index, .term = head->term, .configuration = &configuration, .differs = differs}};
     snapshot_receive_begin_install(replica);
     replica_step(replica, &event);
-    if (replica->effects.snapshot_taken)
+    if (replica->core.effects.snapshot_taken)
         return;
     if (rebuild_fits(replica, &receive->head) && lost_state_take_members(replica, &configuration)) {
         snapshot_receive_swap(replica, true);
@@ -66,8 +66,8 @@ void replace_written(struct replica *replica)
 /* Requests whose entries the snapshot stands for: they were applied, elsewhere. */
 static void end_covered(struct replica *replica, raft_index index)
 {
-    for (uint32_t i = 0; i < replica->requests_capacity && replica->proposed_count > 0; i++) {
-        struct pending *request = &replica->requests[i];
+    for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.proposed_count > 0; i++) {
+        struct pending *request = &replica->requests.slots[i];
         if (request->state == REQUEST_PROPOSED && request->index > 0 && request->index <= index)
             request_fail(replica, request, ERROR_LOST,
                          "this node installed a snapshot that covers the entry; the outcome is unknown");
@@ -80,9 +80,9 @@ void replace_swapped(struct replica *replica, struct machine_job *job)
     const bool diverged = replica->digests.differs;
     snapshot_receive_swapped(replica, job->built);
     job->built = NULL;
-    replica->applied = receive->head.index;
-    replica->apply_next = replica->applied + 1;
-    events_reset(replica->events, replica->applied);
+    replica->applier.applied = receive->head.index;
+    replica->applier.next = replica->applier.applied + 1;
+    events_reset(replica->applier.events, replica->applier.applied);
     end_covered(replica, receive->head.index);
     apply_catalog(replica, job);
     digest_swapped(replica);
@@ -91,12 +91,12 @@ void replace_swapped(struct replica *replica, struct machine_job *job)
     rebuild_swapped(replica);
     LOG(LOG_INFO, "snapshot", "this node installed the snapshot at entry %llu",
         (unsigned long long)receive->head.index);
-    if (replica->delay_campaign && !replica_is_parked(replica)) {
-        replica->delay_campaign = false;
+    if (replica->core.delay_campaign && !replica_is_parked(replica)) {
+        replica->core.delay_campaign = false;
         struct raft_event event = {.type = RAFT_EVENT_DELAY_CAMPAIGN, .delay_campaign = {.on = false}};
         replica_step(replica, &event);
     }
-    replica->route_again = true;
+    replica->requests.route_again = true;
     gate_open(replica, true);
 }
 

@@ -33,38 +33,39 @@
 
 static void wait_for_leader(struct replica *replica, const struct peer *leader)
 {
-    struct running *running = &replica->running;
+    struct runtime_state *rules = &replica->runtime;
     const unsigned long long id = leader->member.id;
-    if (leader->fingerprint != replica->fingerprint)
-        snprintf(running->why, sizeof running->why,
+    if (leader->hello.fingerprint != replica->config.fingerprint)
+        snprintf(rules->why, sizeof rules->why,
                  "its runtime (%016llx) differs from that of the leader, node %llu (%016llx): until both run the "
                  "same version of tidelock, it only stores entries and votes (tidelock help running)",
-                 (unsigned long long)replica->fingerprint, id, (unsigned long long)leader->fingerprint);
+                 (unsigned long long)replica->config.fingerprint, id,
+                 (unsigned long long)leader->hello.fingerprint);
     else
-        snprintf(running->why, sizeof running->why,
+        snprintf(rules->why, sizeof rules->why,
                  "the cluster uses a newer version of tidelock (runtime %llu; this one knows %llu): until this "
                  "node runs that version, it only stores entries and votes (tidelock help running)",
-                 (unsigned long long)leader->runtime, (unsigned long long)running->newest);
-    LOG(LOG_WARN, "replica", "this node answers no requests: %s", running->why);
+                 (unsigned long long)leader->hello.runtime, (unsigned long long)rules->newest);
+    LOG(LOG_WARN, "replica", "this node answers no requests: %s", rules->why);
     step_aside(replica);
 }
 
 static void go_on(struct replica *replica)
 {
-    replica->running.why[0] = 0;
-    replica->route_again = true;
+    replica->runtime.why[0] = 0;
+    replica->requests.route_again = true;
     LOG(LOG_INFO, "replica", "this node and the leader have the same runtime again: this node answers requests");
     (void)replica_campaign_again(replica);
 }
 
 static void compare_with_leader(struct replica *replica)
 {
-    const node_id leader = replica->effects.leader;
+    const node_id leader = replica->core.effects.leader;
     const struct peer *peer = leader != 0 ? replica_peer(replica, leader) : NULL;
-    if (leader == 0 || (leader != replica->identity.id && (peer == NULL || peer->fingerprint == 0)))
+    if (leader == 0 || (leader != replica->identity.id && (peer == NULL || peer->hello.fingerprint == 0)))
         return; /* it is not known */
-    const bool other = leader != replica->identity.id &&
-                       (peer->fingerprint != replica->fingerprint || peer->runtime > replica->running.newest);
+    const bool other = leader != replica->identity.id && (peer->hello.fingerprint != replica->config.fingerprint ||
+                                                          peer->hello.runtime > replica->runtime.newest);
     if (other && runtime_differs(replica) == NULL)
         wait_for_leader(replica, peer);
     else if (!other && runtime_differs(replica) != NULL)
@@ -77,14 +78,14 @@ static void compare_with_leader(struct replica *replica)
 static uint64_t find_common(struct replica *replica)
 {
     const struct members *now = members_now(replica);
-    uint64_t common = replica->running.newest;
+    uint64_t common = replica->runtime.newest;
     for (size_t i = 0; now != NULL && i < now->count; i++) {
         const struct peer *peer = replica_peer(replica, now->list[i].id);
         if (now->list[i].id == replica->identity.id)
             continue;
-        if (peer == NULL || peer->fingerprint == 0)
+        if (peer == NULL || peer->hello.fingerprint == 0)
             return 0;
-        common = peer->runtime_newest < common ? peer->runtime_newest : common;
+        common = peer->hello.runtime_newest < common ? peer->hello.runtime_newest : common;
     }
     return common;
 }
@@ -92,12 +93,13 @@ static uint64_t find_common(struct replica *replica)
 /* The leader knows the state of all terms before its own, and has not brought an entry that is yet to be applied. */
 static bool may_raise(const struct replica *replica)
 {
-    const struct running *running = &replica->running;
-    return replica_leads(replica) && !replica_is_parked(replica) && !replica->stopping &&
-           (replica->machine.runtime < running->newest || memory_state_limit() > 0) &&
+    const struct runtime_state *rules = &replica->runtime;
+    return replica_leads(replica) && !replica_is_parked(replica) && !replica->shutdown.stopping &&
+           (replica->machine.runtime < rules->newest || memory_state_limit() > 0) &&
            !leadership_transfer_goes_on(replica) &&
-           raft_term_at(replica->raft, replica->applied) == replica->effects.term &&
-           (running->proposed_in != replica->effects.term || replica->applied >= running->proposed);
+           raft_term_at(replica->core.raft, replica->applier.applied) == replica->core.effects.term &&
+           (replica->proposals.last[ENTRY_RUNTIME].term != replica->core.effects.term ||
+            replica->applier.applied >= replica->proposals.last[ENTRY_RUNTIME].index);
 }
 
 /* A voter that has not been heard may have as little memory as the present limit says. A learner does not count: a small
@@ -111,7 +113,7 @@ static uint64_t find_state_bytes(struct replica *replica)
             continue;
         const struct peer *peer = replica_peer(replica, now->list[i].id);
         const uint64_t bytes =
-            peer != NULL && peer->fingerprint != 0 ? peer->state_bytes : replica->machine.state_bytes;
+            peer != NULL && peer->hello.fingerprint != 0 ? peer->hello.state_bytes : replica->machine.state_bytes;
         least = bytes > 0 && bytes < least ? bytes : least;
     }
     return least;
@@ -145,21 +147,21 @@ static void raise_runtime(struct replica *replica)
  * say which rules they know. */
 bool runtime_is_awaited(struct replica *replica)
 {
-    struct running *running = &replica->running;
-    if (replica->machine.runtime >= running->newest || find_common(replica) != 0)
+    struct runtime_state *rules = &replica->runtime;
+    if (replica->machine.runtime >= rules->newest || find_common(replica) != 0)
         return false;
-    if (running->awaited_in != replica->effects.term) {
-        running->awaited_in = replica->effects.term;
-        running->awaited_until = replica->now.boot_ms + 10 * replica->raft_options.election_timeout_ms;
+    if (rules->awaited_in != replica->core.effects.term) {
+        rules->awaited_in = replica->core.effects.term;
+        rules->awaited_until = replica->now.boot_ms + 10 * replica->core.options.election_timeout_ms;
     }
-    return replica->now.boot_ms < running->awaited_until;
+    return replica->now.boot_ms < rules->awaited_until;
 }
 
 void runtime_turn(struct replica *replica)
 {
-    struct running *running = &replica->running;
-    if (running->said != replica->machine.runtime) {
-        running->said = replica->machine.runtime;
+    struct runtime_state *rules = &replica->runtime;
+    if (rules->said != replica->machine.runtime) {
+        rules->said = replica->machine.runtime;
         link_hello_all(replica); /* an older version is to know before it applies anything more */
     }
     compare_with_leader(replica);

@@ -22,29 +22,29 @@ enum {
 
 static uint64_t slice_bytes(const struct replica *replica)
 {
-    uint64_t bytes = replica->scrubbing.rate * SLICE_SECONDS;
+    uint64_t bytes = replica->scrubber.rate * SLICE_SECONDS;
     return bytes < SLICE_BYTES_MIN ? SLICE_BYTES_MIN : bytes < SLICE_BYTES_MAX ? bytes : SLICE_BYTES_MAX;
 }
 
 static bool may_scrub(const struct replica *replica)
 {
-    return replica->scrubbing.rate != 0 && replica->applied > 0 && !replica_is_parked(replica) &&
-           !replica->scrubbing.busy && !replica->stopping;
+    return replica->scrubber.rate != 0 && replica->applier.applied > 0 && !replica_is_parked(replica) &&
+           !replica->scrubber.busy && !replica->shutdown.stopping;
 }
 
 uint64_t replica_scrubbed(const struct replica *replica)
 {
-    return replica->scrubbing.passes;
+    return replica->scrubber.passes;
 }
 
 uint64_t scrub_wake_at(const struct replica *replica)
 {
-    return may_scrub(replica) && !replica->views.looking ? replica->scrubbing.next_at : UINT64_MAX;
+    return may_scrub(replica) && !replica->views.looking ? replica->scrubber.next_at : UINT64_MAX;
 }
 
 void scrub_turn(struct replica *replica)
 {
-    struct scrubbing *scrub = &replica->scrubbing;
+    struct memory_scrubber *scrub = &replica->scrubber;
     if (!may_scrub(replica) || replica->views.looking || replica->now.boot_ms < scrub->next_at)
         return;
     if (scrub->from.size == 0)
@@ -58,7 +58,7 @@ void scrub_turn(struct replica *replica)
 
 void scrub_shared(struct replica *replica, struct machine_job *shared)
 {
-    struct scrubbing *scrub = &replica->scrubbing;
+    struct memory_scrubber *scrub = &replica->scrubber;
     struct machine_frozen *frozen = shared->frozen;
     shared->frozen = NULL;
     if (frozen == NULL || replica->views.looking) { /* parked; or another check was quicker */
@@ -78,7 +78,7 @@ void scrub_shared(struct replica *replica, struct machine_job *shared)
 
 void scrub_looked(struct replica *replica, struct view_job *job)
 {
-    struct scrubbing *scrub = &replica->scrubbing;
+    struct memory_scrubber *scrub = &replica->scrubber;
     const raft_index index = machine_frozen_head(job->frozen)->index;
     long_query_give_back(replica, job->frozen);
     buffer_close(&scrub->from);

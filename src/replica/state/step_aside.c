@@ -8,27 +8,27 @@
 /* The machine cannot continue, or its state is not to be trusted. Consensus continues without it. */
 void step_aside(struct replica *replica)
 {
-    if (replica->delay_campaign)
+    if (replica->core.delay_campaign)
         return;
-    replica->delay_campaign = true;
+    replica->core.delay_campaign = true;
     struct raft_event delay = {.type = RAFT_EVENT_DELAY_CAMPAIGN, .delay_campaign = {.on = true}};
     replica_step(replica, &delay);
     struct raft_event down = {.type = RAFT_EVENT_STEP_DOWN, .step_down = {.why = "parked"}};
     replica_step(replica, &down);
-    replica->route_again = true;
-    for (uint32_t i = 0; i < replica->requests_capacity && replica->proposed_count > 0; i++) {
-        struct pending *request = &replica->requests[i];
+    replica->requests.route_again = true;
+    for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.proposed_count > 0; i++) {
+        struct pending *request = &replica->requests.slots[i];
         if (request->state == REQUEST_PROPOSED && request->index > 0)
             request_fail(replica, request, ERROR_LOST,
                          "this node parked before it could answer; the outcome is unknown");
     }
-    for (uint32_t i = 0; i < replica->requests_capacity && replica->requests_count > 0; i++)
-        if (replica->requests[i].state == REQUEST_SNAPSHOT)
-            request_fail(replica, &replica->requests[i], ERROR_PARKED, "this node has parked; ask another");
-    for (size_t i = 0; i < replica->reads_count; i++) {
-        struct pending *request = request_of(replica, replica->reads[i].token);
+    for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.count > 0; i++)
+        if (replica->requests.slots[i].state == REQUEST_SNAPSHOT)
+            request_fail(replica, &replica->requests.slots[i], ERROR_PARKED, "this node has parked; ask another");
+    for (size_t i = 0; i < replica->reads.count; i++) {
+        struct pending *request = request_of(replica, replica->reads.list[i].token);
         if (request != NULL && request->state == REQUEST_READING)
             request_fail(replica, request, ERROR_PARKED, "this node is parked (see tidelock status); ask another");
     }
-    replica->reads_count = 0;
+    replica->reads.count = 0;
 }

@@ -1,0 +1,77 @@
+/* replica/links/data.h - the parts of struct replica that replica/links/ owns. */
+#ifndef REPLICA_LINKS_DATA_H
+#define REPLICA_LINKS_DATA_H
+
+#include "replica/log/data.h"
+
+enum { PROTOCOL = 1 }; /* The version of the protocol between nodes. */
+
+/* A connection with another node. After the handshake, only the node that dialled sends on it. */
+struct link {
+    struct link *next;
+    void *context;        /* For the use of struct replica_env. */
+    node_id peer;         /* 0: the link is incoming, and no HELLO has come yet. */
+    bool outgoing;        /* This node has dialled. */
+    bool bulk;            /* The link carries only pieces of snapshots. */
+    bool agreed;          /* Both sides have sent HELLO, and accepted the other's. */
+    raft_index committed; /* The last committed entry that the peer's HELLO named, or 0. */
+    bool marked;          /* The byte that begins a connection was sent, or received. */
+    bool closing;
+};
+
+/* The open links (link.h).
+ *
+ * Two members have a link in each direction, so neither has to decide who dials. A link carries Raft messages only after
+ * hello.c has checked that the other side is the member that it claims to be.
+ *
+ * Invariant: a peer's `contact.out` is NULL, or an agreed outgoing link to that peer that is not a bulk link.
+ */
+struct link_table {
+    struct link *first;
+    struct raft_run *runs; /* Scratch space for the terms of the message that is being received. */
+    size_t runs_capacity;
+};
+
+/* The cluster's first entry, and how far this node is with announcing it (shared/formation.h has the protocol).
+ *
+ * The step that formation has reached is in the identity. A node announces a step only after the identity is durable, so
+ * a crash never takes back what another node has heard.
+ *
+ * Invariant: `told_formed` implies `told_pinned`.
+ */
+struct cluster_formation {
+    struct buffer set; /* The payload of the first entry: the founding members. */
+    raft_index
+        formed_at; /* The index of that entry: 1, or the one after a restored snapshot. 0: it was compacted. */
+    raft_term formed_in; /* The term of that entry, if it has yet to be written. */
+    /* The index of a restored snapshot, or 0. It lists no members, so a node that joins cannot use it. */
+    raft_index restored_at;
+    bool
+        set_differs; /* The log or the snapshot belongs to another cluster than the identity. The node cannot start. */
+    bool told_pinned; /* A HELLO has announced that this node has pinned the set. */
+    bool told_formed; /* A HELLO has announced that the first entry is durable here. */
+};
+
+/* How this node reaches a peer, and when it last heard from it. */
+struct peer_contact {
+    struct link *out;    /* The link on which messages go to the peer, or NULL. */
+    uint64_t heard_at;   /* The boot_ms of its last message, or when this node learned of the peer. */
+    char complaint[256]; /* The last refusal on a link with it, so that each is logged once. */
+};
+
+/* What a peer's last HELLO said (wire/message.h). */
+struct peer_hello {
+    bool heard;                /* A HELLO has come. Until then all fields are 0. */
+    uint8_t formation;         /* The step of formation that the peer has reached. */
+    uint64_t set_hash;         /* The cluster id of the set that it has pinned. */
+    uint64_t fingerprint;      /* The fingerprint of its build of Lua. */
+    uint64_t runtime;          /* The runtime number of its state. */
+    uint64_t runtime_newest;   /* The newest runtime number that it supports. */
+    uint64_t lua_bytes;        /* The most memory for Lua with which it may have applied an entry. */
+    uint64_t state_bytes;      /* The memory that it has for the state. */
+    struct entry_part starved; /* The entry at which it has parked for lack of memory. */
+    bool ending;               /* It is shutting down, and will not lead. */
+    bool can_fetch;            /* It knows the message FETCH, which version 0.1.0 does not. */
+};
+
+#endif
