@@ -4,10 +4,12 @@
  * serves its fields: the facts of the entry in progress from C, the rest from a fixed table. When the next entry gets
  * its own ctx, the old one gets a metatable that refuses everything. Private to script/.
  */
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "base/checksum.h"
 #include "base/trace.h"
 #include "rows/host_rows.h"
 #include "script/language/errors.h"
@@ -33,6 +35,33 @@ enum {
 };
 
 /* --- functions ------------------------------------------------------------------------------------------------------------ */
+
+/* Whether the function changes something, or gives what is to come once. */
+static bool is_for_commands(const char *name)
+{
+    static const char *const names[] = {"id", "uuid", "at", "after", "cancel", "emit"};
+    bool found = false;
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        found = found || strcmp(names[i], name) == 0;
+    return found;
+}
+
+struct vm *ctx_begin(lua_State *L, const char *name)
+{
+    struct vm *vm = vm_of(L);
+    if (lua_istable(L, 1) && luaL_getmetafield(L, 1, "__ctx")) {
+        lua_pop(L, 1);
+        luaL_error(L, "ctx.%s: call it with a dot, ctx.%s(...), not with a colon", name, name);
+    }
+    if (!vm->running || vm->calls_open == 0)
+        luaL_error(L,
+                   vm->index_runs != NULL ? "ctx.%s: an index's function sees its row alone"
+                                          : "ctx.%s: there is no entry in progress",
+                   name);
+    if (vm->filter != NULL && is_for_commands(name))
+        luaL_error(L, "ctx.%s: where only looks at rows; do this in the loop", name);
+    return vm;
+}
 
 static int ctx_fail(lua_State *L)
 {
@@ -75,6 +104,59 @@ static int ctx_id(lua_State *L)
     (void)tree_put(vm->tree, buffer_slice(key), buffer_slice(&vm->value));
     budget_charge(L, 10);
     lua_pushnumber(L, (double)id);
+    return 1;
+}
+
+/* The number at `at`, which must be whole. */
+static double whole(lua_State *L, int at, const char *name)
+{
+    double number = lua_type(L, at) == LUA_TNUMBER ? lua_tonumber(L, at) : 0.5;
+    if (number != floor(number) || fabs(number) > 9007199254740992.0)
+        luaL_error(L, "ctx.random: %s must be a whole number up to 2^53, got %s", name,
+                   lua_type(L, at) == LUA_TNUMBER ? lua_tostring(L, at) : luaL_typename(L, at));
+    return number;
+}
+
+int ctx_random(lua_State *L)
+{
+    ctx_begin(L, "random");
+    double r = vm_random(L);
+    int count = lua_gettop(L);
+    if (count == 0) {
+        lua_pushnumber(L, r);
+        return 1;
+    }
+    if (count > 2)
+        return luaL_error(L, "ctx.random: takes at most two numbers");
+    double lo = count > 1 ? whole(L, 1, "m") : 1;
+    double hi = whole(L, count, "n");
+    if (lo > hi || hi - lo > 9007199254740991.0)
+        return luaL_error(L, "ctx.random: from %s to %s there is nothing to draw from",
+                          count > 1 ? lua_tostring(L, 1) : "1", lua_tostring(L, count));
+    lua_pushnumber(L, lo + floor(r * (hi - lo + 1)));
+    return 1;
+}
+
+/* A UUID of version 4 (RFC 9562). The entry's index goes into it, because two of very many entries may begin with the
+ * same random numbers. */
+int ctx_uuid(lua_State *L)
+{
+    struct vm *vm = ctx_begin(L, "uuid");
+    if (lua_gettop(L) > 0)
+        return luaL_error(L, "ctx.uuid: takes no arguments");
+    if (vm->querying) /* they draw the numbers that the last entry has drawn */
+        return luaL_error(L, "ctx.uuid: a query gives the same one twice; make it a command");
+    uint64_t parts[3] = {0, 0, vm->entry.index};
+    parts[0] = vm_random_bits(L); /* C leaves the order within an initializer open */
+    parts[1] = vm_random_bits(L);
+    const struct hash128 hash = hash128(parts, sizeof parts, 0);
+    const uint64_t hi = (hash.hi & ~(uint64_t)0xF000) | 0x4000;
+    const uint64_t lo = (hash.lo & ~((uint64_t)3 << 62)) | (uint64_t)1 << 63;
+    char text[40];
+    snprintf(text, sizeof text, "%08x-%04x-%04x-%04x-%012llx", (unsigned)(hi >> 32), (unsigned)(hi >> 16 & 0xFFFF),
+             (unsigned)(hi & 0xFFFF), (unsigned)(lo >> 48), (unsigned long long)(lo & 0xFFFFFFFFFFFF));
+    budget_charge(L, CHARGE_UUID);
+    lua_pushstring(L, text);
     return 1;
 }
 

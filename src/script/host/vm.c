@@ -201,6 +201,17 @@ void vm_free(struct vm *vm)
 
 /* --- calling -------------------------------------------------------------------------------------------------------------------- */
 
+void vm_lend(struct vm *vm, uint64_t units, bool entry)
+{
+    vm->lent = units;
+    vm->lent_entry = units > 0 && entry;
+}
+
+bool vm_lends(const struct vm *vm)
+{
+    return vm->lent > 0;
+}
+
 void vm_begin(struct vm *vm, const struct vm_entry *entry, const struct vm_limits *limits)
 {
     CHECK(!vm->running);
