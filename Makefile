@@ -312,7 +312,7 @@ build/released/%/tidelock: | deps
 released: $(RELEASED:%=build/released/%/tidelock)
 
 golden: test-deps all ## write the expected transcripts of spec/scenario anew; review the diff
-	@GOLDEN=rewrite $(RUN_SPEC) spec/scenario
+	@GOLDEN=rewrite $(RUN_SPEC) spec/scenario spec/cli/ctx_table_spec.lua
 
 sim: test-deps all ## many seeds of the simulated worlds: SEEDS=1..500
 	@SEEDS=$(or $(SEEDS),1..500) $(RUN_SPEC) spec/sim

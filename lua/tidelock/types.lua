@@ -137,53 +137,46 @@ function map:count(index, keys) end
 ---@return tidelock.key? key, tidelock.value? value
 function map:one(index, keys) end
 
+-- `make golden` writes the fields of this class from src/script/host/ctx.h.
+
 --- The first argument of a command, query or timer. Call its functions with a dot. It is valid only during the entry.
 ---@class tidelock.ctx
----@field index integer index of the entry, or of the state that a query reads
+--- The index of the entry, or of the state that a query reads.
+---@field index integer
+--- The Raft term of that index.
 ---@field term integer
----@field now integer cluster time, ms since 1970
----@field session string? of the client that called
----@field user string? the name of its token
----@field client integer? in a workload: which simulated client
----@field db table<string, tidelock.map>
-local ctx = {}
+--- Cluster time, in ms since 1970.
+---@field now integer
+--- The session of the calling client.
+---@field session string?
 --- Returns a number greater than every earlier one of this mount.
----@return integer
-function ctx.id() end
+---@field id fun(): integer
+--- Schedules one of the module's timers for a time in ms since 1970, and returns an id.
+---@field at fun(time: integer, timer: string, ...): integer
+--- Schedules one of the module's timers after a delay, and returns an id.
+---@field after fun(ms: integer, timer: string, ...): integer
+--- Cancels a timer, and returns true if it was pending.
+---@field cancel fun(id: integer?): boolean
+--- Sends an event to watching clients, unless the command fails.
+---@field emit fun(topic: string, key?: tidelock.key, data?: tidelock.value)
 --- Throws an error: the command has no effect.
----@param code string
----@param message? string
----@param data? tidelock.value
-function ctx.fail(code, message, data) end
----@param name string "mount.command"; it runs in the same entry
-function ctx.call(name, ...) end
----@param format string
-function ctx.log(format, ...) end
+---@field fail fun(code: string, message?: string, data?: tidelock.value)
+--- Runs 'mount.command' in the same entry.
+---@field call fun(name: string, ...): any
+--- Writes a line to the node's log.
+---@field log fun(format: string, ...)
 --- Works like math.random, with the same result on every replica.
----@param m? integer
----@param n? integer
----@return number
-function ctx.random(m, n) end
---- Returns a random UUID (version 4), the same on every replica. It is no secret. A query has none.
----@return string
-function ctx.uuid() end
----@return table map an empty map value; {} is a list
-function ctx.map() end
----@param topic string
----@param key? tidelock.key
----@param data? tidelock.value
-function ctx.emit(topic, key, data) end
----@param time integer ms since 1970
----@param timer string a name of the module's timers
----@return integer id
-function ctx.at(time, timer, ...) end
----@param ms integer
----@param timer string
----@return integer id
-function ctx.after(ms, timer, ...) end
----@param id? integer
----@return boolean pending
-function ctx.cancel(id) end
+---@field random fun(m?: integer, n?: integer): number
+--- The name of the calling client's token.
+---@field user string?
+--- Returns a random UUID (version 4), the same on every replica. It is no secret.
+---@field uuid fun(): string
+--- Returns an empty map value; {} is a list.
+---@field map fun(): table
+--- The maps that the module's `state` declares.
+---@field db table<string, tidelock.map>
+--- The number of the simulated client.
+---@field client integer?
 
 --- Texts by characters, which are code points. As in Lua 5.3, and more.
 ---@class tidelock.utf8

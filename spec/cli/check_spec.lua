@@ -113,14 +113,14 @@ return m
     assert.is_true((tonumber(well) or 0) > 500 and tonumber(found) > 20, said)
   end)
 
-  it('knows what the host gives, and nothing else', function()
+  it('knows the methods of maps, and no others', function()
     write('probe.lua', "return { name = 'probe', version = 1, state = { rows = 'map', items = { unique = { 'iban' } } }, commands = {\n"
-      .. '  ctx = function(ctx) return ctx.nothing end, map = function(ctx) ctx.db.rows:nothing() end,\n'
+      .. '  map = function(ctx) ctx.db.rows:nothing() end,\n'
       .. '  indexed = function(ctx) ctx.db.items:nothing() end } }\n')
     local status, said = sh(("%s run %s 2>&1"):format(BIN, write('probe_run.lua', ([[
       local h = require 'tidelock.test'.host '%s/probe.lua'
-      local known = { require 'tools.check.host'.names() }
-      for i, name in ipairs { 'ctx', 'map', 'indexed' } do
+      local known = { select(2, require 'tools.check.host'.names()) }
+      for i, name in ipairs { 'map', 'indexed' } do
         local _, err = h:call(name)
         for word in err.message:match 'there are (.*)':gmatch '%%l+' do
           assert(known[i][word], 'unknown: ' .. word)

@@ -12,10 +12,12 @@
 #include "base/embed.h"
 #include "base/memory.h"
 #include "cli/bind.h"
+#include "cli/fields.h"
 #include "cli/paths.h"
 #include "machine/code/deploy.h"
 #include "node/node.h"
 #include "script/extension/bundle_build.h"
+#include "script/host/ctx.h"
 #include "storage/snapshot/snapshot_file.h"
 #include "storage/storage.h"
 #include "wire/message.h"
@@ -381,12 +383,40 @@ static int node_end_join(lua_State *L)
     return 1;
 }
 
+/* ctx_members() -> the rows of script/host/ctx.h, a list of { name, runtime, type, checks, help, places = { query = true, ... } } */
+static int node_ctx_members(lua_State *L)
+{
+    static const char *const places[] = {"command", "query", "policy", "workload"}; /* the bits of enum ctx_place */
+    lua_newtable(L);
+    for (int i = 0; ctx_members[i].name != NULL; i++) {
+        lua_newtable(L);
+        bind_set_slice(L, "name", slice_text(ctx_members[i].name));
+        bind_set_number(L, "runtime", ctx_members[i].runtime);
+        bind_set_slice(L, "type", slice_text(ctx_members[i].type));
+        bind_set_slice(L, "checks", slice_text(ctx_members[i].checks));
+        bind_set_slice(L, "help", slice_text(ctx_members[i].help));
+        lua_newtable(L);
+        for (unsigned bit = 0; bit < sizeof places / sizeof places[0]; bit++) {
+            lua_pushboolean(L, (ctx_members[i].places & 1U << bit) != 0);
+            lua_setfield(L, -2, places[bit]);
+        }
+        lua_setfield(L, -2, "places");
+        lua_rawseti(L, -2, i + 1);
+    }
+    return 1;
+}
+
 int bind_node(lua_State *L)
 {
-    static const luaL_Reg functions[] = {{"bundle", node_bundle},     {"describe", node_describe},
-                                         {"hash", node_hash},         {"plain", node_plain},
-                                         {"run", node_start},         {"join_begin", node_begin_join},
-                                         {"join_end", node_end_join}, {NULL, NULL}};
+    static const luaL_Reg functions[] = {{"bundle", node_bundle},
+                                         {"describe", node_describe},
+                                         {"hash", node_hash},
+                                         {"plain", node_plain},
+                                         {"run", node_start},
+                                         {"join_begin", node_begin_join},
+                                         {"join_end", node_end_join},
+                                         {"ctx_members", node_ctx_members},
+                                         {NULL, NULL}};
     lua_newtable(L);
     luaL_register(L, NULL, functions);
     bind_directory(L);

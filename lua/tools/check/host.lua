@@ -4,18 +4,23 @@ local schemas, value, words = require 'tools.check.rows', require 'tools.check.v
 
 local host = {}
 
--- For each function: the least and the most arguments, their kinds (tools/check/parameters.lua), its result, and whether it changes anything.
--- optional: the first arguments may be nil.
-local functions = {
-  fail = { 1, 3, takes = 'code message data' }, log = { 1, takes = 'format' }, random = { 0, 2, takes = 'whole whole', gives = value.number },
-  uuid = { 0, 0, gives = value.text, writes = true },
-  call = { 1, takes = 'name' }, map = { 0, 0 }, id = { 0, 0, gives = value.number, writes = true },
-  at = { 2, takes = 'time timer', gives = value.number, writes = true },
-  after = { 2, takes = 'duration timer', gives = value.number, writes = true },
-  cancel = { 1, 1, takes = 'id', gives = value.boolean, optional = true, writes = true },
-  emit = { 1, 3, takes = 'topic event_key data', writes = true },
-}
-local facts = { index = true, term = true, now = true, session = true, user = true }
+local results = { integer = value.number, number = value.number, string = value.text, boolean = value.boolean }
+
+-- Makes the rule for calling a function of ctx. A rule has the least and the most arguments, their kinds (`takes`, see parameters.lua), the
+-- result (`gives`), and whether the function changes anything. optional: the required arguments may be nil.
+local function rule_of(member, arguments, result)
+  local least, most = select(2, arguments:gsub('%w:', '')), select(2, arguments:gsub(':', ''))
+  return { least, not arguments:find '%.%.%.$' and most or nil, takes = member.checks, gives = results[result],
+    writes = not member.places.query, optional = arguments:find '%?%f[,%z]' ~= nil }
+end
+
+-- From src/script/host/ctx.h: the type of each member of ctx, the rules of its functions, and its members in each kind of call.
+local types, functions, fields_of = {}, {}, { command = {}, policy = {}, workload = {} }
+for _, member in ipairs(require 'tidelock.node'.ctx_members()) do
+  local arguments, result = member.type:match '^fun%((.*)%):? ?(.*)$'
+  types[member.name], functions[member.name] = member.type, arguments and rule_of(member, arguments, result)
+  for place, set in pairs(fields_of) do set[member.name] = member.places[place] or nil end
+end
 
 local rows = value.host('loop', 'rows', '')
 
@@ -58,21 +63,9 @@ local meant = {
     guid = 'uuid', print = 'log' },
 }
 
--- The fields of ctx in each kind of call: { field = true }.
-local fields_of = {
-  workload = { random = true, now = true, client = true, map = true, log = true, fail = true },
-  policy = { db = true, index = true, log = true, now = true, random = true },
-}
+local function fields(of) return fields_of[of] or fields_of.command end
 
-local function fields(of)
-  if fields_of[of] then return fields_of[of] end
-  local out = { db = true }
-  for name in pairs(facts) do out[name] = true end
-  for name in pairs(functions) do out[name] = true end
-  return out
-end
-
--- Returns the names that lint knows, of ctx, of maps, and of maps with indexes. A spec compares them with those in the host's errors.
+-- Returns the names that lint knows, of ctx, of maps, and of maps with indexes. A spec compares the methods with the host's errors.
 function host.names()
   local indexed = {}
   for _, list in ipairs { methods, of_indexes } do for name in pairs(list) do indexed[name] = true end end
@@ -133,7 +126,7 @@ function host.field(module, say, object, name)
   end
   if object.what == 'map' then return method_of_map(module, say, object, name) end
   if object.what == 'fact' then
-    if object.name == 'session' or object.name == 'user' then return value.any end
+    if not types[object.name]:find '^integer' then return value.any end
     say(('ctx.%s is a number, and has no fields'):format(object.name))
     return value.any
   end

@@ -1,4 +1,4 @@
-/* script/host/ctx.c - ctx: the functions of a command or query beside its maps; pcall as a savepoint; error values.
+/* script/host/ctx.c - ctx: the members that script/host/ctx.h lists; pcall as a savepoint; error values.
  *
  * ctx is an empty table, one for each entry and mount (or one for all, where no code could keep it). Its metatable
  * serves its fields: the facts of the entry in progress from C, the rest from a fixed table. When the next entry gets
@@ -6,6 +6,7 @@
  */
 #include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -17,6 +18,7 @@
 #include "script/language/slots.h"
 #include "script/language/value.h"
 #include "script/host/row_check.h"
+#include "script/host/ctx.h"
 #include "script/host/vm_private.h"
 #include "state/key.h"
 #include "wire/error.h"
@@ -36,36 +38,8 @@ enum {
 
 /* --- functions ------------------------------------------------------------------------------------------------------------ */
 
-/* Whether the function changes something, or gives what is to come once. */
-static bool is_for_commands(const char *name)
+int ctx_fail(lua_State *L)
 {
-    static const char *const names[] = {"id", "uuid", "at", "after", "cancel", "emit"};
-    bool found = false;
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
-        found = found || strcmp(names[i], name) == 0;
-    return found;
-}
-
-struct vm *ctx_begin(lua_State *L, const char *name)
-{
-    struct vm *vm = vm_of(L);
-    if (lua_istable(L, 1) && luaL_getmetafield(L, 1, "__ctx")) {
-        lua_pop(L, 1);
-        luaL_error(L, "ctx.%s: call it with a dot, ctx.%s(...), not with a colon", name, name);
-    }
-    if (!vm->running || vm->calls_open == 0)
-        luaL_error(L,
-                   vm->index_runs != NULL ? "ctx.%s: an index's function sees its row alone"
-                                          : "ctx.%s: there is no entry in progress",
-                   name);
-    if (vm->filter != NULL && is_for_commands(name))
-        luaL_error(L, "ctx.%s: where only looks at rows; do this in the loop", name);
-    return vm;
-}
-
-static int ctx_fail(lua_State *L)
-{
-    ctx_begin(L, "fail");
     if (lua_type(L, 1) != LUA_TSTRING)
         return luaL_error(L, "ctx.fail: the code must be text, got %s", luaL_typename(L, 1));
     lua_settop(L, 3);
@@ -82,9 +56,9 @@ static int ctx_fail(lua_State *L)
     return lua_error(L);
 }
 
-static int ctx_id(lua_State *L)
+int ctx_id(lua_State *L)
 {
-    struct vm *vm = ctx_begin(L, "id");
+    struct vm *vm = vm_of(L);
     if (lua_gettop(L) > 0)
         return luaL_error(L, "ctx.id: takes no arguments");
     struct buffer *key = &vm->key;
@@ -119,7 +93,6 @@ static double whole(lua_State *L, int at, const char *name)
 
 int ctx_random(lua_State *L)
 {
-    ctx_begin(L, "random");
     double r = vm_random(L);
     int count = lua_gettop(L);
     if (count == 0) {
@@ -141,7 +114,7 @@ int ctx_random(lua_State *L)
  * same random numbers. */
 int ctx_uuid(lua_State *L)
 {
-    struct vm *vm = ctx_begin(L, "uuid");
+    struct vm *vm = vm_of(L);
     if (lua_gettop(L) > 0)
         return luaL_error(L, "ctx.uuid: takes no arguments");
     if (vm->querying) /* they draw the numbers that the last entry has drawn */
@@ -186,9 +159,9 @@ static void charge_texts(lua_State *L)
     budget_charge_more(L, bytes / LOGGED_BYTES);
 }
 
-static int ctx_log(lua_State *L)
+int ctx_log(lua_State *L)
 {
-    struct vm *vm = ctx_begin(L, "log");
+    struct vm *vm = vm_of(L);
     if (lua_type(L, 1) != LUA_TSTRING)
         return luaL_error(L, "ctx.log: the format must be text, got %s", luaL_typename(L, 1));
     /* Uses string.format of the sandbox: the same text on all nodes, although logs are not compared. */
@@ -210,9 +183,8 @@ static int ctx_log(lua_State *L)
     return 0;
 }
 
-static int ctx_map(lua_State *L)
+int ctx_map(lua_State *L)
 {
-    ctx_begin(L, "map");
     if (lua_gettop(L) > 0)
         return luaL_error(L, "ctx.map: takes no arguments; it gives an empty map, to be filled");
     value_push_map(L);
@@ -278,9 +250,9 @@ static void own_answer(lua_State *L)
 }
 
 /* ctx.call('mount.command', ...): another mount's command, same entry, same undo. */
-static int ctx_call(lua_State *L)
+int ctx_call(lua_State *L)
 {
-    struct vm *vm = ctx_begin(L, "call");
+    struct vm *vm = vm_of(L);
     if (lua_type(L, 1) != LUA_TSTRING)
         return luaL_error(L, "ctx.call: the name must be text like 'mount.command', got %s", luaL_typename(L, 1));
     struct slice name;
@@ -495,57 +467,140 @@ void ctx_pack_error(lua_State *L, struct buffer *out)
     lua_pop(L, 1);
 }
 
+/* --- fields -------------------------------------------------------------------------------------------------------------------- */
+
+static int push_number(lua_State *L, uint64_t number)
+{
+    lua_pushnumber(L, (double)number);
+    return 1;
+}
+
+static int push_string_or_nil(lua_State *L, struct slice string, bool present)
+{
+    if (present)
+        lua_pushlstring(L, (const char *)string.data, string.size);
+    else
+        lua_pushnil(L);
+    return 1;
+}
+
+int ctx_index(lua_State *L)
+{
+    return push_number(L, vm_of(L)->entry.index);
+}
+
+int ctx_term(lua_State *L)
+{
+    return push_number(L, vm_of(L)->entry.term);
+}
+
+int ctx_now(lua_State *L)
+{
+    return push_number(L, vm_now_ms(L));
+}
+
+int ctx_client(lua_State *L)
+{
+    return push_number(L, vm_of(L)->entry.client);
+}
+
+int ctx_session(lua_State *L)
+{
+    return push_string_or_nil(L, vm_of(L)->entry.session, vm_of(L)->entry.session.data != NULL);
+}
+
+int ctx_user(lua_State *L)
+{
+    return push_string_or_nil(L, vm_of(L)->entry.user, vm_of(L)->entry.user.size > 0);
+}
+
 /* --- ctx itself ---------------------------------------------------------------------------------------------------------------- */
 
-static void push_session(lua_State *L, const struct vm *vm)
+/* Raises an error unless a function of ctx may be called now. */
+static void check_call(lua_State *L, const char *name, unsigned places)
 {
-    if (vm->entry.session.data != NULL)
-        lua_pushlstring(L, (const char *)vm->entry.session.data, vm->entry.session.size);
-    else
-        lua_pushnil(L);
+    const struct vm *vm = vm_of(L);
+    if (lua_istable(L, 1) && luaL_getmetafield(L, 1, "__ctx")) {
+        lua_pop(L, 1);
+        luaL_error(L, "ctx.%s: call it with a dot, ctx.%s(...), not with a colon", name, name);
+    }
+    if (!vm->running || vm->calls_open == 0)
+        luaL_error(L,
+                   vm->index_runs != NULL ? "ctx.%s: an index's function sees its row alone"
+                                          : "ctx.%s: there is no entry in progress",
+                   name);
+    if (vm->filter != NULL && (places & CTX_QUERY) == 0)
+        luaL_error(L, "ctx.%s: where only looks at rows; do this in the loop", name);
 }
 
-static void push_user(lua_State *L, const struct vm *vm)
+#define ENTER(name, kind, runtime, places, ...)                                                                    \
+    static int enter_##name(lua_State *L)                                                                          \
+    {                                                                                                              \
+        if (CTX_##kind == CTX_FUNCTION)                                                                            \
+            check_call(L, #name, places);                                                                          \
+        return ctx_##name(L);                                                                                      \
+    }
+CTX_MEMBERS(ENTER)
+
+#define ROW(name, kind, ...) {#name, CTX_##kind, __VA_ARGS__, enter_##name},
+const struct ctx_member ctx_members[] = {CTX_MEMBERS(ROW){0}};
+
+/* True if ctx_make stores the member in the fixed table. That table outlives a change of the runtime, so later functions cannot be in it. */
+static bool is_fixed(const struct ctx_member *member)
 {
-    if (vm->entry.user.size > 0)
-        lua_pushlstring(L, (const char *)vm->entry.user.data, vm->entry.user.size);
-    else
-        lua_pushnil(L);
+    return member->kind != CTX_FIELD && member->runtime == RUNTIME_FIRST;
 }
 
-static int ctx_index(lua_State *L)
+static bool exists(lua_State *L, const struct ctx_member *member, enum ctx_place place)
 {
-    struct vm *vm = vm_of(L);
-    const char *name = lua_type(L, 2) == LUA_TSTRING ? lua_tostring(L, 2) : "?";
-    if (strcmp(name, "now") == 0)
-        lua_pushnumber(L, (double)vm_now_ms(L));
-    else if (vm->entry.client > 0 && strcmp(name, "client") == 0)
-        lua_pushnumber(L, vm->entry.client);
-    else if (vm->entry.client > 0)
+    return (member->places & place) != 0 &&
+           (member->runtime == RUNTIME_FIRST || member->runtime <= runtime_version(L));
+}
+
+static int compare_names(const void *left, const void *right)
+{
+    return strcmp(*(const char *const *)left, *(const char *const *)right);
+}
+
+static int refuse_unknown(lua_State *L, const char *name, enum ctx_place place)
+{
+    const char *names[sizeof ctx_members / sizeof ctx_members[0]];
+    char list[MESSAGE_BYTES] = "";
+    size_t count = 0;
+    if (place == CTX_WORKLOAD) /* names only what generates calls */
         return luaL_error(L, "the ctx of a workload has no field '%s'; there are random now client", name);
-    else if (strcmp(name, "index") == 0)
-        lua_pushnumber(L, (double)vm->entry.index);
-    else if (vm->policy)
-        return luaL_error(L, "the ctx of a policy has no field '%s'; there are db index log now random", name);
-    else if (strcmp(name, "term") == 0)
-        lua_pushnumber(L, (double)vm->entry.term);
-    else if (strcmp(name, "session") == 0)
-        push_session(L, vm);
-    else if (runtime_version(L) >= 2 && strcmp(name, "user") == 0)
-        push_user(L, vm);
-    else if (strcmp(name, "id") == 0)
+    for (const struct ctx_member *member = ctx_members; member->name != NULL; member++)
+        if (exists(L, member, place))
+            names[count++] = member->name;
+    if (place == CTX_POLICY)
+        qsort((void *)names, count, sizeof names[0], compare_names);
+    for (size_t i = 0, size = 0; i < count && size < sizeof list; i++)
+        size += (size_t)snprintf(list + size, sizeof list - size, " %s", names[i]);
+    return luaL_error(L, "%s has no field '%s'; there are%s", place == CTX_POLICY ? "the ctx of a policy" : "ctx",
+                      name, list);
+}
+
+/* The __index of the fixed table: serves fields and the functions of later runtimes, and explains why a name is missing. */
+static int find_member(lua_State *L)
+{
+    const struct vm *vm = vm_of(L);
+    const char *name = lua_type(L, 2) == LUA_TSTRING ? lua_tostring(L, 2) : "?";
+    const enum ctx_place place = vm->entry.client > 0 ? CTX_WORKLOAD : vm->policy ? CTX_POLICY : CTX_SERVICE;
+    const struct ctx_member *member = ctx_members;
+    while (member->name != NULL && (member->name[0] != name[0] || strcmp(member->name, name) != 0))
+        member++;
+    if (!exists(L, member, place))
+        return refuse_unknown(L, name, place);
+    if (member->kind == CTX_FIELD)
+        return member->function(L);
+    /* Only a query's table lacks a fixed function that writes. ctx.id and ctx.uuid have refusals of their own. */
+    if (member->function == enter_id)
         return luaL_error(L, "ctx.id: a query makes no ids");
-    else if (strcmp(name, "at") == 0 || strcmp(name, "after") == 0 || strcmp(name, "cancel") == 0 ||
-             strcmp(name, "emit") == 0)
+    if ((member->places & CTX_QUERY) == 0 && (is_fixed(member) || vm->querying) && member->function != enter_uuid)
         return luaL_error(L, "ctx.%s: a query changes nothing; make it a command", name);
-    else if (runtime_version(L) >= 2 && strcmp(name, "uuid") == 0)
-        lua_pushcfunction(L, ctx_uuid);
-    else
-        return luaL_error(
-            L,
-            "ctx has no field '%s'; there are index term now session id at after cancel emit fail call "
-            "log random %smap db",
-            name, runtime_version(L) >= 2 ? "user uuid " : "");
+    if (is_fixed(member)) /* the name only matched up to a zero byte */
+        return refuse_unknown(L, name, place);
+    lua_pushcfunction(L, member->function);
     return 1;
 }
 
@@ -594,26 +649,30 @@ void ctx_setup(lua_State *L)
     vm_of(L)->stale_ref = luaL_ref(L, LUA_REGISTRYINDEX);
 }
 
-void ctx_make(lua_State *L, struct vm_ctx *ctx, bool query)
+/* Pushes an empty table in front of the mount's maps, which are at the top. */
+int ctx_db(lua_State *L)
 {
-    static const luaL_Reg functions[] = {{"fail", ctx_fail}, {"log", ctx_log}, {"random", ctx_random},
-                                         {"call", ctx_call}, {"map", ctx_map}, {NULL, NULL}};
-    static const luaL_Reg of_policies[] = {{"log", ctx_log}, {"random", ctx_random}, {NULL, NULL}};
-    static const luaL_Reg writers[] = {{"id", ctx_id},         {"at", ctx_at},     {"after", ctx_after},
-                                       {"cancel", ctx_cancel}, {"emit", ctx_emit}, {NULL, NULL}};
-    lua_newtable(L); /* db: an empty table in front of the maps */
+    lua_newtable(L);
     lua_pushvalue(L, -2);
     set_missing(L, db_index);
     push_guard(L);
     lua_setmetatable(L, -2);
-    lua_newtable(L); /* the fixed fields; functions answer those that change from entry to entry */
-    const bool policy = vm_of(L)->policy;
-    luaL_register(L, NULL, policy ? of_policies : functions);
-    if (!query && !policy)
-        luaL_register(L, NULL, writers);
+    return 1;
+}
+
+void ctx_make(lua_State *L, struct vm_ctx *ctx, bool query)
+{
+    const enum ctx_place place = vm_of(L)->policy ? CTX_POLICY : query ? CTX_QUERY : CTX_COMMAND;
+    ctx_db(L);
+    lua_newtable(L); /* the fixed table */
+    for (const struct ctx_member *member = ctx_members; member->name != NULL; member++)
+        if (member->kind == CTX_FUNCTION && is_fixed(member) && (member->places & place) != 0) {
+            lua_pushcfunction(L, member->function);
+            lua_setfield(L, -2, member->name);
+        }
     lua_insert(L, -2);
     lua_setfield(L, -2, "db");
-    set_missing(L, ctx_index);
+    set_missing(L, find_member);
     push_guard(L);
     lua_pushboolean(L, 1);
     lua_setfield(L, -2, "__ctx");

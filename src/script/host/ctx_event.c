@@ -8,6 +8,7 @@
 #include "script/language/errors.h"
 #include "script/module/validate.h"
 #include "script/language/value.h"
+#include "script/host/ctx.h"
 #include "script/host/vm_private.h"
 #include "state/key.h"
 #include "wire/pack.h"
@@ -67,7 +68,7 @@ static bool pack_event(lua_State *L, struct vm *vm, struct slice topic, struct s
 /* ctx.emit(topic, key, data) */
 int ctx_emit(lua_State *L)
 {
-    struct vm *vm = ctx_begin(L, "emit");
+    struct vm *vm = vm_of(L);
     struct slice topic = {0};
     struct slice key = {0};
     if (lua_gettop(L) > 3)

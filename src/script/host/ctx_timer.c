@@ -10,6 +10,7 @@
 #include "script/host/state_limit.h"
 #include "script/language/errors.h"
 #include "script/language/value.h"
+#include "script/host/ctx.h"
 #include "script/host/vm_private.h"
 #include "wire/pack.h"
 
@@ -96,7 +97,7 @@ static int arm(lua_State *L, const char *function, double deadline_ms)
 /* ctx.at(time, timer, ...): a time that has passed is now. */
 int ctx_at(lua_State *L)
 {
-    double now_ms = (double)ctx_begin(L, "at")->entry.now_ms;
+    double now_ms = (double)vm_of(L)->entry.now_ms;
     double ms = read_ms(L, "at", "the time");
     return arm(L, "at", ms > now_ms ? ms : now_ms);
 }
@@ -104,14 +105,14 @@ int ctx_at(lua_State *L)
 /* ctx.after(ms, timer, ...) */
 int ctx_after(lua_State *L)
 {
-    double now_ms = (double)ctx_begin(L, "after")->entry.now_ms;
+    double now_ms = (double)vm_of(L)->entry.now_ms;
     return arm(L, "after", now_ms + read_ms(L, "after", "the time"));
 }
 
 /* ctx.cancel(id) -> true if it waited; nil: nothing did. A mount cancels its own alone. */
 int ctx_cancel(lua_State *L)
 {
-    struct vm *vm = ctx_begin(L, "cancel");
+    struct vm *vm = vm_of(L);
     if (lua_isnil(L, 1)) {
         lua_pushboolean(L, false);
         return 1;

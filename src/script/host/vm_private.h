@@ -169,9 +169,6 @@ static inline void ctx_push(lua_State *L, struct vm_mount *mount, bool query)
     vm_push_ref(L, vm, ctx->ref);
 }
 
-/* Each function of ctx calls this first. Raises outside of a call. `name` is the function's, for errors. */
-struct vm *ctx_begin(lua_State *L, const char *name);
-
 /* ctx_reach.c: raises DENIED unless the running code, and all code that has called it, may call this name. `function`: what has
  * the name; NULL: nothing. */
 void ctx_check_reach(lua_State *L, struct slice name, const struct vm_function *function);
@@ -185,14 +182,8 @@ const char *ctx_copy_from_limited(lua_State *L, const struct vm_mount *from);
  * bound does not hold for it: an error there would end the process. */
 void vm_collect(struct vm *vm);
 
-/* Functions for Lua: the sandbox's pcall, and those of ctx. */
+/* The sandbox's pcall. */
 int ctx_pcall(lua_State *L);
-int ctx_at(lua_State *L);
-int ctx_after(lua_State *L);
-int ctx_cancel(lua_State *L);
-int ctx_emit(lua_State *L);
-int ctx_random(lua_State *L);
-int ctx_uuid(lua_State *L);
 
 /* Turns the error value at the top into {code, message, data} appended to `out` [-1, +0]. */
 void ctx_pack_error(lua_State *L, struct buffer *out);

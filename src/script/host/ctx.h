@@ -1,0 +1,79 @@
+/* script/host/ctx.h - the table of the members of ctx. The host, its error texts, `tidelock check` and the editor types derive from it.
+ *
+ * To add a function NAME:
+ *   1. Add a row below, with RUNTIME_NEWEST's number as its runtime. Released runtimes are frozen (script/language/runtime.h).
+ *   2. Write `int ctx_NAME(lua_State *L)` in script/host/ctx.c. Its result may depend on the entry and the state alone, and it charges
+ *      the budget for its work (script/language/budget.h). The host has already checked that it may be called.
+ *   3. Run `make golden`, which rewrites the class tidelock.ctx in lua/tidelock/types.lua, and describe it in lua/help/api.md.
+ *
+ * The columns:
+ *   kind       FUNCTION; FIELD: ctx_NAME pushes its value at each access; TABLE: ctx_make builds it once
+ *   runtime    the first runtime that has the member
+ *   places     the kinds of call that may use it. Without CTX_QUERY it counts as a write, which `where` may not make either
+ *   type       in LuaCATS. The linter reads the number of arguments and the result from it; `x: T?` must be given, but may be nil
+ *   checks     the linter's check for each argument, from `kinds` in lua/tools/check/parameters.lua; further arguments may be anything
+ *
+ * The error for an unknown member lists the rows in this order. That text is a replicated result, so do not reorder released rows.
+ */
+#ifndef SCRIPT_HOST_CTX_H
+#define SCRIPT_HOST_CTX_H
+
+#include <lua.h>
+
+enum ctx_kind { CTX_FUNCTION, CTX_FIELD, CTX_TABLE };
+
+enum ctx_place {
+    CTX_COMMAND = 1, /* also timers, init, migrate and the other hooks that run in an entry */
+    CTX_QUERY = 2,
+    CTX_POLICY = 4,
+    CTX_WORKLOAD = 8,
+    CTX_SERVICE = CTX_COMMAND | CTX_QUERY,
+    CTX_ANYWHERE = CTX_SERVICE | CTX_POLICY | CTX_WORKLOAD
+};
+
+/* clang-format off */
+/*    name, kind, runtime, places, type, checks, help */
+#define CTX_MEMBERS(X) \
+    X(index, FIELD, 1, CTX_SERVICE | CTX_POLICY, "integer", "", "The index of the entry, or of the state that a query reads.") \
+    X(term, FIELD, 1, CTX_SERVICE, "integer", "", "The Raft term of that index.") \
+    X(now, FIELD, 1, CTX_ANYWHERE, "integer", "", "Cluster time, in ms since 1970.") \
+    X(session, FIELD, 1, CTX_SERVICE, "string?", "", "The session of the calling client.") \
+    X(id, FUNCTION, 1, CTX_COMMAND, "fun(): integer", "", "Returns a number greater than every earlier one of this mount.") \
+    X(at, FUNCTION, 1, CTX_COMMAND, "fun(time: integer, timer: string, ...): integer", "time timer", \
+      "Schedules one of the module's timers for a time in ms since 1970, and returns an id.") \
+    X(after, FUNCTION, 1, CTX_COMMAND, "fun(ms: integer, timer: string, ...): integer", "duration timer", \
+      "Schedules one of the module's timers after a delay, and returns an id.") \
+    X(cancel, FUNCTION, 1, CTX_COMMAND, "fun(id: integer?): boolean", "id", "Cancels a timer, and returns true if it was pending.") \
+    X(emit, FUNCTION, 1, CTX_COMMAND, "fun(topic: string, key?: tidelock.key, data?: tidelock.value)", "topic event_key data", \
+      "Sends an event to watching clients, unless the command fails.") \
+    X(fail, FUNCTION, 1, CTX_SERVICE | CTX_WORKLOAD, "fun(code: string, message?: string, data?: tidelock.value)", "code message data", \
+      "Throws an error: the command has no effect.") \
+    X(call, FUNCTION, 1, CTX_SERVICE, "fun(name: string, ...): any", "name", "Runs 'mount.command' in the same entry.") \
+    X(log, FUNCTION, 1, CTX_ANYWHERE, "fun(format: string, ...)", "format", "Writes a line to the node's log.") \
+    X(random, FUNCTION, 1, CTX_ANYWHERE, "fun(m?: integer, n?: integer): number", "whole whole", \
+      "Works like math.random, with the same result on every replica.") \
+    X(user, FIELD, 2, CTX_SERVICE, "string?", "", "The name of the calling client's token.") \
+    X(uuid, FUNCTION, 2, CTX_COMMAND, "fun(): string", "", "Returns a random UUID (version 4), the same on every replica. It is no secret.") \
+    X(map, FUNCTION, 1, CTX_SERVICE | CTX_WORKLOAD, "fun(): table", "", "Returns an empty map value; {} is a list.") \
+    X(db, TABLE, 1, CTX_SERVICE | CTX_POLICY, "table<string, tidelock.map>", "", "The maps that the module's `state` declares.") \
+    X(client, FIELD, 1, CTX_WORKLOAD, "integer?", "", "The number of the simulated client.")
+/* clang-format on */
+
+struct ctx_member {
+    const char *name;
+    enum ctx_kind kind;
+    unsigned runtime;
+    unsigned places;
+    const char *type;
+    const char *checks;
+    const char *help;
+    lua_CFunction function;
+};
+
+/* The rows, followed by one whose name is NULL. */
+extern const struct ctx_member ctx_members[];
+
+#define CTX_DECLARE(name, ...) int ctx_##name(lua_State *L);
+CTX_MEMBERS(CTX_DECLARE)
+
+#endif
