@@ -118,8 +118,7 @@ describe('the manual', function()
   it('lists each limit, error and request', function()
     hold_all(named('src/machine/apply/limits.c', '\n    {"([%l_]+)", '), 'limits')
     hold_all(named('src/wire/error.h', 'X%(([%u_]+), '), 'errors')
-    hold_all(named('src/replica/requests/admin_requests.c', '%.name = "(tidelock%.[%l_]+)"') .. ' '
-      .. named('src/node/admin_requests.c', '{"(tidelock%.[%l_]+)", '):gsub('tidelock%.tamper', ''), 'protocol')
+    hold_all(named('src/wire/admin.h', '\n    %u+%(([%l_]+), '):gsub('%S+', 'tidelock.%0'), 'protocol')
   end)
 
   it('says of each error whether it is definite, its exit code, and whether a service may refuse with it', function()

@@ -15,6 +15,7 @@
 #include "machine/apply/tokens.h"
 #include "script/host/browse.h"
 #include "script/language/scratch.h"
+#include "wire/admin.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 
@@ -78,39 +79,54 @@ void machine_say_no_query(enum vm_kind kind, struct slice name, struct buffer *a
     error_pack(answer, ERROR_UNKNOWN_COMMAND, text);
 }
 
+#define READ_ID(name, ...) READ_##name = ADMIN_##name,
+enum state_read { ADMIN_REQUESTS(ADMIN_OMIT, READ_ID, ADMIN_OMIT, READ_ID) };
+
+/* Answers the admin requests that read the state. The switch has no default, so a row without a case does not compile. */
+#pragma GCC diagnostic error "-Wswitch"
+static enum vm_outcome read_state(struct machine *machine, enum state_read read, struct slice args, uint64_t now_ms)
+{
+    const uint64_t stamp_ms = machine->now_ms;
+    switch (read) {
+    case READ_code:
+        return deploy_tell_code(machine, args, &machine->result);
+    case READ_commands:
+        return deploy_list_commands(machine, &machine->result);
+    case READ_openapi:
+        return deploy_describe_services(machine, &machine->result);
+    case READ_rows:
+        return vm_browse(machine->vm, args, now_ms, &machine->result);
+    case READ_limits:
+        limits_pack(&machine->limits, &machine->result);
+        break;
+    case READ_members:
+        machine->now_ms = now_ms; /* shows for how long members are silent by now */
+        machine_pack_membership(machine, &machine->result);
+        machine->now_ms = stamp_ms;
+        break;
+    case READ_members_history:
+        machine_pack_membership_history(machine, &machine->result);
+        break;
+    case READ_tokens:
+        tokens_list(machine, &machine->result);
+        break;
+    }
+    return VM_OK;
+}
+
 void machine_query(struct machine *machine, struct slice name, struct slice args, uint64_t now_ms,
                    struct machine_results *results)
 {
     buffer_clear(&machine->result);
     enum vm_outcome outcome = VM_REFUSED;
     enum vm_kind kind = vm_find(machine->vm, name);
+    const struct admin_row *row = admin_find(name);
     machine->query_timed = false;
     if (machine->parked_at != 0) {
         error_pack(&machine->result, ERROR_PARKED, "this node is parked; ask another");
-    } else if (slice_equal(name, slice_text("tidelock.limits"))) {
-        limits_pack(&machine->limits, &machine->result);
-        outcome = VM_OK;
-    } else if (slice_equal(name, slice_text("tidelock.members"))) {
-        const uint64_t stamp_ms = machine->now_ms; /* shows for how long members are silent by now */
-        machine->now_ms = now_ms > stamp_ms ? now_ms : stamp_ms;
-        machine_pack_membership(machine, &machine->result);
-        machine->now_ms = stamp_ms;
-        outcome = VM_OK;
-    } else if (slice_equal(name, slice_text("tidelock.members_history"))) {
-        machine_pack_membership_history(machine, &machine->result);
-        outcome = VM_OK;
-    } else if (slice_equal(name, slice_text("tidelock.tokens"))) {
-        tokens_list(machine, &machine->result);
-        outcome = VM_OK;
-    } else if (slice_equal(name, slice_text("tidelock.code"))) {
-        outcome = deploy_tell_code(machine, args, &machine->result);
-    } else if (slice_equal(name, slice_text("tidelock.rows"))) {
-        outcome =
-            vm_browse(machine->vm, args, now_ms > machine->now_ms ? now_ms : machine->now_ms, &machine->result);
-    } else if (slice_equal(name, slice_text("tidelock.commands"))) {
-        outcome = deploy_list_commands(machine, &machine->result);
-    } else if (slice_equal(name, slice_text("tidelock.openapi"))) {
-        outcome = deploy_describe_services(machine, &machine->result);
+    } else if (row != NULL && (row->server == SERVED_BY_STATE || row->server == SERVED_BY_BOTH)) {
+        outcome = read_state(machine, (enum state_read)row->id, args,
+                             now_ms > machine->now_ms ? now_ms : machine->now_ms);
     } else if (kind == VM_QUERY || kind == VM_RAW) {
         outcome = machine_ask_fully(machine, name, args, now_ms);
     } else if (!refused_pack_error(machine, name, &machine->result)) {

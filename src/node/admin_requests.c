@@ -1,16 +1,29 @@
 /* node/admin_requests.c - see node/admin_requests.h. */
 #include "node/admin_requests.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "base/check.h"
 #include "node/metrics.h"
 #include "node/node_private.h"
 #include "node/visible.h"
 #include "node/watch.h"
+#include "wire/admin.h"
 #include "wire/error.h"
 #include "wire/pack.h"
+
+/* Sends the answer, and frees `value`. */
+static void reply(struct node *node, uint64_t call, struct buffer *value)
+{
+    clients_reply(node->clients, call, &(struct client_answer){.ok = true, .value = buffer_slice(value)});
+    buffer_close(value);
+}
+
+static void refuse(struct node *node, uint64_t call, enum error_code code, const char *why)
+{
+    struct buffer error = {0};
+    error_pack(&error, code, why);
+    clients_refuse(node->clients, call, buffer_slice(&error));
+    buffer_close(&error);
+}
 
 static void take_snapshot(struct node *node, uint64_t call, const struct request *request)
 {
@@ -18,7 +31,7 @@ static void take_snapshot(struct node *node, uint64_t call, const struct request
 }
 
 /* tidelock.snapshot_read index offset bytes */
-static void read_snapshot(struct node *node, uint64_t call, const struct request *request)
+static void take_snapshot_read(struct node *node, uint64_t call, const struct request *request)
 {
     struct pack_reader reader = pack_reader_make(request->args);
     uint32_t count = 0;
@@ -26,36 +39,30 @@ static void read_snapshot(struct node *node, uint64_t call, const struct request
     bool good = pack_read_array(&reader, &count) == STATUS_OK && count == 3;
     for (size_t i = 0; i < 3 && good; i++)
         good = pack_read_u64(&reader, &numbers[i]) == STATUS_OK;
-    if (good && numbers[2] > 0) {
+    if (good && numbers[2] > 0)
         replica_request_piece(node->replica, call, numbers[0], numbers[1], numbers[2], request->timeout_ms,
                               node_time());
-        return;
-    }
-    struct buffer value = {0};
-    error_pack(&value, ERROR_BAD_ARGS, "tidelock.snapshot_read takes whole numbers: index, offset, bytes");
-    clients_refuse(node->clients, call, buffer_slice(&value));
-    buffer_close(&value);
+    else
+        refuse(node, call, ERROR_BAD_ARGS, "tidelock.snapshot_read takes whole numbers: index, offset, bytes");
 }
 
 /* tidelock.auth token: the requests of this connection carry it from here on */
-static void authenticate(struct node *node, uint64_t call, const struct request *request)
+static void take_auth(struct node *node, uint64_t call, const struct request *request)
 {
     struct pack_reader reader = pack_reader_make(request->args);
     struct slice token;
     uint32_t count = 0;
     struct buffer value = {0};
-    if (pack_read_array(&reader, &count) != STATUS_OK || count != 1 || pack_read_text(&reader, &token) != STATUS_OK)
-        error_pack(&value, ERROR_BAD_ARGS, "tidelock.auth takes a token");
-    else if (!clients_authenticate(node->clients, call, token))
-        error_pack(&value, ERROR_DENIED,
-                   "this token is not known here: it was revoked, has ended, or is of another cluster");
-    if (value.size > 0) {
-        clients_refuse(node->clients, call, buffer_slice(&value));
+    if (pack_read_array(&reader, &count) != STATUS_OK || count != 1 ||
+        pack_read_text(&reader, &token) != STATUS_OK) {
+        refuse(node, call, ERROR_BAD_ARGS, "tidelock.auth takes a token");
+    } else if (!clients_authenticate(node->clients, call, token)) {
+        refuse(node, call, ERROR_DENIED,
+               "this token is not known here: it was revoked, has ended, or is of another cluster");
     } else {
         pack_boolean(&value, true);
-        clients_reply(node->clients, call, &(struct client_answer){.ok = true, .value = buffer_slice(&value)});
+        reply(node, call, &value);
     }
-    buffer_close(&value);
 }
 
 static void take_live(struct node *node, uint64_t call, const struct request *request)
@@ -70,9 +77,8 @@ static void take_metrics(struct node *node, uint64_t call, const struct request 
     metrics_write(node, &text);
     visible_filter_metrics(replica_visible(node->replica, request), &text);
     pack_text(&value, buffer_slice(&text));
-    clients_reply(node->clients, call, &(struct client_answer){.ok = true, .value = buffer_slice(&value)});
+    reply(node, call, &value);
     buffer_close(&text);
-    buffer_close(&value);
 }
 
 static void take_notable(struct node *node, uint64_t call, const struct request *request)
@@ -80,8 +86,7 @@ static void take_notable(struct node *node, uint64_t call, const struct request 
     struct buffer value = {0};
     (void)request;
     metrics_pack_notable(node->metrics, &value);
-    clients_reply(node->clients, call, &(struct client_answer){.ok = true, .value = buffer_slice(&value)});
-    buffer_close(&value);
+    reply(node, call, &value);
 }
 
 static void take_past(struct node *node, uint64_t call, const struct request *request)
@@ -117,9 +122,8 @@ static void take_status(struct node *node, uint64_t call, const struct request *
     if (full)
         pack_field_u64(&value, "at_client_limit", node->door.clients_max);
     buffer_append(&value, pack_rest(&fields).data, pack_rest(&fields).size);
-    clients_reply(node->clients, call, &(struct client_answer){.ok = true, .value = buffer_slice(&value)});
+    reply(node, call, &value);
     buffer_close(&status);
-    buffer_close(&value);
 }
 
 /* tidelock.recorded: all that the recorder has; with any argument only the time of its clock */
@@ -130,18 +134,17 @@ static void take_recorded(struct node *node, uint64_t call, const struct request
         pack_u64(&value, node_time().boot_ms);
     else
         replica_pack_recorded(node->replica, node_time(), &value);
-    clients_reply(node->clients, call, &(struct client_answer){.ok = true, .value = buffer_slice(&value)});
-    buffer_close(&value);
+    reply(node, call, &value);
 }
 
-static void rebuild(struct node *node, uint64_t call, const struct request *request)
+static void take_rebuild(struct node *node, uint64_t call, const struct request *request)
 {
     replica_request_rebuild(node->replica, call, request->timeout_ms, node_time());
 }
 
 #ifdef DEBUG_INVARIANTS
 /* tidelock.tamper rank: flips a bit in memory, so that specs can check that the node finds it. */
-static void tamper(struct node *node, uint64_t call, const struct request *request)
+static void take_tamper(struct node *node, uint64_t call, const struct request *request)
 {
     struct pack_reader reader = pack_reader_make(request->args);
     uint32_t count = 0;
@@ -152,55 +155,24 @@ static void tamper(struct node *node, uint64_t call, const struct request *reque
 }
 #endif
 
-static const struct host_call {
-    const char *name;
-    void (*take)(struct node *node, uint64_t call, const struct request *request);
-    bool reads; /* a client that wants a query may ask it */
-} calls[] = {{"tidelock.auth", authenticate, true},       {"tidelock.live", take_live, true},
-             {"tidelock.metrics", take_metrics, true},    {"tidelock.notable", take_notable, true},
-             {"tidelock.past", take_past, true},          {"tidelock.past_digest", take_past, true},
-             {"tidelock.past_log", take_past, true},      {"tidelock.past_snapshot", take_past, true},
-             {"tidelock.ready", take_ready, true},        {"tidelock.rebuild", rebuild, false},
-             {"tidelock.snapshot", take_snapshot, false}, {"tidelock.snapshot_read", read_snapshot, true},
-             {"tidelock.status", take_status, true},      {"tidelock.recorded", take_recorded, true},
-             {"tidelock.reach", take_reach, true},
-#ifdef DEBUG_INVARIANTS
-             {"tidelock.tamper", tamper, false},
-#endif
-             {"tidelock.unwatch", watch_end, false},      {"tidelock.watch", watch_begin, true}};
+#define take_past_digest   take_past
+#define take_past_log      take_past
+#define take_past_snapshot take_past
+#define take_unwatch       watch_end
+#define take_watch         watch_begin
 
-enum { CALLS = sizeof calls / sizeof calls[0] };
-
-static void refuse_query(struct node *node, uint64_t call)
+/* The replica serves a batch like a command of a service. */
+static void take_batch(struct node *node, uint64_t call, const struct request *request)
 {
-    struct buffer error = {0};
-    error_pack(&error, ERROR_BAD_REQUEST, "this request changes the node, so it is no query, and has no dry run");
-    clients_refuse(node->clients, call, buffer_slice(&error));
-    buffer_close(&error);
+    replica_request(node->replica, call, request, node_time());
 }
 
-static void refuse(struct node *node, uint64_t call)
-{
-    struct buffer error = {0};
-    char text[800];
-    int size = snprintf(text, sizeof text, "unknown request; available are tidelock.batch");
-    for (size_t i = 0; i < CALLS; i++)
-        size += snprintf(text + size, sizeof text - (size_t)size, " %s", calls[i].name);
-    const char *name = NULL;
-    for (size_t i = 0; (name = replica_takes_name(i)) != NULL && size < (int)sizeof text; i++)
-        size += snprintf(text + size, sizeof text - (size_t)size, " %s", name);
-    error_pack(&error, ERROR_UNKNOWN_COMMAND, text);
-    clients_refuse(node->clients, call, buffer_slice(&error));
-    buffer_close(&error);
-}
+#define HANDLER(name, ...) [ADMIN_##name] = take_##name,
+static void (*const handlers[ADMIN_COUNT])(struct node *node, uint64_t call, const struct request *request) = {
+    ADMIN_REQUESTS(HANDLER, ADMIN_OMIT, ADMIN_OMIT, ADMIN_OMIT)};
 
-bool admin_requests_have(struct slice name)
-{
-    for (size_t i = 0; i < CALLS; i++)
-        if (slice_equal(name, slice_text(calls[i].name)))
-            return true;
-    return slice_equal(name, slice_text("tidelock.batch")) || replica_takes(name);
-}
+#define LISTED(name, ...) " tidelock." #name
+static const char unknown[] = "unknown request; available are" ADMIN_REQUESTS(LISTED, LISTED, LISTED, LISTED);
 
 /* Reads the clocks once for all requests that have arrived together. */
 static struct replica_time arrival_time(struct node *node)
@@ -214,7 +186,6 @@ static struct replica_time arrival_time(struct node *node)
 
 void admin_requests_take(struct node *node, uint64_t call, struct request *request)
 {
-    static const char host[] = "tidelock.";
     struct replica_refusal refusal;
     secure_requested(node, request->encrypted);
     if (node->replica == NULL) {
@@ -224,25 +195,20 @@ void admin_requests_take(struct node *node, uint64_t call, struct request *reque
     const struct replica_caller caller = {
         .proven = request->proven, .closed = secure_is_closed(node->options), .token = request->token};
     if (!replica_admits(node->replica, &caller, request, &refusal)) {
-        struct buffer error = {0};
-        error_pack(&error, refusal.code, refusal.why);
-        clients_refuse(node->clients, call, buffer_slice(&error));
-        buffer_close(&error);
+        refuse(node, call, refusal.code, refusal.why);
         return;
     }
-    bool ours = request->name.size > sizeof host - 1 && memcmp(request->name.data, host, sizeof host - 1) == 0;
-    if (!ours || slice_equal(request->name, slice_text("tidelock.batch")) || replica_takes(request->name)) {
+    const struct admin_row *row = admin_find(request->name);
+    if (!admin_is_reserved(request->name) || (row != NULL && row->server != SERVED_BY_NODE)) {
         replica_request(node->replica, call, request, arrival_time(node));
         return;
     }
-    node->arrival = 0; /* these calls read the clocks themselves, and the replica's time must not go back */
-    for (size_t i = 0; i < CALLS; i++)
-        if (slice_equal(request->name, slice_text(calls[i].name))) {
-            if ((request->query_only || request->dry_run) && !calls[i].reads)
-                refuse_query(node, call);
-            else
-                calls[i].take(node, call, request);
-            return;
-        }
-    refuse(node, call);
+    node->arrival = 0; /* the handlers read the clocks themselves, and the replica's time must not go back */
+    if (row == NULL)
+        refuse(node, call, ERROR_UNKNOWN_COMMAND, unknown);
+    else if ((request->query_only || request->dry_run) && (row->flags & ADMIN_CHANGES) != 0)
+        refuse(node, call, ERROR_BAD_REQUEST,
+               "this request changes the node, so it is no query, and has no dry run");
+    else
+        handlers[row->id](node, call, request);
 }

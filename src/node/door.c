@@ -1,5 +1,6 @@
 /* node/door.c - see node/door.h. */
 #include "node/door.h"
+#include "wire/admin.h"
 
 #include <stdbool.h>
 #include <stdio.h>
@@ -15,6 +16,7 @@
 #include "node/admin_requests.h"
 #include "node/metrics.h"
 #include "node/node_private.h"
+#include "wire/admin.h"
 #include "wire/error.h"
 #include "wire/http_read.h"
 #include "wire/request.h"
@@ -174,7 +176,7 @@ static bool knows_host(void *context, struct slice name)
 /* Returns the name under which a request counts; empty: neither a service nor the host has it. */
 static struct slice counted_name(const struct node *node, struct slice name, char text[REPLICA_COUNTED_BYTES])
 {
-    if (admin_requests_have(name))
+    if (admin_find(name) != NULL)
         return name;
     return node->replica != NULL ? replica_counted_name(node->replica, name, text) : (struct slice){0};
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/hash_set.h"
+#include "wire/admin.h"
 #include "wire/json_write.h"
 #include "wire/pack.h"
 #include "wire/scalar.h"
@@ -449,30 +450,19 @@ static void service_paths(struct writer *writer, struct slice interface)
 #define STRING "{\"type\":\"string\"}"
 #define STRING_IN(place, name) "{\"in\":\"" place "\",\"name\":\"" name "\",\"schema\":" STRING "}"
 
-/* The operations of the node itself. */
-static const struct {
-    const char *mount;
-    const char *name;
-    const char *method;
-    const char *rest; /* of the operation's object */
-} own_operations[] = {
-    {"", "batch", "post",
-     "\"summary\":\"runs commands as one entry, all or none\",\"parameters\":[" COMMAND_HEADERS("") "],"
+/* The parameters and responses of admin requests. Without a row here, the document only says that there is a result. */
+static const char *const admin_details[ADMIN_COUNT] = {
+    [ADMIN_batch] = "\"parameters\":[" COMMAND_HEADERS("") "],"
      BODY("{\"type\":\"array\",\"items\":{\"type\":\"array\",\"prefixItems\":[" STRING "," ANY_LIST "],"
-          "\"minItems\":2,\"maxItems\":2},\"examples\":[[[\"kv.set\",[\"a\",1]]]]}") "," RESULT},
-    {"", "status", "get", "\"summary\":\"the status of this node\"," RESULT},
-    {"", "watch", "get",
-     "\"summary\":\"follows the events of a service\",\"parameters\":["
-     "{\"in\":\"query\",\"name\":\"mount\",\"required\":true,\"schema\":" STRING "},"
+          "\"minItems\":2,\"maxItems\":2},\"examples\":[[[\"kv.set\",[\"a\",1]]]]}") "," RESULT,
+    [ADMIN_watch] = "\"parameters\":[{\"in\":\"query\",\"name\":\"mount\",\"required\":true,\"schema\":" STRING "},"
      STRING_IN("query", "topic") "," STRING_IN("query", "prefix") "," STRING_IN("query", "from") ","
      STRING_IN("header", "Last-Event-ID") "],"
-     RESPONSES("{\"description\":\"server-sent events\",\"content\":{\"text/event-stream\":{\"schema\":" STRING "}}}")},
-    {"tidelock", "session_open", "post",
-     "\"summary\":\"opens a session, which expires when it is not used for ttl_ms\","
-     ONE_FIELD("ttl_ms", "{\"type\":\"integer\",\"minimum\":100,\"maximum\":604800000}") ","
-     RESPONSES("{\"description\":\"the value for Tidelock-Session\"," JSON_CONTENT(STRING) "}")},
-    {"tidelock", "session_keep", "post", "\"summary\":\"keeps an idle session open\"," ONE_FIELD("session", STRING) "," RESULT},
-    {"tidelock", "session_end", "post", "\"summary\":\"closes a session\"," ONE_FIELD("session", STRING) "," RESULT},
+     RESPONSES("{\"description\":\"server-sent events\",\"content\":{\"text/event-stream\":{\"schema\":" STRING "}}}"),
+    [ADMIN_session_open] = ONE_FIELD("ttl_ms", "{\"type\":\"integer\",\"minimum\":100,\"maximum\":604800000}") ","
+     RESPONSES("{\"description\":\"the value for Tidelock-Session\"," JSON_CONTENT(STRING) "}"),
+    [ADMIN_session_keep] = ONE_FIELD("session", STRING) "," RESULT,
+    [ADMIN_session_end] = ONE_FIELD("session", STRING) "," RESULT,
 };
 
 /* --- the document ------------------------------------------------------------------------------------------------------ */
@@ -520,6 +510,26 @@ static void map_schema(void *context, struct slice name, struct slice map)
     buffer_close(&whole);
 }
 
+/* Appends the path of an admin request: its route, or else POST /v1/tidelock/NAME. */
+static void admin_path(struct writer *writer, const struct admin_row *row)
+{
+    const struct slice name = slice_text(strchr((const char *)row->name.data, '.') + 1);
+    writer->mount = slice_text(row->path != NULL ? "" : "tidelock");
+    text(writer->out, writer->out->data[writer->out->size - 1] == '{' ? "" : ",");
+    if (row->path != NULL) {
+        quoted(writer->out, slice_text(row->path));
+        text(writer->out, ":{");
+    } else {
+        begin_path(writer, name);
+    }
+    begin_operation(writer, row->path == NULL || row->post ? "post" : "get", name, "");
+    text(writer->out, ",\"summary\":");
+    quoted(writer->out, slice_text(row->help));
+    text(writer->out, ",");
+    text(writer->out, admin_details[row->id] != NULL ? admin_details[row->id] : RESULT);
+    text(writer->out, "}}");
+}
+
 void openapi_write(struct buffer *out, const char *version, const struct openapi_service *services, size_t count)
 {
     struct writer writer = {.out = out};
@@ -534,15 +544,12 @@ void openapi_write(struct buffer *out, const char *version, const struct openapi
     /* The server is relative to /v1/openapi.json, which keeps the path prefix of a proxy. A token is optional. */
     text(out, ",\"description\":\"The services of this cluster. Any node takes any request.\"},"
               "\"servers\":[{\"url\":\"..\"}],\"security\":[{\"token\":[]},{}],\"paths\":{");
-    for (size_t i = 0; i < sizeof own_operations / sizeof own_operations[0]; i++) {
-        writer.mount = slice_text(own_operations[i].mount);
-        text(out, i > 0 ? "," : "");
-        begin_path(&writer, slice_text(own_operations[i].name));
-        begin_operation(&writer, own_operations[i].method, slice_text(own_operations[i].name), "");
-        text(out, ",");
-        text(out, own_operations[i].rest);
-        text(out, "}}");
-    }
+    for (const struct admin_row *row = admin_rows; row < admin_rows + ADMIN_COUNT; row++)
+        if (row->path != NULL && (row->format == FORMAT_JSON || row->format == FORMAT_EVENTS))
+            admin_path(&writer, row);
+    admin_path(&writer, &admin_rows[ADMIN_session_open]); /* callers of services need sessions, too */
+    admin_path(&writer, &admin_rows[ADMIN_session_keep]);
+    admin_path(&writer, &admin_rows[ADMIN_session_end]);
     for (size_t i = 0; i < count; i++) {
         writer.mount = slice_text(services[i].mount);
         service_paths(&writer, buffer_slice(&services[i].interface));

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "wire/admin.h"
 #include "wire/pack.h"
 
 static const uint64_t seq_max = (uint64_t)1 << 53;
@@ -157,15 +158,10 @@ static enum status read_rest(struct pack_reader *reader, uint32_t count, struct 
     return *why == NULL ? STATUS_OK : STATUS_INVALID;
 }
 
-/* The one request that may be larger than others. */
-static bool is_deploy(struct slice name)
-{
-    return is(name, "tidelock.deploy");
-}
-
 size_t request_args_max(struct slice name)
 {
-    return is_deploy(name) ? REQUEST_DEPLOY_ARGS_MAX : REQUEST_ARGS_MAX;
+    const struct admin_row *row = admin_find(name);
+    return row != NULL ? row->args_max : REQUEST_ARGS_MAX;
 }
 
 /* Returns the size limit for the request that begins with these bytes. */
@@ -176,7 +172,7 @@ static size_t bytes_max(struct slice bytes)
     uint32_t count = 0;
     struct slice name;
     bool deploys = bytes.size > REQUEST_BYTES_MAX && read_head(&reader, &request, &count) == NULL &&
-                   pack_read_text(&reader, &name) == STATUS_OK && is_deploy(name);
+                   pack_read_text(&reader, &name) == STATUS_OK && request_args_max(name) > REQUEST_ARGS_MAX;
     return deploys ? REQUEST_DEPLOY_BYTES_MAX : REQUEST_BYTES_MAX;
 }
 

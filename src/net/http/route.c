@@ -16,24 +16,6 @@ static const char index_text[] = "This is a tidelock node. In a browser, this ad
 
 enum { PROBE_TIMEOUT_MS = 800 }; /* those who ask whether a node is ready often wait for a second */
 
-/* Addresses that are no command or query. */
-static const struct place {
-    const char *path;
-    const char *name; /* of the request; NULL: `text` is the answer */
-    const char *text;
-    enum http_kind kind;
-    bool post; /* for POST, not for GET */
-} places[] = {
-    {"/", NULL, index_text, KIND_TEXT, false},
-    {"/livez", NULL, "ok\n", KIND_TEXT, false},
-    {"/readyz", "tidelock.ready", NULL, KIND_TEXT, false},
-    {"/metrics", "tidelock.metrics", NULL, KIND_TEXT, false},
-    {"/v1/openapi.json", "tidelock.openapi", NULL, KIND_DOCUMENT, false},
-    {"/v1/status", "tidelock.status", NULL, KIND_JSON, false},
-    {"/v1/watch", "tidelock.watch", NULL, KIND_EVENTS, false},
-    {"/v1/batch", "tidelock.batch", NULL, KIND_JSON, true},
-};
-
 static const char allow_get[] = "Allow: GET, HEAD, OPTIONS";
 static const char allow_all[] = "Allow: GET, HEAD, POST, OPTIONS";
 
@@ -69,19 +51,26 @@ static void refuse_method(struct http_route *route, const char *allow, const cha
     http_route_refuse(route, 405, ERROR_BAD_REQUEST, allow, why);
 }
 
-static void take_place(const struct http_request *http, const struct place *place, struct http_route *route)
+static void take_file(const struct http_request *http, struct page_file file, struct http_route *route)
 {
-    route->kind = place->kind;
-    if (place->text != NULL)
-        route->file = (struct page_file){.type = HTTP_TEXT_TYPE, .bytes = slice_text(place->text)};
-    if (place->name != NULL)
-        route->request.name = slice_text(place->name);
-    if (place->kind == KIND_TEXT)
+    route->kind = KIND_TEXT;
+    route->file = file;
+    if (!reads(http))
+        refuse_method(route, allow_get, "this address takes GET");
+}
+
+static void take_admin(const struct http_request *http, const struct admin_row *row, struct http_route *route)
+{
+    route->kind = (enum http_kind)row->format;
+    route->request.name = row->name;
+    if (row->format == FORMAT_TEXT)
         route->request.timeout_ms = PROBE_TIMEOUT_MS;
-    if (place->post && http->method != METHOD_POST)
+    if (row->post && http->method != METHOD_POST)
         refuse_method(route, HTTP_ALLOW_POST,
-                      "this address takes POST, with a list of commands: [[\"kv.set\",[\"a\",1]]]");
-    else if (!place->post && !reads(http))
+                      row->id == ADMIN_batch
+                          ? "this address takes POST, with a list of commands: [[\"kv.set\",[\"a\",1]]]"
+                          : "this address takes POST");
+    else if (!row->post && !reads(http))
         refuse_method(route, allow_get, "this address takes GET");
 }
 
@@ -121,8 +110,7 @@ static void find_place(const struct http_request *http, const struct operator_fi
     }
     const enum page_found found = page_find(files, path, http->fields[FIELD_ACCEPT], &file);
     if (found == PAGE_FOUND) {
-        take_place(http, &(struct place){.kind = KIND_TEXT}, route);
-        route->file = file;
+        take_file(http, file, route);
         return;
     }
     if (found == PAGE_MISSING) {
@@ -131,9 +119,16 @@ static void find_place(const struct http_request *http, const struct operator_fi
                                 : "this node shows no files: start it with --http-files FOLDER");
         return;
     }
-    for (size_t i = 0; i < sizeof places / sizeof places[0]; i++)
-        if (slice_equal(path, slice_text(places[i].path))) {
-            take_place(http, &places[i], route);
+    const char *text = slice_equal(path, slice_text("/"))        ? index_text
+                       : slice_equal(path, slice_text("/livez")) ? "ok\n"
+                                                                 : NULL;
+    if (text != NULL) {
+        take_file(http, (struct page_file){.type = HTTP_TEXT_TYPE, .bytes = slice_text(text)}, route);
+        return;
+    }
+    for (const struct admin_row *row = admin_rows; row < admin_rows + ADMIN_COUNT; row++)
+        if (row->path != NULL && slice_equal(path, slice_text(row->path))) {
+            take_admin(http, row, route);
             return;
         }
     if (!take_name(path, route)) {

@@ -5,6 +5,7 @@
 #define NET_HTTP_ROUTE_H
 
 #include "net/client/page.h"
+#include "wire/admin.h"
 #include "wire/error.h"
 #include "wire/http_args.h"
 #include "wire/http_read.h"
@@ -13,13 +14,13 @@
 #define HTTP_TEXT_TYPE  "text/plain; charset=utf-8"
 #define HTTP_ALLOW_POST "Allow: POST, OPTIONS"
 
-/* Kind of the answer. */
+/* Kind of the answer: the format of a route, or a stream of a query's answers. */
 enum http_kind {
-    KIND_JSON,
-    KIND_DOCUMENT, /* the value is a text in JSON */
-    KIND_TEXT,     /* the value is a text, an error is its message: for probes and metrics */
-    KIND_EVENTS,   /* a stream of events, of tidelock.watch */
-    KIND_LIVE      /* a stream of a query's answers, of tidelock.live */
+    KIND_JSON = FORMAT_JSON,
+    KIND_DOCUMENT = FORMAT_DOCUMENT,
+    KIND_TEXT = FORMAT_TEXT,
+    KIND_EVENTS = FORMAT_EVENTS,
+    KIND_LIVE
 };
 
 struct http_route {
