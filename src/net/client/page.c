@@ -1,4 +1,4 @@
-/* net/client/page.c - see net/http/page.h. */
+/* net/client/page.c - see net/client/page.h. */
 #include "net/client/page.h"
 
 #include <string.h>
