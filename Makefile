@@ -85,6 +85,12 @@ OPT_cov     := -O0 -g --coverage
 # Objects that tell libFuzzer where they have been: for `make fuzz`, with clang. (An empty slice is NULL and 0: that is no fault.)
 OPT_fuzz    := -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize=pointer-overflow \
                -fno-sanitize-recover=undefined
+# Specs of these two modes spend their time in libcore.so, so optimizing the other layers would cost more than it saves.
+ifneq (,$(filter asan checked,$(MODE)))
+$(BUILD)/net/%.o: CFLAGS += -O0
+$(BUILD)/node/%.o: CFLAGS += -O0
+$(BUILD)/cli/%.o: CFLAGS += -O0
+endif
 ifndef OPT_$(MODE)
   $(error MODE=$(MODE) is not known: release debug checked asan tsan cov)
 endif
@@ -107,13 +113,13 @@ EMBED    := $(sort $(shell find lua src/web -type f ! -name '.*' 2>/dev/null) $(
 Q        := $(if $(V),,@)
 
 .PHONY: all core demo demo-grow test spec tidy tidy-c tidy-lua fmt golden sim bugs soak storm overload damage install uninstall clean help FORCE
-.PHONY: exhaustive micro-costs released unicode test-page manual deb rock lab
+.PHONY: released unicode test-page manual lab
 .PHONY: deps test-deps install-deps
 .DELETE_ON_ERROR:
 
 all: $(BUILD)/tidelock $(BUILD)/libcore.so ## build build/release/tidelock (MODE=release|debug|checked|asan|tsan|cov, CC=gcc|clang)
 
-core: $(BUILD)/libcore.so ## build the floors that specs load: libcore.so
+core: $(BUILD)/libcore.so ## build libcore.so, which specs load
 
 # LuaJIT is linked in, and no symbol of it leaves: the binary exports only what lua/tools/native/ calls, and unused
 # sections are dropped.
@@ -139,7 +145,7 @@ $(COMMIT_MODULE): FORCE
 	  || grep -oE '^[0-9a-f]{8}' src/cli/commit || echo unknown); \
 	  echo "return '$$commit'" | cmp -s - $@ || echo "return '$$commit'" > $@
 
-# All floors but net, node and cli, for specs. Debian's static LuaJIT is not position independent, so here it is the
+# All layers but net, node and cli, for specs. Debian's static LuaJIT is not position independent, so here it is the
 # shared one, which the spec's own interpreter uses too: states of their own. spec/support/core.lua fills declared/ anew.
 $(BUILD)/libcore.so: $(CORE_OBJ)
 	@echo "LINK $@"
@@ -311,14 +317,11 @@ build/released/%/tidelock: | deps
 
 released: $(RELEASED:%=build/released/%/tidelock)
 
-golden: test-deps all ## write the expected transcripts of spec/scenario anew; review the diff
+golden: test-deps all ## rewrite the expected transcripts of spec/scenario, and the editor types of ctx; review the diff
 	@GOLDEN=rewrite $(RUN_SPEC) spec/scenario spec/cli/ctx_table_spec.lua
 
 sim: test-deps all ## many seeds of the simulated worlds: SEEDS=1..500
 	@SEEDS=$(or $(SEEDS),1..500) $(RUN_SPEC) spec/sim
-
-exhaustive: test-deps all ## sim --exhaustive 4: 20 services with a mistake, their twins, the examples (ONLY="bugs seeds examples")
-	@luajit spec/bench/exhaustive.lua $(BUILD)/tidelock $(ONLY)
 
 soak: test-deps all ## kill -9 of all nodes under load, LOOPS=50 times
 	@$(BUILD)/tidelock run spec/live/kill_loop.lua $(or $(LOOPS),50)
@@ -339,7 +342,7 @@ UNICODE := /usr/share/unicode
 build/.unicode-deps: | deps
 	$(call need,$(UNICODE)/UnicodeData.txt:unicode-data luajit:luajit)
 
-unicode: build/.unicode-deps ## write the tables of Unicode in src/base anew from Debian's unicode-data: only for a new runtime number
+unicode: build/.unicode-deps ## regenerate the tables of Unicode in src/base from Debian's unicode-data: only for a new runtime number
 	@luajit src/base/unicode_tables.lua $(UNICODE) > build/unicode_tables.h && mv build/unicode_tables.h src/base/
 	@luajit src/base/unicode_tables.lua $(UNICODE) marks > build/unicode_marks.h && mv build/unicode_marks.h src/base/
 
@@ -361,7 +364,7 @@ TIDY_CHECKS := -*,bugprone-*,performance-*,portability-*,-performance-no-int-to-
   -bugprone-implicit-widening-of-multiplication-result,-bugprone-sizeof-expression,-bugprone-misplaced-widening-cast,$\
   -bugprone-multi-level-implicit-pointer-conversion,-bugprone-inc-dec-in-conditions,-bugprone-casting-through-void
 
-tidy: all ## floors, purity, sizes, linters
+tidy: all ## check layers, purity, format, lint and types
 	@$(RUN_SPEC) spec/tidy_spec.lua spec/new_code_spec.lua
 
 tidy-lua: test-deps
@@ -369,27 +372,9 @@ tidy-lua: test-deps
 	@$(LUACHECK) -q --no-color --std luajit+busted --max-line-length 144 spec examples/spec
 
 tidy-c: test-deps
-	@printf '%s\n' $(SRC) | xargs -P 2 -n 50 sh -c 'clang-tidy --quiet --checks=$(TIDY_CHECKS) \
+	@printf '%s\n' $(SRC) | GLIBC_TUNABLES=glibc.malloc.hugetlb=1 xargs -P 2 -n 50 sh -c 'clang-tidy --quiet --checks=$(TIDY_CHECKS) \
 	  --warnings-as-errors=* "$$@" -- $(filter-out -Werror $(GCC_TUNING) -DTIDELOCK_VERSION=%,$(CFLAGS_ALL)) \
 	  -DTIDELOCK_VERSION=\"\" 2>/dev/null' sh
-
-bench: all ## kv.set on three nodes, at 1 to 4096 outstanding
-	@$(BUILD)/tidelock run spec/bench/run.lua $(or $(SECONDS_EACH),3)
-
-PEERS_NEEDS := etcd:etcd-server etcdctl:etcd-client raft.h:libraft-dev uv.h:libuv1-dev redis-server:redis-server \
-               redis-cli:redis-tools openssl:openssl
-
-build/.peers-deps:
-	$(call need,$(PEERS_NEEDS))
-
-bench-live: all ## the same with and without 10,000 quiet live queries (ROUNDS=3)
-	@$(BUILD)/tidelock run spec/bench/live.lua $(or $(SECONDS_EACH),2) $(or $(ROUNDS),3)
-
-bench-rewind: all ## why and at on a million entries: the time to the first answer, and the digest (ENTRIES=1000000 ROWS=100000)
-	@$(RUN_BENCH) spec/bench/rewind.lua $(or $(ENTRIES),1000000) $(or $(ROWS),100000)
-
-bench-shadow: all ## the same with and without `deploy --shadow` on this machine, in short slices (SECONDS=70 RATE=20000)
-	@$(RUN_BENCH) spec/bench/shadow.lua $(or $(SECONDS),70) $(RATE)
 
 shadow-changes: all ## 100 planted changes of behaviour: `deploy --shadow` must report each, and nothing else
 	@$(BUILD)/tidelock run spec/live/shadow/run.lua
@@ -400,88 +385,6 @@ build/.page-deps:
 # The rest of `make test` holds what can be held without a browser, which is a large download.
 test-page: test-deps all build/.page-deps ## a node's pages, the lab, examples/guests.html and an EventSource, in a headless Chromium (SHOTS=FOLDER: with a picture of each step)
 	@$(RUN_SPEC) spec/live/page/in_browser.lua
-
-# Settings by environment: REPS=3 SECS=3, and those that spec/bench/peers/lib.sh names.
-bench-peers: all bench-peers-programs ## tidelock beside etcd, the C raft library and Redis: ratios, figures, conditions
-	@BIN=$(CURDIR)/$(BUILD)/peers exec bash spec/bench/peers/run.sh
-
-# Settings by environment: RUNS=100, and those that spec/bench/peers/failover.sh names.
-bench-failover: all bench-peers-programs ## tidelock beside etcd: how long no write is acknowledged, leaders killed and transferred
-	@BIN=$(CURDIR)/$(BUILD)/peers exec bash spec/bench/peers/failover.sh
-
-# Settings by environment: ENTRIES=1000000 REPS=3, and those that spec/bench/peers/restart.sh names.
-bench-restart: all bench-peers-programs ## tidelock beside its peers: a restart with a million entries; memory and CPU at rest
-	@BIN=$(CURDIR)/$(BUILD)/peers exec bash spec/bench/peers/restart.sh
-
-# Runs a script of spec/bench with its data on the disk of the clone, and with as many files as it may open.
-RUN_BENCH = ulimit -Sn $$(ulimit -Hn); TMPDIR=$${TMPDIR:-$(CURDIR)/$(BUILD)} exec $(BUILD)/tidelock run
-
-# Settings by environment: SECS=2 REPS=3, and those that spec/bench/growth.lua and reads.lua name.
-bench-growth: all $(BUILD)/peers/loadgen ## what kv.set costs as rows, values, nodes and clients grow
-	@$(RUN_BENCH) spec/bench/growth.lua $(BUILD)/peers/loadgen
-
-bench-reads: all $(BUILD)/peers/loadgen ## linearizable reads a second, at the leader and at each follower
-	@$(RUN_BENCH) spec/bench/reads.lua $(BUILD)/peers/loadgen
-
-build/.valgrind-deps:
-	$(call need,valgrind:valgrind)
-
-bench-recorder: all build/.valgrind-deps ## which share of a node's instructions the recorder of incidents takes
-	@$(BUILD)/tidelock run spec/bench/recorder.lua
-
-build/.trace-deps:
-	$(call need,perf:linux-perf /usr/sbin/filefrag:e2fsprogs)
-
-bench-durable: all build/.trace-deps ## trace the disk (as root): each write is durable on a majority before it is answered
-	@$(RUN_BENCH) spec/bench/durable.lua
-
-bench-calls: all $(BUILD)/peers/loadgen build/.trace-deps ## system calls and page faults for each command, and at rest (as root)
-	@$(RUN_BENCH) spec/bench/calls.lua $(BUILD)/peers/loadgen
-
-bench-peers-programs: $(BUILD)/peers/loadgen build/.peers-deps
-	@$(CC) $(CFLAGS_ALL) -o $(BUILD)/peers/limits spec/bench/peers/limits.c
-	@$(CC) $(CFLAGS_ALL) -o $(BUILD)/peers/raftnode spec/bench/peers/raftnode.c -lraft -luv
-
-$(BUILD)/peers/loadgen: $(wildcard spec/bench/peers/loadgen/*) $(CORE_OBJ)
-	@mkdir -p $(@D)
-	@$(CC) $(CFLAGS_ALL) -o $@ $(filter %.c,$^) $(CORE_OBJ) $(LIBS)
-
-# Settings by environment: SECS=10 REPS=3, and those that spec/bench/transfers.lua names.
-bench-transfers: all bench-peers-programs ## SpacetimeDB's public benchmark, transfers between accounts: tidelock, Redis with Lua, etcd
-	@$(RUN_BENCH) spec/bench/transfers.lua $(BUILD)/peers/loadgen
-
-build/.redis-deps:
-	$(call need,redis-server:redis-server)
-
-# Settings by environment: ROWS=5000000 RATE=2000 ROUNDS=3, and those that spec/bench/snapshot.lua names.
-bench-snapshot: all $(BUILD)/peers/loadgen build/.redis-deps ## latency beside a snapshot, and beside Redis' BGSAVE; a transfer
-	@$(BUILD)/tidelock run spec/bench/snapshot.lua $(BUILD)/peers/loadgen
-
-micro: $(BUILD)/libcore.so ## what applying kv.set costs, at 10 thousand, 100 thousand and 1 million rows (ROWS="10000000")
-	@$(CC) $(CFLAGS_ALL) -o $(BUILD)/micro-machine spec/bench/micro/machine.c $(CORE_OBJ) $(LIBS)
-	@$(BUILD)/micro-machine examples/kv.lua $(or $(ROWS),10000 100000 1000000)
-
-micro-costs: $(BUILD)/libcore.so ## what four services, the budget's hook, the digest and 10 million rows cost
-	@$(CC) $(CFLAGS_ALL) -o $(BUILD)/micro-costs spec/bench/micro/costs.c $(CORE_OBJ) $(LIBS)
-	@$(BUILD)/micro-costs examples $(ROWS)
-
-# Settings by environment: ONLY=pattern BUDGET=200000.
-bench-prices: $(BUILD)/libcore.so ## what one unit of a budget takes, for all that a service can do: the slowest first
-	@LUA_PATH='./?.lua;./lua/?.lua;;' TIDELOCK_BUILD=$(BUILD) luajit spec/bench/prices.lua $(or $(ROWS),1000 100000 1000000)
-
-micro-indexes: $(BUILD)/libcore.so ## what a put costs where a map has 0, 1 and 3 indexes, and a look by one (ROWS="10000 1000000")
-	@TIDELOCK_BUILD=$(BUILD) luajit spec/bench/indexes.lua $(ROWS)
-
-micro-build-indexes: $(BUILD)/libcore.so ## what a deploy takes that adds an index to a large map (ROWS="1000000")
-	@TIDELOCK_BUILD=$(BUILD) luajit spec/bench/build_indexes.lua $(ROWS)
-
-bench-host: $(BUILD)/libcore.so ## how long one entry holds a node for the host's own work
-	@LUA_PATH='./?.lua;./lua/?.lua;;' TIDELOCK_BUILD=$(BUILD) luajit spec/bench/host.lua $(or $(ROWS),1000 100000 1000000)
-
-micro-snapshot: $(BUILD)/libcore.so ## what taking and building a snapshot of 1 million rows costs, in three formats
-	@$(CC) $(CFLAGS_ALL) -o $(BUILD)/micro-snapshot spec/bench/micro/snapshot.c $(CORE_OBJ) $(LIBS)
-	@dir=$$(mktemp -d) && $(BUILD)/micro-snapshot examples/kv.lua 1000000 $$dir examples/formats/jsonl.lua \
-	  examples/formats/csv_orders.lua; code=$$?; rm -rf $$dir; exit $$code
 
 fmt: test-deps ## format the C sources
 	@find src -name '*.[ch]' | xargs clang-format -i
@@ -509,24 +412,6 @@ install: all manual ## install the binary, manual pages, completion, the example
 	@install -D -m 644 src/package/tidelock.fish $(SHARE)/fish/vendor_completions.d/tidelock.fish
 	@echo "installed $(DESTDIR)$(PREFIX)/bin/tidelock"
 
-# Who answers for a package that is given to others: DEB_MAINTAINER='Name <address>'.
-DEB_MAINTAINER ?= The tidelock developers <tidelock@packages.invalid>
-DEB = $(BUILD)/deb
-
-build/.deb-deps: | deps $(if $(LAB_FILES),build/.lab-deps)
-	$(call need,dpkg-shlibdeps:dpkg-dev strip:binutils)
-
-deb: all manual build/.deb-deps ## make a Debian package with a systemd unit, build/release/deb
-	@rm -rf $(DEB)
-	@$(MAKE) -s --no-print-directory install PREFIX=/usr DESTDIR=$(DEB)/root ZSH_FUNCTIONS=zsh/vendor-completions > /dev/null
-	@sh src/package/deb.sh $(DEB)/root $(VERSION) '$(DEB_MAINTAINER)' $(DEB)/tidelock_$(VERSION)_$$(dpkg --print-architecture).deb
-
-build/.rock-deps:
-	$(call need,zip:zip)
-
-rock: build/.rock-deps ## make source rocks of the node and of the client for plain Lua, build/rock
-	@sh src/package/rock.sh $(VERSION) build/rock
-
 uninstall: ## take out what install put in
 	@rm -rf $(DESTDIR)$(PREFIX)/bin/tidelock $(SHARE)/tidelock $(SHARE)/man/man1/tidelock.1 $(SHARE)/man/man7/tidelock-*.7 \
 	  $(SHARE)/bash-completion/completions/tidelock $(SHARE)/$(ZSH_FUNCTIONS)/_tidelock $(SHARE)/fish/vendor_completions.d/tidelock.fish
@@ -535,6 +420,10 @@ clean: ## remove build/
 	@rm -rf build
 
 help: ## this list
-	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 22
+	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile $(EXTRAS) | expand -t 22
+
+# A source rock has no spec/.
+EXTRAS := $(wildcard src/package/package.mk spec/bench/bench.mk)
+include $(EXTRAS)
 
 -include $(OBJ:.o=.d) $(BUILD)/native.d

@@ -1,0 +1,21 @@
+# Packages for others: a Debian package and source rocks. The Makefile at the top includes this file.
+
+.PHONY: deb rock
+
+# The maintainer of a package that is given to others: DEB_MAINTAINER='Name <address>'.
+DEB_MAINTAINER ?= The tidelock developers <tidelock@packages.invalid>
+DEB = $(BUILD)/deb
+
+build/.deb-deps: | deps $(if $(LAB_FILES),build/.lab-deps)
+	$(call need,dpkg-shlibdeps:dpkg-dev strip:binutils)
+
+deb: all manual build/.deb-deps ## make a Debian package with a systemd unit, build/release/deb
+	@rm -rf $(DEB)
+	@$(MAKE) -s --no-print-directory install PREFIX=/usr DESTDIR=$(DEB)/root ZSH_FUNCTIONS=zsh/vendor-completions > /dev/null
+	@sh src/package/deb.sh $(DEB)/root $(VERSION) '$(DEB_MAINTAINER)' $(DEB)/tidelock_$(VERSION)_$$(dpkg --print-architecture).deb
+
+build/.rock-deps:
+	$(call need,zip:zip)
+
+rock: build/.rock-deps ## make source rocks of the node and of the client for plain Lua, build/rock
+	@sh src/package/rock.sh $(VERSION) build/rock
