@@ -1,5 +1,6 @@
 -- Static checks of the files that were created after version 0.2.0. Older files have no complete type annotations.
 local P = require 'spec.support.processes'
+local npm = require 'spec.support.npm'
 
 local BASE = '21ac385f'
 
@@ -26,6 +27,29 @@ describe('new code', function()
       lua-language-server --check @/new --configpath @/.luarc.json --checklevel Warning --logpath @/log --metapath @/meta]])
       :format(files, files):gsub('@', p.dir))
     assert(status == 0 and said:find('no problems found', 1, true), said)
+  end)
+
+  it('in JavaScript passes ESLint and, unless it is a test, the type check', function()
+    local tools = npm(P.sh, 'lint')
+    if not tools then return pending 'npm is not installed' end
+    -- A file with one mistake for each checker shows that both have run.
+    p:write('canary.js', 'let unused;\nexport const half = (n) => n / 2;\n')
+    p:write('eslint.config.mjs', [[import js from '@eslint/js'; import globals from 'globals';
+      export default [js.configs.recommended, { languageOptions: { globals: { ...globals.browser, ...globals.node } } }];]])
+    p:write('lines.cjs', [[module.exports = (files, { cwd }) =>
+      files.flatMap((file) => file.messages.map((one) => `eslint ${file.filePath.slice(cwd.length + 1)}: ${one.message}`)).join('\n');]])
+    local source = 'canary.js ' .. new_files "'*.js' '*.mjs' '*.cjs' ':!spec' ':!examples/spec'"
+    local _, said = P.sh(([[exec 2>&1; git ls-files -co --exclude-standard '*.js' '*.mjs' '*.cjs' '*.d.ts' | xargs cp --parents -t @
+      cd @; ln -s %s/node_modules .; node_modules/.bin/eslint --format ./lines.cjs canary.js %s
+      node_modules/.bin/tsc --allowJs --checkJs --noEmit --strict --skipLibCheck --target es2022 --module preserve %s]])
+      :gsub('@', p.dir):format(tools, new_files "'*.js' '*.mjs' '*.cjs' ':!spec/fixtures'", source))
+    local found = {}
+    for line in said:gmatch 'eslint ([^\n]*)' do found[#found + 1] = line end
+    -- tsc also reports on the older files that a new one imports.
+    for file, message in said:gmatch '([^%s(]+)%(%d+,%d+%): error TS%d+: ([^\n]*)' do
+      if (' ' .. source):find(' ' .. file .. ' ', 1, true) then found[#found + 1] = file .. ': ' .. message end
+    end
+    assert.same({ "canary.js: 'unused' is defined but never used.", "canary.js: Parameter 'n' implicitly has an 'any' type." }, found, said)
   end)
 
   it('in Python passes pyflakes', function()
