@@ -234,17 +234,17 @@ describe('the source', function()
     assert(count > 1000, count)
   end)
 
-  it('is as src/README.md says: what a directory may include, and the names of functions', function()
+  it('is as its pages say: what a directory may include, and the names of functions', function()
     local page, names, above, told, wrong = read('src/README.md'), {}, {}, {}, {}
     for layer, cell in page:gmatch('\n| `(%a+)/` |[^\n]*|([^|\n]*)|') do
-      local rooms = {}
-      for name in cell:gmatch('`(%a+)`') do rooms[name] = true end
+      local layers = {}
+      for name in cell:gmatch('`(%a+)`') do layers[name] = true end
       if cell:find('all above', 1, true) then
-        local but = rooms
-        rooms = {}
-        for name in pairs(above) do rooms[name] = not but[name] or nil end
+        local but = layers
+        layers = {}
+        for name in pairs(above) do layers[name] = not but[name] or nil end
       end
-      above[layer], told[layer] = true, rooms
+      above[layer], told[layer] = true, layers
     end
     local truth = {}
     for layer, list in pairs(below) do
@@ -255,7 +255,9 @@ describe('the source', function()
     for _, path in ipairs(sources) do
       for name in read(path):gmatch('%l+_[%l_]+') do names[name] = true end
     end
-    for name in page:gmatch('`(%l+_[%l_]+)[`(]') do if not names[name] then wrong[#wrong + 1] = name end end
+    for _, path in ipairs(lines_of 'find src -name README.md') do
+      for name in read(path):gmatch('`(%l+_[%l_]+)[`(]') do if not names[name] then wrong[#wrong + 1] = path .. ' ' .. name end end
+    end
     assert.same({}, wrong)
   end)
 

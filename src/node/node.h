@@ -1,7 +1,7 @@
 /* node/node.h - one real node: sockets, threads and clocks around a replica.
  *
  * The loop (node/loop.c) has the sockets, the timers and the replica. Threads do what can take long: the log, Lua, snapshots
- * (node/worker.h). src/README.md lists them, and says what each owns.
+ * (node/worker.h). src/node/README.md lists them, and says what each owns.
  *
  * Handlers only decode requests and collect them. Once a turn of the loop, replica_turn processes everything collected,
  * and then all sockets are written.

@@ -18,7 +18,7 @@
  * A crash at any step leaves the old one or the new one whole. Files without their name are gone after a restart.
  *
  * Every request ends in exactly one env.reply: ok, a definite refusal, or one that is not definite (unknown outcome).
- * src/README.md says what each folder of replica/ holds.
+ * src/replica/README.md says what each folder of replica/ holds.
  */
 #ifndef REPLICA_REPLICA_H
 #define REPLICA_REPLICA_H

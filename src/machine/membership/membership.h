@@ -6,7 +6,7 @@
  * its own term's first entry, it acts on that row, through compare-and-set on the configuration's id (raft/raft.h,
  * CHANGE). So a new leader continues where the last one stopped, and no node ever acts on facts that it alone saw.
  *
- * src/README.md lists these entries, with their answers and the fields of a change.
+ * README.md beside this file lists these entries, with their answers and the fields of a change.
  */
 #ifndef MACHINE_MEMBERSHIP_MEMBERSHIP_H
 #define MACHINE_MEMBERSHIP_MEMBERSHIP_H
