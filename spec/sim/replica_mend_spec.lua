@@ -415,7 +415,7 @@ describe('nodes with damaged logs', function()
     note(w, 1, 60)
     for _ = 1, 2000 do
       w:run(1)
-      if w.world.nodes[0].replica.lending.scrub_at ~= 0 then busy = busy + 1 end
+      if w.world.nodes[0].replica.log_scrub.index ~= 0 then busy = busy + 1 end
     end
     assert.is_true(busy > 0 and busy < 300, busy)
   end)
