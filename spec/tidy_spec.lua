@@ -26,7 +26,7 @@ local below = {
 local order = {
   script = 'language module host extension',
   machine = 'apply membership code snapshot',
-  replica = 'shared disk_space log snapshot members repair state requests links restore',
+  replica = 'shared disk_space log reads snapshot members repair state requests links restore',
   net = 'tls socket client rpc http resp',
   ['tools/sim'] = 'disk cores cluster swarm workload',
 }

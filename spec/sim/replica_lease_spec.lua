@@ -1,4 +1,4 @@
--- Reads by lease on whole nodes (replica/requests/lease.c): switched on by a limit of the state, kept over restarts, never stale.
+-- Reads by lease on whole nodes (replica/reads/lease.c): switched on by a limit of the state, kept over restarts, never stale.
 -- spec/scenario/README.md explains the bug numbers.
 local W = require 'spec.support.replicas'
 

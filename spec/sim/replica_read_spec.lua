@@ -1,4 +1,4 @@
--- Linearizable queries at a follower (replica/requests/follower_read.c): it asks the leader for an index, and answers itself.
+-- Linearizable queries at a follower (replica/reads/read_queue.c): it asks the leader for an index, and answers itself.
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local W = require 'spec.support.replicas'

@@ -152,7 +152,9 @@ describe('a follower that was down while the log was cut', function()
       w:start(down)
       w:until_true('it fetches', function() return w:status(down).fetched > 0 end)
       w.C.replica_world_hang(w.world, down, 5000)
-      w:until_true('the snapshot is to count', function() return node.replica.log.write_out ~= nil and node.replica.log.write_out.publish > 0 end)
+      w:until_true('the snapshot is to count', function()
+        return node.replica.log.write_out ~= nil and node.replica.log.write_out.publish > 0
+      end)
       w:crash(leader)
       w:until_true('it is to write entries behind the snapshot', function()
         if w:leader() < w.nodes then w:ask(w:leader(), {}, 'counter.add', 'x') end

@@ -19,17 +19,17 @@
 #include "replica/repair/watch.h"
 #include "replica/replica_private.h"
 #include "replica/requests/live.h"
-#include "replica/requests/reads.h"
 #include "replica/requests/requests.h"
-#include "replica/shared/digests.h"
+#include "replica/shared/clock.h"
+#include "replica/shared/gate.h"
 #include "replica/shared/job_memory.h"
-#include "replica/snapshot/files.h"
 #include "replica/snapshot/check.h"
-#include "replica/snapshot/policy.h"
+#include "replica/snapshot/files.h"
 #include "replica/snapshot/receive.h"
-#include "replica/snapshot/writer.h"
 #include "replica/snapshot/send.h"
+#include "replica/snapshot/writer.h"
 #include "replica/state/apply.h"
+#include "replica/state/digest_agreement.h"
 #include "replica/state/divergence.h"
 #include "replica/state/events.h"
 #include "replica/state/long_query.h"
@@ -43,22 +43,13 @@ static void written(struct replica *replica, const struct log_job *job)
 {
     log_written(replica, job);
     disk_space_log_written(replica, job->bytes);
-    if (replica->identity.joined && !replica->identity.begun && replica->log.persisted_index > 0 &&
-        !replica->log.identity_saving) {
-        replica->identity.begun = true;
-        log_submit_identity(replica, false);
-    }
     if (replica->log.formation_writing) {
-        replica->log.formation_writing = false;
-        replica->identity.formation = FORMATION_FORMED;
-        log_submit_identity(replica, false);
+        log_save_formed(replica);
         replica_begin_raft(replica);
     } else {
         if (job->publish != 0)
             replace_written(replica);
-        replica->log.persisted = job->number;
-        struct raft_event event = {.type = RAFT_EVENT_PERSISTED, .persisted = {.write_number = job->number}};
-        replica_step(replica, &event);
+        core_persisted(replica, job->number);
     }
 }
 
@@ -114,8 +105,8 @@ static bool log_done_aside(struct replica *replica, struct log_job *job)
 
 void replica_log_done(struct replica *replica, struct log_job *job, struct replica_time now)
 {
-    replica->now = now;
-    replica->log.jobs--;
+    clock_advance(replica, now);
+    log_job_returned(replica, job);
     if (log_done_aside(replica, job)) {
         log_job_free(job);
         return;
@@ -166,10 +157,8 @@ void replica_log_done(struct replica *replica, struct log_job *job, struct repli
         repair_job_done(replica, job);
         break;
     case LOG_JOB_MARK:
-        replica->log.marking = false;
         break;
     default:
-        replica->log.identity_saving--;
         formation_progress(replica);
         break;
     }
@@ -183,8 +172,7 @@ static void done_aside(struct replica *replica, struct machine_job *job)
 {
     switch (job->type) {
     case MACHINE_JOB_LOOK:
-        replica->digests.looking = false;
-        digest_at(replica, job->index, job->found ? &job->digest : NULL);
+        digest_looked(replica, job);
         break;
     case MACHINE_JOB_PAST:
         past_machine_done(replica, job);
@@ -212,50 +200,21 @@ static void done_aside(struct replica *replica, struct machine_job *job)
     }
 }
 
-static void take_parking(struct replica *replica)
-{
-    if (replica->machine.parked_at != 0)
-        step_aside(replica);
-}
-
 void replica_machine_done(struct replica *replica, struct machine_job *job, struct replica_time now)
 {
-    replica->now = now;
-    replica->machine = job->status;
+    clock_advance(replica, now);
+    apply_job_returned(replica, job);
     gate_returned(replica, job);
     live_hits(replica, job);
-    if (job->access.size > 0) {
-        access_free(replica->applier.access);
-        replica->applier.access = access_new(buffer_slice(&job->access));
-        replica->applier.access_version++;
-    }
     change_heard(replica, buffer_slice(&job->membership));
-    if (job->type != MACHINE_JOB_APPLY && job->type != MACHINE_JOB_QUERY) {
+    if (job->type == MACHINE_JOB_APPLY)
+        apply_done(replica, job);
+    else if (job->type == MACHINE_JOB_QUERY)
+        queries_answered(replica, job);
+    else
         done_aside(replica, job);
-        take_parking(replica);
-        job_memory_machine_done(replica, job);
-        return;
-    }
-    if (job->type == MACHINE_JOB_APPLY) {
-        raft_index first = replica->applier.applied + 1;
-        replica->applier.jobs--;
-        apply_adapt(replica, job);
-        replica->applier.applied = job->applied;
-        snapshot_policy_applied(replica, job->work);
-        events_add(replica->applier.events, buffer_slice(&job->results.events), job->results.events_lost,
-                   &job->results.topics_lost);
-        apply_catalog(replica, job);
-        digest_at(replica, job->applied, &job->status.digest);
-        requests_applied(replica, first, job->status.parked_at == 0 ? job->applied : replica->applier.next - 1,
-                         job);
-        if (replica->applier.jobs == 0)
-            replica->applier.next = replica->applier.applied + 1; /* a parked machine did not apply its entries */
-        if (replica->requests.waiting_count > 0)
-            replica->requests.route_again = true; /* a name may be there now */
-    } else {
-        reads_answered(replica, job);
-    }
-    take_parking(replica);
+    if (replica->machine.parked_at != 0)
+        step_aside(replica);
     job_memory_machine_done(replica, job);
 }
 
@@ -263,7 +222,7 @@ void replica_machine_done(struct replica *replica, struct machine_job *job, stru
 
 void replica_snapshot_done(struct replica *replica, struct snapshot_job *job, struct replica_time now)
 {
-    replica->now = now;
+    clock_advance(replica, now);
     snapshot_job_returned(replica);
     switch (job->type) {
     case SNAPSHOT_JOB_TAKE:
@@ -300,18 +259,16 @@ void replica_snapshot_done(struct replica *replica, struct snapshot_job *job, st
 
 void replica_view_done(struct replica *replica, struct view_job *job, struct replica_time now)
 {
-    replica->now = now;
-    replica->views.out--;
+    clock_advance(replica, now);
+    long_query_job_returned(replica, job);
     switch (job->type) {
     case VIEW_JOB_QUERY:
         long_query_answered(replica, job);
         break;
     case VIEW_JOB_SCRUB:
-        replica->views.looking = false;
         scrub_looked(replica, job);
         break;
     default:
-        replica->views.looking = false;
         diverge_looked(replica, job);
         break;
     }

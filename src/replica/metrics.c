@@ -66,7 +66,7 @@ static void write_state(const struct replica *replica, struct buffer *out)
     metrics_gauge(out, "tidelock_parked", "1 if this node has parked: it answers nothing until it is mended.",
                   replica_parked(replica, &parked_at) != NULL);
     metrics_gauge(out, "tidelock_state_differs", "1 if this node's state is not the majority's.",
-                  replica->digests.differs);
+                  replica->agreement.differs);
     metrics_gauge(out, "tidelock_state_rows", "Rows of the state.", (double)machine->rows);
     metrics_gauge(out, "tidelock_state_bytes", "Bytes of the state's rows.", (double)machine->bytes);
     metrics_gauge(out, "tidelock_state_memory_bytes", "Estimated memory of the state's rows.",

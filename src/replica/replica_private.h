@@ -16,6 +16,7 @@
 #include "replica/log/pack_log.h"
 #include "replica/members/data.h"
 #include "replica/repair/data.h"
+#include "replica/reads/data.h"
 #include "replica/replica.h"
 #include "replica/requests/data.h"
 #include "replica/shared/data.h"
@@ -83,27 +84,27 @@ struct peer_rebuild {
     uint64_t spare_failed;  /* The number of snapshots that had failed here when it asked. */
 };
 
-/* This node's knowledge of another node, grouped by subject. */
+/* This node's knowledge of another node, grouped by owner. */
 struct peer {
-    struct identity_member member; /* id 0: this slot is free */
-    struct peer_membership membership;
-    struct peer_directory directory;
-    struct peer_contact contact;
-    struct peer_hello hello;
-    struct peer_clock clock;
-    struct peer_traffic traffic;
-    struct peer_replication replication;
-    struct peer_digests digests;
-    struct peer_rebuild rebuild;
-    struct message_disk disk; /* as it said last to this leader (disk_space/disk_space.h) */
-    enum fetch_state fetch;
-    struct snapshot_sender send;
+    OWNED_BY(shared) struct peer_clock clock;
+    OWNED_BY(shared) struct peer_traffic traffic;
+    OWNED_BY(disk_space) struct message_disk disk; /* as it said last to this leader (disk_space/disk_space.h) */
+    OWNED_BY(log) struct peer_replication replication;
+    OWNED_BY(snapshot) struct snapshot_sender send;
+    OWNED_BY(members) struct identity_member member; /* id 0: this slot is free */
+    OWNED_BY(members) struct peer_membership membership;
+    OWNED_BY(members) struct peer_directory directory;
+    OWNED_BY(repair) enum fetch_state fetch;
+    OWNED_BY(state) struct peer_digests digests;
+    OWNED_BY(state) struct peer_rebuild rebuild;
+    OWNED_BY(links) struct peer_contact contact;
+    OWNED_BY(links) struct peer_hello hello;
 };
 
 /* The known nodes, including this one. A peer keeps its slot, and the founding members have the first slots. */
 struct peer_table {
     struct peer list[REPLICA_PEERS_MAX];
-    size_t count; /* Slots from here on were never used. Those before may be free. */
+    OWNED_BY(members) size_t count; /* Slots from here on were never used. Those before may be free. */
 };
 
 /* Settings that never change after replica_new. struct replica_options describes them. */
@@ -117,70 +118,69 @@ struct replica_config {
 };
 
 struct replica {
-    /* The files outside the folders */
-    struct replica_env env;
-    struct replica_config config;
-    struct leadership_log leadership;
-    struct steering steering;
+    OWNED_BY(top) struct replica_env env;
+    OWNED_BY(top) struct replica_config config;
+    OWNED_BY(top) struct leadership_log leadership;
 
-    /* shared/ */
-    struct replica_time now;
-    struct prng prng;
-    struct cluster_clock clock;
-    struct request_table requests;
-    struct kept_answers answers;
-    struct shutdown_state shutdown;
-    struct peer_table peers;
-    struct gate gate;
-    struct spare_memory spares;
-    struct recorder *recorder;
+    OWNED_BY(shared) struct replica_time now;
+    OWNED_BY(shared) struct prng prng;
+    OWNED_BY(shared) struct cluster_clock clock;
+    OWNED_BY(shared) struct request_table requests;
+    OWNED_BY(shared) struct kept_answers answers;
+    OWNED_BY(shared) struct shutdown_state shutdown;
+    OWNED_BY(shared) struct configurations configurations;
+    OWNED_BY(shared) struct digests digests;
+    OWNED_BY(shared) struct gate gate;
+    OWNED_BY(shared) struct spare_memory spares;
+    OWNED_BY(shared) struct recorder *OWNED_BY(shared) recorder;
 
-    /* log/ */
-    struct raft_core core;
-    struct identity identity;
-    struct log_writer log;
-    struct log_notes notes;
-    struct proposal_batch proposals;
-    struct skip_list skips;
+    OWNED_BY(disk_space) struct disk_space disk_space;
 
-    /* state/ */
-    struct applier applier;
-    struct machine_status machine;
-    struct initial_code initial_code;
-    struct runtime_state runtime;
-    struct view_pool views;
-    struct digests digests;
-    struct divergence divergence;
-    struct state_comparison comparison;
-    struct memory_scrubber scrubber;
-    struct rebuild_state rebuild;
+    OWNED_BY(log) struct raft_core core;
+    OWNED_BY(log) struct identity identity;
+    OWNED_BY(log) struct log_writer log;
+    OWNED_BY(log) struct log_notes notes;
+    OWNED_BY(log) struct proposal_batch proposals;
+    OWNED_BY(log) struct skip_list skips;
+    OWNED_BY(log) struct compaction compaction;
+    OWNED_BY(log) struct log_packing packing;
+    OWNED_BY(log) struct steering steering;
 
-    /* requests/ */
-    struct read_queue reads;
-    struct lease_state lease;
-    struct leader_route route;
-    struct access_control access_control;
-    struct live_queries live;
-    struct streams streams;
+    OWNED_BY(reads) struct read_queue reads;
+    OWNED_BY(reads) struct lease_state lease;
 
-    /* links/ */
-    struct link_table links;
-    struct cluster_formation formation;
+    OWNED_BY(snapshot) struct snapshots snapshots;
 
-    /* Members, snapshots and repair */
-    struct configurations configurations;
-    struct membership_state membership;
-    struct membership_change change;
-    struct member_observer observer;
-    struct handover handover;
-    struct disk_space disk_space;
-    struct compaction compaction;
-    struct log_packing packing;
-    struct log_repair repair;
-    struct repair_server repair_server;
-    struct log_scrub log_scrub;
-    struct removed_files removed_files;
-    struct snapshots snapshots;
+    OWNED_BY(members) struct membership_state membership;
+    OWNED_BY(members) struct membership_change change;
+    OWNED_BY(members) struct member_observer observer;
+    OWNED_BY(members) struct handover handover;
+
+    OWNED_BY(repair) struct log_repair repair;
+    OWNED_BY(repair) struct repair_server repair_server;
+    OWNED_BY(repair) struct log_scrub log_scrub;
+    OWNED_BY(repair) struct removed_files removed_files;
+
+    OWNED_BY(state) struct applier applier;
+    OWNED_BY(state) struct machine_status machine;
+    OWNED_BY(state) struct initial_code initial_code;
+    OWNED_BY(state) struct runtime_state runtime;
+    OWNED_BY(state) struct view_pool views;
+    OWNED_BY(state) struct digest_agreement agreement;
+    OWNED_BY(state) struct divergence divergence;
+    OWNED_BY(state) struct state_comparison comparison;
+    OWNED_BY(state) struct memory_scrubber scrubber;
+    OWNED_BY(state) struct rebuild_state rebuild;
+
+    OWNED_BY(requests) struct leader_route route;
+    OWNED_BY(requests) struct access_control access_control;
+    OWNED_BY(requests) struct live_queries live;
+    OWNED_BY(requests) struct streams streams;
+
+    OWNED_BY(links) struct link_table links;
+    OWNED_BY(links) struct cluster_formation formation;
+
+    struct peer_table peers; /* The fields of a peer have their own owners. */
 };
 
 #endif

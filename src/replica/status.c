@@ -9,6 +9,7 @@
 #include "replica/shared/clock.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
+#include "replica/snapshot/data.h"
 #include "replica/state/catching_up.h"
 #include "wire/pack.h"
 
@@ -116,8 +117,8 @@ void replica_get_snapshots(const struct replica *replica, struct replica_snapsho
                                                .received = snapshots->received,
                                                .fetched = snapshots->fetched,
                                                .base = raft.base_index,
-                                               .agreed = replica->digests.agreed.index,
-                                               .differs = replica->digests.differs,
+                                               .agreed = replica->agreement.agreed.index,
+                                               .differs = replica->agreement.differs,
                                                .installing = snapshots_installing(&replica->snapshots),
                                                .doing = doing(replica),
                                                .why = snapshots->why};
@@ -153,8 +154,8 @@ static void pack_agreement(const struct replica *replica, struct buffer *out)
     for (size_t i = 0; i < replica->peers.count; i++)
         count += replica->peers.list[i].digests.differs;
     pack_map(out, 3);
-    pack_field_boolean(out, "differs", replica->digests.differs); /* this node's was not the majority's */
-    pack_field_u64(out, "index", replica->digests.agreed.index);
+    pack_field_boolean(out, "differs", replica->agreement.differs); /* this node's was not the majority's */
+    pack_field_u64(out, "index", replica->agreement.agreed.index);
     pack_name(out, "others"); /* of a leader: the nodes whose digest was not */
     pack_array(out, count);
     for (size_t i = 0; i < replica->peers.count; i++)

@@ -32,7 +32,7 @@ struct identity {
     uint64_t line_hash;  /* of the --cluster line at the first start */
     uint64_t code_hash;  /* of the bundles at the first start */
     uint64_t restored;   /* not 0: hash of the snapshot with which the cluster began (replica/restore/restore.h) */
-    /* For this many ms, the node may have promised not to help another node become leader (replica/requests/lease.c).
+    /* For this many ms, the node may have promised not to help another node become leader (replica/reads/lease.c).
      * 0: never. */
     uint64_t lease_ms;
     struct lives lives; /* the last starts of this directory */

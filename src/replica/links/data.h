@@ -3,20 +3,22 @@
 #define REPLICA_LINKS_DATA_H
 
 #include "replica/log/data.h"
+#include "replica/shared/owner.h"
 
 enum { PROTOCOL = 1 }; /* The version of the protocol between nodes. */
 
 /* A connection with another node. After the handshake, only the node that dialled sends on it. */
 struct link {
-    struct link *next;
-    void *context;        /* For the use of struct replica_env. */
-    node_id peer;         /* 0: the link is incoming, and no HELLO has come yet. */
-    bool outgoing;        /* This node has dialled. */
-    bool bulk;            /* The link carries only pieces of snapshots. */
-    bool agreed;          /* Both sides have sent HELLO, and accepted the other's. */
-    raft_index committed; /* The last committed entry that the peer's HELLO named, or 0. */
-    bool marked;          /* The byte that begins a connection was sent, or received. */
-    bool closing;
+    struct link *OWNED_BY(links) next;
+    void *context;                        /* For the use of struct replica_env. */
+    OWNED_BY(links) node_id peer;         /* 0: the link is incoming, and no HELLO has come yet. */
+    OWNED_BY(links) bool outgoing;        /* This node has dialled. */
+    OWNED_BY(links) bool bulk;            /* The link carries only pieces of snapshots. */
+    OWNED_BY(links) bool agreed;          /* Both sides have sent HELLO, and accepted the other's. */
+    OWNED_BY(links) raft_index committed; /* The last committed entry that the peer's HELLO named, or 0. */
+    OWNED_BY(links) bool mark_received;   /* The byte that begins an incoming connection has come. */
+    OWNED_BY(shared) bool mark_sent; /* This node has sent its first HELLO, with that byte if it has dialled. */
+    OWNED_BY(shared) bool closing;
 };
 
 /* The open links (link.h).
@@ -28,7 +30,7 @@ struct link {
  */
 struct link_table {
     struct link *first;
-    struct raft_run *runs; /* Scratch space for the terms of the message that is being received. */
+    OWNED_BY(links) struct raft_run *runs; /* Scratch space for the terms of the message that is being received. */
     size_t runs_capacity;
 };
 

@@ -5,31 +5,17 @@
  */
 #include "replica/links/formation_steps.h"
 
+#include "base/check.h"
 #include "base/trace.h"
+#include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
+#include "replica/log/startup.h"
 #include "replica/members/members.h"
 #include "replica/replica_private.h"
-#include "replica/shared/configurations.h"
 #include "replica/shared/formation.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/say_hello.h"
 #include "replica/snapshot/policy.h"
-
-static void pin(struct replica *replica)
-{
-    for (size_t i = 0; i < replica->identity.members_count; i++) {
-        if (replica->peers.list[i].member.incarnation == 0)
-            return;
-        replica->identity.members[i].incarnation = replica->peers.list[i].member.incarnation;
-    }
-    buffer_clear(&replica->formation.set);
-    formation_pack_set(replica->identity.members, replica->identity.members_count, &replica->formation.set);
-    replica->identity.cluster_id = formation_cluster_id(buffer_slice(&replica->formation.set));
-    replica->identity.formation = FORMATION_PINNED;
-    LOG(LOG_INFO, "formation", "all %zu members are known: they form cluster %016llx",
-        replica->identity.members_count, (unsigned long long)replica->identity.cluster_id);
-    log_submit_identity(replica, false);
-}
 
 static bool all_pinned(const struct replica *replica)
 {
@@ -56,7 +42,7 @@ void formation_progress(struct replica *replica)
     if (replica->log.identity_saving || replica->log.formation_writing)
         return;
     if (replica->identity.formation == FORMATION_NEW) {
-        pin(replica);
+        log_pin_founders(replica, &replica->formation.set);
         return; /* continues when the identity is durable */
     }
     if (!replica->formation.told_pinned) {
@@ -78,22 +64,9 @@ void replica_begin_raft(struct replica *replica)
     const raft_index formed_at = replica->identity.joined || replica->log.last_index < replica->formation.formed_at
                                      ? 0
                                      : replica->formation.formed_at;
-    raft_index committed = replica->log.committed_at;
-    if (replica->core.raft == NULL) {
-        replica->core.raft = raft_new(&replica->core.options);
-        raft_restore_vote(replica->core.raft, replica->formation.formed_in, 0);
-        if (formed_at > 1)
-            raft_restore_base(replica->core.raft, formed_at - 1, replica->formation.formed_in - 1);
-        raft_restore_entries(replica->core.raft, formed_at, formed_at, replica->formation.formed_in);
-        replica->log.persisted_index = formed_at;
-    }
-    members_restore_raft(replica);
     snapshot_policy_core_started(replica);
-    committed = committed > replica->applier.applied ? committed : replica->applier.applied;
-    raft_start(replica->core.raft, replica->now.boot_ms, committed > formed_at ? committed : formed_at,
-               &replica->core.effects);
     members_heard_leader(replica);
-    log_take_effects(replica, &replica->core.effects.write, NULL);
+    core_start(replica, formed_at);
     if (members_now(replica) != NULL)
         members_sync(replica);
     /* Links that agreed while the cluster formed count from now on. */
@@ -103,4 +76,67 @@ void replica_begin_raft(struct replica *replica)
             peer->hello.formation >= FORMATION_PINNED)
             peer->contact.out = link;
     }
+}
+
+/* The log's first entry is of the cluster that this node is of. */
+static bool has_own_formation(const struct replica *replica, struct storage *storage)
+{
+    struct buffer bytes = {0};
+    struct entry entry;
+    raft_index got = 0;
+    bool own = storage_read(storage, replica->formation.formed_at, replica->formation.formed_at, 1, &bytes, &got) ==
+                   STATUS_OK &&
+               entry_peek(buffer_slice(&bytes), &entry) == STATUS_OK && entry.kind == ENTRY_CONFIGURATION &&
+               formation_cluster_id(entry.payload) == replica->identity.cluster_id;
+    buffer_close(&bytes);
+    return own;
+}
+
+/* Whether the files on disk are this node's. Compares the formation entry (if the log still has it), the snapshot's
+ * cluster, and, before the cluster has formed, the snapshot that was restored. */
+static bool is_own_state(const struct replica *replica, struct storage *storage,
+                         const struct replica_recovered *recovered)
+{
+    const struct message_snapshot *file = &recovered->file;
+    const bool in_cluster = recovered->configuration.size > 0;
+    if (in_cluster && recovered->cluster_id != replica->identity.cluster_id)
+        return false;
+    if (replica->identity.formation != FORMATION_FORMED && !in_cluster &&
+        replica->identity.restored != (file->index != 0 ? formation_restored(file->hash) : 0))
+        return false;
+    return replica->formation.formed_at == 0 || replica->formation.formed_at <= storage_base(storage).index ||
+           replica->formation.formed_at > replica->log.last_index || has_own_formation(replica, storage);
+}
+
+void formation_init(struct replica *replica, struct storage *storage, const struct replica_recovered *recovered)
+{
+    struct cluster_formation *formation = &replica->formation;
+    const struct identity *identity = &replica->identity;
+    const bool in_cluster = recovered->configuration.size > 0;
+    if (identity->cluster_id != 0 && !identity->joined)
+        formation_pack_set(identity->members, identity->members_count, &formation->set);
+    if (storage == NULL) {
+        formation->set_differs = in_cluster && recovered->cluster_id != identity->cluster_id;
+        return;
+    }
+    const bool before = !in_cluster && !recovered->headless; /* the snapshot, if any, is older than the cluster */
+    formation->formed_at = before ? recovered->file.index + 1 : storage_base(storage).index == 0 ? 1 : 0;
+    formation->restored_at = before ? recovered->file.index : 0;
+    formation->formed_in = storage_last_term(storage) + 1;
+    formation->set_differs = !is_own_state(replica, storage, recovered);
+}
+
+void formation_skip(struct replica *replica)
+{
+    replica->formation.told_pinned = replica->formation.told_formed = true;
+}
+
+void formation_free(struct replica *replica)
+{
+    buffer_close(&replica->formation.set);
+}
+
+void formation_check_invariants(const struct replica *replica)
+{
+    CHECK(replica->formation.told_pinned || !replica->formation.told_formed);
 }

@@ -11,4 +11,11 @@ void formation_progress(struct replica *replica);
 /* Starts the core: the formation entry is on the disk. */
 void replica_begin_raft(struct replica *replica);
 
+/* Call it after log_writer_init. `storage` is NULL if the log is damaged. */
+void formation_init(struct replica *replica, struct storage *storage, const struct replica_recovered *recovered);
+/* The cluster formed in an earlier boot, so there is no step to announce. */
+void formation_skip(struct replica *replica);
+void formation_free(struct replica *replica);
+void formation_check_invariants(const struct replica *replica);
+
 #endif

@@ -14,15 +14,19 @@
 #include "base/trace.h"
 #include "replica/links/formation_steps.h"
 #include "replica/log/core_step.h"
+#include "replica/log/log_writes.h"
+#include "replica/log/skip.h"
 #include "replica/members/members.h"
 #include "replica/replica_private.h"
 #include "replica/requests/forward.h"
 #include "replica/shared/clock.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
+#include "replica/shared/request_table.h"
 #include "replica/shared/say_hello.h"
 #include "replica/shared/sending.h"
 #include "replica/snapshot/send.h"
+#include "replica/state/digest_agreement.h"
 #include "script/module/bundle.h"
 #include "wire/pack.h"
 
@@ -36,13 +40,12 @@ static bool refuse(struct replica *replica, struct link *link, const char *why, 
     struct message message = {.type = MESSAGE_GOODBYE, .goodbye = {.text = slice_text(why), .end = end}};
     if (why == removed_text)
         message.goodbye.removed = members_committed(replica)->id;
-    (void)link_send_frame(replica, link, &message, NULL, 0, false);
+    link_send_goodbye(replica, link, &message);
     struct peer *peer = replica_peer(replica, link->peer);
     if (peer != NULL && strcmp(peer->contact.complaint, why) != 0) {
         snprintf(peer->contact.complaint, sizeof peer->contact.complaint, "%s", why);
         LOG(LOG_WARN, "link", "refused node %llu: %s", (unsigned long long)link->peer, why);
     }
-    link->closing = true;
     return false;
 }
 
@@ -232,11 +235,11 @@ static void link_agreed(struct replica *replica, struct link *link, struct peer 
         (replica->core.raft == NULL && replica->repair.log == NULL) || peer->hello.formation < FORMATION_PINNED)
         return;
     peer->contact.out = link;
-    peer->digests.unsaid_since = replica->now.boot_ms;
+    digest_peer_linked(replica, peer);
     LOG(LOG_DEBUG, "link", "linked to node %llu", (unsigned long long)peer->member.id);
     struct raft_event event = {.type = RAFT_EVENT_PEER_UP, .peer = {.peer = peer->member.id}};
     replica_step(replica, &event);
-    replica->requests.route_again = true;
+    requests_retry_waiting(replica);
 }
 
 static void hear_log(struct replica *replica, const struct message_hello *hello)
@@ -256,8 +259,7 @@ static void replace_older(struct replica *replica, const struct link *link)
             older->bulk != link->bulk)
             continue;
         older->agreed = false;
-        older->closing = true;
-        replica->env.close(replica->env.context, older);
+        link_close(replica, older);
         if (!link->bulk)
             request_link_lost(replica, link->peer, false);
     }
@@ -268,12 +270,9 @@ static void replace_older(struct replica *replica, const struct link *link)
 static void hear_life(struct replica *replica, const struct link *link, const struct message_hello *hello,
                       struct peer *peer)
 {
-    const struct life life = lives_last(&hello->lives);
     if (link->outgoing && lives_lack(&hello->lives, peer->directory.life))
         replace_older(replica, link);
-    peer->directory.life_answers =
-        link->outgoing || (peer->directory.life_answers && life.number == peer->directory.life.number);
-    peer->directory.life = life;
+    members_heard_boot(peer, lives_last(&hello->lives), link->outgoing);
 }
 
 /* Whether the sender wants to form a cluster with a new directory, although its id already has a directory in a
@@ -311,7 +310,7 @@ static uint64_t hash_saved(const struct replica *replica, unsigned way)
  * does a node that it began. A node that began later adopts the code hash of such a node. */
 static void agree_on_files(struct replica *replica, const struct message_hello *hello)
 {
-    struct identity *identity = &replica->identity;
+    const struct identity *identity = &replica->identity;
     if (identity->formation != FORMATION_NEW || identity->restored != 0 ||
         replica->initial_code.bundles.size == 0 || hello->line_hash != identity->line_hash ||
         hello->code_hash == identity->code_hash)
@@ -319,7 +318,7 @@ static void agree_on_files(struct replica *replica, const struct message_hello *
     for (unsigned way = 1; way < BUNDLE_WAYS; way++) {
         if (hash_saved(replica, way) != hello->code_hash)
             continue;
-        identity->code_hash = hello->code_hash;
+        log_adopt_code_hash(replica, hello->code_hash);
         return;
     }
 }
@@ -338,8 +337,11 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
         return false;
     /* It may come late, when the node has started again: then its new life may have accepted what was forwarded. */
     const bool of_older_life = peer != NULL && lives_lack(&hello->lives, peer->directory.life);
-    if (hello->ended && !of_older_life && !first && !link->outgoing && !link->bulk)
+    if (hello->ended && !of_older_life && !first && !link->outgoing && !link->bulk) {
+        if (peer != NULL)
+            peer->hello.ending = true;
         request_peer_ended(replica, link->peer);
+    }
     link->peer = hello->from;
     char text[REASON_BYTES];
     const char *why = object_to(replica, hello, peer, text);
@@ -363,15 +365,13 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
     if (is_contradicted(replica, hello))
         return refuse_contradicted(replica, link, hello);
     if (replica->identity.formation == FORMATION_NEW)
-        peer->member.incarnation = hello->incarnation;
+        members_identify_founder(peer, hello->incarnation);
     hear_life(replica, link, hello, peer);
     peer->hello.heard = true;
     peer->contact.heard_at = replica->now.boot_ms;
     clock_heard(replica, hello->from, hello->wall_ms);
-    /* A node may apply an entry before its own disk has it. After a crash, only the logs of the others tell of that entry. */
-    raft_index *applied = &replica->skips.may_have_applied;
-    if (peer->hello.fingerprint == 0 && *applied > 0 && hello->last_index > *applied)
-        *applied = hello->last_index;
+    if (peer->hello.fingerprint == 0)
+        skip_heard_peer_log(replica, hello->last_index);
     peer->hello.fingerprint = hello->build;
     peer->hello.runtime = hello->runtime;
     peer->hello.runtime_newest = hello->runtime_newest;

@@ -9,22 +9,22 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/memory.h"
 #include "base/trace.h"
+#include "replica/disk_space/disk_space.h"
 #include "replica/links/hello.h"
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
-#include "replica/disk_space/disk_space.h"
 #include "replica/members/members.h"
+#include "replica/reads/reads.h"
 #include "replica/repair/repair.h"
 #include "replica/replica_private.h"
-#include "replica/requests/follower_read.h"
 #include "replica/requests/forward.h"
 #include "replica/requests/order.h"
 #include "replica/shared/clock.h"
 #include "replica/shared/configurations.h"
 #include "replica/shared/peers.h"
-#include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "replica/shared/say_hello.h"
 #include "replica/snapshot/receive.h"
@@ -110,22 +110,6 @@ static bool check_records(struct replica *replica, const struct message *message
     return expected == append->last_index + 1;
 }
 
-/* Notes up to which committed entry this follower's log is the leader's: it keeps those under every later leader
- * (hello.c). */
-static void note_held(const struct replica *replica, struct peer *peer, const struct raft_message *message)
-{
-    if (message->type != RAFT_APPEND_RESPONSE || !message->append_response.success || !replica_leads(replica) ||
-        message->term != replica->core.effects.term)
-        return;
-    const raft_index match = message->append_response.match_index;
-    const raft_index commit = replica->core.effects.commit_index;
-    const raft_index held = match < commit ? match : commit;
-    if (held <= peer->directory.held)
-        return;
-    peer->directory.held = held;
-    peer->directory.held_term = raft_term_at(replica->core.raft, held);
-}
-
 /* One absurd message must not use up the terms: beyond half of them they rise by as much as elections can make them
  * rise. */
 static bool is_term_near(const struct replica *replica, raft_term term)
@@ -157,9 +141,7 @@ static bool take_raft(struct replica *replica, struct link *link, const struct m
     event.message.message = &message->raft;
     event.message.runs = replica->links.runs;
     event.message.configurations = replica->configurations.incoming;
-    replica->core.incoming = message;
-    replica_step(replica, &event);
-    replica->core.incoming = NULL;
+    core_receive(replica, &event, message);
     if (replica->core.effects.contradicted != 0) {
         link_end_contradicted(replica, link->peer, replica->core.effects.contradicted);
         return false;
@@ -169,7 +151,7 @@ static bool take_raft(struct replica *replica, struct link *link, const struct m
     struct peer *peer = replica_peer(replica, link->peer);
     if (peer != NULL) {
         peer->contact.heard_at = replica->now.boot_ms;
-        note_held(replica, peer, &message->raft);
+        members_note_held(replica, peer, &message->raft);
         if (message->raft.type == RAFT_APPEND_ENTRIES)
             members_heard_commit(replica, message->raft.append_entries.leader_commit);
         digest_heard(replica, peer, message);
@@ -310,13 +292,13 @@ static bool take_message(struct replica *replica, struct link *link, const struc
 size_t link_receive(struct replica *replica, struct link *link, struct slice bytes, struct replica_time now,
                     size_t *need, bool *alive)
 {
-    replica->now = now;
+    clock_advance(replica, now);
     size_t used = 0;
     *need = 0;
     *alive = !link->closing;
-    if (!link->outgoing && !link->marked && bytes.size > 0) {
+    if (!link->outgoing && !link->mark_received && bytes.size > 0) {
         *alive = bytes.data[0] == MESSAGE_MARK;
-        link->marked = true;
+        link->mark_received = true;
         used = 1;
     }
     while (*alive && used < bytes.size) {
@@ -340,7 +322,7 @@ size_t link_receive(struct replica *replica, struct link *link, struct slice byt
 
 struct link *link_opened(struct replica *replica, node_id peer, bool bulk, void *context, struct replica_time now)
 {
-    replica->now = now;
+    clock_advance(replica, now);
     struct link *link = mem_zalloc(1, sizeof *link);
     link->context = context;
     link->peer = peer;
@@ -362,7 +344,7 @@ static void forget_unpinned(struct replica *replica, node_id id)
     for (const struct link *link = replica->links.first; link != NULL; link = link->next)
         if (link->peer == id && link->agreed)
             return;
-    peer->member.incarnation = 0;
+    members_identify_founder(peer, 0);
     peer->hello.formation = FORMATION_NEW;
     peer->hello.set_hash = 0;
 }
@@ -378,7 +360,7 @@ static bool is_heard(const struct replica *replica, node_id id)
 
 void link_closed(struct replica *replica, struct link *link, struct replica_time now)
 {
-    replica->now = now;
+    clock_advance(replica, now);
     struct link **at = &replica->links.first;
     while (*at != link)
         at = &(*at)->next;
@@ -401,9 +383,19 @@ void link_closed(struct replica *replica, struct link *link, struct replica_time
 
 void link_free_all(struct replica *replica)
 {
+    mem_free(replica->links.runs);
     while (replica->links.first != NULL) {
         struct link *next = replica->links.first->next;
         mem_free(replica->links.first);
         replica->links.first = next;
+    }
+}
+
+void link_check_invariants(const struct replica *replica)
+{
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
+        const struct link *out = peer->contact.out;
+        CHECK(out == NULL || (out->outgoing && out->agreed && !out->bulk && out->peer == peer->member.id));
     }
 }

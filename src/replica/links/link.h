@@ -8,4 +8,6 @@
 /* Frees all links, without a word to the other ends. */
 void link_free_all(struct replica *replica);
 
+void link_check_invariants(const struct replica *replica);
+
 #endif

@@ -4,6 +4,7 @@
 
 #include "replica/replica.h"
 #include "replica/shared/log_cache.h"
+#include "replica/shared/owner.h"
 
 enum {
     READ_BYTES_MAX = 1024 * 1024, /* The most bytes of entries that one job reads from the disk. */
@@ -12,7 +13,7 @@ enum {
 
 /* A list of the core's messages. */
 struct outbox {
-    struct raft_message *list;
+    OWNED_BY(log) struct raft_message *list;
     size_t count, capacity;
 };
 
@@ -27,7 +28,7 @@ struct outbox {
  * Invariant, at the end of a turn: no message in `held` waits for a write that is durable already.
  */
 struct raft_core {
-    struct raft *raft; /* NULL while the cluster forms, or while the log is damaged. */
+    OWNED_BY(log) struct raft *raft; /* NULL while the cluster forms, or while the log is damaged. */
     struct raft_options options;
     struct raft_effects effects;
     void (*on_effects)(struct replica *replica); /* Passes the effects of each step to the folders above. */
@@ -68,10 +69,10 @@ struct log_writer {
     uint64_t persisted;         /* The core's number of the last durable write. */
     raft_index persisted_index; /* The last entry that can be read from the disk. */
 
-    struct log_job *write_out;  /* The write in flight, or NULL. */
-    struct log_job *write_next; /* The offered write, which the thread may have begun, or NULL. */
-    struct log_job *queue_first;
-    struct log_job *queue_last;
+    OWNED_BY(log) struct log_job *write_out;  /* The write in flight, or NULL. */
+    OWNED_BY(log) struct log_job *write_next; /* The offered write, which the thread may have begun, or NULL. */
+    OWNED_BY(log) struct log_job *queue_first;
+    OWNED_BY(log) struct log_job *queue_last;
     uint64_t write_since; /* The boot_ms at which `write_out` began. */
     bool hang_reported;   /* `write_out` has taken longer than an election timeout, and that was logged. */
     size_t backlog_bytes; /* The size of all records that are not durable yet. */
@@ -121,7 +122,7 @@ struct proposal {
  * Invariant: the payloads fill `bytes` in order and without gaps, and `kinds` has a bit for exactly the kinds in `list`.
  */
 struct proposal_batch {
-    struct proposal *list;
+    OWNED_BY(log) struct proposal *list;
     size_t count, capacity;
     uint32_t kinds;
     struct buffer bytes;
@@ -154,7 +155,7 @@ struct skip {
  * Invariant: `list` is sorted by `at`, and the log has each of its entries.
  */
 struct skip_list {
-    struct skip *list;
+    OWNED_BY(log) struct skip *list;
     size_t count, capacity;
     bool job_out; /* A SKIP job is at the machine. */
     bool asked;   /* An operator's request waits until all linked members have said whether they are parked. */

@@ -9,12 +9,16 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/memory_budget.h"
+#include "base/trace.h"
 #include "replica/log/notes.h"
 #include "replica/log/proposals.h"
 #include "replica/replica_private.h"
 #include "replica/shared/clock.h"
 #include "replica/shared/configurations.h"
+#include "replica/shared/formation.h"
 #include "replica/shared/job_memory.h"
+#include "replica/shared/log_cache.h"
 #include "replica/shared/recorder.h"
 
 void log_submit(struct replica *replica, struct log_job *job)
@@ -283,6 +287,11 @@ void log_written(struct replica *replica, const struct log_job *job)
     for (const struct log_job *next = replica->log.queue_first; next != NULL; next = next->next)
         if (next->write.cut_from != 0 && replica->log.persisted_index >= next->write.cut_from)
             replica->log.persisted_index = next->write.cut_from - 1; /* the entries there will be replaced */
+    if (replica->identity.joined && !replica->identity.begun && replica->log.persisted_index > 0 &&
+        !replica->log.identity_saving) {
+        replica->identity.begun = true;
+        log_submit_identity(replica, false);
+    }
 }
 
 void log_write_refused(struct replica *replica, struct log_job *job)
@@ -308,4 +317,94 @@ bool log_find_chain(const struct replica *replica, raft_index index, raft_term t
 {
     return index > 0 && index <= replica->log.last_index && raft_term_at(replica->core.raft, index) == term &&
            chains_find(&replica->log.chains, index, chain);
+}
+
+/* --- changes of the identity --- */
+
+void log_pin_founders(struct replica *replica, struct buffer *set)
+{
+    for (size_t i = 0; i < replica->identity.members_count; i++) {
+        if (replica->peers.list[i].member.incarnation == 0)
+            return;
+        replica->identity.members[i].incarnation = replica->peers.list[i].member.incarnation;
+    }
+    buffer_clear(set);
+    formation_pack_set(replica->identity.members, replica->identity.members_count, set);
+    replica->identity.cluster_id = formation_cluster_id(buffer_slice(set));
+    replica->identity.formation = FORMATION_PINNED;
+    LOG(LOG_INFO, "formation", "all %zu members are known: they form cluster %016llx",
+        replica->identity.members_count, (unsigned long long)replica->identity.cluster_id);
+    log_submit_identity(replica, false);
+}
+
+void log_save_formed(struct replica *replica)
+{
+    replica->log.formation_writing = false;
+    replica->identity.formation = FORMATION_FORMED;
+    log_submit_identity(replica, false);
+}
+
+void log_adopt_code_hash(struct replica *replica, uint64_t code_hash)
+{
+    replica->identity.code_hash = code_hash;
+}
+
+void log_save_lease(struct replica *replica, uint64_t lease_ms)
+{
+    replica->identity.lease_ms = lease_ms;
+    log_submit_identity(replica, false);
+}
+
+void log_note_lost_tail(struct replica *replica, struct identity_owed tail)
+{
+    if (identity_owed_before(replica->identity.owed, tail))
+        replica->identity.owed = tail;
+}
+
+void log_tail_recovered(struct replica *replica)
+{
+    replica->identity.owed = (struct identity_owed){0};
+    /* The node may have applied those entries before the damage. */
+    replica->notes.last_token_at_start = replica->notes.last_token;
+    log_submit_identity(replica, false);
+}
+
+/* --- the part as a whole --- */
+
+void log_job_returned(struct replica *replica, const struct log_job *job)
+{
+    replica->log.jobs--;
+    if (job->type == LOG_JOB_MARK)
+        replica->log.marking = false;
+    if (job->type == LOG_JOB_IDENTITY)
+        replica->log.identity_saving--;
+}
+
+void log_writer_init(struct replica *replica, const struct replica_options *options, struct storage *storage)
+{
+    struct log_writer *log = &replica->log;
+    replica->identity = options->identity;
+    log->cache.bytes_max = options->cache_bytes > 0 ? options->cache_bytes : memory_share(MEMORY_LOG);
+    if (storage == NULL)
+        return;
+    log->last_index = log->persisted_index = storage_last_index(storage);
+    log->last_chain = storage_last_chain(storage);
+    log->chains = storage_take_chains(storage);
+}
+
+void log_writer_free(struct replica *replica)
+{
+    while (replica->log.queue_first != NULL)
+        log_job_free(queue_pop(replica));
+    cache_close(&replica->log.cache);
+    chains_close(&replica->log.chains);
+}
+
+void log_writer_check_invariants(const struct replica *replica)
+{
+    const struct log_writer *log = &replica->log;
+    CHECK(log->persisted_index <= log->last_index && cache_last(&log->cache) <= log->last_index);
+    CHECK(log->write_next == NULL || log->write_out != NULL);
+    CHECK((log->queue_first == NULL) == (log->queue_last == NULL));
+    CHECK(log->identity_saving + log->marking <= log->jobs);
 }

@@ -28,4 +28,23 @@ bool log_find_chain(const struct replica *replica, raft_index index, raft_term t
 void log_write_refused(struct replica *replica, struct log_job *job);
 bool log_is_stuck(const struct replica *replica);
 
+/* Once all founding members are known, fixes them and the cluster's id in the identity. `set` gets the packed members. */
+void log_pin_founders(struct replica *replica, struct buffer *set);
+/* Notes in the identity that the cluster's first entry is durable. */
+void log_save_formed(struct replica *replica);
+/* Takes over a founding member's hash of the same modules. The next write of the identity saves it. */
+void log_adopt_code_hash(struct replica *replica, uint64_t code_hash);
+/* Notes in the identity for how long a read lease of this node may last. */
+void log_save_lease(struct replica *replica, uint64_t lease_ms);
+/* Notes that a repair drops entries up to `tail`, unless a longer tail is lost already. The caller saves the identity. */
+void log_note_lost_tail(struct replica *replica, struct identity_owed tail);
+/* A leader has sent all that the log may have lost. */
+void log_tail_recovered(struct replica *replica);
+/* Call it first for every job that comes back from the log thread. */
+void log_job_returned(struct replica *replica, const struct log_job *job);
+/* `storage` is NULL if the log is damaged. */
+void log_writer_init(struct replica *replica, const struct replica_options *options, struct storage *storage);
+void log_writer_free(struct replica *replica);
+void log_writer_check_invariants(const struct replica *replica);
+
 #endif

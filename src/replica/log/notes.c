@@ -66,9 +66,9 @@ void log_restore_notes(struct replica *replica, struct storage *storage)
     raft_index base = storage_base(storage).index;
     raft_index next =
         storage_next_notable(storage, replica->applier.applied > base ? replica->applier.applied + 1 : base + 1);
+    replica->skips.may_have_applied = replica->log.last_index;
     replica->notes.last_token = storage_last_token(storage);
     replica->notes.last_token_at_start = replica->notes.last_token;
-    replica->access_control.tokens_unseen = replica->identity.joined && replica->log.last_index == 0;
     while (next != 0) {
         raft_index got = 0;
         struct entry entry;
@@ -86,4 +86,18 @@ void log_restore_notes(struct replica *replica, struct storage *storage)
         next = storage_next_notable(storage, got + 1);
     }
     buffer_close(&bytes);
+}
+
+void log_notes_free(struct replica *replica)
+{
+    mem_free(replica->skips.list);
+}
+
+void log_notes_check_invariants(const struct replica *replica)
+{
+    const struct skip_list *skips = &replica->skips;
+    CHECK(replica->notes.last_token_at_start <= replica->notes.last_token);
+    for (size_t i = 0; i < skips->count; i++)
+        CHECK(skips->list[i].at <= replica->log.last_index &&
+              (i == 0 || skips->list[i - 1].at < skips->list[i].at));
 }

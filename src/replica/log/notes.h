@@ -21,4 +21,7 @@ bool skip_read(struct slice payload, raft_index *index, uint64_t *part);
 /* Call it when the log is cut, so that it ends with the entry `last`. */
 void log_cut_notes(struct replica *replica, raft_index last);
 
+void log_notes_free(struct replica *replica);
+void log_notes_check_invariants(const struct replica *replica);
+
 #endif

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "replica/replica_private.h"
 #include "replica/shared/clock.h"
+#include "replica/shared/log_cache.h"
 #include "replica/shared/request_table.h"
 #include "wire/pack.h"
 
@@ -83,4 +84,31 @@ void requests_encode_batch(struct replica *replica, const struct raft_write *wri
             request_has_entry(replica, request, entry.index, entry.term);
     }
     cache_end(&replica->log.cache, chunk);
+}
+
+void proposals_clear(struct replica *replica)
+{
+    replica->proposals.count = 0;
+    replica->proposals.kinds = 0;
+    buffer_clear(&replica->proposals.bytes);
+}
+
+void proposals_free(struct replica *replica)
+{
+    mem_free(replica->proposals.list);
+    buffer_close(&replica->proposals.bytes);
+}
+
+void proposals_check_invariants(const struct replica *replica)
+{
+    const struct proposal_batch *batch = &replica->proposals;
+    size_t end = 0;
+    uint32_t kinds = 0;
+    for (size_t i = 0; i < batch->count; i++) {
+        CHECK_EQ(batch->list[i].offset, end);
+        end += batch->list[i].size;
+        kinds |= 1U << batch->list[i].kind;
+    }
+    CHECK_EQ(batch->bytes.size, end);
+    CHECK_EQ(batch->kinds, kinds);
 }

@@ -20,4 +20,12 @@ void requests_propose_own(struct replica *replica, uint8_t kind, struct slice pa
 /* The core has given the proposals their place in the log: makes their records, once and for all. */
 void requests_encode_batch(struct replica *replica, const struct raft_write *write);
 
+/* Returns true if the leader may propose a step of a migration, and counts it. Only a simulation ever says no. */
+bool steering_take_step(struct replica *replica);
+
+/* Empties the batch, after the core has accepted or refused it. */
+void proposals_clear(struct replica *replica);
+void proposals_free(struct replica *replica);
+void proposals_check_invariants(const struct replica *replica);
+
 #endif

@@ -2,11 +2,12 @@
 #include "replica/log/send_entries.h"
 
 #include "base/memory.h"
+#include "replica/disk_space/disk_space.h"
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
-#include "replica/disk_space/disk_space.h"
 #include "replica/replica_private.h"
 #include "replica/shared/digests.h"
+#include "replica/shared/log_cache.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/sending.h"
@@ -149,4 +150,38 @@ void log_send_wanted(struct replica *replica)
         if (replica_leads(replica) && replica->core.effects.term == wanted.term)
             log_send_append(replica, &wanted);
     }
+}
+
+static void send_message(struct replica *replica, struct raft_message *raft, outbox_offer_fn *offer)
+{
+    if (raft->type == RAFT_APPEND_ENTRIES) {
+        log_send_append(replica, raft);
+        return;
+    }
+    struct message message = {.type = MESSAGE_RAFT, .raft = *raft};
+    if (raft->type == RAFT_INSTALL_SNAPSHOT && !offer(replica, &message))
+        return;
+    (void)log_send_raft(replica, &message, NULL, 0);
+}
+
+void outbox_drain(struct replica *replica, outbox_offer_fn *offer)
+{
+    struct outbox *outbox = &replica->core.outbox;
+    struct outbox *held = &replica->core.held;
+    size_t kept = 0;
+    for (size_t i = 0; i < held->count; i++) {
+        if (held->list[i].after_write <= replica->log.persisted)
+            outbox_add(outbox, &held->list[i]);
+        else
+            held->list[kept++] = held->list[i];
+    }
+    held->count = kept;
+    for (size_t i = 0; i < outbox->count; i++) {
+        struct raft_message message = outbox->list[i];
+        if (message.after_write > replica->log.persisted)
+            outbox_add(held, &message);
+        else
+            send_message(replica, &message, offer);
+    }
+    outbox->count = 0;
 }

@@ -16,4 +16,10 @@ void log_send_read(struct replica *replica, struct log_job *job);
 /* Sends what could not go before, because a link was full or a write was not done. */
 void log_send_wanted(struct replica *replica);
 
+/* Adds the snapshot to an InstallSnapshot. Returns false if the message is not to be sent. */
+typedef bool outbox_offer_fn(struct replica *replica, struct message *message);
+
+/* Sends the messages whose writes are durable. Sending entries steps the core, so the outbox may grow meanwhile. */
+void outbox_drain(struct replica *replica, outbox_offer_fn *offer);
+
 #endif

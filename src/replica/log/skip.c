@@ -27,6 +27,7 @@
 #include "replica/log/notes.h"
 #include "replica/log/proposals.h"
 #include "replica/replica_private.h"
+#include "replica/shared/gate.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
@@ -128,7 +129,8 @@ void skip_turn(struct replica *replica)
     forget_more_memory(replica);
     announce_starvation(replica);
     skip_unattended(replica);
-    replica->requests.route_again |= replica->skips.asked;
+    if (replica->skips.asked)
+        requests_retry_waiting(replica);
     while (gone < replica->skips.count && replica->skips.list[gone].at <= replica->applier.applied)
         gone++;
     for (size_t i = gone; i < replica->skips.count; i++)
@@ -173,7 +175,7 @@ void skip_told(struct replica *replica)
     replica->skips.job_out = false;
     if (!replica_campaign_again(replica))
         return;
-    replica->requests.route_again = true;
+    requests_retry_waiting(replica);
     LOG(LOG_WARN, "replica", "this node applies entries again, after entry %llu",
         (unsigned long long)replica->applier.applied);
 }
@@ -298,4 +300,10 @@ void skip_serve(struct replica *replica, struct pending *request)
     pack_skip_entry(replica, &payload);
     requests_propose_host(replica, request, buffer_slice(&payload));
     buffer_close(&payload);
+}
+
+void skip_heard_peer_log(struct replica *replica, raft_index last_index)
+{
+    if (replica->skips.may_have_applied > 0 && last_index > replica->skips.may_have_applied)
+        replica->skips.may_have_applied = last_index;
 }

@@ -17,11 +17,12 @@
 
 #include "replica/disk_space/disk_space.h"
 #include "replica/log/core_step.h"
+#include "replica/log/send_entries.h"
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
-#include "replica/snapshot/outbox.h"
+#include "replica/snapshot/send.h"
 #include "wire/pack.h"
 
 static bool read_goal(struct slice args, node_id *to)
@@ -129,7 +130,7 @@ static void step(struct replica *replica, node_id to)
 {
     struct raft_event event = {.type = RAFT_EVENT_TRANSFER, .transfer = {.to = to}};
     replica_step(replica, &event);
-    outbox_drain(replica);
+    outbox_drain(replica, snapshot_send_offer);
 }
 
 static void refuse(struct replica *replica, struct pending *request, node_id to)
@@ -150,9 +151,9 @@ void leadership_transfer_serve(struct replica *replica, struct pending *request)
         end_well(replica, request, to);
     } else if (to != 0 && replica_peer(replica, to) == NULL) {
         fail(replica, request, ERROR_NOT_FOUND, "node %llu is no member of this cluster", to);
-    } else if (leadership_transfer_goes_on(replica)) {
+    } else if (core_is_transferring(replica)) {
         fail(replica, request, ERROR_CONFLICT, "leadership is being handed to node %llu already",
-             leadership_transfer_goal(replica));
+             core_transfer_target(replica));
     } else {
         request->state = REQUEST_TRANSFER;
         request->peer = to;
@@ -161,10 +162,10 @@ void leadership_transfer_serve(struct replica *replica, struct pending *request)
         request = request_of(replica, token);
         if (request == NULL || request->state != REQUEST_TRANSFER)
             return; /* it has ended already */
-        if (replica_leads(replica) && leadership_transfer_goal(replica) == 0)
+        if (replica_leads(replica) && core_transfer_target(replica) == 0)
             refuse(replica, request, to);
         else if (replica_leads(replica))
-            request->peer = leadership_transfer_goal(replica);
+            request->peer = core_transfer_target(replica);
     }
 }
 
@@ -181,7 +182,7 @@ void leadership_transfer_effects(struct replica *replica)
         end_all(replica, ERROR_CONFLICT,
                 "node %llu did not take over within an election time-out: the old leader leads on");
     if (replica->core.effects.transfer != RAFT_TRANSFER_BEGUN)
-        replica->requests.route_again = true; /* what waited for it */
+        requests_retry_waiting(replica); /* what waited for it */
 }
 
 void leadership_transfer_leader_known(struct replica *replica)
@@ -189,7 +190,7 @@ void leadership_transfer_leader_known(struct replica *replica)
     const node_id leader = replica->core.effects.leader;
     for (uint32_t i = 0; i < replica->requests.capacity; i++) {
         struct pending *request = &replica->requests.slots[i];
-        if (request->state != REQUEST_TRANSFER || leadership_transfer_goal(replica) != 0)
+        if (request->state != REQUEST_TRANSFER || core_transfer_target(replica) != 0)
             continue;
         if (request->peer == leader || request->peer == 0)
             end_well(replica, request, leader);
@@ -207,7 +208,7 @@ static bool hands_over(struct replica *replica)
         replica->handover.tried_at_stop = true;
         step(replica, 0);
     }
-    return leadership_transfer_goes_on(replica);
+    return core_is_transferring(replica);
 }
 
 /* Whether requests need this ending node as their leader. Requests that it forwarded to an earlier leader, and running
@@ -229,5 +230,5 @@ void leadership_transfer_end(struct replica *replica)
         return;
     struct raft_event event = {.type = RAFT_EVENT_STEP_DOWN, .step_down = {.why = "the node ends"}};
     replica_step(replica, &event);
-    outbox_drain(replica);
+    outbox_drain(replica, snapshot_send_offer);
 }

@@ -13,6 +13,7 @@
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "replica/shared/say_hello.h"
+#include "replica/shared/sending.h"
 
 enum { STRANGERS_MAX = REPLICA_PEERS_MAX - 3 * RAFT_MEMBERS_MAX, LOOK_MS = 500, ALONE_ELECTIONS = 10 };
 
@@ -27,7 +28,8 @@ static struct peer *add_peer(struct replica *replica, const struct identity_memb
     if (at == REPLICA_PEERS_MAX)
         return NULL;
     replica->peers.count = at < replica->peers.count ? replica->peers.count : at + 1;
-    replica->peers.list[at] = (struct peer){.member = *member, .contact.heard_at = replica->now.boot_ms};
+    const struct peer peer = {.member = *member, .contact.heard_at = replica->now.boot_ms};
+    memcpy(&replica->peers.list[at], &peer, sizeof peer); /* an assignment would write the parts of other owners */
     return &replica->peers.list[at];
 }
 
@@ -37,8 +39,7 @@ static void close_links(struct replica *replica, struct peer *peer)
     for (struct link *link = replica->links.first; link != NULL; link = link->next) {
         if (link->peer != peer->member.id || link->closing)
             continue;
-        link->closing = true;
-        replica->env.close(replica->env.context, link);
+        link_close(replica, link);
     }
 }
 
@@ -145,7 +146,7 @@ static void look_at_peers(struct replica *replica)
         if (has_link(replica, peer->member.id, false))
             close_links(replica, peer);
         else if (!peer->send.dialling)
-            *peer = (struct peer){0};
+            memset(peer, 0, sizeof *peer);
     }
 }
 
@@ -183,7 +184,7 @@ void members_sync(struct replica *replica)
         replica_peer(replica, now->list[m].id)->membership.roles = now->list[m].roles;
     look_at_peers(replica);
     replica->membership.version++;
-    replica->requests.route_again = true;
+    requests_retry_waiting(replica);
     LOG(LOG_INFO, "members", "configuration %llu is in force: %zu members", (unsigned long long)now->id,
         now->count);
 }
@@ -266,6 +267,11 @@ bool members_was_removed(const struct replica *replica, const struct message_hel
 void members_init(struct replica *replica, const char *address)
 {
     snprintf(replica->membership.address, sizeof replica->membership.address, "%s", address);
+    replica->peers.count = replica->identity.members_count;
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        replica->peers.list[i].member = replica->identity.members[i];
+        replica->peers.list[i].membership.dialled = true;
+    }
 }
 
 void members_check_invariants(const struct replica *replica)
@@ -397,4 +403,30 @@ void members_free(struct replica *replica)
 {
     mem_free(replica->membership.moved);
     mem_free(replica->change.goal);
+}
+
+void members_note_held(const struct replica *replica, struct peer *peer, const struct raft_message *message)
+{
+    if (message->type != RAFT_APPEND_RESPONSE || !message->append_response.success || !replica_leads(replica) ||
+        message->term != replica->core.effects.term)
+        return;
+    const raft_index match = message->append_response.match_index;
+    const raft_index commit = replica->core.effects.commit_index;
+    const raft_index held = match < commit ? match : commit;
+    if (held <= peer->directory.held)
+        return;
+    peer->directory.held = held;
+    peer->directory.held_term = raft_term_at(replica->core.raft, held);
+}
+
+void members_identify_founder(struct peer *peer, uint64_t incarnation)
+{
+    peer->member.incarnation = incarnation;
+}
+
+void members_heard_boot(struct peer *peer, struct life boot, bool answered)
+{
+    peer->directory.life_answers =
+        answered || (peer->directory.life_answers && boot.number == peer->directory.life.number);
+    peer->directory.life = boot;
 }

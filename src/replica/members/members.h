@@ -108,4 +108,12 @@ bool joining_refuse(struct replica *replica, struct pending *request);
 /* Once a turn: asks for a change if this node was started with other attributes than the configuration has. */
 void attributes_turn(struct replica *replica);
 
+/* Notes up to which committed entry this follower's log is the leader's: it keeps those under every later leader
+ * (links/hello.c). */
+void members_note_held(const struct replica *replica, struct peer *peer, const struct raft_message *message);
+/* Notes which data directory a founding member has, while the cluster forms. 0: that is unknown again. */
+void members_identify_founder(struct peer *peer, uint64_t incarnation);
+/* Notes the boot that a peer's HELLO names. `answered`: the HELLO came on a link that this node has dialled. */
+void members_heard_boot(struct peer *peer, struct life boot, bool answered);
+
 #endif

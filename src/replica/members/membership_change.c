@@ -234,7 +234,7 @@ static void change(struct replica *replica)
 static void transfer(struct replica *replica)
 {
     struct membership_change *all = &replica->change;
-    if (all->transferring || leadership_transfer_goes_on(replica))
+    if (all->transferring || core_is_transferring(replica))
         return;
     if (all->transfer_to == replica->identity.id) {
         give_back(replica, "that node leads already");

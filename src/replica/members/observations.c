@@ -172,11 +172,9 @@ void observations_turn(struct replica *replica)
     const uint64_t stamp = clock_look(replica);
     const bool pending = replica->change.decision != 0 || members->id > replica->applier.applied;
     const bool review = due <= stamp && !pending;
-    if (due != UINT64_MAX && due > stamp && !pending) {
-        const uint64_t at = now + (due - stamp) + 1;
-        replica->clock.wake_at = at < replica->clock.wake_at ? at : replica->clock.wake_at;
-    }
+    if (due != UINT64_MAX && due > stamp && !pending)
+        clock_wake_by(replica, now + (due - stamp) + 1);
     bring(replica, review);
-    if (all->look_at < replica->clock.wake_at && !pending && due <= stamp)
-        replica->clock.wake_at = all->look_at;
+    if (!pending && due <= stamp)
+        clock_wake_by(replica, all->look_at);
 }

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/trace.h"
+#include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
 #include "replica/members/members.h"
 #include "replica/repair/watch.h"
@@ -123,8 +124,7 @@ static struct log_job *new_job(const struct replica *replica, enum log_job_type 
 static void rewrite(struct replica *replica, struct identity_owed owed)
 {
     struct log_job *job = new_job(replica, LOG_JOB_REWRITE);
-    if (identity_owed_before(replica->identity.owed, owed))
-        replica->identity.owed = owed;
+    log_note_lost_tail(replica, owed);
     job->identity = replica->identity;
     job->first = replica->repair.min_last;
     job->last = replica->repair.bad_snapshot;
@@ -513,8 +513,6 @@ void repair_init(struct replica *replica, const struct replica_options *options)
     repair->bad_snapshot = recovered->spoiled;
     repair->misses_file = recovered->misses_file;
     snprintf(repair->why, sizeof repair->why, "%s", recovered->log_damage);
-    replica->formation.set_differs = in_cluster && recovered->cluster_id != replica->identity.cluster_id;
-    machine_get_status(recovered->machine, &replica->machine);
     /* These configurations only say whom to ask. */
     const struct slice newest = mend_configuration(repair->log, &index);
     members_begin(replica, recovered->configuration_index, buffer_slice(&recovered->configuration));
@@ -542,10 +540,9 @@ void repair_start(struct replica *replica)
 {
     const struct members *now = members_now(replica);
     LOG(LOG_WARN, "log", "%s; this node mends its log, and does not vote until then", replica->repair.why);
-    replica->formation.told_pinned = replica->formation.told_formed = true;
     members_heard_leader(replica);
     if (now != NULL) {
-        replica->core.effects.configuration_id = now->id;
+        core_assume_configuration(replica, now->id);
         members_sync(replica);
     }
     made_progress(replica);

@@ -185,10 +185,7 @@ void repair_watch_turn(struct replica *replica)
 {
     if (replica->identity.owed.term != 0 && !raft_owes(replica->core.raft)) {
         LOG(LOG_INFO, "log", "the log has again all that it may have lost: this node may lead");
-        replica->identity.owed = (struct identity_owed){0};
-        replica->notes.last_token_at_start =
-            replica->notes.last_token; /* it may have applied that before the damage */
-        log_submit_identity(replica, false);
+        log_tail_recovered(replica);
     }
     if (replica_leads(replica))
         replica->repair_server.led = replica->core.effects.term;

@@ -17,6 +17,7 @@
 #include "replica/requests/session_owner.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
+#include "replica/state/apply.h"
 #include "wire/pack.h"
 
 /* A request needs a role in a mount; of an empty mount, in any one; in "*": in all. */
@@ -249,7 +250,7 @@ uint64_t access_turn(struct replica *replica)
     if (replica->access_control.tokens_unseen && trust_in_tokens(replica) == TRUST_ALL)
         replica->access_control.tokens_unseen = false;
     if (expiry->here_ms != 0 && now_ms >= expiry->here_ms)
-        replica->applier.access_version++;
+        apply_token_expired(replica);
     if (expiry->access_version != replica->applier.access_version || replica->machine.now_ms >= expiry->in_log_ms)
         *expiry = (struct token_expiry){.access_version = replica->applier.access_version,
                                         .here_ms = access_next_expiry(replica->applier.access, now_ms),
@@ -523,4 +524,10 @@ bool access_holds(struct replica *replica, struct pending *request)
         *oldest = request_token(replica, request);
     request_wait(replica, request);
     return true;
+}
+
+void access_control_init(struct replica *replica)
+{
+    replica->access_control.tokens_unseen =
+        replica->repair.log == NULL && replica->identity.joined && replica->log.last_index == 0;
 }

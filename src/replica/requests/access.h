@@ -30,4 +30,7 @@ bool access_is_deferred(struct replica *replica, const struct pending *request);
 /* Lets a change wait at the leader if it is undecided or deferred. False: it may go on. */
 bool access_holds(struct replica *replica, struct pending *request);
 
+/* Call it after repair_init. */
+void access_control_init(struct replica *replica);
+
 #endif

@@ -318,11 +318,6 @@ bool replica_takes(struct slice name)
     return admin_request_find(name) != NULL;
 }
 
-static void wake_at(struct replica *replica, uint64_t boot_ms)
-{
-    replica->clock.wake_at = boot_ms < replica->clock.wake_at ? boot_ms : replica->clock.wake_at;
-}
-
 /* When a stamp given here may be that late: clocks are slewed by a tenth at most (clock.c). */
 static uint64_t reaches(const struct replica *replica, uint64_t stamp, uint64_t due)
 {
@@ -338,9 +333,8 @@ static void propose_step(struct replica *replica)
     if (replica->proposals.last[ENTRY_MIGRATE].term == replica->core.effects.term &&
         replica->applier.applied < replica->proposals.last[ENTRY_MIGRATE].index)
         return;
-    if (replica->steering.paced && replica->steering.steps == 0)
+    if (!steering_take_step(replica))
         return;
-    replica->steering.steps -= replica->steering.paced;
     struct buffer payload = {0};
     pack_text(&payload, slice_text(replica->machine.migrating_mount));
     requests_propose_own(replica, ENTRY_MIGRATE, buffer_slice(&payload));
@@ -368,16 +362,16 @@ static void propose_due(struct replica *replica)
     if (stamp >= due)
         requests_propose_own(replica, ENTRY_DUE, slice_make(NULL, 0));
     else
-        wake_at(replica, reaches(replica, stamp, due));
+        clock_wake_by(replica, reaches(replica, stamp, due));
 }
 
 void admin_requests_turn(struct replica *replica)
 {
-    replica->clock.wake_at = access_turn(replica);
+    clock_wake_by(replica, access_turn(replica));
     if (!replica_leads(replica) || replica->machine.parked_at != 0 || replica->shutdown.stopping)
         return;
     if (disk_space_is_full(replica, 0) || disk_space_blocking_voter(replica) != 0) { /* due timers wait for room */
-        wake_at(replica, replica->now.boot_ms + replica->core.options.election_timeout_ms);
+        clock_wake_by(replica, replica->now.boot_ms + replica->core.options.election_timeout_ms);
         return;
     }
     if (replica->machine.migrating || replica->machine.sweeping)

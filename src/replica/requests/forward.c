@@ -12,14 +12,28 @@
 
 #include "base/trace.h"
 #include "replica/disk_space/disk_space.h"
+#include "replica/reads/reads.h"
 #include "replica/replica_private.h"
-#include "replica/requests/follower_read.h"
 #include "replica/requests/names.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/request_table.h"
 #include "replica/shared/sending.h"
-#include "replica/shared/ways.h"
 #include "wire/pack.h"
+
+/* Commands take a new route from now on. order.h holds later ones back until those on the old route are answered. */
+static void change_route(struct replica *replica)
+{
+    replica->route.now++;
+    replica->route.since = replica->now.boot_ms;
+    replica->route.differ = true;
+}
+
+/* A request has come back from the leader, and will be sent again. */
+static void came_back(struct replica *replica, const struct pending *request)
+{
+    if (request->way == replica->route.now)
+        change_route(replica);
+}
 
 /* Whether the request may be sent again, whatever became of the first attempt. */
 static bool may_repeat(const struct pending *request)
@@ -90,7 +104,7 @@ void forward_request(struct replica *replica, struct pending *request, node_id l
 /* Nothing came of this attempt, and there will be another. */
 static void wait_again(struct replica *replica, struct pending *request)
 {
-    ways_came_back(replica, request);
+    came_back(replica, request);
     request->state = REQUEST_WAITING; /* it is nowhere else: request_fail relies on it */
     request_wait(replica, request);
 }
@@ -113,7 +127,7 @@ static void lose(struct replica *replica, struct pending *request, const char *w
     if (may_repeat(request)) {
         request->maybe_executed = request->maybe_executed || !request->is_query;
         request->query_only |= request->looks_query && !request->once;
-        ways_came_back(replica, request);
+        came_back(replica, request);
         request_wait(replica, request);
     } else {
         request_fail(replica, request, ERROR_LOST, why);
@@ -131,7 +145,8 @@ static bool is_answer(const struct message_forwarded *answer)
 
 void request_forwarded(struct replica *replica, struct pending *request, const struct message_forwarded *answer)
 {
-    replica->requests.route_again |= replica->route.differ; /* others may have waited for it */
+    if (replica->route.differ)
+        requests_retry_waiting(replica); /* others may have waited for it */
     if (!is_answer(answer)) {
         LOG(LOG_WARN, "link", "node %llu sent an invalid answer to a request", (unsigned long long)request->peer);
         lose(replica, request, "the leader's answer is invalid; the outcome is unknown");
@@ -143,7 +158,7 @@ void request_forwarded(struct replica *replica, struct pending *request, const s
     }
     if (request->once && !request->is_query && may_end_well(answer)) {
         request->maybe_executed = true;
-        ways_came_back(replica, request);
+        came_back(replica, request);
         request_wait(replica, request);
         return;
     }
@@ -163,14 +178,14 @@ void request_link_new(struct replica *replica, node_id peer)
             lose(replica, request, "");
     }
     read_lost(replica, peer);
-    replica->requests.route_again = true;
+    requests_retry_waiting(replica);
 }
 
 /* Another node leads. The old leader may hang for long while its links stay open, so requests that may be sent twice go
  * to the new one. A node that ends repeats none, and still gets the answers that come. */
 void request_leader_new(struct replica *replica)
 {
-    ways_end(replica);
+    change_route(replica);
     for (uint32_t i = 0;
          i < replica->requests.capacity && replica->requests.count > 0 && !replica->shutdown.stopping; i++) {
         struct pending *request = &replica->requests.slots[i];
@@ -188,7 +203,7 @@ static const char link_broke[] = "the link to the leader broke; the outcome is u
 void request_link_lost(struct replica *replica, node_id peer, bool answers_come)
 {
     if (peer == replica->core.effects.leader)
-        ways_end(replica);
+        change_route(replica);
     for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.count > 0; i++) {
         struct pending *request = &replica->requests.slots[i];
         if (request->state != REQUEST_FORWARDED || request->peer != peer)
@@ -199,7 +214,7 @@ void request_link_lost(struct replica *replica, node_id peer, bool answers_come)
             request->doubtful_until = replica->now.boot_ms + replica->core.options.heartbeat_ms;
     }
     read_lost(replica, peer);
-    replica->requests.route_again = true;
+    requests_retry_waiting(replica);
 }
 
 void forward_doubt(const struct replica *replica, struct pending *request)
@@ -221,9 +236,6 @@ bool forward_gives_up(struct replica *replica, struct pending *request)
  * taken, unless its answer went out on an older link, or was dropped because its client had stopped waiting. */
 void request_peer_ended(struct replica *replica, node_id id)
 {
-    struct peer *peer = replica_peer(replica, id);
-    if (peer != NULL)
-        peer->hello.ending = true;
     for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.count > 0; i++) {
         struct pending *request = &replica->requests.slots[i];
         if (request->state != REQUEST_FORWARDED || request->peer != id || request->deadline <= replica->now.boot_ms)
@@ -233,7 +245,7 @@ void request_peer_ended(struct replica *replica, node_id id)
         else
             wait_again(replica, request);
     }
-    replica->requests.route_again = true;
+    requests_retry_waiting(replica);
 }
 
 /* Entries may not come for long: the disk takes none, or hangs, or a snapshot is on its way. */
@@ -244,11 +256,10 @@ static bool is_stuck(const struct replica *replica, const struct read_wait *wait
 }
 
 /* A snapshot is to have all that was acknowledged before it was asked for, and a full disk takes no more of that. */
-static bool refuse_snapshot(struct replica *replica, struct read_wait *wait, struct pending *request)
+static bool refuse_snapshot(struct replica *replica, const struct read_wait *wait, struct pending *request)
 {
     if (!request->snapshot || wait->index <= replica->log.last_index || !disk_space_refuses(replica))
         return false;
-    wait->token = UINT64_MAX;
     request_fail(
         replica, request, ERROR_BUSY,
         disk_space_copy_fails(replica)
@@ -272,14 +283,14 @@ void read_pass_on(struct replica *replica)
     if (leader == 0 || leader == replica->identity.id)
         return;
     for (size_t i = 0; i < replica->reads.count; i++) {
-        struct read_wait *wait = &replica->reads.list[i];
+        const struct read_wait *wait = &replica->reads.list[i];
         if (wait->leader == 0 || wait->index <= replica->applier.applied || !is_stuck(replica, wait))
             continue;
         struct pending *request = request_of(replica, wait->token);
         if (request == NULL || request->state != REQUEST_READING || refuse_snapshot(replica, wait, request) ||
             !any_node_answers(request))
             continue;
-        wait->token = UINT64_MAX;
+        read_withdraw(replica, i);
         forward_request(replica, request, leader);
     }
 }

@@ -8,9 +8,12 @@
 #include "base/checksum.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
+#include "replica/reads/reads.h"
 #include "replica/replica_private.h"
 #include "replica/requests/route.h"
 #include "replica/requests/streams.h"
+#include "replica/shared/clock.h"
+#include "replica/shared/gate.h"
 #include "replica/shared/request_table.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -348,13 +351,15 @@ static void run(struct replica *replica, uint32_t number)
     }
     struct pending *request = request_of(replica, token);
     request->live = number;
-    request_read(replica, request)->index = 1; /* the present state will do */
+    request_read_again(replica, request, 0); /* the present state will do */
 }
 
 /* --- the turn ---------------------------------------------------------------------------------------------------------- */
 
 void live_hits(struct replica *replica, const struct machine_job *job)
 {
+    if (job->catalog.size > 0 && (job->type == MACHINE_JOB_APPLY || job->type == MACHINE_JOB_SWAP))
+        replica->live.all_hit = true;
     for (size_t at = 0; at < job->live_hits.size; at += sizeof(uint32_t)) {
         uint32_t number = 0;
         memcpy(&number, job->live_hits.data + at, sizeof number);
@@ -533,7 +538,7 @@ void replica_live(struct replica *replica, uint64_t client, const struct request
     struct request query = *from;
     raft_index index = 0;
     uint64_t hash = 0;
-    replica->now = now;
+    clock_advance(replica, now);
     const char *why = read_args(from->args, &query, &index, &hash);
     if (why == NULL && (from->dry_run || from->session.size > 0))
         why = "dry runs and sessions are for a service's commands";
@@ -578,4 +583,11 @@ void live_free_all(struct replica *replica)
     mem_free(live->queries);
     mem_free(live->buckets);
     buffer_close(&live->ended);
+}
+
+void live_check_invariants(const struct replica *replica)
+{
+    const struct live_queries *live = &replica->live;
+    CHECK(live->running <= LIVE_RUNS_MAX && live->behind <= live->followers);
+    CHECK(live->running + live->asking <= replica->requests.count);
 }

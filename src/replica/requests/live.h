@@ -30,4 +30,6 @@ void live_turn(struct replica *replica);
 /* The boot_ms at which live_turn has something to do; UINT64_MAX: never. */
 uint64_t live_wake_at(const struct replica *replica);
 
+void live_check_invariants(const struct replica *replica);
+
 #endif

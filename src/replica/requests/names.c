@@ -35,9 +35,6 @@ bool names_place(struct replica *replica, struct pending *request)
     const uint32_t args_size = (uint32_t)bytes.size - request->name_size;
     const struct slice ticket = request_ticket(request);
     buffer_append(&bytes, ticket.data, ticket.size);
-    replica->requests.bytes += bytes.size - request->bytes.size;
-    buffer_close(&request->bytes);
-    request->bytes = bytes;
-    request->args_size = args_size;
+    request_rewrite(replica, request, bytes, args_size);
     return true;
 }

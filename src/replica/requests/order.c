@@ -1,8 +1,6 @@
 /* replica/requests/order.c - see replica/requests/order.h. */
 #include "replica/requests/order.h"
 
-#include <stdlib.h>
-
 #include "base/memory.h"
 #include "replica/replica_private.h"
 #include "replica/requests/route.h"
@@ -19,12 +17,6 @@ enum {
  * for long. */
 struct senders {
     uint64_t bits[(1 << SENDER_BITS) / 64];
-};
-
-/* A request that waits. */
-struct waiting {
-    uint64_t number;
-    uint64_t token;
 };
 
 static uint32_t hash(uint64_t sender)
@@ -47,7 +39,8 @@ void order_begin(struct replica *replica, uint64_t token)
                         replica->core.effects.leader != 0;
     if (behind && may_write(replica, request)) {
         request_wait(replica, request);
-        replica->requests.route_again |= replica->requests.waiting_count <= ROUTED_AT_ONCE_MAX;
+        if (replica->requests.waiting_count <= ROUTED_AT_ONCE_MAX)
+            requests_retry_waiting(replica);
     } else {
         request_route(replica, token);
     }
@@ -78,36 +71,11 @@ static bool has_sender(const struct senders *senders, const struct pending *requ
     return request->sender != 0 && (senders->bits[bit / 64] >> bit % 64 & 1) != 0;
 }
 
-static int by_number(const void *left, const void *right)
-{
-    const struct waiting *a = left, *b = right;
-    return (a->number > b->number) - (a->number < b->number);
-}
-
-/* Takes all requests that wait, the oldest first. The caller frees the list. */
-static struct waiting *take_waiting(struct replica *replica, size_t *count)
-{
-    struct waiting *list = mem_alloc(replica->requests.waiting_count * sizeof *list);
-    *count = 0;
-    for (size_t i = 0; i < replica->requests.waiting_count; i++) {
-        const struct pending *request = request_of(replica, replica->requests.waiting[i]);
-        if (request != NULL && request->state == REQUEST_WAITING)
-            list[(*count)++] = (struct waiting){.number = request->number, .token = replica->requests.waiting[i]};
-    }
-    replica->requests.waiting_count = 0;
-    qsort(list, *count, sizeof *list, by_number);
-    return list;
-}
-
-void order_turn(struct replica *replica)
+static void route_waiting(struct replica *replica)
 {
     struct senders senders;
     size_t count = 0;
-    const bool again = replica->requests.route_again && replica->requests.waiting_count > 0;
-    replica->requests.route_again = false;
-    if (!again)
-        return;
-    struct waiting *list = take_waiting(replica, &count);
+    struct waiting *list = requests_take_waiting(replica, &count);
     replica->route.differ = replica->route.differ && find_senders(replica, &senders);
     const bool some_wait = replica->route.differ;
     for (size_t i = 0; i < count; i++) {
@@ -119,8 +87,14 @@ void order_turn(struct replica *replica)
         else
             request_route(replica, list[i].token);
     }
-    replica->requests.route_again = false;
     mem_free(list);
+}
+
+void order_turn(struct replica *replica)
+{
+    if (replica->requests.route_again && replica->requests.waiting_count > 0)
+        route_waiting(replica);
+    requests_routed(replica);
 }
 
 void order_before_step(struct replica *replica)

@@ -63,10 +63,10 @@ static void fail(struct replica *replica, struct pending *request, enum error_co
     struct buffer text = {0};
     const bool parked = replica_is_parked(replica);
     if (is_verbose(request)) {
-        say(&text, !parked && replica->repair.log == NULL && apply_code_ready(replica), "service: %s",
+        say(&text, !parked && replica->repair.log == NULL && replica_has_code(replica), "service: %s",
             parked                        ? "this node is parked"
             : replica->repair.log != NULL ? "this node mends its damaged log"
-            : apply_code_ready(replica)   ? "its code is there, and this node applies entries"
+            : replica_has_code(replica)   ? "its code is there, and this node applies entries"
                                           : "its code is not here yet");
         say_leader(replica, &text);
         say(&text, false, "state: not known to be current");
@@ -83,7 +83,7 @@ bool ready_refuse(struct replica *replica, struct pending *request)
     const char *why =
         parked                        ? "this node is parked: tidelock status says why"
         : replica->repair.log != NULL ? "this node mends its damaged log: tidelock status says what it waits for"
-        : !apply_code_ready(replica)  ? "the service's code is not here yet"
+        : !replica_has_code(replica)  ? "the service's code is not here yet"
         : replica->core.effects.leader == 0 ? "no leader is known here: tidelock status says which nodes are up"
                                             : NULL;
     if (why != NULL)

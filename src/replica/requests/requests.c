@@ -2,7 +2,7 @@
  * their time is over.
  *
  * The table of replica/shared/request_table.h holds them, and says when a refusal is definite. route.c decides which
- * way a request goes. Queries are in reads.c, requests sent to the leader in forward.c, requests to the host in
+ * way a request goes. Queries are in queries.c, requests sent to the leader in forward.c, requests to the host in
  * admin_requests.c.
  */
 #include "replica/disk_space/disk_space.h"
@@ -10,12 +10,15 @@
 #include "replica/requests/requests.h"
 
 #include "replica/log/core_step.h"
+#include "replica/log/proposals.h"
+#include "replica/reads/reads.h"
 #include "replica/replica_private.h"
 #include "replica/requests/access.h"
-#include "replica/requests/admin_requests.h"
 #include "replica/requests/forward.h"
 #include "replica/requests/order.h"
 #include "replica/requests/route.h"
+#include "replica/shared/clock.h"
+#include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 
@@ -29,7 +32,7 @@ static uint64_t add_batch(struct replica *replica, uint64_t client, const struct
 
 void replica_request(struct replica *replica, uint64_t client, const struct request *from, struct replica_time now)
 {
-    replica->now = now;
+    clock_advance(replica, now);
     const uint64_t token = slice_equal(from->name, slice_text("tidelock.batch"))
                                ? add_batch(replica, client, from)
                                : request_add(replica, client, 0, from, false);
@@ -42,141 +45,33 @@ void replica_request(struct replica *replica, uint64_t client, const struct requ
 /* The core takes no proposals now: they wait for the next leader, or are refused. */
 static void refuse_batch(struct replica *replica)
 {
-    const bool leads = replica_leads(replica) && !route_leads_no_more(replica);
+    const bool leads = replica_leads(replica) && !members_exclude_self(replica);
     for (size_t i = 0; i < replica->proposals.count; i++) {
         struct pending *request = request_of(replica, replica->proposals.list[i].token);
         if (request == NULL)
             continue;
-        if (leads && !leadership_transfer_goes_on(replica))
+        if (leads && !core_is_transferring(replica))
             request_fail(replica, request, ERROR_BUSY, "too much waits to be replicated; try again");
         else
             request_wait(replica, request);
     }
-    replica->requests.route_again = true;
+    requests_retry_waiting(replica);
 }
 
 void requests_turn(struct replica *replica)
 {
     for (size_t i = 0; i < replica->requests.own_count; i++)
         request_route(replica, replica->requests.own[i]);
-    replica->requests.own_count = 0;
     order_turn(replica);
     if (replica->proposals.count == 0)
         return;
     struct raft_event event = {.type = RAFT_EVENT_PROPOSE, .propose = {.count = replica->proposals.count}};
-    const bool too_late = route_leads_no_more(replica); /* since they were routed */
+    const bool too_late = members_exclude_self(replica); /* since they were routed */
     if (!too_late)
         replica_step(replica, &event);
     if (too_late || replica->core.effects.proposal_refused)
         refuse_batch(replica);
-    replica->proposals.count = 0;
-    replica->proposals.kinds = 0;
-    buffer_clear(&replica->proposals.bytes);
-}
-
-/* Another entry was committed in its place: ours certainly did nothing. */
-static void refuse_replaced(struct replica *replica, struct pending *request)
-{
-    struct buffer error = {0};
-    error_pack(&error, ERROR_NO_LEADER, "the leader lost leadership before it replicated this request");
-    request_end(replica, request, false, true, 0, buffer_slice(&error));
-    buffer_close(&error);
-}
-
-/* In a log terms only grow: no entry that is older than the last applied one comes behind it. But it may have come
- * before it: a leader that was deposed, and led again, finds by index only what it was asked last. */
-static void end_older(struct replica *replica, raft_index applied)
-{
-    const raft_term term = raft_term_at(replica->core.raft, applied);
-    if (term <= replica->requests.applied_term)
-        return;
-    replica->requests.applied_term = term;
-    for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.proposed_count > 0; i++) {
-        struct pending *request = &replica->requests.slots[i];
-        if (request->state != REQUEST_PROPOSED || request->index == 0 || request->term >= term)
-            continue;
-        const raft_term there = request->index <= applied ? raft_term_at(replica->core.raft, request->index) : term;
-        if (there == request->term || there == 0)
-            request_fail(replica, request, ERROR_LOST,
-                         "the leader lost leadership, and the answer with it; the outcome is unknown");
-        else
-            refuse_replaced(replica, request);
-    }
-}
-
-/* Before runtime 3, the answers of a batch can be more than a client's connection holds. */
-static void answer_applied(struct replica *replica, struct pending *request, const struct machine_result *result,
-                           struct slice value)
-{
-    enum { ANSWER_BYTES_MAX = 30 * 1024 * 1024 };
-    struct buffer error = {0};
-    if (value.size <= ANSWER_BYTES_MAX) {
-        request_end(replica, request, result->ok, true, result->index, value);
-        return;
-    }
-    error_pack(&error, ERROR_TOO_LARGE,
-               "it was done, but its answer is larger than 30 MiB: ask for less at a time");
-    request_end(replica, request, false, false, result->index, buffer_slice(&error));
-    buffer_close(&error);
-}
-
-/* Entries first..last were applied, or the machine parked before them. */
-void requests_applied(struct replica *replica, raft_index first, raft_index last, const struct machine_job *job)
-{
-    size_t at = 0;
-    for (raft_index index = first; index <= last && replica->requests.proposed_count > 0; index++) {
-        struct pending *request = request_by_index(replica, index);
-        while (at < job->results.count && job->results.list[at].index < index)
-            at++;
-        if (request == NULL)
-            continue;
-        const raft_term term = raft_term_at(replica->core.raft, index);
-        if (term != request->term && term != 0) {
-            refuse_replaced(replica, request);
-        } else if (term == 0 || index > job->applied || at >= job->results.count ||
-                   job->results.list[at].index != index) {
-            request_fail(replica, request, ERROR_LOST,
-                         "this node parked before it could answer; the outcome is unknown");
-        } else if (job->results.list[at].size == 0) {
-            request_fail(
-                replica, request, ERROR_LOST,
-                "the command has run, but the leader had no memory for its answer: send fewer commands with "
-                "large answers at a time");
-        } else {
-            const struct machine_result *result = &job->results.list[at];
-            answer_applied(replica, request, result,
-                           slice_make(job->results.bytes.data + result->offset, result->size));
-        }
-    }
-    end_older(replica, job->applied);
-}
-
-/* Forgets tokens whose requests have ended, so that the list stays in proportion. */
-static void trim_waiting(struct replica *replica)
-{
-    if (replica->requests.waiting_count <= 2 * replica->requests.count + 64)
-        return;
-    size_t kept = 0;
-    for (size_t i = 0; i < replica->requests.waiting_count; i++) {
-        const struct pending *request = request_of(replica, replica->requests.waiting[i]);
-        if (request != NULL && request->state == REQUEST_WAITING)
-            replica->requests.waiting[kept++] = replica->requests.waiting[i];
-    }
-    replica->requests.waiting_count = kept;
-}
-
-/* Reads, too: a machine that is busy for long takes none, and others answer them meanwhile. */
-static void trim_reads(struct replica *replica)
-{
-    if (replica->reads.count <= 2 * replica->requests.count + 64)
-        return;
-    size_t kept = 0;
-    for (size_t i = 0; i < replica->reads.count; i++) {
-        const struct pending *request = request_of(replica, replica->reads.list[i].token);
-        if (request != NULL && request->state == REQUEST_READING)
-            replica->reads.list[kept++] = replica->reads.list[i];
-    }
-    replica->reads.count = kept;
+    proposals_clear(replica);
 }
 
 static const char nothing_applied[] =
@@ -204,14 +99,12 @@ static void refuse_snapshots(struct replica *replica)
 
 void requests_scan(struct replica *replica)
 {
-    if (replica->now.boot_ms < replica->requests.next_scan || replica->requests.count == 0)
+    if (!requests_begin_scan(replica))
         return;
-    replica->requests.next_scan = replica->now.boot_ms + SCAN_MS;
-    trim_waiting(replica);
-    trim_reads(replica);
+    reads_trim(replica);
     refuse_snapshots(replica);
-    replica->requests.route_again |=
-        replica->requests.waiting_count > 0; /* the event that it waits for may have come before it */
+    if (replica->requests.waiting_count > 0)
+        requests_retry_waiting(replica); /* the event that it waits for may have come before it */
     for (uint32_t i = 0; i < replica->requests.capacity; i++) {
         struct pending *request = &replica->requests.slots[i];
         if (request->state == REQUEST_FREE || forward_gives_up(replica, request) ||

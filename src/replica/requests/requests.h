@@ -7,9 +7,14 @@
 
 /* Once a turn: routes what waits, and proposes what has gathered. */
 void requests_turn(struct replica *replica);
-/* Entries first..last were applied, or the machine has parked before them: ends their requests. */
-void requests_applied(struct replica *replica, raft_index first, raft_index last, const struct machine_job *job);
 /* Ends requests whose time is over. */
 void requests_scan(struct replica *replica);
+
+/* --- queries.c --- */
+
+/* Once a turn: asks the core, or the leader, for an index, and gives the machine what it may answer now. */
+void queries_turn(struct replica *replica);
+/* Answers the queries that the machine has run, and repeats those that it did not reach. */
+void queries_answered(struct replica *replica, const struct machine_job *job);
 
 #endif

@@ -12,40 +12,27 @@
 #include "replica/log/proposals.h"
 #include "replica/log/skip.h"
 #include "replica/members/members.h"
+#include "replica/reads/reads.h"
 #include "replica/replica_private.h"
 #include "replica/requests/access.h"
 #include "replica/requests/admin_requests.h"
-#include "replica/requests/follower_read.h"
 #include "replica/requests/forward.h"
 #include "replica/requests/names.h"
 #include "replica/requests/ready.h"
+#include "replica/shared/clock.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "replica/snapshot/writer.h"
 #include "replica/state/migrating.h"
 
-static void read(struct replica *replica, struct pending *request)
-{
-    struct read_wait *wait_for = request_read(replica, request);
-    if (request->stale) {
-        wait_for->index = request->live_since > 0 ? request->live_since : 1; /* whatever is applied */
-    } else if (request->lease) {
-        wait_for->read_id = READ_UNASKED;
-        replica->reads.lease_wanted = true;
-    } else {
-        wait_for->read_id = replica->reads.read_id + 1;
-        replica->reads.round_wanted = true;
-    }
-}
-
 /* A command: for the log, or to be tried. */
 static void serve_command(struct replica *replica, struct pending *request)
 {
     if (request->dry_run) {
         request->is_query = true;
-        read(replica, request);
-    } else if (route_leads_no_more(replica)) {
+        read_begin(replica, request);
+    } else if (members_exclude_self(replica)) {
         request_wait(replica, request);
     } else if (!migrating_refuse(replica, request) && log_takes(replica, request) &&
                !access_holds(replica, request)) {
@@ -94,7 +81,7 @@ static void serve_host(struct replica *replica, struct pending *request)
         return;
     }
     if (request->is_query) {
-        read(replica, request);
+        read_begin(replica, request);
         return;
     }
     if (request->query_only || request->stale) {
@@ -106,7 +93,7 @@ static void serve_host(struct replica *replica, struct pending *request)
             request->host->act(replica, request);
         return;
     }
-    if (route_leads_no_more(replica)) {
+    if (members_exclude_self(replica)) {
         request_wait(replica, request);
         return;
     }
@@ -159,7 +146,7 @@ static void serve(struct replica *replica, struct pending *request)
     switch (kind) {
     case CATALOG_QUERY:
         request->is_query = true;
-        read(replica, request);
+        read_begin(replica, request);
         return;
     case CATALOG_COMMAND:
         if (request->query_only || request->stale)
@@ -170,7 +157,7 @@ static void serve(struct replica *replica, struct pending *request)
     case CATALOG_RAW:
         request->is_query = request->query_only || request->stale;
         if (request->is_query)
-            read(replica, request);
+            read_begin(replica, request);
         else
             serve_command(replica, request);
         return;
@@ -183,7 +170,7 @@ static void serve(struct replica *replica, struct pending *request)
 static void route_own(struct replica *replica, struct pending *request, node_id leader)
 {
     if (replica_leads(replica))
-        read(replica, request);
+        read_begin(replica, request);
     else if (leader != 0 && leader != replica->identity.id)
         read_ask(replica, request);
     else
@@ -195,10 +182,10 @@ static void route_live(struct replica *replica, struct pending *request, node_id
 {
     if (replica_is_parked(replica))
         request_fail(replica, request, ERROR_PARKED, "this node is parked (see tidelock status); ask another");
-    else if (!apply_code_ready(replica))
+    else if (!replica_has_code(replica))
         request_wait(replica, request);
     else if (request->stale)
-        read(replica, request);
+        read_begin(replica, request);
     else
         route_own(replica, request, leader);
 }
@@ -231,7 +218,7 @@ void request_route(struct replica *replica, uint64_t token)
         route_live(replica, request, leader);
     else if (request->stale && replica->core.raft != NULL && catalog_mounts(replica->applier.catalog) > 0)
         serve(replica, request);
-    else if (replica_leads(replica) && (apply_code_ready(replica) || replica_is_parked(replica)))
+    else if (replica_leads(replica) && (replica_has_code(replica) || replica_is_parked(replica)))
         serve(replica, request);
     else if (leader != 0 && leader != replica->identity.id && read_may_ask(replica, request))
         read_ask(replica, request);
@@ -251,7 +238,7 @@ void request_route(struct replica *replica, uint64_t token)
 void replica_request_ready(struct replica *replica, uint64_t client, const struct request *request,
                            struct replica_time now)
 {
-    replica->now = now;
+    clock_advance(replica, now);
     struct pending *pending = request_of(replica, request_add(replica, client, 0, request, false));
     if (pending == NULL)
         return;
@@ -263,7 +250,7 @@ void replica_request_ready(struct replica *replica, uint64_t client, const struc
 void replica_request_snapshot(struct replica *replica, uint64_t client, uint32_t timeout_ms,
                               struct replica_time now)
 {
-    replica->now = now;
+    clock_advance(replica, now);
     struct pending *pending = request_add_own(replica, client, "tidelock.snapshot", timeout_ms);
     if (pending == NULL)
         return;

@@ -130,3 +130,12 @@ void answers_send(struct replica *replica, const struct pending *request, bool o
         keep_answer(replica, request, &answer);
     buffer_close(&error);
 }
+
+void answers_check_invariants(const struct replica *replica)
+{
+    const struct kept_answers *answers = &replica->answers;
+    size_t bytes = answers->count * sizeof *answers->list;
+    for (size_t i = 0; i < answers->count; i++)
+        bytes += answers->list[i].value.size;
+    CHECK_EQ(answers->bytes, bytes);
+}

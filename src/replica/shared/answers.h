@@ -20,4 +20,6 @@ bool answers_settle(const struct pending *request, uint64_t index, struct slice 
 /* Packs the error that is answered if it does not: the outcome is unknown. */
 void answers_pack_lost(struct slice error, struct buffer *out);
 
+void answers_check_invariants(const struct replica *replica);
+
 #endif

@@ -15,6 +15,7 @@
  */
 #include "replica/shared/clock.h"
 
+#include "base/check.h"
 #include "base/trace.h"
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
@@ -162,4 +163,32 @@ uint64_t clock_stamp(struct replica *replica)
 uint64_t clock_tell(struct replica *replica)
 {
     return give(replica, false);
+}
+
+void clock_advance(struct replica *replica, struct replica_time now)
+{
+    replica->now = now;
+}
+
+void clock_begin_turn(struct replica *replica, struct replica_time now)
+{
+    replica->now = now;
+    replica->clock.wake_at = UINT64_MAX;
+}
+
+void clock_start(struct replica *replica, struct replica_time now)
+{
+    clock_begin_turn(replica, now);
+    replica->clock.stamp_at = now.boot_ms;
+}
+
+void clock_wake_by(struct replica *replica, uint64_t boot_ms)
+{
+    if (boot_ms < replica->clock.wake_at)
+        replica->clock.wake_at = boot_ms;
+}
+
+void clock_check_invariants(const struct replica *replica)
+{
+    CHECK(replica->clock.stamp_at <= replica->now.boot_ms && replica->clock.slewed_at <= replica->now.boot_ms);
 }

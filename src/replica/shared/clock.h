@@ -32,4 +32,12 @@ void clock_seen(struct replica *replica, uint64_t stamp_ms);
 /* A peer has said what its wall clock shows. */
 void clock_heard(struct replica *replica, node_id peer, uint64_t wall_ms);
 
+/* Notes the present time. Every entry point of the replica calls it, or one of the next two, first. */
+void clock_advance(struct replica *replica, struct replica_time now);
+void clock_begin_turn(struct replica *replica, struct replica_time now);
+void clock_start(struct replica *replica, struct replica_time now);
+/* Asks for another turn no later than `boot_ms`. The request holds until the next turn begins. */
+void clock_wake_by(struct replica *replica, uint64_t boot_ms);
+void clock_check_invariants(const struct replica *replica);
+
 #endif

@@ -89,15 +89,6 @@ void members_installed(struct replica *replica, raft_index index, raft_index id,
     all->list[0] = first;
 }
 
-void members_restore_raft(struct replica *replica)
-{
-    struct raft_configuration configuration;
-    for (size_t i = 0; i < replica->configurations.count; i++) {
-        members_to_raft(replica->configurations.list[i], &configuration);
-        raft_restore_configuration(replica->core.raft, &configuration);
-    }
-}
-
 bool members_collect(struct replica *replica, const struct entry *entry, raft_index committed, size_t *count)
 {
     struct configurations *all = &replica->configurations;

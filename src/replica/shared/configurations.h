@@ -14,8 +14,6 @@ void members_begin(struct replica *replica, raft_index id, struct slice payload)
 /* The start could not read the log's configurations from the disk. */
 void configurations_read_failed(struct replica *replica, const char *why);
 void configurations_free(struct replica *replica);
-/* Gives the core the configurations that the log had at the start. */
-void members_restore_raft(struct replica *replica);
 
 /* This record is in the log from now on. */
 void members_note(struct replica *replica, const struct entry *entry);

@@ -4,10 +4,11 @@
 
 #include "base/spares.h"
 #include "replica/replica.h"
+#include "replica/shared/owner.h"
 
 enum {
     UNCOMMITTED_MAX = 131072, /* entries that a leader may have appended and not committed; a power of two */
-    OWN_REQUESTS_MAX = 2 /* requests that this node itself begins in a turn: attributes.c and moved.c, one each */
+    OWN_REQUESTS_MAX = 2      /* requests that this node itself begins in a turn: its attributes, and its address */
 };
 
 enum request_state {
@@ -83,7 +84,8 @@ struct pending {
  * The generation grows each time the slot is reused, so a request can end at any time: the tokens that remain in queues,
  * jobs and messages then resolve to NULL, and nobody has to search for them.
  *
- * A request is passed from part to part, like a job. The part that its `state` names may write the request's fields.
+ * A request is passed from part to part, like a job. The part that its `state` names may write the request's fields, so
+ * `slots` has no owner's mark.
  *
  * Invariants:
  *   - `count` is the number of slots that are not REQUEST_FREE, and `bytes` is the sum of their `bytes.size`.
@@ -102,11 +104,12 @@ struct request_table {
     uint64_t next_scan;   /* The boot_ms at which deadlines are checked next. */
 
     /* Maps a log index, modulo UNCOMMITTED_MAX, to its request's slot plus 1. A lookup checks the request's own index. */
-    uint32_t *by_index;
+    OWNED_BY(shared) uint32_t *by_index;
     size_t proposed_count;
     raft_term
         applied_term; /* The term of the last applied entry. No request waits for an entry of an older term. */
 
+    OWNED_BY(shared)
     uint64_t *waiting; /* Tokens of the requests that wait to be routed again. Some may be stale. */
     size_t waiting_count, waiting_capacity;
     bool route_again;               /* Something has changed that may let a waiting request proceed. */
@@ -136,7 +139,7 @@ struct kept_answer {
  * Invariant: `bytes` is the size of the list's elements plus their values.
  */
 struct kept_answers {
-    struct kept_answer *list;
+    OWNED_BY(shared) struct kept_answer *list;
     size_t count, capacity;
     size_t bytes;
     uint64_t lost_until; /* The boot_ms until which a client may still wait for an answer that was dropped. */
@@ -154,7 +157,23 @@ struct cluster_clock {
     uint64_t stamp_at;  /* The boot_ms when that happened, or when this node started. */
     uint64_t slewed_at; /* The boot_ms up to which elapsed time was spent on approaching the wall clocks. */
     bool jump_held;     /* The wall clocks are far ahead, and clock_decide_held_jump has yet to decide about it. */
-    uint64_t wake_at;   /* The earliest boot_ms at which an entry of the leader may be due, or UINT64_MAX. */
+    uint64_t wake_at;   /* The earliest boot_ms that clock_wake_by was given in the last turn, or UINT64_MAX. */
+};
+
+/* This node's digest at an index that somebody has asked about. */
+struct digest_slot {
+    raft_index index; /* 0: nobody asks. */
+    bool known;       /* `digest` is valid. */
+    bool lost;        /* The machine no longer remembers the digest at that index. */
+    struct hash128 digest;
+};
+
+/* The indexes at which this node's digest is needed (digests.h). The machine remembers only recent digests, so a slot is
+ * filled as soon as its index is applied. state/digest_agreement.c compares them with those of other nodes. */
+struct digests {
+    struct digest_slot asked;  /* The leader asks this follower about it. */
+    struct digest_slot named;  /* This leader asks all voters about it. */
+    struct digest_slot wanted; /* A snapshot of this node waits for the majority's digest there. */
 };
 
 /* Memory that is reused, so that a command allocates nothing in the steady state (job_memory.h). */

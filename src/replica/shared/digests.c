@@ -4,7 +4,7 @@
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
 
-void digest_fill(struct digest_slot *slot, raft_index index, const struct hash128 *digest)
+static void digest_fill(struct digest_slot *slot, raft_index index, const struct hash128 *digest)
 {
     if (slot->index != index || slot->known)
         return;
@@ -33,12 +33,12 @@ void digest_attach(struct replica *replica, struct peer *peer, struct message *m
     const struct digests *digests = &replica->digests;
     struct message_digests *said = &message->digests;
     if (message->raft.type == RAFT_APPEND_ENTRIES) {
-        const struct digest_slot *told = &digests->agreed;
+        const struct digest_slot *told = &replica->agreement.agreed;
         said->asked = digests->named.index;
         said->index = peer->digests.request_known ? peer->digests.request : told->index;
         said->digest = peer->digests.request_known ? peer->digests.request_digest : told->digest;
-        said->none = digests->none != 0;
-        said->index = said->none ? digests->none : said->index;
+        said->none = replica->agreement.none != 0;
+        said->index = said->none ? replica->agreement.none : said->index;
     } else if (message->raft.type == RAFT_APPEND_RESPONSE) {
         said->asked = digests->wanted.index;
         said->none = replica_is_parked(replica);
@@ -59,4 +59,29 @@ bool digest_is_stranded(const struct replica *replica, const struct peer *peer)
         if (raft.peers[i].id == peer->member.id)
             return raft.peers[i].snapshot && raft.peers[i].active;
     return false;
+}
+
+static void select_index(struct replica *replica, struct digest_slot *slot, raft_index index)
+{
+    const struct digest_slot *wanted = &replica->digests.wanted;
+    if (slot->index == index)
+        return;
+    *slot = (struct digest_slot){.index = index};
+    if (index != 0 && wanted->index == index)
+        digest_fill(slot, index, &wanted->digest);
+}
+
+void digest_name(struct replica *replica, raft_index index)
+{
+    select_index(replica, &replica->digests.named, index);
+}
+
+void digest_asked(struct replica *replica, raft_index index)
+{
+    select_index(replica, &replica->digests.asked, index);
+}
+
+void digest_forget_questions(struct replica *replica)
+{
+    replica->digests.asked = replica->digests.named = (struct digest_slot){0};
 }

@@ -6,12 +6,9 @@
 #include "replica/replica.h"
 
 struct peer;
-struct digest_slot;
 
 /* The machine's digest after the entry `index`. NULL: the machine no longer has it. */
 void digest_at(struct replica *replica, raft_index index, const struct hash128 *digest);
-/* Writes the digest into one slot, if the slot is for that index. */
-void digest_fill(struct digest_slot *slot, raft_index index, const struct hash128 *digest);
 /* A snapshot at `index` waits until a majority has this digest. Index 0: none waits any more. */
 void digest_want(struct replica *replica, raft_index index, struct hash128 digest);
 /* Adds digests to an AppendEntries, or to its answer, that goes to this peer. */
@@ -19,5 +16,12 @@ void digest_attach(struct replica *replica, struct peer *peer, struct message *m
 
 /* Whether the peer waits for this leader's snapshot, which cannot be sent until it is replaced. */
 bool digest_is_stranded(const struct replica *replica, const struct peer *peer);
+
+/* This leader asks all voters for their digests at `index`. */
+void digest_name(struct replica *replica, raft_index index);
+/* The leader asks this follower for its digest at `index`. */
+void digest_asked(struct replica *replica, raft_index index);
+/* Forgets both questions, because the leader or the state has changed. */
+void digest_forget_questions(struct replica *replica);
 
 #endif

@@ -125,3 +125,11 @@ void gate_open(struct replica *replica, bool replaced)
     }
     mem_free(waiting);
 }
+
+void gate_check_invariants(const struct replica *replica)
+{
+    const struct gate *gate = &replica->gate;
+    CHECK(gate->admitted <= gate->waiting_count);
+    CHECK(gate->shut || gate->admitted == gate->waiting_count);
+    CHECK(gate->admitted == 0 || !gate_has_room(replica));
+}

@@ -16,6 +16,7 @@
 #define REPLICA_SHARED_GATE_H
 
 #include "replica/replica.h"
+#include "replica/shared/owner.h"
 
 struct machine;
 
@@ -25,7 +26,7 @@ struct gate {
     size_t jobs;  /* at the machine */
     size_t views; /* of its state: handed out, and not yet on their way back */
     bool shut;
-    struct machine_job **waiting; /* for room, or until the gate opens; oldest first */
+    struct machine_job *OWNED_BY(shared) * waiting; /* for room, or until the gate opens; oldest first */
     size_t waiting_count, waiting_capacity;
     size_t admitted; /* so many of them, the oldest, came before the gate was shut: the present state gets them */
 };
@@ -53,5 +54,7 @@ bool gate_is_open(const struct replica *replica);
 /* Whether no job is out or waits, and no view is out. */
 bool gate_is_idle(const struct replica *replica);
 void gate_free(struct replica *replica);
+
+void gate_check_invariants(const struct replica *replica);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "replica/replica_private.h"
+#include "replica/shared/log_cache.h"
 
 /* A job with larger lists and buffers is freed. */
 enum { SPARE_PARTS_MAX = 4096, SPARE_BYTES_MAX = 2 * ANSWERS_BYTES_MAX };
@@ -138,11 +139,7 @@ void job_memory_free_spares(struct replica *replica)
 
 void job_memory_close(struct replica *replica)
 {
-    while (replica->log.queue_first != NULL) {
-        struct log_job *next = replica->log.queue_first->next;
-        log_job_free(replica->log.queue_first);
-        replica->log.queue_first = next;
-    }
+    buffer_close(&replica->spares.frame);
     job_memory_free_spares(replica);
 }
 

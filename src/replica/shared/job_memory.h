@@ -20,7 +20,7 @@ void job_memory_machine_done(struct replica *replica, struct machine_job *job);
 /* Frees the jobs that wait for their next use. */
 void job_memory_free_spares(struct replica *replica);
 
-/* Frees those, and the writes that wait for their turn. */
+/* Frees all of struct spare_memory. */
 void job_memory_close(struct replica *replica);
 
 #endif

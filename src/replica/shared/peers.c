@@ -71,3 +71,8 @@ size_t replica_peers(const struct replica *replica, struct identity_member peers
             peers[count++] = replica->peers.list[i].member;
     return count;
 }
+
+bool members_exclude_self(const struct replica *replica)
+{
+    return members_now(replica) != NULL && !members_has_self(replica);
+}

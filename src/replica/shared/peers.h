@@ -27,4 +27,8 @@ size_t members_bytes(const struct members *members);
 bool members_has_self(const struct replica *replica);
 bool members_list_self(const struct replica *replica, const struct members *members);
 
+/* Whether this leader's log ends with a configuration without it. It leads until that is committed, and would never
+ * hear what became of later entries. So commands are for the next leader. */
+bool members_exclude_self(const struct replica *replica);
+
 #endif

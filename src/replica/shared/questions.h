@@ -13,13 +13,6 @@ inline bool replica_leads(const struct replica *replica)
     return replica->core.raft != NULL && replica->core.effects.role == RAFT_LEADER;
 }
 
-/* Whether this leader's log ends with a configuration without it. It leads until that is committed, and would never
- * hear what became of later entries. So commands are for the next leader. */
-bool route_leads_no_more(const struct replica *replica);
-/* The node to which this leader is transferring leadership; 0: none. */
-node_id leadership_transfer_goal(const struct replica *replica);
-bool leadership_transfer_goes_on(const struct replica *replica);
-
 /* Why this node waits for another leader: the runtimes differ (replica/state/runtimes.c). NULL: it does not wait. */
 inline const char *runtime_differs(const struct replica *replica)
 {
@@ -33,11 +26,8 @@ inline bool replica_is_parked(const struct replica *replica)
            runtime_differs(replica) != NULL;
 }
 
-/* The fingerprint of its runtime that this node tells others. */
-uint64_t runtime_told(const struct replica *replica);
-
 /* Whether the state has the code of all services that the cluster was formed with. */
-bool apply_code_ready(const struct replica *replica);
+bool replica_has_code(const struct replica *replica);
 /* True if there is a leader that, as far as this node knows, has committed no entry of its term. It answers no query. */
 bool replica_term_is_uncommitted(const struct replica *replica);
 

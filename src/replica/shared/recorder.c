@@ -65,13 +65,14 @@ struct recorder {
     struct requests commands, deploys;
 };
 
-struct recorder *recorder_new(void)
+void recorder_init(struct replica *replica)
 {
-    return mem_pages(sizeof(struct recorder));
+    replica->recorder = mem_pages(sizeof(struct recorder));
 }
 
-void recorder_free(struct recorder *recorder)
+void recorder_free(struct replica *replica)
 {
+    struct recorder *recorder = replica->recorder;
     mem_pages_free(recorder, sizeof *recorder);
 }
 

@@ -31,8 +31,8 @@ enum {
 };
 
 /* Makes a recorder. Its pages take memory once they are written. The caller frees it by recorder_free. */
-struct recorder *recorder_new(void);
-void recorder_free(struct recorder *recorder);
+void recorder_init(struct replica *replica);
+void recorder_free(struct replica *replica);
 
 /* Notes that the node starts now. */
 void recorder_start(struct replica *replica);

@@ -1,20 +1,22 @@
 /* replica/shared/request_table.c - see replica/shared/request_table.h. */
 #include "replica/shared/request_table.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/memory_budget.h"
 #include "replica/replica_private.h"
 #include "replica/shared/answers.h"
+#include "replica/shared/random.h"
 #include "replica/shared/recorder.h"
 #include "wire/pack.h"
 
 enum {
     BYTES_KEPT_MAX = 1024,
-    STOPPING_WAIT_MS = 1000,  /* how long a node that stops waits for a client to make room for an answer */
-    REQUEST_BYTES = 1024,     /* a node takes one request for so many bytes of MEMORY_REQUESTS */
-    SMALL_ANSWER_BYTES = 1024 /* is never held back */
+    STOPPING_WAIT_MS = 1000, /* how long a node that stops waits for a client to make room for an answer */
+    REQUEST_BYTES = 1024     /* a node takes one request for so many bytes of MEMORY_REQUESTS */
 };
 
 extern inline uint64_t request_token(const struct replica *replica, const struct pending *request);
@@ -207,23 +209,6 @@ void requests_ask(struct replica *replica, const char *name, struct slice args, 
     replica->requests.own[replica->requests.own_count++] = token;
 }
 
-struct read_wait *request_read(struct replica *replica, struct pending *request)
-{
-    MEM_RESERVE(replica->reads.list, replica->reads.capacity, replica->reads.count + 1);
-    request->state = REQUEST_READING;
-    request->is_query = true;
-    struct read_wait *wait_for = &replica->reads.list[replica->reads.count++];
-    *wait_for = (struct read_wait){.token = request_token(replica, request)};
-    return wait_for;
-}
-
-void request_read_again(struct replica *replica, struct pending *request, uint64_t now_ms)
-{
-    struct read_wait *wait = request_read(replica, request);
-    wait->index = 1; /* the entries that it needs are applied */
-    wait->now_ms = now_ms;
-}
-
 bool request_has_room(struct replica *replica, struct pending *request)
 {
     if (request->origin != 0 || request->client == REPLICA_NOBODY || replica->env.has_room == NULL ||
@@ -234,17 +219,6 @@ bool request_has_room(struct replica *replica, struct pending *request)
     else if (request->deadline > replica->now.boot_ms + STOPPING_WAIT_MS)
         request->deadline = replica->now.boot_ms + STOPPING_WAIT_MS;
     return false;
-}
-
-bool request_holds_back(struct replica *replica, struct pending *request, size_t answer_size, uint64_t now_ms)
-{
-    if (answer_size <= SMALL_ANSWER_BYTES)
-        return false;
-    request->answer_size = (uint32_t)answer_size;
-    if (request_has_room(replica, request))
-        return false;
-    request_read_again(replica, request, now_ms);
-    return true;
 }
 
 void replica_take_no_more(struct replica *replica)
@@ -265,4 +239,178 @@ bool admin_request_reads(const struct pending *request)
     return request->host != NULL && request->host->act == NULL &&
            (request->host->kind == 0 ||
             (request->host->reads_bare && slice_equal(request_args(request), slice_make(&no_arguments, 1))));
+}
+
+/* Another entry was committed in its place: ours certainly did nothing. */
+static void refuse_replaced(struct replica *replica, struct pending *request)
+{
+    struct buffer error = {0};
+    error_pack(&error, ERROR_NO_LEADER, "the leader lost leadership before it replicated this request");
+    request_end(replica, request, false, true, 0, buffer_slice(&error));
+    buffer_close(&error);
+}
+
+/* In a log terms only grow: no entry that is older than the last applied one comes behind it. But it may have come
+ * before it: a leader that was deposed, and led again, finds by index only what it was asked last. */
+static void end_older(struct replica *replica, raft_index applied)
+{
+    const raft_term term = raft_term_at(replica->core.raft, applied);
+    if (term <= replica->requests.applied_term)
+        return;
+    replica->requests.applied_term = term;
+    for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.proposed_count > 0; i++) {
+        struct pending *request = &replica->requests.slots[i];
+        if (request->state != REQUEST_PROPOSED || request->index == 0 || request->term >= term)
+            continue;
+        const raft_term there = request->index <= applied ? raft_term_at(replica->core.raft, request->index) : term;
+        if (there == request->term || there == 0)
+            request_fail(replica, request, ERROR_LOST,
+                         "the leader lost leadership, and the answer with it; the outcome is unknown");
+        else
+            refuse_replaced(replica, request);
+    }
+}
+
+/* Before runtime 3, the answers of a batch can be more than a client's connection holds. */
+static void answer_applied(struct replica *replica, struct pending *request, const struct machine_result *result,
+                           struct slice value)
+{
+    enum { ANSWER_BYTES_MAX = 30 * 1024 * 1024 };
+    struct buffer error = {0};
+    if (value.size <= ANSWER_BYTES_MAX) {
+        request_end(replica, request, result->ok, true, result->index, value);
+        return;
+    }
+    error_pack(&error, ERROR_TOO_LARGE,
+               "it was done, but its answer is larger than 30 MiB: ask for less at a time");
+    request_end(replica, request, false, false, result->index, buffer_slice(&error));
+    buffer_close(&error);
+}
+
+void requests_applied(struct replica *replica, raft_index first, raft_index last, const struct machine_job *job)
+{
+    size_t at = 0;
+    for (raft_index index = first; index <= last && replica->requests.proposed_count > 0; index++) {
+        struct pending *request = request_by_index(replica, index);
+        while (at < job->results.count && job->results.list[at].index < index)
+            at++;
+        if (request == NULL)
+            continue;
+        const raft_term term = raft_term_at(replica->core.raft, index);
+        if (term != request->term && term != 0) {
+            refuse_replaced(replica, request);
+        } else if (term == 0 || index > job->applied || at >= job->results.count ||
+                   job->results.list[at].index != index) {
+            request_fail(replica, request, ERROR_LOST,
+                         "this node parked before it could answer; the outcome is unknown");
+        } else if (job->results.list[at].size == 0) {
+            request_fail(
+                replica, request, ERROR_LOST,
+                "the command has run, but the leader had no memory for its answer: send fewer commands with "
+                "large answers at a time");
+        } else {
+            const struct machine_result *result = &job->results.list[at];
+            answer_applied(replica, request, result,
+                           slice_make(job->results.bytes.data + result->offset, result->size));
+        }
+    }
+    end_older(replica, job->applied);
+}
+
+/* Forgets tokens whose requests have ended, so that the list stays in proportion. */
+static void trim_waiting(struct replica *replica)
+{
+    if (replica->requests.waiting_count <= 2 * replica->requests.count + 64)
+        return;
+    size_t kept = 0;
+    for (size_t i = 0; i < replica->requests.waiting_count; i++) {
+        const struct pending *request = request_of(replica, replica->requests.waiting[i]);
+        if (request != NULL && request->state == REQUEST_WAITING)
+            replica->requests.waiting[kept++] = replica->requests.waiting[i];
+    }
+    replica->requests.waiting_count = kept;
+}
+
+static int by_number(const void *left, const void *right)
+{
+    const struct waiting *a = left, *b = right;
+    return (a->number > b->number) - (a->number < b->number);
+}
+
+struct waiting *requests_take_waiting(struct replica *replica, size_t *count)
+{
+    struct waiting *list = mem_alloc(replica->requests.waiting_count * sizeof *list);
+    *count = 0;
+    for (size_t i = 0; i < replica->requests.waiting_count; i++) {
+        const struct pending *request = request_of(replica, replica->requests.waiting[i]);
+        if (request != NULL && request->state == REQUEST_WAITING)
+            list[(*count)++] = (struct waiting){.number = request->number, .token = replica->requests.waiting[i]};
+    }
+    replica->requests.waiting_count = 0;
+    qsort(list, *count, sizeof *list, by_number);
+    return list;
+}
+
+void requests_retry_waiting(struct replica *replica)
+{
+    replica->requests.route_again = true;
+}
+
+void requests_routed(struct replica *replica)
+{
+    replica->requests.route_again = false;
+    replica->requests.own_count = 0;
+}
+
+bool requests_begin_scan(struct replica *replica)
+{
+    if (replica->now.boot_ms < replica->requests.next_scan || replica->requests.count == 0)
+        return false;
+    replica->requests.next_scan = replica->now.boot_ms + SCAN_MS;
+    trim_waiting(replica);
+    return true;
+}
+
+void request_rewrite(struct replica *replica, struct pending *request, struct buffer bytes, uint32_t args_size)
+{
+    replica->requests.bytes += bytes.size - request->bytes.size;
+    buffer_close(&request->bytes);
+    request->bytes = bytes;
+    request->args_size = args_size;
+}
+
+void request_table_init(struct replica *replica)
+{
+    replica->requests = (struct request_table){.first_free = UINT32_MAX,
+                                               .generation = (uint32_t)random_next(replica),
+                                               .bytes_max = memory_share(MEMORY_REQUESTS),
+                                               .by_index = mem_pages(UNCOMMITTED_MAX * sizeof(uint32_t))};
+}
+
+void request_table_free(struct replica *replica)
+{
+    struct request_table *table = &replica->requests;
+    for (uint32_t i = 0; i < table->capacity; i++)
+        buffer_close(&table->slots[i].bytes);
+    mem_free(table->slots);
+    mem_pages_free(table->by_index, UNCOMMITTED_MAX * sizeof(uint32_t));
+    mem_free(table->waiting);
+}
+
+void request_table_check_invariants(const struct replica *replica)
+{
+    const struct request_table *table = &replica->requests;
+    size_t count = 0, bytes = 0, proposed = 0;
+    if (table->capacity > 1024)
+        return; /* counting a large table in every turn would change the timing of a test */
+    for (uint32_t i = 0; i < table->capacity; i++) {
+        if (table->slots[i].state == REQUEST_FREE)
+            continue;
+        count++;
+        bytes += table->slots[i].bytes.size;
+        proposed += table->slots[i].index != 0;
+    }
+    CHECK_EQ(table->count, count);
+    CHECK_EQ(table->bytes, bytes);
+    CHECK_EQ(table->proposed_count, proposed);
 }

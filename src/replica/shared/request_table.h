@@ -68,15 +68,8 @@ bool admin_request_reads(const struct pending *request);
 
 /* Lets it wait for a leader, a link, or the service's code: requests_turn routes it again. */
 void request_wait(struct replica *replica, struct pending *request);
-/* Puts it among the reads. The answer is valid until the next call. */
-struct read_wait *request_read(struct replica *replica, struct pending *request);
-/* Puts a query among the reads again that the machine has not answered. It shall see the state at the same time as
- * before. */
-void request_read_again(struct replica *replica, struct pending *request, uint64_t now_ms);
 /* True if the client of a query has room for the answer. While it has none, the query waits and does not time out. */
 bool request_has_room(struct replica *replica, struct pending *request);
-/* Call it when a query has run. True: its client has no room for the answer, so drop that; the query runs again later. */
-bool request_holds_back(struct replica *replica, struct pending *request, size_t answer_size, uint64_t now_ms);
 /* Notes the index and term of a request's entry. */
 void request_has_entry(struct replica *replica, struct pending *request, raft_index index, raft_term term);
 
@@ -87,5 +80,27 @@ void request_end(struct replica *replica, struct pending *request, bool ok, bool
 void request_fail(struct replica *replica, struct pending *request, enum error_code code, const char *message);
 /* This node ends: refuses requests that wait, and all that come. Those in progress continue. */
 void replica_take_no_more(struct replica *replica);
+
+/* A request that waits to be routed again. */
+struct waiting {
+    uint64_t number;
+    uint64_t token;
+};
+
+/* Entries first..last were applied, or the machine parked before them: ends their requests. */
+void requests_applied(struct replica *replica, raft_index first, raft_index last, const struct machine_job *job);
+/* Takes all requests that wait, the oldest first. The caller frees the list. */
+struct waiting *requests_take_waiting(struct replica *replica, size_t *count);
+/* Something has changed that may let a waiting request proceed: the next turn routes them all again. */
+void requests_retry_waiting(struct replica *replica);
+/* The waiting requests, and this node's own, have been routed. */
+void requests_routed(struct replica *replica);
+/* Returns true once in SCAN_MS while there are requests: the caller then checks their deadlines. */
+bool requests_begin_scan(struct replica *replica);
+/* Gives a request other arguments. It takes over `bytes`, which has its name, those arguments and its ticket. */
+void request_rewrite(struct replica *replica, struct pending *request, struct buffer bytes, uint32_t args_size);
+void request_table_init(struct replica *replica);
+void request_table_free(struct replica *replica);
+void request_table_check_invariants(const struct replica *replica);
 
 #endif

@@ -1,11 +1,12 @@
 /* replica/shared/say_hello.c - see replica/shared/say_hello.h. replica/links/hello.c checks a received HELLO. */
 #include "replica/shared/say_hello.h"
 
+#include "base/checksum.h"
 #include "base/memory_budget.h"
 #include "replica/replica_private.h"
 #include "replica/shared/answers.h"
+#include "replica/shared/clock.h"
 #include "replica/shared/peers.h"
-#include "replica/shared/questions.h"
 #include "replica/shared/sending.h"
 #include "script/language/runtime.h"
 
@@ -38,6 +39,14 @@ static raft_term last_term_of(const struct replica *replica)
         replica->shutdown.stopping)
         return 0;
     return raft_term_at(replica->core.raft, replica->log.persisted_index);
+}
+
+/* The fingerprint that a HELLO carries: of the build, and of the runtime number once that is above the first. */
+static uint64_t runtime_told(const struct replica *replica)
+{
+    return replica->machine.runtime <= RUNTIME_FIRST
+               ? replica->config.fingerprint
+               : hash64_of_two(replica->config.fingerprint, replica->machine.runtime);
 }
 
 void link_say_hello(struct replica *replica, struct link *link)
@@ -83,8 +92,8 @@ void link_say_hello(struct replica *replica, struct link *link)
                                .state_bytes = memory_state_limit(),
                                .starved_at = replica->skips.starved.index,
                                .starved_part = replica->skips.starved.part};
-    (void)link_send_frame(replica, link, &message, NULL, 0, link->outgoing && !link->marked);
-    link->marked = true;
+    (void)link_send_frame(replica, link, &message, NULL, 0, link->outgoing && !link->mark_sent);
+    link->mark_sent = true;
 }
 
 /* Formation moved on here: tell everyone who listens. */
@@ -92,5 +101,14 @@ void link_hello_all(struct replica *replica)
 {
     for (struct link *link = replica->links.first; link != NULL; link = link->next)
         if (link->peer != 0 && !link->closing && !link->bulk && (link->outgoing || link->agreed))
+            link_say_hello(replica, link);
+}
+
+void replica_end(struct replica *replica, struct replica_time now)
+{
+    clock_advance(replica, now);
+    replica->shutdown.ended = true;
+    for (struct link *link = replica->links.first; link != NULL; link = link->next)
+        if (answers_all_sent(replica, link) && !link->closing)
             link_say_hello(replica, link);
 }

@@ -41,3 +41,15 @@ bool link_send_piece(struct replica *replica, struct link *link, const struct me
 {
     return link_send_frame(replica, link, message, &message->records, 1, false);
 }
+
+void link_send_goodbye(struct replica *replica, struct link *link, const struct message *message)
+{
+    (void)link_send_frame(replica, link, message, NULL, 0, false);
+    link->closing = true;
+}
+
+void link_close(struct replica *replica, struct link *link)
+{
+    link->closing = true;
+    replica->env.close(replica->env.context, link);
+}

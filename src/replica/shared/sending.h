@@ -16,4 +16,9 @@ bool link_send_frame(struct replica *replica, struct link *link, const struct me
 /* Sends a piece of a snapshot on a bulk link. */
 bool link_send_piece(struct replica *replica, struct link *link, const struct message *message);
 
+/* Sends the last message on a link. The caller makes link_receive report that the link is to be closed. */
+void link_send_goodbye(struct replica *replica, struct link *link, const struct message *message);
+/* Closes a link once its queue is sent. link_closed follows. */
+void link_close(struct replica *replica, struct link *link);
+
 #endif

@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "replica/replica_private.h"
+#include "replica/shared/clock.h"
 #include "replica/shared/request_table.h"
 #include "replica/snapshot/check.h"
 #include "wire/pack.h"
@@ -35,7 +36,7 @@ static void hold(struct replica *replica, raft_index index)
 void replica_request_piece(struct replica *replica, uint64_t client, raft_index index, uint64_t offset,
                            uint64_t bytes, uint32_t timeout_ms, struct replica_time now)
 {
-    replica->now = now;
+    clock_advance(replica, now);
     struct pending *pending = request_add_own(replica, client, "tidelock.snapshot_read", timeout_ms);
     if (pending == NULL)
         return;

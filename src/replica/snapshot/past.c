@@ -11,6 +11,9 @@
 #include "base/memory.h"
 #include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
+#include "replica/shared/clock.h"
+#include "replica/shared/gate.h"
+#include "replica/shared/log_cache.h"
 #include "replica/shared/request_table.h"
 #include "wire/pack.h"
 
@@ -273,7 +276,7 @@ void replica_request_past(struct replica *replica, uint64_t client, const struct
     uint64_t numbers[NUMBERS_MAX] = {0};
     while (row > requests && !slice_equal(request->name, slice_text(row->name)))
         row--;
-    replica->now = now;
+    clock_advance(replica, now);
     struct pending *pending = request_add_own(replica, client, row->name, request->timeout_ms);
     if (pending == NULL)
         return;

@@ -11,6 +11,8 @@
 
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
+#include "replica/shared/random.h"
+#include "replica/snapshot/data.h"
 
 enum {
     JITTER_MAX = 500,     /* thousandths of a threshold */
@@ -144,7 +146,7 @@ enum snapshot_reason snapshot_policy_reason(const struct replica *replica)
         replica->applier.applied + MACHINE_DIGEST_STEP > replica->core.effects.commit_index)
         return SNAPSHOT_DUE_DAMAGED;
     /* The remaining triggers wait until a new cluster has deployed its first services. */
-    if (!apply_code_ready(replica))
+    if (!replica_has_code(replica))
         return SNAPSHOT_NOT_DUE;
     const enum snapshot_reason disk = disk_reason(replica);
     if (disk != SNAPSHOT_NOT_DUE)
@@ -178,15 +180,15 @@ uint64_t snapshot_policy_due_at(const struct replica *replica)
     const uint64_t idle = idle_due_at(replica);
     const uint64_t interval = interval_due_at(replica);
     const uint64_t at = idle < interval ? idle : interval;
-    return at != UINT64_MAX && is_allowed(replica) && apply_code_ready(replica) ? at : UINT64_MAX;
+    return at != UINT64_MAX && is_allowed(replica) && replica_has_code(replica) ? at : UINT64_MAX;
 }
 
 /* --- events --- */
 
 void snapshot_policy_init(struct replica *replica, uint64_t log_bytes)
 {
-    replica->snapshots.policy = (struct snapshot_policy){
-        .bytes_at_start = log_bytes, .jitter = (uint32_t)prng_below(&replica->prng, JITTER_MAX)};
+    replica->snapshots.policy = (struct snapshot_policy){.bytes_at_start = log_bytes,
+                                                         .jitter = (uint32_t)random_below(replica, JITTER_MAX)};
 }
 
 void snapshot_policy_core_started(struct replica *replica)
@@ -227,7 +229,7 @@ void snapshot_policy_published(struct replica *replica, uint64_t appended, uint6
     policy->appended_at_snapshot = appended;
     policy->bytes_at_start = 0;
     policy->work_at_snapshot = work;
-    policy->jitter = (uint32_t)prng_below(&replica->prng, JITTER_MAX + 1);
+    policy->jitter = (uint32_t)random_below(replica, JITTER_MAX + 1);
 }
 
 void snapshot_policy_attempt_failed(struct replica *replica)

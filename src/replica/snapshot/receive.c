@@ -16,7 +16,10 @@
 #include "replica/disk_space/disk_space.h"
 #include "replica/log/compact.h"
 #include "replica/replica_private.h"
+#include "replica/shared/gate.h"
+#include "replica/shared/random.h"
 #include "replica/shared/sending.h"
+#include "replica/snapshot/data.h"
 #include "replica/snapshot/files.h"
 #include "replica/snapshot/writer.h"
 
@@ -60,7 +63,7 @@ static void fail(struct replica *replica, const char *why)
     uint64_t wait =
         (uint64_t)RETRY_MS << (receive->failures < RETRIES_DOUBLED ? receive->failures : RETRIES_DOUBLED);
     receive->failures++;
-    receive->not_before = replica->now.boot_ms + wait + prng_below(&replica->prng, wait / 4 + 1);
+    receive->not_before = replica->now.boot_ms + wait + random_below(replica, wait / 4 + 1);
     receive->state = RECEIVE_IDLE;
     snapshots->failed++;
     snapshots->why_fetched = receive->file.index;

@@ -17,10 +17,12 @@
 #include "base/memory.h"
 #include "base/trace.h"
 #include "replica/replica_private.h"
+#include "replica/shared/clock.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/sending.h"
 #include "replica/snapshot/check.h"
+#include "replica/snapshot/data.h"
 #include "replica/snapshot/files.h"
 #include "replica/snapshot/policy.h"
 
@@ -164,8 +166,7 @@ static void end_file(struct replica *replica, struct peer *peer)
 {
     struct snapshot_sender *send = &peer->send;
     if (send->bulk != NULL) {
-        send->bulk->closing = true;
-        replica->env.close(replica->env.context, send->bulk);
+        link_close(replica, send->bulk);
     }
     send->bulk = NULL;
     send->file = (struct message_snapshot){0};
@@ -302,7 +303,7 @@ void snapshot_send_bulk_closed(struct replica *replica, const struct link *link)
 
 void link_not_opened(struct replica *replica, node_id id, struct replica_time now)
 {
-    replica->now = now;
+    clock_advance(replica, now);
     struct peer *peer = replica_peer(replica, id);
     if (peer != NULL)
         peer->send.dialling = false; /* its next word has it dialled again */

@@ -12,9 +12,12 @@
 #include "replica/disk_space/disk_space.h"
 #include "replica/replica_private.h"
 #include "replica/shared/digests.h"
+#include "replica/shared/gate.h"
 #include "replica/shared/questions.h"
+#include "replica/shared/random.h"
 #include "replica/shared/request_table.h"
 #include "replica/snapshot/check.h"
+#include "replica/snapshot/data.h"
 #include "replica/snapshot/files.h"
 #include "replica/snapshot/policy.h"
 #include "wire/pack.h"
@@ -98,7 +101,7 @@ static void fail(struct replica *replica, enum error_code code, const char *why)
     become_idle(writer);
     writer->failures++;
     writer->cancel_error = NULL;
-    writer->not_before = replica->now.boot_ms + wait + prng_below(&replica->prng, wait / 4 + 1);
+    writer->not_before = replica->now.boot_ms + wait + random_below(replica, wait / 4 + 1);
     snapshot_policy_attempt_failed(replica);
     snapshots->failed++;
     snapshots->why_fetched = 0;

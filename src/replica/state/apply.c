@@ -1,15 +1,25 @@
 /* replica/state/apply.c - committed entries go to the machine, in order. */
 #include "replica/state/apply.h"
 
+#include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
+#include "machine/membership/membership.h"
 #include "replica/log/log_writes.h"
 #include "replica/log/skip.h"
+#include "replica/log/startup.h"
+#include "replica/members/members.h"
 #include "replica/replica_private.h"
+#include "replica/shared/digests.h"
+#include "replica/shared/gate.h"
 #include "replica/shared/job_memory.h"
+#include "replica/shared/log_cache.h"
 #include "replica/shared/questions.h"
+#include "replica/shared/request_table.h"
+#include "replica/snapshot/policy.h"
 #include "replica/snapshot/writer.h"
 #include "replica/state/divergence.h"
+#include "replica/state/events.h"
 
 enum { YIELD_MS = 10 }; /* a follower that has no request lets entries wait so long for a core */
 
@@ -106,7 +116,8 @@ void apply_read_back(struct replica *replica, struct log_job *done)
 
 /* --- what comes back --------------------------------------------------------------------------------------------------------- */
 
-void apply_adapt(struct replica *replica, const struct machine_job *job)
+/* Sizes the next jobs so that their answers and events take about ANSWERS_BYTES_MAX. Call it before `applied` advances. */
+static void adapt_job_size(struct replica *replica, const struct machine_job *job)
 {
     const size_t bytes = job->results.bytes.size + job->results.events.size;
     const size_t entries = bytes > ANSWERS_BYTES_MAX
@@ -126,10 +137,95 @@ void apply_catalog(struct replica *replica, const struct machine_job *job)
     catalog_free(replica->applier.catalog);
     replica->applier.catalog = catalog_new(buffer_slice(&job->catalog));
     replica->applier.access_version++;
-    replica->requests.route_again = true;
-    replica->live.all_hit = true;
-    if (apply_code_ready(replica) && replica->initial_code.count > 0 && !replica->initial_code.dropped) {
+    requests_retry_waiting(replica);
+    if (replica_has_code(replica) && replica->initial_code.count > 0 && !replica->initial_code.dropped) {
         replica->initial_code.dropped = true;
         log_submit_identity(replica, true);
     }
+}
+
+static void take_access(struct replica *replica, const struct buffer *packed)
+{
+    access_free(replica->applier.access);
+    replica->applier.access = access_new(buffer_slice(packed));
+    replica->applier.access_version++;
+}
+
+void apply_job_returned(struct replica *replica, const struct machine_job *job)
+{
+    replica->machine = job->status;
+    if (job->access.size > 0)
+        take_access(replica, &job->access);
+}
+
+void apply_done(struct replica *replica, const struct machine_job *job)
+{
+    struct applier *applier = &replica->applier;
+    const raft_index first = applier->applied + 1;
+    applier->jobs--;
+    adapt_job_size(replica, job);
+    applier->applied = job->applied;
+    snapshot_policy_applied(replica, job->work);
+    events_add(applier->events, buffer_slice(&job->results.events), job->results.events_lost,
+               &job->results.topics_lost);
+    apply_catalog(replica, job);
+    digest_at(replica, job->applied, &job->status.digest);
+    requests_applied(replica, first, job->status.parked_at == 0 ? job->applied : applier->next - 1, job);
+    if (applier->jobs == 0)
+        applier->next = applier->applied + 1; /* a parked machine did not apply its entries */
+    if (replica->requests.waiting_count > 0)
+        requests_retry_waiting(replica); /* a name may be there now */
+}
+
+void apply_token_expired(struct replica *replica)
+{
+    replica->applier.access_version++;
+}
+
+/* Copies what a job would have reported of a state that was loaded from a snapshot. */
+static void read_loaded_state(struct replica *replica, struct machine *machine)
+{
+    struct buffer catalog = {0}, access = {0}, membership = {0};
+    machine_catalog(machine, &catalog);
+    catalog_free(replica->applier.catalog);
+    replica->applier.catalog = catalog_new(buffer_slice(&catalog));
+    machine_pack_info(machine, &replica->applier.info);
+    machine_pack_access(machine, &access);
+    take_access(replica, &access);
+    machine_pack_membership(machine, &membership);
+    change_heard(replica, buffer_slice(&membership));
+    buffer_close(&catalog);
+    buffer_close(&access);
+    buffer_close(&membership);
+}
+
+void applier_init(struct replica *replica, const struct replica_options *options, bool log_is_damaged)
+{
+    const struct replica_recovered *recovered = options->recovered;
+    struct applier *applier = &replica->applier;
+    applier->applied = log_is_damaged ? 0 : recovered->file.index;
+    applier->next = applier->applied + 1;
+    applier->entries_max = APPLY_ENTRIES_MAX;
+    applier->catalog = catalog_new(slice_make(NULL, 0));
+    applier->access = access_new(slice_make(NULL, 0));
+    applier->events = events_new(applier->applied, options->events_bytes);
+    machine_get_status(recovered->machine, &replica->machine);
+    if (applier->applied != 0)
+        read_loaded_state(replica, recovered->machine);
+}
+
+void applier_free(struct replica *replica)
+{
+    catalog_free(replica->applier.catalog);
+    access_free(replica->applier.access);
+    buffer_close(&replica->applier.info);
+    events_free(replica->applier.events);
+}
+
+void applier_check_invariants(const struct replica *replica)
+{
+    const struct applier *applier = &replica->applier;
+    CHECK(applier->applied < applier->next);
+    CHECK(applier->jobs > 0 || applier->next == applier->applied + 1);
+    CHECK(applier->entries_max >= 1 && applier->entries_max <= APPLY_ENTRIES_MAX);
 }

@@ -12,7 +12,16 @@ void apply_read_back(struct replica *replica, struct log_job *done);
 bool apply_has_room(const struct replica *replica);
 /* Takes from a job what the services are now, if that has changed. */
 void apply_catalog(struct replica *replica, const struct machine_job *job);
-/* Sizes the next jobs so that their answers and events take about ANSWERS_BYTES_MAX. Call it before `applied` advances. */
-void apply_adapt(struct replica *replica, const struct machine_job *job);
+
+/* Call it first for every job that comes back from the machine: copies its status, and its tokens if they have changed. */
+void apply_job_returned(struct replica *replica, const struct machine_job *job);
+/* An APPLY job is back: publishes its events and answers its requests. */
+void apply_done(struct replica *replica, const struct machine_job *job);
+/* A token has expired, so requests that were admitted before must be checked again. */
+void apply_token_expired(struct replica *replica);
+/* A node with a damaged log serves nothing, so it begins as if it had no snapshot. */
+void applier_init(struct replica *replica, const struct replica_options *options, bool log_is_damaged);
+void applier_free(struct replica *replica);
+void applier_check_invariants(const struct replica *replica);
 
 #endif

@@ -6,17 +6,10 @@
 #define REPLICA_STATE_DATA_H
 
 #include "replica/replica.h"
+#include "replica/shared/owner.h"
 
 /* Whom a SHARE job is for. */
 enum { SHARE_OWN, SHARE_OTHER, SHARE_SCRUB };
-
-/* A digest at one index, as it was asked for. */
-struct digest_slot {
-    raft_index index; /* 0: none */
-    bool known;
-    bool lost; /* the machine no longer has it */
-    struct hash128 digest;
-};
 
 /* How far this node is with entries that it lacks (catching_up.c). */
 struct catching_up {
@@ -41,11 +34,11 @@ struct applier {
     size_t entries_max;    /* The most entries in one job. It is lower while entries have large results. */
     uint64_t behind_since; /* The boot_ms since which committed entries wait for a job, or 0. */
     struct catching_up catching_up;
-    struct catalog *catalog; /* The commands and queries of the deployed services. */
-    struct access *access;   /* The tokens and their roles. */
-    uint64_t access_version; /* Grows when `access` or `catalog` is replaced, or a token expires. */
-    struct buffer info;      /* The description of the deployed code, as MessagePack. */
-    struct events *events;   /* Recent events, for watches. */
+    OWNED_BY(state) struct catalog *catalog; /* The commands and queries of the deployed services. */
+    OWNED_BY(state) struct access *access;   /* The tokens and their roles. */
+    uint64_t access_version;                 /* Grows when `access` or `catalog` is replaced, or a token expires. */
+    struct buffer info;                      /* The description of the deployed code, as MessagePack. */
+    OWNED_BY(state) struct events *events;   /* Recent events, for watches. */
 };
 
 /* The modules that were named on the command line. The first leader proposes them, and then the log has the code. */
@@ -58,19 +51,23 @@ struct initial_code {
         given; /* Bundles named at a later start, until given_modules.c has compared them with the state. */
 };
 
-/* Comparing the voters' states (digest_agreement.c). */
-struct digests {
-    struct digest_slot asked;  /* the leader asks this follower */
-    struct digest_slot named;  /* this leader asks the others */
-    struct digest_slot wanted; /* a snapshot that is being taken here waits for it */
-    struct digest_slot agreed; /* the last one that a majority is known to have */
-    bool looking;              /* a LOOK job is out */
-    raft_index none;      /* leader only: the index at which no digest can reach a majority any more; 0: none */
-    uint64_t none_since;  /* boot_ms when that was found */
-    raft_index undecided; /* the index for which the log said that no majority has one digest yet */
-    bool differs;         /* this node's digest was not the majority's */
-    uint64_t named_at;    /* boot_ms when `named` began */
-    size_t turn;          /* the place in replica->peers.list whose wish was served last */
+/* Finds out whether all voters have the same state (digest_agreement.c).
+ *
+ * The leader names one index at a time, and each voter reports its digest there. The state machine is deterministic, so a
+ * digest that differs from the majority's proves that the node's state is wrong. Questions and answers ride on
+ * AppendEntries and its response, so an idle cluster sends nothing for this.
+ */
+struct digest_agreement {
+    struct digest_slot agreed; /* The last digest that a majority is known to have. */
+    bool differs;              /* This node's digest was not the majority's. */
+    bool looking;              /* A LOOK job is at the machine. */
+
+    /* At the leader */
+    uint64_t named_at;    /* The boot_ms at which it named the present index. */
+    size_t turn;          /* The slot of the peer whose snapshot's index it named last. Peers take turns. */
+    raft_index none;      /* The index at which no digest can reach a majority any more, or 0. */
+    uint64_t none_since;  /* The boot_ms when it found that. */
+    raft_index undecided; /* The index for which it has logged that no majority agrees yet, or 0. */
 };
 
 /* By which rules the state is computed (runtimes.c, script/language/runtime.h). */
@@ -151,7 +148,8 @@ struct rebuild_state {
 
 /* Views of the state that readers look at (long_query.c). */
 struct view_pool {
-    bool full;                  /* a long query got no view: such queries wait until those in progress have ended */
+    bool full; /* a long query got no view: such queries wait until those in progress have ended */
+    OWNED_BY(state)
     struct long_query *queries; /* those that wait for a reader, the oldest first: a ring of LONG_QUERIES_MAX */
     size_t first, count;
     size_t querying;    /* queries at readers */

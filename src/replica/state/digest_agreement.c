@@ -22,6 +22,7 @@
 #include "replica/log/core_step.h"
 #include "replica/replica_private.h"
 #include "replica/shared/digests.h"
+#include "replica/shared/gate.h"
 #include "replica/shared/job_memory.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
@@ -50,55 +51,44 @@ static bool is_open(const struct replica *replica, const struct digest_slot *slo
 /* Asks the machine, one index at a time. */
 static void look(struct replica *replica)
 {
-    struct digests *digests = &replica->digests;
+    const struct digests *digests = &replica->digests;
     const struct digest_slot *slot = is_open(replica, &digests->named) ? &digests->named : &digests->asked;
-    if (digests->looking || !is_open(replica, slot))
+    if (replica->agreement.looking || !is_open(replica, slot))
         return;
     struct machine_job *job = job_memory_machine(replica, MACHINE_JOB_LOOK);
     job->index = slot->index;
-    digests->looking = true;
+    replica->agreement.looking = true;
     gate_give(replica, job);
-}
-
-static void set(struct replica *replica, struct digest_slot *slot, raft_index index)
-{
-    const struct digest_slot *wanted = &replica->digests.wanted;
-    if (slot->index == index)
-        return;
-    *slot = (struct digest_slot){.index = index};
-    if (index != 0 && wanted->index == index)
-        digest_fill(slot, index, &wanted->digest);
 }
 
 /* The state was replaced: the digests that the old machine knew are gone. */
 void digest_swapped(struct replica *replica)
 {
-    replica->digests.asked = (struct digest_slot){0};
-    replica->digests.named = (struct digest_slot){0};
-    replica->digests.differs = false;
+    digest_forget_questions(replica);
+    replica->agreement.differs = false;
 }
 
 /* A majority has `digest` at `index`. */
 static void agreed(struct replica *replica, raft_index index, struct hash128 digest, const struct digest_slot *own)
 {
-    struct digests *digests = &replica->digests;
+    const struct digests *digests = &replica->digests;
     if (own->index == index && own->known) {
         bool differs = !same(own->digest, digest);
-        if (differs && !digests->differs)
+        if (differs && !replica->agreement.differs)
             LOG(LOG_ERROR, "replica",
                 "the state of this node at entry %llu is not the majority's: its digest is %016llx%016llx, theirs "
                 "%016llx%016llx",
                 (unsigned long long)index, (unsigned long long)own->digest.hi, (unsigned long long)own->digest.lo,
                 (unsigned long long)digest.hi, (unsigned long long)digest.lo);
-        digests->differs = differs;
+        replica->agreement.differs = differs;
     }
-    digests->agreed = (struct digest_slot){.index = index, .known = true, .digest = digest};
-    digests->undecided = 0;
+    replica->agreement.agreed = (struct digest_slot){.index = index, .known = true, .digest = digest};
+    replica->agreement.undecided = 0;
     if (digests->wanted.index == index) {
-        digests->wanted = (struct digest_slot){0};
+        digest_want(replica, 0, (struct hash128){0});
         snapshot_writer_agreed(replica, digest);
     }
-    if (digests->differs)
+    if (replica->agreement.differs)
         diverge_found(replica, index);
 }
 
@@ -117,9 +107,8 @@ static void none_agrees(struct replica *replica, raft_index index)
 
 void digest_begin_term(struct replica *replica)
 {
-    replica->digests.named = (struct digest_slot){0};
-    replica->digests.asked = (struct digest_slot){0};
-    replica->digests.none = 0;
+    digest_forget_questions(replica);
+    replica->agreement.none = 0;
     for (size_t i = 0; i < replica->peers.count; i++) {
         struct peer *peer = &replica->peers.list[i];
         peer->digests.answered = peer->digests.request = 0;
@@ -133,14 +122,14 @@ static raft_index next_wanted(struct replica *replica)
 {
     const size_t count = replica->peers.count;
     for (size_t i = 1; i <= count; i++) {
-        size_t at = (replica->digests.turn + i) % count;
+        size_t at = (replica->agreement.turn + i) % count;
         const struct peer *peer = &replica->peers.list[at];
         raft_index wanted = peer->digests.request_known ? 0 : peer->digests.request;
         if (is_self(replica, peer))
             wanted = replica->digests.wanted.index;
         if (wanted == 0 || wanted > replica->applier.applied)
             continue;
-        replica->digests.turn = at;
+        replica->agreement.turn = at;
         return wanted;
     }
     return 0;
@@ -148,7 +137,7 @@ static raft_index next_wanted(struct replica *replica)
 
 static bool is_agreed(const struct replica *replica)
 {
-    return replica->digests.named.index != 0 && replica->digests.agreed.index == replica->digests.named.index;
+    return replica->digests.named.index != 0 && replica->agreement.agreed.index == replica->digests.named.index;
 }
 
 /* Whether a linked node has still to answer. */
@@ -166,8 +155,8 @@ static bool some_owe(const struct replica *replica)
 /* Names the next index, when the one before has had its time. */
 static void name(struct replica *replica)
 {
-    struct digests *digests = &replica->digests;
-    const uint64_t stood = replica->now.boot_ms - digests->named_at;
+    const struct digests *digests = &replica->digests;
+    const uint64_t stood = replica->now.boot_ms - replica->agreement.named_at;
     const bool late = stood > NAMED_ELECTIONS * (uint64_t)replica->core.options.election_timeout_ms;
     raft_index next = digests->named.index;
     if (digests->named.index == 0 || is_agreed(replica) || late) {
@@ -182,8 +171,8 @@ static void name(struct replica *replica)
     }
     if (next == digests->named.index)
         return;
-    set(replica, &digests->named, next);
-    digests->named_at = replica->now.boot_ms;
+    digest_name(replica, next);
+    replica->agreement.named_at = replica->now.boot_ms;
 }
 
 /* The digest that this voter reported at the named index; NULL: nothing yet. */
@@ -228,7 +217,7 @@ static bool is_unanimous(const struct replica *replica, struct hash128 digest)
 /* Announces the last agreed digest to all nodes that wait for it, also if they began to wait later. */
 static void tell_wanting(struct replica *replica)
 {
-    const struct digest_slot told = replica->digests.agreed;
+    const struct digest_slot told = replica->agreement.agreed;
     if (told.index == 0)
         return;
     if (replica->digests.wanted.index == told.index)
@@ -245,7 +234,7 @@ static void tell_wanting(struct replica *replica)
 /* Whether those who have not answered could still make a majority of some digest; and whether there are two by now. */
 static void count_none(struct replica *replica)
 {
-    struct digests *digests = &replica->digests;
+    const struct digests *digests = &replica->digests;
     bool silent[REPLICA_PEERS_MAX] = {false};
     bool two = false;
     if (!digests->named.known)
@@ -261,12 +250,12 @@ static void count_none(struct replica *replica)
         two |= !same(*answer, digests->named.digest);
     }
     if (!hope) {
-        if (digests->none == 0)
-            digests->none_since = replica->now.boot_ms;
-        digests->none = digests->named.index;
-    } else if (two && digests->undecided == 0 &&
-               replica->now.boot_ms >= digests->named_at + replica->core.options.election_timeout_ms) {
-        digests->undecided = digests->named.index;
+        if (replica->agreement.none == 0)
+            replica->agreement.none_since = replica->now.boot_ms;
+        replica->agreement.none = digests->named.index;
+    } else if (two && replica->agreement.undecided == 0 &&
+               replica->now.boot_ms >= replica->agreement.named_at + replica->core.options.election_timeout_ms) {
+        replica->agreement.undecided = digests->named.index;
         LOG(LOG_ERROR, "replica",
             "the states of nodes differ at entry %llu, and no majority agrees on one yet: start the nodes that are "
             "down",
@@ -318,10 +307,10 @@ void digest_turn(struct replica *replica)
     if (replica_is_parked(replica))
         return;
     learn_commit(replica);
-    if (replica_leads(replica) && replica->digests.none != 0) {
+    if (replica_leads(replica) && replica->agreement.none != 0) {
         /* first tells the others: then there is no leader for a while */
-        if (replica->now.boot_ms >= replica->digests.none_since + replica->core.options.election_timeout_ms)
-            none_agrees(replica, replica->digests.none);
+        if (replica->now.boot_ms >= replica->agreement.none_since + replica->core.options.election_timeout_ms)
+            none_agrees(replica, replica->agreement.none);
     } else if (replica_leads(replica) && replica->applier.applied > 0) {
         const raft_index settled = is_agreed(replica) ? replica->digests.named.index : 0;
         tell_wanting(replica);
@@ -335,7 +324,7 @@ void digest_turn(struct replica *replica)
             tell_wanting(replica);
         }
         for (size_t i = 0; i < replica->peers.count && is_agreed(replica); i++)
-            compare(&replica->peers.list[i], &replica->digests.agreed);
+            compare(&replica->peers.list[i], &replica->agreement.agreed);
     }
     look(replica);
 }
@@ -361,7 +350,7 @@ void digest_heard(struct replica *replica, struct peer *peer, const struct messa
             agreed(replica, said->index, said->digest,
                    replica->digests.wanted.index == said->index ? &replica->digests.wanted : &own);
         if (said->asked != 0)
-            set(replica, &replica->digests.asked, said->asked);
+            digest_asked(replica, said->asked);
     } else if (message->raft.type == RAFT_APPEND_RESPONSE && replica_leads(replica)) {
         if (said->index != 0) {
             peer->digests.answered = said->index;
@@ -371,4 +360,15 @@ void digest_heard(struct replica *replica, struct peer *peer, const struct messa
             peer->digests.request_known = false;
         peer->digests.request = said->asked;
     }
+}
+
+void digest_looked(struct replica *replica, const struct machine_job *job)
+{
+    replica->agreement.looking = false;
+    digest_at(replica, job->index, job->found ? &job->digest : NULL);
+}
+
+void digest_peer_linked(const struct replica *replica, struct peer *peer)
+{
+    peer->digests.unsaid_since = replica->now.boot_ms;
 }

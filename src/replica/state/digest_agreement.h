@@ -15,4 +15,9 @@ void digest_heard(struct replica *replica, struct peer *peer, const struct messa
 /* Another state is in place: forgets the digests of the old one. */
 void digest_swapped(struct replica *replica);
 
+/* The machine has looked up a digest. */
+void digest_looked(struct replica *replica, const struct machine_job *job);
+/* There is a new link to the peer. It may have restarted, so it is unknown whether it is parked. */
+void digest_peer_linked(const struct replica *replica, struct peer *peer);
+
 #endif

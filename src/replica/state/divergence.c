@@ -22,7 +22,10 @@
 #include "base/memory.h"
 #include "base/trace.h"
 #include "replica/replica_private.h"
+#include "replica/shared/clock.h"
+#include "replica/shared/gate.h"
 #include "replica/shared/questions.h"
+#include "replica/shared/random.h"
 #include "replica/shared/request_table.h"
 #include "replica/shared/sending.h"
 #include "replica/snapshot/writer.h"
@@ -110,7 +113,7 @@ static void begin(struct replica *replica, raft_index index, const char *why)
     struct divergence *own = &replica->divergence;
     own->state = DIVERGE_FOUND;
     own->index = index;
-    own->number = prng_next(&replica->prng);
+    own->number = random_next(replica);
     own->with = 0;
     own->ask_at = replica->now.boot_ms;
     own->give_up_at = replica->now.boot_ms + FIND_MS;
@@ -369,7 +372,7 @@ void diverge_looked(struct replica *replica, struct view_job *job)
 
 void replica_request_rot(struct replica *replica, uint64_t client, uint64_t rank, struct replica_time now)
 {
-    replica->now = now;
+    clock_advance(replica, now);
     struct pending *pending = request_add_own(replica, client, "tidelock.tamper", REQUEST_TIMEOUT_MS);
     if (pending == NULL)
         return;
@@ -400,4 +403,12 @@ void diverge_turn(struct replica *replica)
 {
     own_turn(replica);
     other_turn(replica);
+}
+
+void diverge_free(struct replica *replica)
+{
+    buffer_close(&replica->divergence.lo);
+    buffer_close(&replica->divergence.hi);
+    buffer_close(&replica->comparison.lo);
+    buffer_close(&replica->comparison.hi);
 }

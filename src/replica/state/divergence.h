@@ -28,4 +28,6 @@ void diverge_shared(struct replica *replica, struct machine_job *job);
 void diverge_looked(struct replica *replica, struct view_job *job);
 void diverge_rotted(struct replica *replica, const struct machine_job *job);
 
+void diverge_free(struct replica *replica);
+
 #endif

@@ -1,7 +1,7 @@
-/* replica/state/given_modules.c - modules that were named at a start though the log has the code: warns an operator who
- * changed a file that it is not in force.
+/* replica/state/given_modules.c - the modules that were named on the command line.
  *
- * This is looked at once, when this node has applied an entry of the leader's term. Then it knows what was deployed
+ * The first leader proposes them. At a later start the log has the code, so the node only warns an operator whose file
+ * differs from the deployed code. It compares them once, when this node has applied an entry of the leader's term. Then it knows what was deployed
  * before.
  */
 #include "replica/state/given_modules.h"
@@ -10,8 +10,10 @@
 
 #include "base/check.h"
 #include "base/trace.h"
+#include "replica/log/proposals.h"
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
+#include "replica/state/runtimes.h"
 #include "script/module/bundle.h"
 #include "wire/pack.h"
 
@@ -88,7 +90,7 @@ void given_turn(struct replica *replica)
 {
     struct slice bundle;
     uint32_t count = 0;
-    if (replica->initial_code.given.size == 0 || replica->core.effects.leader == 0 || !apply_code_ready(replica) ||
+    if (replica->initial_code.given.size == 0 || replica->core.effects.leader == 0 || !replica_has_code(replica) ||
         raft_term_at(replica->core.raft, replica->applier.applied) != replica->core.effects.term)
         return;
     struct pack_reader reader = pack_reader_make(buffer_slice(&replica->initial_code.given));
@@ -97,5 +99,43 @@ void given_turn(struct replica *replica)
         CHECK(pack_read_text(&reader, &bundle) == STATUS_OK);
         compare(replica, bundle);
     }
+    buffer_close(&replica->initial_code.given);
+}
+
+void initial_code_propose(struct replica *replica)
+{
+    if (!replica_leads(replica) || replica->initial_code.count == 0 || replica_has_code(replica) ||
+        replica->initial_code.proposed_in == replica->core.effects.term || replica->proposals.count > 0)
+        return;
+    raft_index last = replica->log.last_index;
+    if (raft_term_at(replica->core.raft, replica->applier.applied) != replica->core.effects.term ||
+        replica->applier.applied < last)
+        return; /* first everything that is in the log already */
+    if (runtime_is_awaited(replica))
+        return;
+    replica->initial_code.proposed_in = replica->core.effects.term;
+    struct pack_reader reader = pack_reader_make(buffer_slice(&replica->initial_code.bundles));
+    uint32_t count = 0;
+    CHECK(pack_read_array(&reader, &count) == STATUS_OK);
+    for (uint32_t i = 0; i < count; i++) {
+        struct slice bundle;
+        CHECK(pack_read_text(&reader, &bundle) == STATUS_OK);
+        requests_propose_own(replica, ENTRY_BUNDLE, bundle);
+    }
+}
+
+void initial_code_init(struct replica *replica, const struct replica_options *options)
+{
+    struct initial_code *code = &replica->initial_code;
+    struct pack_reader reader = pack_reader_make(options->bundles);
+    buffer_append(&code->bundles, options->bundles.data, options->bundles.size);
+    buffer_append(&code->given, options->given.data, options->given.size);
+    if (options->bundles.size > 0)
+        CHECK(pack_read_array(&reader, &code->count) == STATUS_OK);
+}
+
+void initial_code_free(struct replica *replica)
+{
+    buffer_close(&replica->initial_code.bundles);
     buffer_close(&replica->initial_code.given);
 }

@@ -7,8 +7,11 @@
  */
 #include "replica/state/long_query.h"
 
+#include "base/check.h"
 #include "base/memory.h"
+#include "replica/reads/reads.h"
 #include "replica/replica_private.h"
+#include "replica/shared/gate.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 
@@ -145,4 +148,24 @@ void long_query_answered(struct replica *replica, struct view_job *job)
     else if (!request_holds_back(replica, request, result->size, job->now_ms))
         request_end(replica, request, result->ok, true, result->index,
                     slice_make(job->results.bytes.data + result->offset, result->size));
+}
+
+void long_query_job_returned(struct replica *replica, const struct view_job *job)
+{
+    replica->views.out--;
+    if (job->type != VIEW_JOB_QUERY)
+        replica->views.looking = false;
+}
+
+void long_query_free(struct replica *replica)
+{
+    mem_free(replica->views.queries);
+    buffer_close(&replica->views.back);
+}
+
+void long_query_check_invariants(const struct replica *replica)
+{
+    const struct view_pool *views = &replica->views;
+    CHECK(views->count <= LONG_QUERIES_MAX && views->querying <= QUERY_READERS);
+    CHECK(views->querying + views->looking <= views->out);
 }

@@ -27,4 +27,9 @@ void long_query_give_back(struct replica *replica, struct machine_frozen *frozen
 /* Gives them back at once. */
 void long_query_flush(struct replica *replica);
 
+/* Call it first for every job that comes back from a reader. */
+void long_query_job_returned(struct replica *replica, const struct view_job *job);
+void long_query_free(struct replica *replica);
+void long_query_check_invariants(const struct replica *replica);
+
 #endif

@@ -20,14 +20,15 @@
 #include "replica/log/core_step.h"
 #include "replica/log/skip.h"
 #include "replica/replica_private.h"
+#include "replica/shared/clock.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "replica/shared/sending.h"
 #include "replica/snapshot/policy.h"
 #include "replica/snapshot/receive.h"
-#include "replica/snapshot/writer.h"
 #include "replica/snapshot/send.h"
+#include "replica/snapshot/writer.h"
 #include "replica/state/divergence.h"
 #include "replica/state/step_aside.h"
 #include "wire/pack.h"
@@ -198,7 +199,7 @@ static void ask_whether(struct replica *replica)
 
 void replica_request_rebuild(struct replica *replica, uint64_t client, uint32_t timeout_ms, struct replica_time now)
 {
-    replica->now = now;
+    clock_advance(replica, now);
     struct pending *pending = request_add_own(replica, client, "tidelock.rebuild", timeout_ms);
     struct rebuild_state *rebuild = &replica->rebuild;
     if (pending == NULL)

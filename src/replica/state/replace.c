@@ -7,7 +7,7 @@
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
-#include "replica/shared/questions.h"
+#include "replica/shared/gate.h"
 #include "replica/shared/request_table.h"
 #include "replica/snapshot/receive.h"
 #include "replica/snapshot/writer.h"
@@ -77,7 +77,7 @@ static void end_covered(struct replica *replica, raft_index index)
 void replace_swapped(struct replica *replica, struct machine_job *job)
 {
     const struct snapshot_receiver *receive = &replica->snapshots.receive;
-    const bool diverged = replica->digests.differs;
+    const bool diverged = replica->agreement.differs;
     snapshot_receive_swapped(replica, job->built);
     job->built = NULL;
     replica->applier.applied = receive->head.index;
@@ -91,12 +91,8 @@ void replace_swapped(struct replica *replica, struct machine_job *job)
     rebuild_swapped(replica);
     LOG(LOG_INFO, "snapshot", "this node installed the snapshot at entry %llu",
         (unsigned long long)receive->head.index);
-    if (replica->core.delay_campaign && !replica_is_parked(replica)) {
-        replica->core.delay_campaign = false;
-        struct raft_event event = {.type = RAFT_EVENT_DELAY_CAMPAIGN, .delay_campaign = {.on = false}};
-        replica_step(replica, &event);
-    }
-    replica->requests.route_again = true;
+    (void)replica_campaign_again(replica);
+    requests_retry_waiting(replica);
     gate_open(replica, true);
 }
 

@@ -25,6 +25,7 @@
 #include "replica/replica_private.h"
 #include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
+#include "replica/shared/request_table.h"
 #include "replica/shared/say_hello.h"
 #include "replica/state/step_aside.h"
 #include "wire/pack.h"
@@ -53,7 +54,7 @@ static void wait_for_leader(struct replica *replica, const struct peer *leader)
 static void go_on(struct replica *replica)
 {
     replica->runtime.why[0] = 0;
-    replica->requests.route_again = true;
+    requests_retry_waiting(replica);
     LOG(LOG_INFO, "replica", "this node and the leader have the same runtime again: this node answers requests");
     (void)replica_campaign_again(replica);
 }
@@ -96,7 +97,7 @@ static bool may_raise(const struct replica *replica)
     const struct runtime_state *rules = &replica->runtime;
     return replica_leads(replica) && !replica_is_parked(replica) && !replica->shutdown.stopping &&
            (replica->machine.runtime < rules->newest || memory_state_limit() > 0) &&
-           !leadership_transfer_goes_on(replica) &&
+           !core_is_transferring(replica) &&
            raft_term_at(replica->core.raft, replica->applier.applied) == replica->core.effects.term &&
            (replica->proposals.last[ENTRY_RUNTIME].term != replica->core.effects.term ||
             replica->applier.applied >= replica->proposals.last[ENTRY_RUNTIME].index);
@@ -166,4 +167,10 @@ void runtime_turn(struct replica *replica)
     }
     compare_with_leader(replica);
     raise_runtime(replica);
+}
+
+void runtime_init(struct replica *replica, const struct machine_options *options)
+{
+    replica->runtime.newest = machine_runtime_newest(options);
+    replica->runtime.said = replica->machine.runtime;
 }

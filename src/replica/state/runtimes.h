@@ -10,4 +10,7 @@ void runtime_turn(struct replica *replica);
 /* Whether the leader waits for a member that has yet to say which rules it knows. */
 bool runtime_is_awaited(struct replica *replica);
 
+/* Call it after applier_init. */
+void runtime_init(struct replica *replica, const struct machine_options *options);
+
 #endif

@@ -8,6 +8,7 @@
 
 #include "base/memory.h"
 #include "replica/replica_private.h"
+#include "replica/shared/gate.h"
 #include "replica/shared/questions.h"
 #include "replica/state/divergence.h"
 #include "replica/state/long_query.h"
@@ -95,4 +96,14 @@ void scrub_looked(struct replica *replica, struct view_job *job)
         return;
     buffer_append_byte(&job->what, 0);
     diverge_park(replica, index, (const char *)job->what.data);
+}
+
+void scrub_init(struct replica *replica, uint64_t rate)
+{
+    replica->scrubber.rate = rate;
+}
+
+void scrub_free(struct replica *replica)
+{
+    buffer_close(&replica->scrubber.from);
 }

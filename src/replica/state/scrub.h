@@ -11,4 +11,7 @@ uint64_t scrub_wake_at(const struct replica *replica);
 void scrub_shared(struct replica *replica, struct machine_job *job);
 void scrub_looked(struct replica *replica, struct view_job *job);
 
+void scrub_init(struct replica *replica, uint64_t rate);
+void scrub_free(struct replica *replica);
+
 #endif

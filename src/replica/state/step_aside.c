@@ -2,20 +2,18 @@
 #include "replica/state/step_aside.h"
 
 #include "replica/log/core_step.h"
+#include "replica/reads/reads.h"
 #include "replica/replica_private.h"
 #include "replica/shared/request_table.h"
 
 /* The machine cannot continue, or its state is not to be trusted. Consensus continues without it. */
 void step_aside(struct replica *replica)
 {
-    if (replica->core.delay_campaign)
+    if (!core_delay_campaign(replica))
         return;
-    replica->core.delay_campaign = true;
-    struct raft_event delay = {.type = RAFT_EVENT_DELAY_CAMPAIGN, .delay_campaign = {.on = true}};
-    replica_step(replica, &delay);
     struct raft_event down = {.type = RAFT_EVENT_STEP_DOWN, .step_down = {.why = "parked"}};
     replica_step(replica, &down);
-    replica->requests.route_again = true;
+    requests_retry_waiting(replica);
     for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.proposed_count > 0; i++) {
         struct pending *request = &replica->requests.slots[i];
         if (request->state == REQUEST_PROPOSED && request->index > 0)
@@ -25,10 +23,5 @@ void step_aside(struct replica *replica)
     for (uint32_t i = 0; i < replica->requests.capacity && replica->requests.count > 0; i++)
         if (replica->requests.slots[i].state == REQUEST_SNAPSHOT)
             request_fail(replica, &replica->requests.slots[i], ERROR_PARKED, "this node has parked; ask another");
-    for (size_t i = 0; i < replica->reads.count; i++) {
-        struct pending *request = request_of(replica, replica->reads.list[i].token);
-        if (request != NULL && request->state == REQUEST_READING)
-            request_fail(replica, request, ERROR_PARKED, "this node is parked (see tidelock status); ask another");
-    }
-    replica->reads.count = 0;
+    reads_fail_parked(replica);
 }

@@ -1,10 +1,12 @@
-/* replica/watch.c - see replica/watch.h. */
+/* replica/requests/watch.c - see replica/watch.h. */
 #include "replica/watch.h"
 
 #include "base/check.h"
 #include "replica/replica_private.h"
 #include "replica/requests/streams.h"
+#include "replica/shared/clock.h"
 #include "replica/shared/questions.h"
+#include "replica/state/events.h"
 #include "wire/pack.h"
 
 /* The position after everything that this node has applied. */
@@ -41,7 +43,7 @@ bool replica_watch_open(struct replica *replica, struct replica_watch *watch, co
 {
     struct event_id first = {0};
     bool foreign = false;
-    replica->now = now;
+    clock_advance(replica, now);
     *watch = (struct replica_watch){.number = replica->requests.last_number,
                                     .deadline = now.boot_ms + request->timeout_ms,
                                     .ends = replica->streams.ends};

@@ -1,8 +1,10 @@
-/* replica/steer.c - see replica/steer.h. */
+/* replica/log/steer.c - see replica/steer.h. */
 #include "replica/steer.h"
 
 #include "replica/log/core_step.h"
+#include "replica/log/proposals.h"
 #include "replica/replica_private.h"
+#include "replica/shared/clock.h"
 #include "replica/shared/questions.h"
 
 void replica_delay_timeouts(struct replica *replica, uint32_t ms)
@@ -14,7 +16,7 @@ void replica_time_out(struct replica *replica, bool lost, struct replica_time no
 {
     const size_t before = replica->core.outbox.count;
     struct raft_event event = {.type = RAFT_EVENT_CAMPAIGN};
-    replica->now = now;
+    clock_advance(replica, now);
     replica_step(replica, &event);
     if (lost)
         replica->core.outbox.count = before;
@@ -23,7 +25,7 @@ void replica_time_out(struct replica *replica, bool lost, struct replica_time no
 void replica_step_down(struct replica *replica, struct replica_time now)
 {
     struct raft_event event = {.type = RAFT_EVENT_STEP_DOWN, .step_down = {.why = "as recorded"}};
-    replica->now = now;
+    clock_advance(replica, now);
     if (replica_leads(replica))
         replica_step(replica, &event);
 }
@@ -44,4 +46,12 @@ bool replica_has_steps_to_go(const struct replica *replica)
          replica->applier.applied < replica->proposals.last[ENTRY_MIGRATE].index))
         return true;
     return (replica->machine.migrating || replica->machine.sweeping) && (!steering->paced || steering->steps > 0);
+}
+
+bool steering_take_step(struct replica *replica)
+{
+    if (replica->steering.paced && replica->steering.steps == 0)
+        return false;
+    replica->steering.steps -= replica->steering.paced;
+    return true;
 }

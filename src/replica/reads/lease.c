@@ -1,4 +1,4 @@
-/* replica/requests/lease.c - reads by lease at a node (thesis §6.4.1): when its core may promise, and the promise that
+/* replica/reads/lease.c - reads by lease at a node (thesis §6.4.1): when its core may promise, and the promise that
  * a restart must keep.
  *
  * The limit lease_drift_ms of the state switches leases on: 0 is off. Each core promises by the limit of the entries
@@ -12,19 +12,12 @@
  *
  * If the election time-out is not longer than the drift, nothing of a lease is left: such a node does not promise.
  */
-#include "replica/requests/lease.h"
+#include "replica/reads/reads.h"
 
 #include "base/trace.h"
 #include "replica/log/core_step.h"
 #include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
-
-void lease_begin(struct replica *replica)
-{
-    replica->lease.noted_ms = replica->identity.lease_ms;
-    replica->lease.quiet_at = UINT64_MAX;
-    replica->core.options.start_wait_ms = (uint32_t)replica->identity.lease_ms;
-}
 
 static void feed(struct replica *replica, uint64_t drift_ms)
 {
@@ -38,13 +31,12 @@ static void note(struct replica *replica, uint64_t lease_ms)
 {
     if (replica->log.identity_saving > 0)
         return;
-    replica->identity.lease_ms = lease_ms;
     replica->lease.asked_ms = lease_ms;
     /* The disk may forget the longer one at any time from now on. */
     if (lease_ms < replica->lease.noted_ms)
         replica->lease.noted_ms = lease_ms;
     replica->lease.saving = true;
-    log_submit_identity(replica, false);
+    log_save_lease(replica, lease_ms);
 }
 
 void lease_turn(struct replica *replica)
