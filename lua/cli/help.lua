@@ -70,10 +70,15 @@ local function page_named(word)
   end
 end
 
+-- These pages lose a tie, so that a typo gets the suggestion that released versions give.
+local LOSES_TIE = { api = true, concepts = true, status = true, tutorial = true }
+
 -- Returns the command or page whose name is most similar.
 local function similar(word, cli)
   local all = pages.topics()
+  for i = #all, 1, -1 do if LOSES_TIE[all[i]] then table.remove(all, i) end end
   for _, name in ipairs(cli.commands) do all[#all + 1] = name end
+  for _, name in ipairs(pages.topics()) do all[#all + 1] = LOSES_TIE[name] and name or nil end
   return cli.nearest(word, all)
 end
 
