@@ -1,4 +1,4 @@
--- Live queries: who follows one hears of its answer again whenever that has changed (replica/requests/live.h).
+-- Live queries: who follows one hears of its answer again whenever that has changed (replica/requests/live.c).
 local core = require 'spec.support.core'
 local ffi = require 'ffi'
 local machine = require 'spec.support.machine'

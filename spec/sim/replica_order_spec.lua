@@ -1,4 +1,4 @@
--- Commands of one client that are on their way at once (replica/requests/order.h): they enter the log in the order in which the client sent
+-- Commands of one client that are on their way at once (replica/requests/order.c): they enter the log in the order in which the client sent
 -- them, also while leadership moves.
 local core = require 'spec.support.core'
 local W = require 'spec.support.replicas'

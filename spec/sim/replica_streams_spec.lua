@@ -1,4 +1,4 @@
--- The contract of streams, case by case: a live query or a watch is current, or it is ended (replica/requests/streams.h).
+-- The contract of streams, case by case: a live query or a watch is current, or it is ended (replica/requests/streams.c).
 local W = require 'spec.support.replicas'
 local C = W.C
 

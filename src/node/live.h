@@ -4,7 +4,7 @@
  *     then, whenever the answer has changed           -> [2, "tidelock.live", [{live, id, index, value}]]
  *     if it must end                                  -> [2, "tidelock.live_end", [{live, error}]]
  *
- * The replica has all that is kept of a live query (replica/requests/live.h); here is only the way to the clients. A live
+ * The replica has all that is kept of a live query (replica/requests/live.c); here is only the way to the clients. A live
  * query ends with its connection, or by tidelock.unwatch [live].
  */
 #ifndef NODE_LIVE_H

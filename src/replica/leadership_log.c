@@ -10,7 +10,7 @@
 
 #include "base/trace.h"
 #include "replica/replica_private.h"
-#include "replica/shared/peers.h"
+#include "replica/shared/shared.h"
 
 enum { PATIENCE = 4 }; /* election time-outs, while a majority answers: votes may be split a few times */
 

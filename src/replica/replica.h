@@ -105,7 +105,7 @@ struct replica_env {
     void (*again)(void *context);
 };
 
-/* An answer of a live query, for one of those who follow it (replica/requests/live.h). */
+/* An answer of a live query, for one of those who follow it (replica/requests/live.c). */
 struct replica_live {
     uint64_t request; /* the client's id of the request that began it, which env.live_begin sets */
     raft_index index; /* it is the query's answer over the state at this index */
@@ -271,7 +271,7 @@ const char *replica_takes_name(size_t at); /* those names, one by one; NULL afte
  * (machine/catalog.h), borrowed until the next turn. */
 bool replica_has_query(const struct replica *replica, struct slice name, struct slice *optional);
 
-/* Live queries and watches end if this node has not been current for so many ms (replica/requests/streams.h). */
+/* Live queries and watches end if this node has not been current for so many ms (replica/requests/streams.c). */
 uint32_t replica_stream_stale_ms(const struct replica *replica);
 
 /* Begins tidelock.ready: answers "ready" once this node has applied what was acknowledged before, on any node. An argument,
@@ -279,7 +279,7 @@ uint32_t replica_stream_stale_ms(const struct replica *replica);
 void replica_request_ready(struct replica *replica, uint64_t client, const struct request *request,
                            struct replica_time now);
 
-/* Begins tidelock.live: a query whose answer the client hears again whenever it changes (replica/requests/live.h).
+/* Begins tidelock.live: a query whose answer the client hears again whenever it changes (replica/requests/live.c).
  * `request` has the arguments [name, args or nil, id or nil]. env.live_begin answers it, or env.reply if it is
  * refused. */
 void replica_live(struct replica *replica, uint64_t client, const struct request *request, struct replica_time now);

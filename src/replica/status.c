@@ -6,11 +6,10 @@
 #include "replica/repair/repair.h"
 #include "replica/repair/watch.h"
 #include "replica/replica_private.h"
-#include "replica/shared/clock.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
+#include "replica/shared/shared.h"
 #include "replica/snapshot/data.h"
-#include "replica/state/catching_up.h"
+#include "replica/state/state.h"
 #include "wire/pack.h"
 
 /* Before the cluster has formed, those of the line; then by id those of the configuration in force. */

@@ -2,7 +2,7 @@
  *
  * The caller (node/watch.c, or the simulator) owns the struct and pulls from it as fast as its client reads. Events wait in
  * the replica's ring (replica/state/events.h). A watch without a position starts after a probe, and every watch ends when
- * its node is no longer current (replica/requests/streams.h).
+ * its node is no longer current (replica/requests/streams.c).
  */
 #ifndef REPLICA_WATCH_H
 #define REPLICA_WATCH_H

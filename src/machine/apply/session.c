@@ -183,7 +183,7 @@ static enum vm_outcome refuse(struct buffer *result, enum error_code code, const
 }
 
 /* The rule of runtimes 1 and 2, for ids of the short form. Nodes check ownership before they propose an entry
- * (replica/requests/session_owner.h). */
+ * (replica/requests/session_owner.c). */
 static bool is_open_to(const struct machine *machine, struct slice session, struct slice user)
 {
     return user.size == 0 || session_id_is_long(session) ||

@@ -7,8 +7,8 @@
 #include "base/memory.h"
 #include "base/trace.h"
 #include "replica/replica_private.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
+#include "replica/shared/shared.h"
 
 enum {
     REMEASURE_MS = 1000,    /* other programs use the volume too, so a measurement ages */

@@ -21,7 +21,7 @@ struct link {
     OWNED_BY(shared) bool closing;
 };
 
-/* The open links (link.h).
+/* The open links (link.c).
  *
  * Two members have a link in each direction, so neither has to decide who dials. A link carries Raft messages only after
  * hello.c has checked that the other side is the member that it claims to be.

@@ -3,18 +3,16 @@
  * A step follows when a HELLO has come (hello.c), or when the identity or the first entry is on the disk
  * (replica/dispatch.c).
  */
-#include "replica/links/formation_steps.h"
+#include "replica/links/links.h"
 
 #include "base/check.h"
 #include "base/trace.h"
-#include "replica/log/core_step.h"
-#include "replica/log/log_writes.h"
+#include "replica/log/log.h"
 #include "replica/log/startup.h"
 #include "replica/members/members.h"
 #include "replica/replica_private.h"
 #include "replica/shared/formation.h"
-#include "replica/shared/peers.h"
-#include "replica/shared/say_hello.h"
+#include "replica/shared/shared.h"
 #include "replica/snapshot/policy.h"
 
 static bool all_pinned(const struct replica *replica)

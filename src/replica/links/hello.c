@@ -4,7 +4,7 @@
  * The dialler says HELLO first. The other side answers with its own HELLO, or with GOODBYE and a sentence. More HELLOs
  * follow while a cluster forms (replica/shared/formation.h), and when what they say has changed.
  */
-#include "replica/links/hello.h"
+#include "replica/links/links.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -12,21 +12,15 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "base/trace.h"
-#include "replica/links/formation_steps.h"
-#include "replica/log/core_step.h"
-#include "replica/log/log_writes.h"
-#include "replica/log/skip.h"
+#include "replica/log/log.h"
 #include "replica/members/members.h"
 #include "replica/replica_private.h"
-#include "replica/requests/forward.h"
-#include "replica/shared/clock.h"
-#include "replica/shared/peers.h"
+#include "replica/requests/requests.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
-#include "replica/shared/say_hello.h"
-#include "replica/shared/sending.h"
+#include "replica/shared/shared.h"
 #include "replica/snapshot/send.h"
-#include "replica/state/digest_agreement.h"
+#include "replica/state/state.h"
 #include "script/module/bundle.h"
 #include "wire/pack.h"
 

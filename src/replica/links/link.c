@@ -4,7 +4,7 @@
  * After that only the dialler sends messages. A link counts once the HELLO of the other side agrees with what this node
  * knows (hello.c).
  */
-#include "replica/links/link.h"
+#include "replica/links/links.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -13,25 +13,18 @@
 #include "base/memory.h"
 #include "base/trace.h"
 #include "replica/disk_space/disk_space.h"
-#include "replica/links/hello.h"
-#include "replica/log/core_step.h"
-#include "replica/log/log_writes.h"
+#include "replica/log/log.h"
 #include "replica/members/members.h"
 #include "replica/reads/reads.h"
 #include "replica/repair/repair.h"
 #include "replica/replica_private.h"
-#include "replica/requests/forward.h"
-#include "replica/requests/order.h"
-#include "replica/shared/clock.h"
+#include "replica/requests/requests.h"
 #include "replica/shared/configurations.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/request_table.h"
-#include "replica/shared/say_hello.h"
+#include "replica/shared/shared.h"
 #include "replica/snapshot/receive.h"
 #include "replica/snapshot/send.h"
-#include "replica/state/digest_agreement.h"
-#include "replica/state/divergence.h"
-#include "replica/state/rebuild.h"
+#include "replica/state/state.h"
 #include "wire/pack.h"
 
 enum { TERMS_AT_ONCE = 1 << 30 /* an election a second for 34 years */ };

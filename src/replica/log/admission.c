@@ -1,5 +1,5 @@
-/* replica/log/admission.c - see replica/log/admission.h. */
-#include "replica/log/admission.h"
+/* replica/log/admission.c - whether a command may enter the log. */
+#include "replica/log/log.h"
 
 #include <stdio.h>
 

@@ -5,8 +5,7 @@
 #include "base/memory.h"
 #include "base/trace.h"
 #include "replica/disk_space/disk_space.h"
-#include "replica/log/core_step.h"
-#include "replica/log/log_writes.h"
+#include "replica/log/log.h"
 #include "replica/replica_private.h"
 
 void compact_init(struct replica *replica, struct storage *storage)

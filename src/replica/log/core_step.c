@@ -1,10 +1,15 @@
-/* replica/log/core_step.c - see replica/log/core_step.h. */
-#include "replica/log/core_step.h"
+/* replica/log/core_step.c - the one place where the core is stepped (raft/raft.h).
+ *
+ * The core's writes go to the log at once; its messages wait in the outbox for the end of the turn. Other folders
+ * handle its effects on members, leadership, transfers and reads: core.on_effects passes them on (replica/replica.c)
+ * before replica_step returns. So this folder does not depend on those, and the caller of replica_step finds all
+ * effects carried out.
+ */
+#include "replica/log/log.h"
 
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
-#include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/recorder.h"

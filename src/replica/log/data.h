@@ -17,7 +17,7 @@ struct outbox {
     size_t count, capacity;
 };
 
-/* The Raft core, its latest effects, and its messages that are not sent yet (core_step.h).
+/* The Raft core, its latest effects, and its messages that are not sent yet (core_step.c).
  *
  * Every event goes through replica_step, which carries out all effects before it returns. So `effects` always has the
  * core's present role, term, leader and commit index, and other parts read them there.
@@ -45,7 +45,7 @@ struct log_position {
     uint64_t at;       /* boot_ms */
 };
 
-/* The end of the log, and the writes that make it durable (log_writes.h).
+/* The end of the log, and the writes that make it durable (log_writes.c).
  *
  * An entry enters the cache and a write job in the same step, so it can be sent and applied from memory while the disk
  * works. Writes reach the log thread in order, and complete in order:
@@ -91,7 +91,7 @@ struct log_writer {
     raft_index committed_at; /* The commit index that an earlier boot left in the file, or 0. */
 };
 
-/* Entries that matter before they are applied (notes.h).
+/* Entries that matter before they are applied (notes.c).
  *
  * A leader must not authorize a request by its applied state while the log holds a later change of tokens or code. So
  * these indexes are upper bounds: one that is too high only delays a request until that entry is applied.
@@ -112,7 +112,7 @@ struct proposal {
     size_t size;
 };
 
-/* The entries that a leader proposes in this turn (proposals.h).
+/* The entries that a leader proposes in this turn (proposals.c).
  *
  * They go to the core as one event, so they cost one step, one write and one message to each follower.
  *
@@ -146,7 +146,7 @@ struct skip {
     bool told;        /* The machine knows of it. */
 };
 
-/* The SKIP entries in the log, by which a cluster gets past an entry that parks its nodes (skip.h).
+/* The SKIP entries in the log, by which a cluster gets past an entry that parks its nodes (skip.c).
  *
  * A SKIP stands behind the entry that it names, where a parked machine never arrives. So it is noted when it is appended,
  * and given to the machine out of order once it is committed. Until then the named entry is not applied, so that all

@@ -5,21 +5,18 @@
  * Until it is begun, it is taken back for more records. A cut begins a write of its own, so that it is durable before
  * anything is appended after it.
  */
-#include "replica/log/log_writes.h"
+#include "replica/log/log.h"
 
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
 #include "base/trace.h"
-#include "replica/log/notes.h"
-#include "replica/log/proposals.h"
 #include "replica/replica_private.h"
-#include "replica/shared/clock.h"
 #include "replica/shared/configurations.h"
 #include "replica/shared/formation.h"
-#include "replica/shared/job_memory.h"
 #include "replica/shared/log_cache.h"
 #include "replica/shared/recorder.h"
+#include "replica/shared/shared.h"
 
 void log_submit(struct replica *replica, struct log_job *job)
 {

@@ -1,13 +1,10 @@
-/* replica/log/maintain.c - see replica/log/maintain.h. */
-#include "replica/log/maintain.h"
+/* replica/log/maintain.c - what the log needs once a turn. */
+#include "replica/log/log.h"
 
 #include "base/trace.h"
-#include "replica/log/core_step.h"
-#include "replica/log/log_writes.h"
-#include "replica/log/send_entries.h"
 #include "replica/replica_private.h"
-#include "replica/shared/job_memory.h"
 #include "replica/shared/questions.h"
+#include "replica/shared/shared.h"
 
 enum {
     NOTE_MS = 5000, /* between two notes of what is committed */

@@ -1,5 +1,7 @@
-/* replica/log/notes.c - see replica/log/notes.h. */
-#include "replica/log/notes.h"
+/* replica/log/notes.c - entries that this node must know before it applies them: configurations of members, SKIPs,
+ * and the last changes of tokens and of code.
+ */
+#include "replica/log/log.h"
 
 #include <stdio.h>
 

@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "base/trace.h"
 #include "replica/disk_space/disk_space.h"
-#include "replica/log/log_writes.h"
+#include "replica/log/log.h"
 #include "replica/replica_private.h"
 #include "script/language/runtime.h"
 #include "storage/log/packing.h"

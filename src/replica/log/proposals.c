@@ -1,12 +1,14 @@
-/* replica/log/proposals.c - see replica/log/proposals.h. */
-#include "replica/log/proposals.h"
+/* replica/log/proposals.c - what a leader proposes. It gathers during a turn, and becomes entries once the core has
+ * taken it.
+ */
+#include "replica/log/log.h"
 
 #include "base/check.h"
 #include "base/memory.h"
 #include "replica/replica_private.h"
-#include "replica/shared/clock.h"
 #include "replica/shared/log_cache.h"
 #include "replica/shared/request_table.h"
+#include "replica/shared/shared.h"
 #include "wire/pack.h"
 
 /* Begins a proposal: its payload is what gets appended to batch_bytes until end_proposal. */

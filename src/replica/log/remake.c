@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "base/trace.h"
-#include "replica/log/notes.h"
+#include "replica/log/log.h"
 #include "storage/archive/past.h"
 #include "wire/pack.h"
 

@@ -1,16 +1,12 @@
-/* replica/log/send_entries.c - see replica/log/send_entries.h. */
-#include "replica/log/send_entries.h"
+/* replica/log/send_entries.c - AppendEntries to followers: entries from the cache, or read back from the disk. */
+#include "replica/log/log.h"
 
 #include "base/memory.h"
 #include "replica/disk_space/disk_space.h"
-#include "replica/log/core_step.h"
-#include "replica/log/log_writes.h"
 #include "replica/replica_private.h"
-#include "replica/shared/digests.h"
 #include "replica/shared/log_cache.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
-#include "replica/shared/sending.h"
+#include "replica/shared/shared.h"
 
 enum { ATTACH_PARTS_MAX = 48 };
 

@@ -14,7 +14,7 @@
  * has parked there for lack of memory, and that no log had the entry at the member's start. A node whose operator has set
  * the memory of Lua never says so, and leaves the decision to that operator.
  */
-#include "replica/log/skip.h"
+#include "replica/log/log.h"
 
 #include <stdio.h>
 
@@ -22,16 +22,11 @@
 #include "base/memory_budget.h"
 #include "base/trace.h"
 #include "replica/disk_space/disk_space.h"
-#include "replica/log/core_step.h"
-#include "replica/log/log_writes.h"
-#include "replica/log/notes.h"
-#include "replica/log/proposals.h"
 #include "replica/replica_private.h"
 #include "replica/shared/gate.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
-#include "replica/shared/say_hello.h"
+#include "replica/shared/shared.h"
 #include "wire/pack.h"
 
 bool skip_read_request(struct slice args, raft_index *index)

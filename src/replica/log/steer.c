@@ -1,11 +1,10 @@
 /* replica/log/steer.c - see replica/steer.h. */
 #include "replica/steer.h"
 
-#include "replica/log/core_step.h"
-#include "replica/log/proposals.h"
+#include "replica/log/log.h"
 #include "replica/replica_private.h"
-#include "replica/shared/clock.h"
 #include "replica/shared/questions.h"
+#include "replica/shared/shared.h"
 
 void replica_delay_timeouts(struct replica *replica, uint32_t ms)
 {

@@ -2,12 +2,11 @@
  * snapshot for a peer that needs one. */
 #include "replica/members/members.h"
 
-#include "replica/log/core_step.h"
 #include "replica/disk_space/disk_space.h"
+#include "replica/log/log.h"
 #include "replica/replica_private.h"
-#include "replica/shared/digests.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
+#include "replica/shared/shared.h"
 
 enum {
     STRANDED_ELECTIONS = 5, /* time-outs for which a peer waits for a new snapshot before the leader hands over */

@@ -13,8 +13,8 @@
 #include <string.h>
 
 #include "replica/replica_private.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/request_table.h"
+#include "replica/shared/shared.h"
 #include "wire/pack.h"
 
 /* The fields of a node's description of itself that this file needs. */

@@ -16,12 +16,11 @@
 #include <stdio.h>
 
 #include "replica/disk_space/disk_space.h"
-#include "replica/log/core_step.h"
-#include "replica/log/send_entries.h"
+#include "replica/log/log.h"
 #include "replica/replica_private.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
+#include "replica/shared/shared.h"
 #include "replica/snapshot/send.h"
 #include "wire/pack.h"
 

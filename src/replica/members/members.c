@@ -9,11 +9,9 @@
 #include "base/trace.h"
 #include "replica/replica_private.h"
 #include "replica/shared/configurations.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
-#include "replica/shared/say_hello.h"
-#include "replica/shared/sending.h"
+#include "replica/shared/shared.h"
 
 enum { STRANGERS_MAX = REPLICA_PEERS_MAX - 3 * RAFT_MEMBERS_MAX, LOOK_MS = 500, ALONE_ELECTIONS = 10 };
 

@@ -15,11 +15,10 @@
 #include "base/memory.h"
 #include "base/trace.h"
 #include "replica/disk_space/disk_space.h"
-#include "replica/log/core_step.h"
-#include "replica/log/proposals.h"
+#include "replica/log/log.h"
 #include "replica/replica_private.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
+#include "replica/shared/shared.h"
 #include "wire/pack.h"
 
 enum { PATIENCE_ELECTIONS = 20, STILL_ELECTIONS = 5 };

@@ -12,11 +12,11 @@
 
 #include "base/memory.h"
 #include "base/trace.h"
-#include "replica/log/log_writes.h"
+#include "replica/log/log.h"
 #include "replica/replica_private.h"
 #include "replica/shared/formation.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/request_table.h"
+#include "replica/shared/shared.h"
 #include "wire/pack.h"
 
 enum { ASK_MS = 1000 };

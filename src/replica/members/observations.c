@@ -8,11 +8,10 @@
 #include "replica/members/members.h"
 
 #include "replica/disk_space/disk_space.h"
-#include "replica/log/proposals.h"
+#include "replica/log/log.h"
 #include "replica/replica_private.h"
-#include "replica/shared/clock.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
+#include "replica/shared/shared.h"
 #include "wire/pack.h"
 
 enum { LAG_NEWS = 1024 }; /* entries: less is no news, more is when it has doubled or halved */

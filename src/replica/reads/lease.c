@@ -15,8 +15,7 @@
 #include "replica/reads/reads.h"
 
 #include "base/trace.h"
-#include "replica/log/core_step.h"
-#include "replica/log/log_writes.h"
+#include "replica/log/log.h"
 #include "replica/replica_private.h"
 
 static void feed(struct replica *replica, uint64_t drift_ms)

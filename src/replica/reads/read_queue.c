@@ -17,13 +17,12 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "replica/log/core_step.h"
+#include "replica/log/log.h"
 #include "replica/replica_private.h"
-#include "replica/shared/clock.h"
 #include "replica/shared/gate.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
-#include "replica/shared/sending.h"
+#include "replica/shared/shared.h"
 
 enum { SMALL_ANSWER_BYTES = 1024 }; /* An answer up to this size is never held back. */
 

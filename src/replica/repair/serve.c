@@ -2,10 +2,9 @@
 #include "replica/repair/repair.h"
 
 #include "base/memory.h"
-#include "replica/log/log_writes.h"
+#include "replica/log/log.h"
 #include "replica/replica_private.h"
-#include "replica/shared/peers.h"
-#include "replica/shared/sending.h"
+#include "replica/shared/shared.h"
 #include "replica/snapshot/check.h"
 #include "replica/snapshot/send.h"
 

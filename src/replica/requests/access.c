@@ -14,10 +14,10 @@
 #include "machine/apply/tokens.h"
 #include "machine/code/deploy.h"
 #include "replica/replica_private.h"
-#include "replica/requests/session_owner.h"
+#include "replica/requests/requests.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
-#include "replica/state/apply.h"
+#include "replica/state/state.h"
 #include "wire/pack.h"
 
 /* A request needs a role in a mount; of an empty mount, in any one; in "*": in all. */

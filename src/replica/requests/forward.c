@@ -8,19 +8,17 @@
  * Once an attempt may have had an effect, a refusal of a later attempt does not tell the result of the first one. The
  * exception is the log's own answer to the same (session, seq).
  */
-#include "replica/requests/forward.h"
+#include "replica/requests/requests.h"
 
 #include "base/trace.h"
 #include "replica/disk_space/disk_space.h"
 #include "replica/reads/reads.h"
 #include "replica/replica_private.h"
-#include "replica/requests/names.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/request_table.h"
-#include "replica/shared/sending.h"
+#include "replica/shared/shared.h"
 #include "wire/pack.h"
 
-/* Commands take a new route from now on. order.h holds later ones back until those on the old route are answered. */
+/* Commands take a new route from now on. order.c holds later ones back until those on the old route are answered. */
 static void change_route(struct replica *replica)
 {
     replica->route.now++;

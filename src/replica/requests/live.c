@@ -1,5 +1,15 @@
-/* replica/requests/live.c - see replica/requests/live.h. */
-#include "replica/requests/live.h"
+/* replica/requests/live.c - live queries: clients hear of a query's answer again whenever it has changed.
+ *
+ * A client's request tidelock.live runs the query once as any client's query, so the first answer has all that was
+ * acknowledged before. The machine notes what the query reads (machine/apply/live.h), and says which queries an entry has hit.
+ * Those run again over this node's state, each at most once at a time, a few at once, and not again within
+ * LIVE_PAUSE_MS. Those who follow are told if the answer is another. A change of the services' code or limits, and a
+ * state that was replaced, hit all queries. A client that reads slowly misses answers in between, and costs no memory.
+ *
+ * An answer's index never decreases for a follower. A refusal by the service is an answer, too. If the query is gone, or
+ * this node is no longer current (replica/requests/streams.c), the followers hear an error, and are forgotten.
+ */
+#include "replica/requests/requests.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -10,11 +20,9 @@
 #include "base/memory_budget.h"
 #include "replica/reads/reads.h"
 #include "replica/replica_private.h"
-#include "replica/requests/route.h"
-#include "replica/requests/streams.h"
-#include "replica/shared/clock.h"
 #include "replica/shared/gate.h"
 #include "replica/shared/request_table.h"
+#include "replica/shared/shared.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 

@@ -1,5 +1,9 @@
-/* replica/requests/names.c - see replica/requests/names.h. */
-#include "replica/requests/names.h"
+/* replica/requests/names.c - arguments by name, of protocols where a whole object has them.
+ *
+ * A map at the end of the arguments holds them by name, unless it can be the value of the argument at its place
+ * (script/module/args.h). So it is put at a place that takes no map.
+ */
+#include "replica/requests/requests.h"
 
 #include "base/check.h"
 #include "replica/replica_private.h"

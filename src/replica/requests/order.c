@@ -1,9 +1,16 @@
-/* replica/requests/order.c - see replica/requests/order.h. */
-#include "replica/requests/order.h"
+/* replica/requests/order.c - commands of one client enter the log in the order in which it sent them.
+ *
+ * Requests that wait are routed by their age, and a new command waits behind them. Commands that went to the leader may come
+ * back one by one, when another node leads or the link breaks. So a later command of the same client waits until those that
+ * went the old way have been answered, or wait, too.
+ *
+ * Two things still break the order. The old leader may hang, so nobody waits for it for longer than two heartbeats. And a
+ * node that loses leadership and wins it again may refuse a command in between, and take the next one.
+ */
+#include "replica/requests/requests.h"
 
 #include "base/memory.h"
 #include "replica/replica_private.h"
-#include "replica/requests/route.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 

@@ -1,5 +1,4 @@
 /* replica/requests/queries.c - gives the machine the queries whose read index is applied, and answers them. */
-#include "replica/requests/ready.h"
 #include "replica/requests/requests.h"
 
 #include "base/check.h"
@@ -7,16 +6,11 @@
 #include "replica/reads/reads.h"
 #include "replica/replica_private.h"
 #include "replica/requests/access.h"
-#include "replica/requests/forward.h"
-#include "replica/requests/names.h"
-#include "replica/requests/streams.h"
-#include "replica/shared/clock.h"
-#include "replica/shared/job_memory.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
+#include "replica/shared/shared.h"
 #include "replica/snapshot/writer.h"
-#include "replica/state/apply.h"
-#include "replica/state/long_query.h"
+#include "replica/state/state.h"
 
 static void add_query(struct machine_job *job, uint64_t token, const struct pending *request, struct slice roles,
                       uint64_t now_ms)

@@ -1,5 +1,8 @@
-/* replica/requests/ready.c - see replica/requests/ready.h. */
-#include "replica/requests/ready.h"
+/* replica/requests/ready.c - tidelock.ready: whether this node can serve, for those who send it clients.
+ *
+ * The request is a linearizable read at this node, so it also finds a node that is cut off, or far behind.
+ */
+#include "replica/requests/requests.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -6,21 +6,15 @@
  * admin_requests.c.
  */
 #include "replica/disk_space/disk_space.h"
-#include "replica/requests/ready.h"
 #include "replica/requests/requests.h"
 
-#include "replica/log/core_step.h"
-#include "replica/log/proposals.h"
+#include "replica/log/log.h"
 #include "replica/reads/reads.h"
 #include "replica/replica_private.h"
 #include "replica/requests/access.h"
-#include "replica/requests/forward.h"
-#include "replica/requests/order.h"
-#include "replica/requests/route.h"
-#include "replica/shared/clock.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
+#include "replica/shared/shared.h"
 
 /* [0, id, "tidelock.batch", [[name, args], ...]]: the list itself is the argument */
 static uint64_t add_batch(struct replica *replica, uint64_t client, const struct request *from)

@@ -3,28 +3,22 @@
  *
  * This attempt has not entered a log yet, so each refusal here is definite.
  */
-#include "replica/requests/route.h"
+#include "replica/requests/requests.h"
 
 #include <stdio.h>
 
 #include "base/check.h"
-#include "replica/log/admission.h"
-#include "replica/log/proposals.h"
-#include "replica/log/skip.h"
+#include "replica/log/log.h"
 #include "replica/members/members.h"
 #include "replica/reads/reads.h"
 #include "replica/replica_private.h"
 #include "replica/requests/access.h"
 #include "replica/requests/admin_requests.h"
-#include "replica/requests/forward.h"
-#include "replica/requests/names.h"
-#include "replica/requests/ready.h"
-#include "replica/shared/clock.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
+#include "replica/shared/shared.h"
 #include "replica/snapshot/writer.h"
-#include "replica/state/migrating.h"
+#include "replica/state/state.h"
 
 /* A command: for the log, or to be tried. */
 static void serve_command(struct replica *replica, struct pending *request)

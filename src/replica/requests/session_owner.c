@@ -1,5 +1,7 @@
-/* replica/requests/session_owner.c - see replica/requests/session_owner.h. */
-#include "replica/requests/session_owner.h"
+/* replica/requests/session_owner.c - a session serves only the credential that opened it: one token, the cluster's key, or no
+ * credential at all. Its id says which (machine/apply/session_id.h).
+ */
+#include "replica/requests/requests.h"
 
 #include "base/sha256.h"
 #include "machine/apply/session.h"

@@ -1,8 +1,15 @@
-/* replica/requests/streams.c - see replica/requests/streams.h. */
-#include "replica/requests/streams.h"
+/* replica/requests/streams.c - keeps streams (live queries and watches) from going stale.
+ *
+ * While a node has streams, it probes itself twice per election timeout. A probe is a linearizable read without a query:
+ * it succeeds once this node has applied everything that was committed when the probe began. If no probe has succeeded
+ * for replica_stream_stale_ms, the node ends all its streams, and their clients resume elsewhere. So the cause does not
+ * matter: a partition, a lost majority, a full or hanging disk, a slow machine and a paused process all look the same.
+ *
+ * A watch without a position also waits for a probe, whose read index is "the present".
+ */
+#include "replica/requests/requests.h"
 
 #include "replica/replica_private.h"
-#include "replica/requests/route.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 

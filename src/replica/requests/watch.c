@@ -3,9 +3,9 @@
 
 #include "base/check.h"
 #include "replica/replica_private.h"
-#include "replica/requests/streams.h"
-#include "replica/shared/clock.h"
+#include "replica/requests/requests.h"
 #include "replica/shared/questions.h"
+#include "replica/shared/shared.h"
 #include "replica/state/events.h"
 #include "wire/pack.h"
 

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "replica/log/notes.h"
+#include "replica/log/log.h"
 #include "replica/repair/open.h"
 #include "replica/restore/restore.h"
 #include "replica/restore/restore_private.h"

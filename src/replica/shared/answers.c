@@ -1,5 +1,5 @@
-/* replica/shared/answers.c - see replica/shared/answers.h. */
-#include "replica/shared/answers.h"
+/* replica/shared/answers.c - answers to the node that has forwarded a request. */
+#include "replica/shared/shared.h"
 
 #include <stdio.h>
 
@@ -7,8 +7,6 @@
 #include "base/memory.h"
 #include "base/memory_budget.h"
 #include "replica/replica_private.h"
-#include "replica/shared/peers.h"
-#include "replica/shared/sending.h"
 
 enum {
     KEPT_BYTES_MAX =

@@ -13,12 +13,11 @@
  * No entry has the time that a query is told. So that is never slewed ahead. A new leader begins with the time that has
  * elapsed since it saw the last stamp. So it is behind the old leader by no more than that entry's way here.
  */
-#include "replica/shared/clock.h"
+#include "replica/shared/shared.h"
 
 #include "base/check.h"
 #include "base/trace.h"
 #include "replica/replica_private.h"
-#include "replica/shared/peers.h"
 
 /* The year 10889. */
 #define WALL_MS_MAX ((uint64_t)1 << 48)

@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "replica/replica_private.h"
-#include "replica/shared/peers.h"
+#include "replica/shared/shared.h"
 
 /* In a message. A leader has at most two configurations that are not committed, and of the others the last one is
  * enough. */

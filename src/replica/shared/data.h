@@ -35,7 +35,7 @@ struct pending {
     node_id origin;      /* the member that forwarded it to this node; 0: a client asked here */
     uint64_t deadline;   /* boot_ms */
     uint64_t number;     /* requests that came later have greater ones */
-    uint64_t sender;     /* the client whose commands keep their order (order.h); 0: none does */
+    uint64_t sender;     /* the client whose commands keep their order (order.c); 0: none does */
     uint32_t way;        /* REQUEST_FORWARDED: the number of the way that it went */
     uint32_t timeout_ms; /* as its client gave it */
     raft_index index;    /* of its entry; 0: it has none */
@@ -52,9 +52,9 @@ struct pending {
     bool once;           /* it has a session: it runs once, however often it is sent */
     bool dry_run;        /* a command whose changes are undone: the leader reads */
     bool snapshot;       /* tidelock.snapshot: it reads first, so that the snapshot has what was acknowledged */
-    bool by_name;        /* its argument is a map of all arguments by name, and not placed yet (requests/names.h) */
+    bool by_name;        /* its argument is a map of all arguments by name, and not placed yet (requests/names.c) */
     bool ready;          /* tidelock.ready: a read that this node alone answers */
-    bool probe;          /* the same read on behalf of this node's streams (streams.h) */
+    bool probe;          /* the same read on behalf of this node's streams (streams.c) */
     bool maybe_executed; /* an earlier attempt of it may have had an effect */
     bool is_long;        /* a query that has exceeded its slice before */
     bool crossed;        /* forwarded: `peer` has made a new link since, and may have answered on the old one */
@@ -131,7 +131,7 @@ struct kept_answer {
     struct buffer value;
 };
 
-/* Answers that wait for a link to the node that forwarded their requests (answers.h).
+/* Answers that wait for a link to the node that forwarded their requests (answers.c).
  *
  * A node that stops tells its peers that a forwarded request without an answer was never executed. That is only true if no
  * answer was lost. So it makes that promise only to a peer for which nothing is kept here, and only after `lost_until`.
@@ -145,7 +145,7 @@ struct kept_answers {
     uint64_t lost_until; /* The boot_ms until which a client may still wait for an answer that was dropped. */
 };
 
-/* Cluster time, which the leader stamps on entries, and the timer of the next turn (clock.h).
+/* Cluster time, which the leader stamps on entries, and the timer of the next turn (clock.c).
  *
  * Cluster time is the last stamp plus the time that has elapsed since on the boot clock, which never jumps. Wall clocks only
  * steer it slowly, and by their median, so one wrong clock cannot move it. clock.c has the rules.
@@ -168,7 +168,7 @@ struct digest_slot {
     struct hash128 digest;
 };
 
-/* The indexes at which this node's digest is needed (digests.h). The machine remembers only recent digests, so a slot is
+/* The indexes at which this node's digest is needed (digests.c). The machine remembers only recent digests, so a slot is
  * filled as soon as its index is applied. state/digest_agreement.c compares them with those of other nodes. */
 struct digests {
     struct digest_slot asked;  /* The leader asks this follower about it. */
@@ -176,7 +176,7 @@ struct digests {
     struct digest_slot wanted; /* A snapshot of this node waits for the majority's digest there. */
 };
 
-/* Memory that is reused, so that a command allocates nothing in the steady state (job_memory.h). */
+/* Memory that is reused, so that a command allocates nothing in the steady state (job_memory.c). */
 struct spare_memory {
     struct spares log_jobs;
     struct spares machine_jobs;

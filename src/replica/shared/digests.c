@@ -1,5 +1,5 @@
-/* replica/shared/digests.c - see replica/shared/digests.h. */
-#include "replica/shared/digests.h"
+/* replica/shared/digests.c - digests of this node's state, and their fields beside the core's messages. */
+#include "replica/shared/shared.h"
 
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"

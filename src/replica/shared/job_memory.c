@@ -1,6 +1,6 @@
 /* replica/shared/job_memory.c - a job holds the chunks of the log that it needs, until it is done. See
- * replica/shared/job_memory.h and replica/jobs.h. */
-#include "replica/shared/job_memory.h"
+ * replica/shared/job_memory.c and replica/jobs.h. */
+#include "replica/shared/shared.h"
 
 #include "base/memory.h"
 #include "replica/replica_private.h"

@@ -1,5 +1,7 @@
-/* replica/shared/peers.c - see replica/shared/peers.h. */
-#include "replica/shared/peers.h"
+/* replica/shared/peers.c - the nodes that this one knows, and the members as its log says them. Nothing here changes
+ * anything.
+ */
+#include "replica/shared/shared.h"
 
 #include <stddef.h>
 

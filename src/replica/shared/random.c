@@ -1,5 +1,5 @@
-/* replica/shared/random.c - see replica/shared/random.h. */
-#include "replica/shared/random.h"
+/* replica/shared/random.c - the replica's random numbers. They derive from one seed, so a simulation is repeatable. */
+#include "replica/shared/shared.h"
 
 #include "replica/replica_private.h"
 

@@ -6,9 +6,8 @@
 #include "base/checksum.h"
 #include "base/memory.h"
 #include "replica/replica_private.h"
-#include "replica/shared/clock.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
+#include "replica/shared/shared.h"
 #include "wire/pack.h"
 
 enum { DELAY_HEARTBEATS = 3, SECOND_MS = 1000, CODE_BYTES = 16 };

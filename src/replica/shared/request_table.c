@@ -8,9 +8,8 @@
 #include "base/memory.h"
 #include "base/memory_budget.h"
 #include "replica/replica_private.h"
-#include "replica/shared/answers.h"
-#include "replica/shared/random.h"
 #include "replica/shared/recorder.h"
+#include "replica/shared/shared.h"
 #include "wire/pack.h"
 
 enum {

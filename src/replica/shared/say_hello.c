@@ -1,13 +1,12 @@
-/* replica/shared/say_hello.c - see replica/shared/say_hello.h. replica/links/hello.c checks a received HELLO. */
-#include "replica/shared/say_hello.h"
+/* replica/shared/say_hello.c - what this node says of itself on a link.
+ *
+ * replica/links/hello.c checks a received HELLO.
+ */
+#include "replica/shared/shared.h"
 
 #include "base/checksum.h"
 #include "base/memory_budget.h"
 #include "replica/replica_private.h"
-#include "replica/shared/answers.h"
-#include "replica/shared/clock.h"
-#include "replica/shared/peers.h"
-#include "replica/shared/sending.h"
 #include "script/language/runtime.h"
 
 /* Peers take a node for an older copy if its log ends before what it has acknowledged. A node that knows of its loss

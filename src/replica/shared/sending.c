@@ -1,9 +1,11 @@
-/* replica/shared/sending.c - see replica/shared/sending.h. */
-#include "replica/shared/sending.h"
+/* replica/shared/sending.c - messages to other nodes.
+ *
+ * Each function returns false if the link is closed or its queue is full. Then nothing was sent.
+ */
+#include "replica/shared/shared.h"
 
 #include "base/check.h"
 #include "replica/replica_private.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/recorder.h"
 
 bool link_send_frame(struct replica *replica, struct link *link, const struct message *message,

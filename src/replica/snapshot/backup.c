@@ -7,8 +7,8 @@
 
 #include "base/memory.h"
 #include "replica/replica_private.h"
-#include "replica/shared/clock.h"
 #include "replica/shared/request_table.h"
+#include "replica/shared/shared.h"
 #include "replica/snapshot/check.h"
 #include "wire/pack.h"
 

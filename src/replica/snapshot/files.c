@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "replica/log/log_writes.h"
+#include "replica/log/log.h"
 #include "replica/log/startup.h"
 #include "replica/replica_private.h"
 #include "replica/snapshot/policy.h"

@@ -9,12 +9,12 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "replica/log/log_writes.h"
+#include "replica/log/log.h"
 #include "replica/replica_private.h"
-#include "replica/shared/clock.h"
 #include "replica/shared/gate.h"
 #include "replica/shared/log_cache.h"
 #include "replica/shared/request_table.h"
+#include "replica/shared/shared.h"
 #include "wire/pack.h"
 
 enum { JOBS_MAX = 4, NUMBERS_MAX = 3 };

@@ -11,7 +11,7 @@
 
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
-#include "replica/shared/random.h"
+#include "replica/shared/shared.h"
 #include "replica/snapshot/data.h"
 
 enum {

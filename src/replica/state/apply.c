@@ -1,24 +1,21 @@
 /* replica/state/apply.c - committed entries go to the machine, in order. */
-#include "replica/state/apply.h"
+#include "replica/state/state.h"
 
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
 #include "machine/membership/membership.h"
-#include "replica/log/log_writes.h"
-#include "replica/log/skip.h"
+#include "replica/log/log.h"
 #include "replica/log/startup.h"
 #include "replica/members/members.h"
 #include "replica/replica_private.h"
-#include "replica/shared/digests.h"
 #include "replica/shared/gate.h"
-#include "replica/shared/job_memory.h"
 #include "replica/shared/log_cache.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
+#include "replica/shared/shared.h"
 #include "replica/snapshot/policy.h"
 #include "replica/snapshot/writer.h"
-#include "replica/state/divergence.h"
 #include "replica/state/events.h"
 
 enum { YIELD_MS = 10 }; /* a follower that has no request lets entries wait so long for a core */

@@ -1,5 +1,9 @@
-/* replica/state/catching_up.c - see replica/state/catching_up.h. */
-#include "replica/state/catching_up.h"
+/* replica/state/catching_up.c - says how far a node is that has much to apply: after its start, or after a long absence.
+ *
+ * The machine gets thousands of entries at once, and some of them may be steps of migrations. So it notes each entry that it
+ * has applied, while `applied` follows when all are.
+ */
+#include "replica/state/state.h"
 
 #include "base/trace.h"
 #include "replica/replica_private.h"

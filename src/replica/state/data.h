@@ -19,7 +19,7 @@ struct catching_up {
     uint64_t said;            /* boot_ms when the log said so last */
 };
 
-/* Gives committed entries to the state machine, and keeps what the loop must know of the result (apply.h).
+/* Gives committed entries to the state machine, and keeps what the loop must know of the result (apply.c).
  *
  * The machine runs on another thread, so the loop never reads it. Each job brings back what has changed, and the loop
  * routes and authorizes requests by these copies. They may lag behind the machine, but never run ahead of it.
@@ -137,7 +137,7 @@ struct memory_scrubber {
 /* This node takes the leader's state (rebuild.c). */
 struct rebuild_state {
     bool on;          /* it is parked until it has that state */
-    bool lost;        /* with `on`: it started without a state (lost_state.h) */
+    bool lost;        /* with `on`: it started without a state (lost_state.c) */
     bool asking;      /* it is well, and waits until the leader says whether it may park */
     bool borrows;     /* its state is right: the leader's snapshot shall make room on a full disk */
     bool handed_over; /* it led, and has tried to let another node lead first */

@@ -14,20 +14,17 @@
  * is also agreed when all voters that have a state have it, however few they are. A voter counts as having none if it
  * needs the leader's snapshot to catch up, and that file is damaged.
  */
-#include "replica/state/digest_agreement.h"
+#include "replica/state/state.h"
 
 #include <stdio.h>
 
 #include "base/trace.h"
-#include "replica/log/core_step.h"
+#include "replica/log/log.h"
 #include "replica/replica_private.h"
-#include "replica/shared/digests.h"
 #include "replica/shared/gate.h"
-#include "replica/shared/job_memory.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
+#include "replica/shared/shared.h"
 #include "replica/snapshot/writer.h"
-#include "replica/state/divergence.h"
 
 enum { NAMED_ELECTIONS = 2 }; /* election timeouts that an unanswered name stands while others wait */
 

@@ -13,7 +13,7 @@
  * Each step has a time; when that passes, the node parks without a name. One comparison at a time at the node that is
  * asked.
  */
-#include "replica/state/divergence.h"
+#include "replica/state/state.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -22,15 +22,11 @@
 #include "base/memory.h"
 #include "base/trace.h"
 #include "replica/replica_private.h"
-#include "replica/shared/clock.h"
 #include "replica/shared/gate.h"
 #include "replica/shared/questions.h"
-#include "replica/shared/random.h"
 #include "replica/shared/request_table.h"
-#include "replica/shared/sending.h"
+#include "replica/shared/shared.h"
 #include "replica/snapshot/writer.h"
-#include "replica/state/long_query.h"
-#include "replica/state/step_aside.h"
 #include "wire/pack.h"
 
 enum {

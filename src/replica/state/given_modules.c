@@ -4,16 +4,15 @@
  * differs from the deployed code. It compares them once, when this node has applied an entry of the leader's term. Then it knows what was deployed
  * before.
  */
-#include "replica/state/given_modules.h"
+#include "replica/state/state.h"
 
 #include <stdio.h>
 
 #include "base/check.h"
 #include "base/trace.h"
-#include "replica/log/proposals.h"
+#include "replica/log/log.h"
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
-#include "replica/state/runtimes.h"
 #include "script/module/bundle.h"
 #include "wire/pack.h"
 

@@ -5,7 +5,7 @@
  * when its client has given up. While another state is about to replace this one, no query begins, so that all views
  * come back.
  */
-#include "replica/state/long_query.h"
+#include "replica/state/state.h"
 
 #include "base/check.h"
 #include "base/memory.h"

@@ -1,14 +1,23 @@
-/* replica/state/lost_state.c - see replica/state/lost_state.h. */
-#include "replica/state/lost_state.h"
+/* replica/state/lost_state.c - a node that starts without a state, because its snapshot is damaged.
+ *
+ * Raft's promises are about the log and the vote. The entries before the log's first are committed, so a node that cannot
+ * show them is like any node that is parked: it stores, acknowledges and votes, and leads only to hand over. It asks the
+ * leader for a state by itself (rebuild.c), and then takes a snapshot of its own. The damaged file stays until that one
+ * counts, so a crash at any step leads back to this start.
+ *
+ * The snapshot's head has the members. If it is damaged too, the node knows only configurations in its log. Without any,
+ * it is like a node that has just joined: it never campaigns.
+ */
+#include "replica/state/state.h"
 
 #include <stdio.h>
 
-#include "replica/log/core_step.h"
+#include "replica/log/log.h"
 #include "replica/log/startup.h"
 #include "replica/replica_private.h"
 #include "replica/shared/configurations.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
+#include "replica/shared/shared.h"
 
 void lost_state_begin(struct replica *replica, const struct replica_recovered *recovered)
 {

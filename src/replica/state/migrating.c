@@ -3,7 +3,7 @@
  * They are refused before they become entries. Else a client that asks again and again would fill the log with what the
  * machine refuses.
  */
-#include "replica/state/migrating.h"
+#include "replica/state/state.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -7,30 +7,25 @@
  * replaces the state alone, and the entries after it are applied from this node's log. The file does not count here: a
  * restart begins from the own snapshot. A node whose state was not the majority's takes a new one at once.
  *
- * A node that started without a state (lost_state.h) says so in each question. It can say no digest, so the leader does
+ * A node that started without a state (lost_state.c) says so in each question. It can say no digest, so the leader does
  * not wait for one (digest_agreement.c).
  *
  * A node that is well first asks the leader whether the others can make a snapshot without it. A leader of version
  * 0.1.0 does not know that question, and offers a snapshot. This counts as a yes.
  */
-#include "replica/state/rebuild.h"
+#include "replica/state/state.h"
 
 #include "base/trace.h"
 #include "replica/disk_space/disk_space.h"
-#include "replica/log/core_step.h"
-#include "replica/log/skip.h"
+#include "replica/log/log.h"
 #include "replica/replica_private.h"
-#include "replica/shared/clock.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
-#include "replica/shared/sending.h"
+#include "replica/shared/shared.h"
 #include "replica/snapshot/policy.h"
 #include "replica/snapshot/receive.h"
 #include "replica/snapshot/send.h"
 #include "replica/snapshot/writer.h"
-#include "replica/state/divergence.h"
-#include "replica/state/step_aside.h"
 #include "wire/pack.h"
 
 enum {

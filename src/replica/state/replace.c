@@ -1,23 +1,20 @@
-/* replica/state/replace.c - see replica/state/replace.h. */
-#include "replica/state/replace.h"
+/* replica/state/replace.c - a state that was built from a leader's snapshot replaces this node's.
+ *
+ * The gate to the machine is shut first (replica/shared/gate.h). The core is asked once nothing of the old state is in
+ * use. If it takes the snapshot, the log is written, and then the machines are exchanged.
+ */
+#include "replica/state/state.h"
 
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/trace.h"
-#include "replica/log/core_step.h"
-#include "replica/log/log_writes.h"
+#include "replica/log/log.h"
 #include "replica/replica_private.h"
 #include "replica/shared/gate.h"
 #include "replica/shared/request_table.h"
 #include "replica/snapshot/receive.h"
 #include "replica/snapshot/writer.h"
-#include "replica/state/apply.h"
-#include "replica/state/digest_agreement.h"
-#include "replica/state/divergence.h"
 #include "replica/state/events.h"
-#include "replica/state/long_query.h"
-#include "replica/state/lost_state.h"
-#include "replica/state/rebuild.h"
 
 /* The core is asked once nothing of the old state is out, and nothing can come (replica/shared/gate.h). */
 static void offer_to_core(struct replica *replica)

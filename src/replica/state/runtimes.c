@@ -14,20 +14,17 @@
  * From runtime 3 on, that entry also sets the limit state_bytes, to what the voter with the least memory has for the state.
  * The leader proposes another one when that number changes.
  */
-#include "replica/state/runtimes.h"
+#include "replica/state/state.h"
 
 #include <stdio.h>
 
 #include "base/memory_budget.h"
 #include "base/trace.h"
-#include "replica/log/core_step.h"
-#include "replica/log/proposals.h"
+#include "replica/log/log.h"
 #include "replica/replica_private.h"
-#include "replica/shared/peers.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
-#include "replica/shared/say_hello.h"
-#include "replica/state/step_aside.h"
+#include "replica/shared/shared.h"
 #include "wire/pack.h"
 
 /* --- waiting for a leader like this node -------------------------------------------------------------------------------------- */

@@ -4,14 +4,12 @@
  * hash that it was put with. A state that fits into one look is also checked against its digest. So a pass finds rot
  * even in rows that no command reads. A node that finds some parks, because its state is not what was agreed on.
  */
-#include "replica/state/scrub.h"
+#include "replica/state/state.h"
 
 #include "base/memory.h"
 #include "replica/replica_private.h"
 #include "replica/shared/gate.h"
 #include "replica/shared/questions.h"
-#include "replica/state/divergence.h"
-#include "replica/state/long_query.h"
 
 enum {
     SLICE_SECONDS = 2, /* a slice has the rate's bytes of so long: each wakes three threads */

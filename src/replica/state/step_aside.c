@@ -1,7 +1,7 @@
-/* replica/state/step_aside.c - see replica/state/step_aside.h. */
-#include "replica/state/step_aside.h"
+/* replica/state/step_aside.c - a node that parks keeps storing and voting, but leads no more. */
+#include "replica/state/state.h"
 
-#include "replica/log/core_step.h"
+#include "replica/log/log.h"
 #include "replica/reads/reads.h"
 #include "replica/replica_private.h"
 #include "replica/shared/request_table.h"

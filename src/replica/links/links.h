@@ -1,0 +1,42 @@
+/* replica/links/links.h - connections between nodes, and forming a cluster.
+ *
+ * Each file explains its subject at its top, and data.h describes the state. Private to replica/.
+ */
+#ifndef REPLICA_LINKS_LINKS_H
+#define REPLICA_LINKS_LINKS_H
+
+#include "replica/replica.h"
+
+/* --- link.c --- */
+
+/* Frees all links, without a word to the other ends. */
+void link_free_all(struct replica *replica);
+
+void link_check_invariants(const struct replica *replica);
+
+/* --- hello.c --- */
+
+/* Takes the HELLO of the node at the other end. False: close the link once what is queued has gone out. */
+bool link_take_hello(struct replica *replica, struct link *link, const struct message_hello *hello);
+/* Ends this node: node `other` lacks the entry `index`, which was committed here, and continues without it. */
+void link_end_contradicted(struct replica *replica, node_id other, raft_index index);
+/* Ends the node at the other end: it has committed the entry `index`, which this leader's log lacks. Returns false, as
+ * above. */
+bool link_refuse_longer(struct replica *replica, struct link *link, raft_index index);
+
+/* --- formation_steps.c --- */
+
+/* Takes the next step of the formation, if this node can. Call it after each HELLO, and after each write of the
+ * identity. */
+void formation_progress(struct replica *replica);
+/* Starts the core: the formation entry is on the disk. */
+void replica_begin_raft(struct replica *replica);
+
+/* Call it after log_writer_init. `storage` is NULL if the log is damaged. */
+void formation_init(struct replica *replica, struct storage *storage, const struct replica_recovered *recovered);
+/* The cluster formed in an earlier boot, so there is no step to announce. */
+void formation_skip(struct replica *replica);
+void formation_free(struct replica *replica);
+void formation_check_invariants(const struct replica *replica);
+
+#endif
