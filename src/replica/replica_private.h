@@ -1,7 +1,7 @@
-/* replica/replica_private.h - struct replica: data alone, which every file of replica/ may read.
+/* replica/replica_private.h - struct replica, the list of its parts. Private to replica/.
  *
- * Each folder describes its part in its data.h. Functions are in the headers of the files that define them. Private to
- * replica/.
+ * Every file may read every part. Only the folder that OWNED_BY names may write it (shared/owner.h), and that folder
+ * defines the part's type, and initializes and frees it.
  */
 #ifndef REPLICA_REPLICA_PRIVATE_H
 #define REPLICA_REPLICA_PRIVATE_H
@@ -33,55 +33,13 @@ enum {
     LONG_QUERIES_MAX = 256,        /* that wait for a reader with a view; others wait among the reads */
 };
 
-/* The leadership that this node's log lines have reported (leadership_log.c). */
+/* The leadership that this node has reported in its log lines, so that it logs each change once (leadership_log.c). */
 struct leadership_log {
-    node_id leader;      /* 0: this node knows of no leader */
-    uint64_t none_since; /* boot_ms since when there is no leader */
-    raft_term term;
-    bool told;        /* the log says that there is no leader */
-    uint64_t changes; /* terms in which it has known a leader, in this life */
-};
-
-/* The decisions of the simulator (steer.h). All is 0 on a real node. */
-struct steering {
-    uint32_t timeouts_late_ms;
-    bool paced;
-    uint64_t steps; /* of migrations that a paced replica may still propose */
-};
-
-/* A peer's place in the active configuration (members/members.c). */
-struct peer_membership {
-    uint8_t roles; /* enum member_role, or 0 if the peer is no member. */
-    bool stranger; /* It says that it is a member of a newer configuration than this node knows. */
-    bool dialled;  /* This node wants a link to it. */
-};
-
-/* What a peer's data directory is known to hold. links/hello.c detects an older copy of the directory by it. */
-struct peer_directory {
-    struct life life;    /* The newest known boot of the directory. Number 0: none is known. */
-    bool life_answers;   /* That boot has answered at the member's address, and not only dialled in its name. */
-    raft_index held;     /* The last committed entry that the peer has acknowledged to this node as leader. */
-    raft_term held_term; /* The term of that entry, or 0 if it is unknown. */
-};
-
-/* What a leader knows of a peer's state (state/digest_agreement.c). */
-struct peer_digests {
-    bool parked;           /* Its last answer said that it is parked. */
-    uint64_t unsaid_since; /* The boot_ms since which it has yet to say whether it is parked, or 0. */
-    raft_index answered;   /* The index at which its state has the digest `answer`. */
-    struct hash128 answer;
-    raft_index request; /* A snapshot of the peer waits for the majority's digest at this index. 0: none waits. */
-    bool request_known; /* The majority's digest there is known: `request_digest`. */
-    struct hash128 request_digest;
-    bool differs; /* Its state is not the majority's, and that was logged. */
-};
-
-/* A peer that wants to replace its state with this leader's (state/rebuild.c). */
-struct peer_rebuild {
-    uint64_t lost_until;    /* The boot_ms until which it counts as having no state, because it said so. */
-    uint64_t spared_until;  /* The boot_ms until which it may be parked with this leader's permission. */
-    raft_index spare_index; /* Before it may park, a snapshot must include this entry. 0: it has not asked. */
-    uint64_t spare_failed;  /* The number of snapshots that had failed here when it asked. */
+    node_id leader;      /* 0: this node knows of no leader. */
+    raft_term term;      /* The term of the last known leader. */
+    uint64_t none_since; /* The boot_ms since which there is no leader. */
+    bool told;           /* A line has said that there is no leader. */
+    uint64_t changes;    /* The number of terms in which this boot has known a leader. */
 };
 
 /* This node's knowledge of another node, grouped by owner. */

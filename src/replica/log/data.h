@@ -174,4 +174,11 @@ struct peer_replication {
     struct raft_message blocked_append;
 };
 
+/* The simulator's control over timeouts and migrations (replica/steer.h). All fields are 0 on a real node. */
+struct steering {
+    uint32_t timeouts_late_ms; /* This delay is added to each election timeout. */
+    bool paced;                /* The leader proposes only `steps` more steps of migrations. */
+    uint64_t steps;
+};
+
 #endif

@@ -97,4 +97,19 @@ struct handover {
     bool tried_at_stop;  /* the node is stopping, and has tried a transfer */
 };
 
+/* A peer's place in the active configuration (members/members.c). */
+struct peer_membership {
+    uint8_t roles; /* enum member_role, or 0 if the peer is no member. */
+    bool stranger; /* It says that it is a member of a newer configuration than this node knows. */
+    bool dialled;  /* This node wants a link to it. */
+};
+
+/* What a peer's data directory is known to hold. links/hello.c detects an older copy of the directory by it. */
+struct peer_directory {
+    struct life life;    /* The newest known boot of the directory. Number 0: none is known. */
+    bool life_answers;   /* That boot has answered at the member's address, and not only dialled in its name. */
+    raft_index held;     /* The last committed entry that the peer has acknowledged to this node as leader. */
+    raft_term held_term; /* The term of that entry, or 0 if it is unknown. */
+};
+
 #endif

@@ -1,7 +1,4 @@
-/* replica/requests/data.h - what struct replica keeps of requests: data alone.
- *
- * A part of replica/replica_private.h, which includes it.
- */
+/* replica/requests/data.h - the parts of struct replica that replica/requests/ owns. */
 #ifndef REPLICA_REQUESTS_DATA_H
 #define REPLICA_REQUESTS_DATA_H
 
@@ -31,11 +28,15 @@ struct token_expiry {
     uint64_t in_log_ms;      /* the first that is still valid at the last applied entry */
 };
 
-/* How commands reach the leader (forward.c). */
+/* The route by which commands reach the leader. A new leader or a reconnect starts a new route (forward.c).
+ *
+ * Commands on one route stay in order, but a command on a new route could overtake them. So order.c holds a client's
+ * commands back while it has unanswered ones on an older route.
+ */
 struct leader_route {
-    uint32_t now;   /* the number of the present way */
-    uint64_t since; /* boot_ms */
-    bool differ;    /* commands that went an older one may have no answer yet */
+    uint32_t now;   /* The number of the present route. */
+    uint64_t since; /* The boot_ms when it began. */
+    bool differ;    /* Commands on an older route may still be unanswered. */
 };
 
 /* A client that follows a live query: it hears of the answers (live.c). */
@@ -78,39 +79,51 @@ struct live_queue {
     uint32_t first, last; /* numbers; 0: none */
 };
 
+/* The live queries of this node's clients (live.c).
+ *
+ * The machine knows a query by its number, and reports the numbers whose rows an entry has changed. A query that is hit
+ * while it runs keeps its `hit` flag and runs again, so its followers always get the latest answer in the end. A number is
+ * reused only after the job that makes the machine forget it is on its way.
+ *
+ * Invariant: every run, and every new follower's first answer, has a request in the request table.
+ */
 struct live_queries {
-    OWNED_BY(requests) struct live_query *queries; /* by number; that at 0 is not used */
+    OWNED_BY(requests) struct live_query *queries; /* Indexed by number. Number 0 is not used. */
     size_t count, capacity;
-    uint32_t free;
-    OWNED_BY(requests)
-    uint32_t *buckets; /* LIVE_BUCKETS of them, by the hash of `bytes`; NULL: there were no live queries yet */
-    struct live_queue waiting, pausing;
-    size_t running;
+    uint32_t free;                        /* The first free number, or 0. */
+    OWNED_BY(requests) uint32_t *buckets; /* A hash table of the queries by their `bytes`, or NULL. */
+    struct live_queue waiting, pausing;   /* The queries in LIVE_WAITING, and in LIVE_PAUSING. */
+    size_t running;                       /* The number of queries in LIVE_RUNNING. */
+    size_t bytes;                         /* The sum of all queries' `bytes.size`. */
+    bool all_hit;                         /* The code, a limit or the whole state has changed. */
+    struct buffer ended;                  /* The numbers that the machine has yet to forget, as uint32_t. */
+    uint64_t serial;                      /* The serial of the last answer (struct replica_live). */
+
+    struct owners clients; /* Finds the followers of a client. */
     size_t followers;
-    size_t asking;         /* new followers of all queries that wait for their first answer */
-    uint64_t serial;       /* of the last answer (struct replica_live) */
-    struct owners clients; /* of the followers */
-    size_t behind;         /* followers that are */
-    size_t bytes;          /* of all queries */
-    bool all_hit;          /* the services' code, a limit or the whole state is another */
-    struct buffer ended;   /* numbers that the machine is yet to forget: uint32_t each */
-    uint64_t ask_at;       /* boot_ms at which followers that are behind are asked again */
-    /* Called in place of env.reply when a request for a live query ends */
+    size_t asking;   /* New followers that wait for their first answer. */
+    size_t behind;   /* Followers that had no space for their last answer. */
+    uint64_t ask_at; /* The boot_ms at which those are tried again. */
+    /* The request table calls this in place of env.reply when a request for a live query ends. */
     void (*answered)(struct replica *replica, const struct pending *request, bool ok, uint64_t index,
                      struct slice value);
 };
 
-/* Whether this node is current enough for its live queries and watches (streams.c). Times are boot_ms. */
+/* Whether this node is current enough for its live queries and watches (streams.c). Times are boot_ms.
+ *
+ * A node that is cut off applies no entries, which looks to its clients like a quiet cluster. So it proves with
+ * linearizable reads, the probes, that it is current, and ends its streams when it cannot.
+ */
 struct streams {
-    size_t watches;             /* that are open */
-    uint64_t probe_at;          /* when the next probe begins */
-    uint64_t stale_at;          /* when the streams end, unless a probe succeeds first */
-    uint64_t timeout_at;        /* the earliest deadline of a watch that waits for a probe */
-    uint64_t confirmed;         /* the request number of the latest probe that succeeded */
-    raft_index confirmed_index; /* its read index */
-    uint64_t ends;              /* how often the streams were ended */
-    bool ended_parked;          /* the last time, it was because this node parked */
-    uint64_t version;           /* grows when watches have to look at these fields again */
+    size_t watches;             /* The number of open watches. */
+    uint64_t probe_at;          /* When the next probe begins. */
+    uint64_t stale_at;          /* When the streams end, unless a probe succeeds first. */
+    uint64_t timeout_at;        /* The earliest deadline of a watch that waits for a probe. */
+    uint64_t confirmed;         /* The request number of the latest probe that succeeded. */
+    raft_index confirmed_index; /* The read index of that probe. */
+    uint64_t ends;              /* How often the streams were ended. A watch ends when this changes. */
+    bool ended_parked;          /* They last ended because this node parked. */
+    uint64_t version;           /* Grows when watches have to read these fields again. */
 };
 
 /* What this node knows about tokens beyond its applied state (access.c). */

@@ -22,6 +22,7 @@ struct machine;
 
 enum { GATE_JOBS_MAX = 32 };
 
+/* Invariant: a job waits only because the machine has GATE_JOBS_MAX, or because it came while the gate was shut. */
 struct gate {
     size_t jobs;  /* at the machine */
     size_t views; /* of its state: handed out, and not yet on their way back */

@@ -1,7 +1,4 @@
-/* replica/state/data.h - what struct replica keeps of its state, and of how that compares to the others': data alone.
- *
- * A part of replica/replica_private.h, which includes it.
- */
+/* replica/state/data.h - the parts of struct replica that replica/state/ owns. */
 #ifndef REPLICA_STATE_DATA_H
 #define REPLICA_STATE_DATA_H
 
@@ -11,12 +8,12 @@
 /* Whom a SHARE job is for. */
 enum { SHARE_OWN, SHARE_OTHER, SHARE_SCRUB };
 
-/* How far this node is with entries that it lacks (catching_up.c). */
+/* The progress through a backlog of committed entries, for status and log lines (catching_up.c). */
 struct catching_up {
-    _Atomic uint64_t reached; /* the machine's thread writes it */
-    raft_index goal;          /* the commit index when it began to lack some; 0: it lacks none */
-    uint64_t since;           /* boot_ms when that was */
-    uint64_t said;            /* boot_ms when the log said so last */
+    _Atomic uint64_t reached; /* The entry that the running job has reached. The machine's thread writes it. */
+    raft_index goal;          /* The commit index when the backlog began, or 0 if there is none. */
+    uint64_t since;           /* The boot_ms when it began. */
+    uint64_t said;            /* The boot_ms of the last log line about it. */
 };
 
 /* Gives committed entries to the state machine, and keeps what the loop must know of the result (apply.c).
@@ -47,8 +44,7 @@ struct initial_code {
     uint32_t count;        /* The length of that list. */
     raft_term proposed_in; /* The term in which this node last proposed them. */
     bool dropped;          /* The state has them, so their file is removed, or will be. */
-    struct buffer
-        given; /* Bundles named at a later start, until given_modules.c has compared them with the state. */
+    struct buffer given;   /* Bundles named at a later start, until they are compared with the state. */
 };
 
 /* Finds out whether all voters have the same state (digest_agreement.c).
@@ -70,13 +66,17 @@ struct digest_agreement {
     raft_index undecided; /* The index for which it has logged that no majority agrees yet, or 0. */
 };
 
-/* By which rules the state is computed (runtimes.c, script/language/runtime.h). */
+/* Whether this node computes by the same rules as its leader (runtimes.c, script/language/runtime.h).
+ *
+ * Two builds may compute different states from one log. So a node whose build differs from the leader's, or is too old
+ * for the cluster's runtime number, applies nothing. The leader raises that number only when all members support it.
+ */
 struct runtime_state {
-    char why[256];          /* why this node waits for another leader; empty: it does not wait */
-    uint64_t newest;        /* the newest rules that this node knows */
-    uint64_t said;          /* the rules of the state that the last HELLOs named */
-    raft_term awaited_in;   /* the term in which the leader waits for members that have yet to say what they know */
-    uint64_t awaited_until; /* boot_ms until which it waits */
+    char why[256];        /* Why this node applies nothing under this leader. It is empty if the node does apply. */
+    uint64_t newest;      /* The newest runtime number that this build supports. */
+    uint64_t said;        /* The state's runtime number, as this node's last HELLO named it. */
+    raft_term awaited_in; /* The term in which this leader waits for members to name their runtimes. */
+    uint64_t awaited_until; /* The boot_ms until which it waits. */
 };
 
 /* A query that takes longer than a slice (long_query.c). */
@@ -96,66 +96,104 @@ enum diverge_state {
     DIVERGE_PARKING   /* at the machine, or there already */
 };
 
-/* This node's state is not the majority's (divergence.c). */
+/* This node's state differs from the majority's (divergence.c).
+ *
+ * The node stops answering as soon as `state` leaves DIVERGE_NONE. The remaining steps only find the first row that differs,
+ * by narrowing a range of keys together with the leader. They have a deadline, so the node parks even if no peer answers.
+ */
 struct divergence {
     enum diverge_state state;
-    raft_index index; /* the entry at which that was found */
+    raft_index index; /* The entry at which the digests differed. */
     char why[256];
-    node_id with;        /* the node that this one compares with; 0: none yet */
-    uint64_t number;     /* of the comparison */
-    raft_index until;    /* where both look */
-    uint64_t ask_at;     /* boot_ms of the next question */
-    uint64_t give_up_at; /* boot_ms at which it parks without a name */
-    struct machine_frozen *frozen;
-    struct buffer lo, hi; /* the row is between these keys */
+    node_id with;                  /* The node to compare with, or 0 if there is none yet. */
+    uint64_t number;               /* A random number that identifies the comparison in messages. */
+    raft_index until;              /* The entry after which both nodes freeze their states. */
+    uint64_t ask_at;               /* The boot_ms of the next question. */
+    uint64_t give_up_at;           /* The boot_ms at which this node parks without naming a row. */
+    struct machine_frozen *frozen; /* This node's view at `until`, or NULL. */
+    struct buffer lo, hi;          /* The row that differs is between these keys. */
 };
 
-/* Another node's state is not the majority's, and it asks this one to compare (divergence.c). */
+/* The other side of struct divergence: this node answers the questions of one diverged peer at a time. */
 struct state_comparison {
-    node_id with;        /* that node; 0: none */
-    uint64_t number;     /* of the comparison */
-    raft_index at_least; /* the state must include this entry */
-    raft_index index;    /* of the frozen state */
-    uint64_t give_up_at; /* boot_ms */
-    struct machine_frozen *frozen;
-    bool sharing; /* a SHARE job is out */
-    bool wanted;  /* it waits for sums of the rows between lo and hi */
+    node_id with;                  /* The peer, or 0 if there is no comparison. */
+    uint64_t number;               /* The peer's number for the comparison. */
+    raft_index at_least;           /* The view must include this entry. */
+    raft_index index;              /* The last entry that the view includes. */
+    uint64_t give_up_at;           /* The boot_ms at which the view is released if the peer stays silent. */
+    struct machine_frozen *frozen; /* The view, or NULL. */
+    bool sharing;                  /* A SHARE job, which makes the view, is at the machine. */
+    bool wanted;                   /* The peer waits for the checksums of the rows between `lo` and `hi`. */
     struct buffer lo, hi;
-    bool looking; /* a TELL job is out */
+    bool looking; /* A TELL job, which computes them, is at a reader. */
 };
 
-/* Memory that rots (scrub.c). */
+/* Checks the rows in memory against their hashes, a slice at a time (scrub.c).
+ *
+ * The digest is updated as rows change, so it does not notice a bit that flips later. Each slice takes a new view and resumes
+ * at a key, so a pass needs no view for long.
+ */
 struct memory_scrubber {
-    uint64_t rate;      /* bytes a second; 0: off */
-    struct buffer from; /* the key at which the next look begins */
-    uint64_t next_at;   /* boot_ms of the next look */
-    uint64_t began_at;  /* boot_ms when this pass began */
-    bool busy;          /* a job is out */
-    uint64_t passes;    /* over the whole state */
+    uint64_t rate;      /* Bytes per second. 0 switches the scrub off. */
+    struct buffer from; /* The key at which the next slice begins. It is empty at the start of a pass. */
+    uint64_t next_at;   /* The boot_ms of the next slice. */
+    uint64_t began_at;  /* The boot_ms when this pass began. */
+    bool busy;          /* A job is out. */
+    uint64_t passes;    /* The number of complete passes. */
 };
 
-/* This node takes the leader's state (rebuild.c). */
+/* This node replaces its state with the leader's snapshot, although its log may lack nothing (rebuild.c).
+ *
+ * A snapshot is published only when a majority has its digest, and a parked node reports none. So a healthy node first asks
+ * the leader whether the others can do without it. Otherwise it could wait for a snapshot that needs its own digest.
+ */
 struct rebuild_state {
-    bool on;          /* it is parked until it has that state */
-    bool lost;        /* with `on`: it started without a state (lost_state.c) */
-    bool asking;      /* it is well, and waits until the leader says whether it may park */
-    bool borrows;     /* its state is right: the leader's snapshot shall make room on a full disk */
-    bool handed_over; /* it led, and has tried to let another node lead first */
-    uint64_t ask_at;
-    raft_term asked_in;     /* the term in which it last asked for a snapshot */
-    uint64_t borrows_until; /* if nothing has come until then, it tries a snapshot of its own again */
+    bool on;                /* The node is parked until it has the leader's state. */
+    bool lost;              /* The node started without a state (lost_state.c). */
+    bool asking;            /* The node is healthy, and waits for the leader's permission to park. */
+    bool borrows;           /* Its state is right, but its disk is full: the leader's snapshot lets it compact. */
+    bool handed_over;       /* The node was the leader, and has tried to transfer leadership first. */
+    uint64_t ask_at;        /* The boot_ms of the next request to the leader. */
+    raft_term asked_in;     /* The term in which it last asked for a snapshot. */
+    uint64_t borrows_until; /* If no snapshot has come by this boot_ms, it tries to take its own again. */
 };
 
-/* Views of the state that readers look at (long_query.c). */
+/* The frozen views of the state that reader threads work on (long_query.c).
+ *
+ * Long queries, comparisons and scrubs run on views, so they do not delay entries. Only the machine's thread may release a
+ * view, so finished views gather in `back`, and return in one job.
+ *
+ * Invariant: queries never occupy all readers. One stays free for comparisons and scrubs.
+ */
 struct view_pool {
-    bool full; /* a long query got no view: such queries wait until those in progress have ended */
-    OWNED_BY(state)
-    struct long_query *queries; /* those that wait for a reader, the oldest first: a ring of LONG_QUERIES_MAX */
+    /* The queries that wait for a reader, the oldest first: a ring of LONG_QUERIES_MAX. */
+    OWNED_BY(state) struct long_query *queries;
     size_t first, count;
-    size_t querying;    /* queries at readers */
-    bool looking;       /* a reader compares or scrubs */
-    size_t out;         /* all jobs at readers */
-    struct buffer back; /* pointers to the views that go back to the machine in this turn */
+    bool full;  /* The machine had no view to spare. Long queries wait until those in progress have finished. */
+    size_t out; /* Jobs of any type at the readers. */
+    size_t querying;    /* Queries among them. */
+    bool looking;       /* A comparison or a scrub is among them. */
+    struct buffer back; /* Pointers to the views that return to the machine in this turn. */
+};
+
+/* What a leader knows of a peer's state (state/digest_agreement.c). */
+struct peer_digests {
+    bool parked;           /* Its last answer said that it is parked. */
+    uint64_t unsaid_since; /* The boot_ms since which it has yet to say whether it is parked, or 0. */
+    raft_index answered;   /* The index at which its state has the digest `answer`. */
+    struct hash128 answer;
+    raft_index request; /* A snapshot of the peer waits for the majority's digest at this index. 0: none waits. */
+    bool request_known; /* The majority's digest there is known: `request_digest`. */
+    struct hash128 request_digest;
+    bool differs; /* Its state is not the majority's, and that was logged. */
+};
+
+/* A peer that wants to replace its state with this leader's (state/rebuild.c). */
+struct peer_rebuild {
+    uint64_t lost_until;    /* The boot_ms until which it counts as having no state, because it said so. */
+    uint64_t spared_until;  /* The boot_ms until which it may be parked with this leader's permission. */
+    raft_index spare_index; /* Before it may park, a snapshot must include this entry. 0: it has not asked. */
+    uint64_t spare_failed;  /* The number of snapshots that had failed here when it asked. */
 };
 
 #endif
