@@ -49,7 +49,7 @@ run(0, 'tidelock token add anonymous --role read ' .. token)
 grow(2, token, { DIR = "'node 2'" })
 
 -- It gets a key, with the options that the manual names.
-local section = require 'tidelock.pages'.text 'security':match '## Give a running cluster its key(.*)'
+local section = require 'tidelock.pages'.text 'security':match '## Add a key to a running cluster(.*)'
 run(0, 'tidelock key new cluster.key && tidelock key cert cluster.key > cluster.crt')
 local rounds = 0
 for options in section:gmatch 'Restart each node with `([^`]+)`' do
