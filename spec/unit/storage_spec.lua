@@ -325,6 +325,17 @@ describe('the log', function()
     remove(path)
   end)
 
+  it('rejects a vote with one flipped bit in each slot', function()
+    local path = prepared()
+    local slot = bytes_of(path .. '/vote'):sub(1, 4096)
+    local flipped = slot:sub(1, 24) .. string.char(bit.bxor(slot:byte(25), 1)) .. slot:sub(26) -- in voted_for: only the checksum tells
+    put(path .. '/vote', flipped:rep(2))
+    local node, why = open(path)
+    assert.is_nil(node)
+    assert.truthy(why:find('both slots are damaged', 1, true), why)
+    remove(path)
+  end)
+
   it('belongs to one process at a time', function()
     local path = directory()
     local node, why = open(path), core.buffer()
