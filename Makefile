@@ -323,6 +323,18 @@ golden: test-deps all ## rewrite the expected transcripts of spec/scenario, and 
 sim: test-deps all ## many seeds of the simulated worlds: SEEDS=1..500
 	@SEEDS=$(or $(SEEDS),1..500) $(RUN_SPEC) spec/sim
 
+bugs: test-deps ## break the source by one mutant at a time: the tests must catch each (ONLY="NAME ...")
+	@$(MAKE) --no-print-directory -j$$(nproc) MODE=checked run-mutants
+
+.PHONY: run-mutants
+run-mutants: export RUN_BUSTED   = $(BUSTED)
+run-mutants: export OBJECTS      = $(BUILD)
+run-mutants: export COMPILE      = $(CC) $(CFLAGS_ALL)
+run-mutants: export LINK_BINARY  = $(CC) -pthread -Wl,--dynamic-list=$(BUILD)/native.exports $(LDFLAGS) $(OBJ) $(LIBS)
+run-mutants: export LINK_LIBRARY = $(CC) -pthread -shared -Wl,-Bsymbolic,--no-undefined $(LDFLAGS) $(CORE_OBJ) $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
+run-mutants: $(OBJ) $(BUILD)/native.exports
+	@LUA_PATH='./?.lua;;' luajit spec/mutants/run.lua $(ONLY)
+
 soak: test-deps all ## kill -9 of all nodes under load, LOOPS=50 times
 	@$(BUILD)/tidelock run spec/live/kill_loop.lua $(or $(LOOPS),50)
 

@@ -15,7 +15,6 @@ function seeds.step() return math.ceil(0.5 / SHARE) end
 
 -- The first and the last seed to run: of SEEDS=A..B (`make sim`), else 1 and the share of `count`. -> two numbers
 function seeds.range(count)
-  -- `make bugs` has a SEEDS of its own, a mere number.
   local first, last = (os.getenv('SEEDS') or ''):match('^(%d+)%.%.(%d+)$')
   if first then return tonumber(first), tonumber(last) end
   return 1, seeds.some(count)

@@ -47,7 +47,7 @@ add_jobs_of() { # add_jobs_of RUN
   local specs=(spec/{unit,paper,scenario,lua,fault,sim}/*_spec.lua) live=(spec/live/*_spec.lua)
   case $1 in
     release)
-      specs=(spec/tidy_spec.lua spec/replica_owners_spec.lua spec/new_code_spec.lua spec/cli/*_spec.lua $COMPILER_SPECS)
+      specs=(spec/tidy_spec.lua spec/replica_owners_spec.lua spec/new_code_spec.lua spec/mutants/rows_spec.lua spec/cli/*_spec.lua $COMPILER_SPECS)
       add computes "${specs[@]/#/release:}"
       add waits "${live[@]/#/release:}" ;;
     asan)
