@@ -1,4 +1,4 @@
--- Hashes, base64 and UUIDs, as services and scripts have them (script/language/lib_hash.h, script/host/ctx.c).
+-- Hashes, base64 and UUIDs, as services and scripts have them (script/language/lib_hash.c, script/host/ctx.c).
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local ffi = core.ffi

@@ -1,4 +1,4 @@
--- The library utf8 of services (script/language/lib_utf8.h, base/unicode.h). Words and final sigmas are held against a second reading of the
+-- The library utf8 of services (script/language/lib_utf8.c, base/unicode.h). Words and final sigmas are held against a second reading of the
 -- rules, which looks at each place anew, and knows a few characters by heart.
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'

@@ -1,14 +1,18 @@
 /* cli/bind.h - the C functions for the Lua files in lua/, as the tables `tidelock.sys`, `.wire`, `.node`, `.files`,
  * `.checker`, `.sim_script`, `.text_file`, `.command`, `.pages`, `.cluster_key`, `.load`, `.terminal`.
  *
- * Each function pushes a table of functions [-0, +1]. Lua files get it by require.
+ * Each opening function pushes a table of functions [-0, +1]. Lua files get it by require.
  */
 #ifndef CLI_BIND_H
 #define CLI_BIND_H
 
 #include <stdbool.h>
 
-struct lua_State;
+#include <lua.h>
+
+#include "base/slice.h"
+#include "wire/plain_text.h"
+
 struct stream;
 
 /* Processes, clocks, sockets and files of the machine. */
@@ -63,5 +67,23 @@ bool bind_embedded(struct lua_State *L, const char *name);
 /* Pushes a loader for require if `name` is a library that services have, like "tidelock.json" [-0, +0 or 1]. Returns
  * whether it is one. */
 bool bind_library(struct lua_State *L, const char *name);
+
+/* --- for the bindings themselves ------------------------------------------------------------------------------ */
+
+/* Appends the file's text, converted to plain text, to an empty buffer. Path `-` is standard input. False: `fault` has
+ * the reason; its line is 0 if the file cannot be read. */
+bool bind_text_read(const char *path, size_t most, enum plain_bytes bytes, struct buffer *text,
+                    struct plain_fault *fault);
+
+/* Reads a Lua file in the same way (script/module/source.h). */
+bool bind_text_source(const char *path, size_t most, struct buffer *text, struct plain_fault *fault);
+
+/* Reads a Lua file that no node runs: a script, a spec, or a module that these require. Version 0.1.0 accepted such
+ * files in any encoding, so they still run. If the text is not UTF-8, a line on standard error gives the place. */
+bool bind_text_script(const char *path, size_t most, struct buffer *text, struct plain_fault *fault);
+
+/* Set a field of the table on top of the stack. */
+void bind_set_number(lua_State *L, const char *name, uint64_t number);
+void bind_set_slice(lua_State *L, const char *name, struct slice text);
 
 #endif

@@ -12,7 +12,6 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "cli/bind.h"
-#include "cli/fields.h"
 #include "node/progress_printer.h"
 #include "replica/restore/restore.h"
 

@@ -6,8 +6,6 @@
 
 #include "base/slice.h"
 #include "cli/bind.h"
-#include "cli/bind_text.h"
-#include "cli/fields.h"
 #include "tools/history/text.h"
 
 static double now(void)

@@ -10,7 +10,6 @@
 #include <lua.h>
 
 #include "cli/bind.h"
-#include "script/language/lib_utf8.h"
 #include "script/language/libraries.h"
 #include "script/language/value.h"
 #include "tools/test/sim_script.h"

@@ -3,7 +3,6 @@
 #include <lua.h>
 
 #include "cli/bind.h"
-#include "cli/fields.h"
 #include "tools/bench/load.h"
 #include "net/socket/stream.h"
 

@@ -12,7 +12,6 @@
 #include "base/embed.h"
 #include "base/memory.h"
 #include "cli/bind.h"
-#include "cli/fields.h"
 #include "cli/paths.h"
 #include "machine/code/deploy.h"
 #include "node/node.h"

@@ -19,7 +19,6 @@
 
 #include "base/trace.h"
 #include "cli/bind.h"
-#include "cli/bind_text.h"
 #include "script/language/libraries.h"
 #include "tools/test/sim_script.h"
 

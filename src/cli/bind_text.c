@@ -1,6 +1,5 @@
 /* cli/bind_text.c - tidelock.text_file: text files in the forms in which people save them. See cli/bind.h,
- * cli/bind_text.h. */
-#include "cli/bind_text.h"
+ * cli/bind.h. */
 
 #include <errno.h>
 #include <stdio.h>

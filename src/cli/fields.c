@@ -1,5 +1,5 @@
-/* cli/fields.c - see cli/fields.h. */
-#include "cli/fields.h"
+/* cli/fields.c - functions with which bindings set fields of the Lua table on top of the stack. */
+#include "cli/bind.h"
 
 void bind_set_number(lua_State *L, const char *name, uint64_t number)
 {

@@ -24,7 +24,7 @@
 #include "script/language/runtime.h"
 #include "script/language/sandbox.h"
 #include "script/host/vm.h"
-#include "state/footprint.h"
+#include "state/tree.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 

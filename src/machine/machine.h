@@ -79,7 +79,7 @@ struct machine_status {
     uint64_t bytes;
     uint64_t service_rows; /* without the host's own */
     uint64_t quota_bytes;  /* of the services' rows alone: the limit "quota" bounds them */
-    uint64_t footprint;    /* of all rows (state/footprint.h) */
+    uint64_t footprint;    /* of all rows (tree_footprint) */
     uint64_t state_bytes;  /* the limit of that name, which bounds the footprint */
     uint64_t sessions;
     uint64_t timers;        /* armed by ctx.at and ctx.after */

@@ -11,19 +11,107 @@
 #include "base/checksum.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
+#include "base/unicode.h"
+#include "net/client/client.h"
 #include "net/http/http.h"
 #include "net/resp/resp.h"
 #include "net/rpc/rpc.h"
 #include "net/tls/tls.h"
 #include "node/log_appends.h"
 #include "node/node_private.h"
-#include "node/notable.h"
 #include "wire/error.h"
 #include "wire/metrics_write.h"
+#include "wire/pack.h"
+
+enum {
+    NOTABLE_MAX = 50,
+    NOTABLE_US = 1000000,       /* what takes as long is kept, also if it went well */
+    NOTABLE_MESSAGE_BYTES = 400 /* of an error's message; the rest is left out */
+};
+
+/* Starts zeroed. */
+struct notable {
+    struct buffer requests[NOTABLE_MAX]; /* a ring: each is a packed map */
+    uint64_t count;                      /* of all that there were */
+};
 
 enum result { RESULT_OK, RESULT_REFUSED, RESULT_UNKNOWN, RESULTS };
 
 enum { PLACES = 512 }; /* a power of two, at least twice METRICS_COMMANDS_MAX */
+
+/* --- tidelock.notable ----------------------------------------------------------------------------------------- */
+
+/* The last requests of this node's clients that were refused, whose outcome is unknown, or
+ * that took long.
+ *
+ * A developer looks there for the line of an error that another program got. Requests to tidelock itself are left out, but
+ * for batches: probes repeat them all the time. */
+
+static void notable_close(struct notable *notable)
+{
+    for (size_t i = 0; i < NOTABLE_MAX; i++)
+        buffer_close(&notable->requests[i]);
+}
+
+static bool is_of_a_service(struct slice name)
+{
+    static const char host[] = "tidelock.";
+    return name.size < sizeof host - 1 || memcmp(name.data, host, sizeof host - 1) != 0 ||
+           slice_equal(name, slice_text("tidelock.batch"));
+}
+
+static uint64_t wall_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+/* Returns the beginning of a text, which ends with a whole character. */
+static struct slice cut(struct slice text)
+{
+    size_t count = 0;
+    if (text.size <= NOTABLE_MESSAGE_BYTES)
+        return text;
+    text.size = NOTABLE_MESSAGE_BYTES;
+    return slice_make(text.data, (size_t)(unicode_check(text, &count) - text.data));
+}
+
+/* Keeps a request that has ended, if it is notable. */
+static void notable_add(struct notable *notable, struct slice name, uint64_t took_us,
+                        const struct client_answer *answer)
+{
+    struct slice code = {0};
+    struct slice message = {0};
+    struct slice data;
+    if ((answer->ok && took_us < NOTABLE_US) || !is_of_a_service(name))
+        return;
+    const bool error = !answer->ok && error_unpack(answer->value, &code, &message, &data) == STATUS_OK;
+    struct buffer *out = &notable->requests[notable->count++ % NOTABLE_MAX];
+    buffer_clear(out);
+    pack_map(out, error ? 6 : 4);
+    pack_field_u64(out, "at", wall_ms());
+    pack_field_text(out, "command", name);
+    pack_field_text(out, "result", slice_text(answer->ok ? "ok" : answer->definite ? "refused" : "unknown"));
+    pack_field_u64(out, "took_us", took_us);
+    if (error) {
+        pack_field_text(out, "code", code);
+        pack_field_text(out, "message", cut(message));
+    }
+}
+
+/* Appends a list of {at, command, result, took_us, code, message}, the newest first. `at` is in ms since the Unix epoch. */
+static void notable_pack(const struct notable *notable, struct buffer *out)
+{
+    const uint64_t kept = notable->count < NOTABLE_MAX ? notable->count : NOTABLE_MAX;
+    pack_array(out, (uint32_t)kept);
+    for (uint64_t i = 1; i <= kept; i++) {
+        const struct buffer *request = &notable->requests[(notable->count - i) % NOTABLE_MAX];
+        buffer_append(out, request->data, request->size);
+    }
+}
+
+/* --- metrics -------------------------------------------------------------------------------------------------- */
 
 /* Requests of one name. */
 struct command {

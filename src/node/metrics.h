@@ -41,7 +41,7 @@ void metrics_end(struct metrics *metrics, const struct client_mark *mark, const 
 /* Counts a job of the log that has come back. */
 void metrics_logged(struct metrics *metrics, const struct log_job *job);
 
-/* Appends the last requests that were refused or slow (node/notable.h). */
+/* Appends the last requests that were refused or slow (tidelock.notable). */
 void metrics_pack_notable(const struct metrics *metrics, struct buffer *out);
 
 /* Appends all metrics, in the text format of Prometheus. */

@@ -15,6 +15,7 @@
 
 #include "base/owners.h"
 #include "net/client/client.h"
+#include "replica/replica.h"
 
 struct node;
 struct watch;
@@ -40,5 +41,8 @@ void watch_turn(struct node *node);
 
 /* Ends all watches and live queries of a client. Returns false if it has none. */
 bool watch_gone(struct node *node, struct client *client);
+
+/* Sets the functions by which the replica sends the answers of live queries (tidelock.live) to clients. */
+void live_env(struct replica_env *env);
 
 #endif

@@ -3,7 +3,7 @@
  * A row is one block: header, key, value. A leaf holds pointers to rows, and for each row a word: eight bytes of its
  * key, from where the keys of this node begin to differ. So a search reads the node alone until it has found its place.
  * Nodes and rows store the epoch in which they were created. If a view may see one (created at or before the youngest
- * view), it is never changed: tree.c copies it, and retire.c keeps the old one until no view can see it.
+ * view), it is never changed: tree.c copies it, and keeps the old one until no view can see it.
  */
 #ifndef STATE_NODE_H
 #define STATE_NODE_H

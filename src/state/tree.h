@@ -154,4 +154,22 @@ double tree_fill(const struct tree *tree);
  * O(n). */
 const char *tree_invariants(const struct tree *tree);
 
+/* --- memory --------------------------------------------------------------------------------------------------- */
+
+/* These estimates depend only on the rows and on the changes of the current entry. So they are the same on every replica, and a
+ * command may be refused because of them. */
+
+/* For a row's head, its place in a leaf and the allocator. Results depend on this number, so it never changes. */
+enum { ROW_OVERHEAD_BYTES = 56 };
+
+/* Returns the bytes of all rows, with their overhead. */
+uint64_t tree_footprint(const struct tree *tree);
+
+/* Returns the same for the rows that the current entry has written. The undo list keeps each of them until the entry ends,
+ * even if it was replaced or removed since. */
+uint64_t tree_written(const struct tree *tree);
+
+/* Returns the bytes that a cursor holds to remember the rows that were changed since it was opened. */
+uint64_t tree_cursor_footprint(const struct tree_cursor *cursor);
+
 #endif

@@ -2,7 +2,6 @@
 #ifndef STATE_TREE_PRIVATE_H
 #define STATE_TREE_PRIVATE_H
 
-#include "state/footprint.h"
 #include "state/node.h"
 #include "state/tree.h"
 #include "state/view.h"
@@ -139,9 +138,6 @@ static inline void tree_drop_row(struct tree *tree, struct row *row)
     else
         pool_free(&tree->pool, row, row_bytes(row));
 }
-
-/* Does the same for a node. An inner node's keys go with it, a leaf's rows do not. */
-void tree_drop_node(struct tree *tree, struct node *node);
 
 /* A place in a tree or view: path from the root to a row. */
 enum { PATH_MAX_DEPTH = 24 };

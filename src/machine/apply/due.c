@@ -11,7 +11,7 @@
 #include "machine/apply/session.h"
 #include "machine/apply/sweep.h"
 #include "rows/deadlines.h"
-#include "state/footprint.h"
+#include "state/tree.h"
 #include "wire/pack.h"
 
 /* --- what is due ------------------------------------------------------------------------------------------------------ */

@@ -8,15 +8,17 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "machine/apply/run_entry.h"
-#include "machine/apply/session_share.h"
-#include "rows/host_rows.h"
+#include "machine/apply/session_id.h"
 #include "machine/brief.h"
 #include "machine/machine_private.h"
 #include "rows/deadlines.h"
-#include "state/footprint.h"
+#include "rows/host_rows.h"
+#include "state/tree.h"
 #include "state/key.h"
 #include "wire/error.h"
 #include "wire/pack.h"
+
+enum { SESSION_ANY_OWNER = -1 };
 
 enum {
     FACTS = 7,
@@ -25,6 +27,49 @@ enum {
         500, /* sessions, by an entry that makes room for one: each may have been used since it was looked at last */
     ENDED_MAX = 128 /* and that it ends, where the limit was lowered */
 };
+
+/* --- which session ends at the limit -------------------------------------------------------------------------- */
+
+/* Whose session ends at the limit `sessions`: one of the credential that has the most, so that a
+ * client cannot end the sessions of all others by opening its own. An owner is a result of session_id_owner. */
+
+enum { COUNTED_MAX = 10000 };
+
+/* Returns the owner that has the most sessions. Only the 10,000 sessions with the latest deadlines are counted. */
+static int session_largest_owner(struct tree *tree)
+{
+    struct slice key;
+    struct slice id;
+    uint16_t *counts = mem_zalloc(UINT16_MAX + 1, sizeof *counts);
+    uint16_t largest = 0;
+    struct tree_cursor *cursor = deadline_cursor(tree, DEADLINE_SESSION, 0, true);
+    for (int counted = 0; counted < COUNTED_MAX && tree_cursor_next(cursor, &key, &id); counted++) {
+        const uint16_t owner = session_id_owner(id);
+        if (++counts[owner] >= counts[largest]) /* of equal owners, the one with the earliest deadline */
+            largest = owner;
+    }
+    tree_cursor_close(cursor);
+    mem_free(counts);
+    return largest;
+}
+
+/* Finds the owner's first session whose deadline is *due_ms or later, which must exist. Writes its id and its deadline. */
+static void session_first_of_owner(struct tree *tree, int owner, uint64_t *due_ms, struct buffer *id)
+{
+    struct slice key;
+    struct slice value;
+    struct deadline due;
+    struct tree_cursor *cursor = deadline_cursor(tree, DEADLINE_SESSION, *due_ms, false);
+    do {
+        const bool found = tree_cursor_next(cursor, &key, &value);
+        CHECK(found);
+    } while (owner != SESSION_ANY_OWNER && session_id_owner(value) != owner);
+    deadline_read_key(key, &due);
+    *due_ms = due.deadline_ms;
+    buffer_clear(id);
+    buffer_append(id, value.data, value.size);
+    tree_cursor_close(cursor);
+}
 
 /* --- rows ------------------------------------------------------------------------------------------------------------- */
 

@@ -110,7 +110,7 @@ bool migration_get(const struct machine *machine, const char *what, struct slice
 void migration_put(struct machine *machine, const char *what, const struct buffer *value);
 void migration_del(struct machine *machine, const char *what);
 
-/* --- next_step.c ------------------------------------------------------------------------------------------------------ */
+/* --- deploy.c --------------------------------------------------------------------------------------------------------- */
 
 /* Applies an entry MIGRATE: one more step of what a deploy has begun, or of removing what it has left. */
 enum vm_outcome deploy_go_on(struct machine *machine, const struct entry *entry, bool skipped,

@@ -93,7 +93,7 @@ const char *member_role_name(const struct member *member);
 /* Makes the configuration that follows a joint one: the same without the old voters. */
 void members_without_old(const struct members *members, struct members *after);
 
-/* --- facts: facts.c ----------------------------------------------------------------------------------------------------- */
+/* --- facts: rows.c ------------------------------------------------------------------------------------------------------ */
 
 /* A member's facts; one that has no row is as a founder: heard, caught up. And of all members, in their order. */
 struct member_facts membership_facts(const struct machine *machine, node_id id);
@@ -104,10 +104,6 @@ void membership_begin_steady(struct machine *machine);
 /* After cluster time was set: silence and steadiness that began later count from now, and the policy is reviewed. */
 void membership_replan(struct machine *machine);
 
-/* For how long it has been silent, or steady; 0: it is not. */
-uint64_t member_silent_ms(const struct machine *machine, const struct member_facts *facts);
-uint64_t member_steady_ms(const struct machine *machine, const struct member_facts *facts);
-
 /* --- rows: rows.c ------------------------------------------------------------------------------------------- */
 
 /* Key of a row {what} or {what, number}. */
@@ -115,8 +111,6 @@ void membership_key(struct buffer *key, const char *what);
 bool membership_get(const struct machine *machine, const char *what, struct slice *value);
 void membership_put(struct machine *machine, const char *what, struct slice value);
 void membership_drop(struct machine *machine, const char *what);
-bool membership_get_at(const struct machine *machine, const char *what, uint64_t number, struct slice *value);
-void membership_put_at(struct machine *machine, const char *what, uint64_t number, struct slice value);
 bool membership_drop_at(struct machine *machine, const char *what, uint64_t number);
 
 /* A row {what} that is one number; 0: no such row. */

@@ -14,7 +14,7 @@
 #include "script/module/bundle.h"
 #include "rows/deadlines.h"
 #include "script/language/runtime.h"
-#include "state/footprint.h"
+#include "state/tree.h"
 #include "state/load.h"
 #include "state/view.h"
 #include "wire/pack.h"

@@ -4,12 +4,281 @@
 #include <stdio.h>
 
 #include "base/embed.h"
+#include "base/memory_budget.h"
 #include "base/trace.h"
+#include "net/client/client.h"
+#include "net/client/ordered.h"
 #include "net/http/access.h"
-#include "net/http/http_private.h"
 #include "net/http/route.h"
+#include "wire/http_read.h"
+#include "wire/http_write.h"
 #include "wire/json_write.h"
 #include "wire/pack.h"
+
+/* Data of one client. */
+struct http_client {
+    struct http_reader reader;
+    struct ordered ordered;
+    uint64_t place; /* of the answer to the request that is being received, if `placed`; else to the last one */
+    bool placed;
+    bool dismissed; /* its token is not valid, so the connection closes after the answer at `place` */
+    bool writes;    /* its last request may have written */
+    bool streams; /* the answer at `place` is a stream of events, or will be one: no request after it is answered */
+    bool flows;   /* that stream has its head, and no last event yet */
+    struct buffer origin;   /* of the call with CALL_WITH_COOKIES */
+    struct buffer position; /* the Last-Event-ID of the request for the stream */
+};
+
+/* Flags of a call. The lowest bits are an enum http_kind. */
+enum {
+    CALL_KIND_BITS = 7,
+    CALL_BODILESS = 8, /* HEAD */
+    CALL_CLOSES = 16,
+    CALL_ONLY_READS = 32,    /* GET */
+    CALL_SHARED = 64,        /* a page of an allowed site asks */
+    CALL_WITH_COOKIES = 128, /* and that page may send cookies */
+    CALL_NOT_MODIFIED = 256  /* If-None-Match: *, so a success becomes status 304 */
+};
+
+enum { HTTP_RESULT_BYTES_MAX = 24 * 1024 * 1024 }; /* as JSON */
+
+#define HTTP_RESULT_TOO_LARGE                                                                                      \
+    "the result is larger than 24 MiB as JSON, or than this node's memory allows: ask for less at a time, or by "  \
+    "MessagePack-RPC"
+
+/* --- the place and the head of each response ------------------------------------------------------------------ */
+
+/* Returns the buffer for the response at `place`. Call http_written after appending to it. */
+static struct buffer *http_output(struct client *client, uint64_t place)
+{
+    struct http_client *state = client_state(client);
+    return ordered_at(&state->ordered, place, connection_output(client_connection(client)));
+}
+
+static void http_written(struct client *client, uint64_t place, bool complete)
+{
+    struct http_client *state = client_state(client);
+    ordered_written(&state->ordered, place, complete, connection_output(client_connection(client)));
+    client_waits(client, ordered_count(&state->ordered), state->ordered.bytes);
+}
+
+/* Returns the parts of a response's head that depend only on the request and the connection. */
+static struct http_head http_head_of(struct client *client, const struct client_call *call, int status,
+                                     const char *type)
+{
+    const struct http_client *state = client_state(client);
+    const bool last = call->id == state->place && (state->dismissed || client_is_refused(client));
+    return (struct http_head){.status = status,
+                              .type = type,
+                              .closes = last || (call->flags & CALL_CLOSES) != 0,
+                              .shared = (call->flags & CALL_SHARED) != 0,
+                              .origin = (call->flags & CALL_WITH_COOKIES) != 0 ? buffer_slice(&state->origin)
+                                                                               : (struct slice){0}};
+}
+
+/* Returns that limit, or a lower one on a node with little memory. */
+static size_t http_result_bytes_max(void)
+{
+    const size_t half = memory_share(MEMORY_OUTPUT) / 2;
+    return half < HTTP_RESULT_BYTES_MAX ? half : HTTP_RESULT_BYTES_MAX;
+}
+
+/* --- server-sent events --------------------------------------------------------------------------------------- */
+
+/* Finds a field of a map. */
+static struct slice field_of(struct slice map, const char *name)
+{
+    struct pack_reader reader = pack_reader_make(map);
+    uint32_t pairs = 0;
+    struct slice key;
+    struct slice value;
+    if (pack_read_map(&reader, &pairs) != STATUS_OK)
+        return (struct slice){0};
+    for (uint32_t i = 0; i < pairs; i++) {
+        if (pack_read_text(&reader, &key) != STATUS_OK || pack_skip(&reader, PACK_DEPTH_MAX, &value) != STATUS_OK)
+            break;
+        if (slice_equal(key, slice_text(name)))
+            return value;
+    }
+    return (struct slice){0};
+}
+
+static struct slice text_in(struct slice value)
+{
+    struct pack_reader reader = pack_reader_make(value);
+    struct slice text;
+    return value.size > 0 && pack_read_text(&reader, &text) == STATUS_OK ? text : (struct slice){0};
+}
+
+static void write_id(struct buffer *out, struct slice id)
+{
+    buffer_append_text(out, "id: ");
+    buffer_append(out, id.data, id.size);
+    buffer_append_text(out, "\n\n");
+}
+
+/* An answer of a live query is its value, behind its id. If the service refused, it is an event "refused" with the error.
+ * So it is if the value is too long as JSON. Of an answer that the client has already there is the id alone. */
+static void write_live(struct buffer *out, struct slice answer)
+{
+    const struct slice id = text_in(field_of(answer, "id"));
+    const struct slice value = field_of(answer, "value");
+    const struct slice error = field_of(answer, "error");
+    if (value.size == 0 && error.size == 0) {
+        write_id(out, id);
+    } else if (!http_write_event(out, id, value.size > 0 ? NULL : "refused", value.size > 0 ? value : error,
+                                 http_result_bytes_max())) {
+        struct buffer instead = {0};
+        error_pack(&instead, ERROR_TOO_LARGE, HTTP_RESULT_TOO_LARGE);
+        (void)http_write_event(out, id, "refused", buffer_slice(&instead), SIZE_MAX / 2);
+        buffer_close(&instead);
+    }
+}
+
+static struct buffer *write_head(struct client *client, const struct client_call *call)
+{
+    struct buffer *out = http_output(client, call->id);
+    struct http_head head = http_head_of(client, call, 200, "text/event-stream");
+    head.stream = true;
+    (void)http_write_head(out, &head);
+    return out;
+}
+
+/* The first event of a query's answers has the present one. That of a watch has only an id, which a browser sends when it
+ * comes back before it has received an event. */
+/* Starts a stream with the first answer of tidelock.watch or tidelock.live. */
+static void http_stream_begin(struct client *client, const struct client_call *call,
+                              const struct client_answer *answer)
+{
+    struct http_client *state = client_state(client);
+    struct buffer *out = write_head(client, call);
+    state->flows = (call->flags & CALL_BODILESS) == 0;
+    if (state->flows && (call->flags & CALL_KIND_BITS) == KIND_LIVE)
+        write_live(out, answer->value);
+    else if (state->flows)
+        write_id(out, text_in(field_of(answer->value, "from")));
+    http_written(client, call->id, false);
+    if (state->flows)
+        client_streams(client);
+    else
+        client_end(client, "it asked only for the head of a stream");
+}
+
+/* True if the same request may succeed later, or at another node, after an error with this status. */
+static bool http_is_temporary(int status)
+{
+    return status == 503 || status == 504;
+}
+
+static void write_retry(struct buffer *out, struct slice id, struct slice error)
+{
+    buffer_append_text(out, "retry: 1000\n");
+    (void)http_write_event(out, id, "retry", error, SIZE_MAX / 2);
+}
+
+/* The event repeats the client's position, because by the standard the first event of a stream replaces it. */
+/* Answers a request for a stream with one that only reports `error`, and tells the client to reconnect. An EventSource
+ * never reconnects after an error status. */
+static void http_stream_postpone(struct client *client, const struct client_call *call, struct slice error)
+{
+    const struct http_client *state = client_state(client);
+    struct buffer *out = write_head(client, call);
+    if ((call->flags & CALL_BODILESS) == 0)
+        write_retry(out, buffer_slice(&state->position), error);
+    http_written(client, call->id, true);
+}
+
+/* A comment, which all readers of such a stream skip. */
+static void http_stream_quiet(struct client *client)
+{
+    const struct http_client *state = client_state(client);
+    buffer_append_text(http_output(client, state->place), ":\n");
+    http_written(client, state->place, false);
+}
+
+/* Pages close their EventSource at an event "end", so a temporary error gets another name. PARKED is the exception:
+ * released versions report it as "end", and pages rely on that to move to another node. */
+static void write_last_event(struct client *client, struct buffer *out, struct slice error)
+{
+    struct http_client *state = client_state(client);
+    const bool parked = slice_equal(text_in(field_of(error, "code")), slice_text(error_row(ERROR_PARKED)->name));
+    state->flows = false;
+    if (http_is_temporary(http_status_of(error)) && !parked)
+        write_retry(out, (struct slice){0}, error);
+    else
+        (void)http_write_event(out, (struct slice){0}, "end", error, SIZE_MAX / 2);
+}
+
+static void http_stream_revoked(struct client *client)
+{
+    struct http_client *state = client_state(client);
+    struct buffer error = {0};
+    state->dismissed = true;
+    if (!state->flows)
+        return;
+    error_pack(&error, ERROR_DENIED, "this token was revoked, or has ended: ask again with another one");
+    write_last_event(client, http_output(client, state->place), buffer_slice(&error));
+    http_written(client, state->place, false);
+    buffer_close(&error);
+}
+
+/* [id, topic, key, data] of an event becomes {"topic", "key", "data"}, behind its id. */
+static void write_event(struct buffer *out, struct slice params)
+{
+    static const char *const names[] = {"topic", "key", "data"};
+    struct pack_reader reader = pack_reader_make(params);
+    struct buffer event = {0};
+    struct slice id = {0};
+    uint32_t count = 0;
+    bool good =
+        pack_read_array(&reader, &count) == STATUS_OK && count == 4 && pack_read_text(&reader, &id) == STATUS_OK;
+    pack_map(&event, 3);
+    for (size_t i = 0; i < 3 && good; i++) {
+        struct slice value;
+        good = pack_skip(&reader, PACK_DEPTH_MAX, &value) == STATUS_OK;
+        pack_name(&event, names[i]);
+        buffer_append(&event, value.data, good ? value.size : 0);
+    }
+    if (good)
+        (void)http_write_event(out, id, NULL, buffer_slice(&event), SIZE_MAX / 2);
+    buffer_close(&event);
+}
+
+/* See struct client_protocol. */
+static uint32_t http_stream_form(struct client *client, const struct client_notice *notice)
+{
+    const struct http_client *state = client_state(client);
+    (void)notice;
+    return state->flows ? CLIENT_FORM_HTTP : CLIENT_FORM_NONE;
+}
+
+static void http_stream_tell(struct client *client, const struct client_notice *notice)
+{
+    const struct http_client *state = client_state(client);
+    if (!state->flows)
+        return;
+    const struct slice method = slice_text(notice->method);
+    struct buffer *out = http_output(client, notice->id);
+    struct pack_reader reader = pack_reader_make(notice->params);
+    uint32_t count = 0;
+    if (slice_equal(method, slice_text("tidelock.event"))) {
+        write_event(out, notice->params);
+    } else if (pack_read_array(&reader, &count) == STATUS_OK && count == 1) {
+        const struct slice told = pack_rest(&reader);
+        if (slice_equal(method, slice_text("tidelock.live")))
+            write_live(out, told);
+        else if (slice_equal(method, slice_text("tidelock.position")))
+            write_id(out, text_in(told));
+        else
+            write_last_event(client, out,
+                             slice_equal(method, slice_text("tidelock.live_end")) ? field_of(told, "error") : told);
+    }
+    http_written(client, notice->id, false);
+    if (!state->flows)
+        client_end(client, "its stream has ended");
+}
+
+/* --- requests and plain responses ----------------------------------------------------------------------------- */
 
 static const char json_type[] = "application/json";
 

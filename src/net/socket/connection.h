@@ -6,7 +6,7 @@
  * never left half closed.
  *
  * The buffers of all connections but links between members count towards two shares of the memory budget, one for input and
- * one for output (net/socket/connection_memory.c).
+ * one for output (see net/socket/connection.c).
  */
 #ifndef NET_SOCKET_CONNECTION_H
 #define NET_SOCKET_CONNECTION_H

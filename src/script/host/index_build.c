@@ -8,7 +8,7 @@
 #include "rows/row_text.h"
 #include "script/host/index.h"
 #include "script/host/state_limit.h"
-#include "state/footprint.h"
+#include "state/tree.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 

@@ -6,7 +6,14 @@
 #define SCRIPT_HOST_MAP_LOOP_H
 
 #include "script/host/map.h"
-#include "script/host/row_set.h"
+
+/* A zeroed struct is an empty set, and has no memory. */
+struct row_set {
+    struct buffer keys; /* each behind its size, in the order in which they came */
+    size_t *slots;      /* by hash, then the next free one: where a key begins in `keys`, and 1 more; 0: free */
+    size_t room;        /* slots: a power of two */
+    size_t count;
+};
 
 /* A userdata. Open ones are chained in the vm, so that none outlives its entry, or the savepoint it began in. */
 struct map_loop {
@@ -26,7 +33,7 @@ struct map_loop {
     struct map_loop *next;
     struct map_loop *previous;
 
-    /* --- where: map_filter.c --- */
+    /* --- where --- */
 
     uint64_t looked; /* rows that it was asked about */
     uint64_t kept;
@@ -67,9 +74,6 @@ struct selection map_select(lua_State *L, const struct use *use, int at, const c
 bool map_loop_take(lua_State *L, struct map_loop *loop, int where, uint64_t *deadline_ms);
 
 void map_loop_close(struct vm *vm, struct map_loop *loop);
-
-/* map_filter.c: asks the function at `where` whether to keep the row whose key and value are at the top [-0, +0]. */
-bool map_filter_keeps(lua_State *L, struct map_loop *loop, int where);
 
 /* map_advice.c: says in the budget's text what was spent on the loop in vm.filter, and which index would find its rows. */
 void map_filter_explain(lua_State *L);

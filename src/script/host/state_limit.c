@@ -3,7 +3,7 @@
 
 #include "base/memory_budget.h"
 #include "script/language/errors.h"
-#include "state/footprint.h"
+#include "state/tree.h"
 
 void state_limit_check(lua_State *L, struct vm *vm)
 {

@@ -22,7 +22,7 @@
 #include "script/language/value_simple.h"
 #include "rows/host_rows.h"
 #include "script/host/vm_private.h"
-#include "state/footprint.h"
+#include "state/tree.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 

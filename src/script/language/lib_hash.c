@@ -1,5 +1,13 @@
-/* script/language/lib_hash.c - see script/language/lib_hash.h. */
-#include "script/language/lib_hash.h"
+/* script/language/lib_hash.c - the libraries tidelock.hash and tidelock.base64 (script/language/libraries.h).
+ *
+ *     hash.sha256(text) -> 64 hex digits
+ *     hash.xxh3(text) -> 16 hex digits            quick, and no protection against texts that are made to collide
+ *     base64.encode(text [, 'url']) -> text       url: with - and _, and without =
+ *     base64.decode(text) -> text; or nil, why    either alphabet; blanks and line ends do not count
+ *
+ * All charge the budget by bytes. A number behind the text is ignored: many functions return one, as gsub does.
+ */
+#include "script/language/libraries.h"
 
 #include <stdio.h>
 #include <string.h>

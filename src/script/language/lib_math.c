@@ -1,5 +1,9 @@
-/* script/language/lib_math.c - see script/language/lib_math.h. */
-#include "script/language/lib_math.h"
+/* script/language/lib_math.c - the math and bit libraries of the sandbox.
+ *
+ * Only what IEEE 754 fixes to the last bit: no sine, no logarithm, no power but by repeated multiplication. A number
+ * out of the range of an integer is refused, for each machine converts it in its own way.
+ */
+#include "script/language/libraries.h"
 
 #include <math.h>
 #include <stdint.h>

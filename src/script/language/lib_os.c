@@ -1,5 +1,14 @@
-/* script/language/lib_os.c - see script/language/lib_os.h. */
-#include "script/language/lib_os.h"
+/* script/language/lib_os.c - what the sandbox has of Lua's os library: time and date, in UTC.
+ *
+ *     os.time() -> seconds                     the whole seconds of ctx.now
+ *     os.time { year=, month=, day= [, hour=12, min=0, sec=0] } -> seconds
+ *     os.date('!FORMAT' [, seconds]) -> text   all conversions of C, with English names
+ *     os.date('!*t' [, seconds]) -> table
+ *
+ * Own code: the machine's locale, time zone and C library do not show. Years are 0 to 9999, of the Gregorian calendar
+ * throughout. By the rules of version 0.1.0 (script/language/runtime.h) there is os.time() alone.
+ */
+#include "script/language/libraries.h"
 
 #include <math.h>
 #include <stdio.h>

@@ -1,5 +1,11 @@
-/* script/language/lib_string_pattern.c - see script/language/lib_string_pattern.h. */
-#include "script/language/lib_string_pattern.h"
+/* script/language/lib_string_pattern.c - find match gmatch gsub of the sandbox: the patterns of Lua 5.1, matched under
+ * the budget.
+ *
+ * A pattern may backtrack over its text again and again. Each step costs one unit, so the worst pattern ends with
+ * BUDGET, and none needs to be refused beforehand. Results are those of LuaJIT's own, byte classes those of ASCII
+ * whatever the locale. A zero byte in a pattern is refused (write %z), and one that nests deeper than MATCH_DEPTH_MAX.
+ */
+#include "script/language/libraries.h"
 
 #include <stdbool.h>
 #include <string.h>

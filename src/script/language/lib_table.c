@@ -1,5 +1,10 @@
-/* script/language/lib_table.c - see script/language/lib_table.h. */
-#include "script/language/lib_table.h"
+/* script/language/lib_table.c - the table library of the sandbox, and other functions that walk lists.
+ *
+ * This code, not a version of LuaJIT, fixes the order that sort gives, also for an order function that contradicts
+ * itself. Functions that need the length of a whole list refuse one with holes, whose `#` would depend on how it was
+ * made.
+ */
+#include "script/language/libraries.h"
 
 #include <math.h>
 #include <stdbool.h>

@@ -6,9 +6,6 @@
 #include <lua.h>
 
 #include "script/language/errors.h"
-#include "script/language/lib_hash.h"
-#include "script/language/lib_json_csv.h"
-#include "script/language/lib_utf8.h"
 #include "script/language/runtime.h"
 #include "script/language/sandbox.h"
 

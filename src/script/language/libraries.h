@@ -1,8 +1,8 @@
-/* script/language/libraries.h - the libraries that `require` finds beside a module's own files, for services, formats
- * and policies.
+/* script/language/libraries.h - the libraries of services, formats and policies. `require` finds these in addition to a
+ * module's own files:
  *
- *     tidelock.json, tidelock.csv        script/language/lib_json_csv.h
- *     tidelock.hash, tidelock.base64     script/language/lib_hash.h; from runtime 2 on (script/language/runtime.h)
+ *     tidelock.json, tidelock.csv        script/language/lib_json_csv.c
+ *     tidelock.hash, tidelock.base64     script/language/lib_hash.c; from runtime 2 on (script/language/runtime.h)
  */
 #ifndef SCRIPT_LANGUAGE_LIBRARIES_H
 #define SCRIPT_LANGUAGE_LIBRARIES_H
@@ -23,7 +23,45 @@ const luaL_Reg *library_functions(struct slice module);
  * the rules that the module is loaded by (runtime_declares). */
 bool library_push(lua_State *L, struct slice module);
 
-/* Pushes the library utf8 (script/language/lib_utf8.h), which all modules have without require [-0, +1]. */
+/* Pushes the library utf8 (script/language/lib_utf8.c), which all modules have without require [-0, +1]. */
 void library_push_utf8(lua_State *L);
+
+/* --- the parts of the libraries; each file describes its functions -------------------------------------------- */
+
+/* Adds ceil fmod frexp huge ipow ldexp max min modf pi random to the table at the top [-0, +0]. */
+void number_open_math(lua_State *L);
+
+/* Adds arshift band bnot bor bswap bxor lshift rol ror rshift tobit tohex to the table at the top [-0, +0]. */
+void number_open_bit(lua_State *L);
+
+/* Adds date and time to the table at the top [-0, +0]. */
+void os_open(lua_State *L);
+
+/* Adds concat insert remove sort to the table at the top [-0, +0]. */
+void list_open(lua_State *L);
+
+/* unpack(t[, i[, j]]): at most 200 values. */
+int list_unpack(lua_State *L);
+
+/* Raises when the value at 1 is no table, or one that services must not write to. */
+void list_check_open(lua_State *L, const char *name);
+
+/* Adds find match gmatch gsub to the table at the top [-0, +0]. */
+void pattern_open(lua_State *L);
+
+/* pairs(t): false < true < numbers < texts by bytes. A key put in meanwhile is not visited, one taken out is
+ * skipped. */
+int pairs_sorted(lua_State *L);
+
+extern const luaL_Reg hash_functions[];
+extern const luaL_Reg base64_functions[];
+
+extern const luaL_Reg json_functions[];
+extern const luaL_Reg csv_functions[];
+
+extern const luaL_Reg utf8_functions[];
+
+/* Bytes that begin a character, and those that go on with it. */
+#define UTF8_CHARPATTERN "[%z\1-\x7F\xC2-\xF4][\x80-\xBF]*"
 
 #endif

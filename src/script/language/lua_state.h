@@ -91,7 +91,7 @@ struct vm {
     const char *index_runs;                 /* the name of the index whose function runs; NULL: none does */
     const struct vm_old_map *old_maps;      /* maps of the module before, which migrate and on_expire see */
     size_t old_maps_count;
-    /* Called when the budget ends while `filter` looks for a row: says so in budget.text (map_filter.c). */
+    /* Called when the budget ends while `filter` looks for a row: says so in budget.text (map_iterator.c). */
     void (*explain_filter)(lua_State *L);
     void (*push_index)(lua_State *L); /* pushes which index runs, for which row, to be put behind an error's text */
     const struct vm_mount *receiver;  /* the service whose arguments are being converted */
@@ -137,7 +137,7 @@ struct vm {
     int map_type_ref;              /* map_type.c: the metatable of maps without indexes */
     int map_methods_refs[2];       /* its __index: without the methods that came with runtime 2; with them */
     bool maps_have_later;          /* which of the two it is */
-    int where_ref;                 /* map_filter.c: the latest function `where` */
+    int where_ref;                 /* map_iterator.c: the latest function `where` */
     int index_task_ref;            /* index.c: index_run_task as a Lua function */
     struct index_work *index_work; /* index.c: scratch; NULL: not needed yet */
 

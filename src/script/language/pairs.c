@@ -1,5 +1,5 @@
-/* script/language/pairs.c - see script/language/pairs.h. */
-#include "script/language/pairs.h"
+/* script/language/pairs.c - the sandbox's pairs: keys in a fixed order, over a copy of them. */
+#include "script/language/libraries.h"
 
 #include <lauxlib.h>
 #include <lua.h>

@@ -7,10 +7,13 @@
  * An operator may run restore or recover as root for a node that runs as another user. New files belong to the owner of the
  * directory then, so that the node can open them.
  */
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -20,11 +23,184 @@
 #include "base/escape.h"
 #include "base/memory.h"
 #include "storage/disk/disk.h"
-#include "storage/disk/listing.h"
 #include "storage/disk/lock_file.h"
-#include "storage/disk/nameless.h"
+
+struct nameless {
+    struct nameless *next;
+    int fd;
+    char name[256]; /* also holds the name of a backup, which users choose */
+};
 
 enum { FLUSH_BYTES = 1024 * 1024 };
+
+/* --- listing a directory -------------------------------------------------------------------------------------- */
+
+static int by_name(const void *left, const void *right)
+{
+    return strcmp(*(const char *const *)left, *(const char *const *)right);
+}
+
+/* The files that this process writes its own log to. */
+struct outputs {
+    struct stat files[2];
+    size_t count;
+};
+
+static struct outputs find_outputs(void)
+{
+    struct outputs outputs = {0};
+    for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO; fd++)
+        outputs.count += fstat(fd, &outputs.files[outputs.count]) == 0;
+    return outputs;
+}
+
+static bool is_own_output(const struct outputs *outputs, const struct stat *file)
+{
+    for (size_t i = 0; i < outputs->count; i++)
+        if (outputs->files[i].st_dev == file->st_dev && outputs->files[i].st_ino == file->st_ino)
+            return true;
+    return false;
+}
+
+/* Returns the name as it is listed, which the caller frees; NULL: it is left out. lost+found belongs to the file system. */
+static char *listed_name(const struct outputs *outputs, int directory, const char *name)
+{
+    struct stat file;
+    if (name[0] == '.' || strlen(name) >= DISK_NAME_MAX || strcmp(name, "lost+found") == 0)
+        return NULL;
+    const bool known = fstatat(directory, name, &file, 0) == 0;
+    if (known && is_own_output(outputs, &file))
+        return NULL;
+    char *listed = mem_alloc(DISK_NAME_MAX);
+    snprintf(listed, DISK_NAME_MAX, "%.*s%s", DISK_NAME_MAX - 2, name, known && S_ISDIR(file.st_mode) ? "/" : "");
+    return listed;
+}
+
+/* Works like `list` of storage/disk/disk.h, for the directory with the descriptor `of`. False: errno says why it failed. */
+static bool listing_read(int of, void (*each)(void *context, const char *name), void *context)
+{
+    int fd = openat(of, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *directory = fd >= 0 ? fdopendir(fd) : NULL;
+    if (directory == NULL) {
+        const int error = errno;
+        if (fd >= 0)
+            close(fd);
+        errno = error;
+        return false;
+    }
+    const struct outputs outputs = find_outputs();
+    char **names = NULL;
+    size_t count = 0;
+    int error = 0;
+    for (;;) {
+        errno = 0;
+        const struct dirent *entry = readdir(directory);
+        if (entry == NULL && errno != 0)
+            error = errno;
+        if (entry == NULL)
+            break;
+        char *name = listed_name(&outputs, fd, entry->d_name);
+        if (name == NULL)
+            continue;
+        names = mem_realloc(names, (count + 1) * sizeof *names);
+        names[count++] = name;
+    }
+    closedir(directory);
+    if (count > 0)
+        qsort(names, count, sizeof *names, by_name);
+    for (size_t i = 0; i < count; i++) {
+        if (error == 0)
+            each(context, names[i]);
+        mem_free(names[i]);
+    }
+    mem_free(names);
+    errno = error;
+    return error == 0;
+}
+
+/* --- files without a name ------------------------------------------------------------------------------------- */
+
+/* Files that get their name only once they are complete. If the process ends before that, nothing
+ * of them stays.
+ *
+ * The kernel keeps such a file (O_TMPFILE) while it is open. This list gives each one a temporary
+ * name for the callers. If the file system does not support O_TMPFILE, or /proc is missing, ordinary files with these
+ * names are used. */
+
+enum { PATH_BYTES = 32 };
+
+static void path_of(int fd, char path[PATH_BYTES])
+{
+    snprintf(path, PATH_BYTES, "/proc/self/fd/%d", fd);
+}
+
+static struct nameless **find(struct nameless **list, const char *name)
+{
+    while (*list != NULL && strcmp((*list)->name, name) != 0)
+        list = &(*list)->next;
+    return list;
+}
+
+/* Removes a file from the list. Returns false if there is none with this name. */
+static bool nameless_drop(struct nameless **list, const char *name)
+{
+    struct nameless **at = find(list, name);
+    struct nameless *file = *at;
+    if (file == NULL)
+        return false;
+    *at = file->next;
+    close(file->fd);
+    mem_free(file);
+    return true;
+}
+
+/* Opens a file of the list, like openat. If there is none and `mode` has O_CREAT, makes one. Returns a descriptor; or
+ * -1 with errno: ENOENT: no such file, EOPNOTSUPP: the file system does not support it. */
+static int nameless_open(struct nameless **list, int directory, const char *name, int mode)
+{
+    char path[PATH_BYTES];
+    struct nameless *file = *find(list, name);
+    if (file == NULL && (mode & O_CREAT) == 0) {
+        errno = ENOENT;
+        return -1;
+    }
+    if (file == NULL) {
+        int fd = openat(directory, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0640);
+        if (fd < 0) {
+            errno = EOPNOTSUPP;
+            return -1;
+        }
+        file = mem_zalloc(1, sizeof *file);
+        file->fd = fd;
+        file->next = *list;
+        snprintf(file->name, sizeof file->name, "%s", name);
+        *list = file;
+    }
+    path_of(file->fd, path);
+    int fd = open(path, mode & ~(O_CREAT | O_EXCL));
+    if (fd < 0) {
+        (void)nameless_drop(list, name);
+        errno = EOPNOTSUPP;
+    }
+    return fd;
+}
+
+/* Gives a file its final name, unless a file with this name exists. Returns true if `from` is in the list; then *failed
+ * is 0, or not 0 with the error in errno. */
+static bool nameless_keep(struct nameless **list, int directory, const char *from, const char *to, int *failed)
+{
+    char path[PATH_BYTES];
+    const struct nameless *file = *find(list, from);
+    if (file == NULL)
+        return false;
+    path_of(file->fd, path);
+    *failed = linkat(AT_FDCWD, path, directory, to, AT_SYMLINK_FOLLOW);
+    if (*failed == 0)
+        (void)nameless_drop(list, from);
+    return true;
+}
+
+/* --- the disk ------------------------------------------------------------------------------------------------- */
 
 struct disk_file {
     struct disk_file *next; /* in the disk's list of open files */

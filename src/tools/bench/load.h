@@ -9,10 +9,44 @@
 
 #include <stdbool.h>
 
-#include "tools/bench/latency.h"
+#include "base/prng.h"
 #include "base/slice.h"
-#include "tools/bench/load_request.h"
 #include "net/rpc/rpc.h"
+#include "tools/bench/latency.h"
+#include "tools/bench/zipf.h"
+
+enum { LOAD_PARTS_MAX = 160 };
+
+enum load_part_kind {
+    LOAD_BYTES,  /* the same in each request */
+    LOAD_NUMBER, /* a number that is drawn, packed */
+    LOAD_TEXT,   /* a text: the next `size` parts are what it consists of */
+    LOAD_BINARY, /* the same, and the text is not UTF-8 */
+    LOAD_DIGITS, /* within a text: the digits of a number that is drawn */
+    LOAD_LETTERS /* within a text: `size` letters, of which the first 8 are drawn */
+};
+
+struct load_part {
+    enum load_part_kind kind;
+    struct slice bytes; /* of LOAD_BYTES */
+    size_t size;        /* of LOAD_TEXT, LOAD_BINARY and LOAD_LETTERS */
+};
+
+/* One kind of request. A zeroed struct has no parts. */
+struct load_request {
+    bool has_options;
+    struct load_part parts[LOAD_PARTS_MAX];
+    size_t parts_count;
+    struct buffer letters; /* what LOAD_LETTERS takes */
+};
+
+/* Where the numbers come from. */
+struct load_source {
+    struct prng prng;
+    struct zipf zipf;
+    uint64_t most; /* numbers are from 1 to this */
+    bool by_zipf;  /* by Zipf's law; false: all alike */
+};
 
 struct stream;
 

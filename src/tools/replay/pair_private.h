@@ -160,12 +160,4 @@ void pair_offer_timer_ids(struct pair *pair);
 
 bool pair_is_own_timer(uint64_t id);
 
-/* --- pair_mend.c ---------------------------------------------------------------------------------------------------------- */
-
-/* Gives the other machine the real machine's shared rows, deadlines and timers, of those in pair->touched. */
-void pair_mend(struct pair *pair);
-
-/* Marks a row of a side, or takes its mark away. */
-void pair_mark(struct pair_side *side, struct slice key, bool on);
-
 #endif

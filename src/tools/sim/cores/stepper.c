@@ -8,7 +8,77 @@
 #include "base/memory.h"
 #include "tools/sim/cores/stepper_private.h"
 
-struct actor *stepper_actor(struct stepper *stepper, node_id id)
+static void stepper_step(struct stepper *stepper, node_id id, struct raft_event *event);
+static void stepper_forget_offer(struct actor *actor);
+static void stepper_note_offer(struct stepper *stepper, node_id id, const struct raft_message *message);
+static void stepper_tell_standing(struct stepper *stepper, const struct raft_message *message);
+
+/* --- the messages between two nodes, oldest first ------------------------------------------------------------- */
+
+static struct queue *stepper_way(struct stepper *stepper, node_id from, node_id to)
+{
+    CHECK(from >= 1 && from <= stepper->options.nodes);
+    CHECK(to <= stepper->options.nodes && to != from);
+    return &stepper->ways[from][to];
+}
+
+static void stepper_queue_push(struct queue *queue, const struct stepper_message *message)
+{
+    MEM_RESERVE(queue->messages, queue->capacity, queue->count + 1);
+    queue->messages[queue->count++] = *message;
+}
+
+/* The message at `place`, which is in the queue no more. */
+static struct stepper_message stepper_queue_pull(struct queue *queue, size_t place)
+{
+    CHECK(place < queue->count);
+    struct stepper_message message = queue->messages[place];
+    queue->count--;
+    memmove(&queue->messages[place], &queue->messages[place + 1], (queue->count - place) * sizeof *queue->messages);
+    return message;
+}
+
+uint32_t stepper_count(const struct stepper *stepper, node_id from, node_id to)
+{
+    return (uint32_t)stepper->ways[from][to].count;
+}
+
+const struct stepper_message *stepper_message(const struct stepper *stepper, node_id from, node_id to, size_t place)
+{
+    const struct queue *queue = &stepper->ways[from][to];
+    CHECK(place < queue->count);
+    return &queue->messages[place];
+}
+
+void stepper_drop(struct stepper *stepper, node_id from, node_id to, size_t place)
+{
+    struct stepper_message message = stepper_queue_pull(stepper_way(stepper, from, to), place);
+    mem_free(message.runs);
+}
+
+void stepper_duplicate(struct stepper *stepper, node_id from, node_id to, size_t place)
+{
+    struct stepper_message copy = *stepper_message(stepper, from, to, place);
+    struct raft_run *runs = NULL;
+    if (copy.runs_count > 0) {
+        runs = mem_alloc(copy.runs_count * sizeof *runs);
+        memcpy(runs, copy.runs, copy.runs_count * sizeof *runs);
+    }
+    copy.runs = runs;
+    stepper_queue_push(stepper_way(stepper, from, to), &copy);
+}
+
+void stepper_cut(struct stepper *stepper, node_id from, node_id to, bool cut)
+{
+    while (cut && stepper_count(stepper, from, to) > 0)
+        stepper_drop(stepper, from, to, 0);
+    CHECK(from <= stepper->options.nodes && to <= stepper->options.nodes);
+    stepper->cut[from][to] = cut;
+}
+
+/* --- steps ---------------------------------------------------------------------------------------------------- */
+
+static struct actor *stepper_actor(struct stepper *stepper, node_id id)
 {
     CHECK(id >= 1 && id <= stepper->options.nodes);
     return &stepper->actors[id - 1];
@@ -182,7 +252,8 @@ static void take_effects(struct stepper *stepper, node_id id)
     core_checks_stepped(stepper->checks, (uint32_t)id - 1);
 }
 
-void stepper_step(struct stepper *stepper, node_id id, struct raft_event *event)
+/* One event of a node that is up, and the checks; notes its effects, and sends nothing yet. */
+static void stepper_step(struct stepper *stepper, node_id id, struct raft_event *event)
 {
     struct actor *at = stepper_actor(stepper, id);
     struct raft_digest before;
@@ -229,7 +300,8 @@ size_t stepper_persist(struct stepper *stepper, node_id id, size_t count)
     return count;
 }
 
-void stepper_settle(struct stepper *stepper, node_id id)
+/* After a step from outside: sends, and lets the disk finish the writes that it may. */
+static void stepper_settle(struct stepper *stepper, node_id id)
 {
     const struct actor *at = stepper_actor(stepper, id);
     drain(stepper, id);
@@ -527,4 +599,162 @@ void stepper_free(struct stepper *stepper)
     buffer_close(&stepper->trace);
     buffer_close(&stepper->told);
     mem_free(stepper);
+}
+
+/* --- snapshots (§7) ------------------------------------------------------------------------------------------- */
+
+/* Snapshots are made at once, offered when the core says so, and installed when the script orders it. */
+
+bool stepper_compact(struct stepper *stepper, node_id id, raft_index index, raft_index base)
+{
+    struct actor *at = stepper_actor(stepper, id);
+    struct raft_status status;
+    CHECK(at->core.raft != NULL);
+    CHECK(base <= index);
+    raft_get_status(at->core.raft, &status);
+    if (index > status.commit_index || index > status.durable_index)
+        return false;
+    core_node_compact(&at->core, index, base);
+    struct raft_event event = {.type = RAFT_EVENT_COMPACTED, .compacted = {.index = base}};
+    stepper_step(stepper, id, &event);
+    stepper_settle(stepper, id);
+    return true;
+}
+
+static void stepper_forget_offer(struct actor *actor)
+{
+    mem_free(actor->offer.terms);
+    actor->offer = (struct core_snapshot){0};
+}
+
+/* After the step in which a message of its leader came: notes what that could give, if a snapshot was offered. */
+static void stepper_note_offer(struct stepper *stepper, node_id id, const struct raft_message *message)
+{
+    struct actor *at = stepper_actor(stepper, id);
+    if (!at->core.effects.snapshot_offered)
+        return;
+    stepper_forget_offer(at);
+    if (message->from > stepper->options.nodes)
+        return; /* made by hand, for a node without a snapshot */
+    const struct core_node *leader = stepper_node(stepper, message->from);
+    raft_index first = message->install_snapshot.last_included_index;
+    raft_index last = leader->raft != NULL ? leader->effects.commit_index : leader->disk_snapshot;
+    if (first > last)
+        return;
+    at->offer = core_node_snapshot(leader, last);
+    at->offer.terms[first] = message->install_snapshot.last_included_term;
+    at->offer_from = first;
+}
+
+bool stepper_offered(const struct stepper *stepper, node_id id, raft_index *first, raft_index *last)
+{
+    CHECK(id >= 1 && id <= stepper->options.nodes);
+    const struct actor *at = &stepper->actors[id - 1];
+    *first = at->offer_from;
+    *last = at->offer.index;
+    return at->offer.index != 0;
+}
+
+bool stepper_install(struct stepper *stepper, node_id id, raft_index index)
+{
+    struct actor *at = stepper_actor(stepper, id);
+    index = index == 0 ? at->offer_from : index;
+    CHECK(at->offer.index != 0);
+    CHECK(index >= at->offer_from && index <= at->offer.index);
+    const struct raft_configuration *configuration = core_members_as_of(&stepper->members, at->offer.terms, index);
+    struct raft_event event = {
+        .type = RAFT_EVENT_SNAPSHOT_READY,
+        .snapshot_ready = {.index = index, .term = at->offer.terms[index], .configuration = configuration}};
+    at->install = (struct core_snapshot){.index = index, .terms = at->offer.terms};
+    stepper_step(stepper, id, &event);
+    at->install = (struct core_snapshot){0};
+    bool taken = at->core.effects.snapshot_taken;
+    stepper_settle(stepper, id);
+    return taken;
+}
+
+/* What nodes of a stepper meet: disks that fail or were set back, and machines that cannot
+ * lead. */
+
+/* --- disks ------------------------------------------------------------------------------------------------------------------ */
+
+void stepper_fail_disk(struct stepper *stepper, node_id id)
+{
+    stepper_actor(stepper, id)->disk_fails = true;
+}
+
+void stepper_fail_read(struct stepper *stepper, node_id id)
+{
+    stepper_actor(stepper, id)->read_fails = true;
+}
+
+void stepper_copy_disk(struct stepper *stepper, node_id id)
+{
+    struct actor *at = stepper_actor(stepper, id);
+    const struct core_node *core = &at->core;
+    size_t size = (size_t)(core->disk_last + 1) * sizeof *core->disk_terms;
+    mem_free(at->copy.terms);
+    at->copy = (struct disk_copy){.terms = mem_alloc(size),
+                                  .base = core->disk_base,
+                                  .last = core->disk_last,
+                                  .snapshot = core->disk_snapshot,
+                                  .term = core->disk_term,
+                                  .vote = core->disk_vote};
+    memcpy(at->copy.terms, core->disk_terms, size);
+}
+
+void stepper_set_back(struct stepper *stepper, node_id id)
+{
+    struct actor *at = stepper_actor(stepper, id);
+    struct core_node *core = &at->core;
+    CHECK(core->raft == NULL);
+    if (at->copy.terms != NULL)
+        memcpy(core->disk_terms, at->copy.terms, (size_t)(at->copy.last + 1) * sizeof *core->disk_terms);
+    core->disk_base = at->copy.base;
+    core->disk_last = at->copy.last;
+    core->disk_snapshot = at->copy.snapshot;
+    core->disk_term = at->copy.term;
+    core->disk_vote = at->copy.vote;
+}
+
+void stepper_wipe(struct stepper *stepper, node_id id)
+{
+    struct actor *at = stepper_actor(stepper, id);
+    struct disk_copy copy = at->copy;
+    at->copy = (struct disk_copy){0};
+    stepper_set_back(stepper, id);
+    at->copy = copy;
+}
+
+/* --- who can lead ------------------------------------------------------------------------------------------------------------- */
+
+static void say(struct stepper *stepper, node_id to, node_id of, enum raft_standing standing)
+{
+    struct raft_event event = {.type = RAFT_EVENT_STANDING, .standing = {.id = of, .standing = standing}};
+    stepper_step(stepper, to, &event);
+}
+
+void stepper_park(struct stepper *stepper, node_id id, enum raft_standing standing)
+{
+    stepper_actor(stepper, id)->standing = standing;
+    if (stepper_node(stepper, id)->raft == NULL)
+        return;
+    struct raft_event delay = {.type = RAFT_EVENT_DELAY_CAMPAIGN, .delay_campaign = {.on = standing != RAFT_ABLE}};
+    struct raft_event down = {.type = RAFT_EVENT_STEP_DOWN, .step_down = {.why = "parked"}};
+    say(stepper, id, id, standing);
+    stepper_step(stepper, id, &delay);
+    if (standing != RAFT_ABLE)
+        stepper_step(stepper, id, &down);
+    stepper_settle(stepper, id);
+}
+
+/* Before its answer arrives, the receiver hears whether its sender can lead. */
+static void stepper_tell_standing(struct stepper *stepper, const struct raft_message *message)
+{
+    struct actor *at = stepper_actor(stepper, message->to);
+    enum raft_standing now = stepper_actor(stepper, message->from)->standing;
+    if (message->type != RAFT_APPEND_RESPONSE || at->told[message->from] == now)
+        return;
+    at->told[message->from] = now;
+    say(stepper, message->to, message->from, now);
 }

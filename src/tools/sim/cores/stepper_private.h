@@ -1,5 +1,4 @@
-/* tools/sim/cores/stepper_private.h - what the parts of a stepper share: stepper.c, stepper_links.c, stepper_snapshot.c,
- * stepper_faults.c. Private to sim/. */
+/* tools/sim/cores/stepper_private.h - the data of a stepper, which the lab displays. */
 #ifndef TOOLS_SIM_CORES_STEPPER_PRIVATE_H
 #define TOOLS_SIM_CORES_STEPPER_PRIVATE_H
 
@@ -66,29 +65,5 @@ struct stepper {
     struct buffer trace;
     struct buffer told; /* what stepper_trace gave last */
 };
-
-/* stepper.c */
-struct actor *stepper_actor(struct stepper *stepper, node_id id);
-
-/* One event of a node that is up, and the checks; notes its effects, and sends nothing yet. */
-void stepper_step(struct stepper *stepper, node_id id, struct raft_event *event);
-
-/* After a step from outside: sends, and lets the disk finish the writes that it may. */
-void stepper_settle(struct stepper *stepper, node_id id);
-
-/* stepper_links.c */
-struct queue *stepper_way(struct stepper *stepper, node_id from, node_id to);
-void stepper_queue_push(struct queue *queue, const struct stepper_message *message);
-/* The message at `place`, which is in the queue no more. */
-struct stepper_message stepper_queue_pull(struct queue *queue, size_t place);
-
-/* stepper_faults.c */
-/* Before its answer arrives, the receiver hears whether its sender can lead. */
-void stepper_tell_standing(struct stepper *stepper, const struct raft_message *message);
-
-/* stepper_snapshot.c */
-/* After the step in which a message of its leader came: notes what that could give, if a snapshot was offered. */
-void stepper_note_offer(struct stepper *stepper, node_id id, const struct raft_message *message);
-void stepper_forget_offer(struct actor *actor);
 
 #endif

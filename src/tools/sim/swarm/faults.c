@@ -6,18 +6,249 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "tools/sim/swarm/operator_faults.h"
-#include "tools/sim/swarm/snapshot_faults.h"
+#include "base/memory.h"
+#include "storage/snapshot/snapshot_file.h"
 #include "tools/sim/disk/sim_disk.h"
+#include "tools/sim/swarm/swarm_private.h"
+#include "wire/pack.h"
 
-typedef struct fault_field field_t;
+static void faults_rebuild(struct fault_field *field, uint32_t node);
 
-static struct replica_world_status status_of(const field_t *field, uint32_t node)
+/* --- requests of operators and clients ------------------------------------------------------------------------ */
+
+/* Requests of operators and clients that nodes must stand at any time, also at the worst.
+ *
+ * The answers are not awaited. Code that sees the log checks their effects (tools/sim/cluster/invariant_checker.h, the
+ * workload). */
+
+enum { PATIENCE_MS = 2000, QUERIES_AT_ONCE = 4, QUERY_EVERY = 4 };
+
+static struct replica_world_status status_of(const struct fault_field *field, uint32_t node)
 {
     struct replica_world_status status;
     replica_world_status(field->world, node, &status);
     return status;
 }
+
+/* One argument at most: a number; 0: none. */
+static void ask(struct fault_field *field, uint32_t node, struct request *request, uint64_t argument)
+{
+    struct buffer args = {0};
+    pack_array(&args, argument != 0 ? 1 : 0);
+    if (argument != 0)
+        pack_u64(&args, argument);
+    request->args = buffer_slice(&args);
+    (void)replica_world_ask(field->world, node, request);
+    buffer_close(&args);
+}
+
+/* A snapshot; amount: the patience, in ms. */
+static void operator_snapshot(struct fault_field *field, const struct strike *strike)
+{
+    (void)replica_world_snapshot(field->world, strike->node, 1 + strike->amount);
+}
+
+/* Another version of the simulator's own service. */
+static void operator_deploy(struct fault_field *field, const struct strike *strike)
+{
+    if (status_of(field, strike->node).raft)
+        field->workload->deploy(field->workload->context, field->world, strike->node, strike->amount);
+}
+
+void operator_hand_over(struct fault_field *field, const struct strike *strike)
+{
+    struct request request = {.name = slice_text("tidelock.transfer"), .timeout_ms = PATIENCE_MS, .forward = true};
+    ask(field, strike->node, &request, strike->amount % (field->nodes + 1));
+}
+
+/* The node is to take the leader's state, though nothing may be wrong with its own. */
+static void operator_rebuild(struct fault_field *field, const struct strike *strike)
+{
+    if (!status_of(field, strike->node).raft)
+        return;
+    faults_rebuild(field, strike->node);
+    field->starved[strike->node] = true; /* it may stay parked */
+}
+
+void operator_restart(struct fault_field *field, const struct strike *strike)
+{
+    const uint64_t leader = status_of(field, strike->node).leader;
+    for (uint32_t i = 0; i < field->nodes; i++) {
+        const struct replica_world_status status = status_of(field, i);
+        if (!status.up || status.stopping || !status.raft || status.leader != leader || leader == 0)
+            return;
+    }
+    replica_world_stop(field->world, strike->node);
+}
+
+/* Past the entry that the node's status names; or, as it is not parked, past one close to what it has applied. */
+static void operator_skip(struct fault_field *field, const struct strike *strike)
+{
+    const struct replica_world_status status = status_of(field, strike->node);
+    const uint64_t near = status.applied + strike->amount % 3;
+    struct request request = {.name = slice_text("tidelock.skip"), .timeout_ms = PATIENCE_MS, .forward = true};
+    if (status.applied > 0)
+        ask(field, strike->peer, &request, status.parked_at != 0 ? status.parked_at : near);
+}
+
+/* 1 + amount % 4 stale queries that take longer than a slice of the machine's thread. */
+static void operator_query_long(struct fault_field *field, const struct strike *strike)
+{
+    struct request request = {
+        .name = slice_text("books.long"), .timeout_ms = PATIENCE_MS, .read = READ_STALE, .query_only = true};
+    for (uint32_t i = 0; i <= strike->amount % QUERIES_AT_ONCE; i++)
+        ask(field, strike->node, &request, 0);
+}
+
+/* Sends `amount` commands and queries at once, none of which waits for another. */
+static void operator_burst(struct fault_field *field, const struct strike *strike)
+{
+    struct buffer args = {0};
+    pack_array(&args, 2);
+    pack_u64(&args, 0);
+    pack_name(&args, "k0");
+    struct request command = {
+        .name = slice_text("books.rest"), .args = buffer_slice(&args), .timeout_ms = PATIENCE_MS, .forward = true};
+    struct request query = {.name = slice_text("books.version"),
+                            .timeout_ms = PATIENCE_MS,
+                            .forward = true,
+                            .query_only = true,
+                            .read = READ_LEASE};
+    for (uint32_t i = 0; i < strike->amount; i++) {
+        if (i % QUERY_EVERY == 0)
+            ask(field, strike->node, &query, 0);
+        else
+            (void)replica_world_ask(field->world, strike->node, &command);
+    }
+    buffer_close(&args);
+}
+
+/* --- corrupt snapshot files ----------------------------------------------------------------------------------- */
+
+/* Disks spoil snapshot files, on any node, and all nodes must heal without an operator.
+ *
+ * One node always keeps whole files with all that the spoiled ones held. Heads are spoiled on a minority alone, for a node
+ * without one may be unable to campaign. A seed has these faults or those that destroy logs, whichever strikes first: a
+ * node that stays down keeps the others from agreeing on a snapshot. */
+
+enum spoiling { BYTE, STRETCH, HEAD, END, SPOILINGS };
+enum {
+    STRETCH_BYTES = 512,
+    HEAD_BYTES = 64,
+    SPARED_BYTES = 1024,
+    SCRUB_MS = 3000,
+    SCRUB_RATE = 20000,
+    SNAPSHOT_MS = 2000,
+    PAST_BYTES = 2 * 1024 * 1024
+};
+
+/* In every thirteenth seed, and whenever the fault is asked for by name. Not where members come and go: count_copies takes
+ * every node for a voter. Not where logs wear: worn_logs.c damages the snapshots there, also with churn. */
+bool swarm_spoils(const struct swarm *swarm)
+{
+    const struct swarm_options *options = &swarm->options;
+    if (options->workload.deploy == NULL || options->churn != 0 || options->wear != 0)
+        return false;
+    return options->faults == UINT64_MAX ? options->seed % 13 == 11 && options->seed % 16 != 3
+                                         : (options->faults >> fault_named("snapshot-rot") & 1) != 0;
+}
+
+bool swarm_wears_snapshots(const struct swarm *swarm)
+{
+    return swarm->options.wear != 0 && swarm->founders >= 2 && swarm->options.seed % 3 != 0;
+}
+
+void swarm_spoils_begin(struct swarm *swarm, struct replica_world_options *how)
+{
+    struct replica_snapshots *snapshots = &how->snapshots;
+    if (!swarm_spoils(swarm) && !swarm_wears_snapshots(swarm))
+        return;
+    snapshots->scrub_rate = SCRUB_RATE;
+    snapshots->scrub_ms = SCRUB_MS;
+    if (snapshots->entries == 0 && snapshots->bytes == 0 && snapshots->every_ms == 0)
+        snapshots->every_ms = SNAPSHOT_MS;
+    if (swarm_wears_snapshots(swarm) && swarm->options.seed % 8 >= 4) { /* a start may remake a snapshot */
+        snapshots->tends_past = true;
+        snapshots->past_bytes = PAST_BYTES;
+    }
+}
+
+bool snapshot_fault_healed(struct fault_field *field, uint32_t node)
+{
+    struct replica_world_status status;
+    char name[DISK_NAME_MAX];
+    struct buffer why = {0};
+    replica_world_status(field->world, node, &status);
+    if (!status.raft || status.parked)
+        return false;
+    snapshot_name(name, status.snapshot);
+    const bool whole = status.snapshot == 0 ||
+                       snapshot_check(replica_world_disk(field->world, node), name, NULL, &why) == STATUS_OK;
+    buffer_close(&why);
+    return whole;
+}
+
+/* Counts the other nodes that keep a copy of what all spoiled files held, `index` included. 0 also once a log was
+ * destroyed. */
+static uint32_t count_copies(struct fault_field *field, uint32_t node, raft_index index)
+{
+    struct replica_world_status status;
+    uint32_t copies = 0;
+    for (uint32_t i = 0; i < field->nodes; i++)
+        index = field->spoiled[i] > index ? field->spoiled[i] : index;
+    for (uint32_t i = 0; i < field->nodes; i++) {
+        const bool healed = i != node && snapshot_fault_healed(field, i);
+        if (field->destroyed[i])
+            return 0;
+        replica_world_status(field->world, i, &status);
+        copies += healed && status.applied >= index && status.writes_ms == 0;
+    }
+    return copies;
+}
+
+/* `spared`: so many bytes at the file's beginning stay as they are. */
+static void spoil(struct fault_field *field, struct disk *disk, struct disk_file *file, enum spoiling how,
+                  uint64_t spared)
+{
+    uint8_t bytes[STRETCH_BYTES];
+    uint64_t size = 0;
+    size_t got = 0;
+    if (disk->size(disk, file, &size) != STATUS_OK || size <= spared)
+        return;
+    size -= spared;
+    const uint64_t at = spared + prng_below(&field->prng, how == HEAD && size > HEAD_BYTES ? HEAD_BYTES : size);
+    enum status status = how == END ? disk->resize(disk, file, at)
+                                    : disk->read_at(disk, file, at, bytes, how == STRETCH ? sizeof bytes : 1, &got);
+    for (size_t i = 0; i < got; i++)
+        bytes[i] = (uint8_t)(how == STRETCH ? 0 : bytes[i] ^ 1u << prng_below(&field->prng, 8));
+    if (status == STATUS_OK && got > 0)
+        status = disk->write_at(disk, file, at, bytes, got);
+    if (status == STATUS_OK)
+        (void)disk->sync(disk, file);
+}
+
+void snapshot_fault_strike(struct fault_field *field, const struct strike *strike)
+{
+    struct replica_world_status status;
+    struct disk *disk = replica_world_disk(field->world, strike->node);
+    struct disk_file *file = NULL;
+    char name[DISK_NAME_MAX];
+    replica_world_status(field->world, strike->node, &status);
+    snapshot_name(name, status.snapshot);
+    const uint32_t copies = status.snapshot != 0 ? count_copies(field, strike->node, status.snapshot) : 0;
+    if (copies == 0 || disk->open(disk, name, 0, &file) != STATUS_OK)
+        return;
+    field->spoiled[strike->node] = status.snapshot;
+    spoil(field, disk, file, (enum spoiling)(strike->amount % SPOILINGS),
+          copies * 2 > field->nodes ? 0 : SPARED_BYTES);
+    disk->close(disk, file);
+    if (strike->amount / SPOILINGS != 0)
+        replica_world_crash(field->world, strike->node);
+}
+
+/* --- the other faults, and the table of all ------------------------------------------------------------------- */
+
+typedef struct fault_field field_t;
 
 /* --- processes ----------------------------------------------------------------------------------------------------------- */
 
@@ -302,7 +533,8 @@ void faults_feed(struct fault_field *field, uint32_t node)
     (void)replica_world_start(field->world, node);
 }
 
-void faults_rebuild(struct fault_field *field, uint32_t node)
+/* An operator has a node take the leader's state. */
+static void faults_rebuild(struct fault_field *field, uint32_t node)
 {
     field->rebuilds[node] = replica_world_rebuild(field->world, node, REBUILD_MS) + 1;
 }

@@ -15,7 +15,7 @@ struct fault_field {
     uint32_t write_ms_max, apply_ms_max, snapshot_ms_max;
     uint32_t cuts[REPLICA_WORLD_NODES_MAX][REPLICA_WORLD_NODES_MAX]; /* how many partitions cut this way now */
     bool destroyed[REPLICA_WORLD_NODES_MAX]; /* its disk lost what it promised; a minority of nodes, at most */
-    /* the index of its last snapshot file that was damaged (snapshot_faults.h); 0: none */
+    /* the index of its last snapshot file that was damaged (snapshot_fault_strike); 0: none */
     uint64_t spoiled[REPLICA_WORLD_NODES_MAX];
     bool joining[REPLICA_WORLD_NODES_MAX]; /* it was not let in yet: a fault that ends does not start it */
     bool starved[REPLICA_WORLD_NODES_MAX]; /* its machine's memory ran out, so it is parked, or about to be */
@@ -34,8 +34,7 @@ struct fault {
     enum { FAULT_ANY, FAULT_OWN, FAULT_DESTROYS, FAULT_ENDS } sort; /* fault_is_own, fault_destroys, fault_ends */
 };
 
-/* An operator has a node take the leader's state; and whether it has yet to be told what came of that. */
-void faults_rebuild(struct fault_field *field, uint32_t node);
+/* True while an operator waits for the answer to a `rebuild` of this node. */
 bool faults_rebuilds(const struct fault_field *field, uint32_t node);
 
 /* A node that is parked because its memory ran out is started again. */
@@ -55,5 +54,20 @@ bool fault_ends(size_t place);
 bool fault_destroys(size_t place);
 /* Returns the place of the fault of this name; faults_count(): there is none. */
 size_t fault_named(const char *name);
+
+/* Another leader: amount % (nodes + 1) is its id, 0: the voter that lacks least. It may be dead, cut off or parked. */
+void operator_hand_over(struct fault_field *field, const struct strike *strike);
+/* Sends SIGTERM, as in a rolling restart, if all other nodes are up, and know who leads. The node is started again once
+ * it has ended. */
+void operator_restart(struct fault_field *field, const struct strike *strike);
+
+enum { SNAPSHOT_FAULT_AMOUNTS = 8 };
+
+/* Spoils the newest snapshot of a node that runs: a byte, a stretch, its head, or its end. In half of the strikes the node
+ * crashes then, and so finds it at its start. */
+void snapshot_fault_strike(struct fault_field *field, const struct strike *strike);
+
+/* Whether the node runs with a state, and its newest snapshot is whole, if it has one. */
+bool snapshot_fault_healed(struct fault_field *field, uint32_t node);
 
 #endif

@@ -9,7 +9,7 @@
  */
 #include <stdio.h>
 
-#include "tools/sim/swarm/operator_faults.h"
+#include "tools/sim/swarm/faults.h"
 #include "tools/sim/disk/sim_disk.h"
 #include "tools/sim/swarm/swarm_private.h"
 #include "wire/pack.h"

@@ -6,10 +6,8 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "tools/sim/swarm/faults.h"
-#include "tools/sim/swarm/operator_faults.h"
-#include "tools/sim/swarm/snapshot_faults.h"
 #include "tools/sim/disk/sim_disk.h"
+#include "tools/sim/swarm/faults.h"
 #include "tools/sim/swarm/swarm_private.h"
 
 enum {
@@ -27,6 +25,98 @@ enum {
     SEGMENTS_MOST = 20,
     ROOM_BYTES = 512 * 1024 /* beside snapshots */
 };
+
+/* --- when nodes take snapshots, and how they send them -------------------------------------------------------- */
+
+/* Thresholds so small that a seed sees many snapshots, and logs that begin after them; in one seed of four none is
+ * taken unless by hand. */
+static void swarm_draw_snapshots(struct replica_world_options *how, struct prng *prng)
+{
+    struct replica_snapshots *snapshots = &how->snapshots;
+    how->snapshot_ms_max = (uint32_t)prng_below(prng, prng_below(prng, 4) == 0 ? 600 : 100);
+    how->segment_bytes = DISK_BLOCK_BYTES * prng_between(prng, 12, 64);
+    snapshots->keep = prng_below(prng, prng_below(prng, 2) == 0 ? 4 : 200);
+    snapshots->keep_bytes = prng_below(prng, 4) == 0 ? prng_between(prng, 1000, 20000) : 0;
+    snapshots->chunk_bytes = (uint32_t)prng_between(prng, 512, prng_below(prng, 2) == 0 ? 1024 : 65536);
+    snapshots->rate = prng_below(prng, 4) == 0 ? prng_between(prng, 5000, 100000) : 0;
+    snapshots->zstd = prng_below(prng, 4) == 0;
+    switch (prng_below(prng, 4)) {
+    case 0:
+        snapshots->entries = prng_between(prng, 5, 300);
+        break;
+    case 1:
+        snapshots->bytes = prng_between(prng, 1000, 50000);
+        snapshots->rest_ms = snapshots->bytes % 3 == 0 ? snapshots->bytes % 1000 : 0;
+        break;
+    case 2:
+        snapshots->every_ms = prng_between(prng, 200, 5000);
+        break;
+    default:
+        break;
+    }
+}
+
+/* --- the report on nodes that do not settle ------------------------------------------------------------------- */
+
+/* What a seed says of its nodes when they do not come to rest: how far each is, why it is down,
+ * and what holds the room of a small disk. */
+
+enum { NODE_BYTES = 1100 };
+
+struct files {
+    struct disk *disk;
+    char *text;
+    size_t size; /* of the text so far; at most NODE_BYTES */
+};
+
+static void say_file(void *context, const char *name)
+{
+    struct files *files = context;
+    struct disk_file *file = NULL;
+    uint64_t bytes = 0;
+    if (files->size >= NODE_BYTES || files->disk->open(files->disk, name, 0, &file) != STATUS_OK)
+        return;
+    if (files->disk->size(files->disk, file, &bytes) == STATUS_OK)
+        files->size += (size_t)snprintf(files->text + files->size, NODE_BYTES - files->size, " %s %llu", name,
+                                        (unsigned long long)bytes);
+    files->disk->close(files->disk, file);
+}
+
+static void say_node(const struct swarm *swarm, uint32_t node, char text[NODE_BYTES])
+{
+    struct replica_world_status s;
+    struct disk *disk = replica_world_disk(swarm->world, node);
+    uint64_t free = 0, volume = 0;
+    replica_world_status(swarm->world, node, &s);
+    size_t size = (size_t)snprintf(text, NODE_BYTES, "%u %s %s term %llu commit %llu last %llu applied %llu",
+                                   node + 1, s.up ? "up" : replica_world_fatal(swarm->world, node),
+                                   s.raft      ? raft_role_name((enum raft_role)s.role)
+                                   : s.mending ? "mending"
+                                               : "forming",
+                                   (unsigned long long)s.term, (unsigned long long)s.commit,
+                                   (unsigned long long)s.last, (unsigned long long)s.applied);
+    if (s.owes && size < NODE_BYTES)
+        size += (size_t)snprintf(text + size, NODE_BYTES - size, " owes entries");
+    if (s.parked && size < NODE_BYTES)
+        size += (size_t)snprintf(text + size, NODE_BYTES - size, " parked: %.100s", s.parked_why);
+    if (!swarm->small_disks || size >= NODE_BYTES || disk->space(disk, &free, &volume) != STATUS_OK)
+        return;
+    size += (size_t)snprintf(text + size, NODE_BYTES - size, ", %llu of %llu bytes free beside",
+                             (unsigned long long)free, (unsigned long long)volume);
+    struct files files = {.disk = disk, .text = text, .size = size};
+    (void)disk->list(disk, say_file, &files);
+}
+
+/* Writes `what`, then of each node how far it is, and what is on a small disk. */
+static void swarm_say_nodes(const struct swarm *swarm, const char *what, char text[SWARM_BROKEN_BYTES])
+{
+    char node[NODE_BYTES];
+    size_t size = (size_t)snprintf(text, SWARM_BROKEN_BYTES, "%s:", what);
+    for (uint32_t i = 0; i < swarm->field.nodes && size < SWARM_BROKEN_BYTES; i++) {
+        say_node(swarm, i, node);
+        size += (size_t)snprintf(text + size, SWARM_BROKEN_BYTES - size, " [%s]", node);
+    }
+}
 
 /* --- drawing ---------------------------------------------------------------------------------------------------------------- */
 

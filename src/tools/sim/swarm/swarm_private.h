@@ -133,12 +133,6 @@ void swarm_run_to(struct swarm *swarm, uint64_t at);
 /* Clients that are due. */
 void swarm_step_clients(struct swarm *swarm, bool may_begin);
 
-/* snapshot_options.c */
-void swarm_draw_snapshots(struct replica_world_options *how, struct prng *prng);
-
-/* unsettled.c: writes `what`, then of each node how far it is, and what is on a small disk. */
-void swarm_say_nodes(const struct swarm *swarm, const char *what, char text[SWARM_BROKEN_BYTES]);
-
 /* ill_node.c: the phase of that name. */
 void swarm_limp(struct swarm *swarm);
 /* All nodes are up, and none is parked. */
@@ -148,7 +142,7 @@ void swarm_start_all(struct swarm *swarm, uint32_t but);
 /* Asks the node for a command that changes nothing; -> its number. */
 uint32_t swarm_ask_rest(struct swarm *swarm, uint32_t node);
 
-/* snapshot_faults.c: whether snapshot files are damaged in this seed; if so, has nodes take some, and read them again. */
+/* faults.c: whether snapshot files are damaged in this seed; if so, has nodes take some, and read them again. */
 bool swarm_spoils(const struct swarm *swarm);
 void swarm_spoils_begin(struct swarm *swarm, struct replica_world_options *how);
 /* Whether worn_logs.c damages snapshots in this seed. */

@@ -8,7 +8,7 @@
 #include "tools/sim/disk/put_back.h"
 #include "tools/sim/disk/sim_disk.h"
 #include "tools/sim/disk/worn_log.h"
-#include "tools/sim/swarm/snapshot_faults.h"
+#include "tools/sim/swarm/faults.h"
 #include "tools/sim/swarm/swarm_private.h"
 
 enum { SCRUB_RATE = 400 * 1024 * 1024 /* a pass in 1.5 s */, KINDS = 16 };
