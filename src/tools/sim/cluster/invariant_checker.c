@@ -1,12 +1,86 @@
 /* tools/sim/cluster/invariant_checker.c - see tools/sim/cluster/invariant_checker.h. */
-#include "tools/sim/cluster/invariant_checker_private.h"
-
 #include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "tools/sim/cluster/invariant_checker.h"
 #include "wire/pack.h"
+
+enum { WITNESS_NODES_MAX = 16, NOBODY = 0 };
+
+/* The entry at (index, term), in any log: the chain identifies it, and all entries before it. */
+struct fact {
+    raft_index index; /* 0: free place */
+    raft_term term;
+    uint64_t chain;
+};
+
+struct committed {
+    raft_term term;
+    raft_term in;          /* the term in which it was first seen committed */
+    struct hash128 digest; /* of the machine here, when the first one came */
+    bool applied;
+    uint64_t told; /* the hash of its events, when it told some */
+};
+
+/* One node as seen from outside. */
+struct seen {
+    node_id id;
+    raft_term *terms; /* of the durable log, by index */
+    size_t terms_capacity;
+    raft_index durable;  /* its last index */
+    raft_term vote_term; /* durable */
+    node_id voted_for;
+    uint64_t lease_ms; /* its identity says that it may promise to help no other leader for so long */
+    bool damaged;
+    struct identity_owed had;   /* where its log ended before it lost entries; term 0: it is that far again */
+    struct identity_owed *lost; /* entries that it may have acknowledged before such losses */
+    size_t lost_count, lost_capacity;
+    raft_term asked_in; /* its last request for votes, and where its log ended then */
+    struct identity_owed asked_with;
+    bool writing; /* the disk broke under this write: it may be there, in part, or not */
+    bool wrote_vote;
+    raft_term wrote_term;
+    node_id wrote_for;
+    raft_index wrote_cut, wrote_last, wrote_snapshot;
+    raft_index borrowed;   /* since its last sound start, it may have published a peer's snapshot up to here, */
+    raft_term borrowed_in; /* and stored a term up to this one */
+    bool up;
+    bool looked; /* in this life; then what its core said last: */
+    raft_term term;
+    enum raft_role role;
+    raft_index commit, last;
+    struct raft_configuration configuration;
+    raft_index applied; /* in this life */
+    bool distrusted;    /* its state is not compared with the others' until it is replaced */
+    bool starved;       /* it is parked, and its applied state is right */
+    uint32_t due;       /* turns in a row after which the next one was due at once */
+};
+
+struct invariant_checker {
+    uint32_t nodes;
+    struct seen seen[WITNESS_NODES_MAX];
+    struct fact *facts; /* open addressing */
+    size_t facts_count, facts_capacity;
+    struct led {
+        raft_term term;
+        node_id leader;
+    } * leaders;
+    size_t leaders_count, leaders_capacity;
+    struct committed *committed; /* by index */
+    size_t committed_capacity;
+    raft_index committed_last;
+    raft_index restored; /* the cluster began with a snapshot of these entries; 0: with nothing */
+    bool dismissed;      /* nothing that is broken is told any more */
+    char broken[512];
+};
+
+static bool checker_loses(struct seen *seen, raft_index base, raft_index least, struct identity_owed owed);
+static void checker_regains(struct seen *seen);
+static void checker_hold_election(struct invariant_checker *checker, uint32_t number,
+                                  const struct raft_message *message);
+static void checker_hold_owed(struct invariant_checker *checker, uint32_t number, struct identity_owed owed);
 
 enum { DUE_MAX = 50 };
 
@@ -50,7 +124,8 @@ void checker_break_text(struct invariant_checker *checker, const char *what)
         snprintf(checker->broken, sizeof checker->broken, "%s", what);
 }
 
-void *checker_grown(void *list, size_t *capacity, uint64_t index, size_t size)
+/* A list, with room for `index`; new elements are zero. */
+static void *checker_grown(void *list, size_t *capacity, uint64_t index, size_t size)
 {
     if (index < *capacity)
         return list;
@@ -99,7 +174,8 @@ static void learn(struct invariant_checker *checker, raft_index index, raft_term
     }
 }
 
-raft_term checker_durable_term(const struct seen *seen, raft_index index)
+/* Of the entry in the durable log; 0: it is not there. */
+static raft_term checker_durable_term(const struct seen *seen, raft_index index)
 {
     return index == 0 || index > seen->durable ? 0 : seen->terms[index];
 }
@@ -488,4 +564,257 @@ raft_index checker_committed(const struct invariant_checker *checker, raft_term 
 {
     *term = checker->committed_last > 0 ? checker->committed[checker->committed_last].term : 0;
     return checker->committed_last;
+}
+
+/* --- logs that a repair has truncated ------------------------------------------------------------------------- */
+
+/* Checks a node that has mended its log by making it shorter (replica/repair/repair.h). It
+ * must behave in elections as if it still had the longer one. */
+
+/* A start may find less than the entries up to `least` if `owed` covers them: then checker_loses notes
+ * the loss, and returns true. */
+static bool checker_loses(struct seen *seen, raft_index base, raft_index least, struct identity_owed owed)
+{
+    const struct identity_owed had = {.term = checker_durable_term(seen, least), .index = least};
+    if (owed.term == 0 || identity_owed_before(owed, had))
+        return false;
+    if (identity_owed_before(seen->had, had))
+        seen->had = had;
+    for (raft_index index = base + 1; index <= seen->durable; index++) {
+        seen->lost = checker_grown(seen->lost, &seen->lost_capacity, seen->lost_count, sizeof *seen->lost);
+        seen->lost[seen->lost_count++] = (struct identity_owed){.term = seen->terms[index], .index = index};
+    }
+    return true;
+}
+
+static bool checker_has_lost(const struct seen *seen, raft_index index, raft_term term)
+{
+    for (size_t i = seen->lost_count; i-- > 0;)
+        if (seen->lost[i].index == index && seen->lost[i].term == term)
+            return true;
+    return false;
+}
+
+/* After a write; after a start; before a message leaves. */
+static void checker_regains(struct seen *seen)
+{
+    if (!identity_owed_before((struct identity_owed){checker_durable_term(seen, seen->durable), seen->durable},
+                              seen->had))
+        seen->had = (struct identity_owed){0};
+}
+
+static void checker_hold_election(struct invariant_checker *checker, uint32_t number,
+                                  const struct raft_message *message)
+{
+    struct seen *seen = &checker->seen[number];
+    if (message->type == RAFT_REQUEST_VOTE && seen->had.term != 0)
+        checker_break(checker, "a node campaigns though its log has lost entries: node, up to", message->from,
+                      seen->had.index);
+    if (message->type == RAFT_REQUEST_VOTE && !message->request_vote.pre_vote) {
+        seen->asked_in = message->term;
+        seen->asked_with =
+            (struct identity_owed){message->request_vote.last_log_term, message->request_vote.last_log_index};
+    }
+    if (message->type != RAFT_VOTE_RESPONSE || !message->vote_response.granted || message->vote_response.pre_vote)
+        return;
+    for (uint32_t i = 0; i < checker->nodes; i++)
+        if (checker->seen[i].id == message->to && checker->seen[i].asked_in == message->term &&
+            identity_owed_before(checker->seen[i].asked_with, seen->had))
+            checker_break(checker, "a node votes for a log behind the one that it has lost: node, term",
+                          message->from, message->term);
+}
+
+static void checker_hold_owed(struct invariant_checker *checker, uint32_t number, struct identity_owed owed)
+{
+    struct seen *seen = &checker->seen[number];
+    checker_regains(seen);
+    if (!seen->damaged && identity_owed_before(owed, seen->had))
+        checker_break(checker, "a restart forgot that the log has lost entries: node, up to", number + 1,
+                      seen->had.index);
+}
+
+raft_term checker_term_at(const struct invariant_checker *checker, uint32_t number, raft_index index)
+{
+    return checker_durable_term(&checker->seen[number], index);
+}
+
+/* --- what the cores say ------------------------------------------------------------------------------------------------------------ */
+
+/* Finds the leader of a term; NOBODY: none was seen yet. Terms may be of any size (tools/sim/cluster/absurd_message.h), and
+ * callers ask for the newest. */
+static node_id *leader_of(struct invariant_checker *checker, raft_term term)
+{
+    for (size_t i = checker->leaders_count; i > 0; i--)
+        if (checker->leaders[i - 1].term == term)
+            return &checker->leaders[i - 1].leader;
+    checker->leaders = checker_grown(checker->leaders, &checker->leaders_capacity, checker->leaders_count,
+                                     sizeof *checker->leaders);
+    struct led *led = &checker->leaders[checker->leaders_count++];
+    *led = (struct led){.term = term, .leader = NOBODY};
+    return &led->leader;
+}
+
+/* Election Safety, §5.2; then Leader Completeness, §5.4: all that is committed is in its log. */
+static void hold_leader(struct invariant_checker *checker, uint32_t number, const struct raft *raft,
+                        const struct raft_status *now)
+{
+    node_id *leader = leader_of(checker, now->current_term);
+    if (*leader != NOBODY && *leader != number + 1)
+        checker_break(checker, "election safety: a term has two leaders: term, second", now->current_term,
+                      number + 1);
+    *leader = number + 1;
+    raft_index last = checker->committed_last;
+    while (last > 0 && checker->committed[last].in >= now->current_term)
+        last--;
+    if (last > 0 && last >= now->base_index && raft_term_at(raft, last) != checker->committed[last].term)
+        checker_break(checker, "leader completeness: a leader lacks a committed entry", number + 1, last);
+}
+
+/* Whether a disk of this node's holds the entry: it may have been copied. Disks that were destroyed, or are gone, are
+ * not counted; nor are those that have moved to a later term than `in`. An acknowledgement stays good if the node
+ * has lost the entry since, and answers for it in elections. */
+static bool is_held(const struct invariant_checker *checker, node_id id, raft_index index, raft_term term,
+                    raft_term in)
+{
+    bool known = false;
+    for (uint32_t i = 0; i < checker->nodes; i++) {
+        const struct seen *seen = &checker->seen[i];
+        if (seen->id != id)
+            continue;
+        if (seen->damaged || seen->vote_term > in || checker_durable_term(seen, index) == term ||
+            checker_has_lost(seen, index, term))
+            return true;
+        known = true;
+    }
+    return !known;
+}
+
+/* Whether a disk of this node's says that there is such a term, or a later one. */
+static bool knows_term(const struct invariant_checker *checker, node_id id, raft_term term)
+{
+    bool known = false;
+    for (uint32_t i = 0; i < checker->nodes; i++) {
+        const struct seen *seen = &checker->seen[i];
+        if (seen->id == id && (seen->damaged || seen->vote_term >= term))
+            return true;
+        known = known || seen->id == id;
+    }
+    return !known;
+}
+
+static size_t count_holders(struct invariant_checker *checker, const node_id *voters, size_t count,
+                            raft_index index, raft_term term)
+{
+    size_t holders = 0;
+    for (size_t i = 0; i < count; i++)
+        holders += is_held(checker, voters[i], index, term, UINT64_MAX);
+    return holders;
+}
+
+/* Of each set that votes (§6). */
+static bool is_durable(struct invariant_checker *checker, const struct raft_configuration *now, raft_index index,
+                       raft_term term)
+{
+    return count_holders(checker, now->voters, now->voters_count, index, term) * 2 > now->voters_count &&
+           (now->old_voters_count == 0 ||
+            count_holders(checker, now->old_voters, now->old_voters_count, index, term) * 2 >
+                now->old_voters_count);
+}
+
+/* Where it is known first, which is where it was counted: by the configuration in force there, or by the one that was
+ * before this event, in which another was appended. */
+static void hold_durable_on_quorum(struct invariant_checker *checker, const struct seen *seen,
+                                   const struct raft *raft, raft_index index, raft_term term)
+{
+    struct raft_configuration now;
+    if (index == checker->restored + 1)
+        return; /* formation, not a majority, makes it safe (replica/shared/formation.h) */
+    raft_get_configuration(raft, &now);
+    if (!is_durable(checker, &now, index, term) &&
+        (!seen->looked || !is_durable(checker, &seen->configuration, index, term)))
+        checker_break(checker, "committed, but not durable on a majority: index, holders", index,
+                      count_holders(checker, now.voters, now.voters_count, index, term));
+}
+
+static void hold_commit(struct invariant_checker *checker, uint32_t number, const struct raft *raft,
+                        const struct raft_status *now)
+{
+    raft_index from = checker->seen[number].looked ? checker->seen[number].commit : 0;
+    if (from + 1 < now->base_index)
+        from = now->base_index - 1; /* before it a snapshot stands, and it is compared by its digest */
+    if (from > checker->committed_last) {
+        checker_break(checker, "a log begins after what is committed: node, index", number + 1, now->base_index);
+        return;
+    }
+    for (raft_index index = from + 1; index <= now->commit_index; index++) {
+        raft_term term = raft_term_at(raft, index);
+        checker->committed =
+            checker_grown(checker->committed, &checker->committed_capacity, index, sizeof *checker->committed);
+        struct committed *known = &checker->committed[index];
+        if (index > checker->committed_last) {
+            checker->committed_last = index;
+            known->term = term;
+            known->in = now->current_term;
+            hold_durable_on_quorum(checker, &checker->seen[number], raft, index, term);
+        } else if (known->term != term) {
+            checker_break(checker, "two entries are committed at an index: node", number + 1, index);
+        }
+    }
+}
+
+/* Checks that a leader believes of its followers only what their disks hold, including its term: a follower that
+ * forgets the term may take other entries from an older leader. */
+static void hold_matches(struct invariant_checker *checker, const struct raft *raft, const struct raft_status *now)
+{
+    for (size_t i = 0; i < now->peers_count; i++) {
+        const struct raft_peer_status *peer = &now->peers[i];
+        if (peer->id == now->id || peer->match_index == 0 || peer->match_index < now->base_index)
+            continue;
+        if (!knows_term(checker, peer->id, now->current_term))
+            checker_break(checker,
+                          "a leader counts what a follower said before its term was durable: follower, index",
+                          peer->id, peer->match_index);
+        if (!is_held(checker, peer->id, peer->match_index, raft_term_at(raft, peer->match_index),
+                     now->current_term))
+            checker_break(checker, "a leader counts what a follower's disk does not hold: follower, index",
+                          peer->id, peer->match_index);
+    }
+}
+
+bool checker_looked(struct invariant_checker *checker, uint32_t number, const struct raft *raft)
+{
+    struct seen *seen = &checker->seen[number];
+    if (raft == NULL || !seen->up)
+        return false;
+    struct raft_status now;
+    raft_get_status(raft, &now);
+    if (now.commit_index > now.last_log_index)
+        checker_break(checker, "commit is beyond the end of the log", now.commit_index, now.last_log_index);
+    if (seen->looked) {
+        if (now.current_term < seen->term)
+            checker_break(checker, "a term went back", now.current_term, seen->term);
+        if (now.commit_index < seen->commit)
+            checker_break(checker, "a commit index went back", now.commit_index, seen->commit);
+        if (now.last_log_index < seen->last && now.last_log_index < now.commit_index)
+            checker_break(checker, "a log was cut below its commit index", now.last_log_index, now.commit_index);
+        if (seen->role == RAFT_LEADER && now.role == RAFT_LEADER && now.current_term == seen->term &&
+            now.last_log_index < seen->last)
+            checker_break(checker, "leader append-only: a leader's log became shorter", number + 1,
+                          now.last_log_index);
+    }
+    const bool begins =
+        now.role == RAFT_LEADER && (!seen->looked || seen->role != RAFT_LEADER || seen->term != now.current_term);
+    if (begins)
+        hold_leader(checker, number, raft, &now);
+    if (!seen->looked || now.commit_index > seen->commit)
+        hold_commit(checker, number, raft, &now);
+    if (now.role == RAFT_LEADER)
+        hold_matches(checker, raft, &now);
+    seen->looked = true;
+    seen->term = now.current_term;
+    seen->role = now.role;
+    seen->commit = now.commit_index;
+    seen->last = now.last_log_index;
+    raft_get_configuration(raft, &seen->configuration);
+    return begins;
 }

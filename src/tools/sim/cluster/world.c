@@ -11,8 +11,8 @@
 #include "replica/log/committed.h"
 #include "replica/repair/open.h"
 #include "replica/restore/restore.h"
-#include "tools/sim/disk/sim_disk.h"
 #include "tools/sim/cluster/world_private.h"
+#include "tools/sim/disk/sim_disk.h"
 #include "tools/test/machine_tools.h"
 #include "wire/pack.h"
 
@@ -23,6 +23,105 @@ enum {
     SEGMENT_BYTES = 256 * 1024,
     MILLION = 1000000
 };
+
+static void world_hash_in(struct replica_world *world, uint64_t value)
+{
+    const uint64_t both[2] = {world->hash, value};
+    world->hash = hash64(both, sizeof both);
+}
+
+/* --- nodes that join a cluster -------------------------------------------------------------------------------- */
+
+void replica_world_address(uint32_t node, char address[REPLICA_WORLD_ADDRESS_BYTES])
+{
+    snprintf(address, REPLICA_WORLD_ADDRESS_BYTES, "h:730%u", node);
+}
+
+/* Places a node as `start --cluster` with new addresses does. */
+static void world_place(struct world_node *node)
+{
+    char address[REPLICA_WORLD_ADDRESS_BYTES];
+    replica_world_address(node->number, address);
+    (void)replica_moved(node->replica, node->disk, address, node->line);
+}
+
+bool replica_world_members(const struct replica_world *world, uint32_t node, struct members *members, bool *pending)
+{
+    const struct replica *replica = world->nodes[node].replica;
+    return replica != NULL && replica_raft(replica) != NULL && replica_members(replica, members, pending);
+}
+
+uint64_t replica_world_joiner(struct replica_world *world, uint32_t number, uint64_t cluster_id)
+{
+    struct world_node *node = &world->nodes[number];
+    struct identity identity;
+    struct buffer why = {0};
+    char address[REPLICA_WORLD_ADDRESS_BYTES];
+    CHECK(node->replica == NULL);
+    replica_world_address(number, address);
+    enum status status = identity_load(node->disk, &identity, &why);
+    buffer_close(&why);
+    if (status == STATUS_NOT_FOUND)
+        status = formation_joiner(node->id, address, prng_next(&world->prng), &identity, &why);
+    if (status == STATUS_OK && cluster_id != 0 && identity.joined)
+        identity.cluster_id = cluster_id;
+    if (status == STATUS_OK)
+        status = identity_save(node->disk, &identity);
+    if (status != STATUS_OK)
+        sim_disk_restart(node->disk, prng_next(&world->prng));
+    buffer_close(&why);
+    return status == STATUS_OK ? identity.incarnation : 0;
+}
+
+/* --- nodes that stop on request, or because they were removed ------------------------------------------------- */
+
+/* The node was removed, and stops with this line once it has answered. */
+static void world_env_leave(void *context, int exit_code, const char *sentence)
+{
+    struct world_node *node = context;
+    CHECK_EQ(exit_code, 78);
+    snprintf(node->leaving, sizeof node->leaving, "%s", sentence);
+    node->stopping = true;
+    node->again = false;
+}
+
+/* Has a node start again once it has answered. */
+static void world_env_again(void *context)
+{
+    struct world_node *node = context;
+    node->stopping = node->again = true;
+}
+
+static bool owes_answers(const struct world_node *node)
+{
+    const struct replica_world *world = node->world;
+    for (uint32_t i = 0; i < world->requests_count; i++)
+        if (world->requests[i].node == node->number && world->requests[i].life == node->life &&
+            world->requests[i].reply.replies == 0)
+            return true;
+    return false;
+}
+
+static void world_hold_answers(const struct world_node *node)
+{
+    const bool removed = strstr(node->fatal, "this node was removed") != NULL;
+    if ((removed || node->ends_well) && owes_answers(node))
+        checker_break(node->world->checker, "a node that was told to end ended before it had answered",
+                      node->number, 0);
+}
+
+/* Has a node that was told to end, and can, say its last word. Once it has ended: it has left no request without a
+ * reply. */
+static void world_say_end(struct world_node *node, struct replica_time now)
+{
+    if (node->dying || !node->stopping || !replica_stopped(node->replica))
+        return;
+    replica_end(node->replica, now);
+    node->ends_well = true;
+}
+
+/* --- the world ------------------------------------------------------------------------------------------------ */
+
 static const uint64_t wall_start_ms = 1700000000000u;
 
 void world_node_event(struct world_node *node, enum world_event_kind kind, uint64_t at, uint32_t side)
@@ -104,12 +203,6 @@ static void env_fatal(void *context, int exit_code, const char *sentence)
     snprintf(node->fatal, sizeof node->fatal, "%s", sentence);
     node->dying = true;
     node->ended = !sim_disk_has_failed(node->disk);
-}
-
-void world_hash_in(struct replica_world *world, uint64_t value)
-{
-    const uint64_t both[2] = {world->hash, value};
-    world->hash = hash64(both, sizeof both);
 }
 
 /* --- lives ---------------------------------------------------------------------------------------------------------------------- */

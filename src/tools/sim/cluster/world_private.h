@@ -204,7 +204,6 @@ struct world_event world_event_take(struct replica_world *world);
 /* world.c */
 struct replica_time world_time(const struct world_node *node);
 void world_break(struct replica_world *world, const char *what, uint64_t a, uint64_t b);
-void world_hash_in(struct replica_world *world, uint64_t value);
 void world_after(struct world_node *node);
 
 /* cluster_checks.c: all logs; a node that begins to lead. */
@@ -247,9 +246,6 @@ void world_replies_told(struct world_node *node, const struct world_request *ask
 void world_replies_applied(struct replica_world *world, const struct machine_job *job);
 void world_replies_free(struct replica_world *world);
 
-/* joining_nodes.c: as `start --cluster` with new addresses does it. */
-void world_place(struct world_node *node);
-
 /* network.c */
 bool world_env_send(void *context, struct link *link, const struct slice *parts, size_t parts_count);
 void world_env_close(void *context, struct link *link);
@@ -265,14 +261,8 @@ void world_env_transfer(void *context, struct snapshot_job *job);
 void world_env_view(void *context, struct view_job *job);
 void world_env_dial_bulk(void *context, node_id peer);
 
-/* removal.c: it was removed, and ends with this line once it has answered. */
-void world_env_leave(void *context, int exit_code, const char *sentence);
-/* Has a node start again once it has answered. */
-void world_env_again(void *context);
 /* Has a node that was told to end, and can, say its last word. Once it has ended: it has left no request without a
  * reply. */
-void world_say_end(struct world_node *node, struct replica_time now);
-void world_hold_answers(const struct world_node *node);
 void world_threads_event(struct world_node *node, const struct world_event *event);
 void world_threads_crash(struct world_node *node);
 void world_node_event(struct world_node *node, enum world_event_kind kind, uint64_t at, uint32_t side);
