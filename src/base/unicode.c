@@ -280,11 +280,3 @@ bool unicode_next_stretch(struct slice *text, struct slice *stretch)
     *text = slice_make(at, (size_t)(end - at));
     return (found & ALPHANUMERIC) != 0;
 }
-
-bool unicode_next_word(struct slice *text, struct slice *word)
-{
-    while (text->size > 0)
-        if (unicode_next_stretch(text, word))
-            return true;
-    return false;
-}

@@ -38,12 +38,8 @@ void unicode_decompose(struct slice text, struct buffer *out);
  * composed. */
 void unicode_fold(struct slice text, struct buffer *out);
 
-/* Takes the next word off the front of `text`, as UAX #29 parts it: the stretches between its boundaries that have a
- * letter or a digit. Returns false if there is no further one. */
-bool unicode_next_word(struct slice *text, struct slice *word);
-
-/* Takes the next stretch between two boundaries off the front of `text`, which is not empty. Returns whether it is a
- * word. */
+/* Takes the next stretch between two word boundaries of UAX #29 off the front of `text`, which is not empty. Returns whether
+ * it is a word: whether it has a letter or a digit. */
 bool unicode_next_stretch(struct slice *text, struct slice *stretch);
 
 #endif

@@ -75,9 +75,6 @@ bool bind_library(struct lua_State *L, const char *name);
 bool bind_text_read(const char *path, size_t most, enum plain_bytes bytes, struct buffer *text,
                     struct plain_fault *fault);
 
-/* Reads a Lua file in the same way (script/module/source.h). */
-bool bind_text_source(const char *path, size_t most, struct buffer *text, struct plain_fault *fault);
-
 /* Reads a Lua file that no node runs: a script, a spec, or a module that these require. Version 0.1.0 accepted such
  * files in any encoding, so they still run. If the text is not UTF-8, a line on standard error gives the place. */
 bool bind_text_script(const char *path, size_t most, struct buffer *text, struct plain_fault *fault);

@@ -46,7 +46,8 @@ static int push_fault(lua_State *L, const char *name, const struct plain_fault *
     return 3;
 }
 
-bool bind_text_source(const char *path, size_t most, struct buffer *text, struct plain_fault *fault)
+/* Reads a Lua file as bind_text_read does (script/module/source.h). */
+static bool bind_text_source(const char *path, size_t most, struct buffer *text, struct plain_fault *fault)
 {
     return bind_text_read(path, most, PLAIN_ANY, text, fault) && source_plain(text, fault);
 }

@@ -164,9 +164,6 @@ void node_pack_bundles(const struct node_options *options, struct buffer *packed
 
 /* Returns this node's address from its first start; "" if there is none. */
 const char *node_own_address(const struct identity *identity);
-/* True if connections to `address` reach a node that listens at `listen`: both are equal, or `listen` means every
- * address of this machine, at the same port. */
-bool node_leads_here(const char *listen, const char *address);
 
 /* Opens port, identity, log and snapshot. The order ensures that a refused start leaves nothing behind. Returns an exit
  * code. */

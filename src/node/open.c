@@ -97,7 +97,9 @@ const char *node_own_address(const struct identity *identity)
     return "";
 }
 
-bool node_leads_here(const char *listen, const char *address)
+/* True if connections to `address` reach a node that listens at `listen`: both are equal, or `listen` means every
+ * address of this machine, at the same port. */
+static bool node_leads_here(const char *listen, const char *address)
 {
     char host[NET_HOST_MAX];
     unsigned port = 0;

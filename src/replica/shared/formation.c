@@ -237,28 +237,6 @@ void formation_pack_set(const struct identity_member *members, size_t count, str
     }
 }
 
-enum status formation_unpack_set(struct slice payload, struct identity_member members[RAFT_MEMBERS_MAX],
-                                 size_t *count)
-{
-    struct pack_reader reader = pack_reader_make(payload);
-    uint32_t listed = 0;
-    if (pack_read_array(&reader, &listed) != STATUS_OK || listed == 0 || listed > RAFT_MEMBERS_MAX)
-        return STATUS_INVALID;
-    for (uint32_t i = 0; i < listed; i++) {
-        uint32_t fields = 0;
-        struct slice address;
-        memset(&members[i], 0, sizeof members[i]);
-        if (pack_read_array(&reader, &fields) != STATUS_OK || fields != 3 ||
-            pack_read_u64(&reader, &members[i].id) != STATUS_OK ||
-            pack_read_u64(&reader, &members[i].incarnation) != STATUS_OK ||
-            pack_read_text(&reader, &address) != STATUS_OK || address.size >= sizeof members[i].address)
-            return STATUS_INVALID;
-        memcpy(members[i].address, address.data, address.size);
-    }
-    *count = listed;
-    return STATUS_OK;
-}
-
 uint64_t formation_cluster_id(struct slice set)
 {
     uint64_t id = hash64(set.data, set.size);

@@ -50,10 +50,8 @@ enum status formation_take_files(struct disk *disk, struct identity *identity, s
 /* How a restored file is named in identities and HELLOs: by its whole hash. Never 0. */
 uint64_t formation_restored(struct hash128 file);
 
-/* Write and read the payload of the first configuration's entry. */
+/* Writes the payload of the first configuration's entry. */
 void formation_pack_set(const struct identity_member *members, size_t count, struct buffer *out);
-enum status formation_unpack_set(struct slice payload, struct identity_member members[RAFT_MEMBERS_MAX],
-                                 size_t *count) MUST_USE;
 
 /* The cluster id: never 0. */
 uint64_t formation_cluster_id(struct slice set);

@@ -53,9 +53,8 @@ struct stream;
 enum {
     LOAD_CONNECTIONS_MAX = 4096,
     LOAD_DEPTH_MAX = RPC_CALLS_MAX,
-    LOAD_OUT_MAX = 1 << 20, /* requests out on all connections */
-    LOAD_REQUESTS_MAX = 2,  /* kinds of requests */
-    LOAD_CODES_MAX = 16     /* error codes that are counted apart; the last one has the rest */
+    LOAD_REQUESTS_MAX = 2, /* kinds of requests */
+    LOAD_CODES_MAX = 16    /* error codes that are counted apart; the last one has the rest */
 };
 
 struct load_options {
