@@ -83,4 +83,7 @@ bool bind_text_script(const char *path, size_t most, struct buffer *text, struct
 void bind_set_number(lua_State *L, const char *name, uint64_t number);
 void bind_set_slice(lua_State *L, const char *name, struct slice text);
 
+/* Returns the time of a monotonic clock, in seconds. */
+double bind_seconds(void);
+
 #endif

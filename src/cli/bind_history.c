@@ -1,5 +1,4 @@
 /* cli/bind_history.c - tidelock.checker: checks histories in the format lin1 (tools/history/text.h). See cli/bind.h. */
-#include <time.h>
 
 #include <lauxlib.h>
 #include <lua.h>
@@ -8,16 +7,9 @@
 #include "cli/bind.h"
 #include "tools/history/text.h"
 
-static double now(void)
-{
-    struct timespec at;
-    clock_gettime(CLOCK_MONOTONIC, &at);
-    return (double)at.tv_sec + (double)at.tv_nsec / 1e9;
-}
-
 static bool is_over(void *context)
 {
-    return now() >= *(double *)context;
+    return bind_seconds() >= *(double *)context;
 }
 
 /* Sets `states`: a list of { present, size, text (its first bytes) }. */
@@ -88,7 +80,7 @@ static int judge(lua_State *L, struct slice text, double seconds)
 {
     struct history_error why;
     struct history_report report;
-    double until = now() + seconds;
+    double until = bind_seconds() + seconds;
     struct history_limits limits = {.stop = is_over, .context = &until};
     struct history_text *lines = history_text_read(text, &why);
     if (lines == NULL) {

@@ -35,17 +35,10 @@ struct play {
     char over[160];
 };
 
-static double now(void)
-{
-    struct timespec at;
-    clock_gettime(CLOCK_MONOTONIC, &at);
-    return (double)at.tv_sec + (double)at.tv_nsec / 1e9;
-}
-
 static const char *is_over(void *context)
 {
     struct play *play = context;
-    if (now() < play->until)
+    if (bind_seconds() < play->until)
         return NULL;
     snprintf(play->over, sizeof play->over,
              "the script ran for %.0f s and let no virtual time pass: in a loop that waits, call c:sleep(ms)",
@@ -134,7 +127,7 @@ static int host_clock(lua_State *S)
 {
     struct play *play = play_of(S);
     sim_script_set_now(lua_touserdata(S, lua_upvalueindex(1)), (uint64_t)luaL_checknumber(S, 1));
-    play->until = now() + play->seconds;
+    play->until = bind_seconds() + play->seconds;
     return 0;
 }
 
@@ -142,7 +135,7 @@ static int host_clock(lua_State *S)
 static int host_rest(lua_State *S)
 {
     struct play *play = play_of(S);
-    play->until = now() + play->seconds;
+    play->until = bind_seconds() + play->seconds;
     return 0;
 }
 
@@ -259,7 +252,7 @@ static int play(lua_State *L)
     lua_getfield(L, 1, "seconds");
     play.seconds = luaL_optnumber(L, -1, 10);
     lua_getfield(L, 1, "seed");
-    play.until = now() + play.seconds;
+    play.until = bind_seconds() + play.seconds;
     const struct sim_script_options options = {
         .seed = (uint64_t)lua_tonumber(L, -1), .lua_bytes_max = lua_bytes_max, .over = is_over, .context = &play};
     lua_settop(L, 1);

@@ -30,13 +30,6 @@ static int fail(lua_State *L, const char *what, const struct stream *stream)
     return 2;
 }
 
-static double monotonic(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
-}
-
 struct stream *bind_check_socket(lua_State *L, int at)
 {
     struct stream *stream = luaL_checkudata(L, at, socket_type);
@@ -92,14 +85,14 @@ static int connect_to(const struct addrinfo *address, double seconds)
 /* Agrees on keys with the other side, within `seconds`. */
 static bool agree(struct stream *stream, double seconds)
 {
-    const double end = monotonic() + seconds;
+    const double end = bind_seconds() + seconds;
     while (stream_is_beginning(stream)) {
         if (!tls_go_on(stream->tls))
             return false;
         if (!stream_is_beginning(stream))
             break;
         const short what = stream_pending(stream) > 0 ? POLLIN | POLLOUT : POLLIN;
-        if (wait_for(stream->fd, what, end - monotonic()) <= 0) {
+        if (wait_for(stream->fd, what, end - bind_seconds()) <= 0) {
             errno = ETIMEDOUT;
             return false;
         }
@@ -118,9 +111,9 @@ static int sys_connect(lua_State *L)
     struct tls_context **context = lua_isnoneornil(L, 4) ? NULL : luaL_checkudata(L, 4, tls_type);
     struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     struct addrinfo *list = NULL;
-    double began = monotonic();
+    double began = bind_seconds();
     int error = getaddrinfo(host, service, &hints, &list);
-    double looked_up = monotonic() - began;
+    double looked_up = bind_seconds() - began;
     int fd = -1;
     for (const struct addrinfo *at = list; error == 0 && at != NULL && fd < 0; at = at->ai_next)
         fd = connect_to(at, seconds);

@@ -36,17 +36,10 @@ static int fail(lua_State *L, const char *what)
     return 2;
 }
 
-static double monotonic(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
-}
-
 /* now() -> seconds of a clock that never jumps */
 static int sys_now(lua_State *L)
 {
-    lua_pushnumber(L, monotonic());
+    lua_pushnumber(L, bind_seconds());
     return 1;
 }
 

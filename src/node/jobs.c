@@ -4,13 +4,14 @@
 #include "machine/brief.h"
 #include "node/metrics.h"
 #include "node/node_private.h"
+#include "node/thread.h"
 
 static void run_log_job(void *context, void *job)
 {
     struct node *node = context;
-    const uint64_t began = metrics_clock();
+    const uint64_t began = thread_clock_us();
     log_job_run(job, node->storage, node->disk);
-    ((struct log_job *)job)->took_us = metrics_clock() - began;
+    ((struct log_job *)job)->took_us = thread_clock_us() - began;
 }
 
 static bool idle_log(void *context)
@@ -41,7 +42,7 @@ static bool run_machine_job_briefly(void *context, void *job)
 {
     const struct node *node = context;
     while (!machine_job_run_briefly(job, node->machine, BRIEF_UNITS))
-        if (!((const struct machine_job *)job)->steps_on || metrics_clock() >= node->brief_until_us)
+        if (!((const struct machine_job *)job)->steps_on || thread_clock_us() >= node->brief_until_us)
             return false;
     return true;
 }

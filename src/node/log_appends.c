@@ -19,6 +19,7 @@
 #include "base/trace.h"
 #include "node/metrics.h"
 #include "node/relief.h"
+#include "node/thread.h"
 #include "node/worker.h"
 #include "replica/jobs.h"
 #include "storage/log/overlap.h"
@@ -99,7 +100,7 @@ static void end_oldest(struct log_appends *appends)
     const enum status written =
         flight->error == 0 ? STATUS_OK : disk_posix_write_failed(appends->disk, flight->append.file, flight->error);
     log_job_end(flight->job, appends->storage, &flight->append, written);
-    flight->job->took_us = metrics_clock() - flight->began_us;
+    flight->job->took_us = thread_clock_us() - flight->began_us;
     overlap_note(&appends->overlap, flight->beside, flight->job->took_us);
     appends->counts.all += flight->job->status == STATUS_OK;
     appends->oldest = (appends->oldest + 1) % OUT_MAX;
@@ -177,14 +178,14 @@ static bool submit(struct log_appends *appends, struct flight *flight, int fd)
     io_set_eventfd(&request, appends->bell.fd);
     request.data = flight;
     request.aio_rw_flags = RWF_NOWAIT;
-    flight->began_us = metrics_clock();
+    flight->began_us = thread_clock_us();
     appends->out++;
     appends->submitting = true;
     relief_leave(appends->relief);
     const int result = io_submit(appends->aio, 1, requests);
     const bool relieved = relief_return(appends->relief);
     appends->submitting = false;
-    flight->quick = metrics_clock() - flight->began_us <= SUBMIT_US_MAX;
+    flight->quick = thread_clock_us() - flight->began_us <= SUBMIT_US_MAX;
     if (result == 1)
         return relieved;
     flight->ended = true;

@@ -7,6 +7,7 @@
 #include "node/metrics.h"
 #include "node/node_private.h"
 #include "node/relief.h"
+#include "node/thread.h"
 
 enum { THREADS = 4 + REPLICA_READERS };
 /* A look waits up to LOOK_LATE_SECONDS for a turn that comes anyway, as that of a heartbeat. */
@@ -138,13 +139,13 @@ static bool run_brief_jobs(struct node *node)
     bool turned = true;
     if (worker_out(node->machine_thread) == 0)
         return false;
-    node->brief_until_us = metrics_clock() + BRIEF_TURN_US;
+    node->brief_until_us = thread_clock_us() + BRIEF_TURN_US;
     while (worker_run_here(node->machine_thread)) {
         any = true;
         turned = worker_out(node->machine_thread) == 0;
         if (turned)
             take_turn(node); /* it may have more */
-        if (metrics_clock() >= node->brief_until_us)
+        if (thread_clock_us() >= node->brief_until_us)
             break;
     }
     if (!turned)

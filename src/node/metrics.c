@@ -19,6 +19,7 @@
 #include "net/tls/tls.h"
 #include "node/log_appends.h"
 #include "node/node_private.h"
+#include "node/thread.h"
 #include "wire/error.h"
 #include "wire/metrics_write.h"
 #include "wire/pack.h"
@@ -152,13 +153,6 @@ void metrics_free(struct metrics *metrics)
 
 /* --- counting ---------------------------------------------------------------------------------------------------------- */
 
-uint64_t metrics_clock(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
-}
-
 void metrics_time_passes(struct metrics *metrics)
 {
     metrics->now_us = 0;
@@ -167,7 +161,7 @@ void metrics_time_passes(struct metrics *metrics)
 static uint64_t now_us(struct metrics *metrics)
 {
     if (metrics->now_us == 0)
-        metrics->now_us = metrics_clock();
+        metrics->now_us = thread_clock_us();
     return metrics->now_us;
 }
 

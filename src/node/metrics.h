@@ -18,9 +18,6 @@ enum { METRICS_COMMANDS_MAX = 250 };
 struct metrics *metrics_new(void);
 void metrics_free(struct metrics *metrics);
 
-/* Microseconds of a clock that never jumps. Any thread may call it. */
-uint64_t metrics_clock(void);
-
 /* The clock is read once for all requests that begin, or end, between two calls of this function. */
 void metrics_time_passes(struct metrics *metrics);
 

@@ -81,7 +81,7 @@ struct node {
     struct log_appends *appends;
     struct relief *relief;
     struct worker *machine_thread;
-    uint64_t brief_until_us; /* metrics_clock until which the loop does the machine's work in this turn */
+    uint64_t brief_until_us; /* thread_clock_us until which the loop does the machine's work in this turn */
     struct worker *snapshot_thread;
     struct worker *transfer_thread;
     struct node_reader {

@@ -272,13 +272,6 @@ static bool read_needed(struct reading *reading, bool ordered)
     return reading->index.fields_count > 0;
 }
 
-static int append_dump(lua_State *L, const void *data, size_t size, void *context)
-{
-    (void)L;
-    buffer_append(context, data, size);
-    return 0;
-}
-
 /* An index that would help. */
 struct advice {
     struct declared_index index;
@@ -290,7 +283,7 @@ static bool find_index(lua_State *L, struct advice *advice)
 {
     struct buffer bytes = {0};
     struct dump dump;
-    bool good = lua_isfunction(L, -1) && !lua_iscfunction(L, -1) && lua_dump(L, append_dump, &bytes) == 0;
+    bool good = lua_isfunction(L, -1) && !lua_iscfunction(L, -1) && lua_dump(L, dump_append, &bytes) == 0;
     if (good) {
         good = dump_open(buffer_slice(&bytes), &dump) == STATUS_OK && dump.count == 1 &&
                dump.functions[0].parameters > ROW;

@@ -226,3 +226,10 @@ int64_t dump_jump(const uint8_t *code, uint32_t at)
     const bool jumps = op == OP_JMP || op == OP_UCLO || op == OP_ISNEXT || (op >= OP_FORI && op <= OP_JITERL);
     return jumps ? (int64_t)at + 1 + (int64_t)dump_d(code) - DUMP_JUMP_BIAS : -1;
 }
+
+int dump_append(struct lua_State *L, const void *bytes, size_t size, void *context)
+{
+    (void)L;
+    buffer_append(context, bytes, size);
+    return 0;
+}

@@ -129,4 +129,9 @@ unsigned dump_d(const uint8_t *code);
 /* Where an instruction may jump to; -1: it does not jump. */
 int64_t dump_jump(const uint8_t *code, uint32_t at);
 
+struct lua_State;
+
+/* A writer for lua_dump that appends to the struct buffer `context`. */
+int dump_append(struct lua_State *L, const void *data, size_t size, void *context);
+
 #endif

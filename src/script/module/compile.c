@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "script/language/budget.h"
+#include "script/language/dump.h"
 #include "script/module/bytecode.h"
 #include "script/language/heavy.h"
 #include "script/module/lexer.h"
@@ -16,13 +17,6 @@
 #include "script/language/runtime.h"
 #include "script/language/sandbox.h"
 #include "script/language/value.h"
-
-static int append_dump(lua_State *L, const void *bytes, size_t size, void *context)
-{
-    (void)L;
-    buffer_append(context, bytes, size);
-    return 0;
-}
 
 /* --- one chunk ------------------------------------------------------------------------------------------------------ */
 
@@ -100,7 +94,7 @@ void compile_rewrite(lua_State *L, const char *name, bool charged)
     struct buffer dump = {0};
     struct buffer rewritten = {0};
     size_t longest = 0;
-    CHECK(lua_dump(L, append_dump, &dump) == 0);
+    CHECK(lua_dump(L, dump_append, &dump) == 0);
     CHECK(rewrite_dump(buffer_slice(&dump), charged, &rewritten, &longest) == STATUS_OK);
     heavy_note(L, longest);
     lua_pop(L, 1);
@@ -132,7 +126,7 @@ enum status compile_source(lua_State *L, struct slice source, const char *name, 
     }
     struct buffer dump = {0};
     struct chunk chunk = {.L = L, .name = name, .why = why};
-    CHECK(lua_dump(L, append_dump, &dump) == 0);
+    CHECK(lua_dump(L, dump_append, &dump) == 0);
     enum status status = bytecode_walk(buffer_slice(&dump), look_at_use, &chunk);
     CHECK(status == STATUS_OK); /* another LuaJIT than the one this is for */
     buffer_close(&dump);
@@ -222,7 +216,7 @@ static void look_at_function(lua_State *L, struct look *look, int seen, int list
     if (lua_iscfunction(L, look->function))
         return;
     struct buffer dump = {0};
-    CHECK(lua_dump(L, append_dump, &dump) == 0);
+    CHECK(lua_dump(L, dump_append, &dump) == 0);
     CHECK(bytecode_walk(buffer_slice(&dump), look_at_store, look) == STATUS_OK);
     buffer_close(&dump);
 }

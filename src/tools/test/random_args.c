@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/checksum.h"
+#include "script/language/dump.h"
 #include "script/module/args_private.h"
 #include "script/module/bytecode.h"
 #include "script/module/row_schema_private.h"
@@ -392,13 +393,6 @@ static void make_declared(const struct args *args, struct making *making, struct
         make_one(&args->list[count], making, out);
 }
 
-static int append_dump(lua_State *L, const void *bytes, size_t size, void *context)
-{
-    (void)L;
-    buffer_append(context, bytes, size);
-    return 0;
-}
-
 /* As many as its function names behind ctx: texts and whole numbers. */
 static void make_undeclared(struct vm *vm, const struct vm_function *function, struct making *making,
                             struct buffer *out)
@@ -407,7 +401,7 @@ static void make_undeclared(struct vm *vm, const struct vm_function *function, s
     bool more = true;
     uint64_t count = 0;
     lua_rawgeti(vm->L, LUA_REGISTRYINDEX, function->ref);
-    if (lua_dump(vm->L, append_dump, &dump) == 0)
+    if (lua_dump(vm->L, dump_append, &dump) == 0)
         count = bytecode_parameters(buffer_slice(&dump), &more);
     lua_pop(vm->L, 1);
     buffer_close(&dump);

@@ -18,6 +18,7 @@
 
 #include "base/checksum.h"
 #include "base/memory.h"
+#include "script/language/dump.h"
 #include "script/module/bytecode.h"
 #include "tools/test/instrument.h"
 #include "script/language/lua_state.h"
@@ -245,13 +246,6 @@ static void look_again(lua_State *L, struct row_copies *row_copies, int tables)
 
 /* --- fields that were computed ------------------------------------------------------------------------------------------------ */
 
-static int append_dump(lua_State *L, const void *bytes, size_t size, void *context)
-{
-    (void)L;
-    buffer_append(context, bytes, size);
-    return 0;
-}
-
 /* Replaces the function at the top by a table: its dump, and `false` for each line that is known to read no field
  * [-1, +1]. */
 static void push_reads(lua_State *L, int tables)
@@ -262,7 +256,7 @@ static void push_reads(lua_State *L, int tables)
     if (lua_isnil(L, -1)) {
         struct buffer dump = {0};
         lua_pushvalue(L, function);
-        (void)lua_dump(L, append_dump, &dump);
+        (void)lua_dump(L, dump_append, &dump);
         lua_settop(L, function);
         lua_newtable(L);
         lua_pushlstring(L, (const char *)dump.data, dump.size);
@@ -445,7 +439,7 @@ static bool gives_something(lua_State *L, int function)
 {
     struct buffer dump = {0};
     lua_pushvalue(L, function);
-    bool gives = lua_dump(L, append_dump, &dump) != 0 || bytecode_gives(buffer_slice(&dump));
+    bool gives = lua_dump(L, dump_append, &dump) != 0 || bytecode_gives(buffer_slice(&dump));
     lua_pop(L, 1);
     buffer_close(&dump);
     return gives;

@@ -102,6 +102,7 @@ static bool owes_answers(const struct world_node *node)
     return false;
 }
 
+/* Checks that a node that has stopped left no request without a reply. */
 static void world_hold_answers(const struct world_node *node)
 {
     const bool removed = strstr(node->fatal, "this node was removed") != NULL;
@@ -110,8 +111,7 @@ static void world_hold_answers(const struct world_node *node)
                       node->number, 0);
 }
 
-/* Has a node that was told to end, and can, say its last word. Once it has ended: it has left no request without a
- * reply. */
+/* Lets a node that was told to stop, and is ready to, send its last messages. */
 static void world_say_end(struct world_node *node, struct replica_time now)
 {
     if (node->dying || !node->stopping || !replica_stopped(node->replica))
