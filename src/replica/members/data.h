@@ -5,6 +5,7 @@
 
 #include "raft/raft.h"
 #include "replica/replica.h"
+#include "replica/shared/owner.h"
 #include "wire/members.h"
 
 /* The configurations in the log, with the addresses and attributes that the core does not know. The list follows every
@@ -12,7 +13,8 @@
  *
  * Invariant: the list is in the order of the log. */
 struct configurations {
-    struct members **list; /* the newest configuration known to be committed, and those after it */
+    /* The newest configuration known to be committed, and those after it. */
+    OWNED_BY(shared) struct members *OWNED_BY(shared) * list;
     size_t count, capacity;
     bool unreadable;                     /* a configuration in the log could not be read */
     char read_error[256];                /* the file and offset, if the disk is the cause */
@@ -43,7 +45,7 @@ struct membership_state {
     uint64_t look_at;                   /* boot_ms at which to drop peers that are no longer needed */
     uint64_t ask_at;                    /* boot_ms at which a node without a leader asks whether it is a member */
     char address[MEMBER_ADDRESS_BYTES]; /* where other nodes reach this one */
-    struct moved *moved;                /* members that are at other addresses than the log may have */
+    OWNED_BY(members) struct moved *moved; /* members that are at other addresses than the log may have */
     size_t moved_count;
     uint64_t tell_at;       /* boot_ms at which to ask the cluster again to record this node's address */
     uint64_t announce_at;   /* the same, for its attributes */
@@ -55,10 +57,10 @@ struct membership_state {
  *
  * Invariants: there is no goal without a decision. `asked` is set only during a step of the core. */
 struct membership_change {
-    raft_index decision;   /* the index of the entry that decided; 0: nothing is decided */
-    struct members *goal;  /* the decided members; NULL: the decision is a transfer */
-    struct members *asked; /* the goal, while the core is stepped with it; else NULL */
-    uint64_t expected;     /* the id of the configuration that the decision is based on */
+    raft_index decision;                     /* the index of the entry that decided; 0: nothing is decided */
+    OWNED_BY(members) struct members *goal;  /* the decided members; NULL: the decision is a transfer */
+    OWNED_BY(members) struct members *asked; /* the goal, while the core is stepped with it; else NULL */
+    uint64_t expected;                       /* the id of the configuration that the decision is based on */
     bool force;
     node_id transfer_to; /* the node that is to lead; 0: the decision is not a transfer */
     bool transferring;   /* the core has begun the transfer */

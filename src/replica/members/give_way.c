@@ -129,7 +129,7 @@ static bool another_may_help(const struct replica *replica)
     return stranded && untried;
 }
 
-/* Lets the others elect anew, and waits twice as long each time. A leader with a state would campaign before any parked
+/* Forces a new election, and waits twice as long each time. A leader with a state would campaign before any parked
  * voter, so it rests. */
 static void let_another_try(struct replica *replica)
 {

@@ -16,12 +16,11 @@ void members_check_invariants(const struct replica *replica);
 void members_heard_leader(struct replica *replica);
 /* An AppendEntries has reported this commit index. */
 void members_heard_commit(struct replica *replica, raft_index commit);
-/* After each step of the core: drops configurations that a later committed one replaces, and follows the one in
- * force. */
+/* After each step of the core: drops superseded configurations, and follows the active one. */
 void members_follow(struct replica *replica);
-/* Makes a peer of each member, gives it its role, and lets go of nodes that are of no more use. */
+/* Makes a peer of each member, gives it its role, and drops peers that are no longer needed. */
 void members_sync(struct replica *replica);
-/* Once a turn: looks after the peers, and ends this node if it was removed. */
+/* Once a turn: reviews the peers, and stops this node if it was removed. */
 void members_turn(struct replica *replica);
 /* When members_turn is to be called again at the latest (boot_ms). */
 uint64_t members_wake_at(const struct replica *replica);
@@ -30,7 +29,7 @@ void members_free(struct replica *replica);
 /* Before a HELLO is judged: gives a member its place back, if another node took it by speaking for a newer
  * configuration. */
 void members_take_back(struct replica *replica, const struct message_hello *hello);
-/* Makes a peer of a node that is a member in a newer configuration than this node knows. NULL: there is no room, or the
+/* Makes a peer of a node that is a member in a newer configuration than this node knows. NULL: the table is full, or the
  * member that has this id here is linked. */
 struct peer *members_adopt(struct replica *replica, const struct message_hello *hello);
 /* Whether the node with this id that speaks to this one is another directory than the member that the log names. */
@@ -38,15 +37,15 @@ bool members_is_stray(const struct replica *replica, node_id id);
 /* Whether the sender was removed, and has to hear it from this node. */
 bool members_was_removed(const struct replica *replica, const struct message_hello *hello);
 
-/* Whether this node may end when others say that it is no member. A node that joins may hear that from nodes that do
- * not know of it yet. So it ends only after it has heard no leader for long. */
+/* Whether this node may stop when others say that it is not a member. A node that joins may hear that from nodes that do
+ * not know of it yet. So it stops only after a long time without a leader. */
 bool members_may_end(const struct replica *replica);
-/* The configuration at this entry is without this node: ends it as SIGTERM does. Requests in progress are answered, and
+/* The configuration at this entry does not list this node: stops it as SIGTERM does. Requests in progress are answered, and
  * later ones hear that they should ask another node. */
 void members_leave(struct replica *replica, raft_index configuration);
 
 /* Call this at the start, when the log was read. If the log ends with this node's removal, the cluster may have let it in
- * again since. So the node waits long for a leader before it ends by its own log. */
+ * again since. So the node waits long for a leader before it trusts its log and stops. */
 void members_start(struct replica *replica);
 
 /* --- membership_change.c --- */
@@ -76,7 +75,7 @@ void leadership_transfer_turn(struct replica *replica);
 void leadership_transfer_effects(struct replica *replica);
 /* Some node leads: answers those who asked for a transfer. */
 void leadership_transfer_leader_known(struct replica *replica);
-/* Last in a turn: a leader that ends gives leadership up, once what is in its log has been answered. */
+/* Last in a turn: a stopping leader gives up leadership, once the requests in its log are answered. */
 void leadership_transfer_end(struct replica *replica);
 
 /* --- give_way.c --- */
@@ -86,8 +85,7 @@ void give_way_turn(struct replica *replica);
 /* The disk has space again, so the next full disk causes a handover at once. */
 void give_way_disk_recovered(struct replica *replica);
 
-/* Whether this node lacks room, and gave up leadership for that lately. Then it does not lead again when it is told
- * to. */
+/* True if this node is full, and recently gave up leadership for that reason. It then refuses a transfer to it. */
 bool give_way_has_yielded(const struct replica *replica);
 
 /* Whether the peer would have to give way in turn: it is full, or lacks the snapshot that a parked member waits for. */

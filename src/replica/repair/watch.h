@@ -1,22 +1,19 @@
-/* replica/repair/watch.h - a running node watches its log: it scrubs it, and reacts to damage that any read or cut finds.
+/* replica/repair/watch.h - a running node scrubs its log, and reacts to damage that any job finds in it.
  *
  * The scrub reads all entries again, from the last one down, at replica_options.log_scrub_rate. A pass counts as at
- * least SCRUB_PASS_BYTES, and the first one waits that long, because the start has read everything. After a pass the scrub
- * rests at least nine times as long as that took, so that a long log does not keep an idle node awake.
+ * least SCRUB_PASS_BYTES, and the first one waits that long, because the start has read everything. After a pass the
+ * scrub pauses at least nine times as long as the pass took, so that a long log does not keep an idle node awake.
  *
- * A reader of the past (replica/snapshot/past.c) proves no damage: its file may have been packed or reused under it. So it
- * names the entry in snapshots.past.unreadable, and the log thread reads that as a step of the scrub would, also if the scrub is
- * off. At most one such read goes out in a second, of the entry that was named last.
+ * A failed read for a client (replica/snapshot/past.c) proves no damage: the file may have been packed or reused
+ * meanwhile. So the log thread reads the last such entry again, at most once a second, even if the scrub is off.
  *
- * A node that finds damage ends as if it was told to, and starts again within its process (env.again). The start repairs
- * the log (replica/repair/repair.h).
+ * A node that finds damage shuts down and restarts within its process (env.again), and the start repairs the log
+ * (replica/repair/repair.h). The only voter of a cluster has no peer to repair from. If its scrub or packing finds
+ * damage, it keeps running and takes a snapshot, so that no start needs the damaged entry.
  *
- * The state of a cluster's only voter may be the last copy of a damaged entry's effect. So such a node goes on when its
- * scrub or the packing of a segment finds damage, and takes a snapshot. Then no start needs that entry.
- *
- * Somebody may remove sealed files of the log, and on all nodes at once. So every node goes on then, takes a snapshot, and
- * compacts its log past them. If it has failed to read them for a peer, it starts again, but waits for that snapshot first.
- * A node that is told to end looks once more, and tries to take that snapshot, too (replica/snapshot/policy.c).
+ * An operator may remove sealed files of the log on all nodes at once. So a node that misses such files keeps running,
+ * takes a snapshot, and compacts its log past them. If a peer has asked for their entries, it restarts after that
+ * snapshot. A stopping node looks once more, and tries to take the snapshot too (replica/snapshot/policy.c).
  */
 #ifndef REPLICA_REPAIR_WATCH_H
 #define REPLICA_REPAIR_WATCH_H
@@ -25,11 +22,11 @@
 
 enum { SCRUB_PASS_BYTES = 600 * 1024 * 1024 };
 
-/* Scrubs, and takes the note of what is owed out of the identity when the log has come that far. */
+/* Scrubs, and clears the identity's record of a lost log tail once the log has that tail again. */
 void repair_watch_turn(struct replica *replica);
 uint64_t repair_watch_wake_at(const struct replica *replica);
 
-/* Takes back the scrub's job READ_BACK. */
+/* The scrub's READ_BACK job has returned. */
 void repair_scrubbed(struct replica *replica, const struct log_job *job);
 
 /* True if a job of the log has failed because it has read damage. Then the node has reacted to it. */
@@ -41,6 +38,7 @@ void repair_cover_removed(struct replica *replica, raft_index up_to);
 /* Returns that entry until a snapshot includes it, or the files are back; else 0. */
 raft_index repair_uncovered(const struct replica *replica);
 
+/* Shuts the node down, and restarts it within its process. */
 void repair_restart(struct replica *replica);
 
 #endif

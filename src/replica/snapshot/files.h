@@ -15,18 +15,18 @@ void snapshots_check_invariants(const struct replica *replica);
 /* Makes a published file the newest, and retires those that it replaces. */
 void snapshot_add_file(struct replica *replica, const struct message_snapshot *file, uint64_t stamp_ms);
 void snapshot_remove_published(struct replica *replica, raft_index index);
-/* Gives a job to the thread of snapshots, or to that of files. The thread owns it until it comes back. */
+/* Gives a job to the snapshot thread or the transfer thread, which owns it until it returns. */
 void snapshot_submit(struct replica *replica, struct snapshot_job *job);
 void snapshot_job_returned(struct replica *replica);
 /* Removes the file of this name. */
 void snapshot_remove_file(struct replica *replica, const char *name);
-/* Removes those files that are neither the newest nor being read by a follower or a client. */
+/* Archives or removes the files that are neither the newest nor being read by a follower or a client. */
 void snapshot_clean(struct replica *replica);
 
-/* After a KEEP job: removes the snapshot if it was not kept. */
+/* After a KEEP job: removes the snapshot if it was not archived. */
 void snapshot_kept(struct replica *replica, const struct log_job *job);
 
-/* After a MEASURE or LOOK job: removes what it has left of the past, and has it go on. */
+/* After a MEASURE or LOOK job: removes an expired snapshot of the archive, and continues trimming it. */
 void snapshot_trim_past(struct replica *replica, const struct space_budget *budget);
 
 /* --- backup.c, past.c --- */
