@@ -36,8 +36,8 @@ local function rows(state)
   return out
 end
 
--- Returns the arguments of a command or query: a list as in tools/check/args.lua, with the `word` that declares each. nil: it declares nothing, or
--- does not exist.
+-- Returns the arguments of a command or query: a list as in tools/check/args.lua, with the `word` that declares each. nil: it declares nothing,
+-- or does not exist.
 ---@param offer? tidelock.Offer
 function interface.arguments(offer)
   if not offer or not offer.args then return nil end

@@ -1,4 +1,5 @@
--- A damaged log is put together again (storage/repair/mend.h), and replaces the old one whatever crash comes between (storage/repair/rewrite.h).
+-- A damaged log is put together again (storage/repair/mend.h), and replaces the old one whatever crash comes between
+-- (storage/repair/rewrite.h).
 local core = require 'spec.support.core'
 local disk_log, files, seeds = require 'spec.support.disk_log', require 'spec.support.log_files', require 'spec.support.seeds'
 local ffi = core.ffi

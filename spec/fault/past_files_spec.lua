@@ -1,5 +1,5 @@
--- The files of the past (storage/archive/past.h) on a simulated disk: they give back what the log had, also through cuts; a crash or a failure at
--- any step, and any damage in them, leaves the log as it is.
+-- The files of the past (storage/archive/past.h) on a simulated disk: they give back what the log had, also through cuts; a crash or a failure
+-- at any step, and any damage in them, leaves the log as it is.
 local core, disk_log, seeds = require 'spec.support.core', require 'spec.support.disk_log', require 'spec.support.seeds'
 local files, restored = require 'spec.support.log_files', require 'spec.support.restored'
 local ffi = core.ffi

@@ -3,7 +3,8 @@
 -- This is abstract interpretation of LuaJIT's bytecode. For each instruction it computes the possible values of each register, until nothing
 -- changes any more. Then one more pass reports errors. Only certain errors are reported, with one exception: a possible write to a table of the
 -- module.
-local bytecode, host, module_of, value = require 'tools.check.bytecode', require 'tools.check.host', require 'tools.check.module', require 'tools.check.value'
+local bytecode, host = require 'tools.check.bytecode', require 'tools.check.host'
+local module_of, value = require 'tools.check.module', require 'tools.check.value'
 local library, parameters = require 'tools.check.library', require 'tools.check.parameters'
 local schemas, stored = require 'tools.check.rows', require 'tools.check.stored'
 

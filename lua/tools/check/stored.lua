@@ -1,5 +1,5 @@
--- tools/check/stored.lua: finds indexes of fields that no row has, and fields that the schema of a map lacks. Collects what a module puts into its
--- maps and reads from their rows, and compares it with `state`.
+-- tools/check/stored.lua: finds indexes of fields that no row has, and fields that the schema of a map lacks. Collects what a module puts into
+-- its maps and reads from their rows, and compares it with `state`.
 local schemas, value, words = require 'tools.check.rows', require 'tools.check.value', require 'tools.check.words'
 
 local stored = {}

@@ -1,7 +1,8 @@
 -- tools/check/trial_doubts.lua: says which commands a trial cannot judge, though it found no call that succeeds.
 --
 -- A search finds ids, names, words of the service, states and times. It does not find the text behind a hash, or a table that nobody described.
-local args, bytecode, code, service = require 'tools.check.args', require 'tools.check.bytecode', require 'tools.check.trial_code', require 'tools.check.service'
+local args, bytecode = require 'tools.check.args', require 'tools.check.bytecode'
+local code, service = require 'tools.check.trial_code', require 'tools.check.service'
 
 local doubts = {}
 

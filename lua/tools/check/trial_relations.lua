@@ -1,4 +1,5 @@
--- tools/check/trial_relations.lua: learns how numbers compare with those of other rows: no revision of a page has a greater number than the page.
+-- tools/check/trial_relations.lua: learns how numbers compare with those of other rows: no revision of a page has a greater number than the
+-- page.
 --
 -- Rows that a trial supposes keep to this. A bound counts if rows reached it often, while it moved: then a search would have gone beyond it.
 local wire = require 'tidelock.wire'

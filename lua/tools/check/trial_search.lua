@@ -4,11 +4,12 @@
 -- state for long, with what their rows and answers hold, and begins anew when nothing new happens. Each time it leaves out some commands, for
 -- one that closes or deletes everything would spoil the others' state.
 --
--- Then the search calls the commands that never succeeded on rows that others could have written (tools/check/trial_possible.lua). A command that
--- fails there, too, cannot succeed.
+-- Then the search calls the commands that never succeeded on rows that others could have written (tools/check/trial_possible.lua). A command
+-- that fails there, too, cannot succeed.
 local args, doubts, machine = require 'tools.check.args', require 'tools.check.trial_doubts', require 'tools.native.machine'
 local clients, test = require 'tools.native.random_calls', require 'tidelock.test'
-local possible, relations, supposed_rows = require 'tools.check.trial_possible', require 'tools.check.trial_relations', require 'tools.check.trial_rows'
+local possible, relations = require 'tools.check.trial_possible', require 'tools.check.trial_relations'
+local supposed_rows = require 'tools.check.trial_rows'
 local state_of, suppose = require 'tools.check.trial_state', require 'tools.check.trial_suppose'
 local values, wire, words = require 'tools.check.trial_values', require 'tidelock.wire', require 'tools.check.trial_words'
 

@@ -1,4 +1,5 @@
--- tools/check/value.lua: the possible values of a variable, as far as the module's text shows them: abstract values. Equal ones are the same table.
+-- tools/check/value.lua: the possible values of a variable, as far as the module's text shows them: abstract values. Equal ones are the same
+-- table.
 local value = {}
 
 ---@class lint.value

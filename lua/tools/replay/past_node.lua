@@ -1,4 +1,5 @@
--- tools/replay/past_node.lua: reads the past from a running node, for tools/replay/past.lua. tools/native/past.lua does the same for a directory.
+-- tools/replay/past_node.lua: reads the past from a running node, for tools/replay/past.lua. tools/native/past.lua does the same for a
+-- directory.
 local wire, native = require 'tidelock.wire', require 'tools.native.past'
 
 local past_node, methods = {}, {}

@@ -1,5 +1,5 @@
--- tools/sim/scenario/members.lua: the verbs for members and leadership: voters, learners, priorities. spec/scenario/README.md lists them. Each gets the
--- play and the words after the verb.
+-- tools/sim/scenario/members.lua: the verbs for members and leadership: voters, learners, priorities. spec/scenario/README.md lists them. Each
+-- gets the play and the words after the verb.
 local words = require 'tools.sim.scenario.words'
 
 local members = { setup = {}, verbs = {} }

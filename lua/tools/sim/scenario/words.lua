@@ -1,5 +1,5 @@
--- tools/sim/scenario/words.lua: the notation of scenarios for numbers, nodes, directions, logs and messages: converts text to values, and values
--- to text.
+-- tools/sim/scenario/words.lua: the notation of scenarios for numbers, nodes, directions, logs and messages: converts text to values, and
+-- values to text.
 --
 -- An invalid word raises error{ wrong = sentence }; the sentence says what is valid.
 local words = {}
