@@ -108,6 +108,8 @@ CORE_SRC := $(filter-out src/tools/bench/load% src/net/% src/node/% src/cli/%,$(
 FOREIGN  := $(LLHTTP_SRC:%.c=$(BUILD)/llhttp/%.o)
 OBJ      := $(SRC:src/%.c=$(BUILD)/%.o) $(BUILD)/embed.o $(FOREIGN)
 CORE_OBJ := $(CORE_SRC:src/%.c=$(BUILD)/%.o) $(BUILD)/embed.o $(FOREIGN)
+# Workloads of the simulator that only specs run.
+SPEC_OBJ := $(patsubst %.c,$(BUILD)/%.o,$(wildcard spec/support/sim/*.c))
 EXAMPLES := $(wildcard examples/*.lua examples/spec/*.lua)
 EMBED    := $(sort $(shell find lua src/web -type f ! -name '.*' 2>/dev/null) $(EXAMPLES))
 Q        := $(if $(V),,@)
@@ -147,15 +149,20 @@ $(COMMIT_MODULE): FORCE
 
 # All layers but net, node and cli, for specs. Debian's static LuaJIT is not position independent, so here it is the
 # shared one, which the spec's own interpreter uses too: states of their own. spec/support/core.lua fills declared/ anew.
-$(BUILD)/libcore.so: $(CORE_OBJ)
+$(BUILD)/libcore.so: $(CORE_OBJ) $(SPEC_OBJ)
 	@echo "LINK $@"
 	@rm -rf $(BUILD)/declared
-	$(Q)$(CC) $(SANITIZE) -pthread -shared -Wl,-Bsymbolic $(LDFLAGS) -o $@ $(CORE_OBJ) $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
+	$(Q)$(CC) $(SANITIZE) -pthread -shared -Wl,-Bsymbolic $(LDFLAGS) -o $@ $^ $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
 
 $(BUILD)/%.o: src/%.c Makefile | deps
 	@mkdir -p $(@D)
 	@echo "CC $<"
 	$(Q)$(CC) $(CFLAGS_ALL) -MMD -MP -c -o $@ $<
+
+$(SPEC_OBJ): $(BUILD)/%.o: %.c Makefile | deps
+	@mkdir -p $(@D)
+	@echo "CC $<"
+	$(Q)$(CC) $(CFLAGS_ALL) -I. -MMD -MP -c -o $@ $<
 
 $(FOREIGN): $(BUILD)/llhttp/%.o: Makefile | deps
 	@mkdir -p $(@D)
@@ -240,7 +247,7 @@ LAB       ?= $(if $(or $(TESTING),$(filter lab deb test-page,$(MAKECMDGOALS)),$(
 LAB_BUILD := build/lab
 LAB_WEB   := $(LAB_BUILD)/src/web
 LAB_FILES := $(if $(filter yes,$(LAB)),$(LAB_WEB)/lab.wasm $(LAB_WEB)/lessons.json)
-LAB_SRC   := $(filter-out %/core_world.c,$(filter src/raft/% src/tools/sim/cores/% src/tools/lab/%,$(SRC))) \
+LAB_SRC   := $(filter src/raft/% src/tools/sim/cores/% src/tools/lab/%,$(SRC)) \
              $(patsubst %,src/base/%.c,check memory prng slice trace_sink)
 LAB_CODE  := $(LAB_SRC) $(wildcard $(patsubst %,src/%/*.h,base raft tools/sim/cores tools/lab))
 LESSONS   := $(sort $(wildcard src/tools/lab/tour/*.txt)) $(sort $(wildcard spec/scenario/*.txt))
@@ -331,8 +338,8 @@ run-mutants: export RUN_BUSTED   = $(BUSTED)
 run-mutants: export OBJECTS      = $(BUILD)
 run-mutants: export COMPILE      = $(CC) $(CFLAGS_ALL)
 run-mutants: export LINK_BINARY  = $(CC) -pthread -Wl,--dynamic-list=$(BUILD)/native.exports $(LDFLAGS) $(OBJ) $(LIBS)
-run-mutants: export LINK_LIBRARY = $(CC) -pthread -shared -Wl,-Bsymbolic,--no-undefined $(LDFLAGS) $(CORE_OBJ) $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
-run-mutants: $(OBJ) $(BUILD)/native.exports
+run-mutants: export LINK_LIBRARY = $(CC) -pthread -shared -Wl,-Bsymbolic,--no-undefined $(LDFLAGS) $(CORE_OBJ) $(SPEC_OBJ) $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
+run-mutants: $(OBJ) $(SPEC_OBJ) $(BUILD)/native.exports
 	@LUA_PATH='./?.lua;;' luajit spec/mutants/run.lua $(ONLY)
 
 soak: test-deps all ## kill -9 of all nodes under load, LOOPS=50 times
@@ -377,7 +384,7 @@ TIDY_CHECKS := -*,bugprone-*,performance-*,portability-*,-performance-no-int-to-
   -bugprone-multi-level-implicit-pointer-conversion,-bugprone-inc-dec-in-conditions,-bugprone-casting-through-void
 
 tidy: all ## check layers, purity, format, lint and types
-	@$(RUN_SPEC) spec/tidy_spec.lua spec/new_code_spec.lua
+	@$(RUN_SPEC) spec/tidy_spec.lua spec/new_code_spec.lua spec/replica_owners_spec.lua
 
 tidy-lua: test-deps
 	@$(LUACHECK) -q --no-color --std luajit --max-line-length 144 src/package src/tools/lab $(filter-out examples/spec %.yml %.html,$(wildcard lua examples/*))
@@ -438,4 +445,4 @@ help: ## this list
 EXTRAS := $(wildcard src/package/package.mk spec/bench/bench.mk)
 include $(EXTRAS)
 
--include $(OBJ:.o=.d) $(BUILD)/native.d
+-include $(OBJ:.o=.d) $(SPEC_OBJ:.o=.d) $(BUILD)/native.d

@@ -1,7 +1,7 @@
--- The answers to the simulator's own clients, as a history: the collecting (tools/sim/workload/builtin_history.h), and that a seed fails by it.
+-- The answers to the simulator's own clients, as a history: the collecting (spec/support/sim/builtin_history.h), and that a seed fails by it.
 local core = require 'spec.support.core'
 local ffi = core.ffi
-local C = core.load('base/trace.h', 'tools/sim/workload/builtin.h', 'tools/sim/workload/builtin_history.h', 'wire/pack.h')
+local C = core.load('base/trace.h', 'spec/support/sim/builtin.h', 'spec/support/sim/builtin_history.h', 'wire/pack.h')
 
 C.log_setup(C.LOG_ERROR, C.LOG_TEXT)
 

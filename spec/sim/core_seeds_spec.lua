@@ -2,7 +2,7 @@
 -- SEEDS=A..B runs others (make sim). A seed that fails is named; it is the whole bug report.
 local core = require 'spec.support.core'
 local ffi = core.ffi
-local C = core.load('cli/native.h', 'tools/sim/cores/core_world.h')
+local C = core.load('cli/native.h', 'spec/support/sim/core_world.h')
 local members, stepper = require 'spec.support.members', require 'tools.native.stepper'
 
 local FIRST, LAST = require('spec.support.seeds').range(30)

@@ -54,7 +54,7 @@ local function declarations_of(headers)
   local made = io.open(path)
   if made then return made end
   local status = os.execute(([[mkdir -p %s && printf '#include "%%s"\n' %s |
-    bash -o pipefail -c 'cc -E -std=c11 -D_GNU_SOURCE -Isrc - | awk -f src/cli/declarations.awk' > %s.$$ && mv %s.$$ %s]])
+    bash -o pipefail -c 'cc -E -std=c11 -D_GNU_SOURCE -Isrc -I. - | awk -f src/cli/declarations.awk' > %s.$$ && mv %s.$$ %s]])
     :format(folder, table.concat(headers, ' '), path, path, path))
   assert(status == 0 or status == true, 'cc could not preprocess one of: ' .. table.concat(headers, ' '))
   return assert(io.open(path))

@@ -1,7 +1,7 @@
--- spec/support/swarm.lua: one seed of the simulator (tools/sim/swarm/swarm.h) with its own workload (tools/sim/workload/builtin.h).
+-- spec/support/swarm.lua: one seed of the simulator (tools/sim/swarm/swarm.h) with its own workload (spec/support/sim/builtin.h).
 local core = require 'spec.support.core'
 local ffi = core.ffi
-local C = core.load('base/trace.h', 'tools/sim/workload/builtin.h', 'tools/sim/swarm/faults.h')
+local C = core.load('base/trace.h', 'spec/support/sim/builtin.h', 'tools/sim/swarm/faults.h')
 
 C.log_setup(os.getenv('LOG') and C.LOG_DEBUG or C.LOG_ERROR, C.LOG_TEXT)
 

@@ -5,7 +5,7 @@ local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local W = require 'spec.support.replicas'
 local ffi = core.ffi
-local C = core.load('tools/sim/swarm/faults.h', 'tools/sim/workload/builtin_history.h', 'tools/sim/disk/sim_disk.h')
+local C = core.load('tools/sim/swarm/faults.h', 'spec/support/sim/builtin_history.h', 'tools/sim/disk/sim_disk.h')
 
 local T = setmetatable({}, { __index = W })
 T.__index = T

@@ -2,7 +2,7 @@
 -- compared with the answers that clients got: no acknowledged command is missing, no refused one is there, none ran twice. The commands are
 -- those of a client history (get put append cas incr del), and some that must leave no trace. Some arm a timer or leave a row with a ttl; each
 -- of these must end exactly once. The swarm deploys further versions: the same text with another line VERSION
--- (src/tools/sim/workload/builtin_deploys.c). Each version keeps its records in its own map, and its migrate moves the rows there, STEP in each
+-- (spec/support/sim/builtin_deploys.c). Each version keeps its records in its own map, and its migrate moves the rows there, STEP in each
 -- entry.
 local VERSION, STEP, FAILS_AFTER, TIMER = 1, 1, false, 'fire'
 local HERE, BEFORE = 'odd', 'even'

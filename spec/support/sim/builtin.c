@@ -1,13 +1,13 @@
-/* tools/sim/workload/builtin.c - see tools/sim/workload/builtin.h. */
-#include "tools/sim/workload/builtin.h"
+/* spec/support/sim/builtin.c - see spec/support/sim/builtin.h. */
+#include "spec/support/sim/builtin.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "tools/sim/workload/builtin_deploys.h"
-#include "tools/sim/workload/builtin_history.h"
+#include "spec/support/sim/builtin_deploys.h"
+#include "spec/support/sim/builtin_history.h"
 #include "wire/pack.h"
 
 enum { KEYS = 6 };

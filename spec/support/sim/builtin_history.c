@@ -1,5 +1,5 @@
-/* tools/sim/workload/builtin_history.c - see tools/sim/workload/builtin_history.h. */
-#include "tools/sim/workload/builtin_history.h"
+/* spec/support/sim/builtin_history.c - see spec/support/sim/builtin_history.h. */
+#include "spec/support/sim/builtin_history.h"
 
 #include <stdio.h>
 

@@ -1,11 +1,11 @@
-/* tools/sim/cores/core_world.h - a stepper (tools/sim/cores/stepper.h) whose steps a seed orders, on virtual time.
+/* spec/support/sim/core_world.h - a stepper (tools/sim/cores/stepper.h) whose steps a seed orders, on virtual time.
  *
  * A seed draws how long messages, writes and snapshots take, which messages are lost or doubled, and how fast each
  * node's clock runs. Between two calls of core_world_run, the caller may order anything of the stepper: proposals,
  * crashes, changes of members. Whole replicas have a world of their own, tools/sim/cluster/world.h.
  */
-#ifndef TOOLS_SIM_CORES_CORE_WORLD_H
-#define TOOLS_SIM_CORES_CORE_WORLD_H
+#ifndef SPEC_SUPPORT_SIM_CORE_WORLD_H
+#define SPEC_SUPPORT_SIM_CORE_WORLD_H
 
 #include "tools/sim/cores/stepper.h"
 

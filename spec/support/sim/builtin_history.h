@@ -1,10 +1,10 @@
-/* tools/sim/workload/builtin_history.h - what clients of lua/tools/sim/builtin_service.lua did and were told, as a history
+/* spec/support/sim/builtin_history.h - what clients of lua/tools/sim/builtin_service.lua did and were told, as a history
  * (tools/history/history.h).
  *
  * Arguments and answers are taken as they went over the wire.
  */
-#ifndef TOOLS_SIM_WORKLOAD_BUILTIN_HISTORY_H
-#define TOOLS_SIM_WORKLOAD_BUILTIN_HISTORY_H
+#ifndef SPEC_SUPPORT_SIM_BUILTIN_HISTORY_H
+#define SPEC_SUPPORT_SIM_BUILTIN_HISTORY_H
 
 #include "tools/history/history.h"
 

@@ -1,4 +1,4 @@
-/* tools/sim/workload/builtin_deploys.h - versions of the simulator's own service that are deployed in a seed, and which of
+/* spec/support/sim/builtin_deploys.h - versions of the simulator's own service that are deployed in a seed, and which of
  * them answered when.
  *
  * A version is the text of lua/tools/sim/builtin_service.lua with another line VERSION. Good ones have a migrate that
@@ -6,8 +6,8 @@
  * refused while timers of the old name wait; a version that does not grow; or were made against other code than the one
  * in force. All answers from one index on are of one version, as the deploys that were acknowledged say.
  */
-#ifndef TOOLS_SIM_WORKLOAD_BUILTIN_DEPLOYS_H
-#define TOOLS_SIM_WORKLOAD_BUILTIN_DEPLOYS_H
+#ifndef SPEC_SUPPORT_SIM_BUILTIN_DEPLOYS_H
+#define SPEC_SUPPORT_SIM_BUILTIN_DEPLOYS_H
 
 #include "tools/sim/cluster/world.h"
 

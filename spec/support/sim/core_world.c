@@ -1,5 +1,5 @@
-/* tools/sim/cores/core_world.c - see tools/sim/cores/core_world.h. */
-#include "tools/sim/cores/core_world.h"
+/* spec/support/sim/core_world.c - see spec/support/sim/core_world.h. */
+#include "spec/support/sim/core_world.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,5 @@
-/* tools/sim/workload/builtin_deploys.c - see tools/sim/workload/builtin_deploys.h. */
-#include "tools/sim/workload/builtin_deploys.h"
+/* spec/support/sim/builtin_deploys.c - see spec/support/sim/builtin_deploys.h. */
+#include "spec/support/sim/builtin_deploys.h"
 
 #include <inttypes.h>
 #include <stdio.h>

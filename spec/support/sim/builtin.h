@@ -1,11 +1,11 @@
-/* tools/sim/workload/builtin.h - the simulator's own workload: clients of lua/tools/sim/builtin_service.lua, and the answers
+/* spec/support/sim/builtin.h - the simulator's own workload: clients of lua/tools/sim/builtin_service.lua, and the answers
  * that each got.
  *
  * Keys are registers or counters; each command carries a number of its own. In the end the numbers that the state holds
  * are compared with what clients were told.
  */
-#ifndef TOOLS_SIM_WORKLOAD_BUILTIN_H
-#define TOOLS_SIM_WORKLOAD_BUILTIN_H
+#ifndef SPEC_SUPPORT_SIM_BUILTIN_H
+#define SPEC_SUPPORT_SIM_BUILTIN_H
 
 #include "tools/sim/swarm/swarm.h"
 
