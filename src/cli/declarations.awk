@@ -1,6 +1,6 @@
 # cli/declarations.awk: reads what `cc -E` makes of headers, and writes what those of this project declare, for LuaJIT's
 # ffi.cdef: one declaration a line.
-/^# / { ours = $3 ~ /^"(src|\.\/spec)\//; next }
+/^# / { ours = $3 ~ /^"(src|(\.\/)?spec)\//; next }
 !ours || !NF { next }
 {
     text = text " " $0
