@@ -2,7 +2,7 @@
 local call, console = require 'cli.call', require 'cli.console'
 
 local at = {
-  summary = 'open a console on a past state, and step through entries',
+  summary = 'open a console on a past state, and step through entries', part = 'Tools', pages = 'console',
   usage = [[
 tidelock at INDEX|TIME|first|last
 

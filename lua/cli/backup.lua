@@ -6,7 +6,7 @@ local sys = require 'tidelock.sys'
 local PIECE_BYTES, ATTEMPTS, REPLACE_SECONDS = 1024 * 1024, 3, 1
 
 local backup = {
-  summary = 'copy the state of a live cluster into a file',
+  summary = 'copy the state of a live cluster into a file', part = 'Start', pages = 'snapshots',
   usage = [[
 tidelock backup FILE [--to H:P] [--format F]
 

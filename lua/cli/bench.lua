@@ -10,7 +10,7 @@ local FILL_CLIENTS, FILL_OUT = 16, 16 -- at least, however small the measured lo
 local ROW = 'bench-{n}' -- the rows that it writes by itself
 
 local bench = {
-  summary = 'measure the throughput and latency of a cluster',
+  summary = 'measure the throughput and latency of a cluster', part = 'Tools', pages = 'bench',
   usage = [=[
 tidelock bench [MOUNT.NAME ARG... [+ MOUNT.NAME ARG...]]
 

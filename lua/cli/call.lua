@@ -10,7 +10,7 @@ local STALE_MS = 500 -- for a list that one node alone can give
 local LOOKS = 8 -- status may wait for this many hanging nodes, one after the other
 
 local call = {
-  summary = 'run a command (or a query) of a service',
+  summary = 'run a command (or a query) of a service', part = 'Start', pages = 'calling errors sessions',
   usage = [==[
 tidelock call MOUNT.NAME ARG...
 tidelock call [MOUNT]                              what the running services offer, or one of them

@@ -53,7 +53,7 @@ local function call(list, say)
 end
 
 return {
-  summary = 'find mistakes in a service, a snapshot format or a policy',
+  summary = 'find mistakes in a service, a snapshot format or a policy', part = 'Write services', pages = 'testing',
   usage = 'tidelock check [NAME=]FILE...\n\nA file is a service; if it has write and read, a snapshot format; if it has review,\n'
     .. 'admit or observe, a membership policy.\n\n'
     .. 'Finds code that tidelock refuses to load, and code that would fail when it runs: unknown names after ctx. and ctx.db.,\n'

@@ -78,7 +78,7 @@ local function show(options, c, mount, cli)
 end
 
 return {
-  summary = 'show the commands of deployed services, or save their sources',
+  summary = 'show the commands of deployed services, or save their sources', part = 'Write services', pages = 'deploy services',
   usage = [[
 tidelock code                      mounts, modules, versions, hashes
 tidelock code MOUNT                arguments of its commands and queries (...: any), its rows, schedules and events

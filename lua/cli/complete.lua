@@ -78,7 +78,7 @@ local function add_declared(found, line, cli)
 end
 
 local function add_commands(found, cli)
-  for _, name in ipairs(cli.commands) do found[#found + 1] = { name, require('cli.' .. name).summary } end
+  for _, name in ipairs(cli.commands()) do found[#found + 1] = { name, require('cli.' .. name).summary } end
 end
 
 -- Returns the name of an option that waits for its value at the end of these words; nil: none does.

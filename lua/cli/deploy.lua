@@ -2,7 +2,7 @@
 local call, deploy, sys, wire = require 'cli.call', require 'internal.deploy', require 'tidelock.sys', require 'tidelock.wire'
 
 local command = {
-  summary = 'deploy new code to a running cluster',
+  summary = 'deploy new code to a running cluster', part = 'Start', pages = 'deploy trials policies snapshots',
   usage = [[
 tidelock deploy [MOUNT=]FILE
 

@@ -183,7 +183,7 @@ local function say_how(c, files, pages, found)
 end
 
 return {
-  summary = 'run a temporary cluster on this machine, to try a service',
+  summary = 'run a temporary cluster on this machine, to try a service', part = 'Start', pages = 'running deploy',
   usage = [[
 tidelock dev [NAME=]FILE... [--nodes 3] [--http-files PATH]
 

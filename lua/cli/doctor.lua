@@ -4,7 +4,7 @@ local call, keys, overview, status = require 'cli.call', require 'cli.doctor_key
 local escape, shell = require 'internal.escape', require 'internal.shell'
 
 local doctor = {
-  summary = 'check a cluster for problems, and suggest fixes',
+  summary = 'check a cluster for problems, and suggest fixes', part = 'Operate', pages = 'running security',
   usage = [[
 tidelock doctor
 

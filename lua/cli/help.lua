@@ -1,7 +1,7 @@
 -- cli/help.lua: prints the list of commands, the help of one command, and the pages of the manual.
 local pages, page, manual = require 'tidelock.pages', require 'cli.page', require 'cli.manual'
 
-local help = { summary = 'list commands and topics, or explain one', raw = true,
+local help = { summary = 'list commands and topics, or explain one', raw = true, part = 'Reference', pages = 'tutorial',
   usage = 'tidelock help [COMMAND|TOPIC]\ntidelock help --all    describe every command and topic, and list the exit codes' }
 
 local WIDTH, TITLE_WIDTH = 80, 17
@@ -44,12 +44,13 @@ function help.text(all)
   local function section(heading, first_part, field, summary_of)
     local text = all and '' or '\n' .. heading .. '\n'
     for i = first_part, #manual.parts do
-      local title, names = manual.parts[i].title, manual.parts[i][field]
+      local title = manual.parts[i].title
+      local names = field == 'topics' and manual.parts[i].topics or manual.commands(title)
       text = text .. (all and ('\n%s: %s\n'):format(heading, title) .. described(names, summary_of) or packed(title, names))
     end
     return text
   end
-  return INTRO .. '\nEveryday commands\n' .. described(manual.parts[1].commands, command_summary)
+  return INTRO .. '\nEveryday commands\n' .. described(manual.commands 'Start', command_summary)
     .. section('More commands', 2, 'commands', command_summary) .. section('Manual', 1, 'topics', topic_summary)
     .. '\n`tidelock COMMAND --help` explains a command, and `tidelock help TOPIC` prints\n'
     .. (all and 'a page.\n\n' .. EXIT_CODES or 'a page. `tidelock help --all` describes every command and topic.\n')
@@ -77,7 +78,7 @@ local LOSES_TIE = { api = true, concepts = true, status = true, tutorial = true 
 local function similar(word, cli)
   local all = pages.topics()
   for i = #all, 1, -1 do if LOSES_TIE[all[i]] then table.remove(all, i) end end
-  for _, name in ipairs(cli.commands) do all[#all + 1] = name end
+  for _, name in ipairs(cli.commands()) do all[#all + 1] = name end
   for _, name in ipairs(pages.topics()) do all[#all + 1] = LOSES_TIE[name] and name or nil end
   return cli.nearest(word, all)
 end
@@ -110,11 +111,9 @@ function help.run(words, cli)
   end
   if words[1] == '--help' or words[1] == '-h' then words[1] = 'help' end
   local text = pages.text(words[1])
-  for _, name in ipairs(cli.commands) do
-    if name == words[1] then
-      io.stdout:write(help.of(name, text and name), text and '\n' .. page.text(text) or '')
-      return 0
-    end
+  if manual.is_command(words[1]) then
+    io.stdout:write(help.of(words[1], text and words[1]), text and '\n' .. page.text(text) or '')
+    return 0
   end
   local mount = words[1]:match('^([a-z][a-z0-9_]*)%.[a-z][a-z0-9_]*$')
   if mount and not text then cli.stop(2, words[1], ' belongs to a service; to see what it takes: tidelock code ', mount) end

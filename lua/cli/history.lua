@@ -18,7 +18,7 @@ local function print_json(file, r, why, line)
 end
 
 return {
-  summary = 'check client histories for linearizability',
+  summary = 'check client histories for linearizability', part = 'Tools', pages = 'histories',
   usage = [[
 tidelock history check FILE...
 

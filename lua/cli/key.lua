@@ -2,7 +2,7 @@
 local keys, quote = require 'tidelock.cluster_key', require 'internal.shell'.quote
 
 local key = {
-  summary = 'create or rotate the key that authenticates the nodes',
+  summary = 'create or rotate the key that authenticates the nodes', part = 'Operate', pages = 'security',
   usage = [[
 tidelock key new FILE      make a key. Copy FILE to all nodes, and start them with --key FILE
 tidelock key rotate FILE   add a new key; the old one stays

@@ -38,7 +38,7 @@ local function site(files)
 end
 
 return {
-  summary = 'explore Raft in a browser, with lessons and a cluster to break',
+  summary = 'explore Raft in a browser, with lessons and a cluster to break', part = 'Tools', pages = 'lab simulator',
   usage = [[
 tidelock lab [FILE.txt...]
 

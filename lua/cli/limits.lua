@@ -3,7 +3,7 @@ local wire = require 'tidelock.wire'
 local call = require 'cli.call'
 
 local limits = {
-  summary = 'show or change the replicated limits',
+  summary = 'show or change the replicated limits', part = 'Operate', pages = 'limits',
   usage = [=[
 tidelock limits [NAME [VALUE]]
 

@@ -154,7 +154,7 @@ end
 
 local command = {
   describe = log.describe, cut = log.cut, line = log.line, json = log.json, packed_json = log.packed_json,
-  summary = "print, verify or replay a node's log",
+  summary = "print, verify or replay a node's log", part = 'Operate', pages = 'disks trials',
   usage = [[
 tidelock log cat DIR       its entries, one a line, and the snapshots beside it
 tidelock log verify DIR    every checksum and number, of the snapshots too; exit 1 with file and offset if something is damaged

@@ -1,8 +1,8 @@
 -- cli/main.lua: finds the subcommand, reads its options, and turns failures into exit codes.
 --
 -- A subcommand is a file beside this one that returns { summary, usage, options = { name = 'value'|'flag'|'many' }, run },
--- and has a row in cli/manual.lua.
-local commands = require 'cli.manual'.commands
+-- with its `part` of the manual ('Start' has the everyday commands) and the `pages` that explain it, the most useful first.
+local manual = require 'cli.manual'
 
 -- Names from other programs, and the commands that do the same here.
 local elsewhere = { get = 'query', put = 'call', set = 'call', member = 'members', endpoint = 'status',
@@ -22,7 +22,7 @@ end
 
 rawset(_G, 'utf8', require 'internal.utf8')
 
-local cli = { commands = commands }
+local cli = { commands = manual.commands }
 
 -- Marks a part of a message that may have several lines. Every other part is escaped to stay within its line.
 function cli.lines(text) return { lines = text } end
@@ -185,19 +185,15 @@ end
 -- Ends the command because there is none of this name. likely: the name that was probably meant, if the caller knows
 function cli.unknown(word, likely)
   local near = likely or elsewhere[word] or word:find('^[a-z][a-z0-9_]*%.[a-z][a-z0-9_]*$') and 'call ' .. word
-    or require 'tidelock.pages'.text(word) and 'help ' .. word or cli.nearest(word, commands)
+    or require 'tidelock.pages'.text(word) and 'help ' .. word or cli.nearest(word, manual.commands())
   cli.stop(2, 'unknown command ', word, near and ('; did you mean ' .. near .. '?') or '', ' (tidelock help)')
 end
 
 local function find(word)
-  for _, name in ipairs(commands) do
-    if name == word then
-      local command = require('cli.' .. name)
-      command.name = name
-      return command
-    end
-  end
-  cli.unknown(word)
+  if not manual.is_command(word) then cli.unknown(word) end
+  local command = require('cli.' .. word)
+  command.name = word
+  return command
 end
 
 local function run(words)

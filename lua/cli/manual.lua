@@ -1,6 +1,8 @@
 -- cli/manual.lua: the table of contents: every command and every page of the manual (lua/help), grouped by reader.
 --
 -- The dispatch of commands, `tidelock help`, COMMAND --help, completion and the man pages (src/package/manual.lua) all derive from it.
+local pages = require 'tidelock.pages'
+
 local manual = {}
 
 -- The parts of the manual. A topic is the name of a page, followed by its summary.
@@ -44,45 +46,38 @@ local REFERENCE = { title = 'Reference',
   'limits      limits on sizes, counts and times',
   'protocol    MessagePack-RPC, and the admin requests' }
 
--- Each command, its part (START has the everyday ones), and the pages that explain it, the most useful first.
--- Of two names that are equally close to a typo, "did you mean" suggests the earlier one.
-local commands = {
-  { 'dev', START, 'running deploy' }, { 'start', START, 'running security members' },
-  { 'call', START, 'calling errors sessions' }, { 'query', START, 'calling consistency sessions' },
-  { 'repl', START, 'console calling' }, { 'at', TOOLS, 'console' }, { 'watch', CALL, 'sessions' },
-  { 'status', START, 'running status snapshots' }, { 'doctor', OPERATE, 'running security' },
-  { 'members', OPERATE, 'members policies' }, { 'transfer', OPERATE, 'consistency members' },
-  { 'deploy', START, 'deploy trials policies snapshots' }, { 'undeploy', WRITE, 'deploy' }, { 'code', WRITE, 'deploy services' },
-  { 'snapshot', OPERATE, 'snapshots' }, { 'backup', START, 'snapshots' }, { 'restore', OPERATE, 'snapshots' },
-  { 'rebuild', OPERATE, 'consistency' }, { 'recover', OPERATE, 'disks snapshots' }, { 'limits', OPERATE, 'limits' },
-  { 'key', OPERATE, 'security' }, { 'token', OPERATE, 'security' }, { 'skip', OPERATE, 'consistency' },
-  { 'new', START, 'tutorial services testing' }, { 'check', WRITE, 'testing' }, { 'types', WRITE, 'testing' }, { 'test', START, 'testing' },
-  { 'run', TOOLS, 'scripts' }, { 'sim', TOOLS, 'simulator scripts' }, { 'incident', TOOLS, 'incidents' },
-  { 'lab', TOOLS, 'lab simulator' }, { 'bench', TOOLS, 'bench' }, { 'history', TOOLS, 'histories' }, { 'log', OPERATE, 'disks trials' },
-  { 'why', TOOLS, 'rewind' }, { 'rehearse', TOOLS, 'trials deploy' }, { 'version', REFERENCE, 'running' }, { 'help', REFERENCE, 'tutorial' },
-}
-
-manual.parts = { START, WRITE, CALL, OPERATE, TOOLS, REFERENCE } ---@type { title: string, commands: string[], topics: string[] }[]
-manual.commands = {} ---@type string[]
+manual.parts = { START, WRITE, CALL, OPERATE, TOOLS, REFERENCE } ---@type { title: string, topics: string[] }[]
 manual.about = {} ---@type table<string, string> the summary of each topic
-local explained = {}
 
 for _, part in ipairs(manual.parts) do
-  part.commands, part.topics = {}, {}
+  part.topics = {}
   for i, line in ipairs(part) do
     local topic, about = line:match '^(%l+) +(.*)'
     part.topics[i], manual.about[topic] = topic, about
   end
 end
-for i, row in ipairs(commands) do
-  local name, part, pages = unpack(row)
-  manual.commands[i], part.commands[#part.commands + 1], explained[name] = name, name, pages
+
+-- These commands are listed first, and others follow alphabetically. Of two that are equally close to a typo, the earlier one is suggested.
+local ORDER = [[dev start call query repl at watch status doctor members transfer deploy undeploy code snapshot backup restore rebuild
+  recover limits key token skip new check types test run sim incident lab bench history log why rehearse version help ]]
+
+-- True if lua/cli/NAME.lua is a command, which means that it names its part. This reads the source, because loading a file would run it.
+function manual.is_command(name) return (pages.file('lua/cli/' .. name .. '.lua') or ''):find " part = '%u" ~= nil end
+
+-- Returns the names of all commands, or of those in the part with this title.
+function manual.commands(title)
+  local list, seen = {}, {}
+  for name in (ORDER .. table.concat(pages.topics('lua/cli/', '.lua'), ' ')):gmatch '%S+' do
+    if not seen[name] and manual.is_command(name) and (not title or require('cli.' .. name).part == title) then list[#list + 1] = name end
+    seen[name] = true
+  end
+  return list
 end
 
 -- Returns the names of the pages that explain a command.
 function manual.pages_of(command)
   local list = {}
-  for topic in explained[command]:gmatch '%l+' do list[#list + 1] = topic end
+  for topic in require('cli.' .. command).pages:gmatch '%l+' do list[#list + 1] = topic end
   return list
 end
 

@@ -4,7 +4,7 @@ local call, status, text = require 'cli.call', require 'cli.status', require 'cl
 local membership, join_options, shell = require 'internal.members', require 'cli.join_options', require 'internal.shell'
 
 local members = {
-  summary = 'list, add, promote and remove members',
+  summary = 'list, add, promote and remove members', part = 'Operate', pages = 'members policies',
   usage = [[
 tidelock members [CHANGE...] [--force]
 tidelock members history

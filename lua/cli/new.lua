@@ -159,7 +159,7 @@ local function write_all(files, name)
 end
 
 return {
-  summary = 'create a service with a spec, a scenario and types',
+  summary = 'create a service with a spec, a scenario and types', part = 'Start', pages = 'tutorial services testing',
   usage = 'tidelock new NAME [--from SERVICE] [--dir DIR]\n\n'
     .. 'Writes NAME.lua, a module with a workload and an invariant for the simulator, NAME_spec.lua,\n'
     .. 'NAME_scenario.lua, a script that drives a cluster of it, and NAME_types.lua, types for your editor (tidelock help types).\n'

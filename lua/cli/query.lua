@@ -2,7 +2,7 @@
 local call = require 'cli.call'
 
 local query = {
-  summary = 'run a read-only query of a service',
+  summary = 'run a read-only query of a service', part = 'Start', pages = 'calling consistency sessions',
   usage = (call.usage:gsub('tidelock call MOUNT.*$', '')) .. [[
 tidelock query MOUNT.NAME ARG...
 

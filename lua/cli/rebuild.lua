@@ -2,7 +2,7 @@
 local call, snapshot, status = require 'cli.call', require 'cli.snapshot', require 'cli.status'
 
 local rebuild = {
-  summary = "replace the state of a parked node with the leader's",
+  summary = "replace the state of a parked node with the leader's", part = 'Operate', pages = 'consistency',
   usage = [[
 tidelock rebuild ID [--to H:P,...]
 

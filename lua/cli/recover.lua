@@ -3,7 +3,7 @@ local files, sys, wire = require 'tidelock.files', require 'tidelock.sys', requi
 local restore = require 'cli.restore'
 
 local recover = {
-  summary = 'make one node a new cluster after losing the majority',
+  summary = 'make one node a new cluster after losing the majority', part = 'Operate', pages = 'disks snapshots',
   usage = [[
 tidelock recover --data DIR --force-new-cluster [--drop-damaged] [--listen H:P]
 

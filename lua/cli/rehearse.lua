@@ -10,7 +10,7 @@ local INVARIANT_UNITS_MAX = 20000 -- a dearer invariant is held only at the end 
 local TELL_S = 5
 
 local command = {
-  summary = "try a deploy on a backup's data, then under faults",
+  summary = "try a deploy on a backup's data, then under faults", part = 'Tools', pages = 'trials deploy',
   usage = [[
 tidelock rehearse [MOUNT=]FILE --from BACKUP
 

@@ -3,7 +3,7 @@ local call, client, console = require 'cli.call', require 'tidelock.client', req
 local terminal, wire = require 'tidelock.terminal', require 'tidelock.wire'
 
 local repl = {
-  summary = 'open a console to call services and browse their rows',
+  summary = 'open a console to call services and browse their rows', part = 'Start', pages = 'console calling',
   usage = [[
 tidelock repl
 

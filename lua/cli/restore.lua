@@ -3,7 +3,7 @@ local files, sys, wire = require 'tidelock.files', require 'tidelock.sys', requi
 local start, token = require 'cli.start', require 'cli.token'
 
 local restore = {
-  summary = 'create a data directory for a new cluster from a backup',
+  summary = 'create a data directory for a new cluster from a backup', part = 'Operate', pages = 'snapshots',
   usage = [[
 tidelock restore FILE --data DIR [--format F] [--drop-tokens | --drop-token NAME... | --keep-tokens]
 

@@ -2,7 +2,7 @@
 local sys, setting, sim_script = require 'tidelock.sys', require 'tools.cluster.script_options', require 'cli.sim_script'
 
 local run = {
-  summary = 'run a Lua script that uses the modules tidelock.*',
+  summary = 'run a Lua script that uses the modules tidelock.*', part = 'Tools', pages = 'scripts',
   usage = [[
 tidelock run [--mode live|sim] [--seed N] [--nodes N] FILE ARG...
 tidelock run [--mode ...] -e CODE

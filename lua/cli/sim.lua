@@ -252,7 +252,7 @@ local function faults_help()
 end
 
 return {
-  summary = 'simulate a service under faults, or run a script or scenario',
+  summary = 'simulate a service under faults, or run a script or scenario', part = 'Tools', pages = 'simulator scripts',
   usage = [[
 tidelock sim SERVICE.lua [OTHER.lua...] [--seed N | --seeds A..B] [--faults LIST] [--nodes N] [--trace] [--shrink] [--strict] [--json]
 tidelock sim SERVICE.lua [OTHER.lua...] --exhaustive N [--plan FILE] [--once LIST] [--faults LIST] [--seed N] [--strict] [--json]

@@ -2,7 +2,7 @@
 local call = require 'cli.call'
 
 local skip = {
-  summary = 'skip an entry that no node can apply',
+  summary = 'skip an entry that no node can apply', part = 'Operate', pages = 'consistency',
   usage = [[
 tidelock skip INDEX
 

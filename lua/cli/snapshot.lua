@@ -3,7 +3,7 @@ local sys, wire, client, files = require 'tidelock.sys', require 'tidelock.wire'
 local call = require 'cli.call'
 
 local snapshot = {
-  summary = 'take a snapshot now, or inspect a snapshot file',
+  summary = 'take a snapshot now, or inspect a snapshot file', part = 'Operate', pages = 'snapshots',
   usage = [[
 tidelock snapshot [--to H:P]
 

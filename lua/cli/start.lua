@@ -5,7 +5,7 @@ local join, text_file, wire = require 'cli.join', require 'tidelock.text_file', 
 local http_files, data_files = require 'cli.http_files', require 'tidelock.files'
 
 local start = {
-  summary = 'run one node',
+  summary = 'run one node', part = 'Start', pages = 'running security members',
   usage = [[
 tidelock start --id N --data DIR --listen H:P [--cluster 1=H:P,2=H:P,... --machine [NAME=]FILE | --join H:P]
 

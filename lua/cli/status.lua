@@ -4,7 +4,7 @@ local call, overview, text = require 'cli.call', require 'cli.overview', require
 local shell = require 'internal.shell'
 
 local status = {
-  summary = 'show the leader, missing nodes, and what to do',
+  summary = 'show the leader, missing nodes, and what to do', part = 'Start', pages = 'running status snapshots',
   usage = [[
 tidelock status [--wait] [--up all|any|ID,...]
 

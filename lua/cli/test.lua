@@ -67,7 +67,7 @@ local function run_specs(options, words, cli)
 end
 
 return {
-  summary = 'run the specs of a service, or check that it is deterministic',
+  summary = 'run the specs of a service, or check that it is deterministic', part = 'Start', pages = 'testing',
   usage = [[tidelock test [SPEC...]
 tidelock test --check-determinism FILE...
 

@@ -3,7 +3,7 @@ local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 local call, hash, interface = require 'cli.call', require 'tidelock.hash', require 'internal.interface'
 
 local token = {
-  summary = 'create, list and revoke client tokens',
+  summary = 'create, list and revoke client tokens', part = 'Operate', pages = 'security',
   usage = [[
 tidelock token add NAME --role ROLE     make a token, and print it; nobody can read it later
 tidelock token list                     names and roles of all tokens

@@ -3,7 +3,7 @@ local call, wire = require 'cli.call', require 'tidelock.wire'
 local overview, status = require 'cli.overview', require 'cli.status'
 
 local transfer = {
-  summary = 'make another node the leader',
+  summary = 'make another node the leader', part = 'Operate', pages = 'consistency members',
   usage = [[
 tidelock transfer [ID]
 

@@ -2,7 +2,7 @@
 local types = require 'internal.service_types'
 
 return {
-  summary = 'generate type definitions of a service for your editor',
+  summary = 'generate type definitions of a service for your editor', part = 'Write services', pages = 'testing',
   usage = [[
 tidelock types FILE.lua ...
 

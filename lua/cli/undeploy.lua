@@ -2,7 +2,7 @@
 local call, deploy, command = require 'cli.call', require 'internal.deploy', require 'cli.deploy'
 
 return {
-  summary = 'remove a service, with all its rows',
+  summary = 'remove a service, with all its rows', part = 'Write services', pages = 'deploy',
   usage = [[
 tidelock undeploy MOUNT
 

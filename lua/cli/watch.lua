@@ -3,7 +3,7 @@ local command, wire, client = require 'tidelock.command', require 'tidelock.wire
 local call, interface, transport = require 'cli.call', require 'internal.interface', require 'tidelock.transport'
 
 local watch = {
-  summary = 'print the events of a service as they happen',
+  summary = 'print the events of a service as they happen', part = 'Call them', pages = 'sessions',
   usage = [[
 tidelock watch MOUNT[.TOPIC] [PREFIX] [--from ID] [-- CMD ARG...]
 

@@ -5,7 +5,7 @@ local pack_args = require 'cli.pack_args'
 local LIMIT, LIMIT_MAX, ELEMENTS_MAX = 20, 100000, 16
 
 local why = {
-  summary = 'list the commands that changed a row, newest first',
+  summary = 'list the commands that changed a row, newest first', part = 'Tools', pages = 'rewind',
   usage = [[
 tidelock why MOUNT.MAP KEY...
 

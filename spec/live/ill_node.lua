@@ -147,7 +147,7 @@ local function try()
     if got ~= wanted and got ~= one[how] then wrong[#wrong + 1] = ('%s: exit %d, not %d: %s'):format(words, got, wanted, told) end
     if os.getenv('SHOW') then io.stderr:write(('%5.2f s  %d  %s\n'):format(sys.now() - began, got, words)) end
   end
-  for _, name in ipairs(cli.commands) do
+  for _, name in ipairs(cli.commands()) do
     if not tried[name] then wrong[#wrong + 1] = name .. ' is not tried here' end
   end
   assert(#wrong == 0, table.concat(wrong, '\n'))

@@ -151,7 +151,7 @@ describe('the manual', function()
     local script = ([[
       local shared = { 'token-file', 'tls-ca', 'cluster-key', 'tls-cert', 'tls-key' }
       local raw = { call = %s, run = %s, query = { live = true } }
-      for _, name in ipairs(require 'cli.cli'.commands) do
+      for _, name in ipairs(require 'cli.cli'.commands()) do
         local command, flags = require('cli.' .. name), {}
         for flag in pairs(raw[name] or command.options or {}) do flags[flag:gsub('^%%-%%-', '')] = true end
         if flags.to then for _, flag in ipairs(shared) do flags[flag] = nil end end

@@ -8,50 +8,24 @@
 #include "cli/bind.h"
 #include "net/client/page.h"
 
-static const char folder[] = "lua/help/";
-static const char ending[] = ".md";
-
-/* Finds the topic of a page: "members" for lua/help/members.md. Returns its size; 0: the file is not a page. */
-static size_t topic_of(const char *path, const char **topic)
-{
-    size_t size = strlen(path);
-    size_t around = sizeof folder - 1 + sizeof ending - 1;
-    if (size <= around || strncmp(path, folder, sizeof folder - 1) != 0 ||
-        strcmp(path + size - (sizeof ending - 1), ending) != 0)
-        return 0;
-    *topic = path + sizeof folder - 1;
-    return size - around;
-}
-
-/* topics() -> a list of names, sorted */
+/* topics([folder, ending]) -> the names of the pages of the manual, or of other embedded files, without folder and ending; sorted */
 static int pages_topics(lua_State *L)
 {
+    const char *folder = luaL_optstring(L, 1, "lua/help/");
+    const char *ending = luaL_optstring(L, 2, ".md");
+    const size_t around = strlen(folder) + strlen(ending);
     int count = 0;
     lua_newtable(L);
     for (unsigned long i = 0; i < embed_files_count; i++) {
-        const char *topic;
-        size_t size = topic_of(embed_files[i].path, &topic);
-        if (size == 0)
+        const char *path = embed_files[i].path;
+        const size_t size = strlen(path);
+        if (size <= around || strncmp(path, folder, strlen(folder)) != 0 ||
+            strcmp(path + size - strlen(ending), ending) != 0)
             continue;
-        lua_pushlstring(L, topic, size);
+        lua_pushlstring(L, path + strlen(folder), size - around);
         lua_rawseti(L, -2, ++count);
     }
     return 1;
-}
-
-/* text(topic) -> its page as Markdown; nil: there is none */
-static int pages_text(lua_State *L)
-{
-    size_t size = 0;
-    const char *wanted = luaL_checklstring(L, 1, &size);
-    for (unsigned long i = 0; i < embed_files_count; i++) {
-        const char *topic;
-        if (topic_of(embed_files[i].path, &topic) != size || size == 0 || memcmp(topic, wanted, size) != 0)
-            continue;
-        lua_pushlstring(L, (const char *)embed_files[i].data, embed_files[i].size);
-        return 1;
-    }
-    return 0;
 }
 
 /* file(path) -> the text of an embedded file, "examples/kv.lua"; nil: there is none */
@@ -65,6 +39,14 @@ static int pages_file(lua_State *L)
         return 1;
     }
     return 0;
+}
+
+/* text(topic) -> its page as Markdown; nil: there is none */
+static int pages_text(lua_State *L)
+{
+    lua_pushfstring(L, "lua/help/%s.md", luaL_checkstring(L, 1));
+    lua_replace(L, 1);
+    return pages_file(L);
 }
 
 /* web(path) -> what a node serves at a path like "/page/lab.html": bytes, type, policy; nil: nothing */

@@ -72,7 +72,7 @@ local function commands_page(dir)
   local function add(...) for _, line in ipairs { ... } do out[#out + 1] = line end end
   add('.SH "SYNOPSIS"', bold 'tidelock' .. ' \\fICOMMAND\\fP [\\fIWORDS\\fP...]', '.SH "DESCRIPTION"',
     bold 'tidelock COMMAND --help' .. ' prints the part of this page about a command.', '.SH "COMMANDS"')
-  for _, name in ipairs(cli.commands) do
+  for _, name in ipairs(cli.commands()) do
     local command = require('cli.' .. name)
     add(macro('SS', 'tidelock ' .. name), escape(command.summary) .. '.')
     add_usage(out, command.usage)
