@@ -218,7 +218,7 @@ uint64_t replica_wake_at(const struct replica *replica);
 /* --- clients ------------------------------------------------------------------------------------------------------ */
 
 /* Begins a request. env.reply gets `client` back, and may be called before this returns. Copies the data that `request`
- * borrows. A batch has the name "tidelock.batch". Pass other "tidelock." names only if replica_takes them; the node
+ * borrows. A batch has the name "tidelock.batch". Pass other "tidelock." names only if wire/admin.h routes them here; the node
  * serves the rest. */
 void replica_request(struct replica *replica, uint64_t client, const struct request *request,
                      struct replica_time now);
@@ -262,10 +262,6 @@ struct replica_refusal {
 /* Whether the caller may make this request; `request` then gets its user, borrowed until the next turn. */
 bool replica_admits(const struct replica *replica, const struct replica_caller *caller, struct request *request,
                     struct replica_refusal *refusal);
-
-/* Whether a "tidelock." name becomes an entry, or a read of what the machine keeps. */
-bool replica_takes(struct slice name);
-const char *replica_takes_name(size_t at); /* those names, one by one; NULL after the last */
 
 /* True if `name` is a query of a service, as far as this node has applied its code. `optional` gets catalog_optional
  * (machine/catalog.h), borrowed until the next turn. */

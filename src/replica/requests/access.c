@@ -18,6 +18,7 @@
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "replica/state/state.h"
+#include "wire/admin.h"
 #include "wire/pack.h"
 
 /* A request needs a role in a mount; of an empty mount, in any one; in "*": in all. */
@@ -56,53 +57,24 @@ static struct slice deployed_mount(struct slice args)
     return mount.size > 0 ? mount : slice_text("*");
 }
 
-/* Requests to the host that do not need an administrator. */
-static const struct {
-    const char *name;
-    enum access_role role;
-    enum { ANYWHERE, EVERYWHERE, FIRST_TEXT, DEPLOYED, WITHOUT_ARGUMENTS } where;
-} host_needs[] = {
-    {"tidelock.auth", ACCESS_NONE, ANYWHERE},
-    {"tidelock.code", ACCESS_READ, FIRST_TEXT},
-    {"tidelock.commands", ACCESS_READ, ANYWHERE},
-    {"tidelock.deploy", ACCESS_DEPLOY, DEPLOYED},
-    {"tidelock.limits", ACCESS_READ, WITHOUT_ARGUMENTS},
-    {"tidelock.live", ACCESS_READ, FIRST_TEXT},
-    {"tidelock.members", ACCESS_READ, ANYWHERE},
-    {"tidelock.members_history", ACCESS_READ, ANYWHERE},
-    {"tidelock.metrics", ACCESS_READ, ANYWHERE},
-    {"tidelock.notable", ACCESS_READ, EVERYWHERE}, /* it has refusals of all services */
-    {"tidelock.openapi", ACCESS_READ, ANYWHERE},
-    {"tidelock.reach", ACCESS_DEPLOY, ANYWHERE},
-    {"tidelock.ready", ACCESS_NONE, ANYWHERE},
-    {"tidelock.session_end", ACCESS_WRITE, ANYWHERE},
-    {"tidelock.session_keep", ACCESS_WRITE, ANYWHERE},
-    {"tidelock.session_open", ACCESS_WRITE, ANYWHERE},
-    {"tidelock.status", ACCESS_READ, ANYWHERE},
-    {"tidelock.undeploy", ACCESS_DEPLOY, DEPLOYED},
-    {"tidelock.unwatch", ACCESS_NONE, ANYWHERE},
-    {"tidelock.watch", ACCESS_READ, FIRST_TEXT},
-};
-
 static struct need of_host(const struct request *request)
 {
+#define ROLE(name, role, ...) ACCESS_##role,
+    static const enum access_role roles[] = {ADMIN_REQUESTS(ROLE, ROLE, ROLE, ROLE)};
     static const uint8_t no_arguments = 0x90;
     const struct need admin = {ACCESS_ADMIN, slice_text("*")};
-    for (size_t i = 0; i < sizeof host_needs / sizeof host_needs[0]; i++) {
-        if (!slice_equal(slice_text(host_needs[i].name), request->name))
-            continue;
-        struct need need = {host_needs[i].role, {0}};
-        if (host_needs[i].where == EVERYWHERE)
-            need.mount = admin.mount;
-        if (host_needs[i].where == FIRST_TEXT)
-            need.mount = named_mount(request->args);
-        if (host_needs[i].where == DEPLOYED)
-            need.mount = deployed_mount(request->args);
-        if (host_needs[i].where == WITHOUT_ARGUMENTS && !slice_equal(request->args, slice_make(&no_arguments, 1)))
-            return admin;
-        return need;
-    }
-    return admin;
+    const struct admin_row *row = admin_find(request->name);
+    if (row == NULL || row->scope == SCOPE_EACH_CALL || /* may_all checks a batch */
+        (row->scope == SCOPE_NO_ARGUMENTS && !slice_equal(request->args, slice_make(&no_arguments, 1))))
+        return admin;
+    struct need need = {roles[row->id], {0}};
+    if (row->scope == SCOPE_ALL_MOUNTS)
+        need.mount = admin.mount;
+    if (row->scope == SCOPE_NAMED_MOUNT)
+        need.mount = named_mount(request->args);
+    if (row->scope == SCOPE_DEPLOYED_MOUNT)
+        need.mount = deployed_mount(request->args);
+    return need;
 }
 
 static bool has(const struct access_user *user, struct need need)
@@ -226,13 +198,8 @@ static bool is_for_any_role(const struct request *request)
 /* True for requests that read from the state or the files of a node, without the leader. */
 static bool is_local(const struct request *request)
 {
-    static const char *const names[] = {"tidelock.notable",  "tidelock.past",          "tidelock.past_digest",
-                                        "tidelock.past_log", "tidelock.past_snapshot", "tidelock.recorded",
-                                        "tidelock.snapshot", "tidelock.snapshot_read", "tidelock.watch"};
-    bool found = request->read == READ_STALE;
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
-        found = found || slice_equal(request->name, slice_text(names[i]));
-    return found;
+    const struct admin_row *row = admin_find(request->name);
+    return request->read == READ_STALE || (row != NULL && (row->flags & ADMIN_LOCAL) != 0);
 }
 
 /* True if the node's tokens may stay out of date for long: a new member replays the cluster's history, or a parked node has a change

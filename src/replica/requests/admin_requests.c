@@ -1,5 +1,4 @@
-/* replica/requests/admin_requests.c - requests to the host that become log entries, or read what the machine keeps: one
- * table.
+/* replica/requests/admin_requests.c - the handlers of the LEADER and BOTH rows of wire/admin.h.
  *
  * They are handled like any request: forwarded to the leader, proposed, and answered with the result of their entry.
  * This file also proposes the entries that the machine waits for: due timers, and the next step of a migration.
@@ -23,6 +22,7 @@
 #include "replica/shared/request_table.h"
 #include "replica/shared/shared.h"
 #include "replica/state/state.h"
+#include "wire/admin.h"
 #include "wire/pack.h"
 
 static const char *encode_open(struct slice args, struct buffer *payload)
@@ -263,58 +263,32 @@ static const char *encode_sync_time(struct slice args, struct buffer *payload)
                                                                        : "tidelock.sync_time takes no arguments";
 }
 
-static const struct admin_request requests[] = {
-    {.name = "tidelock.code"}, /* the machine answers it: machine_query */
-    {.name = "tidelock.commands"},
-    {.name = "tidelock.deploy", .kind = ENTRY_DEPLOY, .refuse = migrating_refuse_deploy, .encode = encode_deploy},
-    {.name = "tidelock.join", .kind = ENTRY_MEMBERSHIP, .refuse = joining_refuse, .encode = encode_join},
-    {.name = "tidelock.limits", .kind = ENTRY_LIMIT, .reads_bare = true, .encode = encode_limit},
-    {.name = "tidelock.members"},
-    {.name = "tidelock.members_change", .kind = ENTRY_MEMBERSHIP, .encode = encode_members},
-    {.name = "tidelock.members_history"},
-    {.name = "tidelock.openapi"},
-    {.name = "tidelock.rows"},
-    {.name = "tidelock.session_end",
-     .kind = ENTRY_SESSION,
-     .refuse = migrating_refuse_session,
-     .encode = encode_end},
-    {.name = "tidelock.session_keep", .kind = ENTRY_SESSION, .encode = encode_keep},
-    {.name = "tidelock.session_open",
-     .kind = ENTRY_SESSION,
-     .refuse = migrating_refuse_session,
-     .encode = encode_open},
-    {.name = "tidelock.skip", .kind = ENTRY_SKIP, .act = skip_serve},
-    {.name = "tidelock.sync_time", .kind = ENTRY_TIME, .refuse = refuse_sync_time, .encode = encode_sync_time},
-    {.name = "tidelock.tokens",
-     .kind = ENTRY_TOKEN,
-     .reads_bare = true,
-     .refuse = refuse_token,
-     .encode = tokens_encode},
-    {.name = "tidelock.transfer", .act = leadership_transfer_serve},
-    {.name = "tidelock.undeploy",
-     .kind = ENTRY_DEPLOY,
-     .refuse = migrating_refuse_deploy,
-     .encode = encode_undeploy}};
+/* clang-format off */
+static const struct admin_request
+    deploy_handler = {.kind = ENTRY_DEPLOY, .refuse = migrating_refuse_deploy, .encode = encode_deploy},
+    join_handler = {.kind = ENTRY_MEMBERSHIP, .refuse = joining_refuse, .encode = encode_join},
+    limits_handler = {.kind = ENTRY_LIMIT, .encode = encode_limit},
+    members_change_handler = {.kind = ENTRY_MEMBERSHIP, .encode = encode_members},
+    session_end_handler = {.kind = ENTRY_SESSION, .refuse = migrating_refuse_session, .encode = encode_end},
+    session_keep_handler = {.kind = ENTRY_SESSION, .encode = encode_keep},
+    session_open_handler = {.kind = ENTRY_SESSION, .refuse = migrating_refuse_session, .encode = encode_open},
+    skip_handler = {.kind = ENTRY_SKIP, .act = skip_serve},
+    sync_time_handler = {.kind = ENTRY_TIME, .refuse = refuse_sync_time, .encode = encode_sync_time},
+    tokens_handler = {.kind = ENTRY_TOKEN, .refuse = refuse_token, .encode = tokens_encode},
+    transfer_handler = {.act = leadership_transfer_serve},
+    undeploy_handler = {.kind = ENTRY_DEPLOY, .refuse = migrating_refuse_deploy, .encode = encode_undeploy},
+    any_read = {0}; /* machine_query answers it */
+/* clang-format on */
+
+#define READ(name, ...)    [ADMIN_##name] = &any_read,
+#define HANDLER(name, ...) [ADMIN_##name] = &name##_handler,
+static const struct admin_request *const handlers[ADMIN_COUNT] = {
+    ADMIN_REQUESTS(ADMIN_OMIT, READ, HANDLER, HANDLER)};
 
 const struct admin_request *admin_request_find(struct slice name)
 {
-    static const char host[] = "tidelock.";
-    if (name.size < sizeof host || memcmp(name.data, host, sizeof host - 1) != 0)
-        return NULL; /* as for each command of a service */
-    for (size_t i = 0; i < sizeof requests / sizeof requests[0]; i++)
-        if (slice_equal(slice_text(requests[i].name), name))
-            return &requests[i];
-    return NULL;
-}
-
-const char *replica_takes_name(size_t at)
-{
-    return at < sizeof requests / sizeof requests[0] ? requests[at].name : NULL;
-}
-
-bool replica_takes(struct slice name)
-{
-    return admin_request_find(name) != NULL;
+    const struct admin_row *row = admin_find(name);
+    return row != NULL ? handlers[row->id] : NULL;
 }
 
 /* When a stamp given here may be that late: clocks are slewed by a tenth at most (clock.c). */

@@ -1,4 +1,4 @@
-/* replica/requests/admin_requests.h - the table of requests to the host, and the leader's proposals for due timers.
+/* replica/requests/admin_requests.h - the handlers of admin requests, and the leader's proposals for due timers.
  * Private to replica/. */
 #ifndef REPLICA_REQUESTS_ADMIN_REQUESTS_H
 #define REPLICA_REQUESTS_ADMIN_REQUESTS_H

@@ -8,11 +8,9 @@
 
 struct pending;
 
-/* A request to the host (admin_requests.c). */
+/* How the leader serves an admin request (wire/admin.h, admin_requests.c). */
 struct admin_request {
-    const char *name;
-    uint8_t kind;    /* the kind of the entry that it becomes; 0: it is a read */
-    bool reads_bare; /* without arguments it is a read, too */
+    uint8_t kind; /* the kind of the entry that it becomes; 0: it is a read */
     /* Called before it becomes an entry. True: it was refused, and has ended. NULL: nothing is refused */
     bool (*refuse)(struct replica *replica, struct pending *request);
     void (*act)(struct replica *replica, struct pending *request); /* the leader does it; no entry, and no read */

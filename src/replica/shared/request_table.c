@@ -11,6 +11,7 @@
 #include "replica/shared/recorder.h"
 #include "replica/shared/shared.h"
 #include "wire/pack.h"
+#include "wire/admin.h"
 
 enum {
     BYTES_KEPT_MAX = 1024,
@@ -235,9 +236,10 @@ void replica_take_no_more(struct replica *replica)
 bool admin_request_reads(const struct pending *request)
 {
     static const uint8_t no_arguments = 0x90;
-    return request->host != NULL && request->host->act == NULL &&
-           (request->host->kind == 0 ||
-            (request->host->reads_bare && slice_equal(request_args(request), slice_make(&no_arguments, 1))));
+    const struct admin_row *row = request->host != NULL ? admin_find(request_name(request)) : NULL;
+    return row != NULL &&
+           (row->server == SERVED_BY_STATE ||
+            (row->server == SERVED_BY_BOTH && slice_equal(request_args(request), slice_make(&no_arguments, 1))));
 }
 
 /* Another entry was committed in its place: ours certainly did nothing. */
