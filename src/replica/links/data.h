@@ -42,10 +42,9 @@ struct link_table {
  * Invariant: `told_formed` implies `told_pinned`.
  */
 struct cluster_formation {
-    struct buffer set; /* The payload of the first entry: the founding members. */
-    raft_index
-        formed_at; /* The index of that entry: 1, or the one after a restored snapshot. 0: it was compacted. */
-    raft_term formed_in; /* The term of that entry, if it has yet to be written. */
+    struct buffer set;    /* The payload of the first entry: the founding members. */
+    raft_index formed_at; /* Its index: 1, or the one after a restored snapshot. 0: it is compacted. */
+    raft_term formed_in;  /* The term of that entry, if it has yet to be written. */
     /* The index of a restored snapshot, or 0. It lists no members, so a node that joins cannot use it. */
     raft_index restored_at;
     bool

@@ -161,10 +161,9 @@ struct skip_list {
     bool asked;   /* An operator's request waits until all linked members have said whether they are parked. */
 
     /* The leader skips an entry without an operator if every member lacks the memory for it, and none has applied it. */
-    raft_index
-        may_have_applied;      /* The last entry that this node may have applied, in this boot or an earlier one. */
-    struct entry_part starved; /* The entry for which this node lacks memory, as its HELLO says. */
-    raft_term proposed_in;     /* The term in which this node proposed to skip `starved`, or 0. */
+    raft_index may_have_applied; /* The last entry that this node may have applied in any boot. */
+    struct entry_part starved;   /* The entry for which this node lacks memory, as its HELLO says. */
+    raft_term proposed_in;       /* The term in which this node proposed to skip `starved`, or 0. */
 };
 
 /* An AppendEntries to a peer that could not be sent at once (send_entries.c). */

@@ -11,7 +11,7 @@
 #include "replica/shared/shared.h"
 #include "wire/pack.h"
 
-/* Begins a proposal: its payload is what gets appended to batch_bytes until end_proposal. */
+/* Begins a proposal: its payload is what gets appended to the batch's bytes until end_proposal. */
 static void begin_proposal(struct replica *replica, uint64_t token, uint8_t kind)
 {
     _Static_assert(ENTRY_KINDS <= 32, "batch_kinds has a bit for each");

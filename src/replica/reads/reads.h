@@ -12,7 +12,7 @@ struct read_wait;
 
 /* Whether this node may answer the request itself, once the leader has named an index. */
 bool read_may_ask(const struct replica *replica, const struct pending *request);
-/* Puts the request among those for which reads_ask asks. */
+/* Queues a query. The next turn asks the leader for its index. */
 void read_ask(struct replica *replica, struct pending *request);
 /* The leader has named an index. */
 void read_told(struct replica *replica, node_id from, const struct message_read *told);
@@ -24,15 +24,9 @@ void read_lost(struct replica *replica, node_id leader);
 /* A follower asks for an index. */
 void read_asked(struct replica *replica, node_id from, const struct message_read *asked);
 
-/* --- leases (lease.c) --- */
-
-/* Once a turn: follows the limit lease_drift_ms. */
-void lease_turn(struct replica *replica);
-
 /* --- at any node --- */
 
-/* Puts a query among the reads again that the machine has not answered. It shall see the state at the same time as
- * before. */
+/* Queues a query again that the machine has not answered. It keeps its cluster time `now_ms`; 0: it has none. */
 void request_read_again(struct replica *replica, struct pending *request, uint64_t now_ms);
 
 /* Call it when a query has run. True: its client has no room for the answer, so drop that; the query runs again later. */
@@ -60,5 +54,10 @@ void reads_job_done(struct replica *replica, const struct machine_job *job);
 void reads_init(struct replica *replica);
 void reads_free(struct replica *replica);
 void reads_check_invariants(const struct replica *replica);
+
+/* --- leases (lease.c) --- */
+
+/* Once a turn: follows the limit lease_drift_ms. */
+void lease_turn(struct replica *replica);
 
 #endif

@@ -110,7 +110,7 @@ struct request_table {
         applied_term; /* The term of the last applied entry. No request waits for an entry of an older term. */
 
     OWNED_BY(shared)
-    uint64_t *waiting; /* Tokens of the requests that wait to be routed again. Some may be stale. */
+    uint64_t *waiting; /* Tokens of requests to route again. Some may be stale. */
     size_t waiting_count, waiting_capacity;
     bool route_again;               /* Something has changed that may let a waiting request proceed. */
     uint64_t own[OWN_REQUESTS_MAX]; /* Tokens of this node's own requests that are not routed yet. */

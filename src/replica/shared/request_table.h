@@ -6,7 +6,7 @@
  * A definite refusal (wire/error.h) says that nothing was done and nothing will be. There are three reasons to say so,
  * and no other:
  *   - the request is in no log, and was sent to no node: request_fail, which sees to it for every code;
- *   - it was applied, and that is the answer of its entry: requests_applied (requests.c);
+ *   - it was applied, and that is the answer of its entry: requests_applied;
  *   - another entry is committed in its place, or before it one of a newer term, so it never will be: requests_applied, too.
  * An entry that was cut from this log, or that a snapshot stands for, may be committed all the same: then the outcome
  * is unknown.
