@@ -74,7 +74,7 @@ struct log_job *disk_space_look(struct replica *replica);
 /* Stops the node if the data directory is gone. */
 void disk_space_looked(struct replica *replica, const struct log_job *job);
 
-/* These events of the log make the measurement out of date. */
+/* These events of the log may make the measurement out of date. */
 void disk_space_log_written(struct replica *replica, uint64_t bytes);
 void disk_space_log_compacted(struct replica *replica);
 void disk_space_packing_ended(struct replica *replica, bool succeeded);

@@ -202,12 +202,8 @@ void request_route(struct replica *replica, uint64_t token)
         return;
     if (replica->repair.log != NULL)
         request_fail(replica, request, ERROR_NO_LEADER, REPAIR_ASK_ANOTHER);
-    else if (request->ready || request->probe)
+    else if (request->ready || request->probe || request->snapshot)
         route_own(replica, request, leader);
-    else if (request->snapshot)
-        route_own(replica, request, leader);
-    else if (request->snapshot)
-        snapshot_writer_serve(replica, request);
     else if (request->live != 0)
         route_live(replica, request, leader);
     else if (request->stale && replica->core.raft != NULL && catalog_mounts(replica->applier.catalog) > 0)
