@@ -219,7 +219,7 @@ describe('the source', function()
       until not folder
       return there['src/' .. name] or there['lua/' .. name] or there['spec/' .. name]
     end
-    for _, path in ipairs(lines_of("find src lua spec -name '*.[ch]' -o -name '*.lua' -o -name README.md | sort")) do
+    for _, path in ipairs(lines_of("find src lua spec -name '*.[ch]' -o -name '*.lua' -o -name README.md | grep -v ^spec/fixtures | sort")) do
       local text, number = read(path), 0
       if not path:find('%.md$') then text = comments.only(text, path:find('%.lua$') and 'lua' or 'c') end
       for line in text:gmatch('([^\n]*)\n') do

@@ -1,4 +1,4 @@
-/* spec/support/sim/builtin.h - the simulator's own workload: clients of lua/tools/sim/builtin_service.lua, and the answers
+/* spec/support/sim/builtin.h - the simulator's own workload: clients of spec/fixtures/builtin_service.lua, and the answers
  * that each got.
  *
  * Keys are registers or counters; each command carries a number of its own. In the end the numbers that the state holds

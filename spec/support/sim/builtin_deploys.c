@@ -6,13 +6,13 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/embed.h"
 #include "base/memory.h"
 #include "script/extension/bundle_build.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 
-#define SERVICE_FILE "lua/tools/sim/builtin_service.lua"
+/* The source of a service is replicated, so any edit of this file, even of a comment, changes the hash of every seed. */
+#define SERVICE_FILE "spec/fixtures/builtin_service.lua"
 static const char line_start[] = "local VERSION,";
 
 enum { TIMEOUT_MS = 3000, ALL_ROWS = 1000000, SORTS = 10 };
@@ -54,22 +54,22 @@ void builtin_deploys_free(struct builtin_deploys *deploys)
 static enum status read_books(void *context, const char *path, struct buffer *content)
 {
     const char *line = context;
-    for (unsigned long i = 0; i < embed_files_count; i++) {
-        if (strcmp(embed_files[i].path, path) != 0)
-            continue;
-        struct slice text = slice_make(embed_files[i].data, embed_files[i].size);
-        const uint8_t *at = memmem(text.data, text.size, line_start, sizeof line_start - 1);
-        CHECK(at != NULL);
-        const uint8_t *end = memchr(at, '\n', text.size - (size_t)(at - text.data));
-        buffer_append(content, text.data, (size_t)(at - text.data));
-        if (line != NULL)
-            buffer_append_text(content, line);
-        else
-            buffer_append(content, at, (size_t)(end - at));
-        buffer_append(content, end, text.size - (size_t)(end - text.data));
-        return STATUS_OK;
-    }
-    return STATUS_NOT_FOUND;
+    FILE *file = fopen(path, "rb");
+    if (file == NULL)
+        return STATUS_NOT_FOUND;
+    uint8_t bytes[16 * 1024];
+    const struct slice text = slice_make(bytes, fread(bytes, 1, sizeof bytes, file));
+    CHECK(feof(file) && fclose(file) == 0);
+    const uint8_t *at = memmem(text.data, text.size, line_start, sizeof line_start - 1);
+    CHECK(at != NULL);
+    const uint8_t *end = memchr(at, '\n', text.size - (size_t)(at - text.data));
+    buffer_append(content, text.data, (size_t)(at - text.data));
+    if (line != NULL)
+        buffer_append_text(content, line);
+    else
+        buffer_append(content, at, (size_t)(end - at));
+    buffer_append(content, end, text.size - (size_t)(end - text.data));
+    return STATUS_OK;
 }
 
 void builtin_deploys_bundle(const char *line, struct buffer *bundle)

@@ -1,7 +1,7 @@
 /* spec/support/sim/builtin_deploys.h - versions of the simulator's own service that are deployed in a seed, and which of
  * them answered when.
  *
- * A version is the text of lua/tools/sim/builtin_service.lua with another line VERSION. Good ones have a migrate that
+ * A version is the text of spec/fixtures/builtin_service.lua with another line VERSION. Good ones have a migrate that
  * does all in one entry or in many. Others have a migrate that fails at once or late; another timer, so they are
  * refused while timers of the old name wait; a version that does not grow; or were made against other code than the one
  * in force. All answers from one index on are of one version, as the deploys that were acknowledged say.

@@ -1,4 +1,4 @@
-/* spec/support/sim/builtin_history.h - what clients of lua/tools/sim/builtin_service.lua did and were told, as a history
+/* spec/support/sim/builtin_history.h - what clients of spec/fixtures/builtin_service.lua did and were told, as a history
  * (tools/history/history.h).
  *
  * Arguments and answers are taken as they went over the wire.
