@@ -417,7 +417,6 @@ uint64_t replica_scrubbed(const struct replica *replica); /* passes over the who
 void replica_get_snapshots(const struct replica *replica, struct replica_snapshot_status *status);
 raft_index replica_applied(const struct replica *replica);
 uint64_t replica_state_bytes(const struct replica *replica); /* of all rows */
-raft_index replica_parked_at(const struct replica *replica); /* 0: not parked */
 const struct raft *
 replica_raft(const struct replica *replica); /* NULL while the cluster forms, or the log is damaged */
 /* Returns how far a damaged log is mended; NULL: the log is not damaged. */
