@@ -115,7 +115,7 @@ EMBED    := $(sort $(shell find lua src/web -type f ! -name '.*' 2>/dev/null) $(
 Q        := $(if $(V),,@)
 
 .PHONY: all core demo demo-grow test spec tidy tidy-c tidy-lua fmt golden sim bugs soak storm overload damage install uninstall clean help FORCE
-.PHONY: released unicode test-page manual lab
+.PHONY: types released unicode test-page manual lab
 .PHONY: deps test-deps install-deps
 .DELETE_ON_ERROR:
 
@@ -215,7 +215,7 @@ define need
 endef
 
 # Who is to test is told of everything at once; and never two apt-get at the same time, whatever -j says.
-TESTING := $(filter test spec golden sim bugs soak storm tidy tidy-lua tidy-c fmt test-deps install-deps,$(MAKECMDGOALS))
+TESTING := $(filter test spec golden types sim bugs soak storm tidy tidy-lua tidy-c fmt test-deps install-deps,$(MAKECMDGOALS))
 
 build/.build-deps: Makefile
 	$(call need,$(BUILD_NEEDS) $(if $(TESTING),$(TEST_NEEDS)))
@@ -324,8 +324,11 @@ build/released/%/tidelock: | deps
 
 released: $(RELEASED:%=build/released/%/tidelock)
 
-golden: test-deps all ## rewrite the expected transcripts of spec/scenario, and the editor types of ctx; review the diff
-	@GOLDEN=rewrite $(RUN_SPEC) spec/scenario spec/cli/ctx_table_spec.lua
+golden: test-deps all ## rewrite the expected transcripts of spec/scenario; review the diff
+	@GOLDEN=rewrite $(RUN_SPEC) spec/scenario
+
+types: test-deps all ## rewrite the editor types of ctx, lua/tidelock/types.lua, from src/script/host/ctx.h
+	@GOLDEN=rewrite $(RUN_SPEC) spec/cli/ctx_table_spec.lua
 
 sim: test-deps all ## many seeds of the simulated worlds: SEEDS=1..500
 	@SEEDS=$(or $(SEEDS),1..500) $(RUN_SPEC) spec/sim

@@ -137,7 +137,7 @@ function map:count(index, keys) end
 ---@return tidelock.key? key, tidelock.value? value
 function map:one(index, keys) end
 
--- `make golden` writes the fields of this class from src/script/host/ctx.h.
+-- `make types` writes the fields of this class from src/script/host/ctx.h.
 
 --- The first argument of a command, query or timer. Call its functions with a dot. It is valid only during the entry.
 ---@class tidelock.ctx

@@ -1,5 +1,5 @@
 -- The table of ctx (src/script/host/ctx.h): released rows stay, and the editor types and the manual have every row.
--- GOLDEN=rewrite (make golden) rewrites the editor types.
+-- GOLDEN=rewrite (make types) rewrites the editor types.
 local P, machine = require 'spec.support.processes', require 'spec.support.machine'
 
 local function read(path)
@@ -53,7 +53,7 @@ describe('the table of ctx', function()
       file:write(wanted)
       file:close()
     end
-    assert(read(path) == wanted, path .. ' is out of date: run make golden')
+    assert(read(path) == wanted, path .. ' is out of date: run make types')
   end)
 
   it('is described in the manual', function()

@@ -135,7 +135,7 @@ struct replica_snapshots {
     uint64_t every_ms; /* after the last one, if there are new entries; 0: off */
     uint64_t work; /* instructions of entries after the last one, and not before they are as many as the state has
                            * bytes: a node that starts again repeats them; 0: off */
-    uint64_t rest_ms;    /* without a new entry; then a shorter log is enough (replica/snapshot/writer.c); 0: off */
+    uint64_t rest_ms;    /* without a new entry; then a shorter log is enough (replica/snapshot/policy.c); 0: off */
     uint64_t keep;       /* entries kept in the log behind a snapshot: about that many */
     uint64_t keep_bytes; /* and not more than about so many bytes; 0: no bound */
     uint32_t chunk_bytes; /* of chunks in the file, and of pieces sent; 0: default */

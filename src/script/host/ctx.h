@@ -4,7 +4,7 @@
  *   1. Add a row below, with RUNTIME_NEWEST's number as its runtime. Released runtimes are frozen (script/language/runtime.h).
  *   2. Write `int ctx_NAME(lua_State *L)` in script/host/ctx.c. Its result may depend on the entry and the state alone, and it charges
  *      the budget for its work (script/language/budget.h). The host has already checked that it may be called.
- *   3. Run `make golden`, which rewrites the class tidelock.ctx in lua/tidelock/types.lua, and describe it in lua/help/api.md.
+ *   3. Run `make types`, which rewrites the class tidelock.ctx in lua/tidelock/types.lua, and describe it in lua/help/api.md.
  *
  * The columns:
  *   kind       FUNCTION; FIELD: ctx_NAME pushes its value at each access; TABLE: ctx_make builds it once

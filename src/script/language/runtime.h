@@ -13,7 +13,7 @@
  *   1   version 0.1.0
  *   2   version 0.2.0: by contents alone, and with costs where they arise; utf8 (Unicode 15.0), dates, hashes,
  *       base64, UUIDs
- *   3   version 0.3.0:
+ *   3   version 0.3.0, which is not released yet, so new rules go here:
  *       the limit state_bytes; batches obey answer_bytes; clear takes a limit; 1,000 arguments; refusals name limits
  *       an entry TIME may take cluster time back
  *       random session ids; the limit sessions ends one of the credential that has the most
