@@ -387,7 +387,7 @@ TIDY_CHECKS := -*,bugprone-*,performance-*,portability-*,-performance-no-int-to-
   -bugprone-multi-level-implicit-pointer-conversion,-bugprone-inc-dec-in-conditions,-bugprone-casting-through-void
 
 tidy: all ## check layers, purity, format, lint and types
-	@$(RUN_SPEC) spec/tidy_spec.lua spec/new_code_spec.lua spec/replica_owners_spec.lua
+	@$(RUN_SPEC) spec/tidy_spec.lua spec/new_code_spec.lua spec/replica_owners_spec.lua spec/mutants/rows_spec.lua
 
 tidy-lua: test-deps
 	@$(LUACHECK) -q --no-color --std luajit --max-line-length 144 src/package src/tools/lab $(filter-out examples/spec %.yml %.html,$(wildcard lua examples/*))
