@@ -62,7 +62,7 @@ local ORDER = [[dev start call query repl at watch status doctor members transfe
   recover limits key token skip new check types test run sim incident lab bench history log why rehearse version help ]]
 
 -- True if lua/cli/NAME.lua is a command, which means that it names its part. This reads the source, because loading a file would run it.
-function manual.is_command(name) return (pages.file('lua/cli/' .. name .. '.lua') or ''):find " part = '%u" ~= nil end
+function manual.is_command(name) return (pages.file('lua/cli/' .. name .. '.lua') or ''):find [=[[%s.]part%s*=%s*['"]%u]=] ~= nil end
 
 -- Returns the names of all commands, or of those in the part with this title.
 function manual.commands(title)

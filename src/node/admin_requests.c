@@ -155,17 +155,12 @@ static void take_tamper(struct node *node, uint64_t call, const struct request *
 }
 #endif
 
+#define take_batch         NULL /* admin_requests_take passes it to the replica, like a command of a service */
 #define take_past_digest   take_past
 #define take_past_log      take_past
 #define take_past_snapshot take_past
 #define take_unwatch       watch_end
 #define take_watch         watch_begin
-
-/* The replica serves a batch like a command of a service. */
-static void take_batch(struct node *node, uint64_t call, const struct request *request)
-{
-    replica_request(node->replica, call, request, node_time());
-}
 
 #define HANDLER(name, ...) [ADMIN_##name] = take_##name,
 static void (*const handlers[ADMIN_COUNT])(struct node *node, uint64_t call, const struct request *request) = {
@@ -199,7 +194,8 @@ void admin_requests_take(struct node *node, uint64_t call, struct request *reque
         return;
     }
     const struct admin_row *row = admin_find(request->name);
-    if (!admin_is_reserved(request->name) || (row != NULL && row->server != SERVED_BY_NODE)) {
+    if (!admin_is_reserved(request->name) ||
+        (row != NULL && (row->server != SERVED_BY_NODE || row->id == ADMIN_batch))) {
         replica_request(node->replica, call, request, arrival_time(node));
         return;
     }

@@ -1,6 +1,5 @@
 /* node/door.c - see node/door.h. */
 #include "node/door.h"
-#include "wire/admin.h"
 
 #include <stdbool.h>
 #include <stdio.h>

@@ -10,7 +10,8 @@
  *   BOTH      STATE without arguments, and LEADER with them
  *
  * Every protocol can then send it; over HTTP it is /v1/tidelock/NAME, and a route adds a second path. Roles are in rows/roles.h.
- * spec/live/tokens_spec.lua needs a line for each request. The error for an unknown request lists the rows in this order.
+ * spec/live/tokens_spec.lua and spec/live/ill_node.lua need a line for each request.
+ * The error for an unknown request lists the rows in this order.
  */
 #ifndef WIRE_ADMIN_H
 #define WIRE_ADMIN_H

@@ -9,7 +9,8 @@
  * The columns:
  *   kind       FUNCTION; FIELD: ctx_NAME pushes its value at each access; TABLE: ctx_make builds it once
  *   runtime    the first runtime that has the member
- *   places     the kinds of call that may use it. Without CTX_QUERY it counts as a write, which `where` may not make either
+ *   places     the kinds of call that may use it. Without CTX_QUERY it counts as a write, which `where` may not make either.
+ *              Only that is enforced among services: a FIELD is readable in queries, and commands may use all that queries may
  *   type       in LuaCATS. The linter reads the number of arguments and the result from it; `x: T?` must be given, but may be nil
  *   checks     the linter's check for each argument, from `kinds` in lua/tools/check/parameters.lua; further arguments may be anything
  *
