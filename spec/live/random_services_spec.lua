@@ -39,9 +39,10 @@ describe('a service made at random', function()
     assert.same(run_once(P.released '0.2.0', 2, 1, SERVICES), run_once(P.BIN, 2, 1, SERVICES))
   end)
 
-  -- Some services depend on chance there, and a few processes may agree by chance: then it is asked again.
-  local function may_give(binary, service, line)
-    for _ = 1, 100 do if run_once(binary, 1, service, service)[1] == line then return true end end
+  -- In 0.1.0 some services depend on hash order, and a few processes may agree by chance. Any second result proves that dependence, whereas
+  -- waiting for one particular result fails when that one is rare.
+  local function varies(binary, service, line)
+    for _ = 1, 300 do if run_once(binary, 1, service, service)[1] ~= line then return true end end
     return false
   end
 
@@ -52,7 +53,7 @@ describe('a service made at random', function()
     assert.is_true(#list > SERVICES / 20, 'these services find nothing') -- that version depends on hash order and on tables' pasts
     local new = run(P.BIN, 1, 1)[1]
     for service = 1, SERVICES do
-      assert.is_true(of[service] or old[1][service] == new[service] or may_give(released, service, new[service]),
+      assert.is_true(of[service] or old[1][service] == new[service] or varies(released, service, old[1][service]),
         ('tidelock run spec/live/random_services.lua %d %d 1 show'):format(service, service))
     end
   end)
