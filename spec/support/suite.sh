@@ -16,6 +16,7 @@ full=${FULL:-}
 HUGE_PAGES=GLIBC_TUNABLES=glibc.malloc.hugetlb=1
 logs=build/suite.logs
 times=build/suite.times # what each job took, by its name: hundredths of a second of CPU, or seconds of a job that mostly waits
+costs=build/suite.costs # a line for each job: CPU seconds, elapsed seconds, name
 
 # The longest jobs, in this order, where nothing was timed yet.
 SLOW='release:cli/check_calls release:tidy release:cli/determinism release:cli/sim release:cli/check_dead checked:sim/swarm_faults
@@ -157,9 +158,11 @@ run_all() {
       continue
     fi
     job=${running[$ended]#* }
+    cpu=$(($(computed) - cpu))
+    echo "$((cpu / 100)).$((cpu / 10 % 10)) $((SECONDS - began[$ended])) $job" >> "$costs"
     case ${running[$ended]} in
       waits*) echo $((SECONDS - began[$ended])) ;;
-      *) echo $(($(computed) - cpu)) ;;
+      *) echo "$cpu" ;;
     esac > "$times/${job//[:\/ ]/.}"
     unset "running[$ended]"
     done=$((done + 1))
@@ -169,7 +172,7 @@ run_all() {
 
 # --- what there is to do ---------------------------------------------------------------------------------------------------------------
 
-rm -rf "$logs" "$reports" "$skipped"; mkdir -p "$logs" "$times"
+rm -rf "$logs" "$costs" "$reports" "$skipped"; mkdir -p "$logs" "$times"
 add computes build:asan build:checked build:tsan
 say 'builds the release, and the released versions that upgrades begin with'
 env $HUGE_PAGES $make -s -k -j"$cores" CC="$gcc" MODE=release all released > "$logs/build.release" 2>&1
