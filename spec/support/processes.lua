@@ -15,6 +15,28 @@ void (*signal(int number, void (*handler)(int)))(int);
 local P = { BIN = BIN, sh = sh }
 P.__index = P
 
+-- Waits until a file exists. A loop in the shell would start a process for each pause. -> its contents
+local function await_file(path)
+  while true do
+    local file = io.open(path)
+    if file then
+      local text = file:read '*a'
+      file:close()
+      return text
+    end
+    ffi.C.usleep(3000)
+  end
+end
+
+-- Waits until a shell has written a number to the file. -> that number
+local function await_number(path)
+  while true do
+    local number = tonumber(await_file(path))
+    if number then return number end
+    ffi.C.usleep(1000)
+  end
+end
+
 -- Makes each process that opens the file wait until P.release, for as long as the kernel lets a lease last (45 s).
 -- -> a descriptor; nil: no leases here
 function P.hold(path)
@@ -76,9 +98,9 @@ function P:start(id, name, words)
   os.remove(ended)
   io.open(self:path(name .. '.log'), 'a'):close() -- there before anybody reads it
   sh(('(%s start --id %d --data %s --listen 127.0.0.1:%d %s %s 2>> %s & echo $! > %s; wait $!; echo $? > %s) '
-    .. '> /dev/null 2>&1 & while ! test -s %s; do sleep 0.01; done'):format(self.binary, id, self:path(name), self.ports[id], self.times,
-    words or '', self:path(name .. '.log'), pid, ended, pid))
-  self.pids[id] = { pid = tonumber(self:read(name .. '.pid')), ended = ended }
+    .. '> /dev/null 2>&1 & true'):format(self.binary, id, self:path(name), self.ports[id], self.times,
+    words or '', self:path(name .. '.log'), pid, ended))
+  self.pids[id] = { pid = await_number(pid), ended = ended }
 end
 
 -- A node may have ended by itself. Then its process id may be another process's.
@@ -86,7 +108,8 @@ function P:stop(id, signal)
   local one = self.pids[id]
   self.pids[id] = nil
   if not one then return end
-  sh(('test -e %s || kill -%s %d; while ! test -e %s; do sleep 0.02; done'):format(one.ended, signal or 'TERM', one.pid, one.ended))
+  sh(('test -e %s || kill -%s %d'):format(one.ended, signal or 'TERM', one.pid))
+  await_file(one.ended)
 end
 
 -- Ends all that runs still: the nodes, and what was begun in the background.
@@ -112,9 +135,9 @@ function P:background(words, name, environment)
   os.remove(group)
   os.remove(status)
   self:write(name .. '.said', '') -- there before anybody reads it
-  self:run(('%s > %s 2>&1 & echo $! > %s; wait $!; echo $? > %s) > /dev/null 2>&1 & while ! test -s %s; do sleep 0.01; done'):format(words,
-    self:path(name .. '.said'), group, status, group), '(' .. (environment or ''))
-  self.begun[status] = tonumber(self:read(name .. '.group'))
+  self:run(('%s > %s 2>&1 & echo $! > %s; wait $!; echo $? > %s) > /dev/null 2>&1 & true'):format(words,
+    self:path(name .. '.said'), group, status), '(' .. (environment or ''))
+  self.begun[status] = await_number(group)
 end
 
 -- Expects the status, and each text somewhere in what was written. -> what was written
@@ -140,12 +163,14 @@ function P:says_in_time(words, status, ...)
   return self:says(words, status, ...)
 end
 
--- Until `condition` is true; fails after a minute, which a machine that is busy with other specs does not need.
+-- Until `condition` is true; fails after a minute, which a machine that is busy with other specs does not need. Most conditions start a
+-- process, so the pauses grow from 50 to 200 ms.
 function P:wait(what, condition)
-  local ends = os.time() + 60
+  local ends, pause = os.time() + 60, 50000
   repeat
     if condition() then return end
-    ffi.C.usleep(50000)
+    ffi.C.usleep(pause)
+    pause = math.min(pause + 10000, 200000)
   until os.time() > ends
   local logs = select(2, sh('tail -n 5 ' .. self.dir .. '/*.log'))
   error('not in time: ' .. what .. '\n' .. logs, 2)
@@ -167,7 +192,8 @@ function P:stream(words, steps)
     end)
     if step[2] then step[2]() end
   end
-  sh(('test -e %s.ended || kill $(cat %s.pid) 2> /dev/null; while ! test -e %s.ended; do sleep 0.01; done'):format(name, name, name))
+  sh(('test -e %s.ended || kill $(cat %s.pid) 2> /dev/null'):format(name, name))
+  await_file(name .. '.ended')
   return self:read 'stream'
 end
 
