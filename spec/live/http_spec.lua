@@ -77,13 +77,13 @@ return { name = 'shop', version = 1, state = { rows = 'map' },
 
   -- The bodies in a text of answers.
   local function bodies(text)
-    local found = {}
-    while text:find('^HTTP') do
-      local size, from = text:match('\r\nContent%-Length: +(%d+)\r\n\r\n()')
-      found[#found + 1] = without_end(text:sub(1, from - 1), text:sub(from, from + size - 1))
-      text = text:sub(from + size)
+    local found, at = {}, 1
+    while text:find('^HTTP', at) do
+      local size, from = text:match('\r\nContent%-Length: +(%d+)\r\n\r\n()', at)
+      found[#found + 1] = without_end(text:sub(at, from - 1), text:sub(from, from + size - 1))
+      at = from + size
     end
-    return found, text
+    return found, text:sub(at)
   end
 
   -- The bodies of all answers on a connection that stays open behind them: one more request is answered, and closes it.

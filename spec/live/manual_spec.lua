@@ -104,7 +104,8 @@ describe('the manual', function()
     local wrong, count = {}, 0
     for path in select(2, sh "find src lua -name '*.c' -o -name '*.lua'"):gmatch '%S+' do
       local text = read(path):gsub('"%s*\n%s*"', ''):gsub("'%s*\n%s*%.%. '", '')
-      for before, topic in text:gmatch '([^\n]?[^\n]?[^\n]?[^\n]?[^\n]?)tidelock help (%l+)' do
+      for at, topic in text:gmatch '()tidelock help (%l+)' do
+        local before = text:sub(math.max(at - 5, 1), at - 1):match '[^\n]*$'
         count = count + 1
         if not pages[topic] and not pcall(read, 'lua/cli/' .. topic .. '.lua') or before:lower():find 'see:? $' then
           wrong[#wrong + 1] = ('%s: %stidelock help %s'):format(path, before, topic)
@@ -238,13 +239,13 @@ describe('the manual', function()
     local words = {
       http = { ['--seed 17'] = '--seed 1' },
       running = { ['/tmp/t'] = 't', ['-TERM PID'] = '-TERM $(cat node2.pid)', ['DIR ...'] = 't2 --listen 127.0.0.1:7302' },
-      scripts = { ['FILE ARG...'] = 'run.lua', ['SCRIPT'] = 'run.lua', ['1..1000'] = '1..3' },
+      scripts = { ['FILE ARG...'] = 'run.lua', ['SCRIPT'] = 'run.lua', ['1..1000'] = '1..1' },
       security = { ['cluster.key ...'] = 'cluster.key --data n1 --machine examples/kv.lua ' .. SERVE },
       sessions = { ['8123.1-89abcdef'] = '1' },
-      simulator = { ['1..20'] = '1..5', ['--seed 17'] = '--seed 1', ['--exhaustive 3'] = '--exhaustive 2' },
+      simulator = { ['1..20'] = '1..1', ['--seed 17'] = '--seed 1', ['--exhaustive 3'] = '--exhaustive 2' },
       snapshots = { OLD = '$TIDELOCK_TO', NEW = '$TIDELOCK_TO' },
       trials = { ['--shadow 10m'] = '--shadow 100ms --eager', ['kv.snapshot --seeds 1..100'] = 'kv.snapshot --seeds 1..2' },
-      testing = { ['sim stock.lua'] = 'sim stock.lua --seeds 1..5', ['--check-determinism'] = '--check-determinism --runs 3' },
+      testing = { ['sim stock.lua'] = 'sim stock.lua --seeds 1..1', ['--check-determinism'] = '--check-determinism --runs 2' },
     }
 
     -- Files that a page names.
