@@ -3,7 +3,7 @@
 --   tidelock run spec/live/garbage.lua FRAMES
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 local frames = tonumber(arg[1])
-local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' }, mode = 'live' }
+local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' }, mode = 'live', direct = true }
 math.randomseed(7)
 
 local function random_bytes(n)

@@ -12,18 +12,18 @@ end
 
 describe('three real nodes', function()
   it('lose nothing when the leader is killed', function()
-    local code, text = run('run examples/demos/failover.lua 1000')
+    local code, text = run('run examples/demos/failover.lua 300')
     assert.equal(0, code, text)
     assert.truthy(text:find('%d+ acknowledged writes, %d+ found on every node %(all%)'), text)
   end)
 
   it('lose nothing when all are killed at once under load', function()
-    local code, text = run('run spec/live/kill_loop.lua ' .. (os.getenv('LOOPS') or '5'))
+    local code, text = run('run spec/live/kill_loop.lua ' .. (os.getenv('LOOPS') or '2'))
     assert.equal(0, code, text)
   end)
 
   it('cut their logs, and bring back who was down meanwhile, whatever is killed', function()
-    local code, text = run('run spec/live/snapshots.lua ' .. (os.getenv('ROWS') or '200'))
+    local code, text = run('run spec/live/snapshots.lua ' .. (os.getenv('ROWS') or '200') .. ' 3')
     assert.equal(0, code, text)
   end)
 

@@ -23,10 +23,13 @@ if arg[1] == '--load' then
   os.exit(0)
 end
 
-local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' }, flags = { '--heartbeat', '30', '--election', '300' } }
+local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' }, direct = true,
+  flags = { '--heartbeat', '30', '--election', '300' } }
 c:wait_leader {}
-for i = 1, keys do
-  local _, err = c:call('kv.set', ('key %05d'):format(i), i)
+for first = 1, keys, 100 do
+  local batch = {}
+  for i = first, math.min(first + 99, keys) do batch[#batch + 1] = { 'kv.set', { ('key %05d'):format(i), i } } end
+  local _, err = c:call('tidelock.batch', unpack(batch))
   assert(not err, err and err.message)
 end
 

@@ -1,10 +1,10 @@
--- snapshots.lua: real nodes whose logs are cut: one that was down meanwhile comes back, killed three times in mid-transfer; nodes
+-- snapshots.lua: real nodes whose logs are cut: one that was down meanwhile comes back, killed in mid-transfer; nodes
 -- are killed while they take snapshots; nothing is lost.
 --
---   tidelock run spec/live/snapshots.lua ROWS       of 50 KB each
+--   tidelock run spec/live/snapshots.lua ROWS [KILLS]      rows of 50 KB each; 1 to 3 kills in the transfer, twice as many in snapshots
 local sys = require 'tidelock.sys'
-local rows = tonumber(arg[1])
-local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' }, timeout = 20000,
+local rows, kills = tonumber(arg[1]), tonumber(arg[2]) or 1
+local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' }, timeout = 20000, direct = true,
   flags = { '--snapshot-bytes', 'off', '--snapshot-keep', '0', '--snapshot-rate', tostring(rows * 50000 / 4) } }
 
 local function fill(round)
@@ -40,10 +40,10 @@ c:step('a node is down while the log is cut', function()
   snapshot(leader)
   c:wait('the log is cut', 5000, function() local s = leader:status() return s and s.base > rows end)
 end)
-c:step('it comes back, killed three times in mid-transfer', function()
+c:step('it comes back, killed in mid-transfer', function()
   down:start()
   local least = 0
-  for i = 1, 3 do
+  for i = 1, kills do
     c:wait('it receives', 20000, function()
       local s = down:status()
       return s and s.snapshot.doing == 'receiving' and s.snapshot.percent > least + 15
@@ -57,7 +57,7 @@ c:step('it comes back, killed three times in mid-transfer', function()
   assert(down:status().base > rows)
 end)
 c:step('nodes are killed while they take one', function()
-  for i = 1, 6 do
+  for i = 1, 2 * kills do
     local node = c:node(i % 3 + 1)
     c:call('kv.set', 'more', i)
     local pid = sys.spawn({ sys.exe(), 'snapshot', '--to', node:address(), '--timeout', '3000' }, '/dev/null')
