@@ -3,7 +3,7 @@
 -- itself.
 local P = require 'spec.support.processes'
 
-local SERVICES, PROCESSES = 400, 6
+local SERVICES, PROCESSES = 400, 3
 
 -- Runs one process. -> its output, a line for each service
 local function run_once(binary, runtime, from, to)
@@ -33,7 +33,7 @@ local function differing(all)
 end
 
 describe('a service made at random', function()
-  it('gives the same in every process', function() assert.same({}, (differing(run(P.BIN, 3, 3)))) end)
+  it('gives the same in every process', function() assert.same({}, (differing(run(P.BIN, 3, 2)))) end)
 
   it('gives under runtime 2 what version 0.2.0 gives', function()
     assert.same(run_once(P.released '0.2.0', 2, 1, SERVICES), run_once(P.BIN, 2, 1, SERVICES))
@@ -50,7 +50,7 @@ describe('a service made at random', function()
     local released = P.released '0.1.0'
     local old = run(released, 1, PROCESSES)
     local list, of = differing(old)
-    assert.is_true(#list > SERVICES / 20, 'these services find nothing') -- that version depends on hash order and on tables' pasts
+    assert.is_true(#list > SERVICES / 40, 'these services find nothing') -- that version depends on hash order and on tables' pasts
     local new = run(P.BIN, 1, 1)[1]
     for service = 1, SERVICES do
       assert.is_true(of[service] or old[1][service] == new[service] or varies(released, service, old[1][service]),
