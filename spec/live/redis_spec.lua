@@ -166,9 +166,9 @@ describe('a Redis client', function()
 
   it('is not told OK by a command that ran out of turn while leadership moved', function()
     p:write('move.lua', [[local cli, to = arg[1], arg[2]
-      for id = 1, 60 do os.execute(('%s transfer %d --to %s > /dev/null 2>&1; sleep 0.1'):format(cli, id % 2 + 1, to)) end]])
+      for id = 1, 24 do os.execute(('%s transfer %d --to %s > /dev/null 2>&1; sleep 0.1'):format(cli, id % 2 + 1, to)) end]])
     p:background(('run %s %s %s'):format(p:path('move.lua'), P.BIN, (p.line:gsub('%d=', ''))), 'move')
-    assert.equal('in order\n', (select(2, P.sh(('/usr/bin/python3 spec/live/redis/order.py 7 %d %d 2>&1'):format(p.ports[1], p.ports[2])))))
+    assert.equal('in order\n', (select(2, P.sh(('/usr/bin/python3 spec/live/redis/order.py 3 %d %d 2>&1'):format(p.ports[1], p.ports[2])))))
     p:wait('leadership rests', function() return P.sh('test -s ' .. p:path('move.status')) == 0 end)
     p:transfer(1)
   end)

@@ -88,7 +88,10 @@ describe('a snapshot that is larger than the memory of a node', function()
     p:ready()
     p:stop(3)
     for i = 0, 14 do p:says('call --timeout 60000 m.fill ' .. i * 8000, 0) end
-    for id = 1, 2 do p:says(('snapshot --timeout 60000 --to 127.0.0.1:%d'):format(p.ports[id]), 0) end
+    p:background('snapshot --timeout 60000 --to 127.0.0.1:' .. p.ports[1], 'snapshot')
+    p:says('snapshot --timeout 60000 --to 127.0.0.1:' .. p.ports[2], 0)
+    p:wait('the snapshot of node 1', function() return P.sh('test -s ' .. p:path 'snapshot.status') == 0 end)
+    assert.equal('0\n', p:read 'snapshot.status', p:read 'snapshot.said')
     p:stop(2)
     for id = 2, 3 do
       start(id, 128 * 2^20)

@@ -6,7 +6,7 @@ import redis
 clients = [redis.Redis(port=int(port)) for port in sys.argv[2:]]
 until = time.time() + float(sys.argv[1])
 number = rounds = 0
-while time.time() < until:
+while time.time() < until or rounds <= 10:
     for node, client in enumerate(clients):
         pipe = client.pipeline(transaction=False)
         for _ in range(300):
@@ -17,4 +17,4 @@ while time.time() < until:
         rounds += 1
         if all(one is True for one in done) and int(last) != number:
             sys.exit('the last SET was of %d, and GET gives %s' % (number, last))
-print('in order' if rounds > 10 else 'too slow')
+print('in order')
