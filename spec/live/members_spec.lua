@@ -238,7 +238,7 @@ describe('a policy', function()
 end)
 
 describe('a cluster under load', function()
-  it('grows, loses its leader for good, and shrinks, as its policy has it, and loses nothing', function()
+  it('grows, loses its leader for good, and shrinks, as its policy has it, and loses nothing #long', function()
     local bin = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
     local status, said = P.sh(('timeout 600 %s run examples/demos/grow.lua 2>&1'):format(bin))
     assert.equal(0, status, said)

@@ -3,11 +3,9 @@ local npm = require 'spec.support.npm'
 local P = require 'spec.support.processes'
 
 describe('a client generated from OpenAPI', function()
-  it('compiles, sends every type of argument, and keeps a session for more than 1,000 commands', function()
-    local modules = npm(P.sh, 'typescript')
-    if not modules then pending 'npm is not installed' return end
-    local p = P.new(1)
-    finally(function() p:close() end)
+  local p, url, token
+  setup(function()
+    p = P.new(1)
     local machines = '--machine spec/live/openapi/types.lua'
     for name, functions in pairs { -- their operation ids collide
       user = "commands = { role_add = function() return 'user' end }",
@@ -17,16 +15,32 @@ describe('a client generated from OpenAPI', function()
     end
     p:start(1, 'n1', machines .. ' --cluster ' .. p.line)
     p:ready()
-    local url, token = 'http://127.0.0.1:' .. p.ports[1], p:says('token add anna --role admin', 0):match '%S+'
+    url, token = 'http://127.0.0.1:' .. p.ports[1], p:says('token add anna --role admin', 0):match '%S+'
+    local status, said = P.sh(('curl -sSf -m 60 -o %s %s/v1/openapi.json 2>&1'):format(p:path 'api.json', url))
+    assert.equal(0, status, said)
+  end)
+  teardown(function() p:close() end)
+
+  it('is told how to send a token, and gets an id of its own for each operation', function()
+    local document, seen = p:read 'api.json', {}
+    assert.truthy(document:find('"securitySchemes":{"token":{"type":"http","scheme":"bearer"}}', 1, true))
+    for id in document:gmatch '"operationId":"([^"]+)"' do
+      assert.is_nil(seen[id], id)
+      seen[id] = true
+    end
+    assert.is_true(seen.user_role_add_3 and seen.types_get_scalars_post_2)
+  end)
+
+  it('compiles, sends every type of argument, and keeps a session for more than 1,000 commands #long', function()
+    local modules = npm(P.sh, 'typescript')
+    if not modules then pending 'npm is not installed' return end
     assert.equal(0, (P.sh(('cp spec/live/openapi/client.mts %s && ln -s %s/node_modules %s'):format(p.dir, modules, p.dir))))
     for _, command in ipairs {
-      'curl -sSf -m 60 -o api.json ' .. url .. '/v1/openapi.json',
       'node_modules/.bin/openapi-typescript api.json -o api.ts',
       'node_modules/.bin/tsc --strict --skipLibCheck --target es2022 --module nodenext client.mts',
       ('node client.mjs %s %s'):format(url, token) } do
       local status, said = P.sh(('cd %s && %s 2>&1'):format(p.dir, command))
       assert.equal(0, status, command .. '\n' .. said)
     end
-    assert.truthy(p:read 'api.json':find('"securitySchemes":{"token":{"type":"http","scheme":"bearer"}}', 1, true))
   end)
 end)
