@@ -5,32 +5,35 @@ local change, check, write = checker.change, checker.check, checker.write
 teardown(checker.close)
 
 describe('tidelock check', function()
+  local function judges(line, text)
+    local status, said = check(write('m.lua', text))
+    assert.equal(line and 1 or 0, status, said)
+    local named = said:match '^(.-) fails here in %d+ of %d+ calls with made%-up arguments, and never succeeds: '
+    assert.equal(line and 'm.lua:' .. line or '', named or said)
+  end
+  local m = "local m = { name = 'm', version = 1, state = { rows = 'map' }, commands = {}, queries = {} }\n"
+    .. 'function m.commands.put(ctx, key) ctx.db.rows:put(key, 1) end\n'
+
   -- Each is right as far as reading tells.
   it('calls commands, and names those that can never succeed', function()
-    local function says(line, file, text)
-      local status, said = check(write(file .. '.lua', text))
-      assert.equal(line and 1 or 0, status, said)
-      local named = said:match '^(.-) fails here in %d+ of %d+ calls with made%-up arguments, and never succeeds: '
-      assert.equal(line and ('%s.lua:%s'):format(file, line) or '', named or said)
-      return said
-    end
-    local m = "local m = { name = 'm', version = 1, state = { rows = 'map' }, commands = {}, queries = {} }\n"
-      .. 'function m.commands.put(ctx, key) ctx.db.rows:put(key, 1) end\n'
-    says('3: m.never', 'm', m .. 'function m.commands.never(ctx, key) return ctx.db.rows:get(key).v.w end\nreturn m\n')
-    says('4: m.never', 'm', m .. "m.queries.never = { args = 'key n:int', run = function(ctx, key, n)\n"
-      .. "  return n + #ctx.db.rows:get('it' .. key).list end }\nreturn m\n")
-    says('3: m.spin', 'm', m .. 'function m.commands.spin() local n = 0 while n >= 0 do n = n + 1 end end\nreturn m\n')
-    says('3: m.read', 'm', m .. "m.commands.read = { args = 'text', run = function(_, text)"
-      .. " local json = require 'tidelock.json' return json.decode(text) end }\nreturn m\n")
+    judges('3: m.never', m .. 'function m.commands.never(ctx, key) return ctx.db.rows:get(key).v.w end\nreturn m\n')
     local status, said = check(write('m.lua', m .. "function m.init(ctx) ctx.db.rows:put('a', ctx.db.rows:get('b') + 1) end\nreturn m\n"))
     assert.equal(1, status)
     assert.truthy(said:find('m.lua:3: attempt to perform arithmetic on a nil value', 1, true), said)
+    judges(nil, m .. 'function m.commands.never(ctx, key) return ctx.db.rows:get(key).v.w end -- check: as it is\nreturn m\n')
+  end)
+
+  it('names queries and loops that can never succeed, and no command that may be right #long', function()
+    judges('4: m.never', m .. "m.queries.never = { args = 'key n:int', run = function(ctx, key, n)\n"
+      .. "  return n + #ctx.db.rows:get('it' .. key).list end }\nreturn m\n")
+    judges('3: m.spin', m .. 'function m.commands.spin() local n = 0 while n >= 0 do n = n + 1 end end\nreturn m\n')
+    judges('3: m.read', m .. "m.commands.read = { args = 'text', run = function(_, text)"
+      .. " local json = require 'tidelock.json' return json.decode(text) end }\nreturn m\n")
     -- Made-up arguments do not suit these, so they may be right.
-    says(nil, 'm', m .. 'function m.commands.ship(ctx, order) ctx.db.rows:put(order.id, order.address.street) end\nreturn m\n')
-    says(nil, 'm', m:gsub('1%) end', '{ size = 1 }) end') .. "m.state.rows = { index = { size = 'size' } }\n"
+    judges(nil, m .. 'function m.commands.ship(ctx, order) ctx.db.rows:put(order.id, order.address.street) end\nreturn m\n')
+    judges(nil, m:gsub('1%) end', '{ size = 1 }) end') .. "m.state.rows = { index = { size = 'size' } }\n"
       .. "m.queries.by = { args = 'index', run = function(ctx, index) return ctx.db.rows:count(index, 'x') end }\nreturn m\n")
-    says(nil, 'm', m .. 'function m.commands.never(ctx, key) return ctx.db.rows:get(key).v.w end -- check: as it is\nreturn m\n')
-    says(nil, 'm', m .. 'function m.migrate(ctx) end\nfunction m.commands.add(ctx, key) return ctx.db.rows:get(key).v.w end\nreturn m\n')
+    judges(nil, m .. 'function m.migrate(ctx) end\nfunction m.commands.add(ctx, key) return ctx.db.rows:get(key).v.w end\nreturn m\n')
   end)
 
   it('ends soon though a command works for long #long', function()
@@ -41,7 +44,7 @@ describe('tidelock check', function()
   end)
 
   -- The host refuses a line whatever the arguments are: a row, a second one with the same unique key, arguments of another service.
-  it('names commands that the host always refuses', function()
+  it('names commands that the host always refuses #long', function()
     write('till.lua', "return { name = 'till', version = 1, commands = { pay = { args = 'cents:int', run = function(_, n) return n end } } }\n")
     local head = "local m = { name = 'm', version = 1, commands = {} } "
       .. "m.state = { rows = { row = 'name state:text(4..6)', unique = { 'name' } } }\n"
@@ -106,7 +109,7 @@ m.commands.vote = { args = 'id:int', run = function(ctx, id)
   ctx.db.jobs:patch(id, { votes = n + 1 }) end }
 ]]
 
-  it('searches for calls that succeed, and names commands that refuse them all', function()
+  it('searches for calls that succeed, and names commands that refuse them all #long', function()
     local mended = {}
     for _, one in ipairs(refusing) do
       local body, from, to, why = unpack(one)
@@ -184,7 +187,7 @@ m.commands.bid = { args = 'lot who', run = function(ctx, lot, who)
 end }
 ]]
 
-  it('names the refusal that stops the calls which get furthest', function()
+  it('names the refusal that stops the calls which get furthest #long', function()
     local closed, poor = "'it is over') end", "'save first') end"
     local function says(text)
       local status, said = check(write('m.lua', text .. 'return m\n'))
@@ -215,17 +218,21 @@ end }
     assert.same({ 0, '' }, { check(write('m.lua', (change(head, 'row.n + 1', 'row.n + 1 -- check: as it is')) .. 'end }\nreturn m\n')) })
   end)
 
-  it('lets every schedule run, and names those that fail each time', function()
-    local head = "local m = { name = 'm', version = 1, state = { rows = 'map', rates = 'map' }, commands = {}, timers = {} }\n"
-      .. "m.commands.add = { args = 'k', run = function(ctx, k) ctx.db.rows:put(k, { n = 1 }) end }\n"
-      .. "m.commands.rate = { args = 'n:int', run = function(ctx, n) ctx.db.rates:put('rate', n) end }\nm.timers.fine = { every = '%s', run = "
-      .. 'function(ctx)\n  for k, row in ctx.db.rows:pairs() do row.n = row.n %s ctx.db.rows:put(k, row) end\nend }\nreturn m\n'
-    for _, every in ipairs { '1d', '100ms', '366d', '0 5 1 * *' } do
+  local scheduled = "local m = { name = 'm', version = 1, state = { rows = 'map', rates = 'map' }, commands = {}, timers = {} }\n"
+    .. "m.commands.add = { args = 'k', run = function(ctx, k) ctx.db.rows:put(k, { n = 1 }) end }\n"
+    .. "m.commands.rate = { args = 'n:int', run = function(ctx, n) ctx.db.rates:put('rate', n) end }\nm.timers.fine = { every = '%s', run = "
+    .. 'function(ctx)\n  for k, row in ctx.db.rows:pairs() do row.n = row.n %s ctx.db.rows:put(k, row) end\nend }\nreturn m\n'
+
+  for _, every in ipairs { '1d', '100ms', '366d', '0 5 1 * *' } do
+    it('lets the schedule ' .. every .. ' run, and names it if it fails each time' .. (every == '1d' and '' or ' #long'), function()
       assert.same({ 1, "m.lua:5: the timer fine fails here each time that it is due: SCRIPT_ERROR: attempt to index field 'sum' "
-        .. '(a nil value); mend it\n' }, { check(write('m.lua', head:format(every, '+ row.sum.x'))) }, every)
-      assert.same({ 0, '' }, { check(write('m.lua', head:format(every, "+ (ctx.db.rates:get 'rate' or 1)"))) }, every)
-    end
-    local status, said = check(write('m.lua', head:format('1d', "+ ctx.db.rates:need 'rates'")))
+        .. '(a nil value); mend it\n' }, { check(write('m.lua', scheduled:format(every, '+ row.sum.x'))) }, every)
+      assert.same({ 0, '' }, { check(write('m.lua', scheduled:format(every, "+ (ctx.db.rates:get 'rate' or 1)"))) }, every)
+    end)
+  end
+
+  it('names a schedule that is refused each time #long', function()
+    local status, said = check(write('m.lua', scheduled:format('1d', "+ ctx.db.rates:need 'rates'")))
     assert.equal(1, status)
     assert.truthy(said:find 'm.lua:%d: the timer fine fails here each time that it is due: NOT_FOUND: rates has no row [^\n]*; mend it\n', said)
   end)

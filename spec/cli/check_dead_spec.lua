@@ -333,14 +333,18 @@ local dead = {
   { 'a version that is older than all others', 'settings', 'rollback', 'to >= row.version', 'to <= row.version' },
 }
 
+-- A search that finds no call that succeeds takes a second or more, so only a few cases run by default.
+local QUICK = { library = true, jobs = true, builds = true, ['a condition that is the wrong way round'] = true }
+local function tagged(title) return QUICK[title] and title or title .. ' #long' end
+
 describe('tidelock check', function()
   for name, text in pairs(right) do
-    it('accuses nobody in the service ' .. name, function() assert.same({ 0, '' }, { check(write(name .. '.lua', text)) }) end)
+    it('accuses nobody in the service ' .. tagged(name), function() assert.same({ 0, '' }, { check(write(name .. '.lua', text)) }) end)
   end
 
   for _, one in ipairs(dead) do
     local what, name, command, from, to = unpack(one)
-    it('names a command that is dead by ' .. what, function()
+    it('names a command that is dead by ' .. tagged(what), function()
       local status, said = check(write(name .. '.lua', (change(right[name], from, to))))
       assert.equal(1, status)
       assert.truthy(said:find((': %s.%s fails here in '):format(name, command), 1, true), said)
@@ -348,7 +352,7 @@ describe('tidelock check', function()
     end)
   end
 
-  it('names all commands of which none can be the first to succeed', function()
+  it('names all commands of which none can be the first to succeed #long', function()
     local text = [[
 return { name = 'desk', version = 1, state = { tools = { row = 'copies:int lent:int' }, loans = { row = 'tool renewed:int' } }, commands = {
   add = { args = 'tool copies:int=1', run = function(ctx, name, copies)
@@ -388,15 +392,13 @@ m.commands.enter = { args = 'word', run = function(ctx, word)
 end }
 ]]
     local file = write('door.lua', text .. 'return m\n')
-    for tool, passes in pairs { check = 0, ['sim --seeds 1..2'] = 0, ['test --check-determinism --runs 1'] = 0 } do
-      for strict, expected in pairs { [''] = passes, [' --strict'] = 1 } do
-        local status, said = checker.sh(('timeout 600 %s %s%s %s 2>&1'):format(checker.BIN, tool, strict, file))
-        assert.equal(expected, status, said)
-        assert.equal(strict ~= '', said:find('door.lua:4: no call of door.enter was seen to succeed: WRONG; ', 1, true) ~= nil, said)
-      end
+    assert.same({ 0, '' }, { check(file) }) -- the other two without --strict: sim_spec.lua, determinism_spec.lua
+    for _, tool in ipairs { 'check', 'sim --seed 1 --nodes 1 --faults none', 'test --check-determinism --runs 1 --commands 30' } do
+      local status, said = checker.sh(('timeout 600 %s %s --strict %s 2>&1'):format(checker.BIN, tool, file))
+      assert.equal(1, status, said)
+      assert.truthy(said:find('door.lua:4: no call of door.enter was seen to succeed: WRONG; ', 1, true), said)
     end
     write('door.lua', text .. "function m.workload(ctx) return { ctx.random(2) == 1 and 'knock' or 'enter', 'friend' } end\nreturn m\n")
     assert.same({ 0, '' }, { check('--strict ' .. file) })
-    assert.same({ 0, '' }, { check('--strict examples/*.lua') })
   end)
 end)

@@ -40,9 +40,9 @@ end }
 return m
 ]==]
 
-it('tidelock check accuses nobody in a race whose runners have an order', function()
-  for size = 3, 6 do
+for size = 3, 6 do
+  it(('tidelock check accuses nobody in a race whose %d runners have an order%s'):format(size, size > 3 and ' #long' or ''), function()
     local file = checker.write('race.lua', (RACE:gsub('4', tostring(size))))
-    assert.same({ 0, '' }, { checker.check(file) }, size)
-  end
-end)
+    assert.same({ 0, '' }, { checker.check(file) })
+  end)
+end

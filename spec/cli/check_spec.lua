@@ -22,8 +22,8 @@ describe('tidelock check', function()
   end
 
   it('clears the examples', function()
-    local status, said = check 'examples/*.lua examples/formats/*.lua spec/sim/services/*.lua'
-    assert.same({ 0, '' }, { status, said })
+    assert.same({ 0, '' }, { check '--strict examples/*.lua' })
+    assert.same({ 0, '' }, { check 'examples/formats/*.lua spec/sim/services/*.lua' })
   end)
 
   for _, one in ipairs(planted.right) do

@@ -177,11 +177,11 @@ planted.right = {
     local odd
     local function even(n) if n == 0 then return true end return odd(n - 1) end
     function odd(n) if n == 0 then return false end return even(n - 1) end
-    function m.commands.run(ctx, n)
+    function m.commands.run(ctx)
       local seen, found = 0, nil
       local function note(key) seen = seen + 1 found = found or { key = key } end
       for key in ctx.db.rows:pairs() do note(key) end
-      return { even(n), seen, found and found.key }
+      return { even(ctx.random(9)), seen, found and found.key }
     end]] },
   { 'commands that are made in a loop, and called as tables', [[
     for _, name in ipairs { 'one', 'two' } do
