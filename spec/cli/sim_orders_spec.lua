@@ -32,7 +32,8 @@ teardown(function() sh('rm -rf ' .. dir) end)
 
 describe('tidelock sim --exhaustive', function()
   for at, row in ipairs(order_bugs.rows) do
-    it('finds the mistake of ' .. row[1] .. ', and writes a script that fails until it is mended', function()
+    local tag = at % 5 > 1 and ' #long' or '' -- two of five run by default
+    it('finds the mistake of ' .. row[1] .. ', and writes a script that fails until it is mended' .. tag, function()
       local words = order_bugs.write(dir, row) .. ' ' .. (row[4] or '')
       local steps, script = says(words .. ' --exhaustive 4', 1):match 'None is shorter%.\n(.*)\ntidelock sim (%S+)\n'
       says(script, 1, steps)

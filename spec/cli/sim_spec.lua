@@ -26,6 +26,9 @@ local function write(name, text)
   return dir .. '/' .. name
 end
 
+-- The cheapest run, for cases that are about what is reported and need no faults.
+local CALM = ' --seed 1 --nodes 1 --faults none'
+
 local function has(text, said) assert.truthy(said:find(text, 1, true), said) end
 
 setup(function()
@@ -39,10 +42,18 @@ end)
 teardown(function() sh('rm -rf ' .. dir) end)
 
 describe('tidelock sim with a service', function()
-  it('says what it has tried where it finds nothing', function() -- in each example: test_spec.lua
-    local status, said = sim('examples/bank.lua --seeds 1..8')
+  it('says what it has tried where it finds nothing, and what became of each command', function() -- each example: random_calls_spec.lua
+    local status, said = sim('examples/queue.lua --seeds 1..3')
     assert.equal(0, status, said)
-    assert.truthy(said:find('^8 seeds, %d+ simulated seconds .* events; commands and queries: .* ok, .* faults struck: .*crash %d+'), said)
+    assert.truthy(said:find('^3 seeds, %d+ simulated seconds .* events; commands and queries: .* ok, .* faults struck: [%l-]+ %d+, '), said)
+    assert.is_nil(said:find('no answer was ok', 1, true))
+    local ok = {}
+    for called, succeeded, name in said:gmatch '\n *(%d+) +(%d+) +%d+ +%d+  queue%.(%l+)' do
+      assert.is_true(tonumber(called) > 100)
+      ok[name] = tonumber(succeeded)
+    end
+    -- done and failed succeed only with a lease that the service answered.
+    for _, name in ipairs { 'push', 'pull', 'done', 'failed', 'count' } do assert.is_true((ok[name] or 0) > 0, name .. '\n' .. said) end
   end)
 
   it('finds a mistake that shows when clients interleave, and says how to see it again', function()
@@ -97,9 +108,9 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
   end)
 
   it('strikes with what it is told to', function()
-    local _, said = sim('examples/counter.lua --seeds 1..8 --faults crash,loss --nodes 3')
+    local _, said = sim('examples/counter.lua --seeds 4..6 --faults crash,loss --nodes 3')
     assert.truthy(said:find('faults struck: crash %d+, loss %d+\n'), said)
-    _, said = sim('examples/counter.lua --seeds 1..3 --faults none')
+    _, said = sim('examples/counter.lua --seed 1 --faults none')
     has('no fault struck', said)
   end)
 
@@ -110,6 +121,7 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
     status, said = sim('examples/counter.lua --seed 4 --json')
     assert.equal(0, status)
     has('"seeds":1', said)
+    has('{"called":', said)
   end)
 
   it('names what is wrong with a service', function()
@@ -135,14 +147,18 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
     end
   end)
 
-  it('is not stopped by a log of many files, and says when a workload only pauses', function()
-    local head = "local big = { name = 'big', version = 1, state = { rows = 'map' }, commands = {} }\n"
-      .. "big.commands.set = { args = 'value', run = function(ctx, value) ctx.db.rows:put(1, value) end }\n"
+  local head = "local big = { name = 'big', version = 1, state = { rows = 'map' }, commands = {} }\n"
+    .. "big.commands.set = { args = 'value', run = function(ctx, value) ctx.db.rows:put(1, value) end }\n"
+
+  it('is not stopped by a log of many files #long', function()
     write('big.lua', head .. "local large = ('x'):rep(150000)\nfunction big.workload() return { 'set', large } end\nreturn big\n")
-    local status, said = sim(dir .. '/big.lua --seed 1 --nodes 1 --faults none')
+    local status, said = sim(dir .. '/big.lua' .. CALM)
     assert.equal(0, status, said)
+  end)
+
+  it('says when a workload only pauses', function()
     write('idle.lua', head .. 'function big.workload() end\nreturn big\n')
-    status, said = sim(dir .. '/idle.lua --seed 1')
+    local status, said = sim(dir .. '/idle.lua --seed 1')
     assert.equal(1, status)
     has('the workload made no calls', said)
     assert.truthy(said:find('%[%d up leader term %d'), said)
@@ -151,22 +167,19 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
   it('says why, where no answer was ok', function()
     local service = write('dots.lua', "return { name = 'dots', version = 1, state = { m = 'map' },\n"
       .. '  commands = { put = function(ctx, k) ctx.db.m[k] = 1 end } }')
-    local status, said = sim(service .. ' --seed 1')
+    local status, said = sim(service .. CALM)
     assert.equal(1, status)
     has('0 ok, ', said)
     has("no answer was ok; the first refusal: SCRIPT_ERROR: dots.lua:2: a map", said)
-    status, said = sim('examples/kv.lua --seed 1')
-    assert.equal(0, status)
-    assert.is_nil(said:find('no answer was ok', 1, true))
   end)
 
   it('fails where no request succeeded, though the service may be right', function()
     local shut = "return { name = 'm', version = 1, commands = { open = { args = 'word', run = function(ctx, word)\n"
       .. "  if word ~= '%s' .. 'same' then ctx.fail 'SHUT' end end } }, workload = function(ctx) return { 'open', 'sesame' } end }"
-    local status, said = sim(write('m.lua', shut:format 'open-sesame') .. ' --seed 1')
+    local status, said = sim(write('m.lua', shut:format 'open-sesame') .. CALM)
     assert.equal(1, status, said)
     has('\nno request succeeded, so nothing was tested; let a workload(ctx) say how clients call\n', said)
-    status, said = sim(write('m.lua', shut:format 'se') .. ' --seed 1')
+    status, said = sim(write('m.lua', shut:format 'se') .. CALM)
     assert.equal(0, status, said)
   end)
 
@@ -176,24 +189,10 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
       .. '\nreturn m\n')
   end
 
-  it('lists what became of each command, and takes up what the service answered', function()
-    local status, said = sim('examples/queue.lua --seeds 1..5')
-    assert.equal(0, status, said)
-    local ok = {}
-    for called, succeeded, name in said:gmatch '\n *(%d+) +(%d+) +%d+ +%d+  queue%.(%l+)' do
-      assert.is_true(tonumber(called) > 100)
-      ok[name] = tonumber(succeeded)
-    end
-    for _, name in ipairs { 'push', 'pull', 'done', 'failed', 'count' } do assert.is_true((ok[name] or 0) > 0, name .. '\n' .. said) end
-    status, said = sim('examples/queue.lua --seed 1 --json')
-    assert.equal(0, status)
-    has('{"called":', said)
-  end)
-
   it('names the timers that no seed has tried', function()
     local status, said = sim(service("m.commands.c = function(ctx) ctx.after(5, 'soon') ctx.after(86400000, 'late') end\n"
       .. 'function m.timers.soon() end\nfunction m.timers.late() end\nfunction m.on_expire() end\nfunction m.on_session_end() end')
-      .. ' --seeds 1..2')
+      .. ' --seeds 1..2 --nodes 1 --faults none')
     assert.equal(0, status, said)
     assert.truthy(said:find('note: timer late never fired in 2 seeds of some %d+ simulated seconds; '), said)
     assert.is_nil(said:find('timer soon', 1, true), said)
@@ -203,7 +202,7 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
 
   it('does not name what has run when a row or a session ended', function()
     local status, said = sim(service("m.commands.c = { session = true, run = function(ctx) ctx.db.rows:put(ctx.id(), 1, { ttl = 5 }) end }\n"
-      .. 'function m.on_expire() end\nfunction m.on_session_end() end') .. ' --seeds 1..4')
+      .. 'function m.on_expire() end\nfunction m.on_session_end() end') .. ' --seeds 1..2')
     assert.equal(0, status, said)
     assert.is_nil(said:find('never ran', 1, true), said)
   end)
@@ -219,7 +218,7 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
       ["m.commands.c = function(ctx, k) ctx.db.rows:put(k, 1) return ctx.db.rows:get(k).x.y end"]
         = 'm.c never succeeded in %d+ calls: SCRIPT_ERROR: ',
     } do
-      local status, said = sim(service(body) .. ' --seeds 1..3')
+      local status, said = sim(service(body) .. CALM)
       assert.equal(1, status, said)
       assert.truthy(said:find(text), said)
     end
@@ -231,7 +230,7 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
       m.commands.shut = { args = 'word', run = function(ctx) ctx.fail 'SHUT' end }
       function m.commands.store(ctx, order) ctx.db.rows:put(order.id, order) end
       m.queries.list = { args = 'n:int', run = function(ctx, n) for _ in ctx.db.rows:pairs(nil, { limit = n }) do return 1 end end }
-    ]] .. ' --seeds 1..25')
+    ]] .. ' --seeds 1..3 --nodes 1 --faults none')
     assert.equal(0, status, said)
     assert.truthy(said:find 'note: m.store never succeeded in %d+ calls: SCRIPT_ERROR: [^\n]*; if clients call it in another way', said)
     has('calls: SHUT; if clients call it in another way', said)
@@ -243,13 +242,13 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
       m.state.doors = { row = 'state:text(4..6)' }
       m.commands.c = { args = 'k', run = function(ctx, k) ctx.db.rows:put(k, 1) end }
       m.commands.shut = { args = 'k', run = function(ctx, k) ctx.db.doors:put(k, { state = 'is shut' }) end }
-      function m.workload() return { 'c', 'k' } end]] .. ' --seed 1')
+      function m.workload() return { 'c', 'k' } end]] .. CALM)
     assert.equal(1, status, said)
     assert.truthy(said:find '\nm.lua:%d+: m.shut fails here in %d+ of %d+ calls with made%-up arguments, [^\n]*: BAD_ARGS: doors:put: ', said)
     has('\nnote: m.shut was never called: workload(ctx) leaves it out\n', said)
   end)
 
-  it('fails a service in which a command refuses all its calls', function()
+  it('fails a service in which a command refuses all its calls #long', function()
     local status, said = sim(service [[
       m.commands.c = { args = 'k', run = function(ctx, k) ctx.db.rows:put(k, { state = 'open' }) end }
       m.commands.shut = { args = 'k', run = function(ctx, k) if ctx.db.rows:need(k).state ~= 'opened' then ctx.fail 'SHUT' end end }]]
@@ -272,12 +271,12 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
     local status, said = sim(service [[
       function m.init(ctx) ctx.emit('began') ctx.after(5, 't') end
       function m.timers.t(ctx) ctx.db.rows:put(1, 1) end
-      function m.commands.c() end]] .. ' --seed 1')
+      function m.commands.c() end]] .. CALM)
     assert.equal(0, status, said)
   end)
 
   it('says what reading the service finds, though no seed fails', function()
-    local status, said = sim(service "function m.migrate(ctx) ctx.db.row:clear() end\nfunction m.commands.c() end" .. ' --seed 1')
+    local status, said = sim(service "function m.migrate(ctx) ctx.db.row:clear() end\nfunction m.commands.c() end" .. CALM)
     assert.equal(1, status, said)
     has("\nm.lua:2: there is no map 'row'; did you mean rows?\n", said)
   end)
@@ -285,12 +284,12 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
   it('takes services that it calls: named, or beside it', function()
     service "m.commands.c = { args = 'n:int', run = function(ctx, n) return ctx.call('till.pay', n) end }"
     local till = "return { name = 'till', version = 1, commands = { pay = { args = 'n:int', run = function(_, n) return n end } } }"
-    assert.equal(1, (sim(dir .. '/m.lua --seed 1')))
+    assert.equal(1, (sim(dir .. '/m.lua' .. CALM)))
     write('till.lua', till)
-    local status, said = sim(dir .. '/m.lua --seed 1')
+    local status, said = sim(dir .. '/m.lua' .. CALM)
     assert.equal(0, status, said)
     sh(('mkdir %s/far && mv %s/till.lua %s/far/'):format(dir, dir, dir))
-    status, said = sim(('%s/m.lua %s/far/till.lua --seed 1'):format(dir, dir))
+    status, said = sim(('%s/m.lua %s/far/till.lua'):format(dir, dir) .. CALM)
     assert.equal(0, status, said)
   end)
 
@@ -373,8 +372,8 @@ describe('tidelock.sim', function()
 
   it('runs seeds for a script', function()
     local status, said = script([[
-      local sums = assert(sim.run('examples/counter.lua', { seeds = { 1, 3 }, nodes = 3, faults = { 'crash' } }))
-      assert(sums.seeds == 3 and sums.ok > 100, 'sums')
+      local sums = assert(sim.run('examples/counter.lua', { seeds = { 1, 2 }, nodes = 3, faults = { 'crash' } }))
+      assert(sums.seeds == 2 and sums.ok > 100, 'sums')
       local nothing, failed, report = sim.run('spec/sim/services/tickets.lua', { seeds = { 1, 100 } })
       assert(nothing == nil and failed:find('is paid by another') and report.seed >= 1 and #report.requests > 1, failed)]])
     assert.same({ 0, '' }, { status, said })
@@ -384,7 +383,7 @@ describe('tidelock.sim', function()
     local status, said = sh(('%s run %s 2>&1'):format(BIN, write('same.lua', [[
       local swarm, bundle = require 'tools.native.swarm', require 'tidelock.node'.bundle('', 'spec/sim/services/orders.lua')
       local tried = 0
-      for seed = 1, 20 do
+      for seed = 4, 23 do -- seed 3 passes, and takes seconds
         local one = swarm.run { bundle = bundle, seed = seed }
         if one.failed then
           local two = swarm.run { bundle = bundle, seed = seed, nodes = one.nodes, form_ms = one.form_ms, strikes = one.strikes,

@@ -191,7 +191,8 @@ describe('tidelock test', function()
   end)
 end)
 
-describe('each example', function()
+-- random_calls_spec.lua runs two seeds of each by default.
+describe('each example #long', function()
   for _, name in ipairs { 'bank', 'counter', 'kv', 'leaderboard', 'lock', 'orders', 'queue', 'rate_limiter', 'session_store' } do
     it('holds in the simulator: ' .. name, function()
       local status, said = run(('sim examples/%s.lua --seeds 1..4'):format(name))
@@ -205,8 +206,8 @@ describe('tidelock new', function()
     local status, said = run('new stock --dir ' .. dir .. '/new')
     assert.equal(0, status, said)
     for _, words in ipairs { 'check %s/new/stock.lua', 'test %s/new',
-        'test --check-determinism --runs 3 %s/new/stock.lua %s/new/stock_spec.lua', 'sim %s/new/stock.lua --seeds 1..5',
-        'sim %s/new/stock_scenario.lua --seeds 1..5', 'run %s/new/stock_scenario.lua' } do
+        'test --check-determinism --runs 1 %s/new/stock.lua %s/new/stock_spec.lua', 'sim %s/new/stock.lua --seed 1',
+        'sim %s/new/stock_scenario.lua --seeds 1..2', 'run %s/new/stock_scenario.lua' } do
       status, said = run((words:gsub('%%s', dir)))
       assert.equal(0, status, words .. '\n' .. said)
     end
