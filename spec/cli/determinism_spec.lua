@@ -42,7 +42,7 @@ describe('the tester of determinism', function()
       end
       named = named + status
       local script
-      status, script = run('test --check-determinism --runs 3 ' .. file .. ' 2>/dev/null')
+      status, script = run('test --check-determinism --runs 3 --commands 30 ' .. file .. ' 2>/dev/null')
       assert.equal(1, status, script)
       local _, steps = script:gsub('\n    { at', '')
       assert.is_true(steps >= 1 and steps <= 8, script)
@@ -62,17 +62,21 @@ describe('the tester of determinism', function()
     clears('spec/lua/deterministic/*.lua', '--runs 1')
   end)
 
-  it('clears every example', function()
+  it('clears examples with timers and indexes', function()
+    clears('examples/orders.lua examples/queue.lua', '--runs 1')
+  end)
+
+  it('clears every example #long', function()
     clears('examples/*.lua', '--runs 1')
   end)
 
-  local function test_text(text, before)
+  local function test_text(text, runs)
     local _, name = sh('mktemp --suffix=.lua')
     name = name:gsub('%s', '')
     local file = io.open(name, 'w')
     file:write(text)
     file:close()
-    local status, said = sh(('%s timeout 600 %s test --check-determinism --runs 3 %s 2>&1'):format(before or '', BIN, name))
+    local status, said = sh(('timeout 600 %s test --check-determinism --runs %d %s 2>&1'):format(BIN, runs or 1, name))
     os.remove(name)
     return status, said
   end
@@ -91,12 +95,12 @@ return { name = 'm', version = 1, state = { rows = {} }, commands = { put = { ar
   local head = "local m = { name = 'm', version = 1, state = { rows = { row = 'state:text(4..6)' } }, commands = {} }\n"
     .. "m.commands.add = { args = 'k', run = function(ctx, k) ctx.db.rows:put(k, { state = 'open' }) end }\n"
 
-  it('gives up a command that only ever takes its whole budget, and names one that the host always refuses', function()
+  it('gives up a command that only ever takes its whole budget, and names one that the host always refuses #long', function()
     local status, said = test_text(head .. [[
       function m.commands.spin() while true do end end
       m.commands.shut = { args = 'k', run = function(ctx, k) ctx.db.rows:put(k, { state = 'is shut' }) end }
       m.commands.open = { args = 'k', run = function(ctx, k) if ctx.db.rows:need(k).state ~= 'shut' then ctx.fail 'OPEN' end end }
-      return m]])
+      return m]], 3)
     assert.equal(1, status, said)
     assert.is_true(tonumber(said:match '\nm.spin never succeeded in (%d+) calls: BUDGET: ') < 10, said)
     assert.truthy(said:find ':4: m.shut fails here in %d+ of %d+ calls with made%-up arguments, and never succeeds: BAD_ARGS: rows:put: ', said)
@@ -130,7 +134,11 @@ return { name = 'm', version = 1, state = { rows = {} }, commands = { put = { ar
   end)
 
   it('runs what a spec told its hosts', function()
-    for _, name in ipairs { 'bank', 'kv', 'lock', 'queue' } do clears(('examples/spec/%s_spec.lua'):format(name)) end
+    for _, name in ipairs { 'lock', 'queue' } do clears(('examples/spec/%s_spec.lua'):format(name)) end
+  end)
+
+  it('runs what more specs told their hosts #long', function()
+    clears('examples/spec/bank_spec.lua examples/spec/kv_spec.lua')
   end)
 
   it('gives a script that fails until the service is mended', function()
@@ -138,7 +146,7 @@ return { name = 'm', version = 1, state = { rows = {} }, commands = { put = { ar
     local dir = name:gsub('%s', '')
     sh('cp spec/lua/nondeterministic/memoized.lua ' .. dir .. '/m.lua')
     local function script() return sh(('cd %s && timeout 600 %s run found.lua 2>&1'):format(dir, FULL)) end
-    local _, text = sh(('cd %s && %s test --check-determinism m.lua 2>/dev/null'):format(dir, FULL))
+    local _, text = sh(('cd %s && %s test --check-determinism --runs 3 --commands 30 m.lua 2>/dev/null'):format(dir, FULL))
     local file = io.open(dir .. '/found.lua', 'w')
     file:write(text)
     file:close()

@@ -90,7 +90,7 @@ describe('the tester of determinism', function()
         return #out
       end }
       return m]])
-    local status, said = sh(('%s test --check-determinism %s 2>&1'):format(BIN, service))
+    local status, said = sh(('%s test --check-determinism --runs 2 %s 2>&1'):format(BIN, service))
     assert.equal(0, status, said)
   end)
 
