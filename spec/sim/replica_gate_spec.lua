@@ -8,7 +8,7 @@ local service = [[
 return { name = 'many', version = 1, state = { rows = 'map' },
   commands = {
     add = function(ctx, k) return ctx.db.rows:add(k, 1) end,
-    eat = function(ctx, k) local t = {} for i = 1, 400000 do t[i] = { i } end return ctx.db.rows:add(k, 1) end,
+    eat = function(ctx, k) local t = {} for i = 1, 50000 do t[i] = { i } end return ctx.db.rows:add(k, 1) end,
     copy = function(ctx, a, b)
       ctx.db.rows:put('seen', ctx.db.rows:get(a) .. ' ' .. ctx.db.rows:get(b))
       ctx.db.rows:put('copied', a .. ' ' .. b)
@@ -21,9 +21,10 @@ return { name = 'many', version = 1, state = { rows = 'map' },
     count = function(ctx) local n = 0 for i = 1, 40000 do n = n + (ctx.db.rows:get('x') and 0 or 1) end return n end } }]]
 
 local bundles = W.bundles { many = service }
+local LESS, MORE = 2 * 1024 * 1024, 8 * 1024 * 1024 -- bytes for Lua: too few for eat, and enough
 
 local function formed(options)
-  options.bundles = bundles
+  options.bundles, options.lua_bytes_max = bundles, MORE
   local w = W.new(options)
   w:start_all()
   w:until_true('the service answers', function()
@@ -225,7 +226,7 @@ describe('a skip', function()
     local w = formed { seed = 1, snapshots = { keep = 1000 } }
     local old = w:leader()
     w:crash(old)
-    w.C.replica_world_memory(w.world, old, 16 * 1024 * 1024)
+    w.C.replica_world_memory(w.world, old, LESS)
     w:until_true('another leads', function() return w:leader() ~= old and w:leader() ~= W.NOBODY end)
     w:start(old)
     assert.is_true(w:call(w:leader(), 'many.eat', 'x').ok)
@@ -241,7 +242,7 @@ describe('a skip', function()
     assert.matches('is not parked, so it has applied this entry', skip.message, 1, true)
     w.C.replica_world_drift(w.world, third, 0)
     w:crash(old)
-    w.C.replica_world_memory(w.world, old, 64 * 1024 * 1024)
+    w.C.replica_world_memory(w.world, old, MORE)
     w:start_all()
     w:until_true('somebody leads', function() return w:leader() ~= W.NOBODY end)
     w:equal()
@@ -250,8 +251,6 @@ describe('a skip', function()
 end)
 
 describe('a skip at nodes with less memory than before', function()
-  local LESS, MORE = 16 * 1024 * 1024, 64 * 1024 * 1024
-
   local function restart(w, bytes, ...)
     for _, node in ipairs { ... } do
       w:crash(node)

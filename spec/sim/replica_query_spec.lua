@@ -26,7 +26,7 @@ local bundles = W.bundles { many = service }
 
 local function formed(options)
   options = options or {}
-  options.bundles = bundles
+  options.bundles, options.lua_bytes_max = bundles, 16 * 1024 * 1024 -- more than QUERY_SLICE_BYTES
   local w = W.new(options)
   w:start_all()
   w:until_true('the service answers', function()

@@ -36,6 +36,9 @@ end
 
 local packed
 
+-- Many specs park nodes with a command that takes all memory, which costs time in proportion to this limit.
+local LUA_BYTES = 8 * 1024 * 1024
+
 -- Nodes from `founders` on join later: they are not in the line.
 local function name_joiners(self, founders)
   for i = 0, self.nodes - 1 do
@@ -48,7 +51,7 @@ function W.new(options)
   packed = packed or W.bundles { counter = W.counter }
   local o = ffi.new('struct replica_world_options[1]')
   for k, v in pairs { seed = 1, nodes = 3, delay_ms_max = 3, write_ms_max = 2, apply_ms_max = 1, election_ms = 150,
-    heartbeat_ms = 30, lua_bytes_max = 64 * 1024 * 1024 } do o[0][k] = v end
+    heartbeat_ms = 30, lua_bytes_max = LUA_BYTES } do o[0][k] = v end
   for k, v in pairs(options) do
     if k == 'snapshots' then for name, value in pairs(v) do o[0].snapshots[name] = value end
     elseif k ~= 'bundles' and k ~= 'founders' then o[0][k] = v end
