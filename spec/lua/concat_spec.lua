@@ -54,6 +54,7 @@ describe('putting texts together', function()
     local count, size = seeds.some(11000), 0 -- 11,000 lines copy two and a half gigabytes
     for i = 1, count do size = size + #('line ' .. i .. ' of a report that somebody asked for\n') end
     assert.equal(size, (m:call('m.grow', count)))
-    assert.equal('BUDGET', select(2, m:call('m.grow', 100000)).code)
+    m:limit('budget', 300000) -- the next call takes 180,000 without its copying
+    assert.equal('BUDGET', select(2, m:call('m.grow', 15000)).code)
   end)
 end)

@@ -68,8 +68,10 @@ describe('os.date', function()
   end)
 
   it('charges for its work', function()
+    local small = machine.new { t = service }
+    small:limit('budget', 500000)
     for _, format in ipairs { '!', '!*t', '!%c', '!' .. ('%c'):rep(1000) } do
-      assert.equal('BUDGET', select(2, m:query('t.spend', format)).code)
+      assert.equal('BUDGET', select(2, small:query('t.spend', format)).code)
     end
   end)
 

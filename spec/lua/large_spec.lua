@@ -50,6 +50,8 @@ describe('a value that names the same again and again', function()
       local m = machine.new { lua_bytes_max = 64 * MIB, m = module(body .. 'function Q.len(ctx) return ctx.db.rows:len() end') }
       local before = peak()
       for _, make in ipairs { 'lines', 'tree' } do
+        -- A tree is walked until the budget is spent. One case shows that the whole budget is safe.
+        if make == 'tree' and door ~= 'answer' then m:limit('budget', 500000) end
         local value, err = m:call('m.' .. make)
         assert.is_nil(value)
         local said = err.code .. ' ' .. err.message

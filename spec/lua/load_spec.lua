@@ -5,7 +5,9 @@ local machine = require 'spec.support.machine'
 local membership = require 'spec.support.membership'
 local C = machine.C
 
-local WORK = [[local x = ('x'):rep(1048576) local a, b = x .. 2, x .. 1 for _ = 1, 1300 do if a < b then break end end ]]
+-- Each spends more than the budget. The first is charged by the length of a text that tonumber rejects at its first byte, so it takes no time.
+local WORK = [[local x = ('x'):rep(1048576) for _ = 1, 160 do tonumber(x) end ]]
+local COMPARISONS = [[local x = ('x'):rep(1048576) local a, b = x .. 2, x .. 1 for _ = 1, 1300 do if a < b then break end end ]]
 local SERVICE = "return { name = 'm', version = 1, commands = { one = function() return 1 end } }"
 local FORMAT = "return { name = 'f', version = 1, write = function() end, read = function() end }"
 local POLICY = "return { name = 'p', review = function() end }"
@@ -19,7 +21,8 @@ describe('a module that works for long while it is loaded', function()
 
   it('is refused by the check of its files, whatever it is', function()
     for kind, one in pairs(kinds) do
-      for work, good in pairs { [''] = true, [WORK] = false } do
+      for _, work in ipairs { '', WORK, kind == 'machine' and COMPARISONS or nil } do
+        local good = work == ''
         local why = core.buffer()
         local status = tonumber(C.bundle_check(core.slice(pack(kind, one[1], work .. one[2])), why))
         assert.equal(good, status == 0, kind .. ': ' .. core.buffer_text(why))
@@ -40,8 +43,7 @@ describe('a module that works for long while it is loaded', function()
   end)
 
   it('stays in force when newer rules come, and can be described', function()
-    local work = "local digits = ('7'):rep(1048576) for _ = 1, 160 do tonumber(digits) end "
-    local m, bundle = machine.new { runtime = 1 }, pack('machine', 'm', work .. SERVICE)
+    local m, bundle = machine.new { runtime = 1 }, pack('machine', 'm', WORK .. SERVICE)
     assert(m:entry(3, bundle))
     assert.is_true(m:entry(14, machine.pack(2)))
     assert.equal(1, m:call 'm.one')

@@ -145,9 +145,11 @@ end)
 
 describe('the libraries', function()
   it('charge by what they read', function()
+    local small = machine.new { t = service }
+    small:limit('budget', 500000)
     for _, one in ipairs { { 'hash', 'sha256' }, { 'hash', 'xxh3' }, { 'base64', 'encode' }, { 'base64', 'decode' } } do
       for _, size in ipairs { 0, 100, 1000000 } do
-        local _, err = m:query('t.spend', one[1], one[2], size)
+        local _, err = small:query('t.spend', one[1], one[2], size)
         assert.equal('BUDGET', err.code)
       end
     end
