@@ -51,6 +51,7 @@ describe('one seed', function()
       all[#all + 1] = said
     end
     assert.not_equal(all[1], all[2])
+    for i = 1, 2 do assert.truthy(all[i]:find('found on every node (all)', 1, true), all[i]) end -- a failover loses nothing
     local file = assert(io.open(BUILD .. '/script.outputs', 'w')) -- spec/support/suite.sh compares it between builds
     file:write(table.concat(all))
     file:close()
@@ -67,12 +68,6 @@ describe('one seed', function()
 end)
 
 describe('the demos', function()
-  it('lose nothing in a failover', function()
-    local status, said = tidelock('run --mode sim --seed 11 examples/demos/failover.lua 300')
-    assert.equal(0, status, said)
-    assert.truthy(said:find('found on every node (all)', 1, true), said)
-  end)
-
   it('grow and shrink by a policy, and lose nothing', function()
     local status, said = tidelock('sim examples/demos/grow.lua --seeds 1..' .. some(3))
     assert.equal(0, status, said)
