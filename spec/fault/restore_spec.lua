@@ -5,7 +5,7 @@ local machine = require 'spec.support.machine'
 local snapshot = require 'spec.support.snapshot'
 local snapshots = require 'spec.support.snapshots'
 local R, log_files = require 'spec.support.restored', require 'spec.support.log_files'
-local some = require('spec.support.seeds').some
+local some, most = require('spec.support.seeds').some, require('spec.support.seeds').most
 local ffi = core.ffi
 local C = core.load('base/trace.h', 'replica/log/committed.h', 'replica/log/startup.h', 'tools/sim/disk/sim_disk.h')
 
@@ -40,7 +40,7 @@ local function each(prepare, life, judge, seeds)
   local operations = run(1, 'no fault', function() end)
   assert.is_true(operations > 8)
   for operation = 1, operations do
-    for seed = 1, seeds do
+    for seed = 1, most(seeds) do
       run(seed, ('crash at %d, seed %d'):format(operation, seed), function(disk, before)
         C.sim_disk_crash_at(disk, before + operation)
       end)

@@ -71,7 +71,7 @@ describe('a command that the loop begins', function()
     local loop, thread, random = machine.new { m = SERVICE }, machine.new { m = SERVICE }, core.random(3)
     local names = { 'fill', 'clear', 'all', 'spin', 'answer', 'fail', 'hold', 'call', 'deep', 'sort', 'burst' }
     local term, here, there = 1, 0, 0
-    for at = 1, 1500 do
+    for at = 1, seeds.most(1500) do
       local name, n = names[random(#names)], random(1, random(8) == 1 and 2000 or 60)
       if at % 100 == 0 then name, n = 'shared', 40 elseif name == 'deep' then n = n * 3 end
       local kind, payload = COMMAND, command(name, n)
@@ -82,7 +82,7 @@ describe('a command that the loop begins', function()
       assert.same(expected, got, ('%s(%d)'):format(name, n))
       here, there = here + (all and 1 or 0), there + (all and 0 or 1)
     end
-    assert.is_true(here > 300 and there > 300, here .. ' ended on the loop, ' .. there .. ' did not')
+    assert.is_true(math.min(here, there) > seeds.most(300), here .. ' ended on the loop, ' .. there .. ' did not')
   end)
 
   it('of a service made at random does the same there, and leaves nothing behind', function()

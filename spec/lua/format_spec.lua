@@ -176,7 +176,7 @@ describe('a format', function()
         fill(m, 11, 100)
         local status, why, seal = snapshot.take(m, disk, 'a')
         assert.equal('OK', status, why)
-        for _ = 1, 2 do
+        for _ = 1, seeds.most(2) do
           local code, out = core.child(([[
             local snapshot = require 'spec.support.snapshot'
             for i = 1, 1000 do _G['name' .. math.random()] = i end

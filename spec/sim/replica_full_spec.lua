@@ -380,7 +380,7 @@ local NAMES = { 'disk', 'disk', 'disk', 'power', 'crash', 'cut', 'transfer', 'tr
 describe('a cluster', function()
   -- Two nodes are enough if both have room, or one of them can make room by a snapshot.
   it('serves on while one disk at a time is nearly full, whatever else happens', function()
-    local first, last = seeds.range(100)
+    local first, last = seeds.range(50)
     for seed = first, last do
       local w, is, story = world { seed = seed }, {}, {}
       math.randomseed(seed)

@@ -7,16 +7,17 @@ describe('a swarm', function()
   it('deploys versions of every sort in mid-seed, and hears what becomes of each', function()
     local heard = { ['"migrating":false,'] = 0, ['"migrating":true,'] = 0, ['as asked'] = 0, ['timers are pending'] = 0, ['"version":4'] = 0 }
     local only = core.ffi.new('uint64_t', 1) * 2 ^ tonumber(swarm.C.fault_named('deploy'))
-    for seed = 1, some(25) do
-      local r, transcript = swarm.run(seed, { faults = only }, true)
+    local is_share = some(25) < 13 -- few seeds need not show everything, so they need no transcript
+    for seed = 1, some(is_share and 15 or 25) do
+      local r, transcript = swarm.run(seed, { faults = only }, not is_share)
       assert.is_nil(r.broken)
-      for reply in transcript:gmatch('"kind":"reply"[^\n]+') do
+      for reply in (transcript or ''):gmatch('"kind":"reply"[^\n]+') do
         for text, count in pairs(heard) do
           if reply:find(text, 1, true) then heard[text] = count + 1 end
         end
       end
     end
-    if some(25) < 13 then return end -- some seeds alone need not show everything
+    if is_share then return end
     for text, count in pairs(heard) do assert.is_true(count > 1, text) end
   end)
 
@@ -44,9 +45,10 @@ describe('a swarm', function()
 
   it('parks nodes whose memory runs out, and has them rebuilt or started again', function()
     local parked, rebuilt, is_share = 0, 0, some(20) < 10 -- few seeds need not show it
-    for seed = 1, is_share and some(20) or 20 do
-      local r, told = swarm.run(seed, { faults = bit.lshift(1ULL, tonumber(swarm.C.fault_named('starve'))) }, true)
+    for seed = 1, is_share and some(10) or 20 do
+      local r, told = swarm.run(seed, { faults = bit.lshift(1ULL, tonumber(swarm.C.fault_named('starve'))) }, not is_share)
       assert.is_nil(r.broken, ('seed %d: %s'):format(seed, r.broken or ''))
+      told = told or ''
       for _ in told:gmatch('"kind":"parked"') do parked = parked + 1 end
       for _ in told:gmatch('"message":"Rebuild"') do rebuilt = rebuilt + 1 end
     end

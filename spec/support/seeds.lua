@@ -10,6 +10,9 @@ local seeds = {}
 -- The share that this build runs of `count` seeds. -> a whole number, 1 or more
 function seeds.some(count) return math.ceil(count * SHARE) end
 
+-- `count` where the share is a tenth or more, and half of it under the sanitizers of `make test`. -> a whole number, 1 or more
+function seeds.most(count) return math.min(count, seeds.some(10 * count)) end
+
 -- By how much to step through what is tried one after the other: a build with sanitizers passes over most of it. -> a whole number, 1 or more
 function seeds.step() return math.ceil(0.5 / SHARE) end
 

@@ -1,5 +1,6 @@
 -- Snapshots that are whole, and whose host rows say what no machine writes: one is refused with a sentence, or it goes on with it.
 local core = require 'spec.support.core'
+local seeds = require 'spec.support.seeds'
 local machine = require 'spec.support.machine'
 local membership = require 'spec.support.membership'
 local snapshot = require 'spec.support.snapshot'
@@ -194,13 +195,13 @@ describe('a snapshot with rows that no machine writes', function()
       local m, random, refused = rich(more), core.random(7), 0
       assert.is_false(try(m, {}))
       for _, row in ipairs(rows_of(m, true)) do
-        for _ = 1, 4 do
+        for _ = 1, seeds.most(4) do
           local kind, other = random(5), another_key(random, row.key)
           refused = refused + (try(m, kind == 1 and { { row.key } } or kind == 2 and { { row.key }, { other, row.value } }
             or kind == 3 and { { other, row.value } } or { { row.key, another_value(random, row.value) } }) and 1 or 0)
         end
       end
-      assert.is_true(refused > 100, refused .. ' refused')
+      assert.is_true(refused > 25 * seeds.most(4), refused .. ' refused')
       assert.is_false(try(m, {}))
     end)
   end

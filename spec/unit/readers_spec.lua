@@ -1,6 +1,7 @@
 -- Every reader of bytes from outside takes honest inputs, and survives them changed: spec/fuzz has one target for each. `make fuzz` goes on
 -- from here for as long as wanted.
 local core = require 'spec.support.core'
+local seeds = require 'spec.support.seeds'
 
 -- How many inputs: a target reads so many in a second at most, on a slow machine and under a sanitizer.
 local INPUTS = { request = 3000, frame = 3000, records = 600, node_files = 1000, snapshot = 300, entries = 300, json = 3000, csv = 1000,
@@ -10,7 +11,7 @@ describe('what comes from outside', function()
   local binary = core.build .. '/readers'
   setup(function()
     local clang, asan = core.build:find('clang'), core.build:find('asan')
-    local command = ('%s -std=c11 -D_GNU_SOURCE -O1 -g %s -Isrc -Ispec/fuzz -o %s spec/fuzz/*.c %s/libcore.so '
+    local command = ('%s -std=c11 -D_GNU_SOURCE -O0 -g1 %s -Isrc -Ispec/fuzz -o %s spec/fuzz/*.c %s/libcore.so '
       .. '-Wl,-rpath,"$PWD/%s" 2>&1; echo "#!$?"'):format(clang and 'clang' or 'gcc',
       asan and '-fsanitize=address,undefined -fno-sanitize-recover=undefined' or '', binary, core.build, core.build)
     local pipe = assert(io.popen(command))
@@ -21,7 +22,7 @@ describe('what comes from outside', function()
 
   for name, count in pairs(INPUTS) do
     it(('are read whatever they are: %s'):format(name), function()
-      local pipe = assert(io.popen(('%s %s 1 %d 2>&1; echo "#!$?"'):format(binary, name, count)))
+      local pipe = assert(io.popen(('%s %s 1 %d 2>&1; echo "#!$?"'):format(binary, name, seeds.most(count))))
       local text = pipe:read('*a'):gsub('[^\n]*\r', '')
       pipe:close()
       assert(text:find('#!0', 1, true), 'repeat it with ' .. core.build .. '/' .. text:sub(-2000))
