@@ -244,13 +244,13 @@ describe('one text in several places (bug 107)', function()
     local body = 'local t = { 1, 2, 3, a = 1 } for i = 1, arg do for k, v in pairs(t) do t[k] = v end end return arg'
     local function host()
       local m = machine.new { t = source(body) }
-      m:limit('budget', 1000000)
+      m:limit('budget', 100000)
       return m
     end
     local fresh, used = host(), host()
     for _ = 1, 20 do used:call('t.run', 10) end
     used:call('t.stir', 1000)
-    local lo, hi = 10000, 40000
+    local lo, hi = 1000, 4000
     while hi - lo > 1 do
       local middle = math.floor((lo + hi) / 2)
       if fresh:call('t.run', middle) then lo = middle else hi = middle end

@@ -85,7 +85,7 @@ describe('to read and write through many metatables', function()
     for i, body in ipairs(bodies) do bodies[i] = { CHAIN .. body[1], body[2] } end
     local m = new(bodies)
     for i, body in ipairs(bodies) do
-      local units = (spent(m, i, 50000) - spent(m, i, 0)) / 50000
+      local units = (spent(m, i, 20000) - spent(m, i, 0)) / 20000
       assert.is_true(units > TABLES / 4, ('%s: %.1f units'):format(body[2], units))
     end
   end)

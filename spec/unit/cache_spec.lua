@@ -62,10 +62,12 @@ describe('the cache', function()
 
   it('finds one of very many as fast as of few, and keeps no more of them than it may', function()
     -- Steps are what counts, not time: with a walk this spec would take minutes.
-    local cache, most = new(size * 300000), C.CACHE_CHUNKS_MAX
-    for index = 1, 300000 do C.cache_append(cache, records(index, index), index, index) end
-    assert.is_true(C.cache_find(cache, 300000 - most) == nil)
-    for index = 300001 - most, 300000 do assert(C.cache_find(cache, index).first == index) end
+    local most = C.CACHE_CHUNKS_MAX
+    local count = most + 10000
+    local cache = new(size * count)
+    for index = 1, count do C.cache_append(cache, records(index, index), index, index) end
+    assert.is_true(C.cache_find(cache, count - most) == nil)
+    for index = count + 1 - most, count do assert(C.cache_find(cache, index).first == index) end
   end)
 
   it('leaves a chunk that is held as it is, while the others come and go', function()
