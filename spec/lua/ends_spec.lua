@@ -1,5 +1,6 @@
 -- How a command ends that takes all there is of something: the same on every node, whatever ran there before.
 local machine = require 'spec.support.machine'
+local seeds = require 'spec.support.seeds'
 
 local MIB = 1024 * 1024
 
@@ -92,7 +93,7 @@ describe('memory', function()
       return tonumber(m:status().spent - before)
     end
     local call, query = cost(fresh, fresh.call, 'm.build'), cost(new(), fresh.query, 'm.count')
-    for _ = 1, 6 do
+    for _ = 1, seeds.most(6) do
       local m = new()
       for _ = 1, math.random(4) do assert.truthy(m:call('m.build', math.random(most))) end
       assert.equal(call, cost(m, m.call, 'm.build'))

@@ -1,6 +1,7 @@
 -- Comparisons and constructors stand behind their function's end from runtime 2 on (script/language/heavy.h): they give what they gave,
 -- and are charged.
 local machine = require 'spec.support.machine'
+local seeds = require 'spec.support.seeds'
 
 local operands = { '1', '-0.5', '1e300', "'a'", "'b'", 'text', 'number', 'list.one', 'list.name', 'nothing', 'up', '#text', 'number + 1',
   'list', 'true', '(text or 1)', '(nothing and 1 or 2)', 'other()', 'text:upper()', 'object', 'list[number]' }
@@ -42,7 +43,7 @@ describe('a comparison', function()
   it('gives what LuaJIT gives, with its errors, wherever it stands', function()
     math.randomseed(5)
     local list = {}
-    for i = 1, 600 do list[i] = body(math.random(0, 3)) end
+    for i = 1, seeds.most(600) do list[i] = body(math.random(0, 3)) end
     local source = module(list)
     local old, new = machine.new { runtime = 1, m = source }, machine.new { runtime = 2, m = source }
     local errors = 0
@@ -51,7 +52,7 @@ describe('a comparison', function()
       assert.same(wanted, got, text)
       errors = errors + (type(got) == 'string' and 1 or 0)
     end
-    assert.is_true(errors > 100 and errors < 500, errors)
+    assert.is_true(errors > #list / 6 and errors < #list * 5 / 6, errors)
   end)
 
   it('of long texts costs what it takes, however a service came by them', function()

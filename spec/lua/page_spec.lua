@@ -356,7 +356,7 @@ describe('a filter that finds little', function()
       if roll == 4 then return ('not (%s)'):format(draw(depth + 1)) end
       return ('(%s) %s (%s)'):format(draw(depth + 1), random(3) > 1 and 'and' or 'or', draw(depth + 1))
     end
-    for i = 1, 150 do
+    for i = 1, seeds.most(150) do
       texts[i] = draw(0)
       body[i] = ([[function m.commands.q%d(ctx)
         for _ in ctx.db.items:pairs(nil, { where = function(_, row) return (%s) and row.last end }) do end
@@ -378,7 +378,7 @@ describe('a filter that finds little', function()
         end
       end
     end
-    assert.is_true(advised > 30, advised)
+    assert.is_true(advised > seeds.most(30), advised)
   end)
 
   it('names none that would be refused', function()

@@ -3,6 +3,7 @@
 package.path = './lua/?.lua;' .. package.path
 local policy = require 'tidelock.policy'
 local membership = require 'spec.support.membership'
+local seeds = require 'spec.support.seeds'
 
 -- A view. Members: text like '1V 2v 3v! 4l', V leads, ! is silent for a minute, ? is parked, ~ has not caught up; @a is a zone.
 -- more: by id, other facts; and what else the view has.
@@ -249,8 +250,8 @@ end
 
 describe('in a model of clusters that fail and mend', function()
   it('the autopilot and zones never leave less than a majority, nor an even number, and come to their target (bug 111)', function()
-    local reached, idle = 0, 0
-    for seed = 1, 300 do
+    local reached, idle, count = 0, 0, seeds.most(300)
+    for seed = 1, count do
       local p = seed % 2 == 0 and policy.autopilot { target = 3 } or policy.zones { target = 3, leader = 'b' }
       local broken, v, quiet = run(p, seed, 400)
       assert.is_nil(broken, 'seed ' .. seed .. ': ' .. tostring(broken))
@@ -258,8 +259,8 @@ describe('in a model of clusters that fail and mend', function()
       if voters == 3 then reached = reached + 1 end
       idle = idle + quiet
     end
-    assert.is_true(reached > 290, reached)
-    assert.is_true(idle > 300 * 50, idle) -- most of the time there is nothing to wait for
+    assert.is_true(reached > count * 29 / 30, reached)
+    assert.is_true(idle > count * 50, idle) -- most of the time there is nothing to wait for
   end)
 
   it('would find it if they did', function()

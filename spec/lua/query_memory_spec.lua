@@ -42,7 +42,7 @@ describe('the first look of a query', function()
     assert.is_true(later > 0)
   end)
 
-  it('leaves the service its ctx, wherever its memory ends', function()
+  it('leaves the service its ctx, wherever its memory ends #long', function()
     -- The first query of a new state, with so many empty lists -> whether the memory was enough
     local function first(lists, key_bytes)
       local m = machine.new { plain = PLAIN }

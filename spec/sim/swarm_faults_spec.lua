@@ -56,7 +56,7 @@ describe('a swarm', function()
   end)
 
   -- In this seed of five nodes one stands still, and the leader that is told to end writes a snapshot first.
-  it('ends no second leader beside an ill node while the first has yet to come back', function()
+  it('ends no second leader beside an ill node while the first has yet to come back #long', function()
     local r, told = swarm.run(4528, nil, true)
     local limping, ends, stops = false, {}, 0
     for line in told:gmatch('[^\n]+') do

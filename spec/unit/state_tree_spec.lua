@@ -1,5 +1,6 @@
 -- The tree against a plain Lua model: random histories of put, delete, range, undo, savepoint and view.
 local core = require 'spec.support.core'
+local seeds = require 'spec.support.seeds'
 local ffi = core.ffi
 local C = core.load('base/checksum.h', 'state/key.h', 'state/tree.h', 'state/view.h')
 
@@ -484,7 +485,7 @@ describe('a key', function()
 
   it('sorts as its values do', function()
     local random = core.random(7)
-    for _ = 1, 20000 do
+    for _ = 1, seeds.most(20000) do
       local a, b = {}, {}
       for i = 1, random(3) do a[i] = elements[random(#elements)] end
       for i = 1, random(3) do b[i] = elements[random(#elements)] end
