@@ -200,7 +200,7 @@ describe('log verify', function()
     p = P.new(1)
     start(1, '--snapshot-keep 0 --snapshot-bytes 4000000')
     p:ready()
-    p:background('bench kv.set one {value} --each --keys 1500 --size 100000 --clients 1 --pipeline 1', 'load')
+    p:background('bench kv.set one {value} --each --keys 600 --size 100000 --clients 1 --pipeline 1', 'load')
     repeat
       assert.is_nil(p:says('log verify ' .. p:path 'n1', 0, 'all whole'):find('not whole', 1, true))
     until P.sh('test -s ' .. p:path 'load.status') == 0

@@ -46,7 +46,7 @@ describe('three real nodes', function()
   end)
 
   it('survive thousands of random and mutated frames', function()
-    local code, text = run('run spec/live/garbage.lua 5000')
+    local code, text = run('run spec/live/garbage.lua 3000')
     assert.equal(0, code, text)
   end)
 

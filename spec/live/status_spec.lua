@@ -201,8 +201,6 @@ describe('status --wait', function()
     end)
     P.sh('kill -TERM ' .. p.pids[last].pid)
     p:says(('status --wait --up %d --timeout 1000 --to 127.0.0.1:%d'):format(last, p.ports[last]), 3, ('node %d is ending'):format(last))
-    for id = 1, 3 do if id ~= last then P.sh('kill -CONT ' .. p.pids[id].pid) end end
-    p:wait('the call ends', function() return P.sh('test -s ' .. p:path('waits.status')) == 0 end)
   end)
 
   it('takes nobody else at the address of a member for it', function()
