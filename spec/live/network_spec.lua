@@ -27,5 +27,5 @@ describe('every command of the shell serves, at the default addresses, while the
   it('is frozen #long', function() try('frozen', 'ill_node') end)
   it('is dead', function() try('dead', 'ill_node') end)
   it('has a full disk #long', function() try('full', 'ill_node') end)
-  it('has a full disk, and leads', function() try('full_leader', 'ill_node') end)
+  it('has a full disk, and leads #long', function() try('full_leader', 'ill_node') end)
 end)
