@@ -78,7 +78,7 @@ OPT_release := -O2 -g1 -DLOG_LEVEL_MAX=3 $(shell $(CC) $(GCC_TUNING) -Werror -E 
 OPT_debug   := -O0 -g -DDEBUG_INVARIANTS -DTREE_NODE_BYTES=512
 OPT_asan    := -O1 -g1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize=null,object-size -fno-sanitize-recover=undefined \
                -DDEBUG_INVARIANTS -DTREE_NODE_BYTES=512
-OPT_checked := -O2 -g1 -DLOG_LEVEL_MAX=3 -DDEBUG_INVARIANTS -DTREE_NODE_BYTES=512
+OPT_checked := $(OPT_release) -DDEBUG_INVARIANTS -DTREE_NODE_BYTES=512
 # Few scripts run under TSan: optimizing would take longer than they do.
 OPT_tsan    := -O0 -g1 -fsanitize=thread
 OPT_cov     := -O0 -g --coverage
@@ -106,8 +106,10 @@ LIBS = $(LUAJIT_LIBS) $(EV_LIBS) $(AIO_LIBS) $(ZSTD_LIBS) $(CRYPTO_LIBS) $(LLHTT
 SRC      := $(sort $(shell find src -name '*.c'))
 CORE_SRC := $(filter-out src/tools/bench/load% src/net/% src/node/% src/cli/%,$(SRC)) src/net/client/ordered.c src/net/socket/output.c
 FOREIGN  := $(LLHTTP_SRC:%.c=$(BUILD)/llhttp/%.o)
-OBJ      := $(SRC:src/%.c=$(BUILD)/%.o) $(BUILD)/embed.o $(FOREIGN)
-CORE_OBJ := $(CORE_SRC:src/%.c=$(BUILD)/%.o) $(BUILD)/embed.o $(FOREIGN)
+# FROM_RELEASE: sources whose objects this build takes from a finished build/release. `make test` uses it to compile less.
+objects   = $(patsubst src/%.c,$(BUILD)/%.o,$(filter-out $(FROM_RELEASE),$(1))) $(patsubst src/%.c,build/release/%.o,$(filter $(FROM_RELEASE),$(1)))
+OBJ      := $(call objects,$(SRC)) $(BUILD)/embed.o $(FOREIGN)
+CORE_OBJ := $(call objects,$(CORE_SRC)) $(BUILD)/embed.o $(FOREIGN)
 # Workloads of the simulator that only specs run.
 SPEC_OBJ := $(patsubst %.c,$(BUILD)/%.o,$(wildcard spec/support/sim/*.c))
 EXAMPLES := $(wildcard examples/*.lua examples/spec/*.lua)
@@ -309,7 +311,7 @@ spec: test-deps core $(if $(findstring live,$(SPEC))$(findstring cli,$(SPEC))$(f
 # The releases 0.1.0 and 0.2.0, built from this repository's history: specs run them beside this build.
 RELEASED := 02f887f 21ac385f
 # They were written for Debian 12. These flags let them build with the packages and the compiler of this machine.
-RELEASED_FLAGS = CFLAGS='-O0 -g0 -Wno-implicit-function-declaration' WERROR= BUILD_NEEDS= LAB=no \
+RELEASED_FLAGS = CFLAGS='-O0 -g0 -pipe -fno-asynchronous-unwind-tables -Wno-implicit-function-declaration' WARN= WERROR= BUILD_NEEDS= LAB=no \
                  LLHTTP_SRC='$(LLHTTP_SRC)' EV_LIBS='$(EV_LIBS) $(LLHTTP_LIBS)'
 
 build/released/%/tidelock: | deps
@@ -381,7 +383,7 @@ $(BUILD)/readers: $(wildcard spec/fuzz/*.c spec/fuzz/*.h) $(OBJ)
 # In plain Lua it takes twice as long.
 LUACHECK = luajit -joff $$(command -v luacheck)
 
-TIDY_CHECKS := -*,bugprone-*,performance-*,portability-*,-performance-no-int-to-ptr,-bugprone-easily-swappable-parameters,-bugprone-reserved-identifier,$\
+TIDY_CHECKS := -*,clang-diagnostic-*,bugprone-*,performance-*,portability-*,-performance-no-int-to-ptr,-bugprone-easily-swappable-parameters,-bugprone-reserved-identifier,$\
   -bugprone-narrowing-conversions,-bugprone-branch-clone,-bugprone-assignment-in-if-condition,-bugprone-not-null-terminated-result,$\
   -bugprone-implicit-widening-of-multiplication-result,-bugprone-sizeof-expression,-bugprone-misplaced-widening-cast,$\
   -bugprone-multi-level-implicit-pointer-conversion,-bugprone-inc-dec-in-conditions,-bugprone-casting-through-void
@@ -396,7 +398,7 @@ tidy-lua: test-deps
 tidy-c: test-deps
 	@printf '%s\n' $(SRC) | GLIBC_TUNABLES=glibc.malloc.hugetlb=1 xargs -P 2 -n 50 sh -c 'clang-tidy --quiet --checks=$(TIDY_CHECKS) \
 	  --warnings-as-errors=* "$$@" -- $(filter-out -Werror $(GCC_TUNING) -DTIDELOCK_VERSION=%,$(CFLAGS_ALL)) \
-	  -DTIDELOCK_VERSION=\"\" 2>/dev/null' sh
+	  -Wno-enum-float-conversion -DTIDELOCK_VERSION=\"\" 2>/dev/null' sh
 
 shadow-changes: all ## 100 planted changes of behaviour: `deploy --shadow` must report each, and nothing else
 	@$(BUILD)/tidelock run spec/live/shadow/run.lua

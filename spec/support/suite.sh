@@ -27,8 +27,11 @@ asan:sim/replica_gate asan:sim/replica_room release:cli/random_calls asan:lua/lo
 release:cli/saved_files asan:lua/large release:live/http_late release:live/live release:live/status release:live/network
 tsan:live/snapshots.lua release:live/redis release:live/limits release:live/manual release:live/members tsan:examples/demos/failover.lua
 release:live/restore release:live/tls release:live/machines'
-COMPILER_SPECS='spec/unit/*_spec.lua spec/scenario/*_spec.lua spec/lua/behaviour_spec.lua spec/lua/library_spec.lua spec/lua/pattern_spec.lua
-spec/sim/swarm_spec.lua spec/sim/service_spec.lua spec/sim/cluster_script_spec.lua'
+# The random simulations of whole clusters. They reach most of the replica's code, so they also run under ASan.
+SWARM_SPECS=(spec/sim/{swarm,swarm_faults,swarm_members,deploys,service,streams}_spec.lua)
+# With FULL=1, clang compiles the checked build, and the release build runs these too, so that two compilers must agree.
+COMPILER_SPECS=(spec/{unit,scenario}/*_spec.lua spec/lua/{behaviour,library,pattern}_spec.lua spec/sim/{swarm,service,cluster_script}_spec.lua)
+checked=build/checked${full:+-clang}
 
 say() { printf -- '-- %d:%02d %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$*"; }
 pass() { passed=$((passed + 1)); }
@@ -45,20 +48,22 @@ add() { # add QUEUE JOB...
 
 # Adds the jobs that a build makes possible.
 add_jobs_of() { # add_jobs_of RUN
-  local specs=(spec/{unit,paper,scenario,lua,fault,sim}/*_spec.lua) live=(spec/live/*_spec.lua)
+  local specs=(spec/{unit,paper,scenario,lua,fault}/*_spec.lua) sim=(spec/sim/*_spec.lua) live=(spec/live/*_spec.lua)
   case $1 in
     release)
-      specs=(spec/tidy_spec.lua spec/replica_owners_spec.lua spec/new_code_spec.lua spec/mutants/rows_spec.lua spec/cli/*_spec.lua $COMPILER_SPECS)
+      specs=(spec/tidy_spec.lua spec/replica_owners_spec.lua spec/new_code_spec.lua spec/mutants/rows_spec.lua spec/cli/*_spec.lua)
+      [ -z "$full" ] || specs+=("${COMPILER_SPECS[@]}")
       add computes "${specs[@]/#/release:}"
       add waits "${live[@]/#/release:}" ;;
     asan)
-      add computes "${specs[@]/#/asan:}"
+      [ -n "$full" ] || sim=("${SWARM_SPECS[@]}")
+      add computes "${specs[@]/#/asan:}" "${sim[@]/#/asan:}"
       # Only test builds can let memory rot; real nodes find it, name it, park, and come back.
       add waits 'asan:spec/live/divergence.lua' ;;
     checked)
-      # The asan build checks the same invariants. Repeat a file only if it gets more seeds here, or if a compiler can change its results.
-      [ -n "$full" ] || mapfile -t specs < <({ grep -l spec.support.seeds "${specs[@]}"; ls $COMPILER_SPECS; } | sort -u)
-      add computes "${specs[@]/#/checked:}" ;;
+      # The asan build checks the same invariants. Repeat a file only if it gets more seeds here.
+      [ -n "$full" ] || mapfile -t specs < <(grep -l spec.support.seeds "${specs[@]}")
+      add computes "${specs[@]/#/checked:}" "${sim[@]/#/checked:}" ;;
     tsan)
       add computes tsan:spec/tsan/ring.c tsan:spec/tsan/worker.c tsan:spec/tsan/relief.c tsan:spec/tsan/snapshot.c
       add waits 'tsan:examples/demos/failover.lua 1000' 'tsan:spec/live/kill_loop.lua 2' 'tsan:spec/live/storm.lua 6' \
@@ -80,6 +85,17 @@ sort_jobs() { # sort_jobs QUEUE
     echo "$at $job"
   done | sort -s -k1,1nr | cut -d' ' -f2-); }
 
+# Prints the sources that a build need not compile again, as patterns for the Makefile's FROM_RELEASE.
+reusable() { # reusable MODE
+  local switched
+  case $1 in
+    checked) # differs from the release only by two macros, so only the files that can see them change
+      switched=$(grep -rlE 'DEBUG_INVARIANTS|TREE_NODE_BYTES' src --include='*.[ch]')
+      grep -rLF "$switched" build/release --include='*.d' | sed 's|^build/release/|src/|; s|d$|c|' | paste -sd ' ' ;;
+    asan) echo 'src/tools/sim/% src/tools/bench/% src/tools/lab/%' ;;
+    tsan) echo 'src/tools/% src/raft/%' ;; # share no data between the threads of a node
+  esac; }
+
 # Takes the place of this shell. A job in the background is deaf to Ctrl-C, and so would be all that it starts: that is set right.
 run() { # run JOB NICENESS
   local kind=${1%%:*} what=${1#*:} dir=build/release preload= words
@@ -88,12 +104,12 @@ run() { # run JOB NICENESS
   case $kind in
     asan) export SEEDS_SHARE=0.05; dir=build/asan; preload=$($gcc -print-file-name=libasan.so) ;;
     release) export SEEDS_SHARE=0.1 ;;
-    checked) export SEEDS_SHARE=0.2; [ -z "$full" ] || SEEDS_SHARE=0.5; dir=build/checked-clang ;;
+    checked) export SEEDS_SHARE=0.2; [ -z "$full" ] || SEEDS_SHARE=0.5; dir=$checked ;;
     # A node that is told to end while it reads its log leaves that thread behind, as after a crash.
     tsan) dir=build/tsan; export TSAN_OPTIONS="report_thread_leaks=0 log_path=$PWD/$logs/${1//[:\/ ]/.}.race exitcode=66" ;;
   esac
-  if [ "$1" = build:checked ]; then words=($HUGE_PAGES $make -s CC="$clang" MODE=checked all)
-  elif [ "$kind" = build ]; then words=($HUGE_PAGES $make -s CC="$gcc" MODE="$what" all)
+  if [ "$1" = build:checked ] && [ -n "$full" ]; then words=($HUGE_PAGES $make -s CC="$clang" MODE=checked all)
+  elif [ "$kind" = build ]; then words=($HUGE_PAGES $make -s CC="$gcc" MODE="$what" FROM_RELEASE="$([ -n "$full" ] || reusable "$what")" all)
   elif [[ $what == *_spec.lua ]]; then
     words=(TIDELOCK_BUILD=$dir ${preload:+LD_PRELOAD="$preload"} timeout 1800 luajit -joff "$busted" '--lpath=./?.lua;./lua/?.lua'
       --helper=spec/support/helper.lua -o plainTerminal "$what")
@@ -179,9 +195,9 @@ env $HUGE_PAGES $make -s -k -j"$cores" CC="$gcc" MODE=release all released > "$l
 count build:release $?
 run_all
 # The same seeds give the same events, whatever built them. The others run the first of those that the checked build runs.
-for what in swarm.hashes swarm.transcripts service.transcripts script.outputs; do
-  for dir in asan release; do
-    if [ -s build/$dir/$what ] && head -c "$(stat -c %s build/$dir/$what)" build/checked-clang/$what | cmp -s - build/$dir/$what
+for what in swarm.hashes swarm.transcripts service.transcripts ${full:+script.outputs}; do
+  for dir in asan ${full:+release}; do
+    if [ -s build/$dir/$what ] && head -c "$(stat -c %s build/$dir/$what)" $checked/$what | cmp -s - build/$dir/$what
     then pass; else fail "$what: a simulated seed differs between the builds checked and $dir"; fi
   done
 done
