@@ -66,6 +66,7 @@ describe('tidelock at', function()
     p = P.new(1)
     p:start(1, 'n1', ('--cluster %s --machine %s'):format(p.line, p:write('shop.lua', SHOP)))
     p:ready()
+    p:says('limits budget 200000', 0) -- most cases replay shop.greedy, which spends all of it
     anna, bob, odd = call 'shop.order anna tea 2', call 'shop.order bob mint 1', call 'shop.odd 1 two'
     p:wait('the timer', function() return p:run "repl -e 'row shop.orders later'" == 0 end)
     greedy = call('shop.greedy', 1)
