@@ -123,7 +123,6 @@ describe('tidelock deploy', function()
   it('says beforehand that a migrate would hold up all services, and not of one that goes in steps, as the manual has it', function()
     local text = [[
 local price = { name = 'price', version = %d, state = { prices = 'map', progress = 'map' }, commands = {}, queries = {} }
-function price.commands.fill(ctx, n) for i = 1, n do ctx.db.prices:put(i, i) end end
 function price.queries.sum(ctx) return ctx.db.prices:sum() end
 %s
 return price
@@ -132,9 +131,11 @@ return price
     local page = file:read '*a'
     file:close()
     local steps = assert(page:match '\n(function price%.migrate%(ctx, from_version%)\n[^`]-progress.-\nend\n)')
+    -- Only version 1 has this command: a dry run would call it with large numbers, which takes a second.
+    local fill = 'function price.commands.fill(ctx, n) for i = 1, n do ctx.db.prices:put(i, i) end end'
     local at_once = 'function price.migrate(ctx) for k, v in ctx.db.prices:pairs() do ctx.db.prices:put(k, v * 100) end end'
     local note = "price has 21000 rows, and migrate never returns 'more'"
-    says('deploy ' .. write('price.lua', text:format(1, '')), 0)
+    says('deploy ' .. write('price.lua', text:format(1, fill)), 0)
     assert.falsy(says('deploy ' .. write('price.lua', text:format(2, at_once)) .. ' --dry-run', 0):find('waits for its end', 1, true))
     says('call price.fill 21000', 0)
     says('deploy ' .. dir .. '/price.lua --dry-run', 0, note)
