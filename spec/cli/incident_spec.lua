@@ -20,6 +20,8 @@ local function edit(from, to, pattern, other)
   p:write(to, text)
 end
 
+local ON_FIVE_NODES = { partition = true, kill = true, transfer = true }
+
 describe('an incident repeats', function()
   for kind, shows in pairs { partition = 'its migration begins.*links fail.*the migration has ended', silence = 'no message gets through',
     lost_deploy = 'deploy of tally at node %d: %u',
@@ -27,11 +29,15 @@ describe('an incident repeats', function()
     pause = 'stands still.*goes on', transfer = 'hands over',
     forgotten = 'has a record from.*has a record from', outage = 'no node leads.*the script lacks what ended them',
     disk = 'takes %d%d ms a write.*takes [34]%d%d%d ms for a write' } do -- the disk hangs for 4 s, from a moment before the write
-    it('with its leaders, answers and rows: ' .. kind, function()
-      local said = seeds(kind, 3, 4)
+    local function repeats(first, last)
+      local said = seeds(kind, first, last)
       assert.truthy(said:find(shows), said)
       assert.truthy(said:find '\nsame +leaders +%d, %d', said)
-    end)
+    end
+    -- Seed 3 has three nodes. Seed 4 has five, and its script begins in the middle of the log.
+    local seed = ON_FIVE_NODES[kind] and 4 or 3
+    it('with its leaders, answers and rows: ' .. kind, function() repeats(seed, seed) end)
+    it('on three nodes and on five #long: ' .. kind, function() repeats(3, 4) end)
   end
 
   it('with a command that found no leader just before the last node missed it', function()
