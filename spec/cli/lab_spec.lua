@@ -36,8 +36,10 @@ describe('the lab', function()
   end)
 
   it('saves a play from a seed, or out of a lesson, as a scenario that gives the same in the binary', function()
-    assert.truthy(tonumber(check 'seeds':match '^(%d+) lines') > 1500)
+    assert.truthy(tonumber(check 'seeds':match '^(%d+) lines') > 500)
   end)
+
+  it('does so for more seeds and longer plays #long', function() assert.truthy(tonumber(check 'moreSeeds':match '^(%d+) lines') > 1500) end)
 
   it('loses a committed entry in the tour where the rule is off, and only there', function() check 'tour' end)
 

@@ -4,9 +4,12 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
+import http from 'node:http'
+import { buffer } from 'node:stream/consumers'
 
 const [check, url, folder, binary] = process.argv.slice(2)
-const get = async name => Buffer.from(await (await fetch(new URL(name, url))).arrayBuffer())
+// fetch would cost more CPU time than most checks do.
+const get = name => new Promise((resolve, reject) => http.get(new URL(name, url), resolve).on('error', reject)).then(buffer)
 const getLesson = async name => JSON.parse(await get(`lessons/${name}.json`))
 
 for (const name of ['lab_core', 'lab_play']) writeFileSync(`${folder}/${name}.mjs`, await get(`${name}.js`))
@@ -98,21 +101,22 @@ function holdAgainstBinary(play) {
   return said.length
 }
 
-async function seeds() {
+// Plays `count` seeds, with 1 to 7 nodes in turn, and then goes on from the middle of some lessons.
+async function seeds(count, moves) {
   const firsts = new Set()
   let lines = 0, committed = 0
-  for (let seed = 0; seed < 14; seed++) {
-    const play = new Play(core, freePlay(seed === 13 ? 2 ** 32 - 1 : seed * 1000, seed % 7 + 1))
+  for (let seed = 0; seed < count; seed++) {
+    const play = new Play(core, freePlay(seed === count - 1 ? 2 ** 32 - 1 : seed * 1000, seed % 7 + 1))
     firsts.add(core.wakeIn(1))
-    playAtRandom(play, seed, 500)
+    playAtRandom(play, seed, moves)
     committed += play.view.committed.last
     lines += holdAgainstBinary(play)
   }
-  assert.ok(firsts.size > 7 && committed > 60, `${firsts.size} first time-outs, ${committed} entries`)
+  assert.ok(firsts.size > count / 2 && committed > count * moves / 120, `${firsts.size} first time-outs, ${committed} entries`)
   for (const [seed, name] of ['026_figure_8', '054_truncated', '072_later_entries_stay', 'slow_node_restore', 'tour_2_overwritten'].entries()) {
     const play = new Play(core, await getLesson(name))
     play.seek(play.moves.length >> 1)
-    playAtRandom(play, seed, 300)
+    playAtRandom(play, seed, moves * 3 / 5)
     lines += holdAgainstBinary(play)
   }
   return `${lines} lines`
@@ -144,4 +148,4 @@ function limits() {
   return 'kept'
 }
 
-console.log(await { scenarios, seeds, tour, limits }[check]())
+console.log(await { scenarios, seeds: () => seeds(7, 250), moreSeeds: () => seeds(14, 500), tour, limits }[check]())
