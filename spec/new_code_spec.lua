@@ -38,18 +38,21 @@ describe('new code', function()
       export default [js.configs.recommended, { languageOptions: { globals: { ...globals.browser, ...globals.node } } }];]])
     p:write('lines.cjs', [[module.exports = (files, { cwd }) =>
       files.flatMap((file) => file.messages.map((one) => `eslint ${file.filePath.slice(cwd.length + 1)}: ${one.message}`)).join('\n');]])
-    local source = 'canary.js ' .. new_files "'*.js' '*.mjs' '*.cjs' ':!spec' ':!examples/spec'"
+    local typed = new_files "'*.js' '*.mjs' '*.cjs' ':!spec' ':!examples/spec'"
+    local source, expected = 'canary.js ' .. typed, { "canary.js: 'unused' is defined but never used." }
+    -- tsc takes seconds to start, so it does not run for the canary alone.
+    if typed ~= '' then expected[2] = "canary.js: Parameter 'n' implicitly has an 'any' type." end
     local _, said = P.sh(([[exec 2>&1; git ls-files -co --exclude-standard '*.js' '*.mjs' '*.cjs' '*.d.ts' | xargs cp --parents -t @
       cd @; ln -s %s/node_modules .; node_modules/.bin/eslint --format ./lines.cjs canary.js %s
-      node_modules/.bin/tsc --allowJs --checkJs --noEmit --strict --skipLibCheck --target es2022 --module preserve %s]])
-      :gsub('@', p.dir):format(tools, new_files "'*.js' '*.mjs' '*.cjs' ':!spec/fixtures'", source))
+      test -z '%s' || node_modules/.bin/tsc --allowJs --checkJs --noEmit --strict --skipLibCheck --target es2022 --module preserve %s]])
+      :gsub('@', p.dir):format(tools, new_files "'*.js' '*.mjs' '*.cjs' ':!spec/fixtures'", typed, source))
     local found = {}
     for line in said:gmatch 'eslint ([^\n]*)' do found[#found + 1] = line end
     -- tsc also reports on the older files that a new one imports.
     for file, message in said:gmatch '([^%s(]+)%(%d+,%d+%): error TS%d+: ([^\n]*)' do
       if (' ' .. source):find(' ' .. file .. ' ', 1, true) then found[#found + 1] = file .. ': ' .. message end
     end
-    assert.same({ "canary.js: 'unused' is defined but never used.", "canary.js: Parameter 'n' implicitly has an 'any' type." }, found, said)
+    assert.same(expected, found, said)
   end)
 
   it('in Python passes pyflakes', function()
