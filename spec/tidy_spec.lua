@@ -44,13 +44,16 @@ local includers = {
 
 local sources = lines_of("find src -name '*.[ch]' | sort")
 
+local source_lines = {}
+for _, path in ipairs(sources) do
+  local lines = {}
+  for line in io.lines(path) do lines[#lines + 1] = line end
+  source_lines[path] = lines
+end
+
 local function each_line(f)
   for _, path in ipairs(sources) do
-    local number = 0
-    for line in io.lines(path) do
-      number = number + 1
-      f(path, number, line)
-    end
+    for number, line in ipairs(source_lines[path]) do f(path, number, line) end
   end
 end
 
@@ -64,6 +67,9 @@ end
 local function has(list, word) return (' ' .. list .. ' '):find(' ' .. word .. ' ', 1, true) ~= nil end
 
 describe('the source', function()
+  local all_calls
+  setup(function() all_calls = graph.read(BUILD) end)
+
   it('includes downward only', function()
     local wrong = {}
     each_line(function(path, number, line)
@@ -85,9 +91,9 @@ describe('the source', function()
       local function check(file, does, to)
         if rank_of(file) < rank_of(to) then wrong[#wrong + 1] = file .. does .. to end
       end
-      for file, calls in pairs(graph.read(BUILD, layer)) do for to in pairs(calls) do check(file, ' calls ', to) end end
+      for file, calls in pairs(graph.within(all_calls, layer)) do for to in pairs(calls) do check(file, ' calls ', to) end end
       each_line(function(path, _, line)
-        local to = path:find('^src/' .. layer .. '/') and line:match('^#include "(' .. layer .. '/[%w_]+/.-)"')
+        local to = line:find('^#include') and path:find('^src/' .. layer .. '/') and line:match('^#include "(' .. layer .. '/[%w_]+/.-)"')
         if to then check(path, ' includes ', to) end
       end)
     end
@@ -97,7 +103,7 @@ describe('the source', function()
   it('has no longer cycles of files than it had', function()
     local found = {}
     for layer in pairs(below) do
-      local longest = graph.circles(graph.read(BUILD, layer))[1]
+      local longest = graph.circles(graph.within(all_calls, layer))[1]
       found[layer] = longest and #longest
     end
     assert.same(cycles, found)
@@ -134,7 +140,7 @@ describe('the source', function()
 
   it('links the node without the tools', function()
     local defined, wrong = {}, {}
-    for file, calls in pairs(graph.read(BUILD, '')) do
+    for file, calls in pairs(all_calls) do
       defined[file] = true
       for to in pairs(calls) do
         if to:find('^tools/') and not file:find('^tools/') and not file:find('^cli/') then wrong[#wrong + 1] = file .. ' calls ' .. to end
@@ -167,6 +173,7 @@ describe('the source', function()
   it('allocates through base/ alone', function()
     local wrong = {}
     each_line(function(path, number, line)
+      if not line:find('alloc(', 1, true) and not line:find('abort(', 1, true) then return end -- much faster than the patterns
       if not path:find('^src/base/') and (line:find('[^_%w]malloc%(') or line:find('[^_%w]calloc%(')
         or line:find('[^_%w]realloc%(') or line:find('[^_%w]abort%(')) then wrong[#wrong + 1] = path .. ':' .. number end
     end)
@@ -176,9 +183,8 @@ describe('the source', function()
   it('has no function over 75 lines', function()
     local wrong = {}
     for _, path in ipairs(sources) do
-      local number, start, name = 0, nil, nil
-      for line in io.lines(path) do
-        number = number + 1
+      local start, name
+      for number, line in ipairs(source_lines[path]) do
         if line:find('^[%a].*%)$') or line:find('^[%a].*[,(]$') then name = line end
         if line:find('^{') then start = number end
         if line:find('^}') and start then
@@ -194,7 +200,7 @@ describe('the source', function()
     local wrong = {}
     each_line(function(path, number, line)
       if number == 1 and not line:find('^/%* ' .. path:gsub('^src/', ''):gsub('%p', '%%%0')) then wrong[#wrong + 1] = path end
-      if line:find('\t') or line:find('%s$') then wrong[#wrong + 1] = path .. ':' .. number end
+      if line:find('\t') or line:find('^%s', -1) then wrong[#wrong + 1] = path .. ':' .. number end
     end)
     assert.same({}, wrong)
   end)

@@ -8,11 +8,11 @@ local function lines_of(command)
   return out
 end
 
--- Reads the object files of a build under `folder` (like 'replica' or 'sim/cluster') whose sources are there: an older build leaves others.
+-- Reads the object files of a build whose sources are there: an older build leaves others.
 -- -> { [file] = { [file it calls] = true } }
-function graph.read(build, folder)
+function graph.read(build)
   local defined, used, calls = {}, {}, {}
-  for _, line in ipairs(lines_of(("find src/%s -name '*.c' | sort | sed 's|^src/|%s/|; s|c$|o|' | xargs nm -A"):format(folder, build))) do
+  for _, line in ipairs(lines_of(("find src -name '*.c' | sort | sed 's|^src/|%s/|; s|c$|o|' | xargs nm -A"):format(build))) do
     local path, kind, name = line:match('^(.-)%.o:%x* +(%a) (.+)$')
     local file = path:sub(#build + 2)
     calls[file] = calls[file] or {}
@@ -23,6 +23,16 @@ function graph.read(build, folder)
     if to and to ~= one[1] then calls[one[1]][to] = true end
   end
   return calls
+end
+
+-- Returns the part of a graph that has only the files under `folder` (like 'replica' or 'tools/sim').
+function graph.within(calls, folder)
+  local part = {}
+  for file in pairs(calls) do part[file] = file:sub(1, #folder + 1) == folder .. '/' and {} or nil end
+  for file, inside in pairs(part) do
+    for to in pairs(calls[file]) do inside[to] = part[to] and true end
+  end
+  return part
 end
 
 -- The circles: files of which each reaches each other one (Tarjan). -> lists of two files and more, the longest first

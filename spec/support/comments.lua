@@ -19,10 +19,10 @@ local function find_end(text, from, closer, level)
   end
 end
 
--- The text of a file of C or Lua in which all but comments is blank, so that each line keeps its number.
+-- The text of a file of C or Lua in which blanks replace all but comments, so that each line keeps its number.
 function comments.only(text, language)
   local out, at = {}, 1
-  local function blank(from, to) out[#out + 1] = text:sub(from, to):gsub('[^\n]', ' ') end
+  local function blank(from, to) out[#out + 1] = text:sub(from, to):gsub('[^\n]+', ' ') end
   while true do
     local from = text:find(language == 'c' and '[/"\']' or '[%-%["\']', at)
     if not from then break end
@@ -59,6 +59,7 @@ local PLACEHOLDERS = { NAME = true, FILE = true, TOPIC = true }
 -- Other names without a folder are users' files. NAME.lua stands for any name; <sys/stat.h>, /tmp/a.txt and addresses of the web are not ours.
 function comments.files(text)
   local names = {}
+  if not text:find('%.%a') then return names end
   for before, name, ending in text:gmatch('(.?)%f[%w_./-]([%w_./-]+%.(%a+))%f[^%w_]') do
     local ours = ENDINGS[ending] and before ~= '<' and not name:find('^[/.]') and not name:find('^lj_')
     local any = PLACEHOLDERS[name:match('%f[%w_]%u+%f[^%u]')]
