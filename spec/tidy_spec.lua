@@ -268,7 +268,7 @@ describe('the source', function()
   end)
 
   it('has Lua that luacheck finds nothing in', function()
-    assert.same({}, lines_of('make -s tidy-lua 2>&1 | grep -E "^    (lua|examples|spec)/"'))
+    assert.same({}, lines_of('make -s tidy-lua 2>&1 | grep -E "^    (lua|examples|spec|src)/"'))
   end)
 
   it('has C that clang-tidy finds nothing in', function()
