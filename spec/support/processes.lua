@@ -100,7 +100,7 @@ function P:start(id, name, words)
   sh(('(%s start --id %d --data %s --listen 127.0.0.1:%d %s %s 2>> %s & echo $! > %s; wait $!; echo $? > %s) '
     .. '> /dev/null 2>&1 & true'):format(self.binary, id, self:path(name), self.ports[id], self.times,
     words or '', self:path(name .. '.log'), pid, ended))
-  self.pids[id] = { pid = await_number(pid), ended = ended }
+  self.pids[id] = { pid = await_number(pid), ended = ended, has_status = true }
 end
 
 -- A node may have ended by itself. Then its process id may be another process's.
@@ -109,7 +109,7 @@ function P:stop(id, signal)
   self.pids[id] = nil
   if not one then return end
   sh(('test -e %s || kill -%s %d'):format(one.ended, signal or 'TERM', one.pid))
-  await_file(one.ended)
+  if one.has_status then await_number(one.ended) else await_file(one.ended) end -- the file is empty for a moment
 end
 
 -- Ends all that runs still: the nodes, and what was begun in the background.
