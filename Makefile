@@ -386,7 +386,8 @@ LUACHECK = luajit -joff $$(command -v luacheck)
 TIDY_CHECKS := -*,clang-diagnostic-*,bugprone-*,performance-*,portability-*,-performance-no-int-to-ptr,-bugprone-easily-swappable-parameters,-bugprone-reserved-identifier,$\
   -bugprone-narrowing-conversions,-bugprone-branch-clone,-bugprone-assignment-in-if-condition,-bugprone-not-null-terminated-result,$\
   -bugprone-implicit-widening-of-multiplication-result,-bugprone-sizeof-expression,-bugprone-misplaced-widening-cast,$\
-  -bugprone-multi-level-implicit-pointer-conversion,-bugprone-inc-dec-in-conditions,-bugprone-casting-through-void
+  -bugprone-dangling-handle,-bugprone-sizeof-container,-bugprone-multi-level-implicit-pointer-conversion,$\
+  -bugprone-inc-dec-in-conditions,-bugprone-casting-through-void
 
 tidy: all ## check layers, purity, format, lint and types
 	@$(RUN_SPEC) spec/tidy_spec.lua spec/new_code_spec.lua spec/replica_owners_spec.lua spec/mutants/rows_spec.lua

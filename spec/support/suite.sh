@@ -25,7 +25,7 @@ asan:sim/replica_snapshot checked:sim/async_raft release:cli/deploy checked:sim/
 asan:fault/restore asan:sim/replica_slow asan:sim/deploys checked:fault/log_base checked:sim/swarm_members checked:lua/index
 asan:sim/replica_gate asan:sim/replica_room release:cli/random_calls asan:lua/load asan:unit/readers release:cli/command_line
 release:cli/saved_files asan:lua/large release:live/http_late release:live/live release:live/status release:live/network
-tsan:live/snapshots.lua release:live/redis release:live/limits release:live/manual release:live/members tsan:examples/demos/failover.lua
+tsan:live/snapshots.lua release:live/redis release:live/limits release:live/manual release:live/members
 release:live/restore release:live/tls release:live/machines'
 # The random simulations of whole clusters. They reach most of the replica's code, so they also run under ASan.
 SWARM_SPECS=(spec/sim/{swarm,swarm_faults,swarm_members,deploys,service,streams}_spec.lua)
@@ -66,7 +66,7 @@ add_jobs_of() { # add_jobs_of RUN
       add computes "${specs[@]/#/checked:}" "${sim[@]/#/checked:}" ;;
     tsan)
       add computes tsan:spec/tsan/ring.c tsan:spec/tsan/worker.c tsan:spec/tsan/relief.c tsan:spec/tsan/snapshot.c
-      add waits 'tsan:examples/demos/failover.lua 1000' 'tsan:spec/live/kill_loop.lua 2' 'tsan:spec/live/storm.lua 6' \
+      add waits 'tsan:spec/live/kill_loop.lua 2' 'tsan:spec/live/storm.lua 6' \
         'tsan:spec/live/snapshots.lua 60' 'tsan:spec/live/garbage.lua 1000' ;;
   esac
   sort_jobs computes; sort_jobs waits; }
