@@ -91,6 +91,8 @@ $(BUILD)/net/%.o: CFLAGS += -O0
 $(BUILD)/node/%.o: CFLAGS += -O0
 $(BUILD)/cli/%.o: CFLAGS += -O0
 endif
+# Few specs run the replica under ASan.
+build/asan/replica/%.o: CFLAGS += -O0
 ifndef OPT_$(MODE)
   $(error MODE=$(MODE) is not known: release debug checked asan tsan cov)
 endif
@@ -311,7 +313,7 @@ spec: test-deps core $(if $(findstring live,$(SPEC))$(findstring cli,$(SPEC))$(f
 # The releases 0.1.0 and 0.2.0, built from this repository's history: specs run them beside this build.
 RELEASED := 02f887f 21ac385f
 # They were written for Debian 12. These flags let them build with the packages and the compiler of this machine.
-RELEASED_FLAGS = CFLAGS='-O0 -g0 -pipe -fno-asynchronous-unwind-tables -Wno-implicit-function-declaration' WARN= WERROR= BUILD_NEEDS= LAB=no \
+RELEASED_FLAGS = CFLAGS='-O0 -g0 -pipe -Wno-implicit-function-declaration' WARN= WERROR= BUILD_NEEDS= LAB=no \
                  LLHTTP_SRC='$(LLHTTP_SRC)' EV_LIBS='$(EV_LIBS) $(LLHTTP_LIBS)'
 
 build/released/%/tidelock: | deps

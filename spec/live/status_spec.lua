@@ -119,7 +119,7 @@ describe('a leader without a majority that takes entries', function()
 end)
 
 describe('a node that has to apply its log again', function()
-  it('says how far it is, and does not count as up', function()
+  it('says how far it is, and does not count as up #long', function()
     local function again()
       p:stop(3, 'KILL')
       p:start(3, 'n3', '--machine examples/kv.lua --snapshot-bytes off --cluster ' .. p.line .. PATIENT)

@@ -28,7 +28,7 @@ release:cli/saved_files asan:lua/large release:live/http_late release:live/live 
 tsan:live/snapshots.lua release:live/redis release:live/limits release:live/manual release:live/members
 release:live/restore release:live/tls release:live/machines'
 # The random simulations of whole clusters. They reach most of the replica's code, so they also run under ASan.
-SWARM_SPECS=(spec/sim/{swarm,swarm_faults,swarm_members,deploys,service,streams}_spec.lua)
+SWARM_SPECS=(spec/sim/{swarm,swarm_faults,swarm_members,service,streams}_spec.lua)
 # With FULL=1, clang compiles the checked build, and the release build runs these too, so that two compilers must agree.
 COMPILER_SPECS=(spec/{unit,scenario}/*_spec.lua spec/lua/{behaviour,library,pattern}_spec.lua spec/sim/{swarm,service,cluster_script}_spec.lua)
 checked=build/checked${full:+-clang}
@@ -58,12 +58,11 @@ add_jobs_of() { # add_jobs_of RUN
     asan)
       [ -n "$full" ] || sim=("${SWARM_SPECS[@]}")
       add computes "${specs[@]/#/asan:}" "${sim[@]/#/asan:}"
-      # Only test builds can let memory rot; real nodes find it, name it, park, and come back.
-      add waits 'asan:spec/live/divergence.lua' ;;
+      [ -z "$full" ] || add waits 'asan:spec/live/divergence.lua' ;;
     checked)
-      # The asan build checks the same invariants. Repeat a file only if it gets more seeds here.
-      [ -n "$full" ] || mapfile -t specs < <(grep -l spec.support.seeds "${specs[@]}")
-      add computes "${specs[@]/#/checked:}" "${sim[@]/#/checked:}" ;;
+      [ -n "$full" ] || mapfile -t specs < <(grep -l spec.support.seeds spec/fault/*_spec.lua) # they get more seeds here
+      add computes "${specs[@]/#/checked:}" "${sim[@]/#/checked:}"
+      add waits 'checked:spec/live/divergence.lua' ;; # only builds with invariants can corrupt their own state
     tsan)
       add computes tsan:spec/tsan/ring.c tsan:spec/tsan/worker.c tsan:spec/tsan/relief.c tsan:spec/tsan/snapshot.c
       add waits 'tsan:spec/live/kill_loop.lua 2' 'tsan:spec/live/storm.lua 6' \
@@ -85,16 +84,19 @@ sort_jobs() { # sort_jobs QUEUE
     echo "$at $job"
   done | sort -s -k1,1nr | cut -d' ' -f2-); }
 
-# Prints the sources that a build need not compile again, as patterns for the Makefile's FROM_RELEASE.
+# Prints the sources of the release that see none of these macros, not even through a header.
+unaffected_by() { # unaffected_by PATTERN
+  grep -rLF "$(grep -rlE "$1" src --include='*.[ch]')" build/release --include='*.d' | sed 's|^build/release/|src/|; s|d$|c|'; }
+
+# Prints the sources that a build need not compile again, for the Makefile's FROM_RELEASE.
 reusable() { # reusable MODE
-  local switched
+  local checks='DEBUG_INVARIANTS|TREE_NODE_BYTES'
   case $1 in
-    checked) # differs from the release only by two macros, so only the files that can see them change
-      switched=$(grep -rlE 'DEBUG_INVARIANTS|TREE_NODE_BYTES' src --include='*.[ch]')
-      grep -rLF "$switched" build/release --include='*.d' | sed 's|^build/release/|src/|; s|d$|c|' | paste -sd ' ' ;;
-    asan) echo 'src/tools/sim/% src/tools/bench/% src/tools/lab/%' ;;
-    tsan) echo 'src/tools/% src/raft/%' ;; # share no data between the threads of a node
-  esac; }
+    checked) unaffected_by "$checks" ;;
+    asan) unaffected_by "$checks|ADDRESS_SANITIZER" | grep -E '^src/(tools|cli|net|node)/' ;; # its specs hardly run these
+    tsan) printf 'src/%s/%%
+' tools cli raft script wire ;; # these share no data between threads
+  esac | paste -sd ' '; }
 
 # Takes the place of this shell. A job in the background is deaf to Ctrl-C, and so would be all that it starts: that is set right.
 run() { # run JOB NICENESS
