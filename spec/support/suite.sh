@@ -94,8 +94,7 @@ reusable() { # reusable MODE
   case $1 in
     checked) unaffected_by "$checks" ;;
     asan) unaffected_by "$checks|ADDRESS_SANITIZER" | grep -E '^src/(tools|cli|net|node)/' ;; # its specs hardly run these
-    tsan) printf 'src/%s/%%
-' tools cli raft script wire ;; # these share no data between threads
+    tsan) printf 'src/%s/%%\n' tools cli raft script wire ;; # only FULL=1 finds a race in these
   esac | paste -sd ' '; }
 
 # Takes the place of this shell. A job in the background is deaf to Ctrl-C, and so would be all that it starts: that is set right.
