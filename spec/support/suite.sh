@@ -65,8 +65,8 @@ add_jobs_of() { # add_jobs_of RUN
       add waits 'checked:spec/live/divergence.lua' ;; # only builds with invariants can corrupt their own state
     tsan)
       add computes tsan:spec/tsan/ring.c tsan:spec/tsan/worker.c tsan:spec/tsan/relief.c tsan:spec/tsan/snapshot.c
-      add waits 'tsan:spec/live/kill_loop.lua 2' 'tsan:spec/live/storm.lua 6' \
-        'tsan:spec/live/snapshots.lua 60' 'tsan:spec/live/garbage.lua 1000' ;;
+      add waits 'tsan:spec/live/storm.lua 6'
+      [ -z "$full" ] || add waits 'tsan:spec/live/kill_loop.lua 2' 'tsan:spec/live/snapshots.lua 60' 'tsan:spec/live/garbage.lua 1000' ;;
   esac
   sort_jobs computes; sort_jobs waits; }
 
