@@ -58,7 +58,7 @@ describe('by contents alone', function()
     says("for _ in ctx.db.rows:pairs(nil, { max = 5, from = 'a', order = 'desc' }) do end", "no option 'from'; there are limit reverse after")
     says("local t = {} t[4] = 'x' t.owner = 'x' t[7] = 'x' return table.concat(t)", 'nothing at 1, and something at 4')
     says("ctx.db.rows:list { keys = { from = 1, to = 2, [3] = 3, [4.5] = 4 } }", "there is no option 'number'; there are from to prefix")
-    says('for k in pairs { [{}] = 1, [pairs] = 1, [ctx.db.rows] = 1 } do end', 'a table as key')
+    says('for k in pairs { [{}] = 1, [pairs] = 1, [ctx.db.rows] = 1 } do end', 'have no order')
   end)
 
   it('what is wrong with a module is told in one way', function()
@@ -75,11 +75,25 @@ describe('by contents alone', function()
       local all, first = {}, nil
       for i, name in ipairs { 'f', 'd', 'a', 'e', 'b', 'c' } do all[i] = wrong:gsub('NAME', name) end
       for _ = 1, 16 do
-        local bundle, why = machine.bundle('t', 'local aaa, bbb, ccc, ddd, eee, fff = {}, {}, {}, {}, {}, {}\n'
-          .. "return { name = 'm', version = 1, " .. field:format(table.concat(all, ', ')) .. ' }')
-        assert.is_nil(bundle)
+        local why = assert(machine.refusal('local aaa, bbb, ccc, ddd, eee, fff = {}, {}, {}, {}, {}, {}\n'
+          .. "return { name = 'm', version = 1, " .. field:format(table.concat(all, ', ')) .. ' }', wrong:find 'NAME.x' and 2 or 3))
         first = first or why
         assert.equal(first, why)
+      end
+    end
+  end)
+
+  it('a table that has lost its keys can be walked, whatever its size was', function()
+    for runtime = 2, 3 do
+      local m = machine.new { runtime = runtime, m = [[return { name = 'm', version = 1, commands = { run = function(_, size, left)
+        local t, n = {}, 0
+        for i = 1, size do t['k' .. i], t[i] = i, i end
+        for i = left + 1, size do t['k' .. i], t[i] = nil, nil end
+        for _, value in pairs(t) do n = n + value end
+        return n
+      end } }]] }
+      for _, size in ipairs { 40, 70, 130, 600, 1025, 5000 } do
+        for left = 0, 2 do assert.equal(left * (left + 1), (m:call('m.run', size, left))) end
       end
     end
   end)

@@ -3,14 +3,14 @@
 --
 -- no. hazard                                what guards it (script/ unless said otherwise)
 --  1  pairs over text keys                  pairs.c sorts                                          spec below
---  2  keys that are tables, functions       pairs refuses them; no value has them                  spec below
+--  2  keys that are tables, functions       ordered by creation (identity.h); no value has them    ordinary_spec
 --  3  float and sparse keys                 pairs.c sorts: numbers before texts                    spec below
 --  4  new keys while looping                pairs.c loops over a copy of the keys                  spec below
---  5  keys taken out while looping          the same; next(t, k) is refused                        spec below
+--  5  keys taken out while looping          the same; next(t, k) follows the order of pairs        spec below, ordinary_spec
 --  6  # and lists with holes                sort concat unpack, keys and values refuse holes; #    spec below, contents_spec
 --                                           asks what is there (length.c)
---  7  weak tables, finalizers               __mode and __gc are refused at load and at run time    spec below
---  8  memory in use                         no collectgarbage, gcinfo                              spec below
+--  7  weak tables, finalizers               the collector ignores __mode; tables have no __gc      spec below
+--  8  memory in use                         collectgarbage("count") and gcinfo raise               spec below
 --  9  sort with a wrong order function      lib_table.c: our own merge sort                             library_spec
 -- 10  sort of equals                        the same: stable                                       library_spec
 -- 11  aliases, cycles                       values are copies; cycles are refused                  spec below
@@ -35,10 +35,10 @@
 -- 30  locale                                our own classes, cases, formats, and tables of Unicode  pattern_spec, utf8_spec; spec below
 -- 31  tonumber 'nan', 'inf'                 nil                                                    spec below
 -- 32  zero bytes, UTF-8                     texts are bytes; %z in patterns                        pattern_spec
--- 33  clock, files, environment             not there; os.time() is ctx.now, os.date is in UTC (lib_os.c)   spec below
+-- 33  clock, files, environment             they raise; os.time() is ctx.now, os.date is in UTC    spec below
 -- 34  how deep until the stack ends         DEPTH comes first, uncatchable; the stack's end parks  spec below
 -- 35  the C stack's end through gsub        the same                                               pattern_spec
--- 36  nested coroutines                     none                                                   spec below
+-- 36  nested coroutines                     creating one raises                                    spec below
 -- 37  the JIT counts no instructions        it is off (vm.c)
 -- 38  loops change their own code           pairs is never LuaJIT's own                            spec below
 -- 39  BUDGET caught by pcall                sticky fault (budget.c)                                machine_spec, pattern_spec
@@ -47,17 +47,17 @@
 -- 42  patterns that never end               pattern_match.c charges each step                              pattern_spec
 -- 43  one call, much work                   every function charges by what it touches              library_spec
 -- 44  table.new                             not there                                              spec below
--- 45  getfenv, loadstring                   not there                                              spec below
+-- 45  getfenv, loadstring                   they raise                                             spec below
 -- 46  the metatable of texts                hidden                                                 spec below
--- 47  libraries that can be changed         frozen                                                 spec below
+-- 47  libraries that can be changed         each module has its own, restored after each call      module_state_spec
 -- 48  bytecode                              refused                                                spec below
 -- 49  a text that crashes the parser        `start` first has a process of its own load it         live_spec
--- 50  ffi, jit, debug, string.buffer        not there                                              spec below
--- 51  globals                               refused at load and at run time                        machine_spec, spec below
--- 52  locals that outlive an entry          stores are found in the bytecode                       machine_spec
--- 53  caches in tables                      no new keys; plain stores found; an old ctx refused    machine_spec, errors_spec
+-- 50  ffi, jit, debug, string.buffer        not there, or they raise                               spec below
+-- 51  globals                               private to a module, restored after each call          module_state_spec
+-- 52  locals that outlive an entry          restored after each call (module/pristine.h)           module_state_spec
+-- 53  caches in tables                      the same                                               module_state_spec
 -- 54  functions, threads in state           refused                                                spec below
--- 55  xpcall, levels of error               no xpcall; levels as in Lua                            spec below
+-- 55  xpcall, levels of error               xpcall is a savepoint; levels as in Lua                spec below, ordinary_spec
 -- 56  hash flooding                         LuaJIT's seeds stay random: no order hangs on them     all specs
 local machine = require 'spec.support.machine'
 local core = require 'spec.support.core'
@@ -69,10 +69,10 @@ local function source(body)
 end
 
 -- Runs the body in hosts of different histories and seeds; all must say the same. -> value, error
-local function everywhere(body, arg)
+local function everywhere(body, arg, runtime)
   local first
   for round = 1, 3 do
-    local m = machine.new { t = source(body) }
+    local m = machine.new { t = source(body), runtime = runtime }
     m:call('t.stir', (round - 1) * 500)
     local value, err = m:call('t.run', arg)
     local packed = machine.pack({ n = 2, value, err }) .. m:digest()
@@ -82,14 +82,13 @@ local function everywhere(body, arg)
   end
 end
 
+-- Runtime 2 refuses at load what later ones make harmless.
 local function refused(body, why)
-  local bundle, got = machine.bundle('t', source(body))
-  assert.is_nil(bundle, body)
-  assert.truthy(got:find(why, 1, true), got)
+  assert.matches(why, machine.refusal(source(body), 2), 1, true)
 end
 
-local function fails(body, why)
-  local _, err = everywhere(body)
+local function fails(body, why, runtime)
+  local _, err = everywhere(body, nil, runtime)
   assert.truthy(err and err.message:find(why, 1, true), body .. ': ' .. tostring(err and err.message))
 end
 
@@ -103,16 +102,16 @@ describe('one text in several places (bug 107)', function()
     assert.equal('2 3', everywhere 'local t = {} t[3] = 1 t[2] = 1 local s = "" for k in pairs(t) do s = s .. " " .. k end return s:sub(2)')
   end)
 
-  it('refuses keys that have no order (2)', function()
-    fails('for k in pairs { [{}] = 1 } do end', 'a table as key has no order that is the same everywhere')
-    fails('for k in pairs { [pairs] = 1 } do end', 'a function as key has no order')
+  it('refuses keys that have no order under runtime 2 (2)', function()
+    fails('for k in pairs { [{}] = 1 } do end', 'a table as key has no order that is the same everywhere', 2)
+    fails('for k in pairs { [pairs] = 1 } do end', 'a function as key has no order', 2)
   end)
 
   it('loops over the keys there were (4, 5)', function()
     assert.equal('a c ', everywhere [[local t, s = { a = 1, b = 1, c = 1 }, ''
       for k in pairs(t) do s = s .. k .. ' ' t.b = nil for i = 1, 100 do t['new' .. k .. i] = 1 end end return s ]])
-    fails('return next({ 1 }, 1)', 'next only tells whether a table is empty')
-    assert.same({ 'true', 'nil' }, everywhere 'return { tostring(next { x = 1 }), tostring(next {}) }')
+    fails('return next({ 1 }, 1)', 'next only tells whether a table is empty', 2)
+    assert.same({ 'true', 'nil' }, everywhere('return { tostring(next { x = 1 }), tostring(next {}) }', nil, 2))
   end)
 
   it('takes no list with holes for state (6)', function()
@@ -127,7 +126,14 @@ describe('one text in several places (bug 107)', function()
     refused("local t = setmetatable({}, { __mode = 'k' })", '__mode and __gc are not there')
     refused("local mt = {} mt['__mode'] = 'k'", '__mode and __gc are not there')
     refused('local t = setmetatable({}, { __gc = function() end })', '__mode and __gc are not there')
-    fails("local name = '__mo' .. 'de' setmetatable({}, { [name] = 'k' })", 'setmetatable: __mode depends on the collector')
+    fails("local name = '__mo' .. 'de' setmetatable({}, { [name] = 'k' })", 'setmetatable: __mode depends on the collector', 2)
+    for runtime = 2, 3 do
+      assert.equal(200, everywhere([[local mt, n = {}, 0 local weak = setmetatable({}, mt) mt['__mo' .. 'de'] = 'v'
+        for i = 1, 200 do weak[i] = {} for _ = 1, 100 do local _ = { i } end end
+        for _ in pairs(weak) do n = n + 1 end return n]], nil, runtime))
+    end
+    fails("return collectgarbage 'count'", 'memory use differs')
+    fails('return gcinfo()', 'gcinfo is not available')
     refused("return collectgarbage 'count'", 'collectgarbage is not there')
     refused('return gcinfo()', "there is no 'gcinfo' here")
   end)
@@ -154,7 +160,7 @@ describe('one text in several places (bug 107)', function()
   it('has no function of libm that differs (13, 14, 15)', function()
     for _, name in ipairs { 'sin', 'cos', 'tan', 'asin', 'acos', 'atan', 'atan2', 'sinh', 'cosh', 'tanh', 'exp', 'log', 'log10', 'pow' } do
       refused('return math.' .. name .. '(1)', 'math.' .. name .. ' is not there')
-      fails("local lib = { math } return lib[1]['" .. name .. "']", "there is no '" .. name .. "' here")
+      fails("local lib = { math } return lib[1]['" .. name .. "']", "there is no '" .. name .. "' here", 2)
     end
     refused('return 2 ^ 0.5', '^ differs from machine to machine')
     assert.equal(1.4142135623730951, everywhere 'return math.sqrt(2)')
@@ -213,12 +219,15 @@ describe('one text in several places (bug 107)', function()
   it('reads no clock, file, environment (33)', function()
     for _, name in ipairs { 'os.clock()', "os.getenv('HOME')", "os.setlocale('C')", 'os.exit()', 'os.tmpname()' } do
       refused('return ' .. name, 'is not there')
+      fails('return ' .. name, 'is not available')
     end
     fails("return os.date('%c')", 'os.date: a service has no time zone')
     assert.equal('Tue Nov 14 22:13:20 2023', everywhere "return os.date('!%c')")
     assert.same({ 'STRASSE', 'οδος' }, everywhere "return { utf8.upper('straße'), utf8.lower('ΟΔΟΣ') }")
     assert.equal(1700000000, everywhere 'return os.time()')
     refused("return io.open('x')", 'io is not there')
+    fails("return io.open('x')", 'io.open is not available')
+    fails("io.stderr:write 'x'", 'stderr.write is not available')
   end)
 
   it('ends at the same depth and count, whatever ran before (34, 38)', function()
@@ -269,22 +278,29 @@ describe('one text in several places (bug 107)', function()
     for _, name in ipairs { 'xpcall', '_G', 'string.dump', 'table.new', 'table.clear', 'table.foreach', 'undefined' } do
       refused('return ' .. name, "there is no '" .. name .. "' here")
     end
-    fails("return require 'ffi'", "there is no 'require' here")
-    local bundle, why = machine.bundle('t', "local buffer = require 'string.buffer'\n" .. source '')
-    assert.is_nil(bundle)
-    assert.truthy(why:find('the bundle has no string.buffer.lua', 1, true), why)
+    fails("return require 'ffi'", "there is no 'require' here", 2)
+    assert.matches('the bundle has no string.buffer.lua', machine.refusal("require 'string.buffer'", 2), 1, true)
+    for _, name in ipairs { 'ffi', 'string.buffer', 'table.new', 'jit.util' } do fails(('require %q'):format(name), 'not found') end
+    for _, name in ipairs { 'coroutine.wrap', 'debug.getinfo', 'debug.sethook', 'getfenv', 'setfenv', 'load', 'loadstring', 'loadfile', 'dofile',
+      'module', 'newproxy', 'string.dump', 'package.loadlib' } do
+      fails(name .. '()', name .. ' is not available')
+    end
     assert.is_nil((machine.bundle('t', '\27LJ\2' .. source(''))))
     assert.is_nil((machine.bundle('t', string.dump(function() end))))
     local _, err = everywhere "local function f() error('x', 2) end f()"
     assert.equal('module.lua:3: x', err.message)
   end)
 
-  it('keeps its libraries as they are (46, 47)', function()
+  it('keeps what modules share as it is (46, 47)', function()
     assert.equal('nil', everywhere "return tostring(getmetatable(''))")
     for body, why in pairs { ['string.foo = 1'] = "'foo' cannot be set", ['local s = string s.rep = nil'] = "'rep' cannot be set",
       ['rawset(math, "floor", nil)'] = 'protected', ['setmetatable(table, {})'] = 'protected', ["local s = '' s.x = 1"] = 'attempt to index',
       ['table.insert(bit, 1)'] = 'protected', ['setmetatable(ctx, {})'] = 'protected', ['rawset(ctx, "x", 1)'] = 'protected' } do
-      fails(body, why)
+      fails(body, why, 2)
+    end
+    for _, body in ipairs { 'setmetatable(ctx, {})', 'rawset(ctx.db, "x", 1)', 'rawset(io.stdout, "x", 1)', 'table.move({ 1 }, 1, 1, 1, ctx)',
+      'rawset(require "tidelock.json", "x", 1)' } do
+      fails(body, 'protected')
     end
     assert.equal('nil nil nil', everywhere [[local s = tostring(getmetatable(string))
       return s .. ' ' .. tostring(getmetatable(ctx)) .. ' ' .. tostring(getmetatable(ctx.db)) ]])

@@ -174,7 +174,7 @@ describe('errors of ctx', function()
       ["return string.format('%d', 'x')"] = "bad argument #2 to 'string.format' (number expected, got string)",
       ['return math.floor()'] = "bad argument #1 to 'math.floor' (number expected, got no value)",
       ['return ipairs()'] = "bad argument #1 to 'ipairs' (",
-      ['return next({ 1 }, 1)'] = 'next only tells whether a table is empty',
+      ['return load ""'] = 'load is not available',
       ['return f'] = 'the answer: value: a function is no value',
       ['return nil, true'] = 'an error must be text or a table, got boolean',
       ['return nil, {}'] = 'an error must have a code like NOT_FOUND or OUT_OF_STOCK, got nil',
@@ -218,8 +218,8 @@ describe('errors of ctx', function()
     assert.equal('end', m:call('t.deep', 60))
   end)
 
-  it('refuse a ctx of an earlier entry', function()
-    local m = machine.new { t = module [[
+  it('refuse a ctx of an earlier entry, which a module can keep under runtime 2', function()
+    local m = machine.new { runtime = 2, t = module [[
       local kept = { 0 }
       local function hole() return kept end -- overwriting through this is not found when loading
       function C.keep(ctx) hole()[1] = ctx return ctx.call('t.same') end

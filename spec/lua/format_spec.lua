@@ -406,7 +406,6 @@ describe('a format module', function()
       ["return { name = 'F', version = 1, " .. both .. '}'] = 'name must be text made of a-z',
       ['return 1'] = 'a module returns a table, not number',
       ["return { name = 'f', version = 1, commands = {} }"] = 'this is a service, not a snapshot format',
-      ["local n = 0 return { name = 'f', version = 1, write = function() n = n + 1 end, read = function() end }"] = "'n' is a local",
     } do
       local said = why(module)
       assert.truthy(said:find(expected, 1, true), said)
@@ -544,7 +543,7 @@ describe('tidelock.json and tidelock.csv', function()
     local function bad(text) return select(2, machine.bundle('x', text .. " return { name = 'x', version = 1, commands = {} }")) end
     assert.truthy(bad("local json = require 'tidelock.json' json.encode = 1"):find("'encode' cannot be set", 1, true))
     bad = bad "require 'tidelock.xml'"
-    assert.truthy(bad:find('the bundle has no tidelock.xml.lua', 1, true), bad)
+    assert.truthy(bad:find("module 'tidelock.xml' not found", 1, true), bad)
   end)
 
   it('cost budget', function() assert.equal('BUDGET', select(2, m:query('t.spend')).code) end)

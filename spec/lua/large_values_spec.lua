@@ -23,7 +23,7 @@ describe('a long text', function()
   it('costs what it takes to copy it', function()
     local BYTES = 200000
     local bodies = {
-      'pcall(error, s)', 'pcall(assert, false, s)', 'pcall(function() return ctx[s] end)', 'pcall(function() return string[s] end)',
+      'pcall(error, s)', 'pcall(assert, false, s)', 'pcall(function() return ctx[s] end)', 'pcall(function() return io.stdout[s] end)',
       'pcall(ctx.call, s)', 'pcall(ctx.call, "m.nothing", s)', 'local x = ("%q"):format(s)', 'ctx.log("%s", s)', 'ctx.log(s)',
       'pcall(ctx.call, "m.int", s)' }
     local m = new(bodies)

@@ -256,9 +256,8 @@ describe('loading a module', function()
     ['coroutine.wrap(print)'] = 'coroutine is not there',
   }
   for text, why in pairs(refused) do
-    it('refuses ' .. text .. ', with file and line', function()
-      local bundle, got = machine.bundle('t', '\n' .. module(text))
-      assert.is_nil(bundle)
+    it('under runtime 2 refuses ' .. text .. ', with file and line', function()
+      local got = machine.refusal('\n' .. module(text), 2)
       assert.truthy(got:find(why, 1, true), got)
       assert.truthy(got:find('module.lua:%d'), got)
     end)
@@ -283,15 +282,14 @@ describe('loading a module', function()
     ['function C.a() C.b = 1 end'] = "module.lua:3: the table 'C' lives as long",
   }
   for text, why in pairs(hidden) do
-    it('refuses ' .. text:gsub('\n', ' '), function()
-      local bundle, got = machine.bundle('t', module(text))
-      assert.is_nil(bundle)
+    it('under runtime 2 refuses ' .. text:gsub('\n', ' '), function()
+      local got = machine.refusal(module(text), 2)
       assert.truthy(got:find(why, 1, true), got)
     end)
   end
 
   it('takes what only looks like it', function()
-    local m = machine.new { t = module [[
+    local m = machine.new { runtime = 2, t = module [[
       local total = 0
       total = 5
       local defaults = { list = { 1, 2 } }
@@ -312,8 +310,8 @@ describe('loading a module', function()
     assert.equal(1, m:call('t.b'))
   end)
 
-  it('freezes the tables of a module against additions, and reads them as before', function()
-    local m = machine.new { t = module [[
+  it('under runtime 2 freezes the tables of a module against additions, and reads them as before', function()
+    local m = machine.new { runtime = 2, t = module [[
       m.commands.a = { args = '[k]', run = function() return 'run' end }
       local deep = { list = { 3, 1, 2 }, map = { a = 1 }, class = setmetatable({}, { __index = { f = 7 } }) }
       local function list() return deep.list end
@@ -358,11 +356,11 @@ describe('loading a module', function()
     for _ = 1, 3 do assert.same({ 'red', 1, 1, 'red', 'called', true }, (m:call 'm.run')) end
   end)
 
-  it('may keep a map of another service, and is told when the module that it was of is gone', function()
+  it('under runtime 2 may keep a map of another service, and is told when the module that it was of is gone', function()
     local other = [[ return { name = 'o', version = %d, state = { items = { index = { n = function(_, row) return row end } } },
       migrate = function(ctx) if ctx.db.items:take(1) then return 'more' end end,
       commands = { items = function(ctx) return ctx.db.items end } } ]]
-    local m = machine.new { o = other:format(1), m = [[
+    local m = machine.new { runtime = 2, o = other:format(1), m = [[
       local HOLD = { items = false }
       local function hold(t, items) t.items = items end
       return { name = 'm', version = 1, commands = { get = function(ctx) hold(HOLD, ctx.call 'o.items') end,
@@ -380,7 +378,7 @@ describe('loading a module', function()
   end)
 
   it('has its errors back when an entry ends, whatever those who caught them made of them', function()
-    local m = machine.new { m = [[
+    local m = machine.new { runtime = 2, m = [[
       local why = { 'gone' }
       local NOT_FOUND, C = { code = 'NOT_FOUND', message = 'no row', data = { why = why } }, {}
       function C.plain() error(NOT_FOUND) end

@@ -499,7 +499,7 @@ describe('a policy in force', function()
       ["return { name = 'p', rewiew = function() end, admit = function() end }"] = "there is no field 'rewiew'; did you mean review?",
       ["return { name = 'p', version = 1, commands = {} }"] = 'this is a service, not a membership policy: give it with --machine',
       ["return { name = 'p', state = { a = 'list' }, admit = function() end }"] = 'state.a: state is a table like',
-      ["x = 1 return { name = 'p', admit = function() end }"] = 'x',
+      ["io.read() return { name = 'p', admit = function() end }"] = 'io.read is not available',
     } do
       local bundle, why = membership.bundle(text)
       assert.is_nil(bundle)

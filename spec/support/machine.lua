@@ -118,6 +118,13 @@ function M.new(modules)
   return self
 end
 
+-- Returns why a state with this runtime refuses to load a service, or nil.
+function M.refusal(text, runtime)
+  local ok, err = M.new { runtime = runtime }:entry(8, M.pack { kind = 'machine', mount = 't', expect = '' }
+    .. M.pack { 1, 'machine', 't', 'module', { { 'module', text } } })
+  return not ok and err.message or nil
+end
+
 -- The hash of the code in force at a mount, which an order to deploy there names.
 function M:code_hash(mount)
   for _, module in ipairs(self:query 'tidelock.code') do if module.mount == mount then return module.hash end end

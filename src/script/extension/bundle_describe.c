@@ -110,8 +110,7 @@ static int describe(lua_State *L)
     struct describing *describing = lua_touserdata(L, 1);
     enum module_holds holds = HOLDS_NOTHING;
     lua_settop(L, 0);
-    lua_getfield(L, LUA_REGISTRYINDEX, "tidelock.env");
-    describing->status = bundle_load(L, 1, describing->bundle, &holds, describing->why);
+    describing->status = bundle_load(L, describing->bundle, &holds, describing->why);
     if (describing->status != STATUS_OK)
         return 0;
     int module = lua_gettop(L);

@@ -18,6 +18,7 @@
 #include "script/language/heavy.h"
 #include "script/language/value.h"
 #include "script/module/bundle.h"
+#include "script/module/pristine.h"
 #include "wire/pack.h"
 
 /* A function of the module, and the C function that calls it with what it is given: both in the registry, so that a run
@@ -28,6 +29,7 @@ struct format_function {
 };
 
 struct format {
+    struct pristine *pristine; /* NULL before runtime 3 */
     struct vm *vm;
     struct tree *tree; /* empty: a state needs one to read and roll back */
     char name[FORMAT_NAME_BYTES];
@@ -75,7 +77,7 @@ static void take_function(lua_State *L, int module, const char *name, lua_CFunct
                           struct format_function *function)
 {
     lua_getfield(L, module, name);
-    function->ref = luaL_ref(L, LUA_REGISTRYINDEX);
+    function->ref = pristine_ref(L);
     lua_pushcfunction(L, body);
     function->body_ref = luaL_ref(L, LUA_REGISTRYINDEX);
 }
@@ -86,12 +88,11 @@ static int open_protected(lua_State *L)
     struct format *format = opening->format;
     enum module_holds holds = HOLDS_NOTHING;
     lua_settop(L, 0);
-    lua_getfield(L, LUA_REGISTRYINDEX, "tidelock.env");
     if (opening->look) {
-        opening->refused = bundle_look(L, 1, opening->bundle, &opening->kind) != STATUS_OK;
+        opening->refused = bundle_look(L, opening->bundle, &opening->kind) != STATUS_OK;
         return 0;
     }
-    if (bundle_load(L, 1, opening->bundle, &holds, opening->why) != STATUS_OK) {
+    if (bundle_load(L, opening->bundle, &holds, opening->why) != STATUS_OK) {
         opening->refused = true;
         return 0;
     }
@@ -102,21 +103,20 @@ static int open_protected(lua_State *L)
     format->version = lua_tonumber(L, -1);
     take_function(L, module, "write", format_call_write, &format->write);
     take_function(L, module, "read", format_call_read, &format->read);
+    if (runtime_ordinary(L))
+        pristine_take(L, 1, &format->pristine);
     format_read_setup(L);
     return 0;
 }
 
 /* `comes`: its module is in force nowhere. */
-static struct format *make(size_t lua_bytes_max, bool comes)
+static struct format *make(size_t lua_bytes_max, uint64_t rules, bool comes)
 {
     struct format *format = mem_zalloc(1, sizeof *format);
     format->tree = tree_new();
     format->vm = vm_new(format->tree, lua_bytes_max);
-    if (comes)
-        format->vm->loads_new = true;
-    else
-        vm_set_rules(format->vm,
-                     RUNTIME_FIRST); /* by those that it was taken by, whatever the state's are by now */
+    format->vm->loads_new = comes;
+    vm_set_rules(format->vm, rules);
     format->vm->format = format;
     format->vm->took_row = format_took_row;
     format->vm->rows.all = true;
@@ -155,19 +155,28 @@ enum status format_open(struct slice bundle, size_t lua_bytes_max, uint64_t rule
         buffer_append(why, text, sizeof text - 1);
         return STATUS_INVALID;
     }
-    struct opening opening = {.format = make(lua_bytes_max, false), .bundle = bundle, .why = why};
-    opening.format->vm->declare_rules = rules;
-    enum status status = load(&opening);
-    if (status == STATUS_OK)
-        *format = opening.format;
-    else
+    /* Runtime 2 loads formats by the first rules, and one that is in force may still need them. */
+    const size_t said = why->size;
+    for (uint64_t load_rules = rules >= 3 ? rules : RUNTIME_FIRST;; load_rules = RUNTIME_FIRST) {
+        struct opening opening = {.format = make(lua_bytes_max, load_rules, false), .bundle = bundle, .why = why};
+        opening.format->vm->declare_rules = rules;
+        const size_t first_reason = why->size;
+        const enum status status = load(&opening);
+        if (status == STATUS_OK) {
+            why->size = said;
+            *format = opening.format;
+            return status;
+        }
         format_close(opening.format);
-    return status;
+        why->size = first_reason > said ? first_reason : why->size;
+        if (load_rules == RUNTIME_FIRST || status != STATUS_INVALID)
+            return status;
+    }
 }
 
 enum status format_try(struct slice bundle, size_t lua_bytes_max, struct buffer *why)
 {
-    struct opening opening = {.format = make(lua_bytes_max, true), .bundle = bundle, .why = why};
+    struct opening opening = {.format = make(lua_bytes_max, RUNTIME_NEWEST, true), .bundle = bundle, .why = why};
     const enum status status = load(&opening);
     format_close(opening.format);
     return status;
@@ -175,7 +184,8 @@ enum status format_try(struct slice bundle, size_t lua_bytes_max, struct buffer 
 
 enum bundle_kind format_look(struct slice bundle)
 {
-    struct opening opening = {.format = make((size_t)256 * 1024 * 1024, true), .bundle = bundle, .look = true};
+    struct opening opening = {
+        .format = make((size_t)256 * 1024 * 1024, RUNTIME_NEWEST, true), .bundle = bundle, .look = true};
     enum bundle_kind kind = load(&opening) == STATUS_OK ? opening.kind : BUNDLE_MACHINE;
     format_close(opening.format);
     return kind;
@@ -186,6 +196,7 @@ void format_close(struct format *format)
     if (format == NULL)
         return;
     vm_free(format->vm);
+    pristine_free(NULL, format->pristine);
     tree_free(format->tree);
     buffer_close(&format->reason);
     buffer_close(&format->last);
@@ -362,7 +373,9 @@ static enum status format_run(struct format *format, const struct format_functio
         say_failure(format, status, lua_bytes_max, why);
         vm->lua_bytes_max = lua_bytes_max;
     }
-    lua_settop(L, 0);
+    vm_end_call(vm);
+    if (format->pristine != NULL)
+        pristine_restore(L, format->pristine);
     vm_end(vm);
     vm->querying = false;
     vm->filter = NULL;

@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "script/module/bundle.h"
+#include "script/module/pristine.h"
 #include "script/language/contents.h"
 #include "script/language/errors.h"
 #include "script/host/map.h"
@@ -81,8 +82,7 @@ static int open_protected(lua_State *L)
     struct opening *opening = lua_touserdata(L, 1);
     struct policy *policy = opening->policy;
     lua_settop(L, 0);
-    lua_getfield(L, LUA_REGISTRYINDEX, "tidelock.env");
-    if (bundle_load(L, 1, opening->bundle, &policy->mount->holds, opening->why) != STATUS_OK) {
+    if (bundle_load(L, opening->bundle, &policy->mount->holds, opening->why) != STATUS_OK) {
         opening->refused = true;
         return 0;
     }
@@ -99,8 +99,9 @@ static int open_protected(lua_State *L)
     ctx_make(L, &policy->mount->ctx[0], false);
     for (size_t i = 0; i < POLICY_FUNCTIONS; i++) {
         lua_getfield(L, module, function_names[i]);
-        policy->refs[i] = lua_isfunction(L, -1) ? luaL_ref(L, LUA_REGISTRYINDEX) : LUA_NOREF;
+        policy->refs[i] = lua_isfunction(L, -1) ? pristine_ref(L) : LUA_NOREF;
     }
+    vm_take_pristine(L, policy->mount);
     lua_pushcfunction(L, ask_protected);
     policy->body_ref = luaL_ref(L, LUA_REGISTRYINDEX);
     return 0;
@@ -371,6 +372,7 @@ static int ask_protected(lua_State *L)
         CHECK(pack_skip(&reader, PACK_DEPTH_MAX, &value) == STATUS_OK);
         value_push_row(L, value);
     }
+    vm_note_entered(vm, policy->mount);
     vm->current = policy->mount;
     vm->entered_ref = policy->refs[asking->function];
     vm->calls_open = 1;
@@ -441,6 +443,6 @@ enum status policy_ask(struct policy *policy, enum policy_function function, str
         vm_rollback(vm, mark);
         say_failure(&asking, status, why);
     }
-    lua_settop(vm->L, 0);
+    vm_end_call(vm);
     return status == 0 ? STATUS_OK : STATUS_INVALID;
 }

@@ -15,11 +15,15 @@
 #include "rows/host_rows.h"
 #include "script/language/errors.h"
 #include "script/language/heavy.h"
+#include "script/language/identity.h"
+#include "script/language/lib_string.h"
+#include "script/language/sandbox.h"
 #include "script/language/slots.h"
 #include "script/language/value.h"
 #include "script/host/row_check.h"
 #include "script/host/ctx.h"
 #include "script/host/vm_private.h"
+#include "script/module/pristine.h"
 #include "state/key.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -159,6 +163,20 @@ static void charge_texts(lua_State *L)
     budget_charge_more(L, bytes / LOGGED_BYTES);
 }
 
+/* Logs the string at the top. */
+static void log_line(lua_State *L, struct vm *vm)
+{
+    const char *name = vm->current != NULL ? vm->current->name : "module";
+    budget_charge_more(L, CHARGE_LOG);
+    budget_leave(L); /* a line that was written cannot be taken back */
+    /* Log lines concern this node alone. Their limit keeps a loop that logs from delaying it. */
+    vm->lines++;
+    if (vm->lines <= LINES_MAX)
+        log_text(L, name);
+    else if (vm->lines == LINES_MAX + 1)
+        LOG(LOG_WARN, "service", "%s: one entry logs more than %d lines; the others are dropped", name, LINES_MAX);
+}
+
 int ctx_log(lua_State *L)
 {
     struct vm *vm = vm_of(L);
@@ -171,15 +189,26 @@ int ctx_log(lua_State *L)
     lua_insert(L, 1);
     lua_pop(L, 1);
     lua_call(L, lua_gettop(L) - 1, 1);
-    budget_charge_more(L, CHARGE_LOG);
-    budget_leave(L); /* a line that was written cannot be taken back */
-    /* Log lines concern this node alone. Their limit keeps a loop that logs from delaying it. */
-    vm->lines++;
-    if (vm->lines <= LINES_MAX)
-        log_text(L, vm->current->name);
-    else if (vm->lines == LINES_MAX + 1)
-        LOG(LOG_WARN, "service", "%s: one entry logs more than %d lines; the others are dropped", vm->current->name,
-            LINES_MAX);
+    log_line(L, vm);
+    return 0;
+}
+
+int ctx_print(lua_State *L)
+{
+    const int count = lua_gettop(L);
+    struct text line;
+    text_begin(L, &line, "print");
+    for (int i = 1; i <= count; i++) {
+        size_t size = 0;
+        sandbox_push_text(L, i);
+        const char *text = lua_tolstring(L, -1, &size);
+        text_add(&line, " ", i > 1);
+        text_add(&line, text, size);
+        lua_pop(L, 1);
+    }
+    text_push(&line);
+    budget_charge(L, (uint64_t)count);
+    log_line(L, vm_of(L));
     return 0;
 }
 
@@ -203,10 +232,13 @@ static void put_own(lua_State *L, int at, int *count)
         lua_pop(L, 1);
         lua_pushvalue(L, -1);
         lua_rawseti(L, at + LIST, ++*count);
-        if (value_is_frozen(L, lua_gettop(L)))
+        if (value_is_frozen(L, lua_gettop(L))) {
             lua_newtable(L);
-        else
+            identity_set((void *)(uintptr_t)lua_topointer(L, -1),
+                         IDENTITY_CALL); /* they are met in no fixed order */
+        } else {
             lua_pushvalue(L, -1);
+        }
         lua_pushvalue(L, -2);
         lua_pushvalue(L, -2);
         lua_rawset(L, at + SEEN);
@@ -214,9 +246,7 @@ static void put_own(lua_State *L, int at, int *count)
     lua_replace(L, -2);
 }
 
-/* Puts copies in the place of tables that live as long as their module: of the one at the top, and of those inside it
- * [-0, +0]. */
-static void own_answer(lua_State *L)
+void ctx_copy_module_tables(lua_State *L)
 {
     const int at = lua_gettop(L);
     int count = 0;
@@ -311,8 +341,10 @@ int ctx_call(lua_State *L)
     const char *invalid = ctx_copy_from_limited(L, function->mount);
     if (invalid != NULL)
         return luaL_error(L, "ctx.call: the answer of %s: %s", lua_tostring(L, 1), invalid);
-    if (runtime_version(L) >= 2 && function->mount->holds != HOLDS_NOTHING)
-        own_answer(L); /* what lives as long as the module is not the caller's to change */
+    const struct vm_mount *callee = function->mount;
+    if (callee->pristine != NULL ? pristine_has_tables(callee->pristine)
+                                 : runtime_version(L) >= 2 && callee->holds != HOLDS_NOTHING)
+        ctx_copy_module_tables(L); /* what lives as long as the module is not the caller's to change */
     return 1;
 }
 
@@ -354,7 +386,9 @@ static void tell_caught(lua_State *L, struct vm *vm)
     lua_pop(L, 1);
 }
 
-int ctx_pcall(lua_State *L)
+/* Calls the function at 1 with the arguments above it. Leaves true and its results, or undoes its changes and leaves the
+ * error at the top. */
+static bool call_with_savepoint(lua_State *L)
 {
     struct vm *vm = vm_of(L);
     luaL_checkany(L, 1);
@@ -375,7 +409,7 @@ int ctx_pcall(lua_State *L)
         budget_rethrow(L);
         lua_pushboolean(L, 1);
         lua_replace(L, 1);
-        return lua_gettop(L);
+        return true;
     }
     const struct vm_mount *raiser = vm->current;
     vm->calls_open = calls_open;
@@ -397,11 +431,60 @@ int ctx_pcall(lua_State *L)
         lua_replace(L, -2); /* the reason becomes the error */
     charge_caught(L);
     fail_lend(L);
+    return false;
+}
+
+/* Turns the error at the top into what pcall returns [-1, +1]. */
+static void catch_error(lua_State *L)
+{
+    struct vm *vm = vm_of(L);
     error_table(L);
+    if (runtime_ordinary(L))
+        value_mark_caught(L, lua_gettop(L));
     if (vm->caught != NULL)
         tell_caught(L, vm);
+}
+
+int ctx_pcall(lua_State *L)
+{
+    if (call_with_savepoint(L))
+        return lua_gettop(L);
+    catch_error(L);
     lua_pushboolean(L, 0);
     lua_insert(L, -2);
+    return 2;
+}
+
+static int call_for_xpcall(lua_State *L)
+{
+    if (call_with_savepoint(L))
+        return lua_gettop(L);
+    lua_pushvalue(L, -1);
+    catch_error(L);
+    lua_pushboolean(L, 0);
+    lua_replace(L, -2);
+    lua_insert(L, -2);
+    return 2;
+}
+
+/* The handler gets the error as it was raised, but runs after the changes are undone. */
+int ctx_xpcall(lua_State *L)
+{
+    luaL_checktype(L, 2, LUA_TFUNCTION);
+    lua_pushvalue(L, 2);
+    lua_insert(L, 1);
+    lua_remove(L, 3);
+    lua_pushcfunction(L, call_for_xpcall);
+    lua_insert(L, 2);
+    lua_call(L, lua_gettop(L) - 2, LUA_MULTRET);
+    if (lua_toboolean(L, 2))
+        return lua_gettop(L) - 1;
+    lua_pushcfunction(L, call_for_xpcall);
+    lua_pushvalue(L, 1);
+    lua_pushvalue(L, 3);
+    lua_call(L, 2, 2); /* an error in the handler becomes the result */
+    lua_pushboolean(L, 0);
+    lua_replace(L, -3);
     return 2;
 }
 
@@ -702,6 +785,7 @@ void ctx_renew(lua_State *L, struct vm_mount *mount, bool query)
         other->serial = 0;
     }
     lua_createtable(L, 0, 0); /* there may be no memory for it: then the next entry makes one */
+    identity_set((void *)(uintptr_t)lua_topointer(L, -1), IDENTITY_LOAD); /* it may outlive this call */
     vm_push_ref(L, vm, ctx->meta_ref);
     lua_setmetatable(L, -2);
     lua_rawseti(L, LUA_REGISTRYINDEX, ctx->ref);

@@ -3,18 +3,23 @@
  *
  * Two versions of a module whose functions have one hash give the same keys for the same row. The text is that of the
  * function's lines, so a version that moves them has the same hash. Functions that begin on one line cannot be told apart
- * by it: they have none. Nothing in it depends on how LuaJIT lays out a table.
+ * by it: they have none. Nor has one that may depend on globals of the module. The hash of a function that runtime 2 accepts
+ * is the same in runtime 3, because the state keeps it. Nothing in it depends on how LuaJIT lays out a table.
  */
 #include <string.h>
 
 #include "base/memory.h"
 #include "script/host/index.h"
+#include "script/language/dump.h"
+#include "script/language/environment.h"
 #include "script/language/errors.h"
 #include "script/language/key_order.h"
+#include "script/language/sandbox.h"
 #include "script/language/value.h"
 #include "script/module/bundle.h"
+#include "script/module/bytecode.h"
 
-enum { DEPTH_MAX = 50 };
+enum { DEPTH_MAX = 50, ENV = 1 /* where bundle_load has left the environment */ };
 
 /* A source of the module. */
 struct source {
@@ -35,6 +40,7 @@ struct hashing {
     int seen;           /* the place of a table: function or table -> its number */
     int count;
     int depth;
+    bool uses_globals;
 };
 
 static bool add_value(struct hashing *hashing, int at);
@@ -100,6 +106,26 @@ static bool add_upvalues(struct hashing *hashing, int at)
     return good;
 }
 
+static void note_global(void *context, const struct bytecode_use *use)
+{
+    struct hashing *hashing = context;
+    if (use->kind == BYTECODE_WRITE || (use->kind == BYTECODE_READ && use->name.data[0] != 1 &&
+                                        !sandbox_has(hashing->L, use->name, (struct slice){0})))
+        hashing->uses_globals = true;
+}
+
+/* Whether the Lua function at `at` uses a global that the shared environment lacks. */
+static bool uses_globals(struct hashing *hashing, int at)
+{
+    struct buffer dump = {0};
+    lua_pushvalue(hashing->L, at);
+    const bool read = lua_dump(hashing->L, dump_append, &dump) == 0 &&
+                      bytecode_walk(buffer_slice(&dump), note_global, hashing) == STATUS_OK;
+    lua_pop(hashing->L, 1);
+    buffer_close(&dump);
+    return !read || hashing->uses_globals;
+}
+
 static bool add_function(struct hashing *hashing, int at)
 {
     lua_State *L = hashing->L;
@@ -115,7 +141,7 @@ static bool add_function(struct hashing *hashing, int at)
     }
     lua_pushvalue(L, at);
     lua_getinfo(L, ">S", &debug);
-    if (!find_lines(hashing, &debug, &lines))
+    if (!find_lines(hashing, &debug, &lines) || (runtime_ordinary(L) && uses_globals(hashing, at)))
         return false;
     const uint8_t *begins = memmem(lines.data, lines.size, "function", 8); /* what stands before is not its own */
     const size_t before = begins != NULL ? (size_t)(begins - lines.data) : 0;
@@ -215,6 +241,10 @@ static bool add_value(struct hashing *hashing, int at)
         add_bytes(hashing, 'x', text, size);
         return true;
     case LUA_TTABLE:
+        lua_pushvalue(L, at);
+        environment_to_shared(L, ENV);
+        lua_replace(L, at);
+        return add_object(hashing, at);
     case LUA_TFUNCTION:
         return add_object(hashing, at);
     default:
@@ -228,7 +258,7 @@ bool index_hash_function(lua_State *L, struct slice bundle, struct hash128 *hash
     const int function = lua_gettop(L);
     lua_newtable(L);
     hashing.seen = function + 1;
-    const bool good = add_value(&hashing, function);
+    const bool good = environment_is_standard(L, ENV) && add_value(&hashing, function);
     if (good)
         *hash = hash128(hashing.text.data, hashing.text.size, 0);
     buffer_close(&hashing.text);

@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "base/memory_budget.h"
+#include "script/language/identity.h"
 #include "script/language/lua_state.h"
 #include "script/language/slots.h"
 
@@ -32,6 +33,11 @@ void *lua_heap_allocate(void *context, void *old, size_t old_size, size_t size)
     vm->work.bytes += size > old_size ? size - old_size : 0;
     if (size >= SLOTS_LARGE_BYTES)
         vm->gave_large = true;
+    if (old_size == 0 && size >= IDENTITY_OFFSET + sizeof vm->objects_made) {
+        void *block = pool_alloc(&vm->pool, size);
+        identity_set(block, ++vm->objects_made);
+        return block;
+    }
     if (old_size == 0)
         return size > 0 ? pool_alloc(&vm->pool, size) : NULL;
     if (size > 0)

@@ -9,6 +9,7 @@
 #include "rows/host_rows.h"
 #include "script/module/bundle.h"
 #include "script/host/index.h"
+#include "script/module/pristine.h"
 #include "script/module/row_schema.h"
 
 struct mounting {
@@ -67,7 +68,7 @@ static void add_named(lua_State *L, struct mounting *mounting, enum vm_kind kind
     } else {
         lua_pushvalue(L, value);
     }
-    function->ref = luaL_ref(L, LUA_REGISTRYINDEX);
+    function->ref = pristine_ref(L);
     lua_settop(L, value);
     vm_function_add(mounting->vm, function);
 }
@@ -133,7 +134,7 @@ static void take_timer(lua_State *L, struct vm_timer *timer, int schedule)
     } else {
         lua_pushvalue(L, value);
     }
-    timer->ref = luaL_ref(L, LUA_REGISTRYINDEX);
+    timer->ref = pristine_ref(L);
     lua_settop(L, value);
 }
 
@@ -159,7 +160,7 @@ static int take_function(lua_State *L, int module, const char *field)
 {
     lua_getfield(L, module, field);
     if (lua_isfunction(L, -1))
-        return luaL_ref(L, LUA_REGISTRYINDEX);
+        return pristine_ref(L);
     lua_pop(L, 1);
     return LUA_NOREF;
 }
@@ -184,7 +185,7 @@ static void take_indexes(lua_State *L, struct mounting *mounting, struct vm_map 
         declared_index_push_function(L, table, &index->declared);
         if (!index_hash_function(L, mounting->bundle, &index->code))
             index->code = mounting->mount->hash;
-        index->ref = luaL_ref(L, LUA_REGISTRYINDEX);
+        index->ref = pristine_ref(L);
     }
 }
 
@@ -237,13 +238,20 @@ static void push_maps(lua_State *L, struct mounting *mounting, int module)
     lua_remove(L, state);
 }
 
+void vm_take_pristine(lua_State *L, struct vm_mount *mount)
+{
+    if (!vm_of(L)->restores)
+        return;
+    pristine_take(L, 1, &mount->pristine);
+    mount->holds = pristine_is_empty(mount->pristine) ? HOLDS_NOTHING : HOLDS_RESTORED;
+}
+
 static int mount_protected(lua_State *L)
 {
     struct mounting *mounting = lua_touserdata(L, 1);
     struct vm_mount *mount = mounting->mount;
     lua_settop(L, 0);
-    lua_getfield(L, LUA_REGISTRYINDEX, "tidelock.env");
-    if (bundle_load(L, 1, mounting->bundle, &mount->holds, mounting->why) != STATUS_OK) {
+    if (bundle_load(L, mounting->bundle, &mount->holds, mounting->why) != STATUS_OK) {
         mounting->refused = true;
         return 0;
     }
@@ -269,6 +277,7 @@ static int mount_protected(lua_State *L)
     add_timers(L, mount, module);
     add_table(L, mounting, module, "commands", VM_COMMAND);
     add_table(L, mounting, module, "queries", VM_QUERY);
+    vm_take_pristine(L, mount);
     return 0;
 }
 
@@ -335,12 +344,12 @@ enum status vm_mount(struct vm *vm, struct slice bundle,
     const size_t said = why->size;
     const uint64_t rules = vm->load_rules;
     enum status status = mount_once(vm, bundle, map_number, context, why);
-    if (status != STATUS_INVALID || rules == RUNTIME_FIRST)
-        return status;
-    why->size = said;
-    vm_set_rules(vm, RUNTIME_FIRST);
-    status = mount_once(vm, bundle, map_number, context, why);
-    vm_set_rules(vm, rules);
+    while (status == STATUS_INVALID && vm->load_rules > RUNTIME_FIRST) {
+        why->size = said;
+        vm->load_rules--;
+        status = mount_once(vm, bundle, map_number, context, why);
+    }
+    vm->load_rules = rules;
     return status;
 }
 

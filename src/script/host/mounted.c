@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "script/host/index.h"
+#include "script/module/pristine.h"
 #include "script/host/vm_private.h"
 #include "script/module/row_schema.h"
 #include "wire/pack.h"
@@ -220,6 +221,7 @@ void vm_mounts(const struct vm *vm,
 
 void vm_mount_free(struct vm_mount *mount)
 {
+    pristine_free(NULL, mount->pristine);
     for (size_t i = 0; i < mount->maps_count; i++) {
         mem_free(mount->maps[i].indexes);
         row_schema_free(mount->maps[i].row);

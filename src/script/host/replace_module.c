@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "script/host/index.h"
+#include "script/module/pristine.h"
 #include "wire/pack.h"
 
 struct vm_aside {
@@ -96,6 +97,8 @@ void vm_aside_free(struct vm *vm, struct vm_aside *aside)
         vm_function_free(aside->functions[i]);
     }
     drop_refs(vm->L, aside->mount);
+    pristine_free(vm->L, aside->mount->pristine);
+    aside->mount->pristine = NULL;
     vm_mount_free(aside->mount);
     mem_free(aside->functions);
     mem_free(aside);

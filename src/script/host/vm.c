@@ -12,8 +12,10 @@
 #include "rows/deadlines.h"
 #include "script/host/lua_heap.h"
 #include "script/language/libraries.h"
+#include "script/language/environment.h"
 #include "script/language/errors.h"
 #include "script/language/heavy.h"
+#include "script/language/identity.h"
 #include "script/language/sandbox.h"
 #include "script/language/slots.h"
 #include "script/host/index.h"
@@ -22,6 +24,7 @@
 #include "script/language/value_simple.h"
 #include "rows/host_rows.h"
 #include "script/host/vm_private.h"
+#include "script/module/pristine.h"
 #include "state/tree.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -33,6 +36,7 @@ enum { GC_PAUSE = 150 };
 void vm_set_rules(struct vm *vm, uint64_t rules)
 {
     vm->load_rules = rules;
+    vm->restores = rules >= 3;
 }
 
 bool vm_read_clock(const struct vm *vm)
@@ -123,6 +127,7 @@ static int setup(lua_State *L)
     stack_check_layout(L);
     struct vm *vm = vm_of(L);
     vm->registry = lua_topointer(L, LUA_REGISTRYINDEX);
+    stack_ignore_weak_modes(L);
     value_setup(L);
     fail_setup(L);
     slots_setup(L);
@@ -137,6 +142,12 @@ static int setup(lua_State *L)
     library_push_utf8(L);
     sandbox_add(L, -2, "utf8");
     lua_setfield(L, LUA_REGISTRYINDEX, "tidelock.env");
+    library_setup(L);
+    lua_newtable(L);
+    fail_open(L, (const luaL_Reg[]){{"xpcall", ctx_xpcall}, {"print", ctx_print}, {NULL, NULL}});
+    environment_setup(L);
+    lua_pushboolean(L, 0);
+    vm->cursors_ref = luaL_ref(L, LUA_REGISTRYINDEX);
     lua_pushcfunction(L, call_protected);
     vm->call_ref = luaL_ref(L, LUA_REGISTRYINDEX);
     lua_pushcfunction(L, index_run_task);
@@ -156,7 +167,8 @@ struct vm *vm_new(struct tree *tree, size_t lua_bytes_max)
     vm->rows.tree = tree;
     vm->whole_bytes_max = lua_bytes_max;
     vm->lua_bytes_max = lua_heap_bound(lua_bytes_max);
-    vm->runtime = vm->declare_rules = vm->load_rules = RUNTIME_NEWEST;
+    vm->runtime = vm->declare_rules = RUNTIME_NEWEST;
+    vm_set_rules(vm, RUNTIME_NEWEST);
     vm->idle_budget.left = INT64_MAX;
     vm->idle_budget.depth_max = INT32_MAX;
     vm->L = lua_newstate(lua_heap_allocate, vm);
@@ -167,6 +179,7 @@ struct vm *vm_new(struct tree *tree, size_t lua_bytes_max)
     lua_getfield(vm->L, LUA_REGISTRYINDEX, "tidelock.env");
     CHECK(!lua_isnil(vm->L, -1));
     lua_settop(vm->L, 0);
+    vm->objects_made = IDENTITY_CALL;
     lua_gc(vm->L, LUA_GCSETPAUSE, GC_PAUSE);
     lua_gc(vm->L, LUA_GCSETSTEPMUL, 400);
     return vm;
@@ -275,8 +288,9 @@ static __attribute__((cold)) void raise_refusal(lua_State *L)
 static inline __attribute__((always_inline)) void enter(lua_State *L, struct vm *vm, int function, int ref,
                                                         struct vm_mount *mount, bool querying)
 {
-    if (vm->lent_entry && mount->holds == HOLDS_TABLES)
+    if (mount->holds == HOLDS_TABLES && vm->lent_entry)
         budget_leave(L);
+    vm_note_entered(vm, mount);
     struct vm_mount *outer = vm->current;
     bool outer_querying = vm->querying;
     int outer_ref = vm->entered_ref;
@@ -327,6 +341,7 @@ static int call_protected(lua_State *L)
         return lua_error(L);
     }
     if (calling->row_key.size > 0) {
+        vm_note_entered(vm, calling->mount);
         vm->current = vm->rows_of = calling->mount;
         upgrade_push_value(L, calling->row_key, calling->row_value);
         vm->current = NULL;
@@ -388,6 +403,18 @@ static enum vm_outcome refuse(struct vm *vm, struct calling *calling, int status
     return VM_REFUSED;
 }
 
+void vm_end_call(struct vm *vm)
+{
+    lua_settop(vm->L, 0);
+    for (; vm->entered != NULL; vm->entered = vm->entered->next_entered) {
+        vm->entered->entered = false;
+        pristine_restore(vm->L, vm->entered->pristine);
+    }
+    if (vm->has_cursors)
+        pairs_drop_cursors(vm);
+    vm->objects_made = IDENTITY_CALL;
+}
+
 /* Takes back what a call that failed has done since `mark`, and gives its error. */
 static __attribute__((noinline)) enum vm_outcome undo(struct vm *vm, struct calling *calling, struct vm_mark mark,
                                                       int status)
@@ -400,7 +427,7 @@ static __attribute__((noinline)) enum vm_outcome undo(struct vm *vm, struct call
     map_close_loops(vm, mark.rows, false);
     vm_rollback(vm, mark);
     const enum vm_outcome outcome = refuse(vm, calling, status);
-    lua_settop(vm->L, 0);
+    vm_end_call(vm);
     if (outcome == VM_PARK && vm->lent == 0)
         vm_collect(vm); /* what filled the memory is garbage now */
     return outcome;
@@ -427,7 +454,7 @@ static enum vm_outcome run(struct vm *vm, struct calling *calling)
         calling->result->size = start;
         return undo(vm, calling, mark, status);
     }
-    lua_settop(vm->L, 0);
+    vm_end_call(vm);
     return VM_OK;
 }
 

@@ -41,6 +41,7 @@ struct vm_timer {
 };
 
 struct vm_index;
+struct pristine;
 struct row_schema;
 
 /* A map of the module: on_expire is told of its rows. */
@@ -58,8 +59,11 @@ struct vm_mount {
     char module[64];
     double version;
     struct hash128 hash;
-    struct vm_ctx ctx[2];    /* of commands; of queries */
-    enum module_holds holds; /* compile_check_loaded */
+    struct vm_ctx ctx[2];      /* of commands; of queries */
+    enum module_holds holds;   /* compile_check_loaded */
+    struct pristine *pristine; /* script/module/pristine.h; NULL before runtime 3 */
+    struct vm_mount *next_entered;
+    bool entered;   /* it is in the list vm.entered */
     bool by_layout; /* it was loaded by the first rules: `#` is LuaJIT's own in it (script/language/length.h) */
     size_t longest_text; /* bytes of the longest that it may keep */
     int apply_ref;       /* LUA_NOREF: dispatched by tables */
@@ -104,6 +108,9 @@ void vm_function_add(struct vm *vm, struct vm_function *function);
 /* Frees a mount that is in no list, of a state that has ended. */
 void vm_mount_free(struct vm_mount *mount);
 
+/* mount.c: from runtime 3 on, copies the module that bundle_load has loaded, once its functions have pristine_ref. */
+void vm_take_pristine(lua_State *L, struct vm_mount *mount);
+
 /* replace_module.c: the version that waits. */
 struct vm_mount *vm_waiting_mount(const struct vm *vm);
 
@@ -125,6 +132,19 @@ void vm_enter(lua_State *L, int function, int ref, struct vm_mount *mount, bool 
 
 /* Calls the function `ref` of a mount with ctx alone, as vm_call calls a query. */
 enum vm_outcome vm_run(struct vm *vm, struct vm_mount *mount, int ref, struct buffer *result);
+
+/* Notes that code of the mount is about to run, so that vm_end_call restores its module. */
+static inline void vm_note_entered(struct vm *vm, struct vm_mount *mount)
+{
+    if (mount->holds != HOLDS_RESTORED || mount->entered)
+        return;
+    mount->entered = true;
+    mount->next_entered = vm->entered;
+    vm->entered = mount;
+}
+
+/* Discards all that the call has left in Lua, so that the next one finds the same on every replica. */
+void vm_end_call(struct vm *vm);
 
 /* Notes that the call parks for lack of memory. */
 void vm_starve(struct vm *vm);
@@ -164,7 +184,7 @@ static inline void ctx_push(lua_State *L, struct vm_mount *mount, bool query)
 {
     const struct vm *vm = vm_of(L);
     const struct vm_ctx *ctx = &mount->ctx[query];
-    if (ctx->serial != vm->serial && (ctx->serial == 0 || mount->holds != HOLDS_NOTHING))
+    if (ctx->serial != vm->serial && (ctx->serial == 0 || mount->holds > HOLDS_RESTORED))
         ctx_renew(L, mount, query);
     vm_push_ref(L, vm, ctx->ref);
 }
@@ -182,8 +202,13 @@ const char *ctx_copy_from_limited(lua_State *L, const struct vm_mount *from);
  * bound does not hold for it: an error there would end the process. */
 void vm_collect(struct vm *vm);
 
-/* The sandbox's pcall. */
+/* The sandbox's pcall, xpcall and print. */
 int ctx_pcall(lua_State *L);
+int ctx_xpcall(lua_State *L);
+int ctx_print(lua_State *L);
+
+/* Replaces the tables of a module in the value at the top with copies [-0, +0]. */
+void ctx_copy_module_tables(lua_State *L);
 
 /* Turns the error value at the top into {code, message, data} appended to `out` [-1, +0]. */
 void ctx_pack_error(lua_State *L, struct buffer *out);

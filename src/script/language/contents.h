@@ -9,19 +9,18 @@
  *                             after slots_fit, so that emptied tables cost no more (script/language/slots.h)
  *   lua_objlen of a table     nowhere that replicated Lua reaches: contents_length
  *   #t in replicated Lua      the same (script/language/length.h)
- *   pairs                     a copy of the keys, sorted; keys that only an address tells apart are refused
- *   next(t)                   tells whether there is a key, not which
+ *   pairs, next               a copy of the keys, sorted; tables and functions by creation (script/language/identity.h)
  *   ipairs                    up to the first nil
  *   unpack concat sort        refuse a list with holes, and name the least key behind the first
  *   insert remove             contents_length
  *   tostring %s error         never an address: the type's name
- *   tables as keys of tables  found by identity; no order, no text
- *   setmetatable              no __gc, no __mode: nothing hears of the collector
+ *   tables as keys of tables  found by identity
+ *   setmetatable              the collector ignores __mode, and tables have no __gc
  *   the heap's size           parks a node, and is no result
  *   budget                    instructions, and work counted by contents: never bytes of a heap, slots of a table, steps of a search. Its hook
  *                             comes at the same instructions, whatever texts the modules keep that this process has loaded
  *   utf8, os.date, hashes     code and tables of ours: no locale, no time zone, no setting of a library
- *   queries                   begin with facts and random numbers of their own; what a module keeps is frozen
+ *   queries                   begin with facts and random numbers of their own; what they write into a module is undone
  */
 #ifndef SCRIPT_LANGUAGE_CONTENTS_H
 #define SCRIPT_LANGUAGE_CONTENTS_H

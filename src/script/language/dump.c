@@ -233,3 +233,33 @@ int dump_append(struct lua_State *L, const void *bytes, size_t size, void *conte
     buffer_append(context, bytes, size);
     return 0;
 }
+
+static uint32_t take_uleb(const uint8_t **at)
+{
+    uint32_t value = 0;
+    unsigned shift = 0;
+    for (; **at >= 0x80; shift += 7)
+        value |= (uint32_t)(*(*at)++ & 0x7F) << shift;
+    return value | (uint32_t) * (*at)++ << shift;
+}
+
+struct slice dump_local_at(const struct function *function, uint32_t at, uint32_t reg)
+{
+    static const char *const loops[] = {"(for index)",     "(for limit)", "(for step)",
+                                        "(for generator)", "(for state)", "(for control)"};
+    const uint8_t *names = function->names;
+    uint32_t first = 0;
+    for (uint32_t i = 0; i < function->upvalues_count && names != NULL; i++)
+        names += strlen((const char *)names) + 1;
+    while (names != NULL && names < function->end && *names != 0) {
+        const uint8_t *name = names;
+        names += *name <= sizeof loops / sizeof loops[0] ? 1 : strlen((const char *)names) + 1;
+        first += take_uleb(&names);
+        const uint32_t last = first + take_uleb(&names);
+        if (first > at + 1) /* LuaJIT counts the head, which is no part of a dump */
+            break;
+        if (at + 1 < last && reg-- == 0)
+            return slice_text(*name <= sizeof loops / sizeof loops[0] ? loops[*name - 1] : (const char *)name);
+    }
+    return (struct slice){0};
+}

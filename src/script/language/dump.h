@@ -19,6 +19,9 @@
 
 enum { DUMP_UPVALUE_LOCAL = 0x8000, DUMP_UPVALUE_INDEX = 0x3FFF, DUMP_JUMP_BIAS = 0x8000 };
 
+/* In A of a JMP, which the interpreter ignores: the test before it is the only use of a call's result (rewrite.c). */
+enum { DUMP_TESTS_RESULT = 0xFF };
+
 enum op {
     OP_ISGT = 3, /* the first four compare: ISLT, ISGE, ISLE */
     OP_ISNEV = 5,
@@ -122,6 +125,9 @@ struct slice dump_text(const struct function *function, uint32_t index);
 
 /* The name of an upvalue; "?": it has none. */
 struct slice dump_upvalue_name(const struct function *function, uint32_t wanted);
+
+/* The name of the local in a register at an instruction; no data: the register holds no local. */
+struct slice dump_local_at(const struct function *function, uint32_t at, uint32_t reg);
 
 /* D of an instruction. */
 unsigned dump_d(const uint8_t *code);

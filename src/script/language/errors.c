@@ -315,7 +315,7 @@ void fail_lend(lua_State *L)
     struct vm *vm = vm_of(L);
     uint64_t items = 0;
     int count = 0;
-    if (vm->runtime < 2 || !lua_istable(L, at))
+    if (vm->runtime < 2 || vm->restores || !lua_istable(L, at))
         return;
     luaL_checkstack(L, 16, "too deep");
     const bool plain = is_plain(L, at, &items);

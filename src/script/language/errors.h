@@ -48,7 +48,8 @@ void fail_setup(struct lua_State *L);
  *
  * `error(NOT_FOUND)` raises a table that lives as long as the module. The service may compare what it caught with
  * NOT_FOUND, so it gets the table itself, not a copy. It may then write to the table's fields, which only this process
- * would remember. So their values are kept here, and fail_take_back restores them when the entry ends. */
+ * would remember. So their values are kept here, and fail_take_back restores them when the entry ends. Only
+ * runtime 2 needs this: later ones restore the whole module. */
 void fail_lend(struct lua_State *L);
 
 /* Restores what fail_lend kept, at the end of an entry. Raises nothing. */

@@ -194,11 +194,14 @@ static void push_registers(lua_State *L, const char *text)
     }
     lua_rawgeti(L, LUA_REGISTRYINDEX, vm_of(L)->heavy_ref);
     lua_setmetatable(L, -2);
-    lua_getfield(L, LUA_REGISTRYINDEX, "tidelock.env");
+    lua_Debug frame;
+    if (lua_getstack(L, 1, &frame) == 0 || lua_getinfo(L, "f", &frame) == 0)
+        return;
+    lua_getfenv(L, -1);
     lua_pushvalue(L, 2);
-    lua_pushvalue(L, -3);
+    lua_pushvalue(L, -4);
     lua_rawset(L, -3);
-    lua_pop(L, 1);
+    lua_pop(L, 2);
 }
 
 /* How many arguments beyond those with names the function that asks was given. */

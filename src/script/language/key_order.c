@@ -9,13 +9,14 @@
 
 #include "base/slice.h"
 #include "script/language/budget.h"
+#include "script/language/identity.h"
 
 enum { LONG_TEXT = 512, BYTES_A_UNIT = 512, QUICK_TEXTS = 256 };
 
 struct key {
     int type;      /* LuaJIT's numbers of types are in the right order */
     int place;     /* in the list */
-    double number; /* or boolean */
+    double number; /* or boolean, or the serial number of an object */
     struct slice text;
 };
 
@@ -29,14 +30,25 @@ static int compare(const void *left, const void *right)
                                   : (a->number > b->number) - (a->number < b->number);
 }
 
-static void read_key(lua_State *L, struct key *key)
+static void read_key(lua_State *L, int at, struct key *key)
 {
-    key->type = lua_type(L, -1);
+    key->type = lua_type(L, at);
     key->text.size = 0;
+    key->number = 0;
     if (key->type == LUA_TSTRING)
-        key->text.data = (const uint8_t *)lua_tolstring(L, -1, &key->text.size);
+        key->text.data = (const uint8_t *)lua_tolstring(L, at, &key->text.size);
+    else if (key->type == LUA_TTABLE || key->type == LUA_TFUNCTION)
+        key->number = identity_of(lua_topointer(L, at));
     else
-        key->number = key->type == LUA_TNUMBER ? lua_tonumber(L, -1) : lua_toboolean(L, -1);
+        key->number = key->type == LUA_TNUMBER ? lua_tonumber(L, at) : lua_toboolean(L, at);
+}
+
+int order_compare(lua_State *L, int a, int b)
+{
+    struct key keys[2];
+    read_key(L, a, &keys[0]);
+    read_key(L, b, &keys[1]);
+    return compare(&keys[0], &keys[1]);
 }
 
 void order_keys(lua_State *L, int at, int count)
@@ -51,7 +63,7 @@ void order_keys(lua_State *L, int at, int count)
     for (int i = 0; i < count; i++) {
         lua_rawgeti(L, at, i + 1);
         keys[i].place = i + 1;
-        read_key(L, &keys[i]);
+        read_key(L, -1, &keys[i]);
         bytes += keys[i].text.size >= LONG_TEXT ? keys[i].text.size : 0;
         texts += keys[i].type == LUA_TSTRING;
         lua_pop(L, 1); /* it stays in the list */

@@ -1,12 +1,14 @@
-/* script/language/key_order.h - the keys of a table in order: false, true, numbers, texts by their bytes. Private to
- * script/. */
+/* script/language/key_order.h - the keys of a table in order: false, true, numbers, strings by their bytes, then tables
+ * and functions in the order of their creation (script/language/identity.h). Private to script/. */
 #ifndef SCRIPT_LANGUAGE_KEY_ORDER_H
 #define SCRIPT_LANGUAGE_KEY_ORDER_H
 
 struct lua_State;
 
-/* Puts the list of `count` keys at `at`, which are booleans, finite or infinite numbers and texts, in order: another
- * list in its place [-0, +0]. Charges for long texts. */
+/* Compares the keys at two places of the stack: less than 0, 0, or more. */
+int order_compare(struct lua_State *L, int a, int b);
+
+/* Replaces the list of `count` keys at `at` with a sorted one [-0, +0]. Charges for long strings. */
 void order_keys(struct lua_State *L, int at, int count);
 
 #endif

@@ -282,41 +282,10 @@ static void find_whole(const struct dump *dump, uint32_t at, bool *whole)
 
 /* --- what LuaJIT calls a value in its errors (lj_debug_slotname) ---------------------------------------------------------------- */
 
-static uint32_t read_uleb(const uint8_t **at)
-{
-    uint32_t value = 0;
-    unsigned shift = 0;
-    for (; **at >= 0x80; shift += 7)
-        value |= (uint32_t)(*(*at)++ & 0x7F) << shift;
-    return value | (uint32_t) * (*at)++ << shift;
-}
-
-/* The local in a register at an instruction; no data: it holds no local. */
-static struct slice local_at(const struct function *function, uint32_t at, uint32_t reg)
-{
-    static const char *const loops[] = {"(for index)",     "(for limit)", "(for step)",
-                                        "(for generator)", "(for state)", "(for control)"};
-    const uint8_t *names = function->names;
-    uint32_t first = 0;
-    for (uint32_t i = 0; i < function->upvalues_count && names != NULL; i++)
-        names += strlen((const char *)names) + 1;
-    while (names != NULL && names < function->end && *names != 0) {
-        const uint8_t *name = names;
-        names += *name <= sizeof loops / sizeof loops[0] ? 1 : strlen((const char *)names) + 1;
-        first += read_uleb(&names);
-        const uint32_t last = first + read_uleb(&names);
-        if (first > at + 1) /* LuaJIT counts the head, which is no part of a dump */
-            break;
-        if (at + 1 < last && reg-- == 0)
-            return slice_text(*name <= sizeof loops / sizeof loops[0] ? loops[*name - 1] : (const char *)name);
-    }
-    return (struct slice){0};
-}
-
 /* The kind of name: "field"; NULL: the value has none. */
 static const char *name_of(const struct function *function, uint32_t at, uint32_t reg, struct slice *name)
 {
-    *name = local_at(function, at, reg);
+    *name = dump_local_at(function, at, reg);
     while (name->data == NULL && at-- > 0) {
         const uint8_t *code = function->code + (size_t)at * 4;
         const uint8_t op = code[0];
@@ -331,7 +300,7 @@ static const char *name_of(const struct function *function, uint32_t at, uint32_
             continue;
         if (op == OP_MOV) {
             reg = dump_d(code);
-            *name = local_at(function, at, reg);
+            *name = dump_local_at(function, at, reg);
             continue;
         }
         if (op != OP_GGET && op != OP_TGETS && op != OP_UGET)

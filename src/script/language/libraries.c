@@ -65,13 +65,14 @@ bool library_push(lua_State *L, struct slice module)
         return false;
     lua_pushlstring(L, (const char *)module.data, module.size); /* also its key in the registry */
     lua_rawget(L, LUA_REGISTRYINDEX);
-    if (!lua_isnil(L, -1))
-        return true;
-    lua_pop(L, 1);
-    push_functions(L, library->functions);
-    sandbox_freeze(L);
-    lua_pushlstring(L, (const char *)module.data, module.size);
-    lua_pushvalue(L, -2);
-    lua_rawset(L, LUA_REGISTRYINDEX);
     return true;
+}
+
+void library_setup(lua_State *L)
+{
+    for (size_t i = 0; i < sizeof libraries / sizeof libraries[0]; i++) {
+        push_functions(L, libraries[i].functions);
+        sandbox_freeze(L);
+        lua_setfield(L, LUA_REGISTRYINDEX, libraries[i].name);
+    }
 }

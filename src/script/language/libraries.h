@@ -23,6 +23,9 @@ const luaL_Reg *library_functions(struct slice module);
  * the rules that the module is loaded by (runtime_declares). */
 bool library_push(lua_State *L, struct slice module);
 
+/* Creates the libraries of library_push, so that all replicas have them in the same order (script/language/identity.h). */
+void library_setup(lua_State *L);
+
 /* Pushes the library utf8 (script/language/lib_utf8.c), which all modules have without require [-0, +1]. */
 void library_push_utf8(lua_State *L);
 
@@ -49,9 +52,19 @@ void list_check_open(lua_State *L, const char *name);
 /* Adds find match gmatch gsub to the table at the top [-0, +0]. */
 void pattern_open(lua_State *L);
 
-/* pairs(t): false < true < numbers < texts by bytes. A key put in meanwhile is not visited, one taken out is
- * skipped. */
+/* pairs(t), in the order of script/language/key_order.h. A key that is added meanwhile is not visited, and one that is
+ * removed is skipped. */
 int pairs_sorted(lua_State *L);
+
+/* next(t[, key]) of runtime 3, in the same order. */
+int pairs_next_key(lua_State *L);
+
+/* Forgets where the traversals of next stand. Call it at the end of a call if vm.has_cursors is set. Raises nothing. */
+struct vm;
+void pairs_drop_cursors(struct vm *vm);
+
+/* Adds what modules have from runtime 3 on to the globals at the top, whose libraries are plain tables [-0, +0]. */
+void library_open_ordinary(lua_State *L);
 
 extern const luaL_Reg hash_functions[];
 extern const luaL_Reg base64_functions[];

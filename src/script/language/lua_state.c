@@ -16,6 +16,11 @@ bool runtime_by_contents(lua_State *L)
     return vm_of(L)->load_rules > RUNTIME_FIRST;
 }
 
+bool runtime_ordinary(lua_State *L)
+{
+    return vm_of(L)->load_rules >= 3;
+}
+
 /* The keys that an index's function gives must follow from the row alone. */
 static void refuse_in_index(lua_State *L, const struct vm *vm, const char *what)
 {

@@ -42,12 +42,14 @@ struct vm {
     size_t lua_bytes_max;
     size_t whole_bytes_max; /* lua_bytes_max, where no caller has lowered it */
     bool collects_eagerly;  /* vm_spare_memory is on */
+    uint32_t objects_made;  /* the latest serial number (identity.h) */
     bool gave_large;        /* this entry has allocated a block that may be a large table's (slots.c) */
 
     /* --- rules: the numbers of runtime.h --- */
 
     uint64_t runtime;       /* runtime_version */
     uint64_t declare_rules; /* runtime_declares */
+    bool restores;          /* writes to modules are undone, even if one was loaded by older rules */
     uint64_t load_rules;    /* modules are compiled by these: vm_set_rules */
 
     /* --- the entry or query in progress --- */
@@ -83,6 +85,7 @@ struct vm {
     uint32_t calls_open; /* nesting of vm_call and ctx.call */
     int entered_ref;     /* the function that it began with */
     struct vm_mount *current;
+    struct vm_mount *entered;               /* the mounts to restore when it ends, linked by next_entered */
     struct vm_mount *callers[VM_CALLS_MAX]; /* at n, the mount that made the open ctx.call of nesting n + 1 */
     struct vm_mount *rows_of;               /* the mount whose rows a map's method is at: map_mount */
     bool querying;                          /* it must not write */
@@ -118,9 +121,11 @@ struct vm {
 
     /* --- kept by single files, for themselves --- */
 
-    struct sampler sampler;        /* budget.c */
-    uint64_t slots_drawn;          /* slots.c: the latest random number */
-    bool slots_known;              /* slots.c: LuaJIT's tables lie as expected */
+    struct sampler sampler; /* budget.c */
+    uint64_t slots_drawn;   /* slots.c: the latest random number */
+    bool slots_known;       /* slots.c: LuaJIT's tables lie as expected */
+    int cursors_ref;        /* pairs.c: where the traversals of next stand, if has_cursors */
+    bool has_cursors;
     bool has_lent_errors;          /* errors.c has tables to put back */
     bool heavy_on;                 /* heavy.c: the service has long texts */
     size_t longest_text;           /* heavy.c: bytes, of those since heavy_begin; of short ones it knows none */

@@ -74,11 +74,46 @@ static void append_function(const struct rewriting *rewriting, struct buffer *ou
     buffer_close(&body);
 }
 
+/* Whether the instructions from `from` to before `to` end by computing a value into a register, as the right operand of
+ * `or` does. Statements may look the same, which only costs an optimization. */
+static bool ends_with_value(const struct function *function, uint32_t from, int64_t to, uint8_t reg)
+{
+    if (to <= from)
+        return false;
+    const uint8_t *last = function->code + (to - 1) * 4;
+    if (last[0] == OP_CALL || last[0] == OP_CALLM || last[0] == OP_VARG)
+        return last[1] == reg && last[3] != 1;
+    if (last[0] < OP_TSETV || last[0] > OP_TSETR)
+        return last[1] == reg && last[0] < OP_TSETV && last[0] != OP_UCLO;
+    for (const uint8_t *code = function->code + (size_t)from * 4; code < last; code += 4)
+        if ((code[0] == OP_TNEW || code[0] == OP_TDUP) && code[1] == reg)
+            return true;
+    return false;
+}
+
+/* Marks the calls whose result is only tested, as in `if next(t) then`, for script/language/pairs.c. */
+static void mark_tested_results(struct rewriting *rewriting)
+{
+    const struct function *function = rewriting->function;
+    for (uint32_t i = 0; i + 2 < function->code_count; i++) {
+        const uint8_t *call = function->code + (size_t)i * 4;
+        const uint8_t *test = call + 4;
+        const bool compares = test[0] == OP_ISEQP || test[0] == OP_ISNEP;
+        if (call[0] != OP_CALL || call[3] != 2 || test[4] != OP_JMP ||
+            !(compares ? test[1] == call[1] : test[0] >= OP_IST && test[0] < OP_ISTYPE && dump_d(test) == call[1]))
+            continue;
+        if (dump_local_at(function, i + 1, call[1]).data == NULL &&
+            (test[0] != OP_IST || !ends_with_value(function, i + 3, dump_jump(test + 4, i + 2), call[1])))
+            rewriting->code.data[(size_t)(i + 2) * 4 + 1] = DUMP_TESTS_RESULT;
+    }
+}
+
 static void rewrite_function(const struct dump *dump, uint32_t at, bool charged, struct buffer *out)
 {
     const struct function *function = &dump->functions[at];
     struct rewriting rewriting = {.dump = dump, .at = at, .function = function, .frame = function->frame};
     buffer_append(&rewriting.code, function->code, (size_t)function->code_count * 4);
+    mark_tested_results(&rewriting);
     length_rewrite(&rewriting);
     if (charged)
         heavy_rewrite(&rewriting);

@@ -19,12 +19,13 @@
  *       random session ids; the limit sessions ends one of the credential that has the most
  *       ctx.call is limited to the roles of the deployer, and such code passes only values to its caller
  *       null in an optional field of an argument means absent
+ *       ordinary Lua: private globals (script/language/environment.h); writes to a module are undone after each call
+ *       (script/module/pristine.h)
  *
- * Modules are loaded by the rules of 1, always: a node that restarts loads them anew, long after the entry that brought
- * them. The exception is results that would depend on a table's past: these follow the state's rules while modules
- * load, too (runtime_by_contents, script/language/contents.h). Code is compiled for that, so all modules are loaded
- * anew when the state moves to 2. A released version's rules never change. Between releases the newest may. How a
- * cluster comes to the next: replica/state/runtimes.c.
+ * While a module loads, runtime_version is 1, because a node that restarts loads it again, long after the entry that
+ * brought it. The language itself follows the state's rules (runtime_by_contents, runtime_ordinary). Code is compiled for
+ * them, so all modules are loaded again when the number rises. A released version's rules never change. Between releases
+ * the newest may. How a cluster comes to the next: replica/state/runtimes.c.
  */
 #ifndef SCRIPT_LANGUAGE_RUNTIME_H
 #define SCRIPT_LANGUAGE_RUNTIME_H
@@ -46,5 +47,9 @@ uint64_t runtime_declares(struct lua_State *L);
 
 /* Whether contents decide what in version 0.1.0 a table's past decided, also while a module is loaded. */
 bool runtime_by_contents(struct lua_State *L);
+
+/* Whether the rules are those of runtime 3 or later. Unlike runtime_version, it also tells while a module is loaded, so
+ * the sandbox's library asks this. */
+bool runtime_ordinary(struct lua_State *L);
 
 #endif

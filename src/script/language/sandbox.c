@@ -19,6 +19,7 @@
 #include "script/language/behaviour.h"
 #include "script/language/budget.h"
 #include "script/language/concat.h"
+#include "script/language/environment.h"
 #include "script/language/errors.h"
 #include "script/language/heavy.h"
 #include "script/language/length.h"
@@ -28,6 +29,7 @@
 #include "script/language/slots.h"
 #include "script/language/lib_string.h"
 #include "script/language/lua_state.h"
+#include "script/language/value.h"
 
 #if defined(__x86_64__)
 #define PLATFORM "x86-64"
@@ -60,8 +62,38 @@ static int sandbox_next(lua_State *L)
     return 1;
 }
 
-/* Text of a value, without addresses [-0, +1]. */
-static void push_text(lua_State *L, int at)
+/* Libraries use tostring to tell objects apart, so in a required file it numbers them as it meets them. The main file
+ * gets the name of the type alone, as in earlier runtimes [-0, +1]. */
+static void push_object_name(lua_State *L, int at)
+{
+    const int top = lua_gettop(L);
+    const int numbers = top + 2;
+    lua_Debug frame;
+    char text[32];
+    luaL_checkstack(L, 8, "too deep");
+    environment_get_of_caller(L, ENVIRONMENT_MAIN, &frame);
+    environment_get_of_caller(L, ENVIRONMENT_NUMBERS, &frame);
+    snprintf(text, sizeof text, "%s", luaL_typename(L, at));
+    if (lua_istable(L, numbers) && strcmp(frame.source, lua_tostring(L, top + 1)) != 0) {
+        lua_pushvalue(L, at);
+        lua_rawget(L, numbers);
+        if (lua_isnil(L, -1)) {
+            lua_rawgeti(L, numbers, 0);
+            lua_pushnumber(L, lua_tonumber(L, -1) + 1);
+            lua_pushvalue(L, -1);
+            lua_rawseti(L, numbers, 0);
+            lua_pushvalue(L, at);
+            lua_pushvalue(L, -2);
+            lua_rawset(L, numbers);
+        }
+        snprintf(text, sizeof text, "%s: 0x%08x", luaL_typename(L, at), (unsigned)lua_tonumber(L, -1));
+        budget_charge(L, CHARGE_FLOAT / 2);
+    }
+    lua_settop(L, top);
+    lua_pushstring(L, text);
+}
+
+void sandbox_push_text(lua_State *L, int at)
 {
     int type = lua_type(L, at);
     if (type == LUA_TTABLE)
@@ -76,6 +108,8 @@ static void push_text(lua_State *L, int at)
     } else if (luaL_callmeta(L, at, "__tostring")) {
         if (lua_type(L, -1) != LUA_TSTRING)
             luaL_error(L, "__tostring must give text");
+    } else if (type != LUA_TNIL && runtime_ordinary(L)) {
+        push_object_name(L, at);
     } else {
         lua_pushstring(L, lua_typename(L, type));
     }
@@ -84,7 +118,7 @@ static void push_text(lua_State *L, int at)
 static int sandbox_tostring(lua_State *L)
 {
     luaL_checkany(L, 1);
-    push_text(L, 1);
+    sandbox_push_text(L, 1);
     return 1;
 }
 
@@ -108,7 +142,7 @@ static int sandbox_setmetatable(lua_State *L)
     luaL_checktype(L, 1, LUA_TTABLE);
     if (!lua_isnil(L, 2))
         luaL_checktype(L, 2, LUA_TTABLE);
-    for (size_t i = 0; i < 2 && lua_istable(L, 2); i++) {
+    for (size_t i = 0; i < 2 && lua_istable(L, 2) && !runtime_ordinary(L); i++) {
         lua_pushstring(L, refused[i]);
         lua_rawget(L, 2);
         if (!lua_isnil(L, -1))
@@ -118,13 +152,16 @@ static int sandbox_setmetatable(lua_State *L)
     if (luaL_getmetafield(L, 1, "__metatable"))
         return luaL_error(L, "setmetatable: this table is protected");
     lua_settop(L, 2);
-    lua_setmetatable(L, 1);
+    if (!environment_set_metatable(L, 1))
+        lua_setmetatable(L, 1);
     return 1;
 }
 
 static int sandbox_getmetatable(lua_State *L)
 {
-    if (!lua_istable(L, 1) || !lua_getmetatable(L, 1)) {
+    if (lua_istable(L, 1) && environment_get_metatable(L, 1))
+        return 1;
+    if (!lua_istable(L, 1) || value_is_caught(L, 1) || !lua_getmetatable(L, 1)) {
         lua_pushnil(L);
         return 1;
     }
@@ -236,7 +273,7 @@ static int sandbox_format(lua_State *L)
             lua_replace(L, arg);
         } else if (format[i] == 's') {
             size_t bytes = 0;
-            push_text(L, arg);
+            sandbox_push_text(L, arg);
             (void)lua_tolstring(L, -1, &bytes);
             lua_replace(L, arg);
             total += bytes;
@@ -273,11 +310,29 @@ static int write_frozen(lua_State *L)
         lua_isstring(L, 2) ? lua_tostring(L, 2) : "?");
 }
 
+bool sandbox_answer(lua_State *L)
+{
+    return concat_answer(L) || length_answer(L) || heavy_answer(L);
+}
+
 static int read_unknown(lua_State *L)
 {
-    if (concat_answer(L) || length_answer(L) || heavy_answer(L))
+    if (sandbox_answer(L))
         return 1;
     return luaL_error(L, "there is no '%s' here", lua_isstring(L, 2) ? lua_tostring(L, 2) : "?");
+}
+
+/* All modules share the metatable of strings. Methods that a module adds to its own `string` are looked up here. */
+static int read_string_method(lua_State *L)
+{
+    lua_Debug frame;
+    environment_get_of_caller(L, ENVIRONMENT_STRING, &frame);
+    if (!lua_istable(L, -1))
+        return read_unknown(L);
+    budget_charge(L, 4);
+    lua_pushvalue(L, 2);
+    lua_rawget(L, -2);
+    return 1;
 }
 
 void sandbox_freeze(lua_State *L)
@@ -357,8 +412,13 @@ static void add_string(lua_State *L, int env)
     lua_pushboolean(L, 0);
     lua_setfield(L, -2, "__metatable");
     lua_pop(L, 2);
+    lua_pushvalue(L, -1);
     sandbox_freeze(L);
     lua_setfield(L, env, "string");
+    lua_getmetatable(L, -1);
+    lua_pushcfunction(L, read_string_method);
+    lua_setfield(L, -2, "__index");
+    lua_pop(L, 2);
 }
 
 static void add_libraries(lua_State *L, int env)

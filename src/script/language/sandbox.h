@@ -1,4 +1,6 @@
-/* script/language/sandbox.h - the language that replicated code sees: an allow list, frozen, without what can diverge.
+/* script/language/sandbox.h - the language that replicated code sees: an allow list, without what can diverge.
+ *
+ * Modules of runtimes 1 and 2 share it, frozen. Later ones each get a copy with more names (script/language/environment.h).
  *
  * Interpreter only. Everything here charges the budget by the work it does (script/language/budget.h), for no
  * instruction hook fires inside a C function.
@@ -23,6 +25,13 @@ uint64_t sandbox_fingerprint(void);
  * raise, its new names raise) on the stack [-0, +1]. `pcall` and ctx come from script/host (savepoints); the rest is
  * here. */
 void sandbox_open(struct lua_State *L);
+
+/* Pushes what tostring gives for the value at `at`, which never contains an address [-0, +1]. */
+void sandbox_push_text(struct lua_State *L, int at);
+
+/* For __index of an environment, with the name at 2: if a rewritten instruction asks (script/language/rewrite.h), pushes
+ * the answer and returns true [-0, +1]. */
+bool sandbox_answer(struct lua_State *L);
 
 /* Adds a name to the environment at `env`, which scripts cannot change: its value is at the top [-1, +0]. */
 void sandbox_add(struct lua_State *L, int env, const char *name);

@@ -7,7 +7,6 @@
 #include <lauxlib.h>
 #include <lua.h>
 
-#include "script/language/value.h"
 #include "script/language/lua_state.h"
 
 enum { FEW = 64, SAMPLES = 64, LOOKS = 32 };
@@ -40,38 +39,52 @@ static bool fits(struct vm *vm, const struct stack_table *table, bool *found)
     return list && pairs;
 }
 
-/* Adds keys until LuaJIT makes the table anew, by what it holds, and takes them out again. `larger`: until it has more
- * pairs than before. */
-static void make_anew(lua_State *L, int at, bool larger)
+/* Gives the table at `at` new slots for what it holds. `spare`: and for as many pairs again. LuaJIT has no function for
+ * this, so a new table is filled, and the two exchange their slots. A short list stays, because it may lie inside its
+ * table. If memory runs out, the table is unchanged. */
+static void rebuild(lua_State *L, int at, bool spare)
 {
-    const struct stack_table *table = table_at(L, at);
-    const struct stack_pair *pairs = table->pairs;
-    const uint32_t mask = table->pairs_mask;
-    uint32_t added = 0;
-    for (double key = -0.5; table->pairs == pairs || (larger && table->pairs_mask <= mask); key--) {
-        lua_pushnumber(L, key);
-        lua_rawget(L, at);
-        bool taken = !lua_isnil(L, -1);
-        lua_pop(L, 1);
-        if (taken)
+    struct stack_table *table = (struct stack_table *)(uintptr_t)table_at(L, at);
+    const bool with_list = table->list_size > FEW;
+    int count = 0;
+    for (uint32_t i = 0; i <= table->pairs_mask; i++)
+        count += table->pairs[i].value != FREE_SLOT;
+    lua_createtable(L, 0, spare ? 2 * count : count);
+    const int top = lua_gettop(L);
+    struct stack_table *fresh = (struct stack_table *)(uintptr_t)table_at(L, top);
+    for (uint32_t i = 0; with_list && i < table->list_size; i++) {
+        if (table->list[i] == FREE_SLOT)
             continue;
-        lua_pushnumber(L, key);
-        lua_pushlightuserdata(L, L);
-        lua_rawset(L, at);
-        added++;
+        stack_push_value(L, table->list[i]);
+        lua_rawseti(L, top, (int)i);
     }
-    for (double key = -0.5; added > 0; key--) {
-        lua_pushnumber(L, key);
-        lua_rawget(L, at);
-        bool ours = lua_touserdata(L, -1) == L;
-        lua_pop(L, 1);
-        if (!ours)
+    for (uint32_t i = 0; i <= table->pairs_mask; i++) {
+        if (table->pairs[i].value == FREE_SLOT)
             continue;
-        lua_pushnumber(L, key);
-        lua_pushnil(L);
-        lua_rawset(L, at);
-        added--;
+        stack_push_value(L, table->pairs[i].key);
+        stack_push_value(L, table->pairs[i].value);
+        lua_rawset(L, top);
     }
+    const struct stack_table old = *table;
+    table->pairs = fresh->pairs;
+    table->pairs_mask = fresh->pairs_mask;
+    table->pairs_free = fresh->pairs_free;
+    fresh->pairs = old.pairs;
+    fresh->pairs_mask = old.pairs_mask;
+    fresh->pairs_free = old.pairs_free;
+    if (with_list) {
+        table->list = fresh->list;
+        table->list_size = fresh->list_size;
+        fresh->list = old.list;
+        fresh->list_size = old.list_size;
+    }
+    lua_pop(L, 1);
+}
+
+void slots_shrink(lua_State *L, int at)
+{
+    if (vm_of(L)->slots_known)
+        rebuild(L, at, false);
 }
 
 /* Whether some code that is loaded gets the length of a list from how it lies. Any table may come to it: ctx.call gives
@@ -82,12 +95,9 @@ static bool is_layout_seen(lua_State *L)
     return seen;
 }
 
-/* Tables of a module, which have a metatable, stay: they live longer than a command, which may end while keys are
- * added. */
-static bool may_fit(lua_State *L, int at)
+static bool may_fit(lua_State *L)
 {
-    return vm_of(L)->slots_known && runtime_version(L) >= 2 && !is_layout_seen(L) &&
-           (table_at(L, at)->metatable == 0 || value_is_map(L, at));
+    return vm_of(L)->slots_known && runtime_version(L) >= 2 && !is_layout_seen(L);
 }
 
 void slots_fit(lua_State *L, int at)
@@ -97,10 +107,10 @@ void slots_fit(lua_State *L, int at)
     bool found = false;
     if (table->list_size <= FEW && table->pairs_mask < FEW)
         return;
-    const bool may = may_fit(L, at);
+    const bool may = may_fit(L);
     luaL_checkstack(L, 4, "slots");
-    while (may && !fits(vm, table, &found)) /* a few times: the keys that are added take room, too */
-        make_anew(L, at, false);
+    if (may && !fits(vm, table, &found))
+        rebuild(L, at, false);
     vm->work.steps += table->list_size + table->pairs_mask;
 }
 
@@ -121,8 +131,8 @@ void slots_loosen(lua_State *L)
     for (int at = lua_gettop(L); at > 0; at--) {
         if (lua_type(L, at) != LUA_TTABLE)
             continue;
-        if (may_fit(L, at) && is_full(vm, table_at(L, at)))
-            make_anew(L, at, true);
+        if (may_fit(L) && is_full(vm, table_at(L, at)))
+            rebuild(L, at, true);
     }
 }
 
@@ -132,7 +142,7 @@ bool slots_any(lua_State *L, int at)
     const struct stack_table *table = table_at(L, at);
     bool found = false;
     if (table->list_size > FEW || table->pairs_mask >= FEW) {
-        if (may_fit(L, at))
+        if (may_fit(L))
             (void)fits(vm, table, &found);
         if (found)
             return true;
@@ -159,7 +169,8 @@ void slots_setup(lua_State *L)
     const struct stack_table *table = table_at(L, lua_gettop(L));
     struct vm *vm = vm_of(L);
     uint32_t count = 0;
-    bool good = table->list_size == FEW + 1 && table->pairs_mask == FEW - 1;
+    bool good = table->list_size == FEW + 1 && table->pairs_mask == FEW - 1 && table->pairs_free >= table->pairs &&
+                table->pairs_free <= table->pairs + FEW;
     for (uint32_t i = 0; good && i <= FEW; i++)
         count += table->list[i] != FREE_SLOT;
     for (uint32_t i = 0; good && i < FEW; i++)

@@ -19,6 +19,9 @@ enum { SLOTS_LARGE_BYTES = 64 * 24 }; /* of a table with 64 pairs */
 /* Gives the table at `at` the room that it needs, if it has far more [-0, +0]. */
 void slots_fit(struct lua_State *L, int at);
 
+/* Gives the table at `at` the room that it needs, whatever it has [-0, +0]. */
+void slots_shrink(struct lua_State *L, int at);
+
 /* Whether the table at `at` holds anything; as slots_fit, and never a long way to the first key [-0, +0]. */
 bool slots_any(struct lua_State *L, int at);
 

@@ -5,6 +5,9 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "base/check.h"
+#include "script/language/identity.h"
+
 /* Whether the state has its allocator and its end where they are expected. LuaJIT has just made room for a C function. */
 static bool is_state_known(lua_State *L)
 {
@@ -30,6 +33,27 @@ static bool are_values_known(lua_State *L)
            table->list[1] == UINT64_MAX && table->list[2] == stack_value(L, -3);
 }
 
+/* Whether tables and functions keep the serial numbers that the allocator has given them, and whether pairs, metatables
+ * and upvalues lie as expected [-0, +3]. */
+static bool are_objects_known(lua_State *L)
+{
+    lua_createtable(L, 0, 2);
+    const struct stack_table *table = lua_topointer(L, -1);
+    lua_pushvalue(L, -1);
+    lua_setmetatable(L, -2);
+    lua_pushvalue(L, -1);
+    lua_pushvalue(L, -1);
+    lua_rawset(L, -3);
+    const uint64_t value = stack_value(L, -1);
+    const struct stack_pair *pair = &table->pairs[table->pairs[0].value != value];
+    lua_pushvalue(L, -1);
+    lua_pushcclosure(L, lua_gettop, 1);
+    lua_newtable(L);
+    return pair->key == value && pair->value == value && stack_table_value(table->metatable) == value &&
+           *stack_upvalue(L, -2, 1) == value && identity_of(table) < identity_of(lua_topointer(L, -2)) &&
+           identity_of(lua_topointer(L, -2)) + 1 == identity_of(lua_topointer(L, -1));
+}
+
 /* Gets a userdata whose metatable is the upvalue, adds a value of each other type, and returns whether all look as expected. */
 static int compare(lua_State *L)
 {
@@ -48,7 +72,8 @@ static int compare(lua_State *L)
     bool same = known && stack_get_top(L) == top;
     for (int at = -top; same && at <= top + 1; at++)
         same = at == 0 || stack_type(L, at) == (lua_type)(L, at);
-    lua_pushboolean(L, same && stack_self(L) == lua_touserdata(L, 1) && are_values_known(L));
+    lua_pushboolean(L,
+                    same && stack_self(L) == lua_touserdata(L, 1) && are_values_known(L) && are_objects_known(L));
     return 1;
 }
 
@@ -70,4 +95,19 @@ void stack_check_layout(lua_State *L)
           "as Debian 12 has it\n",
           stderr);
     _exit(EX_CONFIG);
+}
+
+/* The collector looks a mode up under a string that the global state points to. No key equals the registry, which takes
+ * the place of that string. */
+void stack_ignore_weak_modes(lua_State *L)
+{
+    enum { WORDS_MAX = 256 };
+    uint64_t *word = (uint64_t *)(uintptr_t)stack_of(L)->global;
+    const uint64_t *const end = word + WORDS_MAX;
+    lua_pushliteral(L, "__mode");
+    while (word < end && *word != (uintptr_t)stack_object(stack_value(L, -1)))
+        word++;
+    CHECK(word < end);
+    *word = (uintptr_t)lua_topointer(L, LUA_REGISTRYINDEX);
+    lua_pop(L, 1);
 }

@@ -65,6 +65,7 @@ struct stack_table {
     const struct stack_pair *pairs; /* pairs_mask + 1 of them; a mask of 0: none of its own */
     uint32_t list_size;
     uint32_t pairs_mask;
+    const struct stack_pair *pairs_free; /* the search for a free pair goes down from here */
 };
 
 struct stack_userdata {
@@ -219,6 +220,35 @@ static inline void *stack_self(lua_State *L)
     const struct stack_closure *function = stack_object(stack->base[-2]);
     return self->metatable == stack_object(function->upvalues[0]) ? self->bytes : NULL;
 }
+
+/* Pushes a value that stack_value has returned, and that something has kept alive since. */
+static inline void stack_push_value(lua_State *L, uint64_t value)
+{
+    stack_push_nil(L);
+    stack_of(L)->top[-1] = value;
+}
+
+/* The value of the table at this address. */
+static inline uint64_t stack_table_value(uint64_t address)
+{
+    return address | ~(uint64_t)STACK_TABLE << STACK_ADDRESS_BITS;
+}
+
+/* Where an upvalue of the function at `function` lies. One of a Lua function must be closed. */
+static inline const uint64_t *stack_upvalue(lua_State *L, int function, int number)
+{
+    return (const uint64_t *)lua_upvalueid(L, function, number) + (lua_iscfunction(L, function) ? 0 : 2);
+}
+
+/* For a C function: the instruction that runs when it returns. NULL unless a call instruction of Lua code has called it. */
+static inline const uint8_t *stack_return_code(lua_State *L)
+{
+    const uint64_t link = stack_of(L)->base[-1];
+    return (link & 3) == 0 ? (const uint8_t *)(uintptr_t)link : NULL;
+}
+
+/* Makes all tables strong, whatever their metatables say: when a weak entry disappears depends on the collector [-0, +0]. */
+void stack_ignore_weak_modes(lua_State *L);
 
 /* Ends the process with one line and exit code 78, unless the functions above answer as this LuaJIT does [-0, +0]. Raises if
  * memory runs out. */

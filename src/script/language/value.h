@@ -46,6 +46,7 @@ bool value_is_map(struct lua_State *L, int at);
  * (script/module/compile.h finds the plain cases). */
 void value_freeze(struct lua_State *L, int at);
 
+/* Whether the table at `at` lives as long as its module, and has no metatable of its own. */
 bool value_is_frozen(struct lua_State *L, int at);
 
 /* Prepares a state: the marks of empty maps and of frozen tables. */
@@ -55,5 +56,10 @@ void value_setup(struct lua_State *L);
  * all else of it is as it was. */
 void value_mark_error(struct lua_State *L, int at);
 bool value_is_error(struct lua_State *L, int at);
+
+/* Lets the table at `at`, if it is a plain one with a code, act as a string in tostring, `..` and method calls. Lua code
+ * does not see this metatable. */
+void value_mark_caught(struct lua_State *L, int at);
+bool value_is_caught(struct lua_State *L, int at);
 
 #endif

@@ -7,13 +7,17 @@
 #include <lauxlib.h>
 #include <lua.h>
 
+#include "script/language/environment.h"
 #include "script/language/errors.h"
 #include "script/language/heavy.h"
+#include "script/language/identity.h"
 #include "script/language/libraries.h"
 #include "script/language/lua_state.h"
 #include "script/language/place.h"
 #include "script/language/sandbox.h"
 #include "script/module/compile.h"
+#include "script/module/pristine.h"
+#include "script/module/require.h"
 #include "script/module/source.h"
 #include "script/module/validate.h"
 #include "wire/pack.h"
@@ -92,9 +96,20 @@ static bool find_file(const struct opened *opened, struct slice wanted, struct s
 bool bundle_source(struct slice bundle, const char *shown, struct slice *source)
 {
     struct opened opened;
+    struct slice name;
     const size_t size = strlen(shown);
-    return size >= 4 && open_bundle(bundle, &opened) == STATUS_OK &&
-           find_file(&opened, slice_make(shown, size - 4), source);
+    if (size < 4 || open_bundle(bundle, &opened) != STATUS_OK)
+        return false;
+    for (uint32_t i = 0; i < opened.count && next_file(&opened.files, &name, source); i++) {
+        size_t same = 0;
+        while (same < name.size &&
+               (name.data[same] == (uint8_t)shown[same] || (name.data[same] == '.' && shown[same] == '/')) &&
+               same < size - 4)
+            same++;
+        if (same == name.size && same == size - 4)
+            return true;
+    }
+    return false;
 }
 
 enum status bundle_mount(struct slice bundle, struct slice *mount)
@@ -140,19 +155,11 @@ static void run_source(lua_State *L, struct loading *loading, struct slice name)
     snprintf(shown, sizeof shown, "%.*s.lua", (int)name.size, (const char *)name.data);
     if (!find_file(&loading->opened, name, &source))
         luaL_error(L, "require: the bundle has no %s", shown);
-    struct buffer why = {0};
-    if (compile_source(L, source, shown, &why) != STATUS_OK) {
-        lua_pushlstring(L, (const char *)why.data, why.size);
-        buffer_close(&why);
-        lua_error(L);
-    }
-    buffer_close(&why);
-    lua_pushvalue(L, loading->env);
-    lua_setfenv(L, -2);
+    require_compile(L, loading->env, source, shown);
     lua_call(L, 0, 1);
 }
 
-/* Upvalues: loading (light), the table of what is loaded (false while loading). */
+/* require of runtimes 1 and 2. Upvalues: loading (light), the table of what is loaded (false while loading). */
 static int sandbox_require(lua_State *L)
 {
     struct loading *loading = lua_touserdata(L, lua_upvalueindex(1));
@@ -185,6 +192,34 @@ static int sandbox_require(lua_State *L)
     return 1;
 }
 
+/* Prepares the private environment at 2 for the bundle, whose main file is called `file`. */
+static void open_private(lua_State *L, const struct opened *opened, const char *file)
+{
+    struct pack_reader files = opened->files;
+    struct slice name;
+    struct slice source;
+    require_open(L, 2);
+    for (uint32_t i = 0; i < opened->count && next_file(&files, &name, &source); i++)
+        require_add_source(L, 2, name, source);
+    lua_pushfstring(L, "=%s", file);
+    environment_set(L, 2, ENVIRONMENT_MAIN);
+    if (opened->count > 1) {
+        lua_newtable(L);
+        environment_set(L, 2, ENVIRONMENT_NUMBERS);
+    }
+}
+
+/* Gives the shared environment at 2 its require. */
+static void open_shared(lua_State *L, struct loading *loading)
+{
+    lua_pushvalue(L, 2);
+    lua_setfield(L, LUA_REGISTRYINDEX, "tidelock.env.loading");
+    lua_pushlightuserdata(L, loading);
+    lua_newtable(L);
+    lua_pushcclosure(L, sandbox_require, 2);
+    sandbox_add(L, 2, "require");
+}
+
 static int load_protected(lua_State *L)
 {
     static enum status (*const checks[])(lua_State * L, int module, const char *file,
@@ -192,15 +227,13 @@ static int load_protected(lua_State *L)
     struct loading *loading = lua_touserdata(L, 1);
     char file[BUNDLE_NAME_BYTES + 8];
     lua_settop(L, 2); /* loading, env */
-    lua_pushvalue(L, 2);
-    lua_setfield(L, LUA_REGISTRYINDEX, "tidelock.env.loading");
-    lua_pushlightuserdata(L, loading);
-    lua_newtable(L);
-    lua_pushcclosure(L, sandbox_require, 2);
-    sandbox_add(L, 2, "require");
     loading->env = 2;
     snprintf(file, sizeof file, "%.*s.lua", (int)loading->opened.main.size,
              (const char *)loading->opened.main.data);
+    if (runtime_ordinary(L))
+        open_private(L, &loading->opened, file);
+    else
+        open_shared(L, loading);
     run_source(L, loading, loading->opened.main);
     int module = lua_gettop(L);
     if (loading->look != NULL) {
@@ -215,6 +248,8 @@ static int load_protected(lua_State *L)
         buffer_close(&why);
         lua_error(L);
     }
+    if (runtime_ordinary(L))
+        return 1;
     loading->holds = compile_check_loaded(L);
     lua_pushnil(L);
     sandbox_add(L, 2, "require");
@@ -241,7 +276,7 @@ static int say_where(lua_State *L)
     return 1;
 }
 
-static enum status load(lua_State *L, int env, struct slice bundle, struct loading *loading)
+static enum status load(lua_State *L, struct slice bundle, struct loading *loading)
 {
     static const char too_long[] =
         " while the module is loaded; do less outside of its functions: long work belongs "
@@ -252,6 +287,13 @@ static enum status load(lua_State *L, int env, struct slice bundle, struct loadi
         return STATUS_INVALID;
     }
     heavy_begin(vm_of(L));
+    vm_of(L)->objects_made = IDENTITY_LOAD;
+    pristine_begin(L);
+    if (runtime_ordinary(L))
+        environment_push(L);
+    else
+        lua_getfield(L, LUA_REGISTRYINDEX, "tidelock.env");
+    const int env = lua_gettop(L);
     lua_pushcfunction(L, say_where);
     int handler = lua_gettop(L);
     lua_pushcfunction(L, load_protected);
@@ -260,6 +302,8 @@ static enum status load(lua_State *L, int env, struct slice bundle, struct loadi
     int status = lua_pcall(L, 2, 1, handler);
     heavy_keep(vm_of(L));
     lua_remove(L, handler);
+    vm_of(L)->objects_made = IDENTITY_CALL;
+    pairs_drop_cursors(vm_of(L));
     if (status == 0)
         return STATUS_OK;
     size_t size = 0;
@@ -279,20 +323,20 @@ static enum status load(lua_State *L, int env, struct slice bundle, struct loadi
     return STATUS_INVALID;
 }
 
-enum status bundle_load(lua_State *L, int env, struct slice bundle, enum module_holds *holds, struct buffer *why)
+enum status bundle_load(lua_State *L, struct slice bundle, enum module_holds *holds, struct buffer *why)
 {
     struct loading loading = {.why = why};
-    enum status status = load(L, env, bundle, &loading);
+    enum status status = load(L, bundle, &loading);
     *holds = loading.holds;
     return status;
 }
 
-enum status bundle_look(lua_State *L, int env, struct slice bundle, enum bundle_kind *kind)
+enum status bundle_look(lua_State *L, struct slice bundle, enum bundle_kind *kind)
 {
     struct buffer why = {0};
     struct loading loading = {.why = &why, .look = kind};
     *kind = BUNDLE_MACHINE;
-    enum status status = load(L, env, bundle, &loading);
+    enum status status = load(L, bundle, &loading);
     buffer_close(&why);
     return status;
 }

@@ -35,15 +35,15 @@ enum bundle_kind {
     BUNDLE_ANY /* for bundle_build: the kind that the module turns out to have */
 };
 
-/* Loads the bundle into a state with the environment at `env`: compiles all sources, runs the main one (and what it
- * requires, each once; a cycle is refused), checks the module's shape. OK: the module's table is pushed [-0, +1];
- * `holds` as compile_check_loaded says. */
-enum status bundle_load(struct lua_State *L, int env, struct slice bundle, enum module_holds *holds,
+/* Loads the bundle: runs the main source and what it requires, and checks the module's shape. OK: pushes the module's
+ * environment and its table [-0, +2]; before runtime 3, `holds` is what compile_check_loaded says. Call it in protected
+ * mode, with an empty stack. */
+enum status bundle_load(struct lua_State *L, struct slice bundle, enum module_holds *holds,
                         struct buffer *why) MUST_USE;
 
 /* Finds out which kind of module a bundle has, by loading it; its own `kind` does not count. A module that does not
  * load: BUNDLE_MACHINE. */
-enum status bundle_look(struct lua_State *L, int env, struct slice bundle, enum bundle_kind *kind) MUST_USE;
+enum status bundle_look(struct lua_State *L, struct slice bundle, enum bundle_kind *kind) MUST_USE;
 
 /* The name of a kind in bundles and deploys, and the kind of a name. False: no kind has that name. */
 const char *bundle_kind_name(enum bundle_kind kind);
@@ -63,7 +63,8 @@ void bundle_plain(struct slice bundle, struct buffer *out);
  * way, one of BUNDLE_WAYS; 0: plain. */
 void bundle_saved(struct slice bundle, unsigned way, struct buffer *out);
 
-/* Finds a source by the name that errors show: "kv.lua". False: there is none. */
+/* Finds a source by the name that errors show: "kv.lua", "lib/money.lua", or before runtime 3 "lib.money.lua".
+ * False: there is none. */
 bool bundle_source(struct slice bundle, const char *shown, struct slice *source);
 
 /* The hash that names it. */

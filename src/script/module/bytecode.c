@@ -213,6 +213,79 @@ enum status bytecode_walk(struct slice bytes, void (*each)(void *context, const 
     return status;
 }
 
+/* --- mentions ------------------------------------------------------------------------------------------------------------ */
+
+/* Marks the registers that closures of a function capture. Other code may read those at any time. */
+static void mark_captured(const struct dump *dump, uint8_t (*captured)[256 / 8])
+{
+    for (const struct function *inner = dump->functions; inner + 1 < dump->functions + dump->count; inner++)
+        for (size_t i = 0; i < inner->upvalues_count; i++)
+            if ((inner->upvalues[2 * i + 1] << 8 & DUMP_UPVALUE_LOCAL) != 0)
+                captured[inner->parent][inner->upvalues[2 * i] / 8] |= (uint8_t)(1 << inner->upvalues[2 * i] % 8);
+}
+
+static bool is_mark(struct slice name)
+{
+    return name.size > 0 && name.data[0] == 1; /* script/language/rewrite.h */
+}
+
+/* Whether an instruction computes into a register above `reg` without reading `reg`, as for the key in `t[a.b + 1]`. */
+static bool passes_by(const struct function *function, const uint8_t *code, uint8_t reg)
+{
+    const uint8_t op = code[0];
+    if (code[1] <= reg)
+        return false;
+    if ((op >= OP_ADDVN && op < OP_CAT) || (op >= OP_TGETV && op <= OP_TGETB))
+        return code[2] != reg && code[3] != reg;
+    return (op >= OP_KSTR && op <= OP_KPRI) || op == OP_UGET ||
+           (op == OP_GGET && !is_mark(dump_text(function, dump_d(code))));
+}
+
+/* Finds out whether the register that instruction `at` loads is overwritten by one of its own fields before any other use. */
+static void find_indexing(const struct function *function, uint32_t at, struct bytecode_mention *mention)
+{
+    const uint8_t *code = function->code + (size_t)at * 4;
+    const uint8_t reg = code[1];
+    do
+        code += 4; /* a function ends with a return, which stops this */
+    while (passes_by(function, code, reg));
+    mention->only_indexed = code[0] >= OP_TGETV && code[0] <= OP_TGETB && code[1] == reg && code[3] == reg &&
+                            (code[0] != OP_TGETV || code[2] != reg);
+    if (mention->only_indexed && code[0] == OP_TGETS)
+        mention->field = dump_text(function, code[2]);
+}
+
+enum status bytecode_mentions(struct slice bytes, struct buffer *mentions)
+{
+    struct dump dump;
+    const enum status status = dump_open(bytes, &dump);
+    uint8_t(*captured)[256 / 8] = mem_zalloc(dump.count + 1, sizeof *captured);
+    if (status == STATUS_OK)
+        mark_captured(&dump, captured);
+    for (uint32_t at = 0; at < dump.count && status == STATUS_OK; at++) {
+        const struct function *function = &dump.functions[at];
+        for (uint32_t i = 0; i < function->code_count; i++) {
+            const uint8_t *code = function->code + (size_t)i * 4;
+            const bool global = code[0] == OP_GGET || code[0] == OP_GSET;
+            if (!global && (code[0] < OP_UGET || code[0] > OP_USETP))
+                continue;
+            struct bytecode_mention mention = {.line = line_of(function, i),
+                                               .assigned = code[0] != OP_GGET && code[0] != OP_UGET};
+            const uint32_t index = global || !mention.assigned ? dump_d(code) : code[1];
+            mention.name = global ? dump_text(function, index) : dump_upvalue_name(function, index);
+            if (global ? is_mark(mention.name) : owner_of(&dump, at, index, &mention.upvalue) != BYTECODE_OUTSIDE)
+                continue;
+            mention.upvalue += !global;
+            if (!mention.assigned && (captured[at][code[1] / 8] >> code[1] % 8 & 1) == 0)
+                find_indexing(function, i, &mention);
+            buffer_append(mentions, &mention, sizeof mention);
+        }
+    }
+    mem_free(captured);
+    dump_close(&dump);
+    return status;
+}
+
 uint32_t bytecode_fields(struct slice bytes, unsigned line, struct bytecode_field *fields, uint32_t max)
 {
     struct dump dump;

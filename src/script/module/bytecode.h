@@ -39,6 +39,20 @@ struct bytecode_use {
 enum status bytecode_walk(struct slice dump, void (*each)(void *context, const struct bytecode_use *use),
                           void *context) MUST_USE;
 
+/* A global, or a local from outside the dumped function, that its code uses. */
+struct bytecode_mention {
+    struct slice name; /* in the dump */
+    unsigned upvalue;  /* of the dumped function, counted from 1; 0: a global */
+    unsigned line;
+    bool assigned;      /* the code assigns to it; otherwise it reads it */
+    bool only_indexed;  /* the code reads one field of the value, and drops the value itself */
+    struct slice field; /* that field, if it is a constant string */
+};
+
+/* Appends a struct bytecode_mention for each use in the dumped function and those inside it. INVALID: not a dump that is
+ * understood. */
+enum status bytecode_mentions(struct slice dump, struct buffer *mentions) MUST_USE;
+
 /* A field that is read or written by its name. */
 struct bytecode_field {
     struct slice name; /* in the dump */

@@ -124,6 +124,10 @@ enum status compile_source(lua_State *L, struct slice source, const char *name, 
         lua_pop(L, 1);
         return STATUS_INVALID;
     }
+    if (runtime_ordinary(L)) {
+        compile_rewrite(L, shown, true);
+        return STATUS_OK;
+    }
     struct buffer dump = {0};
     struct chunk chunk = {.L = L, .name = name, .why = why};
     CHECK(lua_dump(L, dump_append, &dump) == 0);

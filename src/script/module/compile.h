@@ -13,12 +13,13 @@ struct lua_State;
 /* Which tables from outside a module's functions hold. */
 enum module_holds {
     HOLDS_NOTHING,
+    HOLDS_RESTORED,  /* what they hold is restored after each call (script/module/pristine.h) */
     HOLDS_LIBRARIES, /* the host's alone, which nobody can change */
     HOLDS_TABLES     /* also some whose fields a function could overwrite */
 };
 
 /* Looks at source text before LuaJIT's parser may see it: tokens that are refused (`^`, LL and i literals, ...),
- * nesting, bytecode. Then compiles (text mode) and looks at the bytecode: globals and fields of libraries that are not
+ * nesting, bytecode. Then compiles (text mode). Before runtime 3 it also looks at the bytecode: globals and fields of libraries that are not
  * there, stores into locals of the file from inside functions. OK: the chunk's function is on the stack [-0, +1]. Else
  * nothing is, and `why` gets lines "NAME:LINE: what; what to do". `name` is the file's name as errors should show it
  * ("kv.lua"). */
@@ -29,7 +30,7 @@ enum status compile_source(struct lua_State *L, struct slice source, const char 
  * memory. */
 void compile_rewrite(struct lua_State *L, const char *name, bool charged);
 
-/* Checks everything that can be reached from the loaded module at the top. Raises if a function keeps state that is in
+/* For runtimes 1 and 2: checks everything that can be reached from the loaded module at the top. Raises if a function keeps state that is in
  * no map, because such state is neither rolled back nor the same on every node: it stores into a local of a function
  * that has ended (a counter made by a call at load), or into a table that it holds as a local from outside [-0, +0].
  * From here on nothing can be added to the module's tables. */

@@ -16,6 +16,7 @@ struct lexer {
     struct buffer *why;
     bool refused;
     bool script;       /* not replicated: names are free */
+    bool ordinary;     /* runtime 3: names are free, and require may compute its argument */
     bool dates;        /* os.date is there */
     struct slice text; /* of the last token */
 };
@@ -240,9 +241,10 @@ static void check_require(struct lexer *lexer, void (*required)(void *context, s
     enum token token = next_token(&look);
     if (token == TOKEN_OTHER && is(&look, "("))
         token = next_token(&look);
-    if (token != TOKEN_TEXT || look.text.size == 0)
+    const bool literal = token == TOKEN_TEXT && look.text.size > 0;
+    if (!literal && !lexer->ordinary)
         refuse(lexer, "require wants a literal name", "write require 'name'");
-    else if (required != NULL)
+    else if (literal && required != NULL)
         required(context, look.text, lexer->line);
 }
 
@@ -270,14 +272,15 @@ static enum status walk(struct lexer *lexer, struct slice source,
     for (enum token token = next_token(lexer); token != TOKEN_END; token = next_token(lexer)) {
         bool after_dot = field;
         field = false;
-        if ((token == TOKEN_NAME || token == TOKEN_TEXT) && (is(lexer, "__mode") || is(lexer, "__gc")))
+        if (!lexer->ordinary && (token == TOKEN_NAME || token == TOKEN_TEXT) &&
+            (is(lexer, "__mode") || is(lexer, "__gc")))
             refuse(lexer, "__mode and __gc are not there", "when the collector runs differs from node to node");
         if (token == TOKEN_NAME && !after_dot) {
             if (lexer->script)
                 ;
             else if (is(lexer, "require"))
                 check_require(lexer, required, context);
-            else
+            else if (!lexer->ordinary)
                 check_name(lexer);
             if (is(lexer, "function") || is(lexer, "do") || is(lexer, "then") || is(lexer, "repeat"))
                 nesting++;
@@ -308,6 +311,7 @@ enum status lexer_check(struct slice source, const char *name, uint64_t rules, s
 {
     struct lexer lexer = begin(source, name, why);
     lexer.dates = rules >= 2;
+    lexer.ordinary = rules >= 3;
     return walk(&lexer, source, required, context);
 }
 

@@ -1,0 +1,167 @@
+-- From runtime 3 on, services run ordinary Lua. Where it can, this file asks the interpreter that runs it what is right.
+local machine = require 'spec.support.machine'
+
+local function source(body) return "return { name = 'm', version = 1, state = { rows = 'map' }, commands = { run = function(ctx)\n" .. body .. '\nend } }' end
+
+-- `files`: { name, source } for each required file.
+local function host(main, files)
+  local m = machine.new {}
+  local ok, err = m:entry(8, machine.pack { kind = 'machine', mount = 'm', expect = '' }
+    .. machine.pack { 1, 'machine', 'm', 'main', { { 'main', main }, unpack(files or {}) } })
+  assert(ok, err and err.message)
+  return m
+end
+
+local function run(body, files)
+  local got, err = host(source(body), files):call 'm.run'
+  return assert(not err, err and err.message) and got
+end
+
+local function fails(body, why, files)
+  local _, err = host(source(body), files):call 'm.run'
+  assert.truthy(err and err.message:find(why, 1, true), body .. ': ' .. tostring(err and err.message))
+end
+
+describe('a service computes what plain Lua does:', function()
+  for _, body in ipairs {
+    'return { next { x = 7 } }',
+    'return next {} == nil',
+    'return (next { x = 7 }) or "none"',
+    'local key = next { x = 7 } or { "none" } return key',
+    'local key = next { x = 7 } if key then return key end',
+    'local key, value = next { x = 7 } key = not key return value',
+    'return ("%s"):format(next { x = 7 } or tostring(1))',
+    'local sum = 0 for k, v in next, { 1, 2, a = 3, b = 4 } do sum = sum + v end return sum',
+    'local t, n = { a = 1, b = 2, c = 3 }, 0 for k in next, t do t[k] = nil n = n + 1 end return { n, next(t) == nil }',
+    'local t, n = { 1, 2, a = 3 }, 0 for _ in next, t do for _ in next, t do n = n + 1 end end return n',
+    'local f, t = pairs { x = 7 } return { f(t, nil), (f(t, nil)), f(t, "x") == nil }',
+    'local f = pairs {} return { f { y = 1 } }',
+    'return { xpcall(function(a, b) return a + b end, error, 1, 2) }',
+    'return { xpcall(function() error("boom", 0) end, function(e) return type(e) .. " " .. e end) }',
+    'return { xpcall(function() error { 7 } end, function(e) return e[1] end) }',
+    'local _, e = pcall(error, "boom", 0) return { tostring(e), "<" .. e .. ">", ("%s"):format(e), e:match "o+", e:upper() }',
+    'return { _G._G == _G, _G.pairs == pairs, rawget(_G, "string") == string, package.loaded.math == math, require "table" == table }',
+    'return { no_such_global == nil, table.no_such_field == nil, ("").no_such_method == nil, type(io.open), type(load) }',
+    'return { table.getn { 1, 2 }, table.maxn { [7] = 1 }, table.move({ 1, 2, 3 }, 1, 3, 2), table.move({ 1, 2 }, 2, 2, 1, {}) }',
+  } do
+    it(body, function() assert.same(assert(loadstring(body))(), run(body)) end)
+  end
+end)
+
+describe('next', function()
+  it('visits keys in the order of pairs', function()
+    assert.equal('false true -1 2 a b', run [[local out = {}
+      for k in next, { b = 1, a = 1, [2] = 1, [-1] = 1, [true] = 1, [false] = 1 } do out[#out + 1] = tostring(k) end
+      return table.concat(out, ' ')]])
+  end)
+
+  it('traverses a large table within the budget', function()
+    assert.equal(50000, run 'local t, n = {}, 0 for i = 1, 50000 do t["k" .. i] = i end for _ in next, t do n = n + 1 end return n')
+  end)
+
+  it('still tells for free whether a large table is empty', function()
+    for _, test in ipairs { 'if next(t) then n = n + 1 end', 'if not next(t) then return 0 end n = n + 1', 'if next(t) ~= nil then n = n + 1 end',
+      'local empty = not next(t) n = n + (empty and 0 or 1)', 'n = n + (next(t) and 1 or 0)', 'if next(t) or n < 0 then n = n + 1 end' } do
+      assert.equal(5000, run('local t, n = {}, 0 for i = 1, 20000 do t[i] = i end for _ = 1, 5000 do ' .. test .. ' end return n'))
+    end
+  end)
+end)
+
+describe('tables and functions as keys', function()
+  it('come in the order of their creation, after all other keys', function()
+    local main = 'local a, b = {}, {}\n' .. source [[local c, d, f = {}, {}, function() end
+      local out = {}
+      for _, name in pairs { [f] = 'f', [d] = 'd', [b] = 'b', z = 'z', [c] = 'c', [pairs] = 'p', [a] = 'a' } do out[#out + 1] = name end
+      for _, name in next, { [d] = 'd', [c] = 'c' } do out[#out + 1] = name end
+      return table.concat(out)]]
+    assert.equal('zabcdpfcd', host(main):call 'm.run')
+  end)
+
+  it('have no order if the host or another service created them', function()
+    fails('for _ in pairs { [ctx.db.rows] = 1 } do end', 'have no order')
+    fails('for _ in pairs { [ctx] = 1 } do end', 'have no order')
+    local m = machine.new { m = source 'local a, b = unpack(ctx.call "o.run") for _ in pairs { [a] = 1, [b] = 1 } do end',
+      o = 'local both = { {}, {} }\n' .. source 'return both' }
+    assert.matches('have no order', select(2, m:call 'm.run').message)
+  end)
+end)
+
+describe('a caught error', function()
+  it('keeps its fields, is a value, and names a code of its own', function()
+    assert.same({ 'SOLD_OUT: none left', { code = 'SOLD_OUT', message = 'none left' }, true }, run [[
+      local _, e = pcall(ctx.fail, 'SOLD_OUT', 'none left')
+      return { tostring(e), e, getmetatable(e) == nil and e.match == nil }]])
+  end)
+
+  it('has undone its changes before the handler of xpcall runs', function()
+    assert.same({ false, 0 }, run 'return { xpcall(function() ctx.db.rows:put(1, 1) error "x" end, function() return ctx.db.rows:len() end) }')
+    assert.same({ false, 'main.lua:2: x' }, run 'return { xpcall(function() error "x" end, debug.traceback) }')
+  end)
+
+  it('is never the end of the budget, also for xpcall', function()
+    local m = host(source 'xpcall(function() while true do end end, function() end) return 1')
+    m:limit('budget', 100000)
+    assert.equal('BUDGET', select(2, m:call 'm.run').code)
+  end)
+end)
+
+describe('require', function()
+  it('finds init files and lua_modules, and passes the name', function()
+    assert.same({ 'a', 'b init', 'c rock', 'd.e rock init' }, run('return { require "a", require "b", require "c", (require("d." .. "e")) }', {
+      { 'a', 'return ...' }, { 'b.init', 'return ... .. " init"' }, { 'lua_modules/a', 'error "hidden"' },
+      { 'lua_modules/c', 'return ... .. " rock"' }, { 'lua_modules/d.e.init', 'return ... .. " rock init"' } }))
+  end)
+
+  it('runs a file once in each call, at the same cost', function()
+    local m = host(source 'require("n").n = require("n").n + 1 return require("n").n', { { 'n', 'return { n = 0 }' } })
+    local cost = m:cost 'm.run'
+    assert.same({ cost, 1 }, { m:cost 'm.run' })
+  end)
+
+  it('prefers a file to a standard library of the same name', function()
+    assert.equal('mine', run('return require "utf8"', { { 'utf8', 'return "mine"' } }))
+  end)
+
+  it('names files by their paths, and can be caught', function()
+    fails('require "lib.money"', 'lib/money.lua:1: x', { { 'lib.money', 'error "x"' } })
+    fails('require "a"', "require 'a': a circle", { { 'a', 'require "b"' }, { 'b', 'require "a"' } })
+    assert.matches("module 'lpeg' not found", run 'return tostring(select(2, pcall(require, "lpeg")))')
+  end)
+
+  it('is charged if a module compiles a file again and again while it loads', function()
+    assert.error_matches(function()
+      host('while true do require "a" package.loaded.a = nil end', { { 'a', '--' .. ('x'):rep(100000) } })
+    end, 'budget')
+  end)
+end)
+
+describe('tostring of a table', function()
+  it('tells objects apart in a required file, and starts again with each call', function()
+    local m = host('local name = require "name"\n' .. source 'local t = {} return { name(t), name {}, name(t), tostring(t) }',
+      { { 'name', 'tostring {} return function(t) return (tostring(t)) end' } })
+    for _ = 1, 2 do assert.same({ 'table: 0x00000002', 'table: 0x00000003', 'table: 0x00000002', 'table' }, (m:call 'm.run')) end
+  end)
+end)
+
+describe('a metatable of _G', function()
+  it('sees the globals of its module, and none of the operators', function()
+    local m = host([[setmetatable(_G, { __index = function(_, name) error('undeclared ' .. name) end,
+      __newindex = function(_, name) error('assigned ' .. name) end })
+      return { name = 'm', version = 1, commands = { read = function() return typo end, write = function() typo = 1 end,
+        run = function(_, a, b) return #a .. tostring(a < b) .. type(getmetatable(_G).__index) end } }]])
+    assert.equal('1truefunction', m:call('m.run', 'a', 'b'))
+    assert.matches('undeclared typo', select(2, m:call 'm.read').message)
+    assert.matches('assigned typo', select(2, m:call 'm.write').message)
+  end)
+end)
+
+describe('print', function()
+  it('writes to the log of the node', function()
+    local _, said = require('spec.support.core').child(([[
+      local machine = require 'spec.support.machine'
+      local m = machine.new { m = %q }
+      machine.C.log_setup(machine.C.LOG_INFO, machine.C.LOG_TEXT)
+      m:call 'm.run']]):format(source 'print("a %s", 1, nil, {})'))
+    assert.matches('m: a %s 1 nil table\n', said, 1, true)
+  end)
+end)

@@ -1,0 +1,273 @@
+/* script/language/environment.c - see script/language/environment.h. */
+#include "script/language/environment.h"
+
+#include "script/language/identity.h"
+#include "script/language/libraries.h"
+#include "script/language/lua_state.h"
+#include "script/language/sandbox.h"
+
+static const char template_key[] = "tidelock.template";
+static const char names_key[] = "tidelock.names";
+
+enum { OWN_METATABLE = 1 }; /* the key, in the host's metatable of _G, of the one that the module has set */
+
+/* --- the template ----------------------------------------------------------------------------------------------------- */
+
+/* Copies the fields of the table at the top into the table at `to` [-1, +0]. */
+static void copy_into(lua_State *L, int to)
+{
+    for (lua_pushnil(L); lua_next(L, -2) != 0;) {
+        lua_pushvalue(L, -2);
+        lua_insert(L, -2);
+        lua_rawset(L, to);
+    }
+    lua_pop(L, 1);
+}
+
+/* Replaces the table at the top with a copy [-1, +1]. */
+static void copy(lua_State *L)
+{
+    lua_newtable(L);
+    lua_insert(L, -2);
+    copy_into(L, lua_gettop(L) - 1);
+}
+
+void environment_setup(lua_State *L)
+{
+    const int template = lua_gettop(L);
+    lua_getfield(L, LUA_REGISTRYINDEX, names_key);
+    for (lua_pushnil(L); lua_next(L, template + 1) != 0;) {
+        if (luaL_getmetafield(L, -1, "__index")) { /* a frozen library */
+            lua_remove(L, -2);
+            copy(L);
+        }
+        lua_pushvalue(L, -2);
+        lua_insert(L, -2);
+        lua_rawset(L, template);
+    }
+    lua_pop(L, 1);
+    library_open_ordinary(L);
+    lua_setfield(L, LUA_REGISTRYINDEX, template_key);
+}
+
+/* --- the metatable of _G ---------------------------------------------------------------------------------------------- */
+
+/* Pushes the handler of the module's own metatable for the table at 1. Returns its type. */
+static int push_handler(lua_State *L, const char *event)
+{
+    if (!environment_get_metatable(L, 1) || !lua_istable(L, -1))
+        return LUA_TNIL;
+    lua_pushstring(L, event);
+    lua_rawget(L, -2);
+    lua_remove(L, -2);
+    if (!lua_isnil(L, -1))
+        budget_check_depth(L); /* a handler that is _G recurses through C alone */
+    return lua_type(L, -1);
+}
+
+static int read_global(lua_State *L)
+{
+    if (sandbox_answer(L))
+        return 1;
+    const int type = push_handler(L, "__index");
+    if (type == LUA_TNIL)
+        return 0;
+    lua_insert(L, 1);
+    if (type == LUA_TFUNCTION)
+        lua_call(L, 2, 1);
+    else
+        lua_gettable(L, 1);
+    return 1;
+}
+
+static int write_global(lua_State *L)
+{
+    const int type = push_handler(L, "__newindex");
+    if (type == LUA_TNIL) {
+        lua_settop(L, 3);
+        lua_rawset(L, 1);
+        return 0;
+    }
+    lua_insert(L, 1);
+    if (type == LUA_TFUNCTION)
+        lua_call(L, 3, 0);
+    else
+        lua_settable(L, 1);
+    return 0;
+}
+
+/* Pushes the host's metatable if the table at `at` is a _G [-0, +0 | +1]. */
+static bool push_host_metatable(lua_State *L, int at)
+{
+    if (!luaL_getmetafield(L, at, "__index"))
+        return false;
+    const bool is_globals = lua_tocfunction(L, -1) == read_global;
+    lua_pop(L, 1);
+    return is_globals && lua_getmetatable(L, at);
+}
+
+bool environment_get_metatable(lua_State *L, int at)
+{
+    if (!push_host_metatable(L, at))
+        return false;
+    lua_rawgeti(L, -1, OWN_METATABLE);
+    lua_remove(L, -2);
+    return true;
+}
+
+bool environment_set_metatable(lua_State *L, int at)
+{
+    if (!push_host_metatable(L, at))
+        return false;
+    lua_insert(L, -2);
+    lua_rawseti(L, -2, OWN_METATABLE);
+    lua_pop(L, 1);
+    return true;
+}
+
+/* --- environments ----------------------------------------------------------------------------------------------------- */
+
+void environment_get(lua_State *L, int env, enum environment_fact fact)
+{
+    if (!lua_getmetatable(L, env)) {
+        lua_pushnil(L);
+        return;
+    }
+    lua_rawgeti(L, -1, (int)fact);
+    lua_remove(L, -2);
+}
+
+void environment_set(lua_State *L, int env, enum environment_fact fact)
+{
+    lua_getmetatable(L, env);
+    lua_insert(L, -2);
+    lua_rawseti(L, -2, (int)fact);
+    lua_pop(L, 1);
+}
+
+void environment_get_of_caller(lua_State *L, enum environment_fact fact, lua_Debug *frame)
+{
+    for (int level = 1; lua_getstack(L, level, frame) != 0; level++) {
+        lua_getinfo(L, "Sf", frame);
+        const bool is_lua = !lua_iscfunction(L, -1) && frame->what[0] != 'C';
+        lua_getfenv(L, -1);
+        environment_get(L, -1, fact);
+        lua_replace(L, -3);
+        lua_pop(L, 1);
+        if (is_lua)
+            return;
+        lua_pop(L, 1);
+    }
+    lua_pushnil(L);
+}
+
+/* Pushes a new _G; `loaded` receives its libraries [-0, +1]. */
+static void push_globals(lua_State *L, int loaded)
+{
+    lua_newtable(L);
+    const int globals = lua_gettop(L);
+    lua_getfield(L, LUA_REGISTRYINDEX, template_key);
+    for (lua_pushnil(L); lua_next(L, globals + 1) != 0; lua_pop(L, 1)) {
+        const char *name = lua_tostring(L, -2);
+        if (lua_istable(L, -1)) {
+            copy(L);
+            identity_set((void *)(uintptr_t)lua_topointer(L, -1),
+                         IDENTITY_LOAD); /* they are created in no fixed order */
+            lua_pushvalue(L, -1);
+            lua_setfield(L, loaded, name);
+        }
+        lua_pushvalue(L, -1);
+        lua_setfield(L, globals, name);
+    }
+    lua_pop(L, 1);
+    lua_pushvalue(L, globals);
+    lua_setfield(L, globals, "_G");
+    lua_pushvalue(L, globals);
+    lua_setfield(L, loaded, "_G");
+    lua_createtable(L, 1, 2);
+    lua_pushcfunction(L, read_global);
+    lua_setfield(L, -2, "__index");
+    lua_pushcfunction(L, write_global);
+    lua_setfield(L, -2, "__newindex");
+    lua_setmetatable(L, globals);
+}
+
+void environment_push(lua_State *L)
+{
+    lua_newtable(L);
+    const int env = lua_gettop(L);
+    const int loaded = env + 1;
+    const int globals = env + 2;
+    lua_newtable(L);
+    push_globals(L, loaded);
+    lua_createtable(L, ENVIRONMENT_REACHED, 2);
+    lua_pushvalue(L, globals);
+    lua_setfield(L, -2, "__index");
+    lua_pushvalue(L, globals);
+    lua_setfield(L, -2, "__newindex");
+    lua_setmetatable(L, env);
+    lua_getfield(L, globals, "package");
+    lua_pushvalue(L, loaded);
+    lua_setfield(L, -2, "loaded");
+    lua_newtable(L);
+    lua_setfield(L, -2, "preload");
+    lua_pop(L, 1);
+    lua_getfield(L, globals, "string");
+    environment_set(L, env, ENVIRONMENT_STRING);
+    environment_set(L, env, ENVIRONMENT_GLOBALS);
+    environment_set(L, env, ENVIRONMENT_LOADED);
+}
+
+/* --- comparing with the standard -------------------------------------------------------------------------------------- */
+
+/* Whether the table at `other` has all fields of the table at `one`, with the same values. */
+static bool contains(lua_State *L, int other, int one)
+{
+    bool same = true;
+    for (lua_pushnil(L); lua_next(L, one) != 0; lua_pop(L, 2)) {
+        lua_pushvalue(L, -2);
+        lua_rawget(L, other);
+        same = same && lua_rawequal(L, -1, -2);
+    }
+    return same;
+}
+
+bool environment_is_standard(lua_State *L, int env)
+{
+    const int top = lua_gettop(L);
+    const int standard = top + 6;
+    const int own = top + 7;
+    bool same = true;
+    environment_get(L, env, ENVIRONMENT_GLOBALS);
+    lua_getfield(L, LUA_REGISTRYINDEX, template_key);
+    lua_getfield(L, LUA_REGISTRYINDEX, names_key);
+    for (lua_pushnil(L); lua_istable(L, top + 1) && lua_next(L, top + 3) != 0; lua_settop(L, top + 4)) {
+        lua_pushvalue(L, top + 4);
+        lua_rawget(L, top + 2);
+        lua_pushvalue(L, top + 4);
+        lua_rawget(L, top + 1);
+        if (lua_istable(L, standard) && lua_istable(L, own))
+            same = same && contains(L, own, standard) && contains(L, standard, own) && !lua_getmetatable(L, own);
+        else
+            same = same && lua_rawequal(L, standard, own);
+    }
+    lua_settop(L, top);
+    return same;
+}
+
+void environment_to_shared(lua_State *L, int env)
+{
+    const int top = lua_gettop(L);
+    environment_get(L, env, ENVIRONMENT_GLOBALS);
+    lua_getfield(L, LUA_REGISTRYINDEX, names_key);
+    for (lua_pushnil(L); lua_istable(L, top + 1) && lua_next(L, top + 2) != 0; lua_settop(L, top + 3)) {
+        lua_pushvalue(L, top + 3);
+        lua_rawget(L, top + 1);
+        if (lua_istable(L, -1) && lua_rawequal(L, -1, top)) {
+            lua_pop(L, 1);
+            lua_replace(L, top);
+            break;
+        }
+    }
+    lua_settop(L, top);
+}

@@ -1,0 +1,56 @@
+/* script/language/environment.h - the private globals of a module, from runtime 3 on.
+ *
+ * Each module gets its own _G and its own copies of the standard libraries, and may change them like any other table.
+ * Functions that cannot be deterministic exist, and raise when they are called.
+ *
+ * The environment of the module's functions is not _G itself, but a table in front of it that Lua code cannot reach. It
+ * caches what rewritten instructions ask for (script/language/rewrite.h), and its metatable holds the host's facts about
+ * the module. Private to script/.
+ */
+#ifndef SCRIPT_LANGUAGE_ENVIRONMENT_H
+#define SCRIPT_LANGUAGE_ENVIRONMENT_H
+
+#include <stdbool.h>
+
+#include <lua.h>
+
+/* The facts of an environment. Each is nil until it is set. */
+enum environment_fact {
+    ENVIRONMENT_GLOBALS = 1, /* _G */
+    ENVIRONMENT_STRING,      /* the module's string library, which supplies additional methods of strings */
+    ENVIRONMENT_NUMBERS,     /* object -> the number that tostring has given it; nil if the module is one file */
+    ENVIRONMENT_MAIN,        /* the chunk name of the main file */
+    ENVIRONMENT_LOADED,      /* package.loaded */
+    ENVIRONMENT_SOURCES,     /* name -> source, for require */
+    ENVIRONMENT_FREE_BYTES,  /* source that require may still compile without a charge */
+    ENVIRONMENT_REACHED      /* the objects that calls can reach, as keys; nil while the module is loaded */
+};
+
+/* Builds the template of all environments from the sandbox's names and the table of further names at the top [-1, +0]. */
+void environment_setup(lua_State *L);
+
+/* Pushes a new environment [-0, +1]. */
+void environment_push(lua_State *L);
+
+/* Pushes a fact of the environment at `env`. Pushes nil for the shared environment of runtimes 1 and 2 [-0, +1]. */
+void environment_get(lua_State *L, int env, enum environment_fact fact);
+
+/* Sets a fact to the value at the top [-1, +0]. */
+void environment_set(lua_State *L, int env, enum environment_fact fact);
+
+/* Pushes a fact of the module whose Lua function is nearest on the call stack, or nil. `frame` receives that function's
+ * source [-0, +1]. */
+void environment_get_of_caller(lua_State *L, enum environment_fact fact, lua_Debug *frame);
+
+/* _G keeps the host's metatable, which forwards to the one that the module has set. If the table at `at` is a _G, these
+ * push or replace the module's metatable, and return true [-0, +1], [-1, +0]. Otherwise they change nothing. */
+bool environment_get_metatable(lua_State *L, int at);
+bool environment_set_metatable(lua_State *L, int at);
+
+/* Whether the module has left the standard globals and libraries as they were. It may have added globals. */
+bool environment_is_standard(lua_State *L, int env);
+
+/* If the value at the top is a standard library of this environment, replaces it with that of runtime 2 [-1, +1]. */
+void environment_to_shared(lua_State *L, int env);
+
+#endif

@@ -1,0 +1,459 @@
+/* script/module/pristine.c - see script/module/pristine.h. */
+#include "script/module/pristine.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "base/memory.h"
+#include "script/language/dump.h"
+#include "script/language/environment.h"
+#include "script/language/identity.h"
+#include "script/language/lua_state.h"
+#include "script/language/sandbox.h"
+#include "script/language/slots.h"
+#include "script/language/test_hooks.h"
+#include "script/module/bytecode.h"
+
+#define PRISTINE_ROOTS "tidelock.roots" /* the key, in the registry, of the set that pristine_ref fills */
+
+/* Values are LuaJIT's own words here. The table `reached` keeps them alive while a call has overwritten them. */
+
+struct table_copy {
+    uint64_t table;
+    uint64_t metatable;
+    uint32_t list_size;
+    uint32_t pairs_count;
+    uint64_t *list; /* its allocation holds the pairs, too */
+    struct stack_pair *pairs;
+    const char *origin; /* "kv.lua:12: cache", where code first mentions it; NULL: it is the host's */
+};
+
+struct upvalue_copy {
+    const uint64_t *slot;
+    uint64_t value;
+    uint64_t function;
+    int number;
+    const char *origin;
+};
+
+struct pristine {
+    int reached_ref;
+    bool has_tables;
+    struct table_copy *tables;
+    size_t tables_count;
+    size_t tables_capacity;
+    struct upvalue_copy *upvalues;
+    size_t upvalues_count;
+    size_t upvalues_capacity;
+    struct buffer dump; /* scratch of the walk: it is here so that an error does not leak it */
+    struct buffer mentions;
+};
+
+static uint32_t count_pairs(const struct stack_table *table)
+{
+    return table->pairs_mask > 0 ? table->pairs_mask + 1 : 0;
+}
+
+static void copy_slots(struct table_copy *copy)
+{
+    const struct stack_table *table = stack_object(copy->table);
+    copy->metatable = table->metatable;
+    copy->list_size = table->list_size;
+    copy->pairs_count = count_pairs(table);
+    const size_t list_bytes = copy->list_size * sizeof *copy->list;
+    const size_t pairs_bytes = copy->pairs_count * sizeof *copy->pairs;
+    copy->list = mem_realloc(copy->list, list_bytes + pairs_bytes + 1);
+    copy->pairs = (struct stack_pair *)(copy->list + copy->list_size);
+    if (list_bytes > 0)
+        memcpy(copy->list, table->list, list_bytes);
+    memcpy(copy->pairs, table->pairs, pairs_bytes);
+}
+
+/* --- finding what calls can change ------------------------------------------------------------------------------------ */
+
+/* How far code can reach a table: it can read its values; it can also write to it. */
+enum reach { INDEXED = 1, HELD = 2, COPIED = 3 };
+
+struct walk {
+    lua_State *L;
+    struct pristine *pristine;
+    /* Places on the stack: */
+    int globals; /* nil if the module has the shared environment, which cannot change */
+    int reached; /* value -> enum reach */
+    int queue;   /* value, origin, value, origin, ... */
+    int files;   /* what require returned -> its name */
+    int origin;  /* of the values that are found now: a string, or false */
+    int queued;
+};
+
+/* Records that code can reach the value at the top [-1, +0]. */
+static void reach(struct walk *walk, enum reach how)
+{
+    lua_State *L = walk->L;
+    const int top = lua_gettop(L);
+    const int type = lua_type(L, top);
+    if (type != LUA_TTABLE || lua_getmetatable(L, top))
+        how = HELD; /* __index receives the table */
+    lua_pushvalue(L, top);
+    lua_rawget(L, walk->reached);
+    if (type >= LUA_TSTRING && lua_tonumber(L, -1) < how) {
+        lua_pushvalue(L, top);
+        lua_pushnumber(L, how);
+        lua_rawset(L, walk->reached);
+        if (type == LUA_TTABLE || type == LUA_TFUNCTION) {
+            lua_pushvalue(L, top);
+            lua_rawseti(L, walk->queue, ++walk->queued);
+            lua_pushvalue(L, walk->origin);
+            lua_rawseti(L, walk->queue, ++walk->queued);
+        }
+    }
+    lua_settop(L, top - 1);
+}
+
+/* Makes the string at the top the origin, and keeps it alive [-1, +0]. */
+static void set_origin(struct walk *walk)
+{
+    lua_pushvalue(walk->L, -1);
+    lua_replace(walk->L, walk->origin);
+    reach(walk, HELD);
+}
+
+/* What belongs to a required file is reported as that file's, whichever file mentions it first. */
+static void set_origin_of_file(struct walk *walk, int table)
+{
+    lua_pushvalue(walk->L, table);
+    lua_rawget(walk->L, walk->files);
+    if (lua_isnil(walk->L, -1))
+        lua_pop(walk->L, 1);
+    else
+        set_origin(walk);
+}
+
+/* Records what the value at the top gives to code that uses it as `mention` says [-1, +0]. */
+static void reach_as(struct walk *walk, const struct bytecode_mention *mention)
+{
+    lua_State *L = walk->L;
+    const int top = lua_gettop(L);
+    if (mention->field.data != NULL && lua_istable(L, top) && !lua_getmetatable(L, top)) {
+        set_origin_of_file(walk, top);
+        lua_pushlstring(L, (const char *)mention->field.data, mention->field.size);
+        lua_rawget(L, top);
+        reach(walk, HELD);
+        lua_pop(L, 1);
+        return;
+    }
+    lua_settop(L, top);
+    reach(walk, mention->only_indexed ? INDEXED : HELD);
+}
+
+static void copy_upvalue(struct walk *walk, int function, int number)
+{
+    lua_State *L = walk->L;
+    struct pristine *pristine = walk->pristine;
+    const uint64_t *slot = stack_upvalue(L, function, number);
+    CHECK(*slot == stack_value(L, -1));
+    MEM_RESERVE(pristine->upvalues, pristine->upvalues_capacity, pristine->upvalues_count + 1);
+    pristine->upvalues[pristine->upvalues_count++] =
+        (struct upvalue_copy){slot, *slot, stack_value(L, function), number, lua_tostring(L, walk->origin)};
+}
+
+static void visit_lua_function(struct walk *walk, int function)
+{
+    lua_State *L = walk->L;
+    struct pristine *pristine = walk->pristine;
+    lua_Debug debug;
+    lua_pushvalue(L, function);
+    lua_getinfo(L, ">S", &debug);
+    buffer_clear(&pristine->dump);
+    buffer_clear(&pristine->mentions);
+    lua_pushvalue(L, function);
+    CHECK(lua_dump(L, dump_append, &pristine->dump) == 0);
+    CHECK(bytecode_mentions(buffer_slice(&pristine->dump), &pristine->mentions) == STATUS_OK);
+    const struct bytecode_mention *mentions = (const struct bytecode_mention *)pristine->mentions.data;
+    for (size_t i = 0; i < pristine->mentions.size / sizeof *mentions; i++, lua_settop(L, function)) {
+        const struct bytecode_mention *mention = &mentions[i];
+        lua_pushlstring(L, (const char *)mention->name.data, mention->name.size);
+        lua_pushfstring(L, "%s:%d: %s", debug.short_src, (int)mention->line, lua_tostring(L, -1));
+        set_origin(walk);
+        if (mention->upvalue > 0) {
+            CHECK(lua_getupvalue(L, function, (int)mention->upvalue) != NULL);
+            if (mention->assigned)
+                copy_upvalue(walk, function, (int)mention->upvalue);
+        } else if (mention->assigned || !lua_istable(L, walk->globals)) {
+            lua_pushvalue(L, walk->globals);
+        } else {
+            lua_rawget(L, walk->globals);
+        }
+        reach_as(walk, mention);
+    }
+}
+
+/* An iterator such as that of pairs or gmatch keeps its position in an upvalue. */
+static void visit_c_function(struct walk *walk, int function)
+{
+    for (int number = 1; lua_getupvalue(walk->L, function, number) != NULL; number++) {
+        if (lua_type(walk->L, -1) == LUA_TNUMBER)
+            copy_upvalue(walk, function, number);
+        reach(walk, HELD);
+    }
+}
+
+static void copy_table(struct walk *walk, int table)
+{
+    struct pristine *pristine = walk->pristine;
+    MEM_RESERVE(pristine->tables, pristine->tables_capacity, pristine->tables_count + 1);
+    struct table_copy *copy = &pristine->tables[pristine->tables_count++];
+    *copy =
+        (struct table_copy){.table = stack_value(walk->L, table), .origin = lua_tostring(walk->L, walk->origin)};
+    copy_slots(copy);
+}
+
+static void visit_table(struct walk *walk, int table)
+{
+    lua_State *L = walk->L;
+    if (sandbox_is_frozen(L))
+        return;
+    set_origin_of_file(walk, table);
+    lua_pushvalue(L, table);
+    lua_rawget(L, walk->reached);
+    if (lua_tonumber(L, -1) == HELD) { /* a table that was first indexed is queued twice */
+        copy_table(walk, table);
+        lua_pushvalue(L, table);
+        lua_pushnumber(L, COPIED);
+        lua_rawset(L, walk->reached);
+    }
+    /* Lua code cannot get hold of the host's marks. */
+    if (lua_getmetatable(L, table) && identity_of(lua_topointer(L, -1)) >= IDENTITY_LOAD)
+        reach(walk, HELD);
+    for (lua_pushnil(L); lua_next(L, table) != 0;) {
+        reach(walk, HELD);
+        lua_pushvalue(L, -1);
+        reach(walk, HELD);
+    }
+}
+
+static void visit_queued(struct walk *walk, int *visited)
+{
+    lua_State *L = walk->L;
+    const int top = lua_gettop(L);
+    for (; *visited < walk->queued; *visited += 2, lua_settop(L, top)) {
+        lua_rawgeti(L, walk->queue, *visited + 2);
+        lua_replace(L, walk->origin);
+        lua_rawgeti(L, walk->queue, *visited + 1);
+        if (lua_istable(L, -1))
+            visit_table(walk, top + 1);
+        else if (lua_iscfunction(L, -1))
+            visit_c_function(walk, top + 1);
+        else
+            visit_lua_function(walk, top + 1);
+    }
+}
+
+/* Pushes the inverse of package.loaded, whose values are origins such as "require 'cache'" [-0, +1]. */
+static void push_files(lua_State *L, int env)
+{
+    lua_newtable(L);
+    const int files = lua_gettop(L);
+    environment_get(L, env, ENVIRONMENT_LOADED);
+    for (lua_pushnil(L); lua_istable(L, files + 1) && lua_next(L, files + 1) != 0; lua_settop(L, files + 2)) {
+        if (lua_type(L, -2) != LUA_TSTRING || !lua_istable(L, -1))
+            continue;
+        lua_pushfstring(L, "require '%s'", lua_tostring(L, -2));
+        lua_rawset(L, files);
+    }
+    lua_settop(L, files);
+}
+
+int pristine_ref(lua_State *L)
+{
+    lua_getfield(L, LUA_REGISTRYINDEX, PRISTINE_ROOTS);
+    lua_pushvalue(L, -2);
+    lua_pushboolean(L, 1);
+    lua_rawset(L, -3);
+    lua_pop(L, 1);
+    return luaL_ref(L, LUA_REGISTRYINDEX);
+}
+
+void pristine_begin(lua_State *L)
+{
+    lua_newtable(L);
+    lua_setfield(L, LUA_REGISTRYINDEX, PRISTINE_ROOTS);
+}
+
+/* Records the functions of pristine_ref, and what Lua may call without a mention in the code. */
+static void reach_roots(struct walk *walk, int env)
+{
+    lua_State *L = walk->L;
+    lua_getfield(L, LUA_REGISTRYINDEX, PRISTINE_ROOTS);
+    for (lua_pushnil(L); lua_next(L, -2) != 0;) {
+        lua_pop(L, 1);
+        lua_pushvalue(L, -1);
+        reach(walk, HELD);
+    }
+    lua_pop(L, 1);
+    pristine_begin(L);
+    environment_get(L, env, ENVIRONMENT_STRING);
+    reach(walk, INDEXED);
+    if (!environment_get_metatable(L, walk->globals) || lua_isnil(L, -1))
+        return;
+    lua_pushvalue(L, walk->globals);
+    reach(walk, HELD);
+}
+
+void pristine_take(lua_State *L, int env, struct pristine **pristine)
+{
+    const int top = lua_gettop(L);
+    int visited = 0;
+    *pristine = mem_zalloc(1, sizeof **pristine);
+    (*pristine)->reached_ref = LUA_NOREF;
+    struct walk walk = {L, *pristine, top + 1, top + 2, top + 3, top + 4, top + 5, 0};
+    luaL_checkstack(L, 32, "too deep");
+    environment_get(L, env, ENVIRONMENT_GLOBALS);
+    lua_newtable(L);
+    lua_newtable(L);
+    push_files(L, env);
+    lua_pushboolean(L, 0);
+    reach_roots(&walk, env);
+    visit_queued(&walk, &visited);
+    (*pristine)->has_tables = (*pristine)->tables_count > 0;
+    lua_pushboolean(L, 0);
+    lua_replace(L, walk.origin);
+    environment_get(L, env, ENVIRONMENT_NUMBERS);
+    reach(&walk, HELD);
+    visit_queued(&walk, &visited);
+    lua_settop(L, walk.reached);
+    if (lua_istable(L, walk.globals)) {
+        lua_pushvalue(L, walk.reached);
+        environment_set(L, env, ENVIRONMENT_REACHED);
+    }
+    (*pristine)->reached_ref = luaL_ref(L, LUA_REGISTRYINDEX);
+    buffer_close(&(*pristine)->dump);
+    buffer_close(&(*pristine)->mentions);
+    lua_settop(L, top);
+}
+
+void pristine_free(lua_State *L, struct pristine *pristine)
+{
+    if (pristine == NULL)
+        return;
+    if (L != NULL)
+        luaL_unref(L, LUA_REGISTRYINDEX, pristine->reached_ref);
+    for (size_t i = 0; i < pristine->tables_count; i++)
+        mem_free(pristine->tables[i].list);
+    mem_free(pristine->tables);
+    mem_free(pristine->upvalues);
+    buffer_close(&pristine->dump);
+    buffer_close(&pristine->mentions);
+    mem_free(pristine);
+}
+
+bool pristine_is_empty(const struct pristine *pristine)
+{
+    return pristine->tables_count == 0 && pristine->upvalues_count == 0;
+}
+
+bool pristine_has_tables(const struct pristine *pristine)
+{
+    return pristine->has_tables;
+}
+
+/* --- restoring -------------------------------------------------------------------------------------------------------- */
+
+static bool has_same_slots(const struct table_copy *copy)
+{
+    const struct stack_table *table = stack_object(copy->table);
+    return table->metatable == copy->metatable && table->list_size == copy->list_size &&
+           count_pairs(table) == copy->pairs_count &&
+           (copy->list_size == 0 || memcmp(table->list, copy->list, copy->list_size * sizeof *copy->list) == 0) &&
+           (copy->pairs_count == 0 ||
+            memcmp(table->pairs, copy->pairs, copy->pairs_count * sizeof *copy->pairs) == 0);
+}
+
+/* Pushes the key and the value of a slot of the copy. False: the slot is free, and nothing is pushed. */
+static bool push_slot(lua_State *L, const struct table_copy *copy, uint32_t slot)
+{
+    const bool listed = slot < copy->list_size;
+    const uint64_t value = listed ? copy->list[slot] : copy->pairs[slot - copy->list_size].value;
+    if (stack_tag(value) == STACK_NIL)
+        return false;
+    if (listed)
+        lua_pushnumber(L, slot);
+    else
+        stack_push_value(L, copy->pairs[slot - copy->list_size].key);
+    stack_push_value(L, value);
+    return true;
+}
+
+/* Whether the table at `table` has the fields of its copy. Its slots also change if a key is added and removed again. */
+static bool has_same_fields(lua_State *L, int table, const struct table_copy *copy)
+{
+    int64_t surplus = 0;
+    bool same = true;
+    for (lua_pushnil(L); lua_next(L, table) != 0; lua_pop(L, 1))
+        surplus++;
+    for (uint32_t slot = 0; same && slot < copy->list_size + copy->pairs_count; slot++, lua_settop(L, table)) {
+        if (!push_slot(L, copy, slot))
+            continue;
+        lua_insert(L, -2);
+        lua_rawget(L, table);
+        same = stack_value(L, -1) == stack_value(L, -2);
+        surplus--;
+    }
+    return same && surplus == 0;
+}
+
+static void report(struct vm *vm, const char *origin)
+{
+    if (vm->test_hooks != NULL && vm->test_hooks->note_module_write != NULL && origin != NULL)
+        vm->test_hooks->note_module_write(vm, origin);
+}
+
+/* Writes through Lua's API, so that the collector and LuaJIT's caches see the change. The table may end with another
+ * layout than it had, which no result depends on (script/language/contents.h). */
+static __attribute__((noinline)) void restore_table(lua_State *L, struct table_copy *copy)
+{
+    struct vm *vm = vm_of(L);
+    const struct stack_table *now = stack_object(copy->table);
+    const size_t bound = vm->lua_bytes_max;
+    const uint32_t slots = copy->list_size + copy->pairs_count;
+    vm->lua_bytes_max = SIZE_MAX;
+    stack_push_value(L, copy->table);
+    const int table = lua_gettop(L);
+    if (vm->test_hooks != NULL && !has_same_fields(L, table, copy))
+        report(vm, copy->origin);
+    for (lua_pushnil(L); lua_next(L, table) != 0;) {
+        lua_pop(L, 1);
+        lua_pushvalue(L, -1);
+        lua_pushnil(L);
+        lua_rawset(L, table);
+    }
+    if (now->list_size + count_pairs(now) > 2 * slots + 8)
+        slots_shrink(L, table); /* or each later call would compare all the slots that this one has used */
+    for (uint32_t slot = 0; slot < slots; slot++)
+        if (push_slot(L, copy, slot))
+            lua_rawset(L, table);
+    stack_push_value(L, copy->metatable != 0 ? stack_table_value(copy->metatable) : UINT64_MAX);
+    lua_setmetatable(L, table);
+    lua_pop(L, 1);
+    copy_slots(copy);
+    vm->lua_bytes_max = bound;
+}
+
+static __attribute__((noinline)) void restore_upvalue(lua_State *L, const struct upvalue_copy *copy)
+{
+    report(vm_of(L), copy->origin);
+    stack_push_value(L, copy->function);
+    stack_push_value(L, copy->value);
+    (void)lua_setupvalue(L, -2, copy->number);
+    lua_pop(L, 1);
+}
+
+void pristine_restore(lua_State *L, struct pristine *pristine)
+{
+    for (size_t i = 0; i < pristine->upvalues_count; i++)
+        if (*pristine->upvalues[i].slot != pristine->upvalues[i].value)
+            restore_upvalue(L, &pristine->upvalues[i]);
+    for (size_t i = 0; i < pristine->tables_count; i++)
+        if (!has_same_slots(&pristine->tables[i]))
+            restore_table(L, &pristine->tables[i]);
+}

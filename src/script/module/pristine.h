@@ -1,0 +1,40 @@
+/* script/module/pristine.h - a copy of a module as it was loaded, which undoes whatever a call writes into it.
+ *
+ * Module state is in no snapshot, and is not rolled back, so replicas would differ if it outlived a call. From runtime 3
+ * on, the host therefore compares the module's tables and upvalues with a copy after each call, and restores those that
+ * differ. The comparison is a memcmp of LuaJIT's slots, so it finds writes by Lua code and by C code alike.
+ *
+ * Only what a call can write is compared. The walk that finds it starts at the functions that the host calls, and
+ * follows the upvalues and globals that their bytecode mentions. A table that the code only indexes, such as `string`
+ * in `string.format` or `PRICES` in `PRICES[item]`, is never in its hands, and so costs nothing. Private to script/.
+ */
+#ifndef SCRIPT_MODULE_PRISTINE_H
+#define SCRIPT_MODULE_PRISTINE_H
+
+#include <stdbool.h>
+
+struct lua_State;
+struct pristine;
+
+/* Begins the list of the functions that the host will call. bundle_load does this. */
+void pristine_begin(struct lua_State *L);
+
+/* Adds the function at the top to that list, and returns a reference to it in the registry [-1, +0]. */
+int pristine_ref(struct lua_State *L);
+
+/* Copies what those functions can change. `env` is their environment. Raises if memory runs out; the caller frees
+ * *pristine in either case [-0, +0]. */
+void pristine_take(struct lua_State *L, int env, struct pristine **pristine);
+
+/* `L` is NULL if the Lua state is closed. Accepts a NULL copy. */
+void pristine_free(struct lua_State *L, struct pristine *pristine);
+
+/* Whether there is nothing that a call could change; whether a call can get hold of a table of the module. */
+bool pristine_is_empty(const struct pristine *pristine);
+bool pristine_has_tables(const struct pristine *pristine);
+
+/* Restores the module. Call it when no Lua code runs. Raises nothing, because it ignores the bound of Lua's memory. On a
+ * test host it reports each change to test_hooks.note_module_write. */
+void pristine_restore(struct lua_State *L, struct pristine *pristine);
+
+#endif

@@ -1,0 +1,152 @@
+/* script/module/require.c - see script/module/require.h. */
+#include "script/module/require.h"
+
+#include <string.h>
+
+#include "script/language/environment.h"
+#include "script/language/libraries.h"
+#include "script/language/lua_state.h"
+#include "script/module/bundle.h"
+#include "script/module/compile.h"
+
+enum { NAME = 1, ENV = 2, LOADED = 3 }; /* places on the stack of require */
+enum { CHARGE_SEARCH = 20, CHARGE_COMPILE = 500, CHARGE_BYTE = 2 };
+
+void require_compile(lua_State *L, int env, struct slice source, const char *shown)
+{
+    struct buffer why = {0};
+    if (compile_source(L, source, shown, &why) != STATUS_OK) {
+        lua_pushlstring(L, (const char *)why.data, why.size);
+        buffer_close(&why);
+        lua_error(L);
+    }
+    buffer_close(&why);
+    lua_pushvalue(L, env);
+    lua_setfenv(L, -2);
+}
+
+/* Adds to the bytes that may be compiled without a charge, and returns their new number. */
+static double add_free_bytes(lua_State *L, int env, double bytes)
+{
+    environment_get(L, env, ENVIRONMENT_FREE_BYTES);
+    bytes += lua_tonumber(L, -1);
+    lua_pop(L, 1);
+    lua_pushnumber(L, bytes);
+    environment_set(L, env, ENVIRONMENT_FREE_BYTES);
+    return bytes;
+}
+
+/* Pushes the function of the source with this name, or nil [-0, +1]. Loading may compile each source once for free, as
+ * in earlier runtimes. */
+static void push_source(lua_State *L, const char *name)
+{
+    static const char *const patterns[] = {"%s", "%s.init", "lua_modules/%s", "lua_modules/%s.init"};
+    environment_get(L, ENV, ENVIRONMENT_SOURCES);
+    const int sources = lua_gettop(L);
+    for (size_t i = 0; i < sizeof patterns / sizeof patterns[0]; i++, lua_settop(L, sources)) {
+        const char *found = lua_pushfstring(L, patterns[i], name);
+        struct slice source;
+        lua_getfield(L, sources, found);
+        source.data = (const uint8_t *)lua_tolstring(L, -1, &source.size);
+        if (source.data == NULL)
+            continue;
+        if (runtime_version(L) >= 3 || add_free_bytes(L, ENV, -(double)source.size - 1) < 0)
+            budget_charge(L, CHARGE_COMPILE + CHARGE_BYTE * source.size);
+        require_compile(L, ENV, source, lua_pushfstring(L, "%s.lua", luaL_gsub(L, found, ".", "/")));
+        return;
+    }
+    lua_pushnil(L);
+}
+
+/* Pushes package.preload[name], or nil. */
+static void push_preloaded(lua_State *L)
+{
+    static const char *const path[] = {"package", "preload"};
+    environment_get(L, ENV, ENVIRONMENT_GLOBALS);
+    for (size_t i = 0; i < 3 && lua_istable(L, -1); i++) {
+        lua_pushstring(L, i < 2 ? path[i] : lua_tostring(L, NAME));
+        lua_rawget(L, -2);
+    }
+}
+
+static int require(lua_State *L);
+
+/* Whether a require of the same name is waiting for this one. The call stack tells, so an error leaves nothing to undo. */
+static bool is_in_progress(lua_State *L)
+{
+    const int top = lua_gettop(L);
+    bool found = false;
+    lua_Debug frame;
+    for (int level = 1; !found && lua_getstack(L, level, &frame) != 0; level++, lua_settop(L, top)) {
+        lua_getinfo(L, "f", &frame);
+        found = lua_tocfunction(L, -1) == require && lua_getlocal(L, &frame, NAME) != NULL &&
+                lua_rawequal(L, -1, NAME) && lua_getlocal(L, &frame, ENV) != NULL && lua_rawequal(L, -1, ENV);
+        budget_charge_more(L, (uint64_t)level / 8);
+    }
+    return found;
+}
+
+static int require(lua_State *L)
+{
+    size_t size = 0;
+    const char *name = luaL_checklstring(L, NAME, &size);
+    if (size >= BUNDLE_NAME_BYTES || strlen(name) != size)
+        return luaL_error(L, "require: a name has at most %d bytes, and no zero byte", BUNDLE_NAME_BYTES - 1);
+    lua_settop(L, NAME);
+    lua_pushvalue(L, LUA_ENVIRONINDEX);
+    environment_get(L, ENV, ENVIRONMENT_LOADED);
+    lua_pushvalue(L, NAME);
+    lua_rawget(L, LOADED);
+    if (lua_toboolean(L, -1) || library_push(L, slice_text(name)))
+        return 1;
+    if (is_in_progress(L))
+        return luaL_error(L, "require '%s': a circle of requires", name);
+    budget_charge_more(L, CHARGE_SEARCH);
+    budget_check_depth(L);
+    push_preloaded(L);
+    if (!lua_isfunction(L, -1))
+        push_source(L, name);
+    if (lua_isnil(L, -1))
+        return luaL_error(L, "module '%s' not found: put it beside the service, or into lua_modules", name);
+    lua_pushvalue(L, NAME);
+    lua_call(L, 1, 1);
+    if (lua_isnil(L, -1)) { /* the file may have set package.loaded itself */
+        lua_pushvalue(L, NAME);
+        lua_rawget(L, LOADED);
+    }
+    if (lua_isnil(L, -1))
+        lua_pushboolean(L, 1);
+    lua_pushvalue(L, NAME);
+    lua_pushvalue(L, -2);
+    lua_rawset(L, LOADED);
+    return 1;
+}
+
+void require_open(lua_State *L, int env)
+{
+    lua_newtable(L);
+    environment_set(L, env, ENVIRONMENT_SOURCES);
+    environment_get(L, env, ENVIRONMENT_GLOBALS);
+    /* The upvalues only tell script/module/pristine.c what a call of require can reach. */
+    lua_pushvalue(L, -1);
+    environment_get(L, env, ENVIRONMENT_LOADED);
+    lua_pushcclosure(L, require, 2);
+    lua_pushvalue(L, env);
+    lua_setfenv(L, -2);
+    lua_setfield(L, -2, "require");
+    lua_pop(L, 1);
+}
+
+void require_add_source(lua_State *L, int env, struct slice name, struct slice source)
+{
+    environment_get(L, env, ENVIRONMENT_SOURCES);
+    environment_get(L, env, ENVIRONMENT_LOADED);
+    lua_pushlstring(L, (const char *)name.data, name.size);
+    lua_pushvalue(L, -1);
+    lua_pushnil(L);
+    lua_rawset(L, -4); /* a file such as utf8.lua takes precedence over the standard library */
+    lua_pushlstring(L, (const char *)source.data, source.size);
+    lua_rawset(L, -4);
+    lua_pop(L, 2);
+    (void)add_free_bytes(L, env, (double)source.size + 1);
+}
