@@ -139,6 +139,19 @@ static void read_number(struct lexer *lexer)
         refuse(lexer, "64-bit and complex literals are not numbers of Lua", "write a plain number, or text");
 }
 
+/* Returns the length of the punctuation token at the cursor. Runtimes 1 and 2 split `::` and `...`, so they take the
+ * word after either for a field name. */
+static size_t punctuation_size(const struct lexer *lexer)
+{
+    const uint8_t c = *lexer->at;
+    const bool whole = lexer->ordinary || lexer->script;
+    const size_t longest = c == '.' ? (whole ? 3 : 2) : c == ':' && whole ? 2 : 1;
+    size_t size = 1;
+    while (size < longest && lexer->at + size < lexer->end && lexer->at[size] == c)
+        size++;
+    return size;
+}
+
 static enum token next_token(struct lexer *lexer)
 {
     skip_blank(lexer);
@@ -167,7 +180,7 @@ static enum token next_token(struct lexer *lexer)
         lexer->text = slice_make(from, 0);
         return TOKEN_TEXT;
     }
-    size_t size = c == '.' && lexer->end - lexer->at > 1 && lexer->at[1] == '.' ? 2 : 1;
+    const size_t size = punctuation_size(lexer);
     lexer->text = slice_make(from, size);
     lexer->at += size;
     return TOKEN_OTHER;
