@@ -15,14 +15,14 @@ static void honest(void)
 static void read_json(struct slice input)
 {
     struct buffer value = {0}, text = {0}, again = {0};
-    if (json_to_pack(input, JSON_NULL_ABSENT, &value) == NULL) {
+    if (json_to_pack(input, JSON_NULL_ABSENT, NUMBER_LONG, &value) == NULL) {
         CHECK(pack_check(buffer_slice(&value)) == STATUS_OK);
         CHECK(json_write(&text, buffer_slice(&value)) == STATUS_OK);
-        CHECK(json_to_pack(buffer_slice(&text), JSON_NULL_REFUSED, &again) == NULL);
+        CHECK(json_to_pack(buffer_slice(&text), JSON_NULL_REFUSED, NUMBER_LONG, &again) == NULL);
         CHECK(slice_equal(buffer_slice(&value), buffer_slice(&again)));
     } else {
         struct plain_fault fault;
-        json_explain(input, JSON_NULL_ABSENT, &fault);
+        json_explain(input, JSON_NULL_ABSENT, NUMBER_LONG, &fault);
         CHECK(fault.line > 0 && fault.column > 0 && fault.what[0] != 0);
         CHECK_EQ(value.size, 0);
     }

@@ -128,9 +128,9 @@ static int text_json(lua_State *L)
     struct buffer value = {0};
     struct plain_fault fault;
     bool good = bind_text_read(path, TEXT_MAX, PLAIN_UTF8, &text, &fault);
-    if (good && json_to_pack(buffer_slice(&text), JSON_NULL_KEPT, &value) != NULL) {
+    if (good && json_to_pack(buffer_slice(&text), JSON_NULL_KEPT, NUMBER_LONG, &value) != NULL) {
         static const char must[] = "must be JSON: ";
-        json_explain(buffer_slice(&text), JSON_NULL_KEPT, &fault);
+        json_explain(buffer_slice(&text), JSON_NULL_KEPT, NUMBER_LONG, &fault);
         memmove(fault.what + sizeof must - 1, fault.what, sizeof fault.what - sizeof must);
         memcpy(fault.what, must, sizeof must - 1);
         good = false;

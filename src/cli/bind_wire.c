@@ -156,10 +156,10 @@ static int wire_json_pack(lua_State *L)
     struct buffer out = {0};
     char why[JSON_WHY_BYTES];
     const enum json_null null = lua_toboolean(L, 2) ? JSON_NULL_KEPT : JSON_NULL_REFUSED;
-    if (json_to_pack(check_slice(L, 1), null, &out) == NULL)
+    if (json_to_pack(check_slice(L, 1), null, NUMBER_LONG, &out) == NULL)
         return push_buffer(L, &out);
     buffer_close(&out);
-    json_say(check_slice(L, 1), null, why);
+    json_say(check_slice(L, 1), null, NUMBER_LONG, why);
     return fail(L, why);
 }
 

@@ -171,9 +171,10 @@ static bool read_list(struct reading *reading, struct slice text, char why[HTTP_
     if (reading->count > 0)
         return wrong(why, slice_text("args"), "has all arguments: give none by name beside it");
     reading->listed = true;
-    if (text.size > 0 && text.data[0] == '[' && json_to_pack(text, JSON_NULL_ARGUMENTS, reading->args) == NULL)
+    if (text.size > 0 && text.data[0] == '[' &&
+        json_to_pack(text, JSON_NULL_ARGUMENTS, NUMBER_LONG, reading->args) == NULL)
         return true;
-    json_say(text, JSON_NULL_ARGUMENTS, said);
+    json_say(text, JSON_NULL_ARGUMENTS, NUMBER_LONG, said);
     return wrong(why, slice_text("args"),
                  text.size > 0 && text.data[0] == '[' ? said : "must be a list in JSON, like args=[\"a\",1]");
 }
@@ -276,10 +277,11 @@ bool http_args_of_body(struct slice body, bool *by_name, struct buffer *args, ch
     *by_name = body.data[at] == '{';
     if (*by_name)
         pack_array(args, 1);
-    if ((body.data[at] == '{' || body.data[at] == '[') && json_to_pack(body, JSON_NULL_ARGUMENTS, args) == NULL)
+    if ((body.data[at] == '{' || body.data[at] == '[') &&
+        json_to_pack(body, JSON_NULL_ARGUMENTS, NUMBER_LONG, args) == NULL)
         return true;
     char said[JSON_WHY_BYTES];
-    json_say(body, JSON_NULL_ARGUMENTS, said);
+    json_say(body, JSON_NULL_ARGUMENTS, NUMBER_LONG, said);
     if (body.data[at] == '{' || body.data[at] == '[')
         snprintf(why, HTTP_WHY_BYTES, "the body %s", said);
     else

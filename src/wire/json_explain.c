@@ -164,12 +164,12 @@ static const char *find_sign(const struct place *place)
     }
 }
 
-void json_explain(struct slice text, enum json_null null, struct plain_fault *fault)
+void json_explain(struct slice text, enum json_null null, enum number_length longest, struct plain_fault *fault)
 {
     static const size_t prefix = sizeof "must be JSON: " - 1; /* stripped from the parser's own sentences */
     struct buffer value = {0};
     struct place place = {.text = text, .fault = fault};
-    place.why = json_parse(text, null, &value, &place.at);
+    place.why = json_parse(text, null, longest, &value, &place.at);
     buffer_close(&value);
     *fault = (struct plain_fault){0};
     if (place.why == JSON_GOOD)
@@ -193,10 +193,10 @@ void json_explain(struct slice text, enum json_null null, struct plain_fault *fa
     snprintf(fault->what, sizeof fault->what, "%s", said != NULL ? said : json_sentence(place.why) + prefix);
 }
 
-void json_say(struct slice text, enum json_null null, char why[JSON_WHY_BYTES])
+void json_say(struct slice text, enum json_null null, enum number_length longest, char why[JSON_WHY_BYTES])
 {
     struct plain_fault fault;
-    json_explain(text, null, &fault);
+    json_explain(text, null, longest, &fault);
     if (text.size > 0 && memchr(text.data, '\n', text.size) != NULL)
         snprintf(why, JSON_WHY_BYTES, "must be JSON: %s (line %u, column %u)", fault.what, fault.line,
                  fault.column);

@@ -17,6 +17,7 @@ struct json {
     enum json_fault fault;
     const uint8_t *fault_at;
     enum json_null null;
+    enum number_length longest;
 };
 
 /* for nesting in the text: one map written as "$map" takes three levels */
@@ -43,6 +44,7 @@ static const char *const sentences[] = {
     [JSON_MORE] = "must be one JSON value: something follows it",
     [JSON_DEEP] = "must be JSON, nested less deep",
     [JSON_INEXACT] = "must be a number, a whole one up to 2^53",
+    [JSON_LONG_NUMBER] = "must be JSON: a number has more than 1,100 characters; round it, or write it as a string",
     [JSON_ENCODING] = "must be JSON in UTF-8",
 };
 
@@ -363,7 +365,9 @@ static bool parse_number(struct json *json, struct buffer *out)
     struct pack_item item = {.type = PACK_STR, .bytes = slice_make(from, (size_t)(at - from))};
     if (!good)
         return wrong_at(json, from, JSON_NO_VALUE);
-    if (convert_number(&item, &number) != NULL)
+    if (json->longest == NUMBER_LONG && item.bytes.size > NUMBER_LONG)
+        return wrong_at(json, from, JSON_LONG_NUMBER);
+    if (convert_number(&item, json->longest, &number) != NULL)
         return wrong_at(json, from, JSON_INEXACT);
     pack_number(out, number);
     return true;
@@ -409,9 +413,10 @@ static bool parse_value(struct json *json, struct buffer *out, int depth)
     return true;
 }
 
-enum json_fault json_parse(struct slice text, enum json_null null, struct buffer *out, size_t *at)
+enum json_fault json_parse(struct slice text, enum json_null null, enum number_length longest, struct buffer *out,
+                           size_t *at)
 {
-    struct json json = {.at = text.data, .end = text.data + text.size, .null = null};
+    struct json json = {.at = text.data, .end = text.data + text.size, .null = null, .longest = longest};
     size_t start = out->size;
     *at = 0;
     if (!pack_is_utf8(text))
@@ -436,10 +441,10 @@ enum json_fault json_parse(struct slice text, enum json_null null, struct buffer
     return json.fault;
 }
 
-const char *json_to_pack(struct slice text, enum json_null null, struct buffer *out)
+const char *json_to_pack(struct slice text, enum json_null null, enum number_length longest, struct buffer *out)
 {
     size_t at = 0;
-    return sentences[json_parse(text, null, out, &at)];
+    return sentences[json_parse(text, null, longest, out, &at)];
 }
 
 const char *json_sentence(enum json_fault fault)

@@ -9,6 +9,7 @@
 
 #include "base/slice.h"
 #include "wire/plain_text.h"
+#include "wire/scalar.h"
 
 /* How to treat null as a value in an object. JSON_NULL_REFUSED: an error, so that a document comes out as it went in.
  * JSON_NULL_ABSENT: the name is left out, like a field of a Lua table that is nil; for documents of other programs.
@@ -40,24 +41,26 @@ enum json_fault {
     JSON_NULL_IN_LIST,
     JSON_NULL_IN_OBJECT,
     JSON_INEXACT,
+    JSON_LONG_NUMBER,
     JSON_DEEP,
     JSON_MORE
 };
 
-/* Appends the value. Returns NULL, or an error text; then nothing is appended. */
-const char *json_to_pack(struct slice text, enum json_null null, struct buffer *out);
+/* Appends the value. Returns NULL, or an error text; then nothing is appended. `longest` limits each number. */
+const char *json_to_pack(struct slice text, enum json_null null, enum number_length longest, struct buffer *out);
 
 /* Works like json_to_pack, but returns the kind of error. *at gets the place of the error. */
-enum json_fault json_parse(struct slice text, enum json_null null, struct buffer *out, size_t *at);
+enum json_fault json_parse(struct slice text, enum json_null null, enum number_length longest, struct buffer *out,
+                           size_t *at);
 
 /* Returns the text of json_to_pack for `fault`; NULL for JSON_GOOD. */
 const char *json_sentence(enum json_fault fault);
 
 /* Explains an error for people: its place, the text found there, and the right form. If `text` is valid, fault->line is
  * 0. */
-void json_explain(struct slice text, enum json_null null, struct plain_fault *fault);
+void json_explain(struct slice text, enum json_null null, enum number_length longest, struct plain_fault *fault);
 
 /* Writes the explanation as one line: "must be JSON: what is wrong (line 4, column 1)". */
-void json_say(struct slice text, enum json_null null, char why[JSON_WHY_BYTES]);
+void json_say(struct slice text, enum json_null null, enum number_length longest, char why[JSON_WHY_BYTES]);
 
 #endif

@@ -150,7 +150,7 @@ static void default_value(struct buffer *out, struct slice arg)
         pack_boolean(&packed, !slice_equal(word.bytes, slice_text("false")));
     else if ((is_of(arg, "ms") && convert_ms(&word, &number) == NULL) ||
              (is_of(arg, "int") && convert_int(&word, &number) == NULL) ||
-             (is_of(arg, "number") && convert_number(&word, &number) == NULL))
+             (is_of(arg, "number") && convert_number(&word, NUMBER_LONG, &number) == NULL))
         pack_number(&packed, number);
     else
         pack_text(&packed, word.bytes);

@@ -83,12 +83,12 @@ static bool to_whole(struct slice word, uint64_t factor, double *number)
 
 /* Gives the double nearest to the word. Returns false if the word is no number, or a whole number beyond 2^53 in plain
  * digits. */
-static bool to_nearest(struct slice word, double *number)
+static bool to_nearest(struct slice word, enum number_length longest, double *number)
 {
     struct decimal decimal;
     bool exact = false;
-    char text[64];
-    if (word.size >= sizeof text || !read_decimal(word, &decimal, &exact))
+    char text[NUMBER_LONG + 1];
+    if (word.size > (size_t)longest || !read_decimal(word, &decimal, &exact))
         return false;
     memcpy(text, word.data, word.size);
     text[word.size] = 0;
@@ -98,7 +98,7 @@ static bool to_nearest(struct slice word, double *number)
     return isfinite(*number);
 }
 
-static bool to_number(const struct pack_item *item, double *number)
+static bool to_number(const struct pack_item *item, enum number_length longest, double *number)
 {
     switch (item->type) {
     case PACK_INT:
@@ -108,7 +108,7 @@ static bool to_number(const struct pack_item *item, double *number)
         *number = item->number;
         return isfinite(item->number);
     case PACK_STR:
-        return to_nearest(item->bytes, number);
+        return to_nearest(item->bytes, longest, number);
     default:
         return false;
     }
@@ -118,14 +118,14 @@ const char *convert_int(const struct pack_item *item, double *number)
 {
     if (item->type == PACK_STR)
         return to_whole(item->bytes, 1, number) ? NULL : not_whole;
-    if (!to_number(item, number) || *number != floor(*number) || fabs(*number) > (double)whole_max)
+    if (!to_number(item, NUMBER_SHORT, number) || *number != floor(*number) || fabs(*number) > (double)whole_max)
         return not_whole;
     return NULL;
 }
 
-const char *convert_number(const struct pack_item *item, double *number)
+const char *convert_number(const struct pack_item *item, enum number_length longest, double *number)
 {
-    return to_number(item, number) ? NULL : not_number;
+    return to_number(item, longest, number) ? NULL : not_number;
 }
 
 const char *convert_ms(const struct pack_item *item, double *ms)

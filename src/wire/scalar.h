@@ -7,10 +7,14 @@
 
 #include "wire/pack.h"
 
+/* The most characters that convert_number reads. Runtimes 1 and 2 have the short limit. The long one
+ * admits the exact decimal expansion of every double. */
+enum number_length { NUMBER_SHORT = 63, NUMBER_LONG = 1100 };
+
 /* Each returns NULL and sets the value, or returns a text that says what the argument must be. Nothing is rounded: a
  * whole number beyond 2^53 is refused, as a number and as text. */
 const char *convert_int(const struct pack_item *item, double *number);
-const char *convert_number(const struct pack_item *item, double *number);
+const char *convert_number(const struct pack_item *item, enum number_length longest, double *number);
 
 /* Converts "500", "500ms", "5s", "2m", "1h" or "1d" to whole milliseconds. */
 const char *convert_ms(const struct pack_item *item, double *ms);

@@ -36,6 +36,14 @@
 
 enum { CHARGE_BYTES = 16, CHARGE_FIELD = 5, JSON_BYTES = 2, FIELDS_MAX = 1000 };
 
+/* Returns the runtime whose rules apply. From runtime 3 on, a service gets the same rules while it loads as in its
+ * calls. A snapshot format is loaded as for the newest runtime, but must read a snapshot by the rules that wrote it. */
+static uint64_t rules_of(lua_State *L)
+{
+    const uint64_t version = runtime_version(L);
+    return version < 3 && runtime_ordinary(L) && vm_of(L)->format == NULL ? 3 : version;
+}
+
 /* --- JSON ------------------------------------------------------------------------------------------------------------- */
 
 /* Appends the value at `at` as JSON. */
@@ -58,11 +66,12 @@ static void push_json(lua_State *L, struct slice text, struct scratch *scratch, 
     buffer_clear(&scratch->packed);
     if (text.size / 2 > budget_value_bytes_max(L))
         budget_lack_memory(L);
-    const char *why = json_to_pack(text, JSON_NULL_ABSENT, &scratch->packed);
-    if (why != NULL && runtime_version(L) >= 2) {
+    const enum number_length longest = rules_of(L) >= 3 ? NUMBER_LONG : NUMBER_SHORT;
+    const char *why = json_to_pack(text, JSON_NULL_ABSENT, longest, &scratch->packed);
+    if (why != NULL && rules_of(L) >= 2) {
         char said[JSON_WHY_BYTES];
         budget_charge(L, text.size / CHARGE_BYTES);
-        json_say(text, JSON_NULL_ABSENT, said);
+        json_say(text, JSON_NULL_ABSENT, longest, said);
         luaL_error(L, "%s: %s%s", function, said,
                    function[0] == 'c' ? "; text that begins so has a ' before it" : "");
     }
@@ -105,7 +114,8 @@ static bool minds_spreadsheets(lua_State *L)
 static bool is_number(struct slice text, double *number)
 {
     struct pack_item item = {.type = PACK_STR, .bytes = text};
-    return text.size > 0 && strchr("+-.0123456789", text.data[0]) != NULL && convert_number(&item, number) == NULL;
+    return text.size > 0 && strchr("+-.0123456789", text.data[0]) != NULL &&
+           convert_number(&item, NUMBER_SHORT, number) == NULL;
 }
 
 /* 01067 is a postcode, +49 the beginning of a telephone number: as numbers they would lose it. */

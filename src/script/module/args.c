@@ -59,7 +59,7 @@ static const char *check_default(const struct arg *arg, char why[TYPE_WHY_BYTES]
         wrong = convert_int(&item, &number);
         break;
     case TYPE_NUMBER:
-        wrong = convert_number(&item, &number);
+        wrong = convert_number(&item, NUMBER_SHORT, &number);
         break;
     case TYPE_MS:
         wrong = convert_ms(&item, &number);
@@ -68,7 +68,7 @@ static const char *check_default(const struct arg *arg, char why[TYPE_WHY_BYTES]
     case TYPE_FLAG:
         return convert_boolean(&item, arg->type.kind == TYPE_FLAG ? arg->name : NULL, &boolean);
     case TYPE_JSON:
-        wrong = json_to_pack(item.bytes, JSON_NULL_ABSENT, &value);
+        wrong = json_to_pack(item.bytes, JSON_NULL_ABSENT, NUMBER_SHORT, &value);
         buffer_close(&value);
         return wrong;
     case TYPE_TEXT:

@@ -64,6 +64,11 @@ static bool push_value(lua_State *L, struct slice value, const char **why)
     return drops_null(L) ? value_push(L, value, why) : value_push_whole(L, value, why);
 }
 
+static enum number_length longest_number(lua_State *L)
+{
+    return runtime_version(L) >= 3 ? NUMBER_LONG : NUMBER_SHORT;
+}
+
 /* Parses a text as JSON: `value` gets its bytes, which lie in a text at the top of the stack [-0, +0 | +1]. */
 static bool read_json(lua_State *L, const struct arg *arg, struct slice text, struct slice *value, char *why)
 {
@@ -72,13 +77,13 @@ static bool read_json(lua_State *L, const struct arg *arg, struct slice text, st
     const enum json_null null = drops_null(L)             ? JSON_NULL_ABSENT
                                 : runtime_version(L) >= 3 ? JSON_NULL_KEPT
                                                           : JSON_NULL_REFUSED;
-    const char *reason = json_to_pack(text, null, &packed);
+    const char *reason = json_to_pack(text, null, longest_number(L), &packed);
     if (reason == NULL)
         lua_pushlstring(L, (const char *)packed.data, packed.size); /* kept by Lua, whatever is raised below */
     buffer_close(&packed);
     if (reason != NULL && runtime_version(L) >= 2) {
         char said[JSON_WHY_BYTES];
-        json_say(text, null, said);
+        json_say(text, null, longest_number(L), said);
         snprintf(why, WHY_BYTES, "argument '%s': %.*s", arg->name, WHY_BYTES - ARG_NAME_BYTES - 16, said);
         return false;
     }
@@ -177,7 +182,7 @@ static bool push_one(lua_State *L, const struct arg *arg, struct slice value, ch
         reason = convert_int(&item, &number);
         return push_number(L, arg, number, reason, why);
     case TYPE_NUMBER:
-        reason = convert_number(&item, &number);
+        reason = convert_number(&item, longest_number(L), &number);
         if (reason != NULL && runtime_version(L) >= 2)
             reason = "must be a number, like 2 or 2.5; a whole one is at most 2^53";
         return push_number(L, arg, number, reason, why);

@@ -43,7 +43,7 @@ static bool parse_end(struct slice text, enum type_kind kind, double *end)
     if (text.size == 0)
         return true;
     if (kind == TYPE_NUMBER)
-        return convert_number(&item, end) == NULL;
+        return convert_number(&item, NUMBER_SHORT, end) == NULL;
     if (kind == TYPE_MS)
         return convert_ms(&item, end) == NULL;
     return convert_int(&item, end) == NULL && (kind == TYPE_INT || *end >= 0);
