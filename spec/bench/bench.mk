@@ -88,6 +88,10 @@ micro-costs: $(BUILD)/libcore.so ## what four services, the budget's hook, the d
 bench-prices: $(BUILD)/libcore.so ## what one unit of a budget takes, for all that a service can do: the slowest first
 	@LUA_PATH='./?.lua;./lua/?.lua;;' TIDELOCK_BUILD=$(BUILD) luajit spec/bench/prices.lua $(or $(ROWS),1000 100000 1000000)
 
+# Settings by environment: PAIRS=101, and those that spec/bench/compute.lua names.
+bench-compute: $(BUILD)/libcore.so ## sorting, an order book and string work in a command, relative to luajit -joff
+	@LUA_PATH='./?.lua;./lua/?.lua;;' TIDELOCK_BUILD=$(BUILD) luajit -joff spec/bench/compute.lua
+
 micro-indexes: $(BUILD)/libcore.so ## what a put costs where a map has 0, 1 and 3 indexes, and a look by one (ROWS="10000 1000000")
 	@TIDELOCK_BUILD=$(BUILD) luajit spec/bench/indexes.lua $(ROWS)
 
