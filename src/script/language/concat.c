@@ -8,19 +8,13 @@
 
 #include "script/language/budget.h"
 #include "script/language/heavy.h"
+#include "script/language/lua_state.h"
+#include "script/language/rewrite.h"
 
 enum { MARK_BYTES = 2, REGISTERS_BYTES = 4, BYTES_A_UNIT = 384, CHARGE_CALL = 6, NUMBER_BYTES = 16 };
 
 /* A text of so many bytes is in no cache, and its copy may need pages that are new to the process. */
 enum { LARGE_BYTES = 512 * 1024, LARGE_BYTES_A_UNIT = 24 };
-
-static int digits(const char *text)
-{
-    int value = 0;
-    for (int i = 0; i < 2; i++)
-        value = value * 16 + text[i] - (text[i] >= 'a' ? 'a' - 10 : '0');
-    return value;
-}
 
 static bool is_text(lua_State *L, int at)
 {
@@ -64,19 +58,16 @@ bool concat_answer(lua_State *L)
 {
     size_t size = 0;
     const char *text = lua_type(L, 2) == LUA_TSTRING ? lua_tolstring(L, 2, &size) : "";
-    lua_Debug frame;
-    if (size < MARK_BYTES + REGISTERS_BYTES || memcmp(text, CONCAT_MARK, MARK_BYTES) != 0 ||
-        lua_getstack(L, 1, &frame) == 0)
+    if (size < MARK_BYTES + REGISTERS_BYTES || memcmp(text, CONCAT_MARK, MARK_BYTES) != 0)
         return false;
-    const int from = digits(text + MARK_BYTES);
-    const int to = digits(text + MARK_BYTES + 2);
+    const int from = rewrite_read_register(text + MARK_BYTES);
+    const int to = rewrite_read_register(text + MARK_BYTES + 2);
     const int first = lua_gettop(L) + 1;
     size_t bytes = 0;
     bool plain = true;
     luaL_checkstack(L, to - from + 4, "too many values");
     for (int reg = from; reg <= to; reg++) {
-        if (lua_getlocal(L, &frame, reg + 1) == NULL)
-            return false; /* not asked by rewritten code */
+        stack_push_value(L, stack_register(L, reg));
         bytes += lua_type(L, -1) == LUA_TSTRING ? lua_objlen(L, -1) : NUMBER_BYTES;
         plain = plain && is_text(L, -1);
     }

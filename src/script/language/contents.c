@@ -6,7 +6,7 @@
 
 #include "base/slice.h"
 #include "script/language/budget.h"
-#include "script/language/runtime.h"
+#include "script/language/lua_state.h"
 #include "script/language/slots.h"
 
 enum { PLACE_BITS = 28, PLACE_MAX = 1 << PLACE_BITS, FEW_KEYS = 16, WANTED_COST = 3 };
@@ -59,27 +59,32 @@ bool contents_push_least(lua_State *L, int at, bool (*wanted)(lua_State *L, int 
     return false;
 }
 
-/* Whether the list at `at` has something at a place [-0, +1]: a caller that asks often clears the stack once in a
- * while. */
-static inline bool is_there(lua_State *L, int at, int *top, int place)
+static bool is_in_pairs(lua_State *L, int at, uint32_t index)
 {
-    lua_rawgeti(L, at, place);
-    return lua_type(L, ++*top) != LUA_TNIL;
+    lua_rawgeti(L, at, (int)index);
+    const bool found = !lua_isnil(L, -1);
+    lua_pop(L, 1);
+    return found;
+}
+
+/* Whether `table`, which is at `at`, has a value at `index`. */
+static inline bool is_there(lua_State *L, int at, const struct stack_table *table, uint32_t index)
+{
+    if (index < table->list_size)
+        return table->list[index] != UINT64_MAX;
+    return table->pairs_mask > 0 && is_in_pairs(L, at, index);
 }
 
 int contents_length(lua_State *L, int at)
 {
     if (!runtime_by_contents(L))
         return (int)lua_objlen(L, at);
-    const int before = lua_gettop(L);
-    int top = before;
-    int there = 0;
-    int step = 1;
-    luaL_checkstack(L, 2 * PLACE_BITS, "#");
-    for (; step < PLACE_MAX && is_there(L, at, &top, step); step *= 2)
-        there = step;
+    const struct stack_table *table = stack_object(stack_value(L, at));
+    uint32_t step = 1;
+    while (step < PLACE_MAX && is_there(L, at, table, step))
+        step *= 2;
+    uint32_t there = step / 2;
     for (step /= 4; step > 0; step /= 2)
-        there += is_there(L, at, &top, there + step) ? step : 0;
-    lua_settop(L, before);
-    return there;
+        there += is_there(L, at, table, there + step) ? step : 0;
+    return (int)there;
 }

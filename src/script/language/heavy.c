@@ -176,20 +176,12 @@ static int charge_comparison(lua_State *L)
     return 0;
 }
 
-static int digits(const char *text)
-{
-    int value = 0;
-    for (int i = 0; i < 2; i++)
-        value = value * 16 + text[i] - (text[i] >= 'a' ? 'a' - 10 : '0');
-    return value;
-}
-
 /* Pushes the table that stands for two registers; from now on the environment has it. */
 static void push_registers(lua_State *L, const char *text)
 {
     lua_createtable(L, 2, 0);
     for (int i = 0; i < 2; i++) {
-        lua_pushinteger(L, digits(text + 2 * i));
+        lua_pushinteger(L, rewrite_read_register(text + 2 * i));
         lua_rawseti(L, -2, i + 1);
     }
     lua_rawgeti(L, LUA_REGISTRYINDEX, vm_of(L)->heavy_ref);

@@ -8,10 +8,10 @@
 #include <lua.h>
 
 #include "base/memory.h"
-#include "script/language/budget.h"
 #include "script/language/concat.h"
 #include "script/language/contents.h"
 #include "script/language/dump.h"
+#include "script/language/lua_state.h"
 #include "script/language/rewrite.h"
 
 #define MARK                                                                                                       \
@@ -378,26 +378,22 @@ bool length_answer(lua_State *L)
     const char *text = lua_type(L, 2) == LUA_TSTRING ? lua_tolstring(L, 2, &size) : "";
     if (size < MARK_BYTES + REGISTER_BYTES || memcmp(text, MARK, MARK_BYTES) != 0)
         return false;
-    const int high = text[MARK_BYTES] - (text[MARK_BYTES] >= 'a' ? 'a' - 10 : '0');
-    const int low = text[MARK_BYTES + 1] - (text[MARK_BYTES + 1] >= 'a' ? 'a' - 10 : '0');
-    lua_Debug frame;
-    if (lua_getstack(L, 1, &frame) == 0 || lua_getlocal(L, &frame, high * 16 + low + 1) == NULL)
-        return false; /* not asked by rewritten code */
-    const int at = lua_gettop(L);
-    if (lua_type(L, at) == LUA_TTABLE) {
-        const int length = contents_length(L, at);
+    const uint64_t value = stack_register(L, rewrite_read_register(text + MARK_BYTES));
+    stack_push_value(L, value);
+    if (stack_tag(value) == STACK_TABLE) {
+        const int length = contents_length(L, lua_gettop(L));
         uint64_t units = CHARGE_TABLE;
-        for (int left = length; left > 0; left /= 8) /* it is searched for by halves */
+        for (unsigned left = (unsigned)length; left > 0; left /= 8) /* it is searched for by halves */
             units++;
-        budget_charge_more(L, units);
-        lua_pushinteger(L, length);
-    } else if (lua_type(L, at) == LUA_TSTRING)
-        lua_pushinteger(L, (lua_Integer)lua_objlen(L, at));
+        vm_charge_more(L, vm_of(L), units);
+        lua_pushnumber(L, length);
+    } else if (stack_tag(value) == STACK_TEXT)
+        lua_pushnumber(L, ((const struct stack_text *)stack_object(value))->size);
     else if (size > MARK_BYTES + REGISTER_BYTES)
         luaL_error(L, "attempt to get length of %s (a %s value)", text + MARK_BYTES + REGISTER_BYTES + 1,
-                   luaL_typename(L, at));
+                   luaL_typename(L, -1));
     else
-        luaL_error(L, "attempt to get length of a %s value", luaL_typename(L, at));
+        luaL_error(L, "attempt to get length of a %s value", luaL_typename(L, -1));
     return true;
 }
 

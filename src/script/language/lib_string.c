@@ -9,6 +9,7 @@
 #include "script/language/budget.h"
 #include "script/language/errors.h"
 #include "script/language/heavy.h"
+#include "script/language/lua_state.h"
 
 enum { BYTES_A_UNIT = 16, BYTE_VALUES_MAX = 200, DIGITS_A_UNIT = 16, SHORT_NUMBER = 64 };
 
@@ -66,6 +67,8 @@ void text_charge_digits(lua_State *L, int at)
 
 double text_number(lua_State *L, int at)
 {
+    if (lua_type(L, at) == LUA_TNUMBER)
+        return lua_tonumber(L, at);
     text_charge_digits(L, at);
     return luaL_checknumber(L, at);
 }

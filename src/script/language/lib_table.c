@@ -15,7 +15,7 @@
 #include "script/language/budget.h"
 #include "script/language/contents.h"
 #include "script/language/errors.h"
-#include "script/language/runtime.h"
+#include "script/language/lua_state.h"
 #include "script/language/slots.h"
 #include "script/language/lib_string.h"
 

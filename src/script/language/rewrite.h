@@ -4,6 +4,9 @@
  * An instruction becomes a GGET of a name that no global can have, and the environment, which lacks such a name,
  * answers (script/language/length.h, script/language/concat.h). Or it moves behind the function's end, where other
  * instructions precede it (script/language/heavy.h).
+ *
+ * Such a name is called a mark. sandbox_answer passes a mark on only if a GGET asks for it, so an answer may trust the
+ * mark's form, and read the registers that it names (stack_register).
  */
 #ifndef SCRIPT_LANGUAGE_REWRITE_H
 #define SCRIPT_LANGUAGE_REWRITE_H
@@ -27,6 +30,13 @@ uint32_t rewrite_add_text(struct rewriting *rewriting, struct slice text);
 
 /* Adds an instruction at the end, on the line of the function's own one at `like`. */
 void rewrite_append(struct rewriting *rewriting, uint32_t like, uint8_t op, uint8_t a, unsigned d);
+
+/* Reads the number of a register from a mark, where it has two hex digits. */
+static inline int rewrite_read_register(const char *digits)
+{
+    const int high = digits[0] - (digits[0] >= 'a' ? 'a' - 10 : '0');
+    return high * 16 + digits[1] - (digits[1] >= 'a' ? 'a' - 10 : '0');
+}
 
 /* Appends the dump with all that is replaced; `charged`: also for what it costs. *longest: bytes of the longest text
  * among its constants. INVALID: not a dump that is understood. */

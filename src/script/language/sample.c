@@ -8,6 +8,7 @@
 #include <lua.h>
 
 #include "script/language/dump.h"
+#include "script/language/stack.h"
 
 /* Bytes from the beginning of LuaJIT's lua_State and of its functions, as lj_obj.h has them where references have 64
  * bits. */

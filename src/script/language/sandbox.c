@@ -19,6 +19,7 @@
 #include "script/language/behaviour.h"
 #include "script/language/budget.h"
 #include "script/language/concat.h"
+#include "script/language/dump.h"
 #include "script/language/environment.h"
 #include "script/language/errors.h"
 #include "script/language/heavy.h"
@@ -312,7 +313,11 @@ static int write_frozen(lua_State *L)
 
 bool sandbox_answer(lua_State *L)
 {
-    return concat_answer(L) || length_answer(L) || heavy_answer(L);
+    /* The answers read registers, so `string["\1#05"]` must get none. Source code cannot name a mark as a global. */
+    const uint8_t *code = stack_metamethod_code(L);
+    if (code == NULL || code[0] != OP_GGET)
+        return false;
+    return length_answer(L) || concat_answer(L) || heavy_answer(L);
 }
 
 static int read_unknown(lua_State *L)

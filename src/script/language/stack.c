@@ -5,7 +5,10 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include <lauxlib.h>
+
 #include "base/check.h"
+#include "script/language/dump.h"
 #include "script/language/identity.h"
 
 /* Whether the state has its allocator and its end where they are expected. LuaJIT has just made room for a C function. */
@@ -54,6 +57,29 @@ static bool are_objects_known(lua_State *L)
            identity_of(lua_topointer(L, -2)) + 1 == identity_of(lua_topointer(L, -1));
 }
 
+static int probe_metamethod(lua_State *L)
+{
+    const uint8_t *code = stack_metamethod_code(L);
+    lua_pushboolean(L, code != NULL && code[0] == OP_TGETS && stack_register(L, code[3]) == stack_value(L, 1));
+    return 1;
+}
+
+/* Whether a metamethod finds the instruction that has called it, and the registers of that function [-0, +1]. */
+static bool are_frames_known(lua_State *L)
+{
+    static const char probe[] = "local _, t = ... return t.x";
+    if (luaL_loadbuffer(L, probe, sizeof probe - 1, "=probe") != 0)
+        lua_error(L);
+    lua_pushnil(L);
+    lua_createtable(L, 0, 1);
+    lua_pushcfunction(L, probe_metamethod);
+    lua_setfield(L, -2, "__index");
+    lua_pushvalue(L, -1);
+    lua_setmetatable(L, -2);
+    lua_call(L, 2, 1);
+    return lua_toboolean(L, -1) != 0;
+}
+
 /* Gets a userdata whose metatable is the upvalue, adds a value of each other type, and returns whether all look as expected. */
 static int compare(lua_State *L)
 {
@@ -72,8 +98,8 @@ static int compare(lua_State *L)
     bool same = known && stack_get_top(L) == top;
     for (int at = -top; same && at <= top + 1; at++)
         same = at == 0 || stack_type(L, at) == (lua_type)(L, at);
-    lua_pushboolean(L,
-                    same && stack_self(L) == lua_touserdata(L, 1) && are_values_known(L) && are_objects_known(L));
+    lua_pushboolean(L, same && stack_self(L) == lua_touserdata(L, 1) && are_values_known(L) &&
+                           are_objects_known(L) && are_frames_known(L));
     return 1;
 }
 

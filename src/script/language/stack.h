@@ -224,8 +224,31 @@ static inline void *stack_self(lua_State *L)
 /* Pushes a value that stack_value has returned, and that something has kept alive since. */
 static inline void stack_push_value(lua_State *L, uint64_t value)
 {
-    stack_push_nil(L);
+    if (stack_has_room(L, 1)) {
+        *stack_of(L)->top++ = value;
+        return;
+    }
+    lua_pushnil(L);
     stack_of(L)->top[-1] = value;
+}
+
+/* Works like lua_pushvalue [-0, +1]. */
+static inline void stack_push_copy(lua_State *L, int at)
+{
+    if (at > LUA_REGISTRYINDEX)
+        stack_push_value(L, stack_value(L, at));
+    else
+        lua_pushvalue(L, at);
+}
+
+/* Works like lua_rawgeti [-0, +1]. */
+static inline void stack_get_element(lua_State *L, int at, int index)
+{
+    const struct stack_table *table = stack_object(stack_value(L, at));
+    if (at > LUA_REGISTRYINDEX && (uint32_t)index < table->list_size)
+        stack_push_value(L, table->list[index]);
+    else
+        lua_rawgeti(L, at, index);
 }
 
 /* The value of the table at this address. */
@@ -247,6 +270,21 @@ static inline const uint8_t *stack_return_code(lua_State *L)
     return (link & 3) == 0 ? (const uint8_t *)(uintptr_t)link : NULL;
 }
 
+/* For a C function: the instruction of Lua code that has called it as a metamethod. NULL for any other caller. */
+static inline const uint8_t *stack_metamethod_code(lua_State *L)
+{
+    enum { FRAME_TYPE = 7, FRAME_CONTINUATION = 2 };
+    const uint64_t *base = stack_of(L)->base;
+    return (base[-1] & FRAME_TYPE) == FRAME_CONTINUATION ? (const uint8_t *)(uintptr_t)base[-3] - 4 : NULL;
+}
+
+/* The value in a register of the function that stack_metamethod_code has found. */
+static inline uint64_t stack_register(lua_State *L, int reg)
+{
+    const uint64_t *base = stack_of(L)->base;
+    return (base - (base[-1] >> 3))[reg];
+}
+
 /* Makes all tables strong, whatever their metatables say: when a weak entry disappears depends on the collector [-0, +0]. */
 void stack_ignore_weak_modes(lua_State *L);
 
@@ -259,6 +297,8 @@ void stack_check_layout(lua_State *L);
 #define lua_type(L, at)            stack_type(L, at)
 #define lua_tolstring(L, at, size) stack_to_text(L, at, size)
 #define lua_tonumber(L, at)        stack_to_number(L, at)
+#define lua_rawgeti(L, at, index)  stack_get_element(L, at, index)
+#define lua_pushvalue(L, at)       stack_push_copy(L, at)
 #define lua_pushnil(L)             stack_push_nil(L)
 #define lua_pushnumber(L, number)  stack_push_number(L, number)
 
