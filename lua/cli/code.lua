@@ -1,17 +1,11 @@
 -- cli/code.lua: shows the code in force, as the log has it.
 local call, deploy, command, sys = require 'cli.call', require 'internal.deploy', require 'cli.deploy', require 'tidelock.sys'
 local escape, interface, offers = require 'internal.escape', require 'internal.interface', require 'cli.offers'
-
--- Returns the path of a source below DIR/MOUNT. Names come from the cluster, and must not lead out of this directory.
-local function place(name)
-  if name:find('^[%w_%-]+$') or name:find('^[%w_%-]+%.[%w_%-%.]+$') and not name:find('..', 1, true) then
-    return (name:gsub('%.', '/')) .. '.lua'
-  end
-end
+local source_names = require 'internal.source_names'
 
 local function write(dir, name, source, cli)
   local path = dir
-  local file = place(name)
+  local file = source_names.safe_path(name)
   if not file then cli.stop(1, 'a source has the name ', (name:gsub('[^%w_%-%./]', '?')), ', which no file can have') end
   for part in file:gmatch('([^/]+)/') do
     path = path .. '/' .. part

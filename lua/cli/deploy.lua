@@ -214,6 +214,8 @@ function command.run(options, words, cli)
     return command.done(options, there, 0, ('%s: a migration to this very code is running'):format(what), cli)
   end
   if same then return bring(options, c, built, before, { what = what, ends = options.timeout and c.now() + c.timeout }, cli) end
+  local too_new = deploy.needs_runtime(c, built)
+  if too_new then return call.refused(options, too_new, cli) end
   local rows = kind == 'machine' and before.shape and count_rows(c, built.mount)
   tell(options, before, built, what, rows)
   local stale = built.shape and before.shape and built.shape.name == before.shape.name and built.shape.version <= before.shape.version

@@ -2,7 +2,7 @@
 local sys, client, deploy = require 'tidelock.sys', require 'tidelock.client', require 'internal.deploy'
 local check, status_text, text_file = require 'cli.check', require 'cli.status_text', require 'tidelock.text_file'
 local dev_trials, http_files = require 'cli.dev_trials', require 'cli.http_files'
-local quote = require 'internal.shell'.quote
+local quote, source_names = require 'internal.shell'.quote, require 'internal.source_names'
 
 local PAGES_S, PAGES_SHOWN, REBUILD_S = 0.5, 10, 1
 
@@ -11,7 +11,7 @@ local function files_of(built)
   local dir, list = built.path:match('^(.*/)[^/]*$') or '', {}
   local target_dir = (sys.follow_links(built.path) or built.path):match '^.*/' or '' -- where `require` looks next
   for _, file in ipairs(built.files) do
-    local path = file[1] == built.main and built.path or dir .. file[1]:gsub('%.', '/') .. '.lua'
+    local path = file[1] == built.main and built.path or dir .. source_names.path(file[1])
     if not text_file.source(path) then path = target_dir .. path:sub(#dir + 1) end
     list[#list + 1] = { path, file[2] }
   end

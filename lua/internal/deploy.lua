@@ -86,6 +86,21 @@ function deploy.before(client, built)
   return before, err
 end
 
+--- Says why the cluster's runtime is too old for the code. Returns nil if it is not, or if no node tells its runtime.
+---@param client table
+---@param built table
+---@return table? err as the cluster would refuse it
+function deploy.needs_runtime(client, built)
+  local value = client:raw('tidelock.limits', no_args, {}, true)
+  local runtime = value and (select(2, wire.unpack(value)).runtime or 1)
+  local why, newest = node.refusal(built.bundle, runtime or 0)
+  if not why then return nil end
+  local needed = runtime + 1
+  while needed < newest and node.refusal(built.bundle, needed) do needed = needed + 1 end
+  return { code = 'SCRIPT_ERROR', definite = true, message = ('this module needs runtime %d, and the cluster is on runtime %d; upgrade all '
+    .. 'nodes first. Runtime %d says: %s'):format(needed, runtime, runtime, why) }
+end
+
 -- Finds out about code that has its place already: it is in force, or a migration to it goes on. -> the answer of a deploy that changes
 -- nothing, nil, index; nil: other code is there; nil, err
 function deploy.in_place(client, built)

@@ -16,6 +16,7 @@
 #include "machine/code/deploy.h"
 #include "node/node.h"
 #include "script/extension/bundle_build.h"
+#include "script/language/runtime.h"
 #include "script/host/ctx.h"
 #include "storage/snapshot/snapshot_file.h"
 #include "storage/storage.h"
@@ -91,6 +92,22 @@ static int node_bundle(lua_State *L)
     buffer_close(&bundle);
     buffer_close(&why);
     return 2;
+}
+
+/* refusal(bundle, runtime) -> why a cluster on that runtime refuses the bundle, and the newest runtime; or nothing */
+static int node_refusal(lua_State *L)
+{
+    struct slice bundle;
+    struct buffer why = {0};
+    bundle.data = (const uint8_t *)luaL_checklstring(L, 1, &bundle.size);
+    const lua_Integer runtime = luaL_checkinteger(L, 2);
+    if (runtime < RUNTIME_FIRST || runtime >= RUNTIME_NEWEST)
+        return 0;
+    const bool refused = bundle_check_runtime(bundle, (uint64_t)runtime, &why) != STATUS_OK;
+    lua_pushlstring(L, (const char *)why.data, why.size);
+    lua_pushinteger(L, RUNTIME_NEWEST);
+    buffer_close(&why);
+    return refused ? 2 : 0;
 }
 
 /* describe(bundle) -> a MessagePack map that describes its module; or nil, why */
@@ -409,6 +426,7 @@ int bind_node(lua_State *L)
 {
     static const luaL_Reg functions[] = {{"bundle", node_bundle},
                                          {"describe", node_describe},
+                                         {"refusal", node_refusal},
                                          {"hash", node_hash},
                                          {"plain", node_plain},
                                          {"run", node_start},

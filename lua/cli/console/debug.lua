@@ -11,7 +11,10 @@ local AROUND, BREAKPOINTS_MAX, LOCALS_DEPTH, LOCAL_WIDTH, LINE_MAX = 5, 100, 2, 
 local function place(one) return ('%s:%d'):format(escape.line(one.file), one.line) end
 debug.place = place
 
-local function lines_of(console, file, mount) return sources.lines(sources.files(console, mount)[file] or '') end
+local function lines_of(console, file, mount)
+  local _, text = sources.find(sources.files(console, mount), file)
+  return sources.lines(text or '')
+end
 
 local function need_stop(console)
   return console.backend.stop or cli.stop(2, 'no line is stopped: `step` stops at the next one, `continue` at a breakpoint')

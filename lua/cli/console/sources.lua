@@ -1,6 +1,7 @@
 -- cli/console/sources.lua: the files of the services in force: their lines, and on which of those a breakpoint can be.
 local cli, deploy, escape = require 'cli.cli', require 'internal.deploy', require 'internal.escape'
 local sorted, util = require 'tools.check.words'.sorted, require 'jit.util'
+local source_names = require 'internal.source_names'
 
 local sources = {}
 
@@ -12,16 +13,22 @@ function sources.files(console, preferred)
   for _, mount in ipairs(mounts) do
     local known = console.catalog.mounts[mount]
     known.files = known.files or (deploy.look(console.backend.client, mount) or {}).files or {}
-    for _, file in ipairs(known.files) do files[file[1] .. '.lua'] = file[2] end
+    for _, file in ipairs(known.files) do files[source_names.shown(file[1], known.files[1][1])] = file[2] end
   end
   return files
+end
+
+-- Returns the name and the text of a file. Dots may stand for slashes, as in `require` and in the errors of runtimes 1 and 2.
+function sources.find(files, word)
+  local name = files[word] and word or source_names.shown((word:gsub('%.lua$', '')))
+  if files[name] then return name, files[name] end
 end
 
 -- Returns the name and the text of a file, which may be named with its folder, or without .lua; or ends the line.
 function sources.need(console, word, preferred)
   local files = sources.files(console, preferred)
-  for _, name in ipairs { word, word .. '.lua', word:match '[^/]*$', (word:gsub('/', '.')) } do
-    if files[name] then return name, files[name] end
+  for _, name in ipairs { word, word .. '.lua', (word:gsub('^.*lua_modules/share/lua/5%.1/', 'lua_modules/')), word:match '[^/]*$' } do
+    if sources.find(files, name) then return sources.find(files, name) end
   end
   if not next(files) then cli.stop(5, 'no service exists yet at this entry: go forward, past the entry that brings its code') end
   cli.stop(5, 'no service has a file ', word, ' at this entry; there are: ', table.concat(sorted(files), ' '))

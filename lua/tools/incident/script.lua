@@ -60,8 +60,9 @@ local function write_code(directory, folder, bundle)
   for i, source in ipairs(sources) do
     local name = type(source) == 'table' and type(source[2]) == 'string' and type(source[1]) == 'string' and source[1]
     if name and i == 1 and not name:find '^[%w_][%w_.-]*$' then name = 'main' end
-    if not name or #name > 128 or not name:find '^[%w_][%w_.-]*$' then return nil end
-    paths[i] = ('%s/%s.lua'):format(folder, i == 1 and name or name:gsub('%.+', '/'))
+    local path = name and #name <= 128 and (i == 1 and name .. '.lua' or require 'internal.source_names'.safe_path(name))
+    if not path then return nil end
+    paths[i] = folder .. '/' .. path
   end
   for i, path in ipairs(paths) do
     for slash in path:gmatch '()/' do assert(sys.mkdir(directory .. '/' .. path:sub(1, slash - 1))) end

@@ -13,6 +13,7 @@
 #include "script/language/libraries.h"
 #include "script/language/runtime.h"
 #include "script/module/lexer.h"
+#include "script/module/require.h"
 #include "script/module/source.h"
 #include "script/module/validate.h"
 #include "state/tree.h"
@@ -41,10 +42,11 @@ static void take_module_name(void *context, const char *mount, const char *modul
 }
 
 /* Mounts the bundle in a host of its own. */
-static enum status try_mount(struct slice bundle, struct buffer *name, struct buffer *why)
+static enum status try_mount(struct slice bundle, uint64_t runtime, struct buffer *name, struct buffer *why)
 {
     struct tree *tree = tree_new();
     struct vm *vm = vm_new(tree, LUA_BYTES);
+    vm_set_rules(vm, runtime);
     enum status status = vm_mount_scratch(vm, bundle, why);
     if (status == STATUS_OK && name != NULL)
         vm_mounts(vm, take_module_name, name);
@@ -54,28 +56,28 @@ static enum status try_mount(struct slice bundle, struct buffer *name, struct bu
 }
 
 /* Opens the bundle's format in a host of its own. */
-static enum status try_format(struct slice bundle, struct buffer *why)
+static enum status try_format(struct slice bundle, uint64_t runtime, struct buffer *why)
 {
     struct format *format = NULL;
     enum status status = format_try(bundle, LUA_BYTES, why);
     if (status == STATUS_OK)
-        status = format_open(bundle, LUA_BYTES, RUNTIME_NEWEST, &format, why);
+        status = format_open(bundle, LUA_BYTES, runtime, &format, why);
     format_close(format);
     return status;
 }
 
 /* Opens the bundle's policy, in a room of its own as ever. */
-static enum status try_policy(struct slice bundle, struct buffer *why)
+static enum status try_policy(struct slice bundle, uint64_t runtime, struct buffer *why)
 {
     struct tree *tree = tree_new();
     struct policy *policy = NULL;
-    enum status status = policy_open(bundle, tree, slice_text("apart"), RUNTIME_NEWEST, true, &policy, why);
+    enum status status = policy_open(bundle, tree, slice_text("apart"), runtime, true, &policy, why);
     policy_close(policy);
     tree_free(tree);
     return status;
 }
 
-enum status bundle_check(struct slice bundle, struct buffer *why)
+enum status bundle_check_runtime(struct slice bundle, uint64_t runtime, struct buffer *why)
 {
     enum bundle_kind kind = BUNDLE_MACHINE;
     if (bundle.size > BUNDLE_BYTES_MAX) {
@@ -83,17 +85,21 @@ enum status bundle_check(struct slice bundle, struct buffer *why)
         return STATUS_INVALID;
     }
     if (bundle_kind(bundle, &kind) == STATUS_OK && kind == BUNDLE_FORMAT)
-        return try_format(bundle, why);
+        return try_format(bundle, runtime, why);
     if (kind == BUNDLE_POLICY)
-        return try_policy(bundle, why);
-    return try_mount(bundle, NULL, why); /* no bundle at all: it says so */
+        return try_policy(bundle, runtime, why);
+    return try_mount(bundle, runtime, NULL, why); /* no bundle at all: it says so */
+}
+
+enum status bundle_check(struct slice bundle, struct buffer *why)
+{
+    return bundle_check_runtime(bundle, RUNTIME_NEWEST, why);
 }
 
 /* --- building --------------------------------------------------------------------------------------------------------------------- */
 
 struct file {
     char name[BUNDLE_NAME_BYTES];
-    char wanted_by[BUNDLE_NAME_BYTES + 48]; /* "kv.lua:3: " */
     struct buffer source;
 };
 
@@ -104,10 +110,10 @@ struct build {
     char directory[PATH_BYTES]; /* with its slash */
     struct file *files;
     size_t count;
+    size_t scanned; /* files whose literal requires have been followed */
     struct buffer *why;
     bool failed;
-    const char *wanting; /* the file whose requires are being followed */
-    bool as_named;       /* the main file was read by its path as it is */
+    bool as_named; /* the main file was read by its path as it is */
 };
 
 /* A module that ships as source becomes part of the bundle, like the files beside the main file. So the deployed code
@@ -124,43 +130,10 @@ static const struct embed_file *find_shipped(struct slice module)
     return NULL;
 }
 
-static void note_required(void *context, struct slice module, unsigned line)
-{
-    struct build *build = context;
-    const char *wrong = NULL;
-    if (build->failed)
-        return;
-    if (module.size >= BUNDLE_NAME_BYTES - 8 || memchr(module.data, '/', module.size) != NULL ||
-        module.data[0] == '.')
-        wrong = "name a file beside the module, like 'money' or 'lib.money'";
-    else if (library_is_name(module))
-        return;
-    else if (module.size >= 9 && memcmp(module.data, "tidelock.", 9) == 0 && find_shipped(module) == NULL)
-        wrong = "tidelock has no such module; a service may require tidelock.json, tidelock.csv, tidelock.hash, "
-                "tidelock.base64 and tidelock.policy";
-    for (size_t i = 0; i < build->count && wrong == NULL; i++)
-        if (slice_equal(slice_text(build->files[i].name), module))
-            return;
-    if (wrong == NULL && build->count == BUNDLE_FILES_MAX)
-        wrong = "a service has at most 256 files; join some of them";
-    struct file file = {.name = ""};
-    snprintf(file.wanted_by, sizeof file.wanted_by, "%s:%u: ", build->wanting, line);
-    if (wrong != NULL) {
-        say(build->why, "%srequire: %s", file.wanted_by, wrong);
-        build->failed = true;
-        return;
-    }
-    if (line == 0)
-        file.wanted_by[0] = 0;
-    build->files = mem_realloc(build->files, (build->count + 1) * sizeof *build->files);
-    memcpy(file.name, module.data, module.size);
-    build->files[build->count++] = file;
-}
-
 static void make_plain(struct build *build, const char *path, struct buffer *source)
 {
     struct plain_fault fault;
-    char where[PATH_BYTES + BUNDLE_NAME_BYTES + 32];
+    char where[PATH_BYTES + 2 * BUNDLE_NAME_BYTES + 32];
     if (source_plain(source, &fault))
         return;
     snprintf(where, sizeof where, "%s:%u:%u", path, fault.line, fault.column);
@@ -168,50 +141,93 @@ static void make_plain(struct build *build, const char *path, struct buffer *sou
     build->failed = true;
 }
 
-/* The main file is the one that was named, greet.v2.lua or not; else, as with all others, the one that a module of that
- * name lies in. */
-static enum status read_source(struct build *build, size_t at, const char *path, struct buffer *source)
+/* Writes the path of the file that a source of this name comes from. */
+static void path_of(const struct build *build, const char *name, char *path, size_t capacity)
 {
-    build->as_named = build->as_named || (at == 0 && build->read(build->context, build->path, source) == STATUS_OK);
-    if (at == 0 && build->as_named)
+    const bool is_rock = strncmp(name, REQUIRE_ROCKS, strlen(REQUIRE_ROCKS)) == 0;
+    const int start = snprintf(path, capacity, "%s%s", build->directory, is_rock ? REQUIRE_ROCKS_TREE "/" : "");
+    const int end = start + snprintf(path + start, capacity - (size_t)start, "%s.lua",
+                                     name + (is_rock ? strlen(REQUIRE_ROCKS) : 0));
+    for (int i = start; i < end - 4; i++)
+        if (path[i] == '.')
+            path[i] = '/';
+}
+
+/* The main file is first tried by the path that was given, which may be greet.v2.lua or service.txt. */
+static enum status read_source(struct build *build, const char *name, const char *path, struct buffer *source)
+{
+    const struct embed_file *shipped = find_shipped(slice_text(name));
+    if (shipped != NULL) {
+        buffer_append(source, shipped->data, shipped->size);
         return STATUS_OK;
+    }
+    if (build->count == 0 && build->read(build->context, build->path, source) == STATUS_OK) {
+        build->as_named = true;
+        return STATUS_OK;
+    }
     buffer_clear(source);
     return build->read(build->context, path, source);
 }
 
-/* Reads the file of a module name and follows what it requires. */
-static void read_file(struct build *build, size_t at)
+/* Adds the source of this name, unless the bundle has it. Returns false if there is no such file. */
+static bool add_file(struct build *build, const char *name)
 {
-    char path[PATH_BYTES + BUNDLE_NAME_BYTES + 8];
-    char shown[BUNDLE_NAME_BYTES + 8];
-    size_t directory = strlen(build->directory);
-    snprintf(path, sizeof path, "%s%s.lua", build->directory, build->files[at].name);
-    for (char *c = path + directory; *c != 0 && c < path + strlen(path) - 4; c++)
-        if (*c == '.')
-            *c = '/';
-    snprintf(shown, sizeof shown, "%s.lua", build->files[at].name);
-    struct buffer source = {0};
-    const struct embed_file *shipped = find_shipped(slice_text(build->files[at].name));
-    enum status status = STATUS_OK;
-    if (shipped != NULL)
-        buffer_append(&source, shipped->data, shipped->size);
-    else
-        status = read_source(build, at, path, &source);
-    if (status != STATUS_OK || source.size > BUNDLE_SOURCE_MAX) {
-        char what[PATH_BYTES + 2 * BUNDLE_NAME_BYTES + 64];
-        snprintf(what, sizeof what, "%s%s", build->files[at].wanted_by, at == 0 ? build->path : path);
-        say(build->why, status == STATUS_OK ? "%s: larger than 1 MiB%s" : "%s: cannot be read: %s", what,
-            status == STATUS_OK ? "" : status_text(status));
-        build->failed = true;
+    char path[PATH_BYTES + 2 * BUNDLE_NAME_BYTES];
+    struct file file = {.name = ""};
+    for (size_t i = 0; i < build->count; i++)
+        if (strcmp(build->files[i].name, name) == 0)
+            return true;
+    path_of(build, name, path, sizeof path);
+    const enum status status = read_source(build, name, path, &file.source);
+    if (status == STATUS_NOT_FOUND && build->count > 0) {
+        buffer_close(&file.source);
+        return false;
     }
-    if (!build->failed && shipped == NULL)
-        make_plain(build, at == 0 ? build->path : path, &source);
-    build->wanting = shown;
-    if (!build->failed &&
-        lexer_check(buffer_slice(&source), shown, RUNTIME_NEWEST, build->why, note_required, build) != STATUS_OK)
-        build->failed = true;
-    build->wanting = build->path;     /* `shown` ends with this call */
-    build->files[at].source = source; /* note_required may have moved the list */
+    const char *shown = build->count == 0 ? build->path : path;
+    build->failed = status != STATUS_OK || file.source.size > BUNDLE_SOURCE_MAX || build->count == BUNDLE_FILES_MAX;
+    if (status != STATUS_OK)
+        say(build->why, "%s: cannot be read: %s", shown, status_text(status));
+    else if (build->failed)
+        say(build->why, "%s: %s", shown,
+            build->count == BUNDLE_FILES_MAX ? "a service has at most 256 files; join some of them"
+                                             : "larger than 1 MiB");
+    else
+        make_plain(build, shown, &file.source);
+    snprintf(file.name, sizeof file.name, "%s", name);
+    build->files = mem_realloc(build->files, (build->count + 1) * sizeof *build->files);
+    build->files[build->count++] = file;
+    return true;
+}
+
+/* Adds the file that require would take for this name. It is no error if there is none, because libraries ask for
+ * optional modules, and mention others in functions that are never called. */
+static void add_required(void *context, struct slice module, unsigned line)
+{
+    struct build *build = context;
+    char name[BUNDLE_NAME_BYTES];
+    (void)line;
+    if (build->failed || module.size >= BUNDLE_NAME_BYTES || library_is_name(module))
+        return;
+    snprintf(name, sizeof name, "%.*s", (int)module.size, (const char *)module.data);
+    if (require_objection(name) != NULL && find_shipped(module) == NULL)
+        return;
+    for (size_t i = 0; i < REQUIRE_PATTERNS; i++) {
+        const int size = snprintf(name, sizeof name, "%s%.*s%s", require_patterns[i].prefix, (int)module.size,
+                                  (const char *)module.data, require_patterns[i].suffix);
+        if (size < BUNDLE_NAME_BYTES && add_file(build, name))
+            return;
+    }
+}
+
+/* Follows the literal requires of all files. Syntax errors are reported when a file is loaded. */
+static void add_literal_requires(struct build *build)
+{
+    struct buffer ignored = {0};
+    for (; build->scanned < build->count && !build->failed; build->scanned++)
+        if (lexer_check(buffer_slice(&build->files[build->scanned].source), "", RUNTIME_NEWEST, &ignored,
+                        add_required, build) != STATUS_OK)
+            buffer_clear(&ignored);
+    buffer_close(&ignored);
 }
 
 static void pack_bundle(const struct build *build, enum bundle_kind kind, struct slice mount, struct buffer *bundle)
@@ -253,14 +269,37 @@ static void check_size(struct build *build)
     buffer_close(&bundle);
 }
 
-/* Loads the module to find out its kind. */
-static enum bundle_kind own_kind(const struct build *build)
+/* Loads the module, and adds the files that it missed because it computes their names. Returns the module's kind; if
+ * it does not load, the check says why. */
+static enum bundle_kind add_computed_requires(struct build *build)
 {
     struct buffer bundle = {0};
+    struct buffer missed = {0};
     pack_bundle(build, BUNDLE_FORMAT, slice_make(NULL, 0), &bundle);
-    enum bundle_kind kind = format_look(buffer_slice(&bundle));
+    const enum bundle_kind kind = format_look(buffer_slice(&bundle), &missed);
+    for (size_t at = 0; at < missed.size; at += strlen((const char *)missed.data + at) + 1)
+        add_required(build, slice_text((const char *)missed.data + at), 0);
     buffer_close(&bundle);
-    return kind; /* of one that does not load, the check says why */
+    buffer_close(&missed);
+    return kind;
+}
+
+/* Adds all that the main file requires, and resolves BUNDLE_ANY. Each round but the last adds a file, so
+ * BUNDLE_FILES_MAX bounds the rounds. */
+static enum bundle_kind add_requires(struct build *build, enum bundle_kind kind)
+{
+    const struct slice main = buffer_slice(&build->files[0].source);
+    const bool needs_load =
+        kind == BUNDLE_ANY || (main.size > 0 && memmem(main.data, main.size, "require", 7) != NULL);
+    enum bundle_kind found = BUNDLE_MACHINE;
+    while (build->scanned < build->count && !build->failed) {
+        add_literal_requires(build);
+        if (!build->failed)
+            check_size(build);
+        if (!build->failed && needs_load)
+            found = add_computed_requires(build);
+    }
+    return kind == BUNDLE_ANY ? found : kind;
 }
 
 /* The name that a service gives itself, found by loading it. */
@@ -268,7 +307,7 @@ static enum status own_name(const struct build *build, struct buffer *name, stru
 {
     struct buffer bundle = {0};
     pack_bundle(build, BUNDLE_MACHINE, slice_text("unnamed"), &bundle);
-    enum status status = try_mount(buffer_slice(&bundle), name, why);
+    enum status status = try_mount(buffer_slice(&bundle), RUNTIME_NEWEST, name, why);
     buffer_close(&bundle);
     return status;
 }
@@ -326,7 +365,7 @@ static void name_as_given(const struct build *build, const char *file, struct bu
 enum status bundle_build(enum bundle_kind kind, const char *mount, const char *path, bundle_read read,
                          void *context, struct buffer *bundle, struct buffer *why)
 {
-    struct build build = {.read = read, .context = context, .why = why, .path = path, .wanting = path};
+    struct build build = {.read = read, .context = context, .why = why, .path = path};
     const char *slash = strrchr(path, '/');
     const char *file = slash != NULL ? slash + 1 : path;
     size_t size = strlen(file);
@@ -338,14 +377,11 @@ enum status bundle_build(enum bundle_kind kind, const char *mount, const char *p
         return STATUS_INVALID;
     }
     memcpy(build.directory, path, (size_t)(file - path));
-    note_required(&build, slice_make(file, size), 0);
-    for (size_t i = 0; i < build.count && !build.failed; i++)
-        read_file(&build, i);
-    if (!build.failed)
-        check_size(&build);
+    char main[BUNDLE_NAME_BYTES];
+    snprintf(main, sizeof main, "%.*s", (int)size, file);
+    (void)add_file(&build, main);
+    kind = add_requires(&build, kind);
     struct buffer name = {0};
-    if (!build.failed && kind == BUNDLE_ANY)
-        kind = own_kind(&build);
     if (!build.failed && kind == BUNDLE_MACHINE) {
         buffer_append_text(&name, mount);
         settle_mount(&build, &name, why);

@@ -12,9 +12,9 @@
 /* How bundle_build gets a file: appends its content. NOT_FOUND, TOO_LARGE, IO. */
 typedef enum status (*bundle_read)(void *context, const char *path, struct buffer *content);
 
-/* Reads the module at `path` and, over `require 'x'` in its source (literal names only), the files beside it. `mount`
- * is a service's; it may be empty: then the module's own name, found by running it in the sandbox. OK; else `why` gets
- * lines "FILE:LINE: what is wrong; what to do". Syntax errors, refused words and everything bundle_check finds are
+/* Reads the module at `path`, and the files that it requires (script/module/require.h): those that a source names
+ * literally, and those whose names it computes while it loads. `mount` is a service's; if it is empty, the module's own
+ * name is used. OK; else `why` gets lines "FILE:LINE: what is wrong; what to do". Everything that bundle_check finds is
  * refused here. */
 enum status bundle_build(enum bundle_kind kind, const char *mount, const char *path, bundle_read read,
                          void *context, struct buffer *bundle, struct buffer *why) MUST_USE;
@@ -24,6 +24,9 @@ enum status bundle_build(enum bundle_kind kind, const char *mount, const char *p
  * while it is loaded. `why` as above. The parser itself may be crashed by hostile text: call it in a process that may
  * die when the text is not trusted. */
 enum status bundle_check(struct slice bundle, struct buffer *why) MUST_USE;
+
+/* Like bundle_check, by the rules of a cluster that is on this runtime (script/language/runtime.h). */
+enum status bundle_check_runtime(struct slice bundle, uint64_t runtime, struct buffer *why) MUST_USE;
 
 /* Appends a MessagePack map that describes the module: name, version; commands, queries, timers, state (names; of
  * commands and queries with their declared arguments, else false); whether it has each of the module's own functions.

@@ -19,6 +19,7 @@
 #include "script/language/value.h"
 #include "script/module/bundle.h"
 #include "script/module/pristine.h"
+#include "script/module/require.h"
 #include "wire/pack.h"
 
 /* A function of the module, and the C function that calls it with what it is given: both in the registry, so that a run
@@ -182,10 +183,11 @@ enum status format_try(struct slice bundle, size_t lua_bytes_max, struct buffer 
     return status;
 }
 
-enum bundle_kind format_look(struct slice bundle)
+enum bundle_kind format_look(struct slice bundle, struct buffer *missed)
 {
     struct opening opening = {
         .format = make((size_t)256 * 1024 * 1024, RUNTIME_NEWEST, true), .bundle = bundle, .look = true};
+    require_record_missed(opening.format->vm->L, missed);
     enum bundle_kind kind = load(&opening) == STATUS_OK ? opening.kind : BUNDLE_MACHINE;
     format_close(opening.format);
     return kind;

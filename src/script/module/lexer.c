@@ -252,7 +252,8 @@ static void check_require(struct lexer *lexer, void (*required)(void *context, s
 {
     struct lexer look = *lexer;
     enum token token = next_token(&look);
-    if (token == TOKEN_OTHER && is(&look, "("))
+    const bool passed = lexer->ordinary && is(&look, ","); /* pcall(require, 'name') */
+    if (token == TOKEN_OTHER && (is(&look, "(") || passed))
         token = next_token(&look);
     const bool literal = token == TOKEN_TEXT && look.text.size > 0;
     if (!literal && !lexer->ordinary)

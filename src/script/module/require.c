@@ -11,6 +11,46 @@
 
 enum { NAME = 1, ENV = 2, LOADED = 3 }; /* places on the stack of require */
 enum { CHARGE_SEARCH = 20, CHARGE_COMPILE = 500, CHARGE_BYTE = 2 };
+enum { MISSED_BYTES_MAX = 64 * 1024 };
+
+static const char missed_key[] = "tidelock.missed";
+
+const struct require_pattern require_patterns[REQUIRE_PATTERNS] = {
+    {"", ""}, {"", ".init"}, {REQUIRE_ROCKS, ""}, {REQUIRE_ROCKS, ".init"}};
+
+const char *require_objection(const char *name)
+{
+    if (name[0] == 0 || name[0] == '.' || name[0] == '/' || name[strlen(name) - 1] == '.')
+        return "name a file beside the module, like 'money' or 'lib.money'";
+    if (strncmp(name, "tidelock.", 9) == 0)
+        return "tidelock has no such module; a service may require tidelock.json, tidelock.csv, tidelock.hash, "
+               "tidelock.base64 and tidelock.policy";
+    return NULL;
+}
+
+void require_record_missed(lua_State *L, struct buffer *missed)
+{
+    lua_pushlightuserdata(L, missed);
+    lua_setfield(L, LUA_REGISTRYINDEX, missed_key);
+}
+
+static int raise_not_found(lua_State *L, const char *name)
+{
+    lua_getfield(L, LUA_REGISTRYINDEX, missed_key);
+    struct buffer *missed = lua_touserdata(L, -1);
+    if (missed != NULL && missed->size < MISSED_BYTES_MAX)
+        buffer_append(missed, name, strlen(name) + 1);
+    if (require_objection(name) != NULL)
+        return luaL_error(L, "module '%s' not found: %s", name, require_objection(name));
+    if (runtime_version(L) >= 3)
+        return luaL_error(L,
+                          "module '%s' not found: it was not deployed; a file is deployed if a source requires it "
+                          "by a literal name, or while the module loads",
+                          name);
+    const char *path = luaL_gsub(L, name, ".", "/");
+    return luaL_error(L, "module '%s' not found: there is no %s.lua or %s/init.lua beside the service, or in %s",
+                      name, path, path, REQUIRE_ROCKS_TREE);
+}
 
 void require_compile(lua_State *L, int env, struct slice source, const char *shown)
 {
@@ -40,11 +80,11 @@ static double add_free_bytes(lua_State *L, int env, double bytes)
  * in earlier runtimes. */
 static void push_source(lua_State *L, const char *name)
 {
-    static const char *const patterns[] = {"%s", "%s.init", "lua_modules/%s", "lua_modules/%s.init"};
     environment_get(L, ENV, ENVIRONMENT_SOURCES);
     const int sources = lua_gettop(L);
-    for (size_t i = 0; i < sizeof patterns / sizeof patterns[0]; i++, lua_settop(L, sources)) {
-        const char *found = lua_pushfstring(L, patterns[i], name);
+    for (size_t i = 0; i < REQUIRE_PATTERNS; i++, lua_settop(L, sources)) {
+        const char *found =
+            lua_pushfstring(L, "%s%s%s", require_patterns[i].prefix, name, require_patterns[i].suffix);
         struct slice source;
         lua_getfield(L, sources, found);
         source.data = (const uint8_t *)lua_tolstring(L, -1, &source.size);
@@ -107,7 +147,7 @@ static int require(lua_State *L)
     if (!lua_isfunction(L, -1))
         push_source(L, name);
     if (lua_isnil(L, -1))
-        return luaL_error(L, "module '%s' not found: put it beside the service, or into lua_modules", name);
+        return raise_not_found(L, name);
     lua_pushvalue(L, NAME);
     lua_call(L, 1, 1);
     if (lua_isnil(L, -1)) { /* the file may have set package.loaded itself */

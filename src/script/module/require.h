@@ -11,6 +11,25 @@
 
 struct lua_State;
 
+/* The sources of LuaRocks have this prefix in a bundle, and come from this directory beside the main file. */
+#define REQUIRE_ROCKS      "lua_modules/"
+#define REQUIRE_ROCKS_TREE REQUIRE_ROCKS "share/lua/5.1"
+
+enum { REQUIRE_PATTERNS = 4 };
+
+/* What require puts around a name to find its source, in this order. */
+extern const struct require_pattern {
+    const char *prefix;
+    const char *suffix;
+} require_patterns[REQUIRE_PATTERNS];
+
+/* Says why no file of a service can have this name. NULL: one can. */
+const char *require_objection(const char *name);
+
+/* From now on, appends each name that require does not find to `missed`, with a zero byte. The buffer is borrowed as
+ * long as code runs in this Lua state [-0, +0]. */
+void require_record_missed(struct lua_State *L, struct buffer *missed);
+
 /* Adds require to the environment at `env` [-0, +0]. */
 void require_open(struct lua_State *L, int env);
 

@@ -88,12 +88,20 @@ static bool enter_line(struct debugger *debugger, lua_State *L, struct activatio
     return !same || sample_is_first(L, &vm_of(L)->sampler, now.function); /* C has called it again */
 }
 
+/* Runtimes 1 and 2 call lib/money.lua "lib.money.lua". */
+static bool is_same_file(const char *file, const char *chunk)
+{
+    for (; *file != 0 && (*file == *chunk || (*file == '/' && *chunk == '.')); file++)
+        chunk++;
+    return *file == *chunk;
+}
+
 static bool is_breakpoint(const struct debugger *debugger, lua_State *L, lua_Debug *frame)
 {
     for (size_t i = 0; i < debugger->breakpoints_count; i++) {
         const struct breakpoint *one = &debugger->breakpoints[i];
         if (one->line == frame->currentline && lua_getinfo(L, "S", frame) != 0 &&
-            strcmp(one->file, frame->short_src) == 0)
+            is_same_file(one->file, frame->short_src))
             return true;
     }
     return false;
