@@ -3,7 +3,7 @@ local source_names = {}
 
 local ROCKS, ROCKS_TREE = '^lua_modules/', 'lua_modules/share/lua/5.1/'
 
---- Returns the name that errors show: 'lib/money.lua' for 'lib.money'. The main source keeps its dots.
+--- Returns the name that errors show: dots become slashes, except in the main source, and .lua is appended.
 ---@param name string
 ---@param main? string the name of the main source
 ---@return string

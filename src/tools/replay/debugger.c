@@ -88,7 +88,7 @@ static bool enter_line(struct debugger *debugger, lua_State *L, struct activatio
     return !same || sample_is_first(L, &vm_of(L)->sampler, now.function); /* C has called it again */
 }
 
-/* Runtimes 1 and 2 call lib/money.lua "lib.money.lua". */
+/* Chunk names of runtimes 1 and 2 have dots where the path has slashes. */
 static bool is_same_file(const char *file, const char *chunk)
 {
     for (; *file != 0 && (*file == *chunk || (*file == '/' && *chunk == '.')); file++)
