@@ -26,6 +26,7 @@ describe('a service computes what plain Lua does:', function()
   for _, body in ipairs {
     'return { next { x = 7 } }',
     'return next {} == nil',
+    'return _VERSION',
     'return (next { x = 7 }) or "none"',
     'local key = next { x = 7 } or { "none" } return key',
     'local key = next { x = 7 } if key then return key end',

@@ -37,7 +37,7 @@ void environment_setup(lua_State *L)
     const int template = lua_gettop(L);
     lua_getfield(L, LUA_REGISTRYINDEX, names_key);
     for (lua_pushnil(L); lua_next(L, template + 1) != 0;) {
-        if (luaL_getmetafield(L, -1, "__index")) { /* a frozen library */
+        if (lua_istable(L, -1) && luaL_getmetafield(L, -1, "__index")) { /* a frozen library */
             lua_remove(L, -2);
             copy(L);
         }
