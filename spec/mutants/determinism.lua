@@ -12,7 +12,7 @@ return {
     spec = 'lua/determinism', case = 'shows no address, and no path' },
   { name = 'format_shows_addresses', fault = 'The %q of string.format shows the address of a table or function.',
     file = 'script/language/sandbox.c', find = 'hide_address(L, arg);', replace = '',
-    spec = 'lua/determinism', case = 'shows no address, and no path' },
+    spec = 'lua/sandbox_property', case = 'for all values under runtime 2' },
   { name = 'weak_tables_are_allowed', fault = 'A service can create a weak table, whose contents depend on the garbage collector.',
     file = 'script/host/vm.c', find = 'stack_ignore_weak_modes(L);', replace = '',
     spec = 'lua/determinism', case = 'has nothing that the collector decides' },
@@ -70,6 +70,12 @@ return {
   { name = 'error_prices_depend_on_other_modules', fault = 'The cost of an error depends on what other modules have done.',
     file = 'script/host/ctx.c', find = 'heavy_note(L, lua_objlen(L, -1));', replace = '',
     spec = 'lua/heavy', case = 'of a message that got long by its place costs the same' },
+  { name = 'costs_depend_on_replaced_modules', fault = 'Comparing long page tokens costs more on a node that once ran a module with a long string.',
+    file = 'script/host/mounted.c', find = 'vm->heavy_kept = vm->kept_text', replace = 'vm->heavy_kept |= vm->kept_text',
+    spec = 'lua/sandbox_property', case = 'for all values under runtime 2' },
+  { name = 'long_page_tokens_go_unnoticed', fault = 'The cost of comparing long page tokens depends on the other modules.',
+    file = 'script/host/map_page.c', find = 'heavy_note(L, text->size);', replace = ';',
+    spec = 'lua/sandbox_property', case = 'for all values under runtime 3' },
 
   -- State that is rebuilt from a snapshot
   { name = 'built_machine_forgets_earlier_answers', fault = 'Loading a snapshot loses the hash of earlier results.',

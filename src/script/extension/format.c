@@ -97,6 +97,7 @@ static int open_protected(lua_State *L)
         opening->refused = true;
         return 0;
     }
+    heavy_keep(vm_of(L));
     int module = lua_gettop(L);
     lua_getfield(L, module, "name");
     snprintf(format->name, sizeof format->name, "%s", lua_tostring(L, -1));

@@ -14,6 +14,7 @@
 #include "script/module/pristine.h"
 #include "script/language/contents.h"
 #include "script/language/errors.h"
+#include "script/language/heavy.h"
 #include "script/host/map.h"
 #include "script/module/validate.h"
 #include "script/language/value.h"
@@ -118,6 +119,7 @@ static enum status load(struct opening *opening)
     int status = lua_cpcall(vm->L, open_protected, opening);
     vm->running = false;
     vm->kept_text = vm->longest_text; /* it is this state's only module */
+    heavy_keep(vm);
     if (status == 0 && !opening->refused)
         return STATUS_OK;
     if (status != 0 && lua_isstring(vm->L, -1)) {

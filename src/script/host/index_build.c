@@ -8,6 +8,7 @@
 #include "rows/row_text.h"
 #include "script/host/index.h"
 #include "script/host/state_limit.h"
+#include "script/language/heavy.h"
 #include "state/tree.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -213,8 +214,7 @@ static enum vm_outcome run(struct vm *vm, struct index_building *building, struc
     buffer_clear(&index_work(vm)->key);
     vm->index_work->task = building->build != NULL ? build_on : follow_changes;
     vm->index_work->context = building;
-    if (building->mount->longest_text >= BUDGET_CLOSE_TEXT)
-        budget_look_closer(vm->L, building->mount->longest_text); /* vm_begin knows those that are in force */
+    heavy_note(vm->L, building->mount->longest_text); /* vm_begin only knows the active modules */
     const enum vm_outcome outcome =
         vm_run_hook(vm, building->mount, vm->index_task_ref, slice_make(no_args, sizeof no_args), result);
     if (building->rows != NULL)

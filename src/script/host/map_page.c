@@ -24,6 +24,7 @@
 #include "script/host/index.h"
 #include "script/host/map_loop.h"
 #include "script/language/errors.h"
+#include "script/language/heavy.h"
 
 enum {
     TOKEN_MARK = 2,
@@ -184,6 +185,8 @@ static void push_token(lua_State *L, const struct paged *paged, struct slice las
     budget_charge(L, CHARGE_TOKEN + token->size / TOKEN_BYTES);
     buffer_clear(text);
     base64_encode(buffer_slice(token), BASE64_URL, text);
+    if (runtime_ordinary(L))
+        heavy_note(L, text->size);
     lua_pushlstring(L, (const char *)text->data, text->size);
 }
 

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "script/host/index.h"
+#include "script/language/heavy.h"
 #include "script/module/pristine.h"
 #include "script/host/vm_private.h"
 #include "script/module/row_schema.h"
@@ -71,6 +72,7 @@ void vm_note_texts(struct vm *vm)
     for (const struct vm_mount *mount = vm->mounts; mount != NULL; mount = mount->next)
         if (mount->longest_text > vm->kept_text)
             vm->kept_text = mount->longest_text;
+    vm->heavy_kept = vm->kept_text >= HEAVY_TEXT;
 }
 
 struct vm_mount *vm_mount_raw(const struct vm *vm, struct slice name)

@@ -47,7 +47,8 @@ void heavy_watch(lua_State *L, size_t bytes);
  * nothing. */
 void heavy_begin(struct vm *vm);
 
-/* A module was loaded, and keeps the texts that it was given meanwhile. */
+/* The only module of this state was loaded, and keeps the strings that it got meanwhile. Services come and go, so
+ * vm_note_texts derives the same fact from those that are mounted. */
 void heavy_keep(struct vm *vm);
 
 /* A service gets a text of so many bytes. */

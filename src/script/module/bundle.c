@@ -300,7 +300,6 @@ static enum status load(lua_State *L, struct slice bundle, struct loading *loadi
     lua_pushlightuserdata(L, loading);
     lua_pushvalue(L, env);
     int status = lua_pcall(L, 2, 1, handler);
-    heavy_keep(vm_of(L));
     lua_remove(L, handler);
     vm_of(L)->objects_made = IDENTITY_CALL;
     pairs_drop_cursors(vm_of(L));
