@@ -132,8 +132,6 @@ end
 
 describe('each function of the sandbox has the same results, errors and costs on two hosts,', function()
   it('for a sample of the values', function() check(machine.C.RUNTIME_NEWEST, 0.1, seeds.range(10)) end)
-
-  for runtime = 2, machine.C.RUNTIME_NEWEST do
-    it(('for all values under runtime %d #long'):format(runtime), function() check(runtime, 1, seeds.range(2)) end)
-  end
+  it('for all values under runtime 2 #long', function() check(2, 1, seeds.range(2)) end)
+  it('for all values under the newest runtime #long', function() check(machine.C.RUNTIME_NEWEST, 1, seeds.range(2)) end)
 end)

@@ -70,12 +70,12 @@ return {
   { name = 'error_prices_depend_on_other_modules', fault = 'The cost of an error depends on what other modules have done.',
     file = 'script/host/ctx.c', find = 'heavy_note(L, lua_objlen(L, -1));', replace = '',
     spec = 'lua/heavy', case = 'of a message that got long by its place costs the same' },
-  { name = 'costs_depend_on_replaced_modules', fault = 'Comparing long page tokens costs more on a node that once ran a module with a long string.',
+  { name = 'costs_depend_on_replaced_modules', fault = 'Long page tokens cost more on a node that once ran a module with a long string.',
     file = 'script/host/mounted.c', find = 'vm->heavy_kept = vm->kept_text', replace = 'vm->heavy_kept |= vm->kept_text',
     spec = 'lua/sandbox_property', case = 'for all values under runtime 2' },
   { name = 'long_page_tokens_go_unnoticed', fault = 'The cost of comparing long page tokens depends on the other modules.',
     file = 'script/host/map_page.c', find = 'heavy_note(L, text->size);', replace = ';',
-    spec = 'lua/sandbox_property', case = 'for all values under runtime 3' },
+    spec = 'lua/sandbox_property', case = 'for all values under the newest runtime' },
 
   -- State that is rebuilt from a snapshot
   { name = 'built_machine_forgets_earlier_answers', fault = 'Loading a snapshot loses the hash of earlier results.',

@@ -9,8 +9,10 @@ local M = {}
 M.plain = { 'nil', '1', '2', '"a"', '"path"', '{ 3, 1, 2 }', '{ path = "p", n = 1 }', 'function(...) return ... end' }
 
 M.values = {
-  'true', 'false', '0', '-zero', '-1', '0.5', '255', '2147483648', '9007199254740992', '-9223372036854775808', '1e308', '5e-324', '1 / zero', '-1 / zero', 'zero / zero',
-  '""', '"12"', '" 0x1p4 "', '"1e999"', '"a\\0b"', '"\\255é"', '"#"', '"(%a)(.-)()"', '"!*t"', '"NOT_FOUND"', '"probe.echo"', '"tick"', '"part"',
+  'true', 'false', '0', '-zero', '-1', '0.5', '255', '2147483648', '9007199254740992', '-9223372036854775808', '1e308', '5e-324',
+  '1 / zero', '-1 / zero', 'zero / zero',
+  '""', '"12"', '" 0x1p4 "', '"1e999"', '"a\\0b"', '"\\255é"', '"#"', '"(%a)(.-)()"', '"!*t"', '"NOT_FOUND"', '"probe.echo"',
+  '"tick"', '"part"',
   '"%s"', '"%q"', '"%-9q"', '"%p"', '"%d %5.2f"', [['{"b":[1,null],"a":{}}']], [['a,b\n1,"x"\n']], '("ab "):rep(500)',
   'ctx.db.rows:page { limit = 1 }.next',
   '{}', 'ctx.map()', '{ "a", "b" }', '{ 1, nil, 3, nil, nil, 6 }', 'grown(9, 3, 4, 8)', '{ { 1, "a" }, { b = {} } }', 'cycle()',
@@ -19,7 +21,8 @@ M.values = {
   '{ [ctx.id] = 1, [ctx.db.rows.get] = 2, [ctx.db.rows.put] = 3, [ctx.uuid] = 4, [ipairs {}] = 5 }',
   '{ year = 2026, month = 14, day = 1 }', '{ code = "NO", message = "no", data = { 1 } }', '{ limit = 1, reverse = true }', '{ ttl = 5 }',
   '{ by = "path", limit = 1 }', '{ where = function(key) return key ~= 2 end }', 'CONSTANT',
-  'setmetatable({}, { __tostring = function() return {} end })', 'setmetatable({}, { __tostring = tostring, __index = rawget, __call = pcall })',
+  'setmetatable({}, { __tostring = function() return {} end })',
+  'setmetatable({}, { __tostring = tostring, __index = rawget, __call = pcall })',
   'setmetatable({ {}, {} }, { ["__" .. "mode"] = "kv", ["__" .. "gc"] = error })',
   'setmetatable({}, { __metatable = "locked" })',
   'function() return {}, type end', 'function() error {} end', 'function(a, b) return tostring(a) < tostring(b) end', 'type', 'error',
@@ -191,7 +194,7 @@ end
 -- Returns the globals that a service has under this runtime. Older runtimes have no _G, and refuse a module that names another global.
 local function read_globals(runtime)
   local head = "return { name = 'g', version = 1, commands = { run = function() %s end } }"
-  local names = machine.new { g = head:format 'local names = {} for name in pairs(_G) do names[#names + 1] = name end return names' }:call 'g.run'
+  local names = machine.new { g = head:format 'local t = {} for name in pairs(_G) do t[#t + 1] = name end return t' }:call 'g.run'
   local globals = {}
   for _, name in ipairs(names) do
     if runtime >= 3 or name ~= 'require' and not machine.refusal(head:format('return ' .. name), runtime) then globals[#globals + 1] = name end
