@@ -40,6 +40,7 @@ local includers = {
   ['^ev%.h'] = 'net node tools/bench', ['^net/'] = 'net node cli tools/bench', ['^p?threads?%.h'] = 'node', ['^libaio%.h'] = 'node',
   ['^lua%l*%.h'] = 'script cli tools/test tools/replay', ['^lauxlib%.h'] = 'script cli tools/test tools/replay', ['^histedit%.h'] = 'cli',
   ['^xxhash%.h'] = 'base', ['^openssl/'] = 'base net', ['^zstd'] = 'storage', ['^llhttp%.h'] = 'wire', ['^msgpack'] = 'wire',
+  ['^mpfr%.h'] = 'script',
 }
 
 local sources = lines_of("find src -name '*.[ch]' | sort")

@@ -57,6 +57,7 @@ describe('the Debian package', function()
     sh(('dpkg-deb -x %s %s && dpkg-deb -e %s %s'):format(file, p.dir, file, p:path 'scripts'))
     local needs = sh(('dpkg-deb -f %s Depends'):format(file))
     assert.truthy(needs:find('libc6 (>= ', 1, true) and needs:find('libev4', 1, true) and needs:find('libedit2', 1, true), needs)
+    assert.truthy(needs:find('libmpfr6', 1, true), needs)
     local unit = p:read 'lib/systemd/system/tidelock.service'
     assert.equal('/usr/bin/tidelock start --config /etc/tidelock/node.lua', unit:match 'ExecStart=([^\n]*)')
 

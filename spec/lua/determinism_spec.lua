@@ -15,9 +15,9 @@
 -- 10  sort of equals                        the same: stable                                       library_spec
 -- 11  aliases, cycles                       values are copies; cycles are refused                  spec below
 -- 12  NaN and -0 as keys                    refused by Lua; -0 is 0 in state/key.c                 spec below
--- 13  libm of this machine                  no sin, exp, log, ...: refused at load                 spec below
--- 14  ^ is libm's pow                       refused at load (lexer.c)                              spec below
--- 15  x^2 compiled                          the same; the JIT is off
+-- 13  libm of this machine                  real.c: sin, exp, log, ... are correctly rounded       spec below, real_spec
+-- 14  ^ is libm's pow                       power.c: neither the parser nor POW computes it        spec below, real_spec
+-- 15  x^2 compiled                          the JIT is off; x * x is correctly rounded             real_spec
 -- 16  min, max of NaN                       lib_math.c: our own                                      spec below
 -- 17  ceil(-0.5)                            lib_math.c gives 0                                       library_spec
 -- 18  -0 in general                         packed as it is; 0 in keys                             spec below
@@ -165,6 +165,7 @@ describe('one text in several places (bug 107)', function()
     refused('return 2 ^ 0.5', '^ differs from machine to machine')
     assert.equal(1.4142135623730951, everywhere 'return math.sqrt(2)')
     assert.equal(1024, everywhere 'return math.ipow(2, 10)')
+    assert.same({ 0.3535207551531669, 4.4986022475012563e-45 }, everywhere 'return { math.sin(56.91), 0.1875 ^ 61 }')
   end)
 
   it('takes the first of numbers that do not compare (16)', function()

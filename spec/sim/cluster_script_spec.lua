@@ -95,11 +95,14 @@ describe('a script on virtual time', function()
     gives('local n = 0 local function more() n = n + 1 all = n end more() more() print(n, all)', '2\t2\n')
   end)
 
+  it('has the correctly rounded math of services', function()
+    gives('print(0.1875 ^ 61 == 4.4986022475012563e-45, math.sin(56.91) == 0.3535207551531669)', 'true\ttrue\n')
+  end)
+
   it('reaches nothing outside', function()
     for code, text in pairs { ['io.open("x")'] = 'io.open is not there', ['os.getenv("HOME")'] = "there is no 'getenv' here",
       ['print(jit)'] = "there is no 'jit' here", ['require "ffi"'] = "neither a library 'ffi'",
-      ['require "tidelock.sys"'] = 'neither a library', ['print(math.sin(1))'] = "there is no 'sin' here",
-      ['print(2 ^ 3)'] = 'script.lua:2: ^ differs', ['setmetatable({}, { __mode = "k" })'] = 'script.lua:2: __mode',
+      ['require "tidelock.sys"'] = 'neither a library', ['setmetatable({}, { __mode = "k" })'] = 'script.lua:2: __mode',
       ['print(coroutine)'] = "there is no 'coroutine' here", ['loadstring("x")'] = "there is no 'loadstring' here" } do
       fails(code, text)
     end

@@ -5,7 +5,23 @@
 #include <time.h>
 
 #include "base/check.h"
+#include "base/memory.h"
 #include "base/memory_budget.h"
+#include "script/language/real.h"
+
+struct start {
+    void *(*run)(void *argument);
+    void *argument;
+};
+
+static void *run_and_clean_up(void *argument)
+{
+    const struct start start = *(struct start *)argument;
+    mem_free(argument);
+    void *result = start.run(start.argument);
+    real_end_thread();
+    return result;
+}
 
 pthread_t thread_start(const char *name, void *(*run)(void *argument), void *argument)
 {
@@ -13,11 +29,13 @@ pthread_t thread_start(const char *name, void *(*run)(void *argument), void *arg
     pthread_attr_t attributes;
     sigset_t all;
     sigset_t old;
+    struct start *start = mem_alloc(sizeof *start);
+    *start = (struct start){run, argument};
     CHECK_EQ(pthread_attr_init(&attributes), 0);
     CHECK_EQ(pthread_attr_setstacksize(&attributes, memory_stack_bytes()), 0);
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &old); /* the thread inherits it */
-    CHECK_EQ(pthread_create(&thread, &attributes, run, argument), 0);
+    CHECK_EQ(pthread_create(&thread, &attributes, run_and_clean_up, start), 0);
     (void)pthread_attr_destroy(&attributes);
     pthread_sigmask(SIG_SETMASK, &old, NULL);
     (void)pthread_setname_np(thread, name);

@@ -1,2 +1,2 @@
--- The sine differs between processors. (Refused when it is loaded.)
+-- The C library's sine differs between processors. (Correctly rounded; runtime 2 refuses it.)
 return { name = 'm', version = 1, commands = { at = { args = 'x:number', run = function(_, x) return math.sin(x) end } } }

@@ -11,7 +11,7 @@
 #include "script/language/budget.h"
 #include "script/language/sample.h"
 
-/* Nothing that differs between processors: scripts have no `^`, and see no sign of NaN. */
+/* Nothing that differs between processors: scripts never reach LuaJIT's `^`, and see no sign of NaN. */
 static const char operations[] =
     "local out = {}\n"
     "local function say(value) out[#out + 1] = tostring(value) end\n"

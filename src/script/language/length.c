@@ -316,15 +316,14 @@ static const char *name_of(const struct function *function, uint32_t at, uint32_
 
 /* --- rewriting ------------------------------------------------------------------------------------------------------------------ */
 
-/* "field 'list'" behind `before`, or nothing; returns the bytes that were written. */
-static size_t write_name(const struct rewriting *rewriting, uint32_t at, uint32_t reg, const char *before,
+size_t length_write_name(const struct rewriting *rewriting, uint32_t at, uint32_t reg, const char *before,
                          char *text)
 {
     struct slice name;
     const char *kind = name_of(rewriting->function, at, reg, &name);
     if (kind == NULL)
         return 0;
-    return (size_t)snprintf(text, SHOWN_MAX + 32, "%s%s '%.*s'", before, kind,
+    return (size_t)snprintf(text, LENGTH_NAME_BYTES, "%s%s '%.*s'", before, kind,
                             (int)(name.size < SHOWN_MAX ? name.size : SHOWN_MAX), (const char *)name.data);
 }
 
@@ -333,7 +332,7 @@ static uint32_t add_mark(struct rewriting *rewriting, uint32_t at, uint32_t reg)
 {
     char text[SHOWN_MAX + 64];
     size_t size = (size_t)snprintf(text, sizeof text, MARK "%02x", reg);
-    size += write_name(rewriting, at, reg, " ", text + size);
+    size += length_write_name(rewriting, at, reg, " ", text + size);
     return rewrite_add_text(rewriting, slice_make(text, size));
 }
 
@@ -345,7 +344,7 @@ static uint32_t add_concat(struct rewriting *rewriting, uint32_t at, uint32_t fi
     size_t size = (size_t)snprintf(text, sizeof text, CONCAT_MARK "%02x%02x", first, last);
     for (uint32_t reg = first; reg <= last && last - first < NAMED_MAX; reg++) {
         text[size++] = '\n';
-        size += write_name(rewriting, at, reg, "", text + size);
+        size += length_write_name(rewriting, at, reg, "", text + size);
     }
     return rewrite_add_text(rewriting, slice_make(text, size));
 }

@@ -13,12 +13,21 @@
 #define SCRIPT_LANGUAGE_LENGTH_H
 
 #include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
 
 struct lua_State;
 struct rewriting;
 
 /* Replaces the LENs of a function, and its CATs (script/language/concat.h). */
 void length_rewrite(struct rewriting *rewriting);
+
+enum { LENGTH_NAME_BYTES = 232 };
+
+/* Writes `before` and what LuaJIT's errors call the value in a register at an instruction, such as "field 'list'". Returns
+ * the number of bytes, which is below LENGTH_NAME_BYTES, and 0 if the value has no name. */
+size_t length_write_name(const struct rewriting *rewriting, uint32_t at, uint32_t reg, const char *before,
+                         char *text);
 
 /* For __index of the environment, with the name at 2: if it is such a name, pushes the length, or raises as LuaJIT
  * does, and returns true [-0, +1]. */

@@ -1,6 +1,6 @@
 /* script/language/lib_math.c - the math and bit libraries of the sandbox.
  *
- * Only what IEEE 754 fixes to the last bit: no sine, no logarithm, no power but by repeated multiplication. A number
+ * Only what IEEE 754 fixes to the last bit: script/language/real.h has the sine, the logarithm and the like. A number
  * out of the range of an integer is refused, for each machine converts it in its own way.
  */
 #include "script/language/libraries.h"

@@ -11,6 +11,7 @@
 #include "script/language/errors.h"
 #include "script/language/lib_string.h"
 #include "script/language/lua_state.h"
+#include "script/language/real.h"
 #include "script/language/sandbox.h"
 #include "script/language/slots.h"
 
@@ -213,6 +214,9 @@ void library_open_ordinary(lua_State *L)
         lua_pushstring(L, constants[i].value);
         lua_setfield(L, -2, constants[i].name);
     }
+    push_library(L, globals, "math");
+    real_open(L);
+    lua_pop(L, 1);
     push_library(L, globals, "io");
     for (size_t i = 0; i < sizeof streams / sizeof streams[0]; i++) {
         lua_newtable(L);

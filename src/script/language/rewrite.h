@@ -38,8 +38,10 @@ static inline int rewrite_read_register(const char *digits)
     return high * 16 + digits[1] - (digits[1] >= 'a' ? 'a' - 10 : '0');
 }
 
-/* Appends the dump with all that is replaced; `charged`: also for what it costs. *longest: bytes of the longest text
+/* Appends the dump with all that is replaced; `charged`: also for what it costs; `powers`: also `^`
+ * (script/language/power.h). *longest: bytes of the longest text
  * among its constants. INVALID: not a dump that is understood. */
-enum status rewrite_dump(struct slice dump, bool charged, struct buffer *out, size_t *longest) MUST_USE;
+enum status rewrite_dump(struct slice dump, bool charged, bool powers, struct buffer *out,
+                         size_t *longest) MUST_USE;
 
 #endif

@@ -21,6 +21,7 @@
  *       null in an optional field of an argument means absent
  *       ordinary Lua: private globals (script/language/environment.h); writes to a module are undone after each call
  *       (script/module/pristine.h)
+ *       `^`, exp, log and the trigonometric functions (script/language/real.h)
  *
  * While a module loads, runtime_version is 1, because a node that restarts loads it again, long after the entry that
  * brought it. The language itself follows the state's rules (runtime_by_contents, runtime_ordinary). Code is compiled for

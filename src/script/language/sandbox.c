@@ -26,6 +26,7 @@
 #include "script/language/length.h"
 #include "script/language/libraries.h"
 #include "script/language/place.h"
+#include "script/language/power.h"
 #include "script/language/runtime.h"
 #include "script/language/slots.h"
 #include "script/language/lib_string.h"
@@ -317,7 +318,7 @@ bool sandbox_answer(lua_State *L)
     const uint8_t *code = stack_metamethod_code(L);
     if (code == NULL || code[0] != OP_GGET)
         return false;
-    return length_answer(L) || concat_answer(L) || heavy_answer(L);
+    return length_answer(L) || concat_answer(L) || power_answer(L) || heavy_answer(L);
 }
 
 static int read_unknown(lua_State *L)

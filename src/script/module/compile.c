@@ -95,7 +95,7 @@ void compile_rewrite(lua_State *L, const char *name, bool charged)
     struct buffer rewritten = {0};
     size_t longest = 0;
     CHECK(lua_dump(L, dump_append, &dump) == 0);
-    CHECK(rewrite_dump(buffer_slice(&dump), charged, &rewritten, &longest) == STATUS_OK);
+    CHECK(rewrite_dump(buffer_slice(&dump), charged, runtime_ordinary(L), &rewritten, &longest) == STATUS_OK);
     heavy_note(L, longest);
     lua_pop(L, 1);
     const int status = luaL_loadbufferx(L, (const char *)rewritten.data, rewritten.size, name, "b");
@@ -107,13 +107,27 @@ void compile_rewrite(lua_State *L, const char *name, bool charged)
     }
 }
 
+int compile_parse(lua_State *L, struct slice source, const char *name)
+{
+    struct buffer guarded = {0};
+    if (runtime_ordinary(L) && source.size > 0 && memchr(source.data, '^', source.size) != NULL) {
+        lexer_guard_powers(source, &guarded);
+        source = buffer_slice(&guarded);
+    }
+    const int status = luaL_loadbufferx(L, (const char *)source.data, source.size, name, "t");
+    buffer_close(&guarded);
+    return status;
+}
+
 enum status compile_source(lua_State *L, struct slice source, const char *name, struct buffer *why)
 {
-    if (lexer_check(source, name, runtime_declares(L), why, NULL, NULL) != STATUS_OK)
+    /* A load that falls back to older rules does not rewrite `^`, so it must refuse it. */
+    const uint64_t rules = runtime_ordinary(L) || runtime_declares(L) < 2 ? runtime_declares(L) : 2;
+    if (lexer_check(source, name, rules, why, NULL, NULL) != STATUS_OK)
         return STATUS_INVALID;
     char shown[160];
     snprintf(shown, sizeof shown, "=%s", name);
-    const int loaded = luaL_loadbufferx(L, (const char *)source.data, source.size, shown, "t");
+    const int loaded = compile_parse(L, source, shown);
     if (loaded != 0) {
         if (loaded == LUA_ERRMEM)
             budget_of(L)->fault = BUDGET_MEMORY;

@@ -18,12 +18,16 @@ enum module_holds {
     HOLDS_TABLES     /* also some whose fields a function could overwrite */
 };
 
-/* Looks at source text before LuaJIT's parser may see it: tokens that are refused (`^`, LL and i literals, ...),
+/* Looks at source text before LuaJIT's parser may see it: tokens that are refused (LL and i literals, ...),
  * nesting, bytecode. Then compiles (text mode). Before runtime 3 it also looks at the bytecode: globals and fields of libraries that are not
  * there, stores into locals of the file from inside functions. OK: the chunk's function is on the stack [-0, +1]. Else
  * nothing is, and `why` gets lines "NAME:LINE: what; what to do". `name` is the file's name as errors should show it
  * ("kv.lua"). */
 enum status compile_source(struct lua_State *L, struct slice source, const char *name, struct buffer *why) MUST_USE;
+
+/* Like luaL_loadbuffer for source text, but under runtime 3 it keeps LuaJIT from computing `^`. The function must go
+ * through compile_rewrite before it runs [-0, +1]. */
+int compile_parse(struct lua_State *L, struct slice source, const char *name);
 
 /* Puts a function that asks for lengths by contents (script/language/rewrite.h) in the place of the one at the top,
  * which was just compiled [-0, +0]. `name`: its chunk's; `charged`: it runs under a budget. Raises when there is no

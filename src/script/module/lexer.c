@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { NESTING_MAX = 150, SOURCE_MAX = 1024 * 1024 };
+#include "script/language/real.h"
+
+enum { NESTING_MAX = 150, SOURCE_MAX = 1024 * 1024, SMALL_DIGITS = 4 };
 
 enum token { TOKEN_END, TOKEN_NAME, TOKEN_NUMBER, TOKEN_TEXT, TOKEN_OTHER };
 
@@ -17,6 +19,7 @@ struct lexer {
     bool refused;
     bool script;       /* not replicated: names are free */
     bool ordinary;     /* runtime 3: names are free, and require may compute its argument */
+    bool exact;        /* strings and comments end where LuaJIT ends them, also next to "\r" and "\z" */
     bool dates;        /* os.date is there */
     struct slice text; /* of the last token */
 };
@@ -90,6 +93,12 @@ static void skip_long(struct lexer *lexer, int level)
     }
 }
 
+static void skip_line(struct lexer *lexer)
+{
+    while (lexer->at < lexer->end && *lexer->at != '\n' && !(lexer->exact && *lexer->at == '\r'))
+        lexer->at++;
+}
+
 static void skip_blank(struct lexer *lexer)
 {
     while (lexer->at < lexer->end) {
@@ -104,8 +113,7 @@ static void skip_blank(struct lexer *lexer)
             if (level >= 0)
                 skip_long(lexer, level);
             else
-                while (lexer->at < lexer->end && *lexer->at != '\n')
-                    lexer->at++;
+                skip_line(lexer);
         } else {
             return;
         }
@@ -116,7 +124,7 @@ static void read_quoted(struct lexer *lexer)
 {
     uint8_t quote = *lexer->at++;
     const uint8_t *from = lexer->at;
-    while (lexer->at < lexer->end && *lexer->at != quote && *lexer->at != '\n') {
+    while (lexer->at < lexer->end && *lexer->at != quote && (lexer->exact || *lexer->at != '\n')) {
         if (*lexer->at == '\\' && lexer->at + 1 < lexer->end && *++lexer->at == '\n')
             lexer->line++;
         lexer->at++;
@@ -279,8 +287,7 @@ static enum status walk(struct lexer *lexer, struct slice source,
     if (!acceptable(lexer, source))
         return STATUS_INVALID;
     if (source.size > 0 && source.data[0] == '#')
-        while (lexer->at < lexer->end && *lexer->at != '\n')
-            lexer->at++;
+        skip_line(lexer);
     bool field = false;
     int nesting = 0;
     for (enum token token = next_token(lexer); token != TOKEN_END; token = next_token(lexer)) {
@@ -304,7 +311,7 @@ static enum status walk(struct lexer *lexer, struct slice source,
             uint8_t c = lexer->text.data[0];
             field = lexer->text.size == 1 && (c == '.' || c == ':');
             nesting += c == '(' || c == '{' || c == '[' ? 1 : c == ')' || c == '}' || c == ']' ? -1 : 0;
-            if (c == '^')
+            if (c == '^' && !lexer->ordinary && !lexer->script)
                 refuse(lexer, "^ differs from machine to machine", "use x*x, math.sqrt or math.ipow");
         }
         if (nesting > NESTING_MAX) {
@@ -334,4 +341,62 @@ enum status lexer_check_script(struct slice source, const char *name, struct buf
     struct lexer lexer = begin(source, name, why);
     lexer.script = true;
     return walk(&lexer, source, NULL, NULL);
+}
+
+/* Reads the next token. Returns its value if it is a decimal integer of a few digits, and -1 otherwise. */
+static int read_small_integer(struct lexer *lexer)
+{
+    skip_blank(lexer);
+    const uint8_t *digit = lexer->at;
+    int value = 0;
+    if (next_token(lexer) != TOKEN_NUMBER || lexer->at - digit > SMALL_DIGITS)
+        return -1;
+    for (; digit < lexer->at && *digit >= '0' && *digit <= '9'; digit++)
+        value = value * 10 + *digit - '0';
+    return digit == lexer->at ? value : -1;
+}
+
+/* If a power such as `2^32` comes next on one line, reads it and returns its value. Otherwise returns -1. */
+static double read_constant_power(struct lexer *lexer)
+{
+    struct lexer look = *lexer;
+    double value = 0;
+    const int base = read_small_integer(&look);
+    if (base < 0 || next_token(&look) != TOKEN_OTHER || !is(&look, "^"))
+        return -1;
+    const int exponent = read_small_integer(&look);
+    struct lexer after = look;
+    const size_t size = (size_t)(look.at - lexer->at);
+    if (exponent < 0 || look.line != lexer->line || memchr(lexer->at, '\r', size) != NULL ||
+        (next_token(&after) == TOKEN_OTHER && is(&after, "^")) || !real_power_fast(base, exponent, &value) ||
+        value > 0x1p64)
+        return -1;
+    *lexer = look;
+    return value;
+}
+
+void lexer_guard_powers(struct slice source, struct buffer *out)
+{
+    struct buffer ignored = {0};
+    struct lexer lexer = begin(source, "", &ignored);
+    const uint8_t *copied = source.data;
+    lexer.exact = true;
+    if (source.size >= 3 && memcmp(source.data, "\xEF\xBB\xBF", 3) == 0)
+        lexer.at += 3;
+    if (lexer.at < lexer.end && *lexer.at == '#')
+        skip_line(&lexer);
+    for (skip_blank(&lexer); lexer.at < lexer.end; skip_blank(&lexer)) {
+        const uint8_t *token = lexer.at;
+        const double constant = *token >= '0' && *token <= '9' ? read_constant_power(&lexer) : -1;
+        char replacement[32] = "^nil^";
+        if (constant >= 0)
+            snprintf(replacement, sizeof replacement, "%.0f", constant);
+        else if (next_token(&lexer) != TOKEN_OTHER || !is(&lexer, "^"))
+            continue;
+        buffer_append(out, copied, (size_t)(token - copied));
+        buffer_append_text(out, replacement);
+        copied = lexer.at;
+    }
+    buffer_append(out, copied, (size_t)(lexer.end - copied));
+    buffer_close(&ignored);
 }

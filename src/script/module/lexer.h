@@ -17,4 +17,8 @@ enum status lexer_check(struct slice source, const char *name, uint64_t rules, s
  * if a name is missing. */
 enum status lexer_check_script(struct slice source, const char *name, struct buffer *why) MUST_USE;
 
+/* Appends the source as LuaJIT's parser must see it under runtime 3 (script/language/power.h): each `^` becomes `^nil^`,
+ * except that an integer constant such as `2^32` becomes its value. Lines keep their numbers. */
+void lexer_guard_powers(struct slice source, struct buffer *out);
+
 #endif

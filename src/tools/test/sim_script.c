@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "script/language/real.h"
 #include "script/module/compile.h"
 #include "script/module/lexer.h"
 #include "script/host/vm_private.h"
@@ -52,6 +53,10 @@ static void watch(lua_State *L, lua_Debug *debug)
 static int setup(lua_State *L)
 {
     lua_getfield(L, LUA_REGISTRYINDEX, names_key);
+    lua_getfield(L, -1, "math");
+    CHECK(luaL_getmetafield(L, -1, "__index")); /* the functions of the frozen library */
+    real_open(L);
+    lua_pop(L, 2);
     lua_getglobal(L, "pcall");
     lua_setfield(L, -2, "pcall");
     for (lua_pushnil(L); lua_next(L, -2) != 0;) {
@@ -112,7 +117,7 @@ enum status sim_script_load(lua_State *L, struct slice source, const char *name,
     if (lexer_check_script(source, name, why) != STATUS_OK)
         return STATUS_INVALID;
     lua_pushfstring(L, "@%s", name);
-    int status = luaL_loadbufferx(L, (const char *)source.data, source.size, lua_tostring(L, -1), "t");
+    int status = compile_parse(L, source, lua_tostring(L, -1));
     lua_remove(L, -2);
     if (status != 0) {
         const char *text = lua_tostring(L, -1);
