@@ -513,7 +513,6 @@ describe('tidelock.json and tidelock.csv', function()
     assert.same({ { 1, 'a,b' } }, { m:query('t.fields', '1\ta,b', '\t') })
     assert.same({ { 1, 2 } }, { m:query('t.fields', '1,2', 7) }) -- what gsub gives beside a line
     assert.truthy(why('t.fields', '1', '|'):find('fields are parted by', 1, true))
-    assert.truthy(why('t.row', '[draft]'):find("has a ' before it", 1, true))
     assert.truthy(why('t.row', 'a,b\nc,d'):find('a line ends within the row', 1, true))
     for _, text in ipairs { '=1+1', '+49 170 12', '-Müller', '@sum', ' =1', 'TRUE', 'False', '01067', '\239\187\191a', '2024-01-02',
       'a=b', 'x' } do

@@ -11,6 +11,9 @@
  * spreadsheet would compute (=1+1). Files that a spreadsheet saved are read as they were meant: TRUE is true, 01067 and
  * +49170 are text, a byte-order mark is ignored. Fields with , " or blanks at an end are quoted as in RFC 4180, and a
  * row is always one line. Both libraries charge the budget by bytes.
+ *
+ * People also type cells that begin with ' " [ or {. From runtime 3 on, decode interprets such a cell only if encode
+ * writes exactly that cell for the resulting value. It also leaves a number that has two readings a string.
  */
 #include "script/language/libraries.h"
 
@@ -67,7 +70,10 @@ static void push_json(lua_State *L, struct slice text, struct scratch *scratch, 
     if (text.size / 2 > budget_value_bytes_max(L))
         budget_lack_memory(L);
     const enum number_length longest = rules_of(L) >= 3 ? NUMBER_LONG : NUMBER_SHORT;
-    const char *why = json_to_pack(text, JSON_NULL_ABSENT, longest, &scratch->packed);
+    size_t fault_at = 0;
+    const char *why = json_sentence(json_parse(text, JSON_NULL_ABSENT, longest, &scratch->packed, &fault_at));
+    if (why != NULL && rules_of(L) >= 3) /* the part before the fault was parsed, and json_say parses it again */
+        budget_charge_more(L, fault_at / JSON_BYTES);
     if (why != NULL && rules_of(L) >= 2) {
         char said[JSON_WHY_BYTES];
         budget_charge(L, text.size / CHARGE_BYTES);
@@ -108,7 +114,7 @@ static int json_decode(lua_State *L)
  * still do. */
 static bool minds_spreadsheets(lua_State *L)
 {
-    return runtime_version(L) >= 2;
+    return rules_of(L) >= 2;
 }
 
 static bool is_number(struct slice text, double *number)
@@ -276,23 +282,99 @@ static void take_field(lua_State *L, struct slice *row, uint8_t separator, struc
     *row = slice_make(at, (size_t)(end - at));
 }
 
-/* Pushes the value of a field [-0, +1]. */
-static void push_field(lua_State *L, struct slice field, struct scratch *scratch)
+/* Returns whether csv.encode writes the value at the top of the stack as the JSON in scratch->text. */
+static bool encodes_as_field(lua_State *L, struct scratch *scratch)
 {
-    double number = 0;
+    const int at = lua_gettop(L);
+    const size_t field_size = scratch->text.size;
+    size_t size = 0;
+    if (lua_type(L, at) == LUA_TSTRING) {
+        const char *string = lua_tolstring(L, at, &size);
+        if (is_plain(slice_make((const uint8_t *)string, size)))
+            return false;
+    }
+    buffer_clear(&scratch->packed);
+    const bool written =
+        value_pack_free(L, at, &scratch->packed, SIZE_MAX / 2, &size) == NULL &&
+        json_write_at_most(&scratch->text, buffer_slice(&scratch->packed), field_size) == STATUS_OK;
+    const bool same = written && scratch->text.size == 2 * field_size &&
+                      memcmp(scratch->text.data, scratch->text.data + field_size, field_size) == 0;
+    scratch->text.size = field_size;
+    lua_settop(L, at);
+    return same;
+}
+
+/* Pushes the value that csv.encode writes as the JSON in scratch->text, or else the field as a string [-0, +1]. */
+static void push_json_or_string(lua_State *L, struct scratch *scratch)
+{
+    const struct slice field = buffer_slice(&scratch->text);
+    const char *why = NULL;
+    buffer_clear(&scratch->packed);
+    if (field.size / 2 > budget_value_bytes_max(L))
+        budget_lack_memory(L);
+    if (field.data[0] != '"')
+        budget_charge_more(L, field.size / JSON_BYTES);
+    if (json_to_pack(field, JSON_NULL_REFUSED, NUMBER_SHORT, &scratch->packed) == NULL) {
+        heavy_note(L, scratch->packed.size);
+        if (value_push(L, buffer_slice(&scratch->packed), &why)) {
+            if (encodes_as_field(L, scratch))
+                return;
+            lua_pop(L, 1);
+        }
+    }
+    heavy_push(L, buffer_slice(&scratch->text));
+}
+
+static size_t count_digits(struct slice text, size_t from)
+{
+    size_t at = from;
+    while (at < text.size && text.data[at] >= '0' && text.data[at] <= '9')
+        at++;
+    return at - from;
+}
+
+/* Returns whether a numeric field has a second reading: 1.200 may mean 1200, and 12E3 may be an identifier, because
+ * spreadsheets give an exponent a sign. The forms that csv.encode writes always count as numbers. */
+static bool is_ambiguous_number(struct slice field, double number, uint8_t separator)
+{
+    const size_t sign = field.data[0] == '-';
+    const size_t whole = count_digits(field, sign);
+    const size_t point = sign + whole;
+    const uint8_t last = field.data[field.size - 1];
+    if (whole >= 1 && whole <= 3 && field.data[sign] != '0' && field.size == point + 4 &&
+        field.data[point] == '.' && count_digits(field, point + 1) == 3)
+        return separator != ',' || last == '0';
+    for (size_t at = point; at + 1 < field.size; at++)
+        if ((field.data[at] | 32) == 'e' && count_digits(field, at + 1) > 0)
+            return !(at + 2 == field.size && last == '0' && fabs(number) >= 0x1p53); /* see wire/json_write.c */
+    return false;
+}
+
+/* Pushes the value of the field in scratch->text [-0, +1]. */
+static void push_field(lua_State *L, uint8_t separator, struct scratch *scratch)
+{
+    const struct slice field = buffer_slice(&scratch->text);
     const bool newer = minds_spreadsheets(L);
-    if (field.size == 0)
+    const bool strict = rules_of(L) >= 3;
+    double number = 0;
+    if (field.size == 0) {
         lua_pushnil(L);
-    else if (field.data[0] == '\'')
-        heavy_push(L, slice_make(field.data + 1, field.size - 1));
-    else if (strchr("{[\"", field.data[0]) != NULL)
-        push_json(L, field, scratch, "csv.decode");
-    else if (is_word(field, "true", newer) || is_word(field, "false", newer))
+    } else if (field.data[0] == '\'') {
+        const struct slice rest = slice_make(field.data + 1, field.size - 1);
+        heavy_push(L, !strict || (is_plain(rest) && needs_mark(L, rest)) ? rest : field);
+    } else if (strchr("{[\"", field.data[0]) != NULL) {
+        if (strict)
+            push_json_or_string(L, scratch);
+        else
+            push_json(L, field, scratch, "csv.decode");
+    } else if (is_word(field, "true", newer) || is_word(field, "false", newer)) {
         lua_pushboolean(L, (field.data[0] | 32) == 't');
-    else if (is_number(field, &number) && (!newer || is_written_number(field)))
+    } else if (is_number(field, &number) && (!newer || is_written_number(field)) &&
+               !(strict && is_ambiguous_number(field, number, separator))) {
         lua_pushnumber(L, number);
-    else
+    } else {
         heavy_push(L, field);
+    }
 }
 
 /* A row without the mark before a file's first one, and without its line's end. */
@@ -331,7 +413,7 @@ static int csv_decode(lua_State *L)
         if (n > FIELDS_MAX)
             return luaL_error(L, "csv.decode: a row has at most %d fields", FIELDS_MAX);
         take_field(L, &row, separator, scratch);
-        push_field(L, buffer_slice(&scratch->text), scratch);
+        push_field(L, separator, scratch);
         budget_charge_more(L, CHARGE_FIELD);
         lua_rawseti(L, 2, n);
         if (row.size == 0) {
