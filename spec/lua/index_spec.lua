@@ -55,6 +55,17 @@ return { name = 'm', version = %d, state = { items = { index = { %s }, unique = 
   commands = {
     run = function(ctx, steps) run(ctx.db.items, steps) end,
     items = function(ctx) return ctx.db.items end,
+    -- Runs turns[i] in the i-th turn of a loop. Returns the rows of the loop, and a scan of the map before it and after each turn.
+    walk = function(ctx, name, value, opts, turns)
+      local function scan() return ctx.db.items:list { row = function(key, row) return { key, row } end } end
+      local out, scans = {}, { scan() }
+      for key, row in ctx.db.items:by(name, value ~= '' and value or nil, opts) do
+        out[#out + 1] = { key, row }
+        pcall(run, ctx.db.items, turns[#out] or {})
+        scans[#scans + 1] = scan()
+      end
+      return { out, scans }
+    end,
   },
   queries = {
     all = function(ctx)
@@ -253,6 +264,19 @@ local function live(random, both, names, where, turns)
   end
 end
 
+-- Returns the rows that a loop must give while the map changes: in the order of the first scan, each as the latest scan has it, provided
+-- that it still has a selected key.
+local function expected_while_changing(scans, name, fits, reverse)
+  local entries, out, given = found(scans[1], name, fits), {}, {}
+  for i = 1, #entries do
+    local key = machine.pack(entries[reverse and #entries + 1 - i or i][1])
+    for _, now in ipairs(scans[#out + 1] or {}) do
+      if not given[key] and machine.pack(now[1]) == key and #found({ now }, name, fits) > 0 then out[#out + 1], given[key] = now, true end
+    end
+  end
+  return out
+end
+
 -- Takes a snapshot of a machine, and goes on with the one that it gives.
 local function renew(disk, m, where)
   local taken, why = snapshot.take(m, disk, 'a')
@@ -322,6 +346,35 @@ describe('an index', function()
         end
       end
     end)
+  end)
+
+  it('gives each row that is still selected once, when the loop itself changes rows', function()
+    local function any() return true end
+    local loops = { { 'price', '', any }, { 'tags', '', any }, { 'each', '', any }, { 'plain', '', any },
+      { 'price', { from = 2, to = 5 }, function(key) return type(key[1]) == 'number' and key[1] >= 2 and key[1] < 5 end },
+      { 'priced', 3, function(key) return key[1] == 3 end }, { 'place', { 'Rome' }, function(key) return key[1] == 'Rome' end },
+      { 'words', { prefix = 'a' }, function(key) return type(key[1]) == 'string' and key[1]:sub(1, 1) == 'a' end } }
+    local m = machine.new { m = module(1, every) }
+    for seed = 1, 2 + seeds.some(40) do
+      local random = core.random(seed)
+      for _, loop in ipairs(loops) do
+        local name, value, fits, reverse, turns = loop[1], loop[2], loop[3], random(2) == 1, {}
+        for key = 1, 7 do
+          m:call('m.run', { { 'put', key, draw_row(random) } })
+          turns[key] = { draw_step(random, 0), draw_step(random, 0), draw_step(random, 0) }
+        end
+        local got = assert(m:call('m.walk', name, value, { map = true, reverse = reverse }, turns))
+        assert.same(expected_while_changing(got[2], name, fits, reverse), got[1], ('seed %d, index %s'):format(seed, name))
+      end
+    end
+  end)
+
+  it('skips a row whose key the loop has changed, under runtime 2', function()
+    for runtime, count in pairs { [2] = 1, [3] = 2 } do
+      local m = machine.new { runtime = runtime, m = module(1, { price = true }) }
+      m:call('m.run', { { 'put', 1, { price = 1 } }, { 'put', 2, { price = 2 } } })
+      assert.equal(count, #m:call('m.walk', 'price', '', { map = true }, { { { 'put', 2, { price = 3 } } } })[1])
+    end
   end)
 
   it('stays right through versions that add, change and drop indexes, change rows, or see them otherwise', function()

@@ -95,6 +95,7 @@ describe('a loop over an index', function()
         if key == 1 and row.v == 1 then
           ctx.db.items:del(2)
           ctx.db.items:put(3, { tags = { 'z' }, v = 30 })
+          ctx.db.items:put(5, { v = 50 })
           ctx.db.items:put(4, { tags = { 'd', 'zz' }, v = 40 })
           ctx.db.items:update(1, function(was) was.v = 10 return was end)
         end
@@ -104,7 +105,8 @@ describe('a loop over an index', function()
     m:call('m.put', 2, { tags = { 'b' }, v = 2 })
     m:call('m.put', 3, { tags = { 'c' }, v = 3 })
     m:call('m.put', 4, { tags = { 'd' }, v = 4 })
-    assert.same({ { 1, 1 }, { 4, 40 } }, m:call 'm.go')
+    m:call('m.put', 5, { tags = { 'e' }, v = 5 })
+    assert.same({ { 1, 1 }, { 3, 30 }, { 4, 40 } }, m:call 'm.go')
   end)
 end)
 

@@ -134,11 +134,12 @@ static void note_place(struct buffer *places, struct slice key)
     buffer_append(&places[1], key.data, key.size);
 }
 
-/* Finds the next row. */
+/* Finds the next row. Sets *moved if the row no longer has the index key that led to it. Runtime 2 skips such a row. */
 static bool step(struct vm *vm, struct map_loop *loop, struct slice *key, struct slice *value,
-                 uint64_t *deadline_ms)
+                 uint64_t *deadline_ms, bool *moved)
 {
     struct slice place;
+    struct slice unused;
     bool found = false;
     if (!rows_is_open(&loop->cursor) || loop->left == 0)
         return false;
@@ -148,7 +149,9 @@ static bool step(struct vm *vm, struct map_loop *loop, struct slice *key, struct
     } else {
         const bool changed = vm->rows.view == NULL && tree_savepoint(vm->tree) != loop->opened;
         loop->cursor.passed++; /* an entry costs as much as a row */
-        found = index_next(vm, loop->map->indexed, &loop->cursor, changed, &place, key, value, deadline_ms);
+        found = index_next(vm, loop->map->indexed, &loop->cursor, changed && vm->runtime < 3, &place, key, value,
+                           deadline_ms);
+        *moved = found && changed && vm->runtime >= 3 && !tree_get(vm->tree, place, &unused);
     }
     if (found && loop->places != NULL)
         note_place(loop->places, place);
@@ -168,6 +171,22 @@ static bool has_come(lua_State *L, struct map_loop *loop, struct slice key, stru
     }
     budget_charge(L, steps);
     return before;
+}
+
+/* Returns whether to skip a row whose index key changed after the loop began: either the loop has returned the row
+ * before, or the row has no selected key left. */
+static bool skips_moved(lua_State *L, struct map_loop *loop, struct slice key, struct slice value)
+{
+    const struct index_range selected = {loop->bounds[0], loop->bounds[1]};
+    uint64_t steps = 0;
+    if (loop->came.count > 0 && *find_slot(&loop->came, row_key(key)) != 0)
+        return true;
+    const uint64_t count = index_count_between(vm_of(L), loop->index, key, value, &selected, &steps);
+    if (steps > MAP_CHARGE_ROW) /* the index entry was already charged as a row */
+        budget_charge(L, steps - MAP_CHARGE_ROW);
+    if (count > 0 && loop->repeats)
+        (void)row_set_add(&loop->came, row_key(key));
+    return count == 0;
 }
 
 /* One loop holds little, but a command can keep thousands of them open. */
@@ -191,14 +210,15 @@ static bool take_any(lua_State *L, struct map_loop *loop, uint64_t *deadline_ms)
     struct vm *vm = vm_of(L);
     vm->rows_of = map_mount(vm, loop->map);
     bool found = false;
+    bool moved = false;
     do {
-        found = step(vm, loop, &key, &value, deadline_ms);
+        found = step(vm, loop, &key, &value, deadline_ms, &moved);
         count_memory(L, vm, loop);
         const uint64_t passed = loop->cursor.passed;
         loop->cursor.passed = 0;
         if (passed > 0)
             budget_charge(L, passed * MAP_CHARGE_ROW);
-    } while (found && has_come(L, loop, key, value));
+    } while (found && (moved ? skips_moved(L, loop, key, value) : has_come(L, loop, key, value)));
     if (!found)
         return false;
     loop->left--;
@@ -336,6 +356,11 @@ struct map_loop *map_open_loop(lua_State *L, const struct use *use, struct buffe
                               .repeats = repeats,
                               .left = options->limit,
                               .opened = tree_savepoint(vm->tree)};
+    uint8_t *padding = (uint8_t *)(loop + 1);
+    for (int i = 0; i < 2 && index != NULL; i++) {
+        loop->bounds[i] = slice_make(memcpy(padding, bounds[i].data, bounds[i].size), bounds[i].size);
+        padding += bounds[i].size;
+    }
     luaL_getmetatable(L, loop_type);
     lua_setmetatable(L, -2);
     if (slice_compare(buffer_slice(&bounds[0]), buffer_slice(&bounds[1])) < 0)

@@ -28,6 +28,7 @@ struct map_loop {
     struct row_set came; /* then: the rows that it has met */
     /* Two bounds: the index's keys that earlier pages went through. NULL: there are none. */
     const struct buffer *earlier;
+    struct slice bounds[2]; /* the selected range of an index; the bytes follow this struct */
     tree_mark opened;
     size_t held; /* bytes that the cursor and `came` have grown by, which count as Lua's memory */
     struct map_loop *next;
