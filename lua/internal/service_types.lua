@@ -60,7 +60,7 @@ local METHODS = [[
 ---@field take fun(self: CLASS, key: tidelock.key): ROW?
 ---@field need fun(self: CLASS, key: tidelock.key, code?: string, message?: string): ROW
 ---@field insert fun(self: CLASS, key: tidelock.key, row: ROW, opts?: { ttl?: integer, expires?: integer }): tidelock.key
----@field patch fun(self: CLASS, key: tidelock.key, fields: table<string, tidelock.value>): ROW
+---@field patch fun(self: CLASS, key: tidelock.key, fields: table<string, tidelock.value>, opts?: { remove?: string|string[] }): ROW
 ---@field update fun(self: CLASS, key: tidelock.key, f: fun(copy?: ROW): ROW?): ROW?
 ---@field first fun(self: CLASS, prefix?: tidelock.key): tidelock.key?, ROW?
 ---@field last fun(self: CLASS, prefix?: tidelock.key): tidelock.key?, ROW?

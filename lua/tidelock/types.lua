@@ -48,8 +48,9 @@ function map:insert(key, value, opts) end
 --- Sets some fields of a row, and leaves the others. Refuses the call as NOT_FOUND if there is no such row.
 ---@param key tidelock.key
 ---@param fields table<string, tidelock.value>
+---@param opts? { remove?: string|string[] } fields to remove first; `field = nil` in `fields` does nothing
 ---@return table copy
-function map:patch(key, fields) end
+function map:patch(key, fields, opts) end
 ---@param key tidelock.key
 ---@param f fun(copy?: tidelock.value): tidelock.value? gives the new row; nil removes it
 ---@return tidelock.value? new

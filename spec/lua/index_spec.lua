@@ -25,7 +25,7 @@ local function run(items, steps)
     elseif verb == 'update' then
       items:update(key, function(was) if was then was.price = row.price was.tags = row.tags end return was end)
     elseif verb == 'patch' and items:has(key) then
-      local was = items:patch(key, { price = row.price, tags = row.tags })
+      local was = items:patch(key, { price = row.price, tags = row.tags }, { remove = not row.at and { 'price', 'at', 'code' } or nil })
       if type(was.price) == 'number' then items:add(key, 1, 'price') end
     elseif verb == 'try' then pcall(function() for i = 2, #step do one(step[i]) end end)
     elseif verb == 'fail' then error 'as it was told' end

@@ -136,6 +136,52 @@ describe('patch', function()
   end)
 end)
 
+describe('the option remove of patch', function()
+  local source = [[
+    local json = require 'tidelock.json'
+    return { name = 'm', version = 1, state = { any = 'map', books = { row = 'title [reader] [due:int]', unique = { 'reader' } } }, commands = {
+      put = function(ctx, map, key, row) ctx.db[map]:put(key, row) end,
+      get = function(ctx, map, key) return json.encode(ctx.db[map]:get(key)) end,
+      patch = function(ctx, map, key, fields, options) return ctx.db[map]:patch(key, fields, options) end } }]]
+  local m
+  before_each(function()
+    m = machine.new { m = source }
+    m:call('m.put', 'books', 1, { title = 'Emma', reader = 'ann', due = 5 })
+  end)
+
+  it('removes one field or several, and then sets fields', function()
+    assert.same({ title = 'Emma', reader = 'ann', due = 5 }, m:call('m.patch', 'books', 1, {}, { remove = {} }))
+    assert.same({ title = 'Emma', due = 6 }, m:call('m.patch', 'books', 1, { due = 6 }, { remove = { 'reader', 'due', 'absent' } }))
+    assert.same({ title = 'Emma' }, m:call('m.patch', 'books', 1, {}, { remove = 'due' }))
+    assert.equal('{"title":"Emma"}', m:call('m.get', 'books', 1))
+  end)
+
+  it('leaves a map when it removes the last field', function()
+    m:call('m.put', 'any', 1, { a = 1 })
+    m:call('m.patch', 'any', 1, {}, { remove = 'a' })
+    assert.equal('{}', m:call('m.get', 'any', 1))
+  end)
+
+  it('obeys the schema, and frees a unique key', function()
+    assert.matches('^BAD_ARGS: .*title is missing', error_of(m:call('m.patch', 'books', 1, {}, { remove = 'title' })))
+    assert.matches('^EXISTS', error_of(m:call('m.put', 'books', 2, { title = 'Kim', reader = 'ann' })))
+    m:call('m.patch', 'books', 1, {}, { remove = 'reader' })
+    assert.is_nil(error_of(m:call('m.put', 'books', 2, { title = 'Kim', reader = 'ann' })))
+  end)
+
+  it('says how to write it', function()
+    for _, options in ipairs { 'due', { 'due' }, { remove = 5 }, { remove = { 'due', 5 } }, { remove = { due = true } } } do
+      assert.matches('^SCRIPT_ERROR: books:patch: .*{ remove = ', error_of(m:call('m.patch', 'books', 1, {}, options)))
+    end
+    assert.matches("no option 'unset'; there is remove", error_of(m:call('m.patch', 'books', 1, {}, { unset = 'due' })))
+  end)
+
+  it('is refused under runtime 2', function()
+    local old = machine.new { runtime = 2, m = source }
+    assert.matches('takes at most 2 arguments, got 3', error_of(old:call('m.patch', 'books', 1, {}, { remove = 'due' })))
+  end)
+end)
+
 describe('add', function()
   it('adds to a field of a row, also inside another, and can set when a row expires', function()
     local m = new 'return ctx.db.items:add(a, b, c, d)'

@@ -7,6 +7,7 @@ local bytecode, host = require 'tools.check.bytecode', require 'tools.check.host
 local module_of, value = require 'tools.check.module', require 'tools.check.value'
 local library, parameters = require 'tools.check.library', require 'tools.check.parameters'
 local schemas, stored = require 'tools.check.rows', require 'tools.check.stored'
+local patch = require 'tools.check.patch'
 
 local flow = {}
 
@@ -270,6 +271,8 @@ function walk:call_host(at, f, args, open, sure)
   local say = sure and self:sayer(at) or function() end
   local got = host.call(self.run.module, say, f, args, open)
   if f.what == 'method' and puts[f.name] then self:note_put(at, args[1], args[3]) end
+  local mistake = f.what == 'method' and f.name == 'patch' and patch.mistake(self.run.module, self.code.file, self.code.lines[at] or 0)
+  if mistake then say(mistake) end
   if f.what == 'method' and f.name == 'add' then self:note_added(at, args[1], args[4]) end
   if f.what == 'method' and f.name == 'update' then self:look_at_update(at, args[1], args[3]) else self:hand_over(args, 1) end
   if f.what == 'method' then self:look_at_where(args[1], args[#args]) end

@@ -108,6 +108,11 @@ local is_order, is_filter = of_type('boolean', 'true or false'), of_type('functi
 -- Checks what `by` and `page` choose: a key, or a table with names.
 local selector
 
+local function field_names(one, what)
+  if value.type_of(one) == 'string' then return nil end
+  return of_type('table', 'a field name or a list of them')(one, what)
+end
+
 -- The valid values of each option in the last argument, and how to write them.
 local options = {
   put = { example = '{ ttl = 5000 }', ttl = duration, expires = time },
@@ -118,6 +123,7 @@ local options = {
   list = { row = of_type('function', 'a function that gets key and row, and returns what stands in the list') },
   clear = { example = '{ limit = 1000 }', limit = is_whole },
   sum = { field = is_text },
+  patch = { example = "{ remove = 'note' }", remove = field_names },
   selector = { example = '{ from = 1, to = 10 }', from = key, to = key, prefix = key },
 }
 
@@ -207,7 +213,7 @@ local kinds = {
   duration = { duration, 'the time' }, time = { time, 'the time' }, put_options = { checked_options 'put' },
   loop_options = { checked_options 'loop' }, by_options = { checked_options 'by' }, clear_options = { checked_options 'clear' },
   page_options = { checked_options 'page' }, list_options = { checked_options 'list' }, sum_options = { checked_options 'sum' },
-  add_field = { add_field }, fields = { fields, 'the fields' }, selector = { selector, 'the key' },
+  add_field = { add_field }, fields = { fields, 'the fields' }, patch_options = { checked_options 'patch' }, selector = { selector, 'the key' },
   code = { code }, topic = { topic }, event_key = { event_key }, timer = { timer },
 }
 

@@ -10,6 +10,7 @@
 #include "script/language/errors.h"
 #include "script/language/runtime.h"
 #include "script/language/slots.h"
+#include "script/language/value.h"
 
 enum { CHARGE_REFUSAL = 80, CHARGE_FIELD = 3 };
 
@@ -224,20 +225,72 @@ static void set_fields(lua_State *L, const struct use *use, int row)
     budget_charge(L, count * CHARGE_FIELD);
 }
 
+/* Removes from the row at `row` the field whose name is at the top of the stack [-1, +0]. */
+static void remove_field(lua_State *L, const struct use *use, int row)
+{
+    if (lua_type(L, -1) != LUA_TSTRING)
+        map_refuse(L, use,
+                   "the option remove must be a field name or a list of them, as in { remove = { 'note' } }");
+    budget_charge(L, CHARGE_FIELD);
+    lua_pushnil(L);
+    lua_rawset(L, row);
+}
+
+/* Removes from the row at `row` the fields that the options at 4 name [-0, +0]. */
+static void remove_fields(lua_State *L, const struct use *use, int row)
+{
+    static const char *const options[] = {"remove", NULL};
+    const int top = lua_gettop(L);
+    if (!lua_istable(L, 4))
+        map_refuse(L, use, "the options must be a table like { remove = 'note' }, got %s", luaL_typename(L, 4));
+    lua_rawgeti(L, 4, 1);
+    if (!lua_isnil(L, -1))
+        map_refuse(L, use, "the options are a list; to remove fields, write { remove = { 'note' } }");
+    map_check_options(L, use, 4, options, "remove");
+    lua_pushliteral(L, "remove");
+    lua_rawget(L, 4);
+    const int names = lua_gettop(L);
+    if (lua_istable(L, names)) {
+        /* Counting first makes the result and the cost independent of the order of lua_next. */
+        int count = 0;
+        slots_fit(L, names);
+        for (lua_pushnil(L); lua_next(L, names) != 0; lua_pop(L, 1))
+            count++;
+        budget_charge(L, (uint64_t)count);
+        for (int i = 1; i <= count; i++) {
+            lua_rawgeti(L, names, i);
+            remove_field(L, use, row);
+        }
+    } else if (!lua_isnil(L, names)) {
+        remove_field(L, use, row);
+    }
+    lua_settop(L, top);
+}
+
+/* map:patch(key, fields[, options]). It removes fields before it sets any, so that { note = maybe_nil } together with
+ * { remove = 'note' } either sets or removes the note. */
 int map_patch(lua_State *L)
 {
-    struct use use = map_use(L, "patch", true, 2);
+    enum { ROW = 5 };
+    struct use use = map_use(L, "patch", true, runtime_version(L) >= 3 ? 3 : 2);
     uint64_t deadline_ms = DEADLINE_NEVER;
     if (!lua_istable(L, 3))
         map_refuse(L, &use, "the fields must be a table like { open = false }, got %s", luaL_typename(L, 3));
-    push_row(L, &use, 0, 0, &deadline_ms);
-    if (!lua_istable(L, 4))
-        map_refuse(L, &use, "the row is a %s, and has no fields; put stores another one", luaL_typename(L, 4));
-    set_fields(L, &use, 4);
     lua_settop(L, 4);
+    push_row(L, &use, 0, 0, &deadline_ms);
+    if (!lua_istable(L, ROW))
+        map_refuse(L, &use, "the row is a %s, and has no fields; put stores another one", luaL_typename(L, ROW));
+    if (!lua_isnil(L, 4))
+        remove_fields(L, &use, ROW);
+    set_fields(L, &use, ROW);
+    if (!lua_isnil(L, 4) && !slots_any(L, ROW)) {
+        value_push_map(L); /* a plain empty table would be stored as a list */
+        lua_replace(L, ROW);
+    }
+    lua_settop(L, ROW);
     if (upgrade_is_on(use.vm))
         map_key(L, &use, "the key", 2); /* upgrade_row may have used the scratch */
-    map_put_value(L, &use, 4, deadline_ms, true);
+    map_put_value(L, &use, ROW, deadline_ms, true);
     give(L, &use);
     return 1;
 }
