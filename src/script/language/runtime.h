@@ -19,6 +19,8 @@
  *       random session ids; the limit sessions ends one of the credential that has the most
  *       ctx.call is limited to the roles of the deployer, and such code passes only values to its caller
  *       null in an optional field of an argument means absent
+ *       long decimals; csv.decode interprets only what csv.encode writes; patch removes fields; index loops return a row
+ *       that moved within their range
  *       ordinary Lua: private globals (script/language/environment.h); writes to a module are undone after each call
  *       (script/module/pristine.h)
  *       `^`, exp, log and the trigonometric functions (script/language/real.h)
