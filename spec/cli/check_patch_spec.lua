@@ -4,7 +4,8 @@ local checker = require 'spec.support.checker'
 teardown(checker.close)
 
 local function check(body)
-  return checker.check(checker.write('m.lua', "return { name = 'm', version = 1, state = { rows = 'map' }, commands = { go = function(ctx, id)\n"
+  return checker.check(checker.write('m.lua',
+    "return { name = 'm', version = 1, state = { rows = 'map' }, commands = { go = function(ctx, id)\n"
     .. body .. '\nend } }\n'))
 end
 

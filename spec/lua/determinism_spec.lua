@@ -54,7 +54,7 @@
 -- 49  a text that crashes the parser        `start` first has a process of its own load it         live_spec
 -- 50  ffi, jit, debug, string.buffer        not there, or they raise                               spec below
 -- 51  globals                               private to a module, restored after each call          module_state_spec
--- 52  locals that outlive an entry          restored after each call (module/pristine.h)           module_state_spec
+-- 52  locals that outlive an entry          restored after each call                               module_state_spec
 -- 53  caches in tables                      the same                                               module_state_spec
 -- 54  functions, threads in state           refused                                                spec below
 -- 55  xpcall, levels of error               xpcall is a savepoint; levels as in Lua                spec below, ordinary_spec
@@ -282,7 +282,8 @@ describe('one text in several places (bug 107)', function()
     fails("return require 'ffi'", "there is no 'require' here", 2)
     assert.matches('the bundle has no string.buffer.lua', machine.refusal("require 'string.buffer'", 2), 1, true)
     for _, name in ipairs { 'ffi', 'string.buffer', 'table.new', 'jit.util' } do fails(('require %q'):format(name), 'not found') end
-    for _, name in ipairs { 'coroutine.wrap', 'debug.getinfo', 'debug.sethook', 'getfenv', 'setfenv', 'load', 'loadstring', 'loadfile', 'dofile',
+    for _, name in ipairs { 'coroutine.wrap', 'debug.getinfo', 'debug.sethook', 'getfenv', 'setfenv', 'load', 'loadstring', 'loadfile',
+      'dofile',
       'module', 'newproxy', 'string.dump', 'package.loadlib' } do
       fails(name .. '()', name .. ' is not available')
     end

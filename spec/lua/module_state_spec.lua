@@ -126,7 +126,8 @@ describe('a write to a module', function()
   end)
 
   it('stays under runtime 2, and is undone once the state has moved to runtime 3', function()
-    local m = machine.new { runtime = 2, m = service('local t = { n = 0 } local function bump(x) x.n = x.n + 1 return x.n end', 'return bump(t)') }
+    local m = machine.new { runtime = 2,
+      m = service('local t = { n = 0 } local function bump(x) x.n = x.n + 1 return x.n end', 'return bump(t)') }
     assert.same({ 1, 2 }, { m:call 'm.run', (m:call 'm.run') })
     m:entry(machine.C.ENTRY_RUNTIME, machine.pack(3))
     assert.same({ 1, 1 }, { m:call 'm.run', (m:call 'm.run') })

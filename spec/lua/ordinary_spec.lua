@@ -1,7 +1,9 @@
 -- From runtime 3 on, services run ordinary Lua. Where it can, this file asks the interpreter that runs it what is right.
 local machine = require 'spec.support.machine'
 
-local function source(body) return "return { name = 'm', version = 1, state = { rows = 'map' }, commands = { run = function(ctx)\n" .. body .. '\nend } }' end
+local function source(body)
+  return "return { name = 'm', version = 1, state = { rows = 'map' }, commands = { run = function(ctx)\n" .. body .. '\nend } }'
+end
 
 -- `files`: { name, source } for each required file.
 local function host(main, files)
@@ -61,7 +63,8 @@ describe('next', function()
   end)
 
   it('still tells for free whether a large table is empty', function()
-    for _, test in ipairs { 'if next(t) then n = n + 1 end', 'if not next(t) then return 0 end n = n + 1', 'if next(t) ~= nil then n = n + 1 end',
+    for _, test in ipairs { 'if next(t) then n = n + 1 end', 'if not next(t) then return 0 end n = n + 1',
+      'if next(t) ~= nil then n = n + 1 end',
       'local empty = not next(t) n = n + (empty and 0 or 1)', 'n = n + (next(t) and 1 or 0)', 'if next(t) or n < 0 then n = n + 1 end' } do
       assert.equal(5000, run('local t, n = {}, 0 for i = 1, 20000 do t[i] = i end for _ = 1, 5000 do ' .. test .. ' end return n'))
     end

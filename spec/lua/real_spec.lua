@@ -116,7 +116,9 @@ describe('the operator ^', function()
   end)
 
   it('leaves an integer constant a constant', function()
-    local function cost(constant) return (machine.new { t = source('for i = 1, 1000 do local _ = i % ' .. constant .. ' end') }:cost 't.run') end
+    local function cost(constant)
+      return (machine.new { t = source('for i = 1, 1000 do local _ = i % ' .. constant .. ' end') }:cost 't.run')
+    end
     assert.equal(cost '4294967296', cost '2 ^ 32')
   end)
 end)

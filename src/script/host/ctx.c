@@ -36,8 +36,7 @@ enum {
     LINES_MAX = 1000,
     CAUGHT_BYTES = 32, /* of a message, for a unit */
     CALL_BYTES = 16,   /* of the arguments of ctx.call */
-    LOGGED_BYTES = 16, /* of those of ctx.log */
-    NAMES_AS_ITEMS = 6 /* a name takes as long as so many elements of a list, where a table is copied */
+    LOGGED_BYTES = 16  /* of those of ctx.log */
 };
 
 /* --- functions ------------------------------------------------------------------------------------------------------------ */
@@ -220,65 +219,6 @@ int ctx_map(lua_State *L)
     return 1;
 }
 
-/* Places behind the value: from each table that was met to what stands for it; those tables. */
-enum { SEEN = 1, LIST = 2 };
-
-/* Puts what stands for the table at the top in its place: a copy that is still to be filled, or the table. */
-static void put_own(lua_State *L, int at, int *count)
-{
-    lua_pushvalue(L, -1);
-    lua_rawget(L, at + SEEN);
-    if (lua_isnil(L, -1)) {
-        lua_pop(L, 1);
-        lua_pushvalue(L, -1);
-        lua_rawseti(L, at + LIST, ++*count);
-        if (value_is_frozen(L, lua_gettop(L))) {
-            lua_newtable(L);
-            identity_set((void *)(uintptr_t)lua_topointer(L, -1),
-                         IDENTITY_CALL); /* they are met in no fixed order */
-        } else {
-            lua_pushvalue(L, -1);
-        }
-        lua_pushvalue(L, -2);
-        lua_pushvalue(L, -2);
-        lua_rawset(L, at + SEEN);
-    }
-    lua_replace(L, -2);
-}
-
-void ctx_copy_module_tables(lua_State *L)
-{
-    const int at = lua_gettop(L);
-    int count = 0;
-    uint64_t items = 0;
-    if (!lua_istable(L, at))
-        return;
-    luaL_checkstack(L, 16, "too deep");
-    lua_newtable(L);
-    lua_newtable(L);
-    lua_pushvalue(L, at);
-    put_own(L, at, &count);
-    lua_replace(L, at);
-    for (int i = 1; i <= count; i++) {
-        lua_rawgeti(L, at + LIST, i);
-        const int from = lua_gettop(L);
-        lua_pushvalue(L, from);
-        lua_rawget(L, at + SEEN);
-        slots_fit(L, from);
-        for (lua_pushnil(L); lua_next(L, from) != 0;) {
-            items += lua_type(L, -2) == LUA_TSTRING ? NAMES_AS_ITEMS : 1;
-            if (lua_istable(L, -1))
-                put_own(L, at, &count);
-            lua_pushvalue(L, -2);
-            lua_insert(L, -2);
-            lua_rawset(L, from + 1);
-        }
-        lua_settop(L, at + LIST);
-    }
-    lua_settop(L, at);
-    budget_charge_more(L, (uint64_t)count * 2 + items);
-}
-
 /* ctx.call('mount.command', ...): another mount's command, same entry, same undo. */
 int ctx_call(lua_State *L)
 {
@@ -344,7 +284,7 @@ int ctx_call(lua_State *L)
     const struct vm_mount *callee = function->mount;
     if (callee->pristine != NULL ? pristine_has_tables(callee->pristine)
                                  : runtime_version(L) >= 2 && callee->holds != HOLDS_NOTHING)
-        ctx_copy_module_tables(L); /* what lives as long as the module is not the caller's to change */
+        module_copy_tables(L); /* what lives as long as the module is not the caller's to change */
     return 1;
 }
 

@@ -73,9 +73,9 @@ void upgrade_push_marked(lua_State *L, struct vm *vm, struct slice key, struct s
     vm->rows_of = mount; /* upgrade_row may have used other maps */
     if (lua_isnil(L, -1))
         luaL_error(L, "upgrade_row gave nil for a row of the map %s; it gives what stands there from now on", map);
+    /* The caller may write to the row, and upgrade_row may return one default for many rows. */
     if (mount->pristine != NULL && pristine_has_tables(mount->pristine))
-        ctx_copy_module_tables(
-            L); /* the caller may write to the row, and upgrade_row may return one default for many */
+        module_copy_tables(L);
     if (declared != NULL && declared->row != NULL)
         row_check_upgraded(L, declared);
     lua_remove(L, -2);

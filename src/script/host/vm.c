@@ -143,9 +143,12 @@ static int setup(lua_State *L)
     sandbox_add(L, -2, "utf8");
     lua_setfield(L, LUA_REGISTRYINDEX, "tidelock.env");
     library_setup(L);
+    library_setup_caught(L);
     lua_newtable(L);
     fail_open(L, (const luaL_Reg[]){{"xpcall", ctx_xpcall}, {"print", ctx_print}, {NULL, NULL}});
     environment_setup(L);
+    library_open_ordinary(L);
+    lua_pop(L, 1);
     lua_pushboolean(L, 0);
     vm->cursors_ref = luaL_ref(L, LUA_REGISTRYINDEX);
     lua_pushcfunction(L, call_protected);

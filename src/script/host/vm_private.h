@@ -208,7 +208,7 @@ int ctx_xpcall(lua_State *L);
 int ctx_print(lua_State *L);
 
 /* Replaces the tables of a module in the value at the top with copies [-0, +0]. */
-void ctx_copy_module_tables(lua_State *L);
+void module_copy_tables(lua_State *L);
 
 /* Turns the error value at the top into {code, message, data} appended to `out` [-1, +0]. */
 void ctx_pack_error(lua_State *L, struct buffer *out);

@@ -1,10 +1,13 @@
 /* script/language/environment.c - see script/language/environment.h. */
 #include "script/language/environment.h"
 
+#include "script/language/concat.h"
+#include "script/language/dump.h"
+#include "script/language/heavy.h"
 #include "script/language/identity.h"
-#include "script/language/libraries.h"
+#include "script/language/length.h"
 #include "script/language/lua_state.h"
-#include "script/language/sandbox.h"
+#include "script/language/power.h"
 
 static const char template_key[] = "tidelock.template";
 static const char names_key[] = "tidelock.names";
@@ -46,7 +49,7 @@ void environment_setup(lua_State *L)
         lua_rawset(L, template);
     }
     lua_pop(L, 1);
-    library_open_ordinary(L);
+    lua_pushvalue(L, template);
     lua_setfield(L, LUA_REGISTRYINDEX, template_key);
 }
 
@@ -65,9 +68,18 @@ static int push_handler(lua_State *L, const char *event)
     return lua_type(L, -1);
 }
 
+bool environment_answer(lua_State *L)
+{
+    /* The answers read registers, so `string["\1#05"]` must get none. Source code cannot name a mark as a global. */
+    const uint8_t *code = stack_metamethod_code(L);
+    if (code == NULL || code[0] != OP_GGET)
+        return false;
+    return length_answer(L) || concat_answer(L) || power_answer(L) || heavy_answer(L);
+}
+
 static int read_global(lua_State *L)
 {
-    if (sandbox_answer(L))
+    if (environment_answer(L))
         return 1;
     const int type = push_handler(L, "__index");
     if (type == LUA_TNIL)

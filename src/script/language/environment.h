@@ -26,7 +26,7 @@ enum environment_fact {
     ENVIRONMENT_REACHED      /* the objects that calls can reach, as keys; nil while the module is loaded */
 };
 
-/* Builds the template of all environments from the sandbox's names and the table of further names at the top [-1, +0]. */
+/* Makes the table at the top the template of all environments, and adds the sandbox's names to it [-0, +0]. */
 void environment_setup(lua_State *L);
 
 /* Pushes a new environment [-0, +1]. */
@@ -41,6 +41,10 @@ void environment_set(lua_State *L, int env, enum environment_fact fact);
 /* Pushes a fact of the module whose Lua function is nearest on the call stack, or nil. `frame` receives that function's
  * source [-0, +1]. */
 void environment_get_of_caller(lua_State *L, enum environment_fact fact, lua_Debug *frame);
+
+/* For __index of an environment, with the name at 2: if a rewritten instruction asks (script/language/rewrite.h), pushes
+ * the answer and returns true [-0, +1]. */
+bool environment_answer(lua_State *L);
 
 /* _G keeps the host's metatable, which forwards to the one that the module has set. If the table at `at` is a _G, these
  * push or replace the module's metatable, and return true [-0, +1], [-1, +0]. Otherwise they change nothing. */

@@ -66,6 +66,9 @@ void pairs_drop_cursors(struct vm *vm);
 /* Adds what modules have from runtime 3 on to the globals at the top, whose libraries are plain tables [-0, +0]. */
 void library_open_ordinary(lua_State *L);
 
+/* Creates the metatable of caught errors [-0, +0]. */
+void library_setup_caught(struct lua_State *L);
+
 extern const luaL_Reg hash_functions[];
 extern const luaL_Reg base64_functions[];
 

@@ -4,9 +4,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "script/language/heavy.h"
-#include "script/language/length.h"
-#include "script/language/power.h"
 
 enum { OBJECT_TEXT = 5 };
 
@@ -109,17 +106,14 @@ static void mark_tested_results(struct rewriting *rewriting)
     }
 }
 
-static void rewrite_function(const struct dump *dump, uint32_t at, bool charged, bool powers, struct buffer *out)
+static void rewrite_function(const struct dump *dump, uint32_t at, rewrite_pass *const *passes, struct buffer *out)
 {
     const struct function *function = &dump->functions[at];
     struct rewriting rewriting = {.dump = dump, .at = at, .function = function, .frame = function->frame};
     buffer_append(&rewriting.code, function->code, (size_t)function->code_count * 4);
     mark_tested_results(&rewriting);
-    length_rewrite(&rewriting);
-    if (powers)
-        power_rewrite(&rewriting);
-    if (charged)
-        heavy_rewrite(&rewriting);
+    for (; *passes != NULL; passes++)
+        (*passes)(&rewriting);
     append_function(&rewriting, out);
     for (uint32_t i = 0; i < rewriting.count; i++)
         mem_free((void *)(uintptr_t)rewriting.texts[i].data);
@@ -128,7 +122,7 @@ static void rewrite_function(const struct dump *dump, uint32_t at, bool charged,
     buffer_close(&rewriting.lines);
 }
 
-enum status rewrite_dump(struct slice bytes, bool charged, bool powers, struct buffer *out, size_t *longest)
+enum status rewrite_dump(struct slice bytes, rewrite_pass *const *passes, struct buffer *out, size_t *longest)
 {
     struct dump dump;
     const enum status status = dump_open(bytes, &dump);
@@ -141,7 +135,7 @@ enum status rewrite_dump(struct slice bytes, bool charged, bool powers, struct b
         buffer_close(&length);
         buffer_append(out, bytes.data, (size_t)(head_end - bytes.data));
         for (uint32_t i = 0; i < dump.count; i++)
-            rewrite_function(&dump, i, charged, powers, out);
+            rewrite_function(&dump, i, passes, out);
         buffer_append_byte(out, 0);
     }
     dump_close(&dump);

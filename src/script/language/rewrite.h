@@ -5,7 +5,7 @@
  * answers (script/language/length.h, script/language/concat.h). Or it moves behind the function's end, where other
  * instructions precede it (script/language/heavy.h).
  *
- * Such a name is called a mark. sandbox_answer passes a mark on only if a GGET asks for it, so an answer may trust the
+ * Such a name is called a mark. environment_answer passes a mark on only if a GGET asks for it, so an answer may trust the
  * mark's form, and read the registers that it names (stack_register).
  */
 #ifndef SCRIPT_LANGUAGE_REWRITE_H
@@ -38,10 +38,11 @@ static inline int rewrite_read_register(const char *digits)
     return high * 16 + digits[1] - (digits[1] >= 'a' ? 'a' - 10 : '0');
 }
 
-/* Appends the dump with all that is replaced; `charged`: also for what it costs; `powers`: also `^`
- * (script/language/power.h). *longest: bytes of the longest text
- * among its constants. INVALID: not a dump that is understood. */
-enum status rewrite_dump(struct slice dump, bool charged, bool powers, struct buffer *out,
+typedef void rewrite_pass(struct rewriting *rewriting);
+
+/* Applies the passes, a list that ends with NULL, to each function, and appends the new dump to `out`. *longest receives
+ * the size of the longest string constant. INVALID: the dump is not understood. */
+enum status rewrite_dump(struct slice dump, rewrite_pass *const *passes, struct buffer *out,
                          size_t *longest) MUST_USE;
 
 #endif

@@ -18,15 +18,11 @@
 #include "base/unicode.h"
 #include "script/language/behaviour.h"
 #include "script/language/budget.h"
-#include "script/language/concat.h"
-#include "script/language/dump.h"
 #include "script/language/environment.h"
 #include "script/language/errors.h"
 #include "script/language/heavy.h"
-#include "script/language/length.h"
 #include "script/language/libraries.h"
 #include "script/language/place.h"
-#include "script/language/power.h"
 #include "script/language/runtime.h"
 #include "script/language/slots.h"
 #include "script/language/lib_string.h"
@@ -312,18 +308,9 @@ static int write_frozen(lua_State *L)
         lua_isstring(L, 2) ? lua_tostring(L, 2) : "?");
 }
 
-bool sandbox_answer(lua_State *L)
-{
-    /* The answers read registers, so `string["\1#05"]` must get none. Source code cannot name a mark as a global. */
-    const uint8_t *code = stack_metamethod_code(L);
-    if (code == NULL || code[0] != OP_GGET)
-        return false;
-    return length_answer(L) || concat_answer(L) || power_answer(L) || heavy_answer(L);
-}
-
 static int read_unknown(lua_State *L)
 {
-    if (sandbox_answer(L))
+    if (environment_answer(L))
         return 1;
     return luaL_error(L, "there is no '%s' here", lua_isstring(L, 2) ? lua_tostring(L, 2) : "?");
 }

@@ -29,10 +29,6 @@ void sandbox_open(struct lua_State *L);
 /* Pushes what tostring gives for the value at `at`, which never contains an address [-0, +1]. */
 void sandbox_push_text(struct lua_State *L, int at);
 
-/* For __index of an environment, with the name at 2: if a rewritten instruction asks (script/language/rewrite.h), pushes
- * the answer and returns true [-0, +1]. */
-bool sandbox_answer(struct lua_State *L);
-
 /* Adds a name to the environment at `env`, which scripts cannot change: its value is at the top [-1, +0]. */
 void sandbox_add(struct lua_State *L, int env, const char *name);
 

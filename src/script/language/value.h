@@ -62,4 +62,7 @@ bool value_is_error(struct lua_State *L, int at);
 void value_mark_caught(struct lua_State *L, int at);
 bool value_is_caught(struct lua_State *L, int at);
 
+/* Makes the table at the top the metatable of caught errors [-1, +0]. */
+void value_set_caught_metatable(struct lua_State *L);
+
 #endif

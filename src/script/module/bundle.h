@@ -63,7 +63,7 @@ void bundle_plain(struct slice bundle, struct buffer *out);
  * way, one of BUNDLE_WAYS; 0: plain. */
 void bundle_saved(struct slice bundle, unsigned way, struct buffer *out);
 
-/* Finds a source by the name that errors show: "kv.lua", "lib/money.lua", or before runtime 3 "lib.money.lua".
+/* Finds a source by the name that errors show: its path, with dots instead of slashes before runtime 3.
  * False: there is none. */
 bool bundle_source(struct slice bundle, const char *shown, struct slice *source);
 

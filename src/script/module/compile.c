@@ -13,6 +13,8 @@
 #include "script/module/bytecode.h"
 #include "script/language/heavy.h"
 #include "script/module/lexer.h"
+#include "script/language/length.h"
+#include "script/language/power.h"
 #include "script/language/rewrite.h"
 #include "script/language/runtime.h"
 #include "script/language/sandbox.h"
@@ -94,8 +96,14 @@ void compile_rewrite(lua_State *L, const char *name, bool charged)
     struct buffer dump = {0};
     struct buffer rewritten = {0};
     size_t longest = 0;
+    rewrite_pass *passes[4] = {length_rewrite};
+    size_t count = 1;
+    if (runtime_ordinary(L))
+        passes[count++] = power_rewrite;
+    if (charged)
+        passes[count++] = heavy_rewrite;
     CHECK(lua_dump(L, dump_append, &dump) == 0);
-    CHECK(rewrite_dump(buffer_slice(&dump), charged, runtime_ordinary(L), &rewritten, &longest) == STATUS_OK);
+    CHECK(rewrite_dump(buffer_slice(&dump), passes, &rewritten, &longest) == STATUS_OK);
     heavy_note(L, longest);
     lua_pop(L, 1);
     const int status = luaL_loadbufferx(L, (const char *)rewritten.data, rewritten.size, name, "b");

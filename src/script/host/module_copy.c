@@ -1,0 +1,67 @@
+/* script/host/module_copy.c - copies the tables of a module out of a value, before the value is handed to code that may
+ * change it. Private to script/. */
+#include "script/host/vm_private.h"
+#include "script/language/identity.h"
+#include "script/language/slots.h"
+#include "script/language/value.h"
+
+enum { NAMES_AS_ITEMS = 6 }; /* copying a string key takes as long as copying this many elements of a list */
+
+/* Stack offsets from the value: a map from each table that was found to its replacement, and a list of those tables. */
+enum { SEEN = 1, LIST = 2 };
+
+/* Replaces the table at the top with an empty table, to be filled later, if it belongs to a module. */
+static void replace_table(lua_State *L, int at, int *count)
+{
+    lua_pushvalue(L, -1);
+    lua_rawget(L, at + SEEN);
+    if (lua_isnil(L, -1)) {
+        lua_pop(L, 1);
+        lua_pushvalue(L, -1);
+        lua_rawseti(L, at + LIST, ++*count);
+        if (value_is_frozen(L, lua_gettop(L))) {
+            lua_newtable(L);
+            identity_set((void *)(uintptr_t)lua_topointer(L, -1),
+                         IDENTITY_CALL); /* they are met in no fixed order */
+        } else {
+            lua_pushvalue(L, -1);
+        }
+        lua_pushvalue(L, -2);
+        lua_pushvalue(L, -2);
+        lua_rawset(L, at + SEEN);
+    }
+    lua_replace(L, -2);
+}
+
+void module_copy_tables(lua_State *L)
+{
+    const int at = lua_gettop(L);
+    int count = 0;
+    uint64_t items = 0;
+    if (!lua_istable(L, at))
+        return;
+    luaL_checkstack(L, 16, "too deep");
+    lua_newtable(L);
+    lua_newtable(L);
+    lua_pushvalue(L, at);
+    replace_table(L, at, &count);
+    lua_replace(L, at);
+    for (int i = 1; i <= count; i++) {
+        lua_rawgeti(L, at + LIST, i);
+        const int from = lua_gettop(L);
+        lua_pushvalue(L, from);
+        lua_rawget(L, at + SEEN);
+        slots_fit(L, from);
+        for (lua_pushnil(L); lua_next(L, from) != 0;) {
+            items += lua_type(L, -2) == LUA_TSTRING ? NAMES_AS_ITEMS : 1;
+            if (lua_istable(L, -1))
+                replace_table(L, at, &count);
+            lua_pushvalue(L, -2);
+            lua_insert(L, -2);
+            lua_rawset(L, from + 1);
+        }
+        lua_settop(L, at + LIST);
+    }
+    lua_settop(L, at);
+    budget_charge_more(L, (uint64_t)count * 2 + items);
+}
