@@ -37,10 +37,6 @@ struct test_hooks {
      * removed. */
     void (*note_nothing)(struct lua_State *L, int function, struct slice key, const char *map);
 
-    /* The call has changed a table or upvalue of a module, which is being restored. `origin` says where code mentions
-     * it, as "kv.lua:12: cache", or which module it belongs to, as "require 'cache'". May be NULL. */
-    void (*note_module_write)(struct vm *vm, const char *origin);
-
     /* A new line begins to run; `debug` is the hook's lua_Debug. Only if budget.lines is set. */
     void (*note_line)(struct lua_State *L, void *debug);
 

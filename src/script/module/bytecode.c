@@ -269,8 +269,7 @@ enum status bytecode_mentions(struct slice bytes, struct buffer *mentions)
             const bool global = code[0] == OP_GGET || code[0] == OP_GSET;
             if (!global && (code[0] < OP_UGET || code[0] > OP_USETP))
                 continue;
-            struct bytecode_mention mention = {.line = line_of(function, i),
-                                               .assigned = code[0] != OP_GGET && code[0] != OP_UGET};
+            struct bytecode_mention mention = {.assigned = code[0] != OP_GGET && code[0] != OP_UGET};
             const uint32_t index = global || !mention.assigned ? dump_d(code) : code[1];
             mention.name = global ? dump_text(function, index) : dump_upvalue_name(function, index);
             if (global ? is_mark(mention.name) : owner_of(&dump, at, index, &mention.upvalue) != BYTECODE_OUTSIDE)

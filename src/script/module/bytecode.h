@@ -41,9 +41,8 @@ enum status bytecode_walk(struct slice dump, void (*each)(void *context, const s
 
 /* A global, or a local from outside the dumped function, that its code uses. */
 struct bytecode_mention {
-    struct slice name; /* in the dump */
-    unsigned upvalue;  /* of the dumped function, counted from 1; 0: a global */
-    unsigned line;
+    struct slice name;  /* in the dump */
+    unsigned upvalue;   /* of the dumped function, counted from 1; 0: a global */
     bool assigned;      /* the code assigns to it; otherwise it reads it */
     bool only_indexed;  /* the code reads one field of the value, and drops the value itself */
     struct slice field; /* that field, if it is a constant string */

@@ -11,7 +11,6 @@
 #include "script/language/lua_state.h"
 #include "script/language/sandbox.h"
 #include "script/language/slots.h"
-#include "script/language/test_hooks.h"
 #include "script/module/bytecode.h"
 
 #define PRISTINE_ROOTS "tidelock.roots" /* the key, in the registry, of the set that pristine_ref fills */
@@ -25,7 +24,6 @@ struct table_copy {
     uint32_t pairs_count;
     uint64_t *list; /* its allocation holds the pairs, too */
     struct stack_pair *pairs;
-    const char *origin; /* "kv.lua:12: cache", where code first mentions it; NULL: it is the host's */
 };
 
 struct upvalue_copy {
@@ -33,7 +31,6 @@ struct upvalue_copy {
     uint64_t value;
     uint64_t function;
     int number;
-    const char *origin;
 };
 
 struct pristine {
@@ -80,9 +77,7 @@ struct walk {
     /* Places on the stack: */
     int globals; /* nil if the module has the shared environment, which cannot change */
     int reached; /* value -> enum reach */
-    int queue;   /* value, origin, value, origin, ... */
-    int files;   /* what require returned -> its name */
-    int origin;  /* of the values that are found now: a string, or false */
+    int queue;   /* the tables and functions to visit */
     int queued;
 };
 
@@ -103,30 +98,9 @@ static void reach(struct walk *walk, enum reach how)
         if (type == LUA_TTABLE || type == LUA_TFUNCTION) {
             lua_pushvalue(L, top);
             lua_rawseti(L, walk->queue, ++walk->queued);
-            lua_pushvalue(L, walk->origin);
-            lua_rawseti(L, walk->queue, ++walk->queued);
         }
     }
     lua_settop(L, top - 1);
-}
-
-/* Makes the string at the top the origin, and keeps it alive [-1, +0]. */
-static void set_origin(struct walk *walk)
-{
-    lua_pushvalue(walk->L, -1);
-    lua_replace(walk->L, walk->origin);
-    reach(walk, HELD);
-}
-
-/* What belongs to a required file is reported as that file's, whichever file mentions it first. */
-static void set_origin_of_file(struct walk *walk, int table)
-{
-    lua_pushvalue(walk->L, table);
-    lua_rawget(walk->L, walk->files);
-    if (lua_isnil(walk->L, -1))
-        lua_pop(walk->L, 1);
-    else
-        set_origin(walk);
 }
 
 /* Records what the value at the top gives to code that uses it as `mention` says [-1, +0]. */
@@ -135,7 +109,6 @@ static void reach_as(struct walk *walk, const struct bytecode_mention *mention)
     lua_State *L = walk->L;
     const int top = lua_gettop(L);
     if (mention->field.data != NULL && lua_istable(L, top) && !lua_getmetatable(L, top)) {
-        set_origin_of_file(walk, top);
         lua_pushlstring(L, (const char *)mention->field.data, mention->field.size);
         lua_rawget(L, top);
         reach(walk, HELD);
@@ -154,16 +127,13 @@ static void copy_upvalue(struct walk *walk, int function, int number)
     CHECK(*slot == stack_value(L, -1));
     MEM_RESERVE(pristine->upvalues, pristine->upvalues_capacity, pristine->upvalues_count + 1);
     pristine->upvalues[pristine->upvalues_count++] =
-        (struct upvalue_copy){slot, *slot, stack_value(L, function), number, lua_tostring(L, walk->origin)};
+        (struct upvalue_copy){slot, *slot, stack_value(L, function), number};
 }
 
 static void visit_lua_function(struct walk *walk, int function)
 {
     lua_State *L = walk->L;
     struct pristine *pristine = walk->pristine;
-    lua_Debug debug;
-    lua_pushvalue(L, function);
-    lua_getinfo(L, ">S", &debug);
     buffer_clear(&pristine->dump);
     buffer_clear(&pristine->mentions);
     lua_pushvalue(L, function);
@@ -172,9 +142,6 @@ static void visit_lua_function(struct walk *walk, int function)
     const struct bytecode_mention *mentions = (const struct bytecode_mention *)pristine->mentions.data;
     for (size_t i = 0; i < pristine->mentions.size / sizeof *mentions; i++, lua_settop(L, function)) {
         const struct bytecode_mention *mention = &mentions[i];
-        lua_pushlstring(L, (const char *)mention->name.data, mention->name.size);
-        lua_pushfstring(L, "%s:%d: %s", debug.short_src, (int)mention->line, lua_tostring(L, -1));
-        set_origin(walk);
         if (mention->upvalue > 0) {
             CHECK(lua_getupvalue(L, function, (int)mention->upvalue) != NULL);
             if (mention->assigned)
@@ -182,6 +149,7 @@ static void visit_lua_function(struct walk *walk, int function)
         } else if (mention->assigned || !lua_istable(L, walk->globals)) {
             lua_pushvalue(L, walk->globals);
         } else {
+            lua_pushlstring(L, (const char *)mention->name.data, mention->name.size);
             lua_rawget(L, walk->globals);
         }
         reach_as(walk, mention);
@@ -203,8 +171,7 @@ static void copy_table(struct walk *walk, int table)
     struct pristine *pristine = walk->pristine;
     MEM_RESERVE(pristine->tables, pristine->tables_capacity, pristine->tables_count + 1);
     struct table_copy *copy = &pristine->tables[pristine->tables_count++];
-    *copy =
-        (struct table_copy){.table = stack_value(walk->L, table), .origin = lua_tostring(walk->L, walk->origin)};
+    *copy = (struct table_copy){.table = stack_value(walk->L, table)};
     copy_slots(copy);
 }
 
@@ -213,7 +180,6 @@ static void visit_table(struct walk *walk, int table)
     lua_State *L = walk->L;
     if (sandbox_is_frozen(L))
         return;
-    set_origin_of_file(walk, table);
     lua_pushvalue(L, table);
     lua_rawget(L, walk->reached);
     if (lua_tonumber(L, -1) == HELD) { /* a table that was first indexed is queued twice */
@@ -236,9 +202,7 @@ static void visit_queued(struct walk *walk, int *visited)
 {
     lua_State *L = walk->L;
     const int top = lua_gettop(L);
-    for (; *visited < walk->queued; *visited += 2, lua_settop(L, top)) {
-        lua_rawgeti(L, walk->queue, *visited + 2);
-        lua_replace(L, walk->origin);
+    for (; *visited < walk->queued; ++*visited, lua_settop(L, top)) {
         lua_rawgeti(L, walk->queue, *visited + 1);
         if (lua_istable(L, -1))
             visit_table(walk, top + 1);
@@ -247,21 +211,6 @@ static void visit_queued(struct walk *walk, int *visited)
         else
             visit_lua_function(walk, top + 1);
     }
-}
-
-/* Pushes the inverse of package.loaded, whose values are origins such as "require 'cache'" [-0, +1]. */
-static void push_files(lua_State *L, int env)
-{
-    lua_newtable(L);
-    const int files = lua_gettop(L);
-    environment_get(L, env, ENVIRONMENT_LOADED);
-    for (lua_pushnil(L); lua_istable(L, files + 1) && lua_next(L, files + 1) != 0; lua_settop(L, files + 2)) {
-        if (lua_type(L, -2) != LUA_TSTRING || !lua_istable(L, -1))
-            continue;
-        lua_pushfstring(L, "require '%s'", lua_tostring(L, -2));
-        lua_rawset(L, files);
-    }
-    lua_settop(L, files);
 }
 
 int pristine_ref(lua_State *L)
@@ -306,18 +255,14 @@ void pristine_take(lua_State *L, int env, struct pristine **pristine)
     int visited = 0;
     *pristine = mem_zalloc(1, sizeof **pristine);
     (*pristine)->reached_ref = LUA_NOREF;
-    struct walk walk = {L, *pristine, top + 1, top + 2, top + 3, top + 4, top + 5, 0};
+    struct walk walk = {L, *pristine, top + 1, top + 2, top + 3, 0};
     luaL_checkstack(L, 32, "too deep");
     environment_get(L, env, ENVIRONMENT_GLOBALS);
     lua_newtable(L);
     lua_newtable(L);
-    push_files(L, env);
-    lua_pushboolean(L, 0);
     reach_roots(&walk, env);
     visit_queued(&walk, &visited);
     (*pristine)->has_tables = (*pristine)->tables_count > 0;
-    lua_pushboolean(L, 0);
-    lua_replace(L, walk.origin);
     environment_get(L, env, ENVIRONMENT_NUMBERS);
     reach(&walk, HELD);
     visit_queued(&walk, &visited);
@@ -384,30 +329,6 @@ static bool push_slot(lua_State *L, const struct table_copy *copy, uint32_t slot
     return true;
 }
 
-/* Whether the table at `table` has the fields of its copy. Its slots also change if a key is added and removed again. */
-static bool has_same_fields(lua_State *L, int table, const struct table_copy *copy)
-{
-    int64_t surplus = 0;
-    bool same = true;
-    for (lua_pushnil(L); lua_next(L, table) != 0; lua_pop(L, 1))
-        surplus++;
-    for (uint32_t slot = 0; same && slot < copy->list_size + copy->pairs_count; slot++, lua_settop(L, table)) {
-        if (!push_slot(L, copy, slot))
-            continue;
-        lua_insert(L, -2);
-        lua_rawget(L, table);
-        same = stack_value(L, -1) == stack_value(L, -2);
-        surplus--;
-    }
-    return same && surplus == 0;
-}
-
-static void report(struct vm *vm, const char *origin)
-{
-    if (vm->test_hooks != NULL && vm->test_hooks->note_module_write != NULL && origin != NULL)
-        vm->test_hooks->note_module_write(vm, origin);
-}
-
 /* Writes through Lua's API, so that the collector and LuaJIT's caches see the change. The table may end with another
  * layout than it had, which no result depends on (script/language/contents.h). */
 static __attribute__((noinline)) void restore_table(lua_State *L, struct table_copy *copy)
@@ -419,8 +340,6 @@ static __attribute__((noinline)) void restore_table(lua_State *L, struct table_c
     vm->lua_bytes_max = SIZE_MAX;
     stack_push_value(L, copy->table);
     const int table = lua_gettop(L);
-    if (vm->test_hooks != NULL && !has_same_fields(L, table, copy))
-        report(vm, copy->origin);
     for (lua_pushnil(L); lua_next(L, table) != 0;) {
         lua_pop(L, 1);
         lua_pushvalue(L, -1);
@@ -441,7 +360,6 @@ static __attribute__((noinline)) void restore_table(lua_State *L, struct table_c
 
 static __attribute__((noinline)) void restore_upvalue(lua_State *L, const struct upvalue_copy *copy)
 {
-    report(vm_of(L), copy->origin);
     stack_push_value(L, copy->function);
     stack_push_value(L, copy->value);
     (void)lua_setupvalue(L, -2, copy->number);

@@ -33,8 +33,7 @@ void pristine_free(struct lua_State *L, struct pristine *pristine);
 bool pristine_is_empty(const struct pristine *pristine);
 bool pristine_has_tables(const struct pristine *pristine);
 
-/* Restores the module. Call it when no Lua code runs. Raises nothing, because it ignores the bound of Lua's memory. On a
- * test host it reports each change to test_hooks.note_module_write. */
+/* Restores the module. Call it when no Lua code runs. Raises nothing, because it ignores the bound of Lua's memory. */
 void pristine_restore(struct lua_State *L, struct pristine *pristine);
 
 #endif

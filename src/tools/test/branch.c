@@ -10,7 +10,6 @@
 #include "machine/machine_private.h"
 #include "rows/deadlines.h"
 #include "rows/host_rows.h"
-#include "tools/test/module_tables.h"
 #include "tools/test/sim_hooks.h"
 #include "state/key.h"
 #include "wire/pack.h"
@@ -33,8 +32,6 @@ struct branch {
     bool prunes;
     struct hash_set checked; /* keys of the levels whose invariants were checked */
     struct hash_set visited;
-    int tables; /* tools/test/module_tables.h */
-    uint64_t tables_hash;
     struct branch_result result;
     struct buffer why;
     struct buffer ran;
@@ -85,8 +82,6 @@ struct branch *branch_new(struct machine *machine, bool prunes)
     CHECK(machine->part_runs == NULL && machine->parked_at == 0);
     branch->machine = machine;
     branch->prunes = prunes;
-    branch->tables = vm_list_module_tables(machine->vm);
-    branch->tables_hash = vm_hash_module_tables(machine->vm, branch->tables);
     machine->part_runs = note_part;
     machine->part_context = branch;
     (void)push_level(branch);
@@ -175,10 +170,6 @@ static const struct branch_result *finish(struct branch *branch, enum vm_outcome
         buffer_append_text(&branch->why, vm_why(machine->vm));
         go_back(branch, 0);
         result->parked = true;
-    } else if (vm_hash_module_tables(machine->vm, branch->tables) != branch->tables_hash) {
-        buffer_clear(&branch->why);
-        buffer_append_text(&branch->why, "the service has changed a table of its module or an iterator there, and "
-                                         "a node that starts from a snapshot lacks the change; keep state in maps");
     }
     result->ok = outcome == VM_OK;
     result->failed = branch->why.size > 0;

@@ -4,8 +4,8 @@
  * all levels stay in the tree's undo list. A function that takes a level first drops the levels above it.
  *
  * Two levels are equal if they have the same rows (the host's among them: timers, sessions, ids), index, term and time.
- * Random numbers follow from the index. A service can see nothing else but the tables and iterators of its module, and an
- * entry or a query that changes those fails. No node uses this.
+ * Random numbers follow from the index. A service can see nothing else, because its module is restored after each call
+ * (script/module/pristine.h). No node uses this.
  */
 #ifndef TOOLS_TEST_BRANCH_H
 #define TOOLS_TEST_BRANCH_H
@@ -36,7 +36,7 @@ void branch_free(struct branch *branch);
 bool branch_has_hook(const struct machine *machine, struct slice mount, bool invariant);
 
 /* Applies an entry COMMAND, SESSION, DUE or NOOP to a level, which makes level + 1. It fails if an invariant does not hold
- * afterwards, a timer or handler fails, a table of a module has changed, or the machine parks. */
+ * afterwards, a timer or handler fails, or the machine parks. */
 const struct branch_result *branch_apply(struct branch *branch, uint32_t level, int kind, uint32_t term,
                                          double stamp_ms, const char *payload, uint32_t size);
 
