@@ -7,7 +7,7 @@ local function advised(why)
   return why:find 'a module returns a table, not nothing$' and why .. '; end the file with `return` and the name of its table' or why
 end
 
--- Calls the commands and queries of a service in which reading found nothing, and reports those that can never succeed.
+-- Calls the commands and queries of a service in which static analysis found nothing, and reports crashes and notes.
 ---@param found table an element of files.look
 ---@param path string
 ---@param say fun(text: string, may_be_right: boolean?)
@@ -15,7 +15,10 @@ end
 local function try(found, path, say, strict)
   for _, one in ipairs(found) do if not strict or one.kind ~= 'elsewhere' then return end end
   if not found.is then return end
-  local fails, why = require 'tools.check.trial'.run(found.is, strict) -- half a megabyte, which a node that starts does not need
+  local examples, note
+  if strict then examples, note = require 'tools.test.examples'.collect(path, found.is.bundle) end
+  if note then say(escape.line('note: ' .. note), true) end
+  local fails, why = require 'tools.check.trial'.run(found.is, strict, examples) -- loaded late: a node that starts does not need it
   if not fails then say(escape.line(path .. ': ' .. why)) end
   for _, one in ipairs(fails or {}) do say((one.doubt and 'note: ' or '') .. service.text(one), one.doubt) end
 end
@@ -32,8 +35,7 @@ end
 -- deployed later.
 ---@param list { bundle: string, path: string }[]
 ---@param say fun(text: string)
----@param calls boolean? true: calls the commands, too. This takes a tenth of a second; a few seconds if one never
---- succeeds, or works for long
+---@param calls boolean? true: calls the commands, too. This takes a tenth of a second; a few seconds if one works for long
 local function warn(list, say, calls)
   look(list, say, function(found, path)
     for _, one in ipairs(found) do
@@ -58,12 +60,12 @@ return {
     .. 'admit or observe, a membership policy.\n\n'
     .. 'Finds code that tidelock refuses to load, and code that would fail when it runs: unknown names after ctx. and ctx.db.,\n'
     .. 'unknown methods of maps, timers, topics and codes, arguments that are missing or of the wrong type, maps used like tables,\n'
-    .. 'queries that write, and changes to the tables of the module. Then it calls the commands of services with made-up\n'
-    .. 'arguments, and names those that fail each time.\n'
+    .. 'queries that write, and changes to the tables of the module. Then it calls the commands of services with generated\n'
+    .. 'arguments, and prints a valid call that crashes. A command of which no call succeeded is only a note.\n'
     .. 'Prints FILE:LINE: the mistake; what to do. Exit 1 if there is one. Calls of services that are not found do not count.\n\n'
     .. 'If services call each other, name them all. tidelock looks for those that you do not name beside the file.\n'
     .. 'A line that ends in `-- check: as it is` is not reported.\n\n'
-    .. '  --strict   also name each command of which no call was seen to succeed: some are right, and need a workload(ctx)\n'
+    .. '  --strict   also fail for a command of which no call succeeded, neither here nor in the specs of the service\n'
     .. '  --here     load the file in this process, which a hostile file may crash',
   options = { here = 'flag', strict = 'flag' },
   survives = files.survives,

@@ -2,19 +2,21 @@
 local determinism, made_up, test = require 'tidelock.determinism', require 'tools.test.random_calls', require 'tidelock.test'
 local calls, lint = require 'cli.sim_calls', require 'tools.check.files'
 
--- Makes up runs for a service, together with the services that it calls and that have files beside it. -> the runs, their files, and what lint
--- finds in the service
-local function runs_of_service(path, how)
+-- Makes up runs for a service, together with the services that it calls and that have files beside it. -> the runs, their files, what lint
+-- finds in the service, and the examples from its specs
+local function runs_of_service(path, how, cli)
   local own = select(2, next(test.bundles(path)))
   local found, beside = lint.look { { bundle = own, path = path } }
   local paths = #beside > 0 and { path, unpack(beside) } or path
   local bundles, runs, spins = test.bundles(paths), {}, {}
+  local examples, note = require 'tools.test.examples'.collect(path, own)
+  if note then cli.say('note: ', note) end
   for i = 1, how.runs or 8 do
     local seed = (how.seed or 1) + i - 1
-    local steps = made_up.steps(bundles, seed, how.commands or 120, { spins = spins })
+    local steps = made_up.steps(bundles, seed, how.commands or 120, { spins = spins, examples = examples })
     runs[i] = { modules = bundles, seed = seed, now = steps[1] and steps[1].at or 0, steps = steps }
   end
-  return runs, paths, found[1]
+  return runs, paths, found[1], examples
 end
 
 -- Returns the runs that the hosts of a spec recorded.
@@ -50,9 +52,9 @@ local function compare(path, runs, paths, cli)
 end
 
 local function check(path, how, cli)
-  local runs, paths, found
+  local runs, paths, found, examples
   local spec = path:find('_spec%.lua$') ~= nil
-  if spec then runs = runs_of_spec(path, cli) else runs, paths, found = runs_of_service(path, how) end
+  if spec then runs = runs_of_spec(path, cli) else runs, paths, found, examples = runs_of_service(path, how, cli) end
   local steps = 0
   for _, run in ipairs(runs) do steps = steps + #run.steps end
   if not compare(path, runs, paths, cli) then return false end
@@ -60,7 +62,7 @@ local function check(path, how, cli)
   cli.say(('%s: the same in %d ways: %d runs, %d steps, %d of them refused%s'):format(path, #determinism.ways, #runs, steps, refused,
     refused == steps and steps > 0 and ': nothing that succeeds was tried; let commands declare their args, or give a spec' or ''))
   if spec then return true end -- the spec's own assertions say what must succeed
-  local wrong, notes = calls.judge(told, calls.try(found, how.strict))
+  local wrong, notes = calls.judge(told, calls.try(found, how.strict, examples))
   for _, text in ipairs(wrong) do cli.say(cli.lines(text)) end
   for _, text in ipairs(notes) do cli.say('note: ', cli.lines(text)) end
   return #wrong == 0

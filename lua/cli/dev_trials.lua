@@ -5,7 +5,7 @@ local sys = require 'tidelock.sys'
 local trials, methods = {}, {}
 methods.__index = methods
 
--- Calls the commands of the first file, and prints those that can never succeed. The other files are of services that it may call. Runs in a
+-- Calls the commands of the first file, and prints the findings. The other files are of services that it may call. Runs in a
 -- process that ends with its parent.
 function trials.serve(word, ...)
   if not sys.end_with_parent() then return end

@@ -3,6 +3,7 @@ local node, sys, wire = require 'tidelock.node', require 'tidelock.sys', require
 local sim, shrink, swarm = require 'tidelock.sim', require 'tools.test.shrink', require 'tools.native.swarm'
 local calls, check, sim_script = require 'cli.sim_calls', require 'cli.check', require 'cli.sim_script'
 local deploy, shell = require 'internal.deploy', require 'internal.shell'
+local examples = require 'tools.test.examples'
 local lint, lint_service = require 'tools.check.files', require 'tools.check.service'
 
 local SEEDS = { 1, 100 }
@@ -173,8 +174,8 @@ local function look(file, named)
 end
 
 -- Returns what is wrong with the service beside the seed that failed, and notes. No more calls are made for a seed that is looked at.
-local function judge(found, sums, one_seed, strict)
-  if not one_seed then return calls.judge(sums.calls, calls.try(found, strict)) end
+local function judge(found, sums, one_seed, strict, example_calls)
+  if not one_seed then return calls.judge(sums.calls, calls.try(found, strict, example_calls)) end
   local wrong = {}
   for i, one in ipairs(found) do wrong[i] = lint_service.text(one) end
   return wrong, {}
@@ -207,7 +208,7 @@ local function progress_line()
 end
 
 local function run_orders(file, named, options, cli)
-  for _, name in ipairs { 'seeds', 'nodes', 'trace', 'shrink' } do
+  for _, name in ipairs { 'seeds', 'nodes', 'trace', 'shrink', 'examples' } do
     if options[name] then cli.stop(2, '--', name, ' is for seeds, and --exhaustive runs none: say one of them') end
   end
   local others, found = look(file, named)
@@ -216,12 +217,33 @@ local function run_orders(file, named, options, cli)
   return require 'cli.sim_orders'.run(files, options, wrong, progress_line(), function(make) return write_script(files, 'order', make, cli) end)
 end
 
+-- Returns the example calls: those of --examples, or else those that succeed in the service's specs.
+local function examples_of(file, options, cli)
+  if options.examples == 'none' then return {} end
+  if options.examples then
+    local ok, list = pcall(examples.load, options.examples)
+    return ok and list or cli.stop(78, cli.lines(tostring(list)))
+  end
+  local list, note = examples.collect(file, assert(node.bundle('', file)))
+  if note then cli.say('note: ', note) end
+  return list
+end
+
+-- Returns the option with which a failed seed gets the same examples again. They are saved, because specs change and may not be deterministic.
+local function examples_option(file, report, options, has_workload, cli)
+  local path = options.examples
+  if not path and report.examples[1] and not has_workload then
+    path = write_script({ file }, ('seed%.0f.examples'):format(report.seed), function() return examples.text(report.examples) end, cli)
+  end
+  return path and ' --examples ' .. shell.quote(path) or ''
+end
+
 local function run_service(file, named, options, cli)
   local began, progress = os.clock(), progress_line()
   if options.trace and not options.seed then cli.stop(2, '--trace shows one seed: say --seed N') end
   local others, found = look(file, named)
   local how = { seeds = seeds_of(options, cli), faults = faults_of(options, cli), nodes = cli.number(options, 'nodes', 1, 7),
-    others = others, trace = options.trace }
+    others = others, trace = options.trace, examples = examples_of(file, options, cli) }
   function how.each(report, sums)
     progress(('seed %.0f, to %.0f: %s simulated seconds'):format(report.seed, how.seeds[2], thousands(sums.ms / 1000)))
   end
@@ -230,11 +252,12 @@ local function run_service(file, named, options, cli)
   local seconds, line, small, path = os.clock() - began, nil, nil, nil
   sums = sums or report.sums
   if failed then
-    line = again(file, named, report.seed, options)
+    local has_workload = deploy.shape(assert(node.bundle('', file))).workload
+    line = again(file, named, report.seed, options) .. examples_option(file, report, options, has_workload, cli)
     if options.shrink then small, path = shrink_seed(file, others, report, progress, cli) end
   end
   progress(nil)
-  local wrong, notes = judge(found, sums, report or options.trace, options.strict)
+  local wrong, notes = judge(found, sums, report or options.trace, options.strict, how.examples)
   if options.json then
     print_json(sums, seconds, wrong, report, line, small, path)
   elseif options.trace then
@@ -270,7 +293,7 @@ tidelock sim SCENARIO.txt
 
 A service is a file that returns a module. The simulator runs real nodes on modelled time, network and disks. Clients call the service while
 faults strike. Each seed gives another run, and the same seed gives the same run everywhere. Clients make the calls that workload(ctx)
-returns, or calls made up from the declared args (tidelock help simulator).
+returns, or calls of several users that are generated from the declared args and the service's specs (tidelock help simulator).
 
 A seed fails if invariant(ctx) does not hold on a node after an entry, if a client's answer is not the one that the log gives, if a timer
 fails, or if a valid call ends with SCRIPT_ERROR. The command ends at the first seed that fails, and prints the reason and the line that
@@ -291,6 +314,7 @@ script fails or the simulator finds a broken promise. A scenario prints its tran
   --shrink                 reduce the seed that fails to a few faults and commands, in FILE.seedN.lua beside the service; if
                            that place takes no file, in a temporary directory (TMPDIR)
   --html OUT               for a script: write a page that shows leaders, faults and calls over time, also if the script fails
+  --examples FILE          for a service: take example calls from this file, and run no specs; `none` takes no examples
   --strict                 for a service: also fail for a command of which no call was seen to succeed
   --json                   print one object: what was run, and what failed
   --exhaustive N           try every order of up to N calls, 1 to 20
@@ -307,7 +331,7 @@ script fails or the simulator finds a broken promise. A scenario prints its tran
 exit codes: 0 all well, 1 a seed, an order, a script or a scenario failed, 2 usage, 4 --exhaustive was cut short, 78 the file is invalid]],
   options = { seed = 'value', seeds = 'value', faults = 'value', nodes = 'value', html = 'value', exhaustive = 'value', plan = 'value',
     once = 'value', ['max-faults'] = 'value', ['max-waits'] = 'value', ['max-seconds'] = 'value', ['max-states'] = 'value',
-    trace = 'flag', shrink = 'flag', json = 'flag', strict = 'flag' },
+    examples = 'value', trace = 'flag', shrink = 'flag', json = 'flag', strict = 'flag' },
   run = function(options, files, cli)
     if #files == 0 then cli.stop(2, 'sim takes one file: tidelock sim FILE') end
     local file, named = files[1], { unpack(files, 2) }
@@ -315,7 +339,7 @@ exit codes: 0 all well, 1 a seed, an order, a script or a scenario failed, 2 usa
       if options[name] and not options.exhaustive then cli.stop(2, '--', name, ' goes with --exhaustive N') end
     end
     if file:lower():find('%.txt$') then
-      not_for_this(options, { 'seed', 'seeds', 'faults', 'nodes', 'trace', 'shrink', 'json', 'html', 'strict', 'exhaustive' },
+      not_for_this(options, { 'seed', 'seeds', 'faults', 'nodes', 'trace', 'shrink', 'json', 'html', 'strict', 'exhaustive', 'examples' },
         cli, 2, file .. ' is a scenario')
       return play_text(file, cli)
     end
@@ -337,7 +361,7 @@ exit codes: 0 all well, 1 a seed, an order, a script or a scenario failed, 2 usa
     if why:find 'a module returns a table, not nothing$' then cli.stop(78, cli.lines(check.advised(why))) end
     -- It is no script: node.bundle refuses `require 'tidelock.cluster'` before it runs anything.
     if why:find('is spent while the module is loaded', 1, true) then cli.stop(78, cli.lines(why)) end
-    not_for_this(options, { 'faults', 'shrink', 'json', 'strict', 'exhaustive' }, cli, 78, why)
+    not_for_this(options, { 'faults', 'shrink', 'json', 'strict', 'exhaustive', 'examples' }, cli, 78, why)
     return run_script(file, why, options, cli)
   end,
 }

@@ -3,8 +3,6 @@ local lint_service, trial = require 'tools.check.service', require 'tools.check.
 
 local calls = {}
 
-local ENOUGH = 20 -- with this many calls, at least one should have succeeded
-
 --- Formats a table of all calls: how often each was made, and the results.
 ---@param list tidelock.sim.call[]
 ---@return string
@@ -22,11 +20,12 @@ end
 --- Adds what `tidelock check` finds by calling the service to what it found by reading it.
 ---@param found lint.finding[] of tools.check.files.look
 ---@param strict boolean? as for tools.check.trial
+---@param examples? tools.example[]
 ---@return lint.finding[] found
-function calls.try(found, strict)
+function calls.try(found, strict, examples)
   for _, one in ipairs(found) do if not strict or one.kind ~= 'elsewhere' then return found end end
   if not found.is then return found end
-  for _, one in ipairs(trial.run(found.is, strict) or {}) do found[#found + 1] = one end -- one that does not start is refused elsewhere
+  for _, one in ipairs(trial.run(found.is, strict, examples) or {}) do found[#found + 1] = one end -- a failed start is reported elsewhere
   return found
 end
 
@@ -36,32 +35,29 @@ local function none_succeeded(list)
   return #list > 0
 end
 
---- Reports what is wrong with a service: what `tidelock check` finds, and calls that never succeeded. Notes name calls that may be right.
+--- Returns the failures that `tidelock check` finds, and notes about what the calls did not test.
 ---@param list tidelock.sim.call[]
 ---@param found lint.finding[] of calls.try
 ---@return string[] wrong, string[] notes
 function calls.judge(list, found)
-  local wrong, notes, named, is = {}, {}, {}, found.is
-  local function add(one)
-    local to = one.doubt and notes or wrong
-    to[#to + 1] = lint_service.text(one)
+  local wrong, notes, succeeded, reported, is = {}, {}, {}, {}, found.is
+  for _, call in ipairs(list) do succeeded[call.name] = call.ok > 0 end
+  for _, one in ipairs(found) do
+    if not one.call then
+      table.insert(one.doubt and notes or wrong, lint_service.text(one))
+    elseif not one.doubt and not succeeded[one.call] then
+      wrong[#wrong + 1], reported[one.call] = lint_service.text(one), true
+    end
   end
-  for _, one in ipairs(found) do if one.call then named[one.call] = one else add(one) end end
   for _, call in ipairs(list) do
-    local mount = call.name:match '^[^.]*'
-    local owner = is and (is.mount == mount and is or is.others[mount])
-    if call.ok > 0 then named[call.name] = nil end -- what check's own trial did not find, a client did
-    local text = call.refusal and ('%s never succeeded in %d calls: %s; '):format(call.name, call.begun, (call.refusal:gsub(': $', '')))
-    if text and owner and trial.fails(owner, call) then
-      wrong[#wrong + 1], named[call.name] = text .. 'mend it, or let its args or a workload(ctx) say how it is called', nil
-    elseif text and not named[call.name] and call.ok == 0 and call.begun >= ENOUGH then
-      notes[#notes + 1] = text .. 'if clients call it in another way, write that as the function workload(ctx) of the module'
-    elseif call.begun == 0 and owner and owner.table.workload then
+    if call.ok == 0 and call.refusal and not reported[call.name] then
+      notes[#notes + 1] = ('%s never succeeded in %d calls: %s; show a successful call in a spec or in workload(ctx)'):format(call.name,
+        call.begun, (call.refusal:gsub(': $', '')))
+    elseif call.begun == 0 and is and is.table.workload and call.name:match '^[^.]*' == is.mount then
       notes[#notes + 1] = call.name .. ' was never called: workload(ctx) leaves it out'
     end
   end
-  for _, one in ipairs(found) do if named[one.call] then add(one) end end
-  if none_succeeded(list) then wrong[#wrong + 1] = 'no request succeeded, so nothing was tested; let a workload(ctx) say how clients call' end
+  if none_succeeded(list) then notes[#notes + 1] = 'no request succeeded, so nothing was tested' end
   return wrong, notes
 end
 

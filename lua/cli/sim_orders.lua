@@ -196,7 +196,9 @@ function sim_orders.run(files, options, wrong, progress, write)
     result.script = write(function(names) return order.script(space, report.order, names, report.failure) end)
   else
     result.never_succeeded, result.notes = unreached(space, report)
-    if not report.cut and not has_success(report) then wrong[#wrong + 1] = 'no call succeeded, so nothing was tested; list calls in a plan' end
+    if not report.cut and not has_success(report) then
+      table.insert(result.notes, 'no call succeeded, so nothing was tested; list calls in a plan')
+    end
     if options.strict and not report.cut and #result.never_succeeded > 0 then
       wrong[#wrong + 1] = '--strict: no call succeeded of ' .. table.concat(result.never_succeeded, ' ')
     end

@@ -2,7 +2,7 @@
 -- step, and shortens a run that differs.
 --
 -- A run is { modules = { mount = bundle }, seed, now, steps }, with steps as in tidelock.test.
-local escape, refusals, sys = require 'internal.escape', require 'tools.test.refusals', require 'tidelock.sys'
+local clients, escape, sys = require 'tools.native.random_calls', require 'internal.escape', require 'tidelock.sys'
 local test, wire = require 'tidelock.test', require 'tidelock.wire'
 
 local determinism = {}
@@ -183,7 +183,7 @@ function determinism.compare(runs, way)
 end
 
 -- Counts the results of the commands and queries in these runs, like tidelock.sim, and all refused steps.
----@return tidelock.sim.call[] calls, with `texts` of refusals (tools/test/refusals.lua), and `asked` if a workload asks for it
+---@return tidelock.sim.call[] calls
 ---@return integer refused
 function determinism.told(runs)
   local calls, refused = {}, 0
@@ -196,17 +196,13 @@ function determinism.told(runs)
       if step.name and (step.op == 'call' or step.op == 'query') and not (ticket and answered[ticket]) then
         local call = calls[step.name]
         if not call then
-          call = { name = step.name, query = step.op == 'query', begun = 0, ok = 0, refused = 0, unknown = 0, fails = false,
-            weight = 0, alike = 0 }
+          call = { name = step.name, query = step.op == 'query', begun = 0, ok = 0, refused = 0, unknown = 0, weight = -1 }
           calls[step.name], calls[#calls + 1] = call, call
         end
         call.begun, call[ok and 'ok' or 'refused'] = call.begun + 1, call[ok and 'ok' or 'refused'] + 1
         local _, err = wire.unpack(result[3])
-        if not ok and type(err) == 'table' then
-          refusals.add(call, err)
-          call.fails = call.fails or err.code == 'SCRIPT_ERROR'
-        end
-        call.asked = call.asked or step.asked
+        local weight = not ok and type(err) == 'table' and clients.weight(err.code, err.message) or -1
+        if weight > call.weight then call.refusal, call.weight = ('%s: %s'):format(err.code, err.message), weight end
       end
       if ticket then answered[ticket] = true end
     end

@@ -1,5 +1,5 @@
 -- tidelock/sim.lua: runs a user's service in the simulator (lua/help/simulator.md).
-local node, swarm, wire = require 'tidelock.node', require 'tools.native.swarm', require 'tidelock.wire'
+local node, swarm = require 'tidelock.node', require 'tools.native.swarm'
 local packed, setting = require 'tools.packed', require 'tools.cluster.script_options'
 
 local sim = {}
@@ -19,10 +19,7 @@ local sim = {}
 ---@field ok integer
 ---@field refused integer
 ---@field unknown integer
----@field fails boolean with SCRIPT_ERROR, at least once
----@field asked boolean if the module has a workload, it makes such calls
 ---@field weight integer how much the refusal says: of a missing row least, of SCRIPT_ERROR most (src/tools/sim/workload/service.h)
----@field alike integer how many refusals weighed as much
 ---@field refusal? string the service's first refusal of this weight
 
 ---@class tidelock.sim.report
@@ -50,16 +47,11 @@ local function add_calls(sums, calls)
   for _, call in ipairs(calls) do
     local sum = sums[call.name]
     if not sum then
-      sum = { name = call.name, query = call.query, fails = false, begun = 0, ok = 0, refused = 0, unknown = 0, weight = 0, alike = 0,
-        asked = call.asked }
+      sum = { name = call.name, query = call.query, begun = 0, ok = 0, refused = 0, unknown = 0, weight = 0 }
       sums[call.name], sums[#sums + 1] = sum, sum
     end
     for _, field in ipairs { 'begun', 'ok', 'refused', 'unknown' } do sum[field] = sum[field] + call[field] end
-    if call.refusal and (not sum.refusal or call.weight > sum.weight) then
-      sum.refusal, sum.weight, sum.alike = call.refusal, call.weight, 0
-    end
-    if call.refusal and call.weight == sum.weight then sum.alike = sum.alike + call.alike end
-    sum.fails = sum.fails or call.fails
+    if call.refusal and (not sum.refusal or call.weight > sum.weight) then sum.refusal, sum.weight = call.refusal, call.weight end
   end
 end
 
@@ -71,7 +63,8 @@ end
 
 -- Runs seeds of the service in `file`, until one fails. options: seed, or seeds = { first, last }; nodes; faults, the list of allowed faults;
 -- clients (8); commands, of all clients in a second (100); fault_ms, the length of the phase with faults (15000); others, files of services
--- that it calls; trace, writes the transcript to standard output; each(report, sums), called after each seed. Returns the sums over all seeds:
+-- that it calls; examples, a list of tools.example; trace, writes the transcript to standard output; each(report,
+-- sums), called after each seed. Returns the sums over all seeds:
 -- `calls` has each command and query, `timers` the names of timers that ran. Or returns nil, the failure, and the report of the failed seed.
 -- Raises an error if the file is not a service.
 ---@return table|nil sums, string? failed, tidelock.sim.report? report
@@ -79,7 +72,7 @@ function sim.run(file, options)
   options = options or {}
   local seeds = options.seeds or { options.seed or 1, options.seed or 1 }
   local how = { bundle = bundle_of(file), others = bundles_of(options.others), nodes = options.nodes, faults = options.faults,
-    clients = options.clients,
+    clients = options.clients, examples = options.examples,
     commands = options.commands, fault_ms = options.fault_ms, trace = options.trace or setting.trace }
   local sums = { seeds = 0, ms = 0, events = 0, ok = 0, refused = 0, unknown = 0, struck = {}, calls = {}, timers = {} }
   for seed = seeds[1], seeds[2] do
@@ -95,7 +88,7 @@ function sim.run(file, options)
     sums.seeds = sums.seeds + 1
     if options.each then options.each(report, sums) end
     if report.failed then
-      report.sums = sums
+      report.sums, report.examples = sums, how.examples
       return nil, report.failed, report
     end
   end
@@ -129,31 +122,11 @@ local function strikes_of(list)
   return by_time(out)
 end
 
-local function hide(part) return ('x'):rep(#part) end
-
--- Packs arguments, given as a JSON list. null stands for an omitted argument; elsewhere lists cannot contain null.
-local function pack_args(text)
-  local plain = text:gsub('\\.', 'xx'):gsub('"[^"]*"', hide)
-  local from, inside = plain:match '^%s*%[()(.*)%]%s*$'
-  if not inside or not inside:find 'null' then return wire.json_pack(text) end
-  local list, n = {}, 0
-  for first, last in (inside:gsub('%b[]', hide):gsub('%b{}', hide) .. ','):gmatch '()[^,]*(),' do
-    local element = text:sub(from + first - 1, from + last - 2)
-    n = n + 1
-    if not element:find '^%s*null%s*$' then
-      local bytes, why = wire.json_pack(element)
-      if not bytes then return nil, why end
-      list[n] = bytes
-    end
-  end
-  return packed.list(n, list)
-end
-
 local function requests_of(list)
   local out = {}
   for i, command in ipairs(list) do
     if type(command.at) ~= 'number' then error(('commands[%d]: at: wants ms'):format(i), 0) end
-    local args, why = pack_args(command.args or '[]')
+    local args, why = packed.from_json(command.args or '[]')
     if not args then error(('commands[%d]: args: %s'):format(i, why), 0) end
     out[i] = copy(command, { args = args })
   end
@@ -169,8 +142,8 @@ end
 -- Runs one seed with scripted faults and commands. t has these fields. service: a file, relative to the calling script. others: a list of such
 -- files, with services that it calls. seed: still draws delays and similar values. nodes (3). strikes: a list that replaces the faults of the
 -- seed (lua/help/simulator.md describes the fields). commands: a list of { at, client, node, name, args = JSON text, query, timeout, forward,
--- again } that replaces the workload; the first phase then begins at `forms` ms. clients: as for sim.run. lasts: ms of the first phase. Returns
--- the report; or nil, the failure, the report.
+-- again, user } that replaces the workload; the first phase then begins at `forms` ms. examples: a list of { name, args, user } for
+-- generated calls. clients: as for sim.run. lasts: ms of the first phase. Returns the report; or nil, the failure, the report.
 ---@return tidelock.sim.report|nil report, string? failed, tidelock.sim.report? report
 function sim.replay(t)
   local path = t.service
@@ -182,7 +155,7 @@ function sim.replay(t)
   for i, file in ipairs(t.others or {}) do others[i] = beside(file) end
   local report, why = swarm.run { bundle = bundle_of(path), others = bundles_of(others), seed = t.seed, nodes = t.nodes or 3,
     clients = t.clients, fault_ms = t.lasts, form_ms = t.forms, strikes = strikes_of(t.strikes or {}),
-    requests = t.commands and requests_of(t.commands), trace = setting.trace }
+    requests = t.commands and requests_of(t.commands), examples = t.examples, trace = setting.trace }
   if not report then error(path .. ': ' .. why, 0) end
   report.seed = t.seed or 1
   if report.failed then return nil, report.failed, report end

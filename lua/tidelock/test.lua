@@ -13,6 +13,8 @@ test.spec = ''
 test.refused = nil
 -- A list to which every host is added: { modules, seed, now, steps }; nil: off. `tidelock test --check-determinism` sets it.
 test.record = nil
+-- Called with the host and the step after each call or query of a spec that succeeds; nil: off. tools/test/examples.lua sets it.
+test.on_success = nil
 
 local CONFIGURATION, BUNDLE, COMMAND, BATCH, SESSION, DUE, DEPLOY, MIGRATE, LIMIT = 2, 3, 4, 5, 6, 7, 8, 9, 10
 local START = 1700000000000 -- ms; the same as in simulated runs
@@ -227,8 +229,15 @@ end
 -- Returns all results of f, nil too. Errors of misuse and remarks have the line of the spec.
 local function from_spec(f) return give(pcall(f)) end
 
-function host:run(step, what)
+-- Runs a step of a spec, and reports a successful call or query to test.on_success.
+local function observed_step(self, step)
   local ok, bytes = self:step(step)
+  if ok and step.list and test.on_success then test.on_success(self, step) end
+  return ok, bytes
+end
+
+function host:run(step, what)
+  local ok, bytes = observed_step(self, step)
   self:look(what)
   if ok == nil then return nil end
   return answer(what, ok, bytes, step.op == 'batch' and unpack_sparse or nil)
@@ -249,7 +258,7 @@ function host:query(name, ...)
   local n, list = select('#', ...), { n = select('#', ...), ... }
   return from_spec(function()
     name = full(self, name)
-    return answer(name, self:step { op = 'query', name = name, args = test.pack_list(n, list), list = list })
+    return answer(name, observed_step(self, { op = 'query', name = name, args = test.pack_list(n, list), list = list }))
   end)
 end
 

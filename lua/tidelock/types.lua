@@ -266,7 +266,7 @@ function utf8.offset(text, n, i) end
 ---@field query? fun(ctx: tidelock.ctx, name: string, ...): any
 ---@field migrate? fun(ctx: tidelock.ctx, from_version: integer): string? instead of init for a new version; "more": continue in another entry
 ---@field upgrade_row? fun(map: string, key: tidelock.key, value: tidelock.value, from: integer): tidelock.value
----@field workload? fun(ctx: tidelock.ctx): table? { name, args... }, or nil to pause
+---@field workload? fun(ctx: tidelock.ctx): table? { name, args... }, { call = { name, args... }, user = name }, or nil to pause
 ---@field invariant? fun(ctx: tidelock.ctx): boolean?, string?
 
 --- The state that a snapshot format writes.

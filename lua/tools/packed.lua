@@ -26,4 +26,26 @@ function packed.values(payload)
   return {}
 end
 
+local function hide(part) return ('x'):rep(#part) end
+
+--- Packs arguments, given as a JSON list. null stands for an omitted argument; elsewhere lists cannot contain null.
+---@param text string
+---@return string? bytes, string? why
+function packed.from_json(text)
+  local plain = text:gsub('\\.', 'xx'):gsub('"[^"]*"', hide)
+  local from, inside = plain:match '^%s*%[()(.*)%]%s*$'
+  if not inside or not inside:find 'null' then return wire.json_pack(text) end
+  local list, n = {}, 0
+  for first, last in (inside:gsub('%b[]', hide):gsub('%b{}', hide) .. ','):gmatch '()[^,]*(),' do
+    local element = text:sub(from + first - 1, from + last - 2)
+    n = n + 1
+    if not element:find '^%s*null%s*$' then
+      local bytes, why = wire.json_pack(element)
+      if not bytes then return nil, why end
+      list[n] = bytes
+    end
+  end
+  return packed.list(n, list)
+end
+
 return packed

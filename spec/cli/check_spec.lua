@@ -23,7 +23,7 @@ describe('tidelock check', function()
 
   it('clears the examples', function()
     assert.same({ 0, '' }, { check '--strict examples/*.lua' })
-    assert.same({ 0, '' }, { check 'examples/formats/*.lua spec/sim/services/*.lua' })
+    assert.same({ 0, '' }, { check '--strict examples/formats/*.lua spec/sim/services/*.lua' })
   end)
 
   for _, one in ipairs(planted.right) do
@@ -187,7 +187,8 @@ local shop = { name = 'shop', version = 1, commands = {}, state = { rows = { ind
 local C = shop.commands
 function C.a(ctx, id, who) ctx.db.rows:put(id, { who = who }) end
 ]] .. body:gsub('%%s', 'rows') .. '\nreturn shop\n'
-      assert.equal('', select(2, check(write('shop.lua', text))))
+      local status, said = check(write('shop.lua', text))
+      assert.same({ 0, '' }, { status, (said:gsub('note: [^\n]* no call of [^\n]*\n', '')) })
     end
   end)
 
@@ -346,12 +347,12 @@ shop.lua:12: ctx.call: 'shop.i' is a command, and where calls none; do it in the
       save 's/fial/emti/'
       for i in $(seq 200); do grep -q 'deployed again' %s/dev && break; sleep 0.05; done
       save 's/ctx.emti()/tonumber("x") + 1/'
-      for i in $(seq 600); do grep -q 'never succeeds' %s/dev && break; sleep 0.05; done
+      for i in $(seq 600); do grep -q 'initial state' %s/dev && break; sleep 0.05; done
       kill -INT $(cat /proc/$p/task/$p/children); wait $p; grep shaky.lua: %s/dev]])
       :format(dir, BIN, file, dir, dir, file, dir, dir, file, dir, dir, dir))
     local seen, called = said:match '^(.-emti.-\n)(.*)$'
     assert.equal(finding .. "\nshaky.lua:1: ctx has no field 'emti'; did you mean emit?\n", seen, said)
-    assert.truthy(called:find '^shaky.lua:1: shaky.ask fails here in %d+ of %d+ calls .- attempt to perform arithmetic [^\n]+\n$', said)
+    assert.truthy(called:find '^shaky.lua:1: shaky.ask%(%) fails on the initial state: .- attempt to perform arithmetic [^\n]+\n$', said)
   end)
 
   it('names what it was given: a directory, a file with another ending, a name that no module has', function()

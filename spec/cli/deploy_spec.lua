@@ -187,9 +187,9 @@ return price
     says('undeploy saved --yes', 0)
   end)
 
-  it('says in a dry run that a command can never succeed, and deploys the service all the same', function()
+  it('says in a dry run that a command crashes, and deploys the service all the same', function()
     local text = "return { name = 'shaky', version = 1, commands = { ask = function(ctx) return tonumber('x') + 1 end } }\n"
-    local finding = 'shaky.lua:1: shaky.ask fails here in '
+    local finding = 'shaky.lua:1: shaky.ask() fails on the initial state'
     says('deploy ' .. write('shaky.lua', text) .. ' --dry-run', 0, finding)
     says('deploy ' .. dir .. '/shaky.lua', 0, 'shaky is version 1')
     says('undeploy shaky --yes', 0)

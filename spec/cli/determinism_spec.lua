@@ -82,29 +82,29 @@ describe('the tester of determinism', function()
   end
 
   -- Some calls repeat the ticket of another command, and get its answer: that is no success of theirs.
-  it('fails a service in which a command can never succeed', function()
+  it('fails a service in which a command always crashes', function()
     local status, said = test_text [[
 return { name = 'm', version = 1, state = { rows = {} }, commands = { put = { args = 'k', run = function(ctx, k) ctx.db.rows:put(k, 1) end },
   later = function() return 1 end, never = { args = 'k', run = function(ctx, k) return ctx.db.rows:get(k).v.w end } } }
 ]]
     assert.equal(1, status, said)
-    assert.truthy(said:find('m.never never succeeded in %d+ calls: SCRIPT_ERROR'), said)
+    assert.truthy(said:find('m.never%([^\n]*%) fails on the initial state: SCRIPT_ERROR'), said)
     assert.is_nil(said:find('m.put never', 1, true) or said:find('m.later never', 1, true))
   end)
 
   local head = "local m = { name = 'm', version = 1, state = { rows = { row = 'state:text(4..6)' } }, commands = {} }\n"
     .. "m.commands.add = { args = 'k', run = function(ctx, k) ctx.db.rows:put(k, { state = 'open' }) end }\n"
 
-  it('gives up a command that only ever takes its whole budget, and names one that the host always refuses #long', function()
+  it('gives up a command that only ever takes its whole budget, and notes those that are always rejected #long', function()
     local status, said = test_text(head .. [[
       function m.commands.spin() while true do end end
       m.commands.shut = { args = 'k', run = function(ctx, k) ctx.db.rows:put(k, { state = 'is shut' }) end }
       m.commands.open = { args = 'k', run = function(ctx, k) if ctx.db.rows:need(k).state ~= 'shut' then ctx.fail 'OPEN' end end }
       return m]], 3)
     assert.equal(1, status, said)
-    assert.is_true(tonumber(said:match '\nm.spin never succeeded in (%d+) calls: BUDGET: ') < 10, said)
-    assert.truthy(said:find ':4: m.shut fails here in %d+ of %d+ calls with made%-up arguments, and never succeeds: BAD_ARGS: rows:put: ', said)
-    assert.truthy(said:find ':5: m.open fails here in %d+ of %d+ calls with made%-up arguments, and never succeeds: OPEN; mend it', said)
+    assert.truthy(said:find ':3: m.spin%(%) fails on the initial state: BUDGET: ', said)
+    assert.truthy(said:find '\nnote: m.shut never succeeded in %d+ calls: BAD_ARGS: ', said)
+    assert.truthy(said:find '\nnote: m.open never succeeded in %d+ calls: OPEN; ', said)
   end)
 
   it('fails a service that loses changes', function()

@@ -143,7 +143,7 @@ the invariant of lease does not hold: a has lost a lease before its end
       'note: queue.on_expire never ran', 'and up to 1 fault:\n  lost ')
     says('examples/queue.lua --exhaustive 1 --strict', 1, 'no call succeeded of queue.done queue.failed')
     says('examples/leaderboard.lua --exhaustive 1', 0, 'drawn from workload(ctx)', 'note: leaderboard.remove was never called')
-    says(service "commands = { no = function(ctx) return nil, ctx.db.m:get(1) or 'no' end }" .. ' --exhaustive 1', 1, 'nothing was tested')
+    says(service "commands = { no = function(ctx) return nil, ctx.db.m:get(1) or 'no' end }" .. ' --exhaustive 1', 0, 'note: no call succ')
   end)
 
   it('makes a call with an id of its own only once', function()

@@ -173,14 +173,15 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
     has("no answer was ok; the first refusal: SCRIPT_ERROR: dots.lua:2: a map", said)
   end)
 
-  it('fails where no request succeeded, though the service may be right', function()
+  it('only notes that no request succeeded', function()
     local shut = "return { name = 'm', version = 1, commands = { open = { args = 'word', run = function(ctx, word)\n"
       .. "  if word ~= '%s' .. 'same' then ctx.fail 'SHUT' end end } }, workload = function(ctx) return { 'open', 'sesame' } end }"
     local status, said = sim(write('m.lua', shut:format 'open-sesame') .. CALM)
-    assert.equal(1, status, said)
-    has('\nno request succeeded, so nothing was tested; let a workload(ctx) say how clients call\n', said)
+    assert.equal(0, status, said)
+    has('\nnote: no request succeeded, so nothing was tested\n', said)
     status, said = sim(write('m.lua', shut:format 'se') .. CALM)
     assert.equal(0, status, said)
+    assert.is_nil(said:find('note:', 1, true), said)
   end)
 
   -- A service m of this body, with a map rows.
@@ -210,13 +211,13 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
   it('fails where a command fails that is called as it says, or a timer', function()
     for body, text in pairs {
       ["m.commands.c = { args = 'k n:int', run = function(ctx, k, n) ctx.db.rows:put(k, n.x.y) end }"]
-        = '%["[^"]*",%d+%]: SCRIPT_ERROR: m.lua:2: ',
+        = '%["[^"]*",%d+%][^:]*: SCRIPT_ERROR: m.lua:2: ',
       ["m.queries.q = { args = 'k', run = function(ctx, k) return k + 1 end }\nm.commands.c = function() end"]
-        = 'm.q %["[^"]*"%]: SCRIPT_ERROR: m.lua:2: ',
+        = 'm.q %["[^"]*"%][^:]*: SCRIPT_ERROR: m.lua:2: ',
       ["m.commands.c = { args = 'k', run = function(ctx, k) ctx.after(5, 't', k) end }\nfunction m.timers.t(ctx, k) return k + 1 end"]
         = 'the timer m.t failed at entry %d+: SCRIPT_ERROR: m.lua:3: ',
       ["m.commands.c = function(ctx, k) ctx.db.rows:put(k, 1) return ctx.db.rows:get(k).x.y end"]
-        = 'm.c never succeeded in %d+ calls: SCRIPT_ERROR: ',
+        = 'm.c%([^\n]*%) fails on the initial state: SCRIPT_ERROR: ',
     } do
       local status, said = sim(service(body) .. CALM)
       assert.equal(1, status, said)
@@ -226,36 +227,24 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
 
   it('says what may be done where made-up arguments never fit, and fails no service for odd ones', function()
     local status, said = sim(service [[
-      m.commands.open = { args = 'word', run = function(ctx, word) return word == 'sesame' or ctx.fail('CLOSED', 'another word') end }
+      m.commands.open = { args = 'word', run = function(ctx, word) return word:reverse() == 'sesame' or ctx.fail('CLOSED', 'another word') end }
       m.commands.shut = { args = 'word', run = function(ctx) ctx.fail 'SHUT' end }
       function m.commands.store(ctx, order) ctx.db.rows:put(order.id, order) end
       m.queries.list = { args = 'n:int', run = function(ctx, n) for _ in ctx.db.rows:pairs(nil, { limit = n }) do return 1 end end }
     ]] .. ' --seeds 1..3 --nodes 1 --faults none')
     assert.equal(0, status, said)
-    assert.truthy(said:find 'note: m.store never succeeded in %d+ calls: SCRIPT_ERROR: [^\n]*; if clients call it in another way', said)
-    has('calls: SHUT; if clients call it in another way', said)
-    has('calls: CLOSED: another word; if clients call it in another way, write that as the function workload(ctx) of the module\n', said)
+    assert.truthy(said:find 'note: m.store never succeeded in %d+ calls: SCRIPT_ERROR: [^\n]*; show a successful call', said)
+    has('calls: SHUT; show a successful call', said)
+    has('calls: CLOSED: another word; show a successful call in a spec or in workload(ctx)\n', said)
   end)
 
-  it('names commands that the host always refuses, and those that a workload leaves out', function()
+  it('notes the commands that a workload leaves out', function()
     local status, said = sim(service [[
-      m.state.doors = { row = 'state:text(4..6)' }
       m.commands.c = { args = 'k', run = function(ctx, k) ctx.db.rows:put(k, 1) end }
-      m.commands.shut = { args = 'k', run = function(ctx, k) ctx.db.doors:put(k, { state = 'is shut' }) end }
+      m.commands.shut = { args = 'k', run = function(ctx) ctx.fail 'SHUT' end }
       function m.workload() return { 'c', 'k' } end]] .. CALM)
-    assert.equal(1, status, said)
-    assert.truthy(said:find '\nm.lua:%d+: m.shut fails here in %d+ of %d+ calls with made%-up arguments, [^\n]*: BAD_ARGS: doors:put: ', said)
+    assert.equal(0, status, said)
     has('\nnote: m.shut was never called: workload(ctx) leaves it out\n', said)
-  end)
-
-  it('fails a service in which a command refuses all its calls #long', function()
-    local status, said = sim(service [[
-      m.commands.c = { args = 'k', run = function(ctx, k) ctx.db.rows:put(k, { state = 'open' }) end }
-      m.commands.shut = { args = 'k', run = function(ctx, k) if ctx.db.rows:need(k).state ~= 'opened' then ctx.fail 'SHUT' end end }]]
-      .. ' --seed 1')
-    assert.equal(1, status, said)
-    assert.truthy(said:find '\nm.lua:%d+: m.shut fails here in %d+ of %d+ calls with made%-up arguments, and never succeeds: SHUT; ', said)
-    assert.is_nil(said:find('m.c ', 1, true), said)
   end)
 
   it('ends soon where a command only ever takes its whole budget', function()
@@ -263,7 +252,7 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
       m.commands.spin = { args = 'k', run = function(ctx, k) while k do ctx.db.rows:get(k) end end }
       m.commands.c = function() end]])
     assert.equal(1, status, said)
-    assert.truthy(said:find '^seed 1, [^\n]*: m.spin %["[^\n]*"%]: BUDGET: m.lua:2: ', said)
+    assert.truthy(said:find '^seed 1, [^\n]*: m.spin %["[^\n]*"%][^:]*: BUDGET: m.lua:2: ', said)
     assert.is_true(tonumber(said:match '(%d+) +%d+ +%d+ +%d+  m.spin') < 20, said)
   end)
 

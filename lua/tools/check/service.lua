@@ -15,8 +15,8 @@ local PLAIN_MAX = 4 -- arguments for which all combinations of types are tried
 ---@field line integer
 ---@field text string the error, and what to do
 ---@field kind string? 'elsewhere': with other files it may be right; 'index': the line works, and an index stays empty
----@field call string? of a trial: the command that never succeeds
----@field doubt boolean? of a trial: the line may be right
+---@field call string? of a trial: the command or query of which no call succeeded
+---@field doubt boolean? of a trial: a note, which does not fail the service
 
 local types = { text = 'string', chars = 'string', int = 'number', number = 'number', ms = 'number', bool = 'boolean', flag = 'boolean' }
 

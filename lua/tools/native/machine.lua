@@ -203,12 +203,6 @@ end
 -- Returns the warning about the service's code that ran; nil: there is none.
 function methods:remark() return native.string(C.machine_take_warning(self.m)) end
 
--- With the option `copies`, returns the line of the services that ran last in the latest command: 'kv.lua:12'. nil: none ran.
-function methods:last_line() return (native.string(C.machine_last_line(self.m)) or ''):match '.+' end
-
--- With the option `copies`, returns the line in the latest command's own function that ran last, also while that called others. 0: none ran.
-function methods:reached_line() return tonumber(C.machine_reached_line(self.m)) end
-
 -- Returns a machine that was made from a snapshot of this one; or nil, why. format: the bundle of a snapshot format, or nil.
 function methods:through(format)
   if status_of(self).parked_at > 0 then error('through: the machine is parked', 0) end

@@ -1,9 +1,10 @@
 -- tools/native/random_calls.lua: chooses calls of a service, like the clients of a simulated cluster (tools/sim/workload/service.h).
-local native = require 'tools.native'
+local native, packed, wire = require 'tools.native', require 'tools.packed', require 'tidelock.wire'
 local ffi, C = native.ffi, native.C
 if jit then jit.off(true, true) end
 
 local LEHMER = 2 ^ 31 - 1
+local WORD_MAX = 32 -- bytes of a string literal that may become an argument
 
 local random_calls, methods = {}, {}
 methods.__index = methods
@@ -14,7 +15,7 @@ methods.__index = methods
 function random_calls.chance(seed)
   local prng = ffi.new 'struct prng'
   C.prng_seed(prng, native.whole('seed', seed, 0, 2 ^ 53))
-  -- Most numbers are small and drawn in Lua (Lehmer's generator): a call of C costs ten times as much, and a search draws a hundred for a call.
+  -- Most numbers are small and drawn in Lua (Lehmer's generator): a call of C costs ten times as much.
   local state = tonumber(C.prng_below(prng, LEHMER - 1)) + 1
   return function(n)
     if n >= LEHMER then return tonumber(C.prng_below(prng, n)) + 1 end
@@ -29,22 +30,68 @@ end
 ---@return integer
 function random_calls.weight(code, message) return C.service_refusal_weight(native.slice(code), native.slice(message)) end
 
---- Returns what makes calls of a bundle's commands and queries; or nil and why nobody can.
+--- Returns whether packed arguments are plain values, as service_is_plain in tools/sim/workload/service.h.
+---@param args string
+---@return boolean
+function random_calls.is_plain(args) return C.service_is_plain(native.slice(args)) end
+
+-- Offers the short string literals of a bundle's main file as arguments, except for the codes of ctx.fail.
+local function add_words(service, bundle)
+  local opened, seen = select(2, wire.unpack(bundle)), {}
+  for _, file in ipairs(opened[5]) do
+    local source = file[1] == opened[4] and file[2]:gsub('%.fail[%s(]*[\'"][%w_]+[\'"]', '') or ''
+    for _, word in source:gmatch '([\'"])([%w_*-]+)%1' do
+      if not seen[word] and #word <= WORD_MAX then C.service_add_word(service, native.slice(word)) end
+      seen[word] = true
+    end
+  end
+end
+
+--- Returns the struct service of a bundle, which the caller keeps alive; or nil and why the service cannot be called.
 ---@param bundle string
----@param prng ffi.cdata* of random_calls.chance
-function random_calls.new(bundle, prng)
+---@param examples? tools.example[]
+function random_calls.service(bundle, examples)
   local why = native.buffer()
   local service = C.service_new(native.slice(bundle), why)
   if service == nil then return nil, native.text(why) end
   ffi.gc(service, C.service_free)
+  add_words(service, bundle)
+  for i, one in ipairs(examples or {}) do
+    local args = packed.from_json(one.args or '[]')
+    if not args or not (one.args or '['):find '^%s*%[' then error(('examples[%d]: args must be a JSON list'):format(i), 0) end
+    C.service_add_example(service, native.slice(one.name), native.slice(args), random_calls.user(one.user))
+  end
+  return service
+end
+
+--- Returns a user's name as a slice. Raises an error if a request cannot carry it.
+---@param name string?
+function random_calls.user(name)
+  if name ~= nil and (type(name) ~= 'string' or #name > C.REQUEST_USER_MAX) then
+    error(('user: must be a string of at most %d bytes'):format(C.REQUEST_USER_MAX), 0)
+  end
+  return native.slice(name or '')
+end
+
+--- Returns what makes calls of a bundle's commands and queries; or nil and why nobody can.
+---@param bundle string
+---@param prng ffi.cdata* of random_calls.chance
+---@param examples? tools.example[]
+function random_calls.new(bundle, prng, examples)
+  local service, why = random_calls.service(bundle, examples)
+  if not service then return nil, why end
   return setmetatable({ service = service, bundle = bundle, clients = C.service_workload(service), prng = prng }, methods)
 end
 
+local function chosen(self, name, args, query)
+  return native.text(name), native.text(args), query[0], native.text(self.clients.user(self.clients.context)):match '.+'
+end
+
 --- Returns the next call that the module's workload wants, or a random one if it has none. -> name, packed list of arguments, whether it is a
---- query; nil: the client pauses
+--- query, its user or nil; nil: the client pauses
 function methods:next(client, now_ms)
   local name, args, query, clients = native.buffer(), native.buffer(), ffi.new 'bool[1]', self.clients
-  if clients.next(clients.context, client, now_ms, self.prng, name, args, query) then return native.text(name), native.text(args), query[0] end
+  if clients.next(clients.context, client, now_ms, self.prng, name, args, query) then return chosen(self, name, args, query) end
   local wrong = native.string(clients.wrong(clients.context))
   if wrong then error(wrong, 0) end
 end
@@ -52,7 +99,7 @@ end
 --- Returns a random call by the declared arguments, even if there is a workload. nil: the module lists no commands.
 function methods:make_up()
   local name, args, query = native.buffer(), native.buffer(), ffi.new 'bool[1]'
-  if C.service_make_up(self.service, self.prng, name, args, query) then return native.text(name), native.text(args), query[0] end
+  if C.service_make_up(self.service, self.prng, name, args, query) then return chosen(self, name, args, query) end
 end
 
 --- Returns whether a command can only be called in a session.

@@ -1,5 +1,5 @@
 -- tools/native/swarm.lua: runs seeds of the simulator with a user's service (tools/sim/workload/service.h).
-local native = require 'tools.native'
+local native, random_calls = require 'tools.native', require 'tools.native.random_calls'
 local ffi, C = native.ffi, native.C
 if jit then jit.off(true, true) end
 
@@ -63,6 +63,7 @@ local function requests_of(options, how)
     to.timeout_ms = whole(one, 'timeout', TIMEOUT_MS, 1, FAULT_MS_MAX)
     to.forward, to.query, to.again = flag(one, 'forward', true), flag(one, 'query', false), flag(one, 'again', false)
     to.name, to.args = native.slice(text(one, 'name')), native.slice(text(one, 'args'))
+    to.user = random_calls.user(one.user)
     if C.pack_check(to.args) ~= C.STATUS_OK then error('args: wants the bytes of a MessagePack list', 0) end
   end
   return out, #from
@@ -102,7 +103,7 @@ local function requests_made(ran)
   for i = 1, tonumber(count[0]) do
     local one = from[i - 1]
     out[i] = { at = one.at, client = one.client, node = one.node + 1, timeout = one.timeout_ms, forward = one.forward, query = one.query,
-      again = one.again, name = native.text(one.name), args = native.text(one.args) }
+      again = one.again, name = native.text(one.name), args = native.text(one.args), user = native.text(one.user):match '.+' }
   end
   return out
 end
@@ -111,8 +112,7 @@ local function calls_of(service)
   local count, out = ffi.new('struct service_count'), {}
   while C.service_count(service, #out, count) do
     out[#out + 1] = { name = ffi.string(count.name), query = count.query, begun = count.begun, ok = count.ok, refused = count.refused,
-      unknown = count.unknown, fails = count.fails, asked = true, weight = count.weight, alike = count.alike,
-      refusal = native.string(count.refusal) }
+      unknown = count.unknown, weight = count.weight, refusal = native.string(count.refusal) }
   end
   return out
 end
@@ -146,8 +146,8 @@ end
 -- --- functions ---
 
 -- options: bundle, others (bundles of services that it calls), seed, nodes, clients, commands (a second), fault_ms, faults = { names },
--- strikes, requests, form_ms, trace (to standard output). Returns the report; or nil, why the service cannot be tried. `strikes` and
--- `requests`, sorted by time, replace those that the seed would draw. The report of a failed seed contains them.
+-- examples, strikes, requests, form_ms, trace (to standard output). Returns the report; or nil, why the service cannot be tried. `strikes`
+-- and `requests`, sorted by time, replace those that the seed would draw. The report of a failed seed contains them.
 function swarm.run(options)
   local how = ffi.new('struct swarm_options', { seed = whole(options, 'seed', 1, 0, SEED_MAX),
     nodes = whole(options, 'nodes', 0, 0, C.REPLICA_WORLD_NODES_MAX), clients = whole(options, 'clients', CLIENTS, 1, C.SWARM_CLIENTS_MAX),
@@ -159,10 +159,9 @@ function swarm.run(options)
   end
   local strikes, strikes_count = strikes_of(options, how.nodes)
   local requests, requests_count = requests_of(options, how)
-  local bundle, why = text(options, 'bundle'), native.buffer()
-  local service = C.service_new(native.slice(bundle), why)
-  if service == nil then return nil, native.text(why) end
-  ffi.gc(service, C.service_free)
+  local bundle = text(options, 'bundle')
+  local service, why = random_calls.service(bundle, options.examples)
+  if not service then return nil, why end
   local bundles = { unpack(options.others or {}) }
   bundles[#bundles + 1] = bundle -- the other services exist when this one begins
   bundles = native.pack_texts(bundles)

@@ -1,4 +1,4 @@
--- tools/test/random_calls.lua: makes random commands and queries for the tester of determinism, from a seed.
+-- tools/test/random_calls.lua: makes random commands and queries for `check` and the determinism check, from a seed.
 --
 -- The calls are those of a simulated cluster's clients (tools/native/random_calls.lua): by the module's workload or its declared args, with
 -- what earlier calls took and answered. Here time passes between them, sessions come and go, and now and then an argument is an edge case.
@@ -30,12 +30,12 @@ end
 -- --- sequences -----------------------------------------------------------------------------------------------------------------
 
 -- Returns what makes the calls of each mount, sorted by mount.
-local function makers_of(bundles, prng)
+local function makers_of(bundles, prng, examples)
   local mounts, makers, why = {}, {}, nil
   for mount in pairs(bundles) do mounts[#mounts + 1] = mount end
   table.sort(mounts)
   for _, mount in ipairs(mounts) do
-    local maker, wrong = clients.new(bundles[mount], prng)
+    local maker, wrong = clients.new(bundles[mount], prng, examples)
     makers[#makers + 1], why = maker, why or wrong
   end
   if #makers == 0 then error(why, 0) end
@@ -53,18 +53,19 @@ end
 
 -- Returns a step with the next call of some client; nil: it pauses. asked: by a workload.
 local function next_call(draw, maker, now_ms)
-  local name, args, query
+  local name, args, query, user
   local random = draw(3) == 1
-  if random then name, args, query = maker:make_up() end
-  if not name then name, args, query = maker:next(draw(4), now_ms) end
+  if random then name, args, query, user = maker:make_up() end
+  if not name then name, args, query, user = maker:next(draw(4), now_ms) end
   if not name then return nil end
   local list = unpack_list(args)
   if random and draw(2) == 1 then to_the_edge(draw, list) end
-  return { op = query and 'query' or 'call', name = name, args = test.pack_list(list.n, list), list = list, asked = not random }
+  return { op = query and 'query' or 'call', name = name, args = test.pack_list(list.n, list), list = list, asked = not random,
+    ticket = user and { '', 0, 0, user } }
 end
 
-local function pass_time(draw, h)
-  h.clock = h.clock + pick(draw, { 1, 10, 100, 1000, 10000, 60000 })
+local function pass_time(draw, h, pauses)
+  h.clock = h.clock + pick(draw, pauses or { 1, 10, 100, 1000, 10000, 60000 })
   for _ = 1, 20 do
     local due = h.machine:next_due()
     if not due or due > h.clock then return end
@@ -83,37 +84,36 @@ local function add_ticket(draw, h, session, step, demanded)
   if not session.id then return end
   local repeats = session.seq > 0 and draw(3) == 1
   if not repeats then session.seq = session.seq + 1 end
-  step.ticket = { session.id, session.seq, math.max(1, session.seq - 3) }
+  step.ticket = { session.id, session.seq, math.max(1, session.seq - 3), step.ticket and step.ticket[4] }
   return repeats
 end
 
--- Notes a call that took its whole budget: step.spun. `spins`: how often each command did that; false: it has succeeded.
-local function note_budget(spins, step, ok, answer)
+-- Sets step.ok, or step.err to the error. `spins` counts how often each command took its whole budget; false: it has succeeded.
+local function note_outcome(spins, step, ok, answer)
   local name = step.name
-  if ok then spins[name] = false return end
-  local _, err = wire.unpack(answer)
-  step.spun = type(err) == 'table' and err.code == 'BUDGET'
-  if step.spun and spins[name] ~= false then spins[name] = (spins[name] or 0) + 1 end
+  if ok then step.ok, spins[name] = true, false return end
+  step.err = select(2, wire.unpack(answer))
+  if step.err.code == 'BUDGET' and spins[name] ~= false then spins[name] = (spins[name] or 0) + 1 end
 end
 
 -- Makes and runs `count` steps from a seed on a new host. Returns the list, for other hosts. A command that only ever takes its whole budget
 -- is given up after SPINS_MAX calls. `how` has these fields, or none. most: instructions after which the run ends. spins: a table that runs
--- share, so that the calls of all count.
+-- share, so that the calls of all count. examples: a list of tools.example. pauses: the ms that may pass between steps.
 function made_up.steps(bundles, seed, count, how)
   how = how or {}
   local spins = how.spins or {}
   local draw, prng = clients.chance(seed)
-  local makers, session = makers_of(bundles, prng), {}
+  local makers, session = makers_of(bundles, prng, how.examples), {}
   local h = test.host_of(bundles, { seed = seed, recording = true })
   local began = h.clock
   for _ = 1, count do
-    if draw(4) == 1 then pass_time(draw, h) end
+    if draw(4) == 1 then pass_time(draw, h, how.pauses) end
     local maker = pick(draw, makers)
     local step = next_call(draw, maker, h.clock - began)
     if step and (spins[step.name] or 0) < made_up.SPINS_MAX then
       local repeats = step.op == 'call' and add_ticket(draw, h, session, step, maker:demands_session(step.name))
       local ok, answer = h:step(step)
-      if not repeats then note_budget(spins, step, ok, answer) end
+      if not repeats then note_outcome(spins, step, ok, answer) end
       if ok and step.op == 'call' then maker:learn(step.name, step.args, answer) end
     end
     if how.most and h.machine:spent() > how.most then break end

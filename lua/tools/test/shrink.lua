@@ -76,7 +76,8 @@ end
 function shrink.run(bundle, others, report, say)
   local kind, tries, deadline = kind_of(report.failed), 0, os.clock() + SECONDS
   local script = { bundle = bundle, others = others, seed = report.seed, nodes = report.nodes, clients = report.clients,
-    commands = report.commands, fault_ms = report.fault_ms, strikes = report.strikes, form_ms = report.form_ms, failed = report.failed }
+    commands = report.commands, fault_ms = report.fault_ms, strikes = report.strikes, form_ms = report.form_ms, failed = report.failed,
+    examples = report.examples }
 
   -- Tries the script with these fields changed, and keeps the change if it still fails in the same way.
   local function try(change)
@@ -129,11 +130,16 @@ local function strike_line(s)
     s.leader and "'leader'" or s.node, s.peer, s.amount, s.lasts)
 end
 
+local function call_fields(call, args)
+  return ('%sname = %s, args = %s'):format(call.user and ('user = %s, '):format(escape.lua(call.user)) or '', escape.lua(call.name),
+    escape.lua(args))
+end
+
 local function command_line(r)
   local flags = (r.query and 'query = true, ' or '') .. (r.again and 'again = true, ' or '')
     .. (r.forward and '' or 'forward = false, ')
-  return ('    { at = %d, client = %d, node = %d, timeout = %d, %sname = %s, args = %s },'):format(r.at, r.client, r.node, r.timeout,
-    flags, escape.lua(r.name), escape.lua(wire.pack_json(r.args)))
+  return ('    { at = %d, client = %d, node = %d, timeout = %d, %s%s },'):format(r.at, r.client, r.node, r.timeout, flags,
+    call_fields(r, wire.pack_json(r.args)))
 end
 
 -- Returns the text of a scenario file that runs the script again. `service` is the name of the file beside it, and `others` are paths from
@@ -155,6 +161,10 @@ function shrink.scenario(script, service, others)
   if script.requests then
     add('  commands = {')
     for _, request in ipairs(script.requests) do add('%s', command_line(request)) end
+    add('  },')
+  elseif script.examples and script.examples[1] then
+    add('  examples = {')
+    for _, example in ipairs(script.examples) do add('    { %s },', call_fields(example, example.args)) end
     add('  },')
   end
   add('})')

@@ -34,13 +34,6 @@ void vm_set_debugger(struct vm *vm, struct debugger *debugger);
 /* The warning about the calls since the last time, once; borrowed until the next call. NULL: no warning. */
 const char *vm_take_warning(struct vm *vm);
 
-/* With INSTRUMENT_ROW_COPIES: the line of the services that ran last in the latest command, "kv.lua:12"; "": none. Borrowed
- * until the next call. NULL: it was not watched. */
-const char *vm_last_line(const struct vm *vm);
-
-/* The line in the command's own function that ran last, also while that called others. 0: none, or it was not watched. */
-unsigned vm_reached_line(const struct vm *vm);
-
 /* Appends a MessagePack list of the services' rows: [mount, map, key, value], and the deadline of one with a ttl. */
 void vm_pack_rows(struct vm *vm, struct buffer *out);
 

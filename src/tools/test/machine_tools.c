@@ -26,13 +26,3 @@ const char *machine_take_warning(struct machine *machine)
 {
     return vm_take_warning(machine->vm);
 }
-
-const char *machine_last_line(const struct machine *machine)
-{
-    return vm_last_line(machine->vm);
-}
-
-unsigned machine_reached_line(const struct machine *machine)
-{
-    return vm_reached_line(machine->vm);
-}

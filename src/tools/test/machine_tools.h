@@ -11,7 +11,5 @@ const struct tool_hooks *machine_tool_hooks(void);
 void machine_pack_rows(const struct machine *machine, struct buffer *out);
 void machine_pack_indexes(const struct machine *machine, struct buffer *out);
 const char *machine_take_warning(struct machine *machine);
-const char *machine_last_line(const struct machine *machine);
-unsigned machine_reached_line(const struct machine *machine);
 
 #endif

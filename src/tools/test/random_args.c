@@ -110,6 +110,7 @@ static const struct vm_known_call *choose_call(const struct vm_known *known, str
 struct making {
     struct prng *prng;
     const struct vm_mount *mount;
+    const struct vm_known *known;
     const struct vm_known_call *call;
     const struct type *type; /* the values have its bounds; NULL: none */
     uint32_t name;           /* of the argument, as in vm_known_call; 0: it has none */
@@ -187,13 +188,26 @@ static void make_bounded_text(struct making *making, struct buffer *out)
     buffer_close(&text);
 }
 
+/* Packs one of the service's string literals. False: none is taken. */
+static bool take_word(const struct making *making, struct buffer *out)
+{
+    const struct vm_known *known = making->known;
+    if (known == NULL || known->words_count == 0 || prng_below(making->prng, 4) > 0)
+        return false;
+    const struct slice word = slice_text(known->words[prng_below(making->prng, known->words_count)]);
+    if (making->type != NULL && !is_within(&making->type->range, (double)word.size))
+        return false;
+    pack_text(out, word);
+    return true;
+}
+
 static void make_text(struct making *making, struct buffer *out)
 {
     static const char *const usual[] = {"a", "b", "c", "d"};
     static const char *const edge[] = {"", "0", "a b", "\xC3\xA9", "a\x01"};
     char large[LONG_BYTES];
     struct prng *prng = making->prng;
-    if (take_known(making, true, false, out))
+    if (take_known(making, true, false, out) || take_word(making, out))
         return;
     if (making->type != NULL && is_bounded(&making->type->range)) {
         make_bounded_text(making, out);
@@ -421,7 +435,7 @@ void vm_random_args(struct vm *vm, struct slice name, struct prng *prng, const s
                     struct buffer *out)
 {
     const struct vm_function *function = vm_function_find(vm, name);
-    struct making making = {.prng = prng};
+    struct making making = {.prng = prng, .known = known};
     CHECK(function != NULL);
     making.mount = function->mount;
     if (prng_below(prng, 8) > 0)

@@ -29,9 +29,7 @@ enum {
     LATEST = 16,      /* of these every line is told apart; of the others only the end */
     PLACE_BYTES = 96,
     FIELDS_MAX = 64, /* of a line; more are not looked at */
-    NESTED_MAX = 32,
-    COMMAND_LEVEL =
-        1 /* of the stack, while a command's own function runs: the host calls it from a function of C */
+    NESTED_MAX = 32
 };
 
 /* A copy that a command was given. */
@@ -61,7 +59,6 @@ struct row_copies {
     bool watching;
     char line[PLACE_BYTES]; /* that runs */
     unsigned line_number;   /* in the function that the registry has by the address of this struct */
-    unsigned reached;       /* the line of the command's own function that ran last */
     char remark[512];
     bool told;     /* the remark was asked for */
     bool remarked; /* it is of an earlier call of this entry */
@@ -471,7 +468,6 @@ void row_copies_begin(struct vm *vm, bool querying)
     struct row_copies *row_copies = vm->row_copies;
     row_copies->watching = !querying && vm->format == NULL;
     row_copies->line[0] = 0;
-    row_copies->reached = 0;
     if (row_copies->told)
         row_copies->remark[0] = 0;
     row_copies->told = false;
@@ -491,9 +487,6 @@ void row_copies_note_line(lua_State *L, void *event)
     lua_rawset(L, LUA_REGISTRYINDEX);
     snprintf(row_copies->line, sizeof row_copies->line, "%s:%d", debug->short_src, debug->currentline);
     row_copies->line_number = (unsigned)debug->currentline;
-    lua_Debug caller;
-    if (lua_getstack(L, COMMAND_LEVEL + 1, &caller) == 0)
-        row_copies->reached = row_copies->line_number;
     look_at_reads(L, row_copies, debug);
 }
 
@@ -540,16 +533,6 @@ const char *vm_take_warning(struct vm *vm)
         return NULL;
     vm->row_copies->told = true;
     return vm->row_copies->remark;
-}
-
-const char *vm_last_line(const struct vm *vm)
-{
-    return vm->row_copies != NULL ? vm->row_copies->line : NULL;
-}
-
-unsigned vm_reached_line(const struct vm *vm)
-{
-    return vm->row_copies != NULL ? vm->row_copies->reached : 0;
 }
 
 void row_copies_free(struct vm *vm)

@@ -19,7 +19,7 @@ enum vm_outcome vm_workload(struct vm *vm, struct slice mount, struct buffer *re
 
 /* The arguments and answers of commands that succeeded: ids, tokens and keys that a service knows. Holds the latest few
  * of each command. */
-enum { VM_KNOWN_COMMANDS = 16, VM_KNOWN_CALLS = 4, VM_KNOWN_VALUES = 6, VM_KNOWN_BYTES = 64 };
+enum { VM_KNOWN_COMMANDS = 16, VM_KNOWN_CALLS = 4, VM_KNOWN_VALUES = 6, VM_KNOWN_BYTES = 64, VM_KNOWN_WORDS = 64 };
 struct vm_known_call {
     struct {
         uint8_t size;
@@ -33,6 +33,9 @@ struct vm_known_call {
 struct vm_known {
     struct vm_known_call calls[VM_KNOWN_COMMANDS][VM_KNOWN_CALLS];
     uint32_t counts[VM_KNOWN_COMMANDS]; /* how many came */
+    /* String literals of the service's source: an argument often has to equal one of them. */
+    char words[VM_KNOWN_WORDS][VM_KNOWN_BYTES];
+    size_t words_count;
 };
 
 /* Keeps the first texts and numbers of an answer of "mount.name", then of the arguments (one MessagePack list). `place`:

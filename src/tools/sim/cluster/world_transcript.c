@@ -225,6 +225,11 @@ void world_trace_request(struct world_node *node, uint32_t number, const struct 
     transcript_number(t, "request", number);
     transcript_packed(t, "name", buffer_slice(&name));
     transcript_packed(t, "args", request->args);
+    if (request->user.size > 0) {
+        buffer_clear(&name);
+        pack_text(&name, request->user);
+        transcript_packed(t, "user", buffer_slice(&name));
+    }
     transcript_number(t, "timeout", request->timeout_ms);
     transcript_text(t, "read", request_read_name(request->read));
     transcript_boolean(t, "forward", request->forward);

@@ -148,6 +148,7 @@ static struct swarm_request made_request(const struct swarm *swarm, size_t at)
     struct swarm_request request = made->request;
     request.name.data = swarm->made.data + made->name_offset;
     request.args.data = swarm->made.data + made->args_offset;
+    request.user.data = swarm->made.data + made->user_offset;
     return request;
 }
 
@@ -157,7 +158,8 @@ static bool is_again(const struct swarm *swarm, const struct swarm_request *requ
     if (!client->unknown || client->last == 0)
         return false;
     struct swarm_request last = made_request(swarm, client->last - 1);
-    return slice_equal(last.name, request->name) && slice_equal(last.args, request->args);
+    return slice_equal(last.name, request->name) && slice_equal(last.args, request->args) &&
+           slice_equal(last.user, request->user);
 }
 
 static void keep(struct swarm *swarm, const struct swarm_request *request)
@@ -170,6 +172,8 @@ static void keep(struct swarm *swarm, const struct swarm_request *request)
     buffer_append(&swarm->made, request->name.data, request->name.size);
     made->args_offset = swarm->made.size;
     buffer_append(&swarm->made, request->args.data, request->args.size);
+    made->user_offset = swarm->made.size;
+    buffer_append(&swarm->made, request->user.data, request->user.size);
     swarm->clients[request->client - 1].last = swarm->list_count;
 }
 
@@ -181,6 +185,11 @@ static void send(struct swarm *swarm, struct client *client, uint32_t node, bool
                               .timeout_ms = client->timeout_ms,
                               .forward = forward,
                               .query_only = client->query};
+    /* A simulated cluster has no tokens. Nodes serve these requests as those of an open cluster, whatever user they name. */
+    if (swarm->options.workload.user != NULL) {
+        request.anonymous = REQUEST_ANONYMOUS_OPEN;
+        request.user = client->opening || client->limiting ? (struct slice){0} : buffer_slice(&client->user);
+    }
     if (swarm->leases_on && client->query && (client - swarm->clients) % 2 == 0)
         request.read = READ_LEASE; /* every second client trusts clocks */
     if (client->ticketed) {
@@ -254,12 +263,12 @@ static void tell_begun(struct swarm *swarm, const struct swarm_request *request)
     const struct client *client = &swarm->clients[request->client - 1];
     const struct workload *workload = &swarm->options.workload;
     struct buffer ticket = {0};
+    struct request sent = {.user = request->user};
     if (client->ticketed) {
-        pack_array(&ticket, 3);
-        pack_text(&ticket, slice_make(client->session, client->session_size));
-        pack_u64(&ticket, client->seq);
-        pack_u64(&ticket, client->seq);
+        sent.session = slice_make(client->session, client->session_size);
+        sent.seq = sent.done_below = client->seq;
     }
+    request_pack_ticket(&sent, &ticket);
     workload->begun(workload->context, request->client, request->name, request->args, buffer_slice(&ticket),
                     request->query);
     buffer_close(&ticket);
@@ -283,6 +292,8 @@ static void ask(struct swarm *swarm, const struct swarm_request *request)
     }
     buffer_clear(&client->name);
     buffer_clear(&client->args);
+    buffer_clear(&client->user);
+    buffer_append(&client->user, request->user.data, request->user.size);
     buffer_append(&client->name, request->name.data, request->name.size);
     buffer_append(&client->args, request->args.data, request->args.size);
     send(swarm, client, request->node, request->forward);
@@ -309,6 +320,8 @@ static void client_begins(struct swarm *swarm, uint32_t number)
     const char *wrong = workload->wrong != NULL ? workload->wrong(workload->context) : NULL;
     request.name = buffer_slice(&swarm->name);
     request.args = buffer_slice(&swarm->args);
+    if (workload->user != NULL)
+        request.user = workload->user(workload->context);
     if (wrong != NULL)
         swarm_broke(swarm, wrong);
     else if (begins && !opens_first(swarm, &request))
@@ -415,6 +428,7 @@ void swarm_clients_free(struct swarm *swarm)
     for (size_t i = 0; i < SWARM_CLIENTS_MAX; i++) {
         buffer_close(&swarm->clients[i].name);
         buffer_close(&swarm->clients[i].args);
+        buffer_close(&swarm->clients[i].user);
     }
     buffer_close(&swarm->name);
     buffer_close(&swarm->args);

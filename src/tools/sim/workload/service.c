@@ -16,6 +16,7 @@
 #include "wire/error.h"
 #include "wire/json_write.h"
 #include "wire/pack.h"
+#include "wire/request.h"
 
 /* One request. Bytes lie in service.bytes. */
 struct service_op {
@@ -36,6 +37,13 @@ struct service_call {
     struct service_count count;
     char refusal[300];
     uint32_t spins; /* calls that took a whole budget */
+    struct service_example *examples;
+    size_t examples_count;
+};
+
+/* A call that is known to succeed. */
+struct service_example {
+    struct buffer args, user;
 };
 
 struct service {
@@ -55,6 +63,7 @@ struct service {
     char (*timers)[VM_NAME_MAX]; /* that ran */
     size_t timers_count;
     struct vm_known known;
+    struct buffer user; /* of the request that was chosen last */
     bool judged;
     char wrong[1600];
 };
@@ -83,6 +92,18 @@ static struct slice name_of(const struct service *service, const struct service_
     CHECK(pack_read_text(&reader, &name) == STATUS_OK);
     CHECK(pack_skip(&reader, PACK_DEPTH_MAX, args) == STATUS_OK);
     return name;
+}
+
+/* Returns the session and the user of a request. */
+static struct request ticket_of(const struct service *service, const struct service_op *op)
+{
+    struct request request = {0};
+    struct slice args;
+    (void)name_of(service, op, &args);
+    const uint8_t *ticket = args.data + args.size;
+    const uint8_t *end = service->bytes.data + op->call + op->call_size;
+    CHECK(request_read_ticket(slice_make(ticket, (size_t)(end - ticket)), &request));
+    return request;
 }
 
 /* Returns the place of a command or query in the service's list. Adds it if it is new: a module with its own `apply`
@@ -121,8 +142,7 @@ static bool is_plain_text(struct slice text)
     return plain;
 }
 
-/* Whether the arguments are plain: short texts, whole numbers from 1, no lists or maps. */
-static bool is_plain(struct slice args)
+bool service_is_plain(struct slice args)
 {
     struct pack_reader reader = pack_reader_make(args);
     struct pack_item item;
@@ -142,14 +162,16 @@ static bool is_plain(struct slice args)
 static void judge_failure(struct service *service, const struct service_op *op, bool declared, struct slice args,
                           struct slice code, struct slice message)
 {
-    char text[400];
+    char text[600] = "";
     struct buffer json = {0};
     bool asked = vm_has_workload(service->vm, slice_text(service->mount));
-    if (!asked && !(declared && is_plain(args)))
+    if (!asked && !(declared && service_is_plain(args)))
         return;
+    const struct slice user = ticket_of(service, op).user;
     if (json_write(&json, args) == STATUS_OK)
-        snprintf(text, sizeof text, "client %u: %s %.*s", op->client, service->calls[op->place].name,
-                 (int)(json.size < 300 ? json.size : 300), (const char *)json.data);
+        snprintf(text, sizeof text, "client %u: %s %.*s%s%.*s%s", op->client, service->calls[op->place].name,
+                 (int)(json.size < 300 ? json.size : 300), (const char *)json.data, user.size > 0 ? " as \"" : "",
+                 (int)user.size, user.size > 0 ? (const char *)user.data : "", user.size > 0 ? "\"" : "");
     buffer_close(&json);
     service_wrong(service, "%s: %.*s: %.*s; mend it, or refuse such a call with ctx.fail", text, (int)code.size,
                   (const char *)code.data, (int)(message.size < 700 ? message.size : 700),
@@ -196,12 +218,9 @@ static void count_refused(struct service *service, const struct service_op *op, 
     const uint32_t weight = service_refusal_weight(code, message);
     if (call->refusal[0] == 0 || weight > call->count.weight) {
         call->count.weight = weight;
-        call->count.alike = 0;
         snprintf(call->refusal, sizeof call->refusal, "%.*s: %.*s", (int)code.size, (const char *)code.data,
                  (int)message.size, (const char *)message.data);
     }
-    call->count.alike += weight == call->count.weight;
-    call->count.fails = call->count.fails || fails;
     call->spins += slice_equal(code, slice_text("BUDGET"));
     /* Each call that spins holds every node up: a command that does nothing else is not called on and on. */
     if (fails)
@@ -373,11 +392,13 @@ static void ask_again(struct judging *judging, const struct service_op *op)
 {
     struct service *service = judging->service;
     struct pack_reader reader = pack_reader_make(call_of(service, op));
-    struct slice name;
+    struct slice name, args;
     CHECK(pack_read_text(&reader, &name) == STATUS_OK);
+    CHECK(pack_skip(&reader, PACK_DEPTH_MAX, &args) == STATUS_OK);
     judging->results.count = 0;
     size_t start = judging->results.bytes.size;
-    machine_query(judging->machine, name, pack_rest(&reader), 0, &judging->results);
+    machine_ask_for(judging->machine, pack_rest(&reader));
+    machine_query(judging->machine, name, args, 0, &judging->results);
     const struct machine_result *result = &judging->results.list[0];
     struct slice value = slice_make(judging->results.bytes.data + result->offset, result->size);
     bool same = result->ok == (op->outcome == SWARM_OK) && slice_equal(value, told_of(service, op));
@@ -687,13 +708,102 @@ void service_free(struct service *service)
     tree_free(service->tree);
     mem_free(service->names);
     mem_free(service->ops);
+    for (size_t i = 0; i < service->calls_count; i++) {
+        for (size_t j = 0; j < service->calls[i].examples_count; j++) {
+            buffer_close(&service->calls[i].examples[j].args);
+            buffer_close(&service->calls[i].examples[j].user);
+        }
+        mem_free(service->calls[i].examples);
+    }
     mem_free(service->calls);
+    buffer_close(&service->user);
     mem_free(service->timers);
     buffer_close(&service->bytes);
     mem_free(service);
 }
 
 /* --- what a client asks ---------------------------------------------------------------------------------------------------- */
+
+void service_add_example(struct service *service, struct slice name, struct slice args, struct slice user)
+{
+    for (size_t i = 0; i < service->commands + service->queries; i++) {
+        struct service_call *call = &service->calls[i];
+        if (!slice_equal(slice_text(call->name), name))
+            continue;
+        call->examples = mem_realloc(call->examples, (call->examples_count + 1) * sizeof *call->examples);
+        struct service_example *example = &call->examples[call->examples_count++];
+        *example = (struct service_example){0};
+        buffer_append(&example->args, args.data, args.size);
+        buffer_append(&example->user, user.data, user.size);
+    }
+}
+
+void service_add_word(struct service *service, struct slice word)
+{
+    struct vm_known *known = &service->known;
+    if (known->words_count < VM_KNOWN_WORDS)
+        snprintf(known->words[known->words_count++], VM_KNOWN_BYTES, "%.*s", (int)word.size,
+                 (const char *)word.data);
+}
+
+static void set_user(struct service *service, struct slice user)
+{
+    buffer_clear(&service->user);
+    buffer_append(&service->user, user.data, user.size);
+}
+
+static enum pack_type type_of(struct slice value)
+{
+    struct pack_reader reader = pack_reader_make(value);
+    struct pack_item item;
+    CHECK(pack_read(&reader, &item) == STATUS_OK);
+    return item.type;
+}
+
+/* Appends an example's arguments, of which half are replaced by generated ones of the same type. The example knows the
+ * formats that the service accepts, and the generator knows the ids that exist now. */
+static void mix_args(struct slice example, struct slice generated, struct prng *prng, struct buffer *args)
+{
+    struct pack_reader examples = pack_reader_make(example);
+    struct pack_reader others = pack_reader_make(generated);
+    uint32_t count = 0;
+    uint32_t others_count = 0;
+    CHECK(pack_read_array(&examples, &count) == STATUS_OK);
+    CHECK(pack_read_array(&others, &others_count) == STATUS_OK);
+    pack_array(args, count);
+    for (uint32_t i = 0; i < count; i++) {
+        struct slice value, other;
+        CHECK(pack_skip(&examples, PACK_DEPTH_MAX, &value) == STATUS_OK);
+        if (i < others_count && pack_skip(&others, PACK_DEPTH_MAX, &other) == STATUS_OK &&
+            type_of(other) == type_of(value) && prng_below(prng, 2) == 0)
+            value = other;
+        buffer_append(args, value.data, value.size);
+    }
+}
+
+/* Chooses the arguments and the user of a call. The users have the same names as the usual generated strings, so that an
+ * argument can name one. */
+static void generate(struct service *service, const struct service_call *call, struct prng *prng,
+                     struct buffer *args)
+{
+    static const char *const users[] = {"", "a", "b", "c"};
+    struct buffer generated = {0};
+    set_user(service, slice_text(users[prng_below(prng, sizeof users / sizeof *users)]));
+    if (call->examples_count == 0 || prng_below(prng, 3) == 0) {
+        vm_random_args(service->vm, slice_text(call->name), prng, &service->known, args);
+        return;
+    }
+    const struct service_example *example = &call->examples[prng_below(prng, call->examples_count)];
+    if (example->user.size > 0 && prng_below(prng, 4) > 0)
+        set_user(service, buffer_slice(&example->user));
+    if (prng_below(prng, 3) == 0) {
+        buffer_append(args, example->args.data, example->args.size);
+        return;
+    }
+    vm_random_args(service->vm, slice_text(call->name), prng, &service->known, &generated);
+    mix_args(buffer_slice(&example->args), buffer_slice(&generated), prng, args);
+    buffer_close(&generated);
+}
 
 bool service_make_up(struct service *service, struct prng *prng, struct buffer *name, struct buffer *args,
                      bool *query)
@@ -705,8 +815,31 @@ bool service_make_up(struct service *service, struct prng *prng, struct buffer *
         *query ? service->commands + prng_below(prng, service->queries) : prng_below(prng, service->commands);
     struct slice chosen = slice_text(service->names[at]);
     buffer_append(name, chosen.data, chosen.size);
-    vm_random_args(service->vm, chosen, prng, &service->known, args);
+    generate(service, &service->calls[at], prng, args); /* `calls` begins with `names`, in their order */
     return true;
+}
+
+/* Takes the user from a workload's result { call = { ... }, user = 'name' }, and returns the call. Returns any other result
+ * as it is. */
+static struct slice read_user(struct service *service, struct slice result)
+{
+    struct pack_reader reader = pack_reader_make(result);
+    struct pack_item item;
+    struct slice call = result;
+    CHECK(pack_read(&reader, &item) == STATUS_OK);
+    for (uint32_t i = 0; item.type == PACK_MAP && i < item.count; i++) {
+        struct slice key, value;
+        if (pack_read_text(&reader, &key) != STATUS_OK)
+            return result;
+        if (slice_equal(key, slice_text("call")))
+            CHECK(pack_skip(&reader, PACK_DEPTH_MAX, &call) == STATUS_OK);
+        else if (slice_equal(key, slice_text("user")) && pack_read_text(&reader, &value) == STATUS_OK &&
+                 value.size <= REQUEST_USER_MAX)
+            set_user(service, value);
+        else
+            return result;
+    }
+    return call;
 }
 
 /* Reads the workload's result: { 'name', arguments... }, or nil. False: the client pauses, or something is wrong. */
@@ -722,7 +855,9 @@ static bool read_call(struct service *service, struct slice bytes, struct buffer
     reader = pack_reader_make(bytes);
     if (pack_read_array(&reader, &count) != STATUS_OK || count == 0 ||
         pack_read_text(&reader, &word) != STATUS_OK) {
-        service_wrong(service, "workload: it returns { 'command', arguments... }, or nil to pause");
+        service_wrong(service,
+                      "workload: it returns { 'command', arguments... }, or nil to pause; to choose ctx.user, "
+                      "it returns { call = { 'command', arguments... }, user = 'name' }");
         return false;
     }
     if (word.size == 0 || memchr(word.data, '.', word.size) == NULL) {
@@ -746,7 +881,7 @@ static bool ask_workload(struct service *service, uint32_t client, uint64_t now_
     begin(service, now_ms, prng_next(prng), client);
     enum vm_outcome outcome = vm_workload(service->vm, slice_text(service->mount), &result);
     vm_end(service->vm);
-    bool asks = outcome == VM_OK && read_call(service, buffer_slice(&result), name, args);
+    bool asks = outcome == VM_OK && read_call(service, read_user(service, buffer_slice(&result)), name, args);
     if (outcome == VM_REFUSED) {
         struct slice code, message, data;
         CHECK(error_unpack(buffer_slice(&result), &code, &message, &data) == STATUS_OK);
@@ -774,6 +909,7 @@ static bool repeat(struct service *service, uint32_t client, struct prng *prng, 
     CHECK(pack_skip(&reader, PACK_DEPTH_MAX, &list) == STATUS_OK);
     buffer_append(name, word.data, word.size);
     buffer_append(args, list.data, list.size);
+    set_user(service, ticket_of(service, op).user);
     return true;
 }
 
@@ -782,6 +918,7 @@ static bool next(void *context, uint32_t client, uint64_t now_ms, struct prng *p
 {
     struct service *service = context;
     bool asks = true;
+    buffer_clear(&service->user);
     if (!repeat(service, client, prng, name, args)) {
         if (vm_has_workload(service->vm, slice_text(service->mount)))
             asks = ask_workload(service, client, now_ms, prng, name, args);
@@ -790,6 +927,11 @@ static bool next(void *context, uint32_t client, uint64_t now_ms, struct prng *p
     }
     *query = asks && vm_find(service->vm, buffer_slice(name)) == VM_QUERY;
     return asks;
+}
+
+static struct slice chosen_user(void *context)
+{
+    return buffer_slice(&((struct service *)context)->user);
 }
 
 /* --- what it is told --------------------------------------------------------------------------------------------------------- */
@@ -808,8 +950,8 @@ static void begun(void *context, uint32_t client, struct slice name, struct slic
     pack_text(&service->bytes, name);
     buffer_append(&service->bytes, args.data, args.size);
     buffer_append(&service->bytes, ticket.data, ticket.size);
-    op->ticketed = ticket.size > 0;
     op->call_size = service->bytes.size - op->call;
+    op->ticketed = ticket_of(service, op).session.size > 0;
     service->current[client] = service->count;
     service_count_begun(service, op);
 }
@@ -857,6 +999,7 @@ struct workload service_workload(struct service *service)
     return (struct workload){.context = service,
                              .refusals_answer = true,
                              .next = next,
+                             .user = chosen_user,
                              .ended = ended,
                              .begun = begun,
                              .demands_session = demands_session,

@@ -1,7 +1,7 @@
 /* tools/sim/workload/service.h - a user's service as the workload of a seed (tools/sim/swarm/swarm.h).
  *
- * The module's workload(ctx) chooses the clients' requests; without one, they are random calls by the declared
- * arguments of its commands and queries. A client that does not know how its command ended repeats it half the time, as
+ * The module's workload(ctx) chooses the clients' requests; without one, they are random calls of several users,
+ * from the declared arguments of its commands and queries and from examples. A client that does not know how its command ended repeats it half the time, as
  * clients do. At the end, a fresh machine applies the log once more, and its results are compared with the answers that
  * clients got:
  *
@@ -25,8 +25,7 @@ struct service_count {
     const char *name; /* valid as long as the service */
     bool query;
     uint32_t begun, ok, refused, unknown;
-    bool fails;             /* with SCRIPT_ERROR, at least once */
-    uint32_t weight, alike; /* of the refusal below, and how many others weighed as much, itself included */
+    uint32_t weight; /* of the refusal below */
     /* "CODE: message" of the first that the service gave, of those that weigh most; NULL: none */
     const char *refusal;
 };
@@ -40,6 +39,17 @@ uint32_t service_refusal_weight(struct slice code, struct slice message);
 struct service *service_new(struct slice bundle, struct buffer *why);
 void service_free(struct service *service);
 
+/* Adds a call that is known to succeed. Generated calls of the same command or query take its arguments (a MessagePack
+ * list) and its user. Does nothing if the service has no such name. */
+void service_add_example(struct service *service, struct slice name, struct slice args, struct slice user);
+
+/* Adds a string that generated arguments may take. Only the first VM_KNOWN_WORDS count. */
+void service_add_word(struct service *service, struct slice word);
+
+/* True if these arguments (a MessagePack list) are short printable strings, positive integers, booleans or nil. A service
+ * must handle such values wherever its `args` accept them. */
+bool service_is_plain(struct slice args);
+
 /* Of those that were called or could be, by name; false: there are no more. */
 bool service_count(const struct service *service, size_t at, struct service_count *count);
 
@@ -51,7 +61,8 @@ const char *service_timer(const struct service *service, size_t at);
 struct workload service_workload(struct service *service);
 
 /* Makes up a call from declared arguments and from what commands answered so far, whether or not there is a workload:
- * appends a name and a MessagePack list. False: nothing declares a command. */
+ * appends a name and a MessagePack list. The workload's `user` then returns its user. False: nothing declares a
+ * command. */
 bool service_make_up(struct service *service, struct prng *prng, struct buffer *name, struct buffer *args,
                      bool *query);
 
