@@ -24,7 +24,7 @@ time, one of you gets a CONFLICT. A policy keeps the memory that it still declar
                      rows and timers show at the deploy alone: those of migrate, and timers whose function is gone
   --shadow TIME      run both versions in this process for that long (30s, 10m, 2h) or until Ctrl-C, on the commands that the cluster
                      commits. Then list the answers, errors, rows and costs that differ. Exit 1 if more than costs differ; else 6 if
-                     somebody deployed the mount meanwhile, or 3 if some commands were not compared
+                     somebody deployed the mount meanwhile, or 3 if some commands or maps were not compared
   --eager            with --shadow: compete for the CPU. Without it, the shadow runs only when a core is idle
   --budget N         instructions for each step of migrate (the limit migrate_budget)
   --format FILE      deploy a snapshot format in place of a service; default: rows

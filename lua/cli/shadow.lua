@@ -54,6 +54,7 @@ local function announce(run, in_force)
   sys.on_interrupt()
   say(run, ('%s: version %.0f runs beside version %.0f after entry %.0f; Ctrl-C ends it with its report'):format(built.mount,
     built.shape.version, in_force.version, run.pair:applied()))
+  run.uncompared = own
   if own[1] then
     run.report:note(('rows of %s were not compared: only one version has such a map, or migrate may have changed their form'):format(
       names_text(own)))
@@ -195,7 +196,8 @@ local function conclude(run, options)
   local both, built, cli, told = run.pair, run.built, run.cli, run.report
   local counts, uncalled = both:counts(), {}
   local facts = { mount = built.mount, version = built.shape.version, first = run.first + 1, last = both:applied(), commands = counts.commands,
-    behind = run.ended ~= 'deploy' and math.max(0, run.committed - both:applied()) or 0, missed = run.missed + counts.alone, ended = run.ended }
+    behind = run.ended ~= 'deploy' and math.max(0, run.committed - both:applied()) or 0, missed = run.missed + counts.alone, ended = run.ended,
+    uncompared_maps = run.uncompared }
   told:take_costs(both:costs(), unpacked(both.real:info()).limits.budget)
   for name in pairs(built.shape.commands or {}) do
     if not told.calls[built.mount .. '.' .. name] then uncalled[#uncalled + 1] = built.mount .. '.' .. name end
@@ -210,7 +212,7 @@ local function conclude(run, options)
   if run.terminal then io.stderr:write '\r\27[K' end
   if options.json then told:print_json(facts) else told:print(facts, cli) end
   both:close()
-  return told.differences + told.consequences > 0 and 1 or run.exit or facts.missed + facts.behind > 0 and 3 or 0
+  return told.differences + told.consequences > 0 and 1 or run.exit or facts.missed + facts.behind + #run.uncompared > 0 and 3 or 0
 end
 
 --- Runs the shadow, and prints its report.
@@ -227,7 +229,7 @@ function shadow.run(options, seconds, built, cli)
     cli.say(('note: %s is version %.0f; a deploy needs a higher one than that'):format(built.mount, before.shape.version))
   end
   local run = { cli = cli, client = client, built = built, report = report.new(), records = '', from = 0, missed = 0, patience = patience,
-    terminal = sys.isatty(2) }
+    terminal = sys.isatty(2), uncompared = {} }
   function run.each(difference) take_difference(run, difference) end
   if not options.eager and not sys.yield_cpu() then cli.say 'note: this process cannot lower its priority, so it competes for the CPU' end
   local loaded, why

@@ -124,7 +124,8 @@ end
 function report.not_compared(count, cli) return cli.thousands(count) .. (count == 1 and ' entry was' or ' entries were') .. ' not compared' end
 
 --- Prints the report as text.
----@param facts table first, last (indexes), commands, missed and behind (entries that were not compared: in between, in the end), ended
+---@param facts table first, last (indexes), commands, missed and behind (entries that were not compared: in between, in the end), ended,
+--- uncompared_maps (their names)
 function report:print(facts, cli)
   for _, group in ipairs(self.groups) do if group.how then print_group(self, group, cli) end end
   if self.consequences > 0 then
@@ -137,7 +138,8 @@ function report:print(facts, cli)
   local found = self.differences + self.consequences == 0 and 'nothing differs' or cli.count(self.differences, 'difference')
     .. (self.consequences > 0 and (' and %s after them'):format(cli.thousands(self.consequences)) or '')
   local unseen = facts.missed + facts.behind
-  local but = facts.ended == 'failed' and ', but then the shadow failed' or unseen > 0 and ', but ' .. report.not_compared(unseen, cli) or ''
+  local but = facts.ended == 'failed' and ', but then the shadow failed' or unseen > 0 and ', but ' .. report.not_compared(unseen, cli)
+    or facts.uncompared_maps[1] and ', but some maps were not compared' or ''
   io.stdout:write(('%s in %s command%s, up to entry %.0f%s; the cluster was not changed\n'):format(found, cli.thousands(facts.commands),
     facts.commands == 1 and '' or 's', facts.last, but))
 end

@@ -109,7 +109,7 @@ local function judge(version)
     found = found or not group.consequence
   end
   if version.differs and not found then return 'not reported' end
-  if version.exit ~= (found and 1 or 0) then return 'exit ' .. version.exit end
+  if version.exit ~= (found and 1 or report.uncompared_maps[1] and 3 or 0) then return 'exit ' .. version.exit end
   local dearer = version.edit.dearer
   if dearer and (#report.costs ~= 1 or report.costs[1].name ~= dearer) then return 'the costs do not name ' .. dearer .. ' alone' end
 end
