@@ -53,11 +53,15 @@ describe('os.date', function()
     assert.equal('2023-11-14T22:13:20Z', m:query('t.date', '!%Y-%m-%dT%H:%M:%SZ'))
   end)
 
+  it('takes UTC for the local time, which runtime 2 refuses', function()
+    local new, old = machine.new { t = service }, machine.new { t = service, runtime = 2 }
+    assert.equal('1970-01-02 00', new:query('t.date', '%Y-%m-%d %H', 86400))
+    assert.same(new:query('t.date', '!*t', 86400), new:query('t.date', '*t', 86400))
+    assert.equal(new:query('t.date', '!%c'), new:query('t.date'))
+    assert.truthy(select(2, old:query('t.date', '%Y')).message:find('a service has no time zone: begin the format with !', 1, true))
+  end)
+
   it('says what is wrong, and what to write', function()
-    for _, format in ipairs { '%Y', '*t', '' } do
-      assert.truthy(why('t.date', format):find('a service has no time zone: begin the format with ! for UTC', 1, true))
-    end
-    assert.truthy(why('t.date'):find('a service has no time zone', 1, true))
     for _, format in ipairs { '!%Q', '!%', '!%Ey', '!%\0' } do
       assert.truthy(why('t.date', format):find('a % stands before one of', 1, true))
     end

@@ -222,7 +222,6 @@ describe('one text in several places (bug 107)', function()
       refused('return ' .. name, 'is not there')
       fails('return ' .. name, 'is not available')
     end
-    fails("return os.date('%c')", 'os.date: a service has no time zone')
     assert.equal('Tue Nov 14 22:13:20 2023', everywhere "return os.date('!%c')")
     assert.same({ 'STRASSE', 'οδος' }, everywhere "return { utf8.upper('straße'), utf8.lower('ΟΔΟΣ') }")
     assert.equal(1700000000, everywhere 'return os.time()')

@@ -100,6 +100,7 @@ describe('a caught error', function()
   it('has undone its changes before the handler of xpcall runs', function()
     assert.same({ false, 0 }, run 'return { xpcall(function() ctx.db.rows:put(1, 1) error "x" end, function() return ctx.db.rows:len() end) }')
     assert.same({ false, 'main.lua:2: x' }, run 'return { xpcall(function() error "x" end, debug.traceback) }')
+    assert.is_true(run 'local meta = {} return debug.getmetatable(setmetatable({}, meta)) == meta')
   end)
 
   it('is never the end of the budget, also for xpcall', function()

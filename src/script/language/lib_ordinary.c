@@ -23,14 +23,14 @@ static const struct {
 } unavailable[] = {
     {"", "load loadstring loadfile dofile", "a service runs only the code that was deployed; use require"},
     {"", "getfenv setfenv module newproxy gcinfo", "environments and the collector are the host's; use tables"},
-    {"io", "close flush input lines open output popen read tmpfile type write",
+    {"io", "close flush input lines open output popen read tmpfile write",
      "files differ between nodes; pass data as arguments, and log with print"},
     {"os", "clock", "CPU time differs between nodes; use ctx.now"},
     {"os", "execute exit getenv remove rename setlocale tmpname",
      "a service cannot reach the machine that it runs on; pass settings as arguments"},
     {"debug",
-     "debug getfenv gethook getinfo getlocal getmetatable getregistry getupvalue setfenv sethook setlocal "
-     "setmetatable setupvalue",
+     "debug getfenv gethook getinfo getlocal getregistry getupvalue setfenv sethook setlocal setmetatable "
+     "setupvalue",
      "it would reach into the host; use `tidelock help rewind` to debug a service"},
     {"coroutine", "create resume status wrap yield", "services have no coroutines; use a loop or a closure"},
     {"string", "dump", "a service runs only the code that was deployed; use require"},
@@ -46,6 +46,12 @@ static int do_nothing(lua_State *L)
 {
     (void)L;
     return 0;
+}
+
+static int give_nil(lua_State *L)
+{
+    lua_pushnil(L);
+    return 1;
 }
 
 /* Pushes a library of the globals at `globals`, and creates it if necessary [-0, +1]. */
@@ -181,9 +187,10 @@ static const struct {
       {"table.pack", table_pack},
       {"table.unpack", list_unpack}}},
     {"math", {{"math.randomseed", do_nothing}}},
+    {"io", {{"io.type", give_nil}}},
     {"os", {{"os.difftime", os_difftime}}},
     {"debug", {{"debug.traceback", debug_traceback}}},
-    {"coroutine", {{"coroutine.running", do_nothing}}},
+    {"coroutine", {{"coroutine.running", give_nil}}},
     {"jit", {{"jit.status", jit_status}, {"jit.on", do_nothing}, {"jit.off", do_nothing}}},
 };
 
@@ -214,6 +221,10 @@ void library_open_ordinary(lua_State *L)
         lua_pushstring(L, constants[i].value);
         lua_setfield(L, -2, constants[i].name);
     }
+    push_library(L, globals, "debug");
+    lua_getfield(L, globals, "getmetatable"); /* libraries prefer debug's; protected metatables stay hidden */
+    lua_setfield(L, -2, "getmetatable");
+    lua_pop(L, 1);
     push_library(L, globals, "math");
     real_open(L);
     lua_pop(L, 1);

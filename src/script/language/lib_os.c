@@ -200,7 +200,10 @@ static int os_date(lua_State *L)
 {
     size_t size = 0;
     const char *format = lua_type(L, 1) == LUA_TSTRING ? lua_tolstring(L, 1, &size) : "";
-    if (size == 0 || format[0] != '!')
+    if (runtime_ordinary(L))
+        format = luaL_optlstring(L, 1, "%c", &size); /* the local time of a service is UTC */
+    const size_t mark = size > 0 && format[0] == '!';
+    if (mark == 0 && !runtime_ordinary(L))
         return luaL_error(L, "os.date: a service has no time zone: begin the format with ! for UTC, as in "
                              "os.date('!%%Y-%%m-%%d %%H:%%M:%%S')");
     const double seconds = lua_isnoneornil(L, 2) ? (double)vm_now_ms(L) / 1000 : text_number(L, 2);
@@ -210,11 +213,11 @@ static int os_date(lua_State *L)
     const int64_t whole = (int64_t)floor(seconds);
     const struct date date = calendar_date(whole);
     budget_charge(L, CHARGE_DATE + size);
-    if (strcmp(format, "!*t") == 0)
+    if (strcmp(format + mark, "*t") == 0)
         return push_table(L, &date);
     struct text text;
     text_begin(L, &text, "os.date");
-    add_format(&text, format + 1, size - 1, whole, &date);
+    add_format(&text, format + mark, size - mark, whole, &date);
     text_push(&text);
     return 1;
 }

@@ -333,6 +333,7 @@ enum status lexer_check(struct slice source, const char *name, uint64_t rules, s
     struct lexer lexer = begin(source, name, why);
     lexer.dates = rules >= 2;
     lexer.ordinary = rules >= 3;
+    lexer.exact = rules >= 3;
     return walk(&lexer, source, required, context);
 }
 
