@@ -108,7 +108,7 @@ CFLAGS_ALL = -std=c11 -D_GNU_SOURCE -DTIDELOCK_VERSION='"$(VERSION)"' -fPIC -pth
              $(XXHASH_CFLAGS) $(ZSTD_CFLAGS) $(CRYPTO_CFLAGS) $(LLHTTP_CFLAGS) $(CFLAGS)
 LIBS = $(LUAJIT_LIBS) $(EV_LIBS) $(AIO_LIBS) $(ZSTD_LIBS) $(CRYPTO_LIBS) $(LLHTTP_LIBS) $(MPFR_LIBS) -lm -ldl
 
-SRC      := $(sort $(shell find src -name '*.c'))
+SRC      := $(filter-out src/cli/bytecode.c,$(sort $(shell find src -name '*.c')))
 CORE_SRC := $(filter-out src/tools/bench/load% src/net/% src/node/% src/cli/%,$(SRC)) src/net/client/ordered.c src/net/socket/output.c
 FOREIGN  := $(LLHTTP_SRC:%.c=$(BUILD)/llhttp/%.o)
 # FROM_RELEASE: sources whose objects this build takes from a finished build/release. `make test` uses it to compile less.
@@ -119,6 +119,7 @@ CORE_OBJ := $(call objects,$(CORE_SRC)) $(BUILD)/embed.o $(FOREIGN)
 SPEC_OBJ := $(patsubst %.c,$(BUILD)/%.o,$(wildcard spec/support/sim/*.c))
 EXAMPLES := $(wildcard examples/*.lua examples/spec/*.lua)
 EMBED    := $(sort $(shell find lua src/web -type f ! -name '.*' 2>/dev/null) $(EXAMPLES))
+BYTECODE := $(patsubst %.lua,build/%.luac,$(filter lua/cli/% lua/tools/% lua/internal/% lua/tidelock/%,$(EMBED)))
 Q        := $(if $(V),,@)
 
 .PHONY: all core demo demo-grow test spec tidy tidy-c tidy-lua fmt golden sim bugs soak storm overload damage install uninstall clean help FORCE
@@ -179,15 +180,21 @@ $(FOREIGN): $(BUILD)/llhttp/%.o: Makefile | deps
 # Everything under lua/ and src/web/, and the examples with their specs (tidelock new --from) become bytes in the binary (base/embed.h), anew when a file comes, goes or changes.
 # The paths lie together: who looks for one reads no page of the files.
 embed = { files=$$(echo $(1)); echo '.section .rodata'; i=0; for f in $$files; do \
-	   name=$${f\#$(BUILD)/}; echo "p$$i: .asciz \"$${name\#$(LAB_BUILD)/}\""; i=$$((i+1)); done; i=0; for f in $$files; do \
+	   name=$${f\#$(BUILD)/}; name=$${name\#$(LAB_BUILD)/}; echo "p$$i: .asciz \"$${name\#build/}\""; i=$$((i+1)); done; i=0; for f in $$files; do \
 	   echo "d$$i: .incbin \"$$f\""; echo "e$$i: .byte 0"; i=$$((i+1)); done; \
 	   echo '.section .data.rel.ro,"aw"'; echo '.balign 8'; echo '.globl embed_files'; echo 'embed_files:'; i=0; \
 	   for f in $$files; do echo ".quad p$$i, d$$i, e$$i - d$$i"; i=$$((i+1)); done; echo '.quad 0, 0, 0'; \
 	   echo '.globl embed_files_count'; echo '.balign 8'; echo "embed_files_count: .quad $$i"; \
 	   echo '.section .note.GNU-stack,"",%progbits'; }
 
-$(BUILD)/embed.S: $(EMBED) $(DECLARATIONS) $(COMMIT_MODULE) $(BUILD)/embed.list
-	@$(call embed,$(EMBED) $(DECLARATIONS) $(COMMIT_MODULE) $(if $(LAB_FILES),$$(find $(LAB_WEB) -type f | sort))) > $@
+build/bytecode: src/cli/bytecode.c Makefile | deps
+	$(Q)$(CC) $(WARN) $(LUAJIT_CFLAGS) $(LDFLAGS) -o $@ $< $(LUAJIT_LIBS) -lm -ldl
+
+$(BYTECODE): build/%.luac: %.lua build/bytecode
+	@mkdir -p $(@D) && build/bytecode $< > $@
+
+$(BUILD)/embed.S: $(BYTECODE) $(EMBED) $(DECLARATIONS) $(COMMIT_MODULE) $(BUILD)/embed.list
+	@$(call embed,$(BYTECODE) $(EMBED) $(DECLARATIONS) $(COMMIT_MODULE) $(if $(LAB_FILES),$$(find $(LAB_WEB) -type f | sort))) > $@
 
 $(BUILD)/embed.list: FORCE
 	@mkdir -p $(@D)

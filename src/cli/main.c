@@ -22,9 +22,11 @@ bool bind_embedded(lua_State *L, const char *name)
     for (char *c = path; *c != 0; c++)
         if (*c == '.' && strcmp(c, ".lua") != 0)
             *c = '/';
+    const size_t size = strlen(path);
     for (unsigned long i = 0; i < embed_files_count; i++) {
         const struct embed_file *file = &embed_files[i];
-        if (strcmp(file->path, path) != 0)
+        /* NAME.luac, the bytecode, is listed before NAME.lua. */
+        if (strncmp(file->path, path, size) != 0)
             continue;
         lua_pushfstring(L, "@%s", path);
         if (luaL_loadbuffer(L, (const char *)file->data, file->size, lua_tostring(L, -1)) != 0)
