@@ -65,8 +65,8 @@ add_jobs_of() { # add_jobs_of RUN
       add waits 'checked:spec/live/divergence.lua' ;; # only builds with invariants can corrupt their own state
     tsan)
       add computes tsan:spec/tsan/ring.c tsan:spec/tsan/worker.c tsan:spec/tsan/relief.c tsan:spec/tsan/snapshot.c
-      add waits 'tsan:spec/live/storm.lua 6'
-      [ -z "$full" ] || add waits 'tsan:spec/live/kill_loop.lua 2' 'tsan:spec/live/snapshots.lua 60' 'tsan:spec/live/garbage.lua 1000' ;;
+      [ -z "$full" ] || add waits 'tsan:spec/live/storm.lua 6' 'tsan:spec/live/kill_loop.lua 2' \
+        'tsan:spec/live/snapshots.lua 60' 'tsan:spec/live/garbage.lua 1000' ;;
   esac
   sort_jobs computes; sort_jobs waits; }
 
@@ -94,7 +94,7 @@ reusable() { # reusable MODE
   case $1 in
     checked) unaffected_by "$checks" ;;
     asan) unaffected_by "$checks|ADDRESS_SANITIZER" | grep -E '^src/(tools|cli|net|node)/' ;; # its specs hardly run these
-    tsan) printf 'src/%s/%%\n' tools cli raft script wire ;; # only FULL=1 finds a race in these
+    tsan) printf 'src/%s/%%\n' tools cli raft script wire rows replica ;; # spec/tsan does not run these
   esac | paste -sd ' '; }
 
 # Takes the place of this shell. A job in the background is deaf to Ctrl-C, and so would be all that it starts: that is set right.
