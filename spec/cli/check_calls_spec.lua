@@ -36,7 +36,7 @@ describe('tidelock check', function()
       by = "m.queries.by = { args = 'name', run = function(ctx, name) return ctx.db[name .. '!']:len() end }",
       add = 'function m.commands.add(ctx, key) return ctx.db.rows:get(key).v.w end function m.migrate() end',
       use = "m.commands.use = { args = 'key', run = function(ctx, key) return ctx.db.plans:need(key).limits.seats.most end }"
-        .. " m.state.plans = 'map' m.commands.plan = { args = 'key plan:json', run = function(ctx, key, plan) ctx.db.plans:put(key, plan) end }",
+        .. " m.state.plans = 'map' m.commands.plan = { args = 'key plan:json', run = function(ctx, ...) ctx.db.plans:put(...) end }",
     } do
       says(body, 0, ('^note: m.lua:3: no call of m.%s was seen to succeed: SCRIPT_ERROR: [^\n]+\n$'):format(name))
     end
