@@ -20,7 +20,10 @@ describe('the simulator', function()
 
   it('calls as several users, also in sessions and through other nodes', function()
     service [[
-      m.commands.ask = { args = 'id', session = true, run = function(ctx, id) ctx.db.rows:put(id, ctx.user or ctx.fail 'WHO') end }
+      m.commands.ask = { args = 'id', session = true, run = function(ctx, id)
+        ctx.db.rows:put(id, ctx.user or ctx.fail 'WHO')
+        assert((ctx.db.rows:get { ctx.session } or ctx.user) == ctx.user, 'a session has two users')
+        ctx.db.rows:put({ ctx.session }, ctx.user) end }
       m.commands.approve = { args = 'id', run = function(ctx, id)
         if not ctx.user or ctx.db.rows:need(id) == ctx.user then ctx.fail 'OWN' end end }
       m.queries.me = function(ctx) return ctx.user or ctx.fail 'WHO' end]]

@@ -191,7 +191,8 @@ return { name = 'tills', version = 1, state = { coins = 'map' },
     take = { args = 'name', run = function(ctx, name) return ctx.db.coins:take(name) or ctx.fail('EMPTY', 'nothing there') end } },
   queries = { value = { args = 'name', run = function(ctx, name) return ctx.db.coins:get(name) or 0 end } } }]]
     local began, asked, opened, expired = 0, 0, 0, 0
-    for seed = 1, 8 do
+    for seed = 1, 100 do
+      if seed > 8 and expired > 0 then break end
       local _, transcript = run(seed, true, tills)
       assert.is_nil(transcript:find('NO_SESSION', 1, true))
       for line in transcript:gmatch('[^\n]+') do

@@ -73,18 +73,19 @@ local function pass_time(draw, h, pauses)
   end
 end
 
--- Gives some commands the ticket of a session, and all that can only be called in one. session: { id, seq }, or {} before the first
+-- Gives some commands the ticket of a session, and all that can only be called in one. session: { id, seq, user }, or {} at first.
 -- Returns true if an earlier command had the same ticket: this one gets its answer, and does not run.
 local function add_ticket(draw, h, session, step, demanded)
   if draw(6) > 1 and not demanded then return end
-  if not session.id or draw(8) == 1 then
+  local user = step.ticket and step.ticket[4]
+  if not session.id or draw(8) == 1 or user ~= session.user then -- a real session serves only the user who opened it
     local ok, bytes = h:step { op = 'session', what = { 'open', pick(draw, { 1000, 60000, 600000 }) } }
-    session.id, session.seq = ok and select(2, wire.unpack(bytes)) or nil, 0
+    session.id, session.seq, session.user = ok and select(2, wire.unpack(bytes)) or nil, 0, user
   end
   if not session.id then return end
   local repeats = session.seq > 0 and draw(3) == 1
   if not repeats then session.seq = session.seq + 1 end
-  step.ticket = { session.id, session.seq, math.max(1, session.seq - 3), step.ticket and step.ticket[4] }
+  step.ticket = { session.id, session.seq, math.max(1, session.seq - 3), user }
   return repeats
 end
 

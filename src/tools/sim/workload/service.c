@@ -64,6 +64,10 @@ struct service {
     size_t timers_count;
     struct vm_known known;
     struct buffer user; /* of the request that was chosen last */
+    struct {
+        bool chosen;
+        struct buffer user;
+    } owners[SWARM_CLIENTS_MAX + 1]; /* of each client: the user of its generated calls in sessions */
     bool judged;
     char wrong[1600];
 };
@@ -717,6 +721,8 @@ void service_free(struct service *service)
     }
     mem_free(service->calls);
     buffer_close(&service->user);
+    for (size_t i = 0; i <= SWARM_CLIENTS_MAX; i++)
+        buffer_close(&service->owners[i].user);
     mem_free(service->timers);
     buffer_close(&service->bytes);
     mem_free(service);
@@ -913,6 +919,15 @@ static bool repeat(struct service *service, uint32_t client, struct prng *prng, 
     return true;
 }
 
+/* A real session serves only the user who opened it, so a client keeps the user of its first call in a session. */
+static void keep_session_user(struct service *service, uint32_t client)
+{
+    if (!service->owners[client].chosen)
+        buffer_append(&service->owners[client].user, service->user.data, service->user.size);
+    service->owners[client].chosen = true;
+    set_user(service, buffer_slice(&service->owners[client].user));
+}
+
 static bool next(void *context, uint32_t client, uint64_t now_ms, struct prng *prng, struct buffer *name,
                  struct buffer *args, bool *query)
 {
@@ -920,10 +935,11 @@ static bool next(void *context, uint32_t client, uint64_t now_ms, struct prng *p
     bool asks = true;
     buffer_clear(&service->user);
     if (!repeat(service, client, prng, name, args)) {
-        if (vm_has_workload(service->vm, slice_text(service->mount)))
-            asks = ask_workload(service, client, now_ms, prng, name, args);
-        else
-            asks = service_make_up(service, prng, name, args, query);
+        const bool scripted = vm_has_workload(service->vm, slice_text(service->mount));
+        asks = scripted ? ask_workload(service, client, now_ms, prng, name, args)
+                        : service_make_up(service, prng, name, args, query);
+        if (asks && !scripted && vm_requires_session(service->vm, buffer_slice(name)))
+            keep_session_user(service, client);
     }
     *query = asks && vm_find(service->vm, buffer_slice(name)) == VM_QUERY;
     return asks;
