@@ -41,6 +41,7 @@ local function warn(list, say, calls)
     for _, one in ipairs(found) do
       if one.kind ~= 'elsewhere' then say(service.text(one)) end
     end
+    for _, one in ipairs(found.notes) do say('note: ' .. service.text(one)) end
     if calls then try(found, path, function(text) say(text) end) end
   end)
 end
@@ -60,8 +61,9 @@ return {
     .. 'admit or observe, a membership policy.\n\n'
     .. 'Finds code that tidelock refuses to load, and code that would fail when it runs: unknown names after ctx. and ctx.db.,\n'
     .. 'unknown methods of maps, timers, topics and codes, arguments that are missing or of the wrong type, maps used like tables,\n'
-    .. 'queries that write, and changes to the tables of the module. Then it calls the commands of services with generated\n'
-    .. 'arguments, and prints a valid call that crashes. A command of which no call succeeded is only a note.\n'
+    .. 'queries that write, undefined globals, and calls of functions that a service lacks. Then it calls the commands of services\n'
+    .. 'with generated arguments, and prints a valid call that crashes. A command of which no call succeeded is only a note,\n'
+    .. 'and so is a write to the module, which lasts until the call ends.\n'
     .. 'Prints FILE:LINE: the mistake; what to do. Exit 1 if there is one. Calls of services that are not found do not count.\n\n'
     .. 'If services call each other, name them all. tidelock looks for those that you do not name beside the file.\n'
     .. 'A line that ends in `-- check: as it is` is not reported.\n\n'
@@ -93,6 +95,7 @@ return {
       local all, _, unseen = files.look(good)
       for i, found in ipairs(all) do
         for _, one in ipairs(found) do say(service.text(one), one.kind == 'elsewhere') end
+        for _, one in ipairs(found.notes) do say('note: ' .. service.text(one), true) end
         try(found, good[i].path, say, options.strict)
       end
       for _, text in ipairs(unseen) do say(text, true) end

@@ -39,6 +39,22 @@ local function files_of(words, cli)
   return out
 end
 
+-- Prints each note about the services of the specs once: those from running them, and those that `tidelock check` finds in their code.
+local function print_notes()
+  local test, noted, analysed = require 'tidelock.test', {}, {}
+  function test.note(text)
+    if not noted[text] then io.stdout:write('  note    ', text, '\n') end
+    noted[text] = true
+  end
+  function test.on_bundle(bundle)
+    if analysed[bundle] then return end
+    analysed[bundle] = true
+    local module, service = require 'tools.check.module', require 'tools.check.service'
+    local ok, found = pcall(function() return service.look(module.load(bundle)) end) -- no spec fails because the analysis does
+    for _, note in ipairs(ok and found.notes or {}) do test.note(service.text(note)) end
+  end
+end
+
 local function run_specs(options, words, cli)
   if #words == 0 then words = { sys.files('spec') and 'spec' or '.' } end
   local runner = require 'tools.test.runner'
@@ -50,11 +66,7 @@ local function run_specs(options, words, cli)
     io.stdout:write(marks[kind], title, '\n')
     if why then io.stdout:write('      ', (why:gsub('\n', '\n      ')), '\n') end
   end
-  local noted = {}
-  require 'tidelock.test'.note = function(text)
-    if not noted[text] then io.stdout:write('  note    ', text, '\n') end
-    noted[text] = true
-  end
+  print_notes()
   local files = files_of(words, cli)
   for _, path in ipairs(files) do
     io.stdout:write(path, '\n')
@@ -82,7 +94,8 @@ This runs a service several times, each time in another process: with other hash
 entry, with and without garbage collection, with little free memory, with tables that have grown in other ways, without queries. Every
 answer, event, digest and budget must be the same at each step. FILE is a service or a spec. For a service, the commands are made up from
 its workload and its declared args, with edge cases: -0, 2^53, NaN, empty, zero bytes, long. For a spec, the calls that it made are
-repeated. If something differs, the command prints the shortest sequence that shows it, as a script for `tidelock run`.
+repeated. If something differs, the command prints the shortest sequence that shows it, as a script for `tidelock run`;
+that is a bug in tidelock.
 
   --seed N               seed of the commands that are made up (1)
   --runs N               number of sequences for each service (8)

@@ -10,30 +10,22 @@ local determinism = {}
 local SECONDS = 30 -- limit for shortening
 local TIMES = 5 -- tries for differences that depend on chance
 
-local OUTSIDE = 'something is kept outside of the maps (in a table of the module, in an object): a node that restarts does not have it'
-local PAST = 'something depends on how a table lies in memory, which is its past'
-
 -- The conditions for a repeated run. machine: flags of tidelock.machine. restore: before which steps the state goes through a snapshot (n:
 -- every nth). tried: each command first runs as a dry run. unasked: queries are left out. times: repeat this often, because the difference may
 -- depend on chance. free: costs are not compared. Differences between any two Lua states come first, because all other conditions have them
 -- too.
 determinism.ways = {
-  { name = 'again', what = 'once more: other hash seeds, other addresses', times = TIMES,
-    advice = 'something depends on the order or the addresses of tables' },
-  { name = 'restored', what = 'restored from a snapshot before each entry', restore = 1, advice = OUTSIDE },
-  { name = 'restored now and then', what = 'restored from a snapshot before every fifth entry', restore = 5, advice = OUTSIDE },
-  { name = 'unasked', what = 'without the queries, which only one node answers', unasked = true,
-    advice = 'a query changes something that a command reads' },
-  { name = 'tried', what = 'with a dry run before each command, as only one node has it', tried = true,
-    advice = 'something is changed that is not taken back with the command' },
-  { name = 'collected', what = 'with all garbage collected before each entry', machine = { collect = true },
-    advice = 'something depends on the collector' },
+  { name = 'again', what = 'once more: other hash seeds, other addresses', times = TIMES },
+  { name = 'restored', what = 'restored from a snapshot before each entry', restore = 1 },
+  { name = 'restored now and then', what = 'restored from a snapshot before every fifth entry', restore = 5 },
+  { name = 'unasked', what = 'without the queries, which only one node answers', unasked = true },
+  { name = 'tried', what = 'with a dry run before each command, as only one node has it', tried = true },
+  { name = 'collected', what = 'with all garbage collected before each entry', machine = { collect = true } },
   { name = 'uncollected', what = 'without garbage collection, in a heap that is full of other things',
-    machine = { keep = true, ballast = true }, advice = 'something depends on memory' },
-  { name = 'littered', what = 'with hardly any memory left, for garbage takes it', machine = { litter = true }, free = true,
-    advice = 'something depends on what earlier commands left for the collector' },
-  { name = 'mixed', what = 'with lists that lie among the fields of their tables', machine = { mixed = true }, advice = PAST },
-  { name = 'roomy', what = 'with tables that have room to spare', machine = { roomy = true }, advice = PAST },
+    machine = { keep = true, ballast = true } },
+  { name = 'littered', what = 'with hardly any memory left, for garbage takes it', machine = { litter = true }, free = true },
+  { name = 'mixed', what = 'with lists that lie among the fields of their tables', machine = { mixed = true } },
+  { name = 'roomy', what = 'with tables that have room to spare', machine = { roomy = true } },
 }
 
 local plain = { name = 'plain' }
@@ -296,7 +288,7 @@ end
 function determinism.script(run, way, found, paths)
   local lines = { ('-- %s of the last step differs %s.'):format(found.what, way.what),
     '--   plainly: ' .. found.one, '--   then:    ' .. found.other,
-    '-- It is likely that ' .. way.advice .. '.', 'assert(require \'tidelock.determinism\'.replay {',
+    '-- This is a bug in tidelock: please report it with this script.', 'assert(require \'tidelock.determinism\'.replay {',
     ('  modules = %s, seed = %.0f, now = %.0f, way = %q,'):format(literal(paths), run.seed, run.now, way.name), '  steps = {' }
   for _, step in ipairs(run.steps) do lines[#lines + 1] = '    { ' .. step_line(step, run.now) .. ' },' end
   lines[#lines + 1] = '  },'

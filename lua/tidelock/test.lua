@@ -24,6 +24,9 @@ local OPEN_MAX = 15 -- requests of a session that can be sent again
 -- Gets remarks about possible mistakes. `tidelock test` prints them.
 function test.note() end
 
+-- Gets each bundle that a spec loads. `tidelock test` analyses it.
+function test.on_bundle() end
+
 ---@class tidelock.test.host
 ---@field user? string the name of the token that requests carry: ctx.user
 local host = {}
@@ -105,6 +108,7 @@ end
 local function bundle_of(name, path)
   local bytes, why = node.bundle(name, test.find(path))
   if not bytes then error(why, 0) end
+  test.on_bundle(bytes)
   local mount = unpack_value(bytes)[3]
   return mount, bytes
 end

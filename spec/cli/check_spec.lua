@@ -15,7 +15,7 @@ describe('tidelock check', function()
       assert.equal(one.passes and 0 or 1, status, said)
       local named = false
       for each in said:gmatch '[^\n]+' do
-        named = named or (each:find(('^%s%%.lua:%d: '):format(one[2], line)) and each:find(one[5], 1, true)) ~= nil
+        named = named or (each:gsub('^note: ', ''):find(('^%s%%.lua:%d: '):format(one[2], line)) and each:find(one[5], 1, true)) ~= nil
       end
       assert.is_true(named, ('wanted line %d: %s\nsaid: %s'):format(line, one[5], said))
     end)

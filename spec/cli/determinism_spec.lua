@@ -1,5 +1,4 @@
--- `tidelock test --check-determinism`: it finds every module of spec/lua/nondeterministic that loads, also those that `tidelock check` finds
--- by reading them, and clears every example.
+-- `tidelock test --check-determinism`. No service can differ under the newest runtime, so the cases that need a difference use runtime 2.
 local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
 local sh = require 'spec.support.sh'
 
@@ -23,47 +22,24 @@ local function clears(pattern, words)
   end
 end
 
--- The binary, from another directory.
-local FULL = BIN:gsub('^build', os.getenv('PWD') .. '/build')
-
-local planted = files('spec/lua/nondeterministic/*.lua')
-
 describe('the tester of determinism', function()
-  local refused, found, named = 0, 0, 0
+  it('clears a service that writes to its module', function()
+    local status, said = run 'test --check-determinism --runs 1 --commands 20 spec/lua/nondeterministic/seen_set.lua 2>&1'
+    assert.equal(0, status, said)
+    assert.matches('seen_set.lua: the same in 10 ways: 1 runs', said, 1, true)
+  end)
 
-  for _, file in ipairs(planted) do
-    it('finds ' .. file:match('([%w_]+)%.lua$'), function()
-      local head = io.open(file):read('*l')
-      local status, said = run('check ' .. file .. ' 2>&1')
-      if head:find('(Refused when it is loaded.)', 1, true) then
-        assert.equal(1, status, said)
-        refused = refused + 1
-        return
-      end
-      named = named + status
-      local script
-      status, script = run('test --check-determinism --runs 3 --commands 30 ' .. file .. ' 2>/dev/null')
-      assert.equal(1, status, script)
-      local _, steps = script:gsub('\n    { at', '')
-      assert.is_true(steps >= 1 and steps <= 8, script)
-      found = found + 1
-    end)
-  end
-
-  it('had 21 to find, of which at least twelve load', function()
-    assert.equal(21, #planted)
-    assert.equal(21, refused + found)
-    assert.is_true(found >= 12)
-    assert.is_true(named >= 14, named)
+  it('clears every module of spec/lua/nondeterministic #long', function()
+    clears('spec/lua/nondeterministic/*.lua', '--runs 1 --commands 30')
   end)
 
   -- In version 0.1.0 the result depends on the past of a table; since then on its contents alone.
   it('clears lists with holes', function()
-    clears('spec/lua/deterministic/*.lua', '--runs 1')
+    clears('spec/lua/deterministic/*.lua', '--runs 1 --commands 20')
   end)
 
-  it('clears examples with timers and indexes', function()
-    clears('examples/orders.lua examples/queue.lua', '--runs 1')
+  it('clears an example with timers and indexes', function()
+    clears('examples/queue.lua', '--runs 1 --commands 40')
   end)
 
   it('clears every example #long', function()
@@ -76,7 +52,7 @@ describe('the tester of determinism', function()
     local file = io.open(name, 'w')
     file:write(text)
     file:close()
-    local status, said = sh(('timeout 600 %s test --check-determinism --runs %d %s 2>&1'):format(BIN, runs or 1, name))
+    local status, said = sh(('timeout 600 %s test --check-determinism --runs %d --commands 60 %s 2>&1'):format(BIN, runs or 1, name))
     os.remove(name)
     return status, said
   end
@@ -134,28 +110,25 @@ return { name = 'm', version = 1, state = { rows = {} }, commands = { put = { ar
   end)
 
   it('runs what a spec told its hosts', function()
-    for _, name in ipairs { 'lock', 'queue' } do clears(('examples/spec/%s_spec.lua'):format(name)) end
+    clears 'examples/spec/lock_spec.lua'
   end)
 
   it('runs what more specs told their hosts #long', function()
-    clears('examples/spec/bank_spec.lua examples/spec/kv_spec.lua')
+    clears('examples/spec/bank_spec.lua examples/spec/kv_spec.lua examples/spec/queue_spec.lua')
   end)
 
-  it('gives a script that fails until the service is mended', function()
-    local _, name = sh('mktemp -d')
-    local dir = name:gsub('%s', '')
-    sh('cp spec/lua/nondeterministic/memoized.lua ' .. dir .. '/m.lua')
-    local function script() return sh(('cd %s && timeout 600 %s run found.lua 2>&1'):format(dir, FULL)) end
-    local _, text = sh(('cd %s && %s test --check-determinism --runs 3 --commands 30 m.lua 2>/dev/null'):format(dir, FULL))
-    local file = io.open(dir .. '/found.lua', 'w')
-    file:write(text)
-    file:close()
-    local status, said = script()
-    assert.equal(1, status, said)
-    assert.truthy(said:find('the budget that it takes differs restored from a snapshot before each entry', 1, true), said)
-    sh('sed -i "s/rawset(t, n, sum)//" ' .. dir .. '/m.lua')
-    status, said = script()
+  it('shortens a difference of runtime 2 to a script, which passes under the newest runtime', function()
+    local status, said = run [[run -e "
+      local determinism, path = require 'tidelock.determinism', 'spec/lua/nondeterministic/memoized.lua'
+      local bundles, way = require 'tidelock.test'.bundles(path), determinism.ways[2]
+      local steps = require 'tools.test.random_calls'.steps(bundles, 1, 30)
+      local run = { modules = bundles, seed = 1, now = steps[1].at, runtime = 2, steps = steps }
+      local short, found = determinism.shrink(run, way, select(2, determinism.compare({ run }, way)))
+      local script = determinism.script(short, way, found, path)
+      assert(loadstring(script))()
+      io.write(script)" 2>&1]]
     assert.equal(0, status, said)
-    sh('rm -rf ' .. dir)
+    assert.matches('^%-%- the budget that it takes of the last step differs restored from a snapshot before each entry', said)
+    assert.equal(2, select(2, said:gsub('\n    { at', '')), said)
   end)
 end)

@@ -78,31 +78,21 @@ the invariant of lease does not hold: a has lost a lease before its end
     says(path .. ' --exhaustive 2 --faults late', 1, '3. the late copy of step 1 arrives')
   end)
 
-  it('fails for an error in a query, for a loop, and for state that no snapshot has', function()
+  it('fails for an error in a query, and for a loop', function()
     local put = "commands = { put = { args = '', run = function(ctx) ctx.db.m:put(1, {}) %s end } }"
     says(service(put:format '' .. ", queries = { get = { args = '', run = function(ctx) return (ctx.db.m:get(1) or 0) + 1 end } }")
       .. ' --exhaustive 2', 1, 's.get ends with SCRIPT_ERROR')
     says(service(put:format 'while true do end') .. ' --exhaustive 2', 1, 's.put ends with BUDGET')
-    says(write('s.lua', [[local NEW = { n = 0 } return { name = 's', version = 1, state = { m = 'map' }, commands = {
-      add = function(ctx) local row = ctx.db.m:get(1) or NEW row.n = row.n + 1 ctx.db.m:put(1, row) end } }]]) .. ' --exhaustive 2', 1,
-      '1. s.add -> ok\nthe service has changed a table of its module')
   end)
 
   it('fails for a loop also where the arguments are open', function()
     says(service 'commands = { spin = function(ctx, n) while n == 1 do end end }' .. ' --exhaustive 1', 1, 's.spin ends with BUDGET')
   end)
 
-  it('fails for an iterator that the module keeps', function()
-    for _, made in ipairs { "('abc'):gmatch '.'", 'pairs { a = 1, b = 2 }' } do
-      says(write('s.lua', ([[local take = %s return { name = 's', version = 1, state = { m = 'map' }, commands = {
-        put = { args = '', run = function(ctx) ctx.db.m:put(1, take() or 0) end } } }]]):format(made)) .. ' --exhaustive 1', 1, 'an iterator')
-    end
-  end)
-
-  it('fails for a new metatable of a table of the module', function()
-    says(write('s.lua', [[local T = setmetatable({}, {}) local function teach(t) setmetatable(t, { __index = { x = 1 } }) end
-      return { name = 's', version = 1, state = { m = 'map' }, commands = { put = { args = '', run = function() teach(T) end } } }]])
-      .. ' --exhaustive 1', 1, 'has changed a table of its module')
+  it('starts each call from the module as it was loaded', function()
+    says(write('s.lua', [[local NEW, take = { n = 0 }, ('12'):gmatch '.' return { name = 's', version = 1, state = { m = 'map' },
+      commands = { put = { args = '', run = function(ctx) NEW.n = NEW.n + take() ctx.db.m:put(1, NEW.n) end } },
+      invariant = function(ctx) return (ctx.db.m:get(1) or 1) == 1 end }]]) .. ' --exhaustive 2', 0)
   end)
 
   it('knows the answers of the calls before, however few follow', function()

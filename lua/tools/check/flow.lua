@@ -1,13 +1,13 @@
 -- tools/check/flow.lua: follows what a function does with values that are known before it runs: ctx, its maps, the tables of the module.
 --
 -- This is abstract interpretation of LuaJIT's bytecode. For each instruction it computes the possible values of each register, until nothing
--- changes any more. Then one more pass reports errors. Only certain errors are reported, with one exception: a possible write to a table of the
--- module.
+-- changes any more. Then one more pass reports errors. Only certain errors are reported. A write to the module, which the host undoes
+-- after the call, is no error, and becomes a note. Third-party code is followed, but nothing is reported in it.
 local bytecode, host = require 'tools.check.bytecode', require 'tools.check.host'
 local module_of, value = require 'tools.check.module', require 'tools.check.value'
 local library, parameters = require 'tools.check.library', require 'tools.check.parameters'
 local schemas, stored = require 'tools.check.rows', require 'tools.check.stored'
-local patch = require 'tools.check.patch'
+local environment, patch = require 'tools.check.environment', require 'tools.check.patch'
 
 local flow = {}
 
@@ -26,11 +26,14 @@ local any, known, holds = value.any, value.known, module_of.holds
 ---@field made lint.value[] functions that it created
 ---@field gives boolean? a path ends with `return VALUE`
 ---@field changed integer? the line that changes the first argument
+---@field writes table<table, true> the tables of the module that it may change
+
+local function file_of(f) return debug.getinfo(f, 'S').source:sub(2) end
 
 -- True for a function of the sandbox, or in C: these are not followed.
 local function is_foreign(run, f)
   if f.kind ~= 'known' or type(f.is) ~= 'function' then return false end
-  if run.foreign[f.is] == nil then run.foreign[f.is] = run.names[f.is] ~= nil or not pcall(string.dump, f.is) end
+  if run.foreign[f.is] == nil then run.foreign[f.is] = run.names[f.is] ~= nil or not run.module.sources[file_of(f.is)] end
   return run.foreign[f.is]
 end
 
@@ -50,9 +53,16 @@ function walk:tell(report) add(self.result.reports, report) end
 
 -- Reports an error at an instruction. kind: field, elsewhere (an error that a pcall may catch), or none.
 function walk:say(at, text, kind)
-  if not self.final then return end
+  if not self.final or self.run.module.third_party[self.code.file] then return end
   local file, line = self.code.file, self.code.lines[at] or 0
   self:tell { key = ('%s:%d:%s'):format(file, line, text), file = file, line = line, text = text, kind = kind }
+end
+
+-- Notes a write that the host undoes. Each variable or table gets one note, at the first line that was found.
+function walk:note_write(at, target, what)
+  if not self.final or self.run.module.third_party[self.code.file] then return end
+  add(self.run.notes, { key = target, file = self.code.file, line = self.code.lines[at] or 0,
+    text = ('%s, which is restored when the call ends; keep what later calls need in a map'):format(what) })
 end
 
 -- Records a function that is created there.
@@ -67,6 +77,7 @@ function walk:adopt(result)
   if not self.final then return end
   for _, report in ipairs(result.reports) do self:tell(report) end
   for _, one in ipairs(result.made) do add(self.result.made, one) end
+  for t in pairs(result.writes) do self.result.writes[t] = true end
 end
 
 -- Reports that nil is used; `what` says how. register: where the nil is.
@@ -98,8 +109,8 @@ function walk:ask_index(t, f, key)
   return result.returns and result.returns[1] or any
 end
 
--- Reads a key of a module's table.
-function walk:read_table(t, key)
+-- Reads a key of a module's table, as it was loaded.
+function walk:read_loaded(t, key)
   local is = value.is(key)
   if is == nil then
     local _, f = module_of.lookup(t, {})
@@ -116,6 +127,12 @@ function walk:read_table(t, key)
   end
   local name = self.run.names[t]
   return value.missing(("there is no '%s'%s; define it, or mend the name"):format(tostring(is), name and " in '" .. name .. "'" or ''))
+end
+
+-- Reads a key of a module's table. If calls write to the table, the key may have any other value.
+function walk:read_table(t, key)
+  local loaded = self:read_loaded(t, key)
+  return self.run.module.written[t] and value.changeable(loaded) or loaded
 end
 
 -- True if the value that an instruction puts into its register is called there: `f` in `map[f](map, key)`.
@@ -138,11 +155,11 @@ function walk:index_host(at, one, key, sure)
 end
 
 -- Reads `text:name` and `list:name`: text has the functions of string, a table has those that it was given.
-local function index_plain(one, key)
+local function index_plain(strings, one, key)
   local name, kind = name_of_key(key), value.type_of(one)
   if kind == 'string' then
     if not name then return any end
-    return string[name] and known(string[name]) or value.missing(("text has no '%s'; write a function for it%s"):format(name,
+    return strings[name] and known(strings[name]) or value.missing(("text has no '%s'; write a function for it%s"):format(name,
       one.argument and (', or declare %s:json if it is a table'):format(one.argument) or ''))
   end
   if one.kind ~= 'made' or not name or one.fields[name] or not table[name] then return any end
@@ -171,11 +188,47 @@ function walk:index(at, object, key, register)
     elseif one.rows_of then got = value.row(one.rows_of)
     elseif one.kind == 'inside' or one.kind == 'copy' then got = one
     elseif one.kind == 'host' then got = self:index_host(at, one, key, one == object)
-    elseif indexed[kind] then got = index_plain(one, key)
+    elseif indexed[kind] then got = index_plain(self.run.module.env.string, one, key)
     elseif kind and one == object then self:refuse(at, one, register, 'has no fields', 'json') end
     result = value.join(result, got)
   end
   return result
+end
+
+-- Adds a table and all tables in it to a set. Returns the set.
+local function collect_tables(t, set)
+  if set[t] then return set end
+  set[t] = true
+  for _, one in next, t do
+    if type(one) == 'table' then collect_tables(one, set) end
+  end
+  return set
+end
+
+function walk:name_table(t) return self.run.names[t] and "the table '" .. self.run.names[t] .. "'" or 'a table of the module' end
+
+-- Handles a write to a table of the module (kind known), or to any table in it (kind inside).
+function walk:write_module(at, one, sure)
+  local inside = one.kind == 'inside'
+  for t in pairs(inside and collect_tables(one.is, {}) or { [one.is] = true }) do
+    self.run.has_new_writes = self.run.has_new_writes or not self.run.module.written[t]
+    self.run.module.written[t], self.result.writes[t] = true, true
+  end
+  self:note_write(at, one.is, ('this %s to %s%s'):format(sure and not inside and 'writes' or 'may write', inside and 'what is in ' or '',
+    self:name_table(one.is)))
+end
+
+-- Notes a call with which a library changes an object that the author keeps in the module: `queue:push(job)`.
+function walk:look_at_library_writes(at, result, args)
+  if not next(result.writes) or not self.run.module.third_party[result.file] then return end
+  for _, arg in ipairs(args) do
+    local object = value.is(arg)
+    if type(object) == 'table' and not self.run.required[object] then
+      for t in pairs(collect_tables(object, {})) do
+        if result.writes[t] then return self:note_write(at, object, 'this call may write to ' .. self:name_table(object)) end
+      end
+    end
+  end
 end
 
 -- Handles a write to a table.
@@ -183,11 +236,7 @@ function walk:write(at, object, register)
   for _, one in value.each(object) do
     local t = (one.kind == 'known' or one.kind == 'inside') and type(one.is) == 'table' and one.is
     if t and (one.kind == 'known' or holds(t, 'table')) then
-      local name = self.run.names[t]
-      self:say(at, ('this %s to %s%s, which lives as long as the module: that would not be rolled back, nor be the same on every node; '
-        .. 'make a new table for each call, or keep it in a map'):format(one == object and one.kind == 'known' and 'writes' or 'may write',
-        one.kind == 'inside' and 'what is in ' or '', name and "the table '" .. name .. "'" or 'a table'))
-      return
+      self:write_module(at, one, one == object)
     elseif one.kind == 'copy' then
       self.result.changed = self.result.changed or self.code.lines[at]
     elseif one == object and one.kind == 'host' then
@@ -284,19 +333,24 @@ end
 -- Calls one value. Returns the list of results (nil: the call never returns), and true if there may be more.
 function walk:call_one(at, f, args, open, sure, register)
   if f.kind == 'host' then return self:call_host(at, f, args, open, sure) end
+  if sure and environment.unavailable[f.is or f] then self:say(at, environment.unavailable[f.is], 'field') end
   if is_foreign(self.run, f) then return library.call(self, at, self.run.names[f.is] or '?', args, open) end
   local run_of_table = f.kind == 'known' and type(f.is) == 'table' and not getmetatable(f.is) and rawget(f.is, 'run')
   if type(run_of_table) == 'function' then f = known(run_of_table) end -- commands that are tables can be called
+  local meta = f.kind == 'known' and type(f.is) == 'table' and getmetatable(f.is)
+  if type(meta) == 'table' and type(meta.__call) == 'function' then f, args = known(meta.__call), { f, unpack(args) } end
   if is_followed(self.run, f) then
     local result = flow.call(self.run, f, args, open, self.depth + 1)
     self:adopt(result)
+    self:look_at_library_writes(at, result, args)
     return result.returns, result.open
   end
   local kind = value.type_of(f)
   if sure and kind and kind ~= 'function' and kind ~= 'table' then self:refuse(at, f, register, 'is called') end
   if f.kind == 'inside' then
     for _, one in next, f.is do
-      if type(one) == 'function' then self:adopt(flow.call(self.run, known(one), args, open, self.depth + 1)) end
+      -- The call may never reach this function, so it is no mistake if the function takes more arguments.
+      if type(one) == 'function' then self:adopt(flow.call(self.run, known(one), args, true, self.depth + 1)) end
     end
   end
   self:hand_over(args, 1)
@@ -397,11 +451,13 @@ local function opened(run, f)
     code = bytecode.read(f.is)
     run.codes[f.is] = code
   end
-  local upvalues = {}
+  local upvalues = { of_module = {} }
   for i = 0, code.upvalues_count - 1 do
     local name, is = debug.getupvalue(f.is, i + 1)
     if type(is) == 'table' and not run.names[is] then run.names[is] = name end
     upvalues[i] = is == nil and value.missing(("'%s' is nil when the file has been loaded; define it above"):format(name)) or known(is)
+    if run.assigned.upvalues[code.file][name] then upvalues[i] = value.changeable(upvalues[i]) end
+    upvalues.of_module[i] = debug.upvalueid(f.is, i + 1)
   end
   return code, upvalues
 end
@@ -419,7 +475,7 @@ local function widened(args)
   return out
 end
 
-local unseen = { returns = {}, open = true, reports = {}, made = {}, gives = true }
+local unseen = { returns = {}, open = true, reports = {}, made = {}, writes = {}, gives = true }
 
 --- True if the whole module was followed.
 function flow.is_whole(run) return run.work < WORK_MAX end
@@ -440,7 +496,7 @@ function flow.call(run, f, args, open, depth)
   end
   run.results[key] = unseen -- for recursive calls
   local self = setmetatable({ run = run, code = code, upvalues = upvalues, states = { {} }, depth = depth, shared = changed_inside(code),
-    args = args, result = { open = false, reports = {}, made = {}, file = code.file } }, walk)
+    args = args, result = { open = false, reports = {}, made = {}, writes = {}, file = code.file } }, walk)
   for i = 0, code.params - 1 do
     self.states[1][i] = args[i + 1] or (open and any or value.missing 'this argument is never given; give it, or leave it out')
     if self.shared[i] then self.states[1][i] = any end

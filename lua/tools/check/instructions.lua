@@ -164,20 +164,37 @@ end
 
 function ops.UGET(walk, state, i) set(walk, state, i.a, walk.upvalues[i.d]) end
 
+-- tools/check/variables.lua reports the globals that do not exist.
 function ops.GGET(walk, state, i)
-  local is = walk.run.module.env[walk.code.constants[i.d]]
-  set(walk, state, i.a, is == nil and any or known(is))
+  local name, env = walk.code.constants[i.d], walk.run.module.env
+  local is = rawget(env, name)
+  if type(is) == 'table' then walk.run.names[is] = walk.run.names[is] or name end
+  local loaded = is == nil and any or known(is)
+  set(walk, state, i.a, (walk.run.assigned.globals[name] or walk.run.module.written[env]) and value.changeable(loaded) or loaded)
 end
 
+function ops.GSET(walk, state, i, at)
+  local name = walk.code.constants[i.d]
+  let_go(state, get(state, i.a))
+  walk:note_write(at, name, ("this assigns the global '%s'"):format(name))
+end
+
+local function assign_upvalue(walk, state, i, at)
+  if i.op == 'USETV' then let_go(state, get(state, i.d)) end
+  local variable = walk.upvalues.of_module[i.a]
+  if variable then walk:note_write(at, variable, ("this assigns the variable '%s'"):format(walk.code.upvalues[i.a].name)) end
+end
+ops.USETV, ops.USETS, ops.USETN, ops.USETP = assign_upvalue, assign_upvalue, assign_upvalue, assign_upvalue
+
 function ops.FNEW(walk, state, i)
-  local inner, upvalues = walk.code.constants[i.d], {}
+  local inner, upvalues = walk.code.constants[i.d], { of_module = {} }
   for n = 0, inner.upvalues_count - 1 do
     local from = inner.upvalues[n]
     if from.is_local then
       let_go(state, get(state, from.index))
       upvalues[n] = from.constant and from.index ~= i.a and not walk.shared[from.index] and get(state, from.index) or any
     else
-      upvalues[n] = walk.upvalues[from.index]
+      upvalues[n], upvalues.of_module[n] = walk.upvalues[from.index], walk.upvalues.of_module[from.index]
     end
   end
   local made = value.closure(inner, upvalues)
@@ -234,6 +251,8 @@ for name in ('ADD SUB MUL DIV MOD'):gmatch '%S+' do
   end
 end
 
+ops.POW = ops.MULVV
+
 function ops.UNM(walk, state, i, at)
   set(walk, state, i.a, is_numeric(walk, state, at, i.d, 'no number') and value.number or any)
 end
@@ -288,8 +307,6 @@ function ops.TSETS(walk, state, i, at)
   for name, one in pairs(object.fields) do fields[name] = fields[name] or one end
   set(walk, state, i.b, value.made(fields, object.place))
 end
-
-function ops.USETV(_, state, i) let_go(state, get(state, i.d)) end
 
 function ops.TSETM(walk, state, i, at) walk:write(at, get(state, i.a - 1), i.a - 1) end
 

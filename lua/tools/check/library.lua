@@ -1,5 +1,5 @@
 -- tools/check/library.lua: the effects of the sandbox's functions, as far as tools/check/flow.lua needs them.
-local parameters, value = require 'tools.check.parameters', require 'tools.check.value'
+local environment, parameters, value = require 'tools.check.environment', require 'tools.check.parameters', require 'tools.check.value'
 
 local library = {}
 
@@ -16,8 +16,8 @@ end
 
 -- Functions whose first argument is a table; functions that accept any value; functions that do not change a table's names.
 local of_tables = set_of 'pairs ipairs next unpack rawget rawset table.insert table.remove table.sort table.concat table.maxn'
-local of_anything = set_of 'type tostring assert error pcall select rawequal'
-local readers = set_of('pairs ipairs next unpack rawget type tostring assert rawequal table.insert table.remove table.sort table.concat '
+local of_anything = set_of 'type tostring assert error pcall xpcall print select rawequal table.pack'
+local readers = set_of('pairs ipairs next unpack rawget type tostring assert print rawequal table.insert table.remove table.sort table.concat '
   .. 'table.maxn json.encode')
 
 --- True if a function does not change the names of its first argument.
@@ -41,15 +41,9 @@ local for_maps = {
   ['table.insert'] = 'write ctx.db.%s:put(key, value)', ['table.remove'] = 'write ctx.db.%s:del(key)',
 }
 
--- Explains why a function of the sandbox cannot take this value; nil: it can, as far as is known. first: nil: it gets none
+-- Explains why a function of the sandbox cannot take this value; nil: it can, as far as is known.
 local function refused(name, first)
-  if not first or value.is_nil(first) and name == 'os.date' then
-    return name == 'os.date' and "os.date: a service has no time zone; for UTC write os.date('!%c')" or nil
-  end
-  local kind, is = value.type_of(first), value.is(first)
-  if name == 'os.date' and type(is) == 'string' and is:sub(1, 1) ~= '!' then
-    return ("os.date: a service has no time zone; for UTC write os.date('!%s')"):format(is)
-  end
+  local kind = value.type_of(first)
   if kind == nil or kind == 'table' or kind == 'nil' or of_anything[name] then return nil end
   if kind == 'map' then
     return ("%s: the map '%s' is no table; %s"):format(name, first.name,
@@ -95,6 +89,19 @@ function calls.pcall(walk, at, args, open)
   return { any }, true
 end
 
+function calls.xpcall(walk, at, args, open)
+  walk:hand_over({ args[2] }, 1)
+  return calls.pcall(walk, at, { args[1], unpack(args, 3) }, open)
+end
+
+function calls.require(walk, at, args)
+  local name = args[1] and value.is(args[1])
+  if type(name) ~= 'string' then return { any } end
+  local ok, result = environment.require(walk.run.module.env, name)
+  if not ok and result == ("module '%s' not found"):format(name) then walk:say(at, result .. '; add its file, or correct the name', 'field') end
+  return { ok and value.known(result) or any }
+end
+
 -- The second value of the loop is an element: `state` says of which table.
 local function loop(_, _, args) return { value.host('loop', 'pairs', ''), args[1] or any, any } end
 calls.pairs, calls.ipairs = loop, loop
@@ -125,7 +132,7 @@ end
 
 --- Calls a function of the sandbox. Returns the results, nil if it does not return; and true if there may be more.
 function library.call(walk, at, name, args, open)
-  local why = (args[1] or not open) and refused(name, args[1])
+  local why = args[1] and refused(name, args[1])
   if why then
     walk:say(at, why)
     return {}, true

@@ -1,5 +1,5 @@
 -- tools/check/service.lua: checks a service that tidelock accepts: follows every function that the host calls (tools/check/flow.lua).
-local args, flow, module = require 'tools.check.args', require 'tools.check.flow', require 'tools.check.module'
+local args, flow, variables = require 'tools.check.args', require 'tools.check.flow', require 'tools.check.variables'
 local escape, parameters = require 'internal.escape', require 'tools.check.parameters'
 local stored, value = require 'tools.check.stored', require 'tools.check.value'
 
@@ -101,8 +101,10 @@ end
 
 -- Returns what all functions of a module share while they are followed.
 local function new_run(is)
-  return { module = is, names = module.names(is.env), codes = {}, foreign = {}, results = {}, called = {}, ways = {}, work = 0,
-    stored = stored.new() }
+  local required = {}
+  for _, one in pairs(is.env.package.loaded) do required[one] = true end
+  return { module = is, names = setmetatable({}, { __index = is.standard }), codes = {}, foreign = {}, results = {}, called = {}, ways = {},
+    work = 0, stored = stored.new(), assigned = variables.assigned(is), required = required, notes = {} }
 end
 
 --- True if a function may work with numbers and texts as its arguments, so that made-up ones say something about it.
@@ -121,7 +123,7 @@ end
 
 --- Checks a loaded service.
 ---@param is lint.module
----@return lint.finding[] by file and line
+---@return lint.finding[] by file and line; its field `notes` lists what may be intended
 ---@return boolean whole false: it was too large to check completely
 function service.look(is)
   local found, seen, made, run = {}, {}, {}, new_run(is)
@@ -141,8 +143,15 @@ function service.look(is)
     local one = table.remove(made)
     if not run.called[one.key] then take(flow.call(run, one, {}, true, 1)) end
   end
+  if run.has_new_writes and flow.is_whole(run) then return service.look(is) end -- it took those tables for constants
+  take { reports = variables.undefined(is, run.notes), made = {} }
   if flow.is_whole(run) and not is.table.upgrade_row then take { reports = stored.look(run.stored, is.table.state), made = {} } end
   if flow.is_whole(run) then take { reports = stored.look_at_fields(run.stored, is), made = {} } end
+  found.notes = {}
+  for _, note in ipairs(run.notes) do
+    if not service.is_excused(is, note) then table.insert(found.notes, note) end
+  end
+  table.sort(found.notes, is_before)
   table.sort(found, is_before)
   return found, flow.is_whole(run)
 end

@@ -133,7 +133,7 @@ function value.fields(one)
   return out
 end
 
--- Makes a function that was created there. upvalues: from 0.
+-- Makes a function that was created there. upvalues: from 0; its field of_module identifies those that were created while the module loaded.
 function value.closure(code, upvalues)
   local list = {}
   for i = 0, code.upvalues_count - 1 do list[i + 1] = upvalues[i].key end
@@ -142,7 +142,7 @@ end
 
 --- Returns the same function with the host's objects around it as they are for another kind of call.
 function value.closure_of(one, of)
-  local upvalues = {}
+  local upvalues = { of_module = one.upvalues.of_module }
   for i = 0, one.code.upvalues_count - 1 do
     local was = one.upvalues[i]
     upvalues[i] = was.kind == 'host' and value.host(was.what, was.name, of) or was
@@ -177,6 +177,13 @@ function value.join(a, b)
     end
   end
   return some(list)
+end
+
+-- Returns the possible values of a variable or field that calls assign, given its value after loading. A table or function stays among them,
+-- so that writes and calls through it are still followed.
+function value.changeable(loaded)
+  local kind = value.type_of(loaded)
+  return (kind == nil or kind == 'table' or kind == 'function') and value.join(loaded, value.any) or value.any
 end
 
 -- Keeps the possible values for which `keep` holds; nil: none.

@@ -1,0 +1,161 @@
+-- tools/check/environment.lua: imitates the globals of a module (src/script/language/environment.h) with plain Lua, as far as loading needs
+-- them. spec/cli/check_ordinary_spec.lua compares the names with those of the sandbox.
+local source_names = require 'internal.source_names'
+
+local environment = {}
+
+local BUILT_IN = { ['tidelock.json'] = true, ['tidelock.csv'] = true, ['tidelock.hash'] = true, ['tidelock.base64'] = true }
+
+local AVAILABLE = '_VERSION assert error getmetatable ipairs next pcall rawequal rawget rawset select setmetatable tonumber type unpack xpcall'
+
+-- By library; '' stands for the globals.
+local NO_EFFECT = { [''] = 'collectgarbage print', coroutine = 'running', debug = 'traceback', io = 'type', jit = 'off on status',
+  math = 'randomseed' }
+local UNAVAILABLE = {
+  [''] = 'dofile gcinfo getfenv load loadfile loadstring module newproxy setfenv',
+  coroutine = 'create resume status wrap yield',
+  debug = 'debug getfenv gethook getinfo getlocal getregistry getupvalue setfenv sethook setlocal setmetatable setupvalue',
+  io = 'close flush input lines open output popen read tmpfile write',
+  ['io.stdin'] = 'close flush lines read seek setvbuf write',
+  ['io.stdout'] = 'close flush lines read seek setvbuf write',
+  ['io.stderr'] = 'close flush lines read seek setvbuf write',
+  os = 'clock execute exit getenv remove rename setlocale tmpname',
+  package = 'loadlib seeall',
+  string = 'dump',
+}
+
+--- The functions that raise when a service calls them, with their errors.
+---@type table<function, string>
+environment.unavailable = setmetatable({}, { __mode = 'k' })
+
+local ADVICE = { io = 'pass data as arguments, and log with print', ['os.clock'] = 'use ctx.now', coroutine = 'use a loop or a closure',
+  load = 'use require', loadstring = 'use require', loadfile = 'use require', dofile = 'use require' }
+
+--- Works like pairs, with the sandbox's order, so that loops build the same tables in each process.
+---@param t table
+---@return function
+local function sorted_pairs(t)
+  local keys = {}
+  for key in next, t do keys[#keys + 1] = key end
+  local rank = { boolean = 1, number = 2, string = 3 }
+  table.sort(keys, function(a, b)
+    local one, other = rank[type(a)] or 4, rank[type(b)] or 4
+    if one ~= other then return one < other end
+    if one == 1 then return not a and b end
+    return one < 4 and a < b
+  end)
+  local i = 0
+  return function()
+    i = i + 1
+    if keys[i] ~= nil then return keys[i], t[keys[i]] end
+  end
+end
+
+---@param from table
+---@param more? table
+---@return table
+local function copy(from, more)
+  local out = {}
+  for name, f in next, from do out[name] = f end
+  for name, f in next, more or {} do out[name] = f end
+  return out
+end
+
+--- Sets each listed name to what `make` returns for it, and creates missing libraries.
+---@param env table
+---@param lists table<string, string>
+---@param make fun(name: string): any
+local function define(env, lists, make)
+  for path, names in pairs(lists) do
+    local library = env
+    for part in path:gmatch '[^.]+' do
+      library[part] = library[part] or {}
+      library = library[part]
+    end
+    for name in names:gmatch '%S+' do library[name] = make(path == '' and name or path .. '.' .. name) end
+  end
+end
+
+---@param name string
+---@return function
+local function make_unavailable(name)
+  local advice = ADVICE[name] or ADVICE[name:match '^[^.]*'] or 'remove the call'
+  local why = ('%s is not available in a service; %s'):format(name, advice)
+  local function raise() error(why, 2) end
+  environment.unavailable[raise] = why
+  return raise
+end
+
+--- Returns a tostring that shows a number instead of an address, as the sandbox does. Libraries recognize LuaJIT by `builtin#2`, and would
+--- then use functions that a service lacks.
+---@return fun(value: any): string
+local function make_tostring()
+  local numbers, count = {}, 0
+  return function(value)
+    local meta = getmetatable(value)
+    if type(value) ~= 'function' and (type(value) ~= 'table' or type(meta) == 'table' and meta.__tostring) then return tostring(value) end
+    if not numbers[value] then count, numbers[value] = count + 1, count + 1 end
+    return ('%s: 0x%08x'):format(type(value), numbers[value])
+  end
+end
+
+--- Adds a require that searches like src/script/module/require.h.
+---@param env table
+---@param sources table<string, string>
+---@param main string
+local function add_require(env, sources, main)
+  local loaded, preload = env.package.loaded, env.package.preload
+  for name, library in pairs(env) do
+    if type(library) == 'table' and not sources[name] then loaded[name] = library end
+  end
+  function env.require(name)
+    if loaded[name] or BUILT_IN[name] then return loaded[name] or require(name) end
+    local chunk = preload[name]
+    if not chunk then
+      local found = source_names.find(name, sources) or error(("module '%s' not found"):format(name), 0)
+      chunk = setfenv(assert(loadstring(sources[found], '=' .. source_names.shown(found, main))), env)
+    end
+    local result = chunk(name)
+    if result ~= nil then loaded[name] = result elseif loaded[name] == nil then loaded[name] = true end
+    return loaded[name]
+  end
+end
+
+--- Creates the globals of a module.
+---@param sources table<string, string> by their names in the bundle
+---@param main string the name of the main source
+---@return table
+function environment.new(sources, main)
+  local env = {
+    string = copy(string), bit = copy(bit), utf8 = copy(require 'internal.utf8'), pairs = sorted_pairs, tostring = make_tostring(),
+    table = { concat = table.concat, insert = table.insert, remove = table.remove, sort = table.sort, getn = table.getn, maxn = table.maxn,
+      move = table.move, unpack = unpack, pack = function(...) return { n = select('#', ...), ... } end },
+    math = copy(math, { mod = math.fmod, ipow = function(x, n) return x ^ n end }),
+    os = { time = function(date) return date and os.time(date) or 0 end, difftime = os.difftime,
+      date = function(format, seconds) return os.date(format, seconds or 0) end },
+    package = { loaded = {}, preload = {}, path = '', cpath = '', config = package.config },
+    debug = { getmetatable = getmetatable }, jit = { version = 'LuaJIT 2.1', os = 'Other' },
+  }
+  env._G = env
+  for name in AVAILABLE:gmatch '%S+' do env[name] = _G[name] end
+  define(env, NO_EFFECT, function() return function() end end)
+  define(env, UNAVAILABLE, make_unavailable)
+  add_require(env, sources, main)
+  return env
+end
+
+--- Calls `require` of a module's globals. Meanwhile strings have a metatable of their own, with the module's string library, so that the
+--- module can use the methods that it adds, and cannot change those of this process.
+---@param env table
+---@param name string
+---@return boolean ok
+---@return any result or the error
+function environment.require(env, name)
+  local own = getmetatable ''
+  debug.setmetatable('', { __index = env.string })
+  local ok, result = pcall(env.require, name)
+  debug.setmetatable('', own)
+  return ok, result
+end
+
+return environment
