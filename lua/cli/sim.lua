@@ -347,7 +347,7 @@ exit codes: 0 all well, 1 a seed, an order, a script or a scenario failed, 2 usa
     local there, missing = io.open(file)
     if not there then cli.stop(2, missing) end
     there:close()
-    local bytes, why = node.bundle('', file)
+    local bytes, why = require 'tools.native.machine'.silently(node.bundle, '', file) -- a script must not print twice
     if bytes then
       not_for_this(options, { 'html' }, cli, 2, file .. ' is a service')
       for _, other in ipairs(named) do
@@ -357,10 +357,12 @@ exit codes: 0 all well, 1 a seed, an order, a script or a scenario failed, 2 usa
       return (options.exhaustive and run_orders or run_service)(file, named, options, cli)
     end
     if #named > 0 then cli.stop(2, cli.lines(why .. '\n(more files are for a service that calls others)')) end
+    local source = sim_script.read(file) or ''
+    local prints = source:find '%f[%w_]print%f[^%w_]' and not source:find '%f[%w_]version%s*=' -- every module declares a version
     -- A script that ran to its end without any effect is a module whose last line, the return, is missing.
-    if why:find 'a module returns a table, not nothing$' then cli.stop(78, cli.lines(check.advised(why))) end
+    if not prints and why:find 'a module returns a table, not nothing$' then cli.stop(78, cli.lines(check.advised(why))) end
     -- It is no script: node.bundle refuses `require 'tidelock.cluster'` before it runs anything.
-    if why:find('is spent while the module is loaded', 1, true) then cli.stop(78, cli.lines(why)) end
+    if not prints and why:find('is spent while the module is loaded', 1, true) then cli.stop(78, cli.lines(why)) end
     not_for_this(options, { 'faults', 'shrink', 'json', 'strict', 'exhaustive', 'examples' }, cli, 78, why)
     return run_script(file, why, options, cli)
   end,

@@ -352,7 +352,7 @@ describe('tidelock sim with a script', function()
   it('takes no options of a service', function()
     local status, said = sim(write('plain.lua', 'print(7)') .. ' --faults none')
     assert.equal(78, status)
-    has("plain.lua:1: print is not there", said)
+    has('(--faults is for a service)', said)
   end)
 end)
 
