@@ -60,6 +60,14 @@ describe('the simulator', function()
     assert.same({ 0, 0 }, { status, successes(said, 'book') }, said)
   end)
 
+  it('runs a spec only once, even if it starts the simulator itself', function()
+    service(BOOK)
+    spec(("local log = io.open('runs', 'a') log:write 'x' log:flush()\n"
+      .. "if log:seek 'end' < 3 then os.execute(require 'tidelock.sys'.exe() .. ' sim m.lua%s') end"):format(CALM))
+    assert.equal(0, (run('sim m.lua' .. CALM)))
+    assert.equal('x', checker.read(dir .. '/runs'))
+  end)
+
   it('stops a spec that never ends, and keeps its calls #long', function()
     service(BOOK)
     spec "h.user = 'clerk' h:call('book', '2030-01-02') while true do require 'tidelock.sys'.sleep(1) end"

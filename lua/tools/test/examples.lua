@@ -15,6 +15,7 @@ local SECONDS = 5 -- for all specs together
 local ARGS_BYTES = 1024 -- of one example, as JSON
 local SEEN_MAX, SEEN_EACH = 4096, 256 -- different calls that the specs report: in all, and of one command
 local KEPT_EACH = 16 -- examples of one command
+local NESTED = 'TIDELOCK_COLLECTS_EXAMPLES' -- is set while the specs run, because a spec that starts `tidelock sim` would run itself forever
 
 local function read(path)
   local file = io.open(path, 'rb')
@@ -49,6 +50,9 @@ end
 ---@param ... string specs
 function examples.serve(output, main, ...)
   if not sys.end_with_parent() then return end
+  local ffi = require 'ffi'
+  ffi.cdef 'int setenv(const char *name, const char *value, int overwrite);'
+  ffi.C.setenv(NESTED, '1', 1)
   local file, seen, counts, count = assert(io.open(output, 'ab')), {}, {}, 0
   local mains = setmetatable({}, { __index = function(self, bundle)
     self[bundle] = select(2, names_of(bundle))
@@ -93,7 +97,7 @@ end
 ---@return string? note if the specs were stopped
 function examples.collect(path, bundle)
   local specs, mount, main = specs_of(path), names_of(bundle)
-  if #specs == 0 then return {} end
+  if #specs == 0 or os.getenv(NESTED) then return {} end
   local text, ended = run(specs, main)
   local lines, by_name, out = {}, {}, {}
   for line in text:gmatch '([^\n]+)\n' do lines[#lines + 1] = line end
