@@ -106,3 +106,12 @@ describe('a cluster', function()
     p:says('deploy ' .. p:write('plain.lua', service ''), 0, 's is version 1')
   end)
 end)
+
+describe('tidelock.csv in a script', function()
+  it('reads and writes a row with empty fields', function()
+    local out = script [[
+      local csv = require 'tidelock.csv'
+      print(csv.encode(csv.decode ',a,,[1],'))]]
+    assert.equal(',a,,[1],', out:match '[^\n]*')
+  end)
+end)

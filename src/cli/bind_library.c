@@ -63,6 +63,23 @@ static const char *copy(lua_State *from, int at, lua_State *to, char why[200])
     return wrong != NULL ? why : NULL;
 }
 
+/* Copies a row of CSV field by field, because an empty field is a hole, which a packed list cannot have. */
+static const char *copy_row(lua_State *from, int at, lua_State *to, char why[200])
+{
+    if (!lua_istable(from, at))
+        return copy(from, at, to, why);
+    lua_newtable(to);
+    for (lua_pushnil(from); lua_next(from, at) != 0; lua_pop(from, 1)) {
+        if (lua_type(from, -2) != LUA_TNUMBER)
+            continue;
+        lua_pushnumber(to, lua_tonumber(from, -2));
+        if (copy(from, lua_gettop(from), to, why) != NULL)
+            return why;
+        lua_rawset(to, -3);
+    }
+    return NULL;
+}
+
 /* Scripts find utf8 by this name, because a file of theirs may be called utf8.lua. Services have it without require. */
 static const char utf8_name[] = "tidelock.utf8";
 
@@ -79,6 +96,7 @@ static int call(lua_State *L)
     const int count = lua_gettop(L);
     const char *const library = lua_tostring(L, lua_upvalueindex(1));
     const char *const function = lua_tostring(L, lua_upvalueindex(2));
+    const bool is_csv = strcmp(library, "tidelock.csv") == 0;
     lua_settop(S, 0);
     luaL_checkstack(S, count + 2, "too many arguments");
     if (strcmp(library, utf8_name) == 0)
@@ -87,14 +105,14 @@ static int call(lua_State *L)
         (void)library_push(S, slice_text(library));
     lua_getfield(S, 1, function);
     for (int i = 1; i <= count; i++)
-        if (copy(L, i, S, why) != NULL)
+        if ((is_csv ? copy_row : copy)(L, i, S, why) != NULL)
             return luaL_error(L, "%s.%s: argument %d: %s", strchr(library, '.') + 1, function, i, why);
     if (lua_pcall(S, count, LUA_MULTRET, 0) != 0)
         return luaL_error(L, "%s", lua_tostring(S, -1));
     lua_settop(L, 0);
     const int results = lua_gettop(S) - 1;
     for (int i = 1; i <= results; i++)
-        if (copy(S, i + 1, L, why) != NULL)
+        if ((is_csv ? copy_row : copy)(S, i + 1, L, why) != NULL)
             return luaL_error(L, "%s.%s: %s", strchr(library, '.') + 1, function, why);
     return results;
 }
