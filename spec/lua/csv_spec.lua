@@ -51,6 +51,12 @@ describe('csv.decode', function()
     end
   end)
 
+  it('returns a quoted cell with a line break, and says what to do with its first line alone', function()
+    assert.same({ 1, 'a\nb' }, m:call('t.decode', '1,"a\nb"'))
+    assert.matches('append .* the next line', select(2, m:call('t.decode', '1,"a')).message)
+    assert.matches('does not end$', select(2, machines[2]:call('t.decode', '1,"a')).message)
+  end)
+
   it('returns a number that has one reading', function()
     for _, separator in ipairs { ',', ';', '\t' } do
       local line = ('19.50 0.250 1234.500 1.2345 1.5E+20 1E-05 1.234'):gsub(' ', separator)

@@ -54,6 +54,7 @@ local function grown(size, ...)
   for _, hole in ipairs { ... } do t[hole] = nil end
   return t
 end
+local function many(value, count) local t = {} for i = 1, count do t[i] = value end return t end
 local operator = {
   index = get, assign = function(t, k, v) t[k] = v end, call = function(f, ...) return f(...) end, length = function(a) return #a end,
   concat = function(a, b) return a .. b end, less = function(a, b) return a < b, a <= b end, equal = function(a, b) return a == b end,

@@ -18,4 +18,8 @@ enum status json_write(struct buffer *out, struct slice packed) MUST_USE;
  * as `packed`. */
 enum status json_write_at_most(struct buffer *out, struct slice packed, size_t bytes_max) MUST_USE;
 
+/* Like json_write_at_most. Very large and very small numbers are slow to write, so it adds an estimate of their time,
+ * which depends on the value alone, to *slow_ns. */
+enum status json_write_timed(struct buffer *out, struct slice packed, size_t bytes_max, uint64_t *slow_ns) MUST_USE;
+
 #endif

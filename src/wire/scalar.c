@@ -7,6 +7,8 @@
 
 static const uint64_t whole_max = UINT64_C(1) << 53;
 
+enum { EXACT_POWER_MAX = 22 }; /* the largest power of ten that a double holds exactly */
+
 static const char not_whole[] = "must be a whole number up to 2^53";
 static const char not_number[] = "must be a number, a whole one up to 2^53";
 static const char not_ms[] = "must be a time: milliseconds, or like 500ms 5s 2m 1h 1d";
@@ -90,6 +92,13 @@ static bool to_nearest(struct slice word, enum number_length longest, double *nu
     char text[NUMBER_LONG + 1];
     if (word.size > (size_t)longest || !read_decimal(word, &decimal, &exact))
         return false;
+    if (exact && decimal.digits < whole_max && decimal.exponent <= 0 && decimal.exponent >= -EXACT_POWER_MAX) {
+        double divisor = decimal.negative ? -1 : 1; /* both operands are exact, so the quotient is rounded once */
+        for (int i = decimal.exponent; i < 0; i++)
+            divisor *= 10;
+        *number = (double)decimal.digits / divisor;
+        return true;
+    }
     memcpy(text, word.data, word.size);
     text[word.size] = 0;
     *number = strtod(text, NULL);

@@ -222,7 +222,7 @@ double format_version(const struct format *format)
 /* A step was made: the budget is full again. */
 static void format_step(struct format *format)
 {
-    format->vm->budget.left = (int64_t)format->vm->limits.budget;
+    budget_fill(&format->vm->budget, (int64_t)format->vm->limits.budget);
 }
 
 /* Ends the run with a status, past every pcall. Does not return. */

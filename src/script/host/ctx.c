@@ -181,8 +181,9 @@ int ctx_log(lua_State *L)
     struct vm *vm = vm_of(L);
     if (lua_type(L, 1) != LUA_TSTRING)
         return luaL_error(L, "ctx.log: the format must be text, got %s", luaL_typename(L, 1));
-    /* Uses string.format of the sandbox: the same text on all nodes, although logs are not compared. */
     charge_texts(L);
+    if (runtime_ordinary(L))
+        sandbox_check_log_arguments(L);
     lua_getglobal(L, "string");
     lua_getfield(L, -1, "format");
     lua_insert(L, 1);

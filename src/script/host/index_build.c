@@ -124,7 +124,7 @@ static bool add_rows(lua_State *L, struct index_building *building, const struct
     building->rows = tree_cursor_open(vm->tree, buffer_slice(&building->lo), buffer_slice(&building->hi), false);
     while (tree_cursor_next(building->rows, &key, &value)) {
         const bool wrote_enough = vm->limits.state_bytes > 0 && tree_written(vm->tree) > vm->limits.state_bytes / 4;
-        if (build->rows == 0 || vm->budget.left < least || wrote_enough)
+        if (build->rows == 0 || budget_left(&vm->budget) < least || wrote_enough)
             return false;
         build->rows -= build->rows > 0;
         buffer_clear(&build->position);
@@ -140,7 +140,7 @@ static void build_on(lua_State *L, void *context)
 {
     struct index_building *building = context;
     struct vm_build *build = building->build;
-    const int64_t left = vm_of(L)->budget.left;
+    const int64_t left = budget_left(&vm_of(L)->budget);
     const int64_t least = build->units < (uint64_t)left ? left - (int64_t)build->units : 0;
     const uint32_t from = build->position.size > 0 ? row_number(buffer_slice(&build->position)) : 0;
     const struct vm_map *map = map_from(building->mount, from);

@@ -10,7 +10,7 @@
 #include "script/host/row_upgrade.h"
 #include "state/tree.h"
 
-enum { CHARGE_OPEN = 40, CHARGE_CAME = 4 };
+enum { CHARGE_OPEN = 40, CHARGE_CAME = 4, INDEX_STEP_NS = 20 };
 
 /* --- sets of rows --------------------------------------------------------------------------------------------- */
 
@@ -182,8 +182,7 @@ static bool skips_moved(lua_State *L, struct map_loop *loop, struct slice key, s
     if (loop->came.count > 0 && *find_slot(&loop->came, row_key(key)) != 0)
         return true;
     const uint64_t count = index_count_between(vm_of(L), loop->index, key, value, &selected, &steps);
-    if (steps > MAP_CHARGE_ROW) /* the index entry was already charged as a row */
-        budget_charge(L, steps - MAP_CHARGE_ROW);
+    budget_charge_slow(L, steps * INDEX_STEP_NS); /* runtime 2 skipped the row without these steps */
     if (count > 0 && loop->repeats)
         (void)row_set_add(&loop->came, row_key(key));
     return count == 0;

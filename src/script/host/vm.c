@@ -172,7 +172,7 @@ struct vm *vm_new(struct tree *tree, size_t lua_bytes_max)
     vm->lua_bytes_max = lua_heap_bound(lua_bytes_max);
     vm->runtime = vm->declare_rules = RUNTIME_NEWEST;
     vm_set_rules(vm, RUNTIME_NEWEST);
-    vm->idle_budget.left = INT64_MAX;
+    budget_fill(&vm->idle_budget, INT64_MAX);
     vm->idle_budget.depth_max = INT32_MAX;
     vm->L = lua_newstate(lua_heap_allocate, vm);
     CHECK(vm->L != NULL);
@@ -271,7 +271,7 @@ void vm_end(struct vm *vm)
     scratch_release(&vm->scratch.text);
     vm->running = false;
     vm->calls_open = 0;
-    vm->spent += vm->limits.budget - (uint64_t)vm->budget.left;
+    vm->spent += vm->limits.budget - (uint64_t)budget_left(&vm->budget);
 }
 
 /* Raises the value that a function returned after nil. Plain text gets the code FAILED. */

@@ -9,12 +9,15 @@
 #include "base/check.h"
 #include "base/memory_budget.h"
 #include "script/language/place.h"
+#include "script/language/runtime.h"
 #include "script/language/slots.h"
 #include "script/language/lua_state.h"
 #include "script/language/test_hooks.h"
 
 /* Of 65,500 that LuaJIT has; and arguments of one call beyond those that are declared. */
 enum { STACK_SLOTS = 32000, EXTRA_ARGUMENTS = 1000 };
+
+enum { RUNTIME_2_RESULTS = 200 };
 
 /* Of the instructions from one look to the next. Each look takes 0.2 us. */
 enum { STEP_LEAST = 12 };
@@ -103,7 +106,10 @@ static void set_step(lua_State *L, struct budget *budget, uint32_t step)
 static void take_sample(lua_State *L, struct vm *vm)
 {
     struct budget *budget = &vm->budget;
-    budget->left -= (int64_t)(sample_units(L, &vm->sampler, budget->drawn) * budget->mean);
+    const struct sample sample = sample_next(L, &vm->sampler, budget->drawn);
+    budget->left -= (int64_t)(sample.units * budget->mean);
+    if (sample.slow_ns > 0 && runtime_ordinary(L))
+        budget->slow_left_ns -= (int64_t)(sample.slow_ns * budget->mean);
     budget->drawn = budget->drawn * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
     set_step(L, budget, 1 + (uint32_t)(budget->drawn >> 33) % (2 * budget->mean - 1));
 }
@@ -121,7 +127,7 @@ static void on_count(lua_State *L, lua_Debug *debug)
         if (vm->running && vm_charges_more(vm))
             take_sample(L, vm);
         lua_Debug frame;
-        if (budget->left < budget->kept)
+        if (budget_left(budget) < budget->kept)
             set_spent(L, budget);
         else if (lua_getstack(L, (int)budget->depth_max, &frame) != 0)
             set_fault(L, budget, BUDGET_TOO_DEEP);
@@ -138,7 +144,7 @@ static void on_count(lua_State *L, lua_Debug *debug)
 
 void budget_begin(lua_State *L, struct budget *budget, int64_t instructions, uint32_t depth_max)
 {
-    budget->left = instructions;
+    budget_fill(budget, instructions);
     budget->kept = 0;
     budget->depth_max = depth_max;
     budget->fault = BUDGET_OK;
@@ -189,9 +195,21 @@ void budget_charge_more(lua_State *L, uint64_t units)
     vm_charge_more(L, vm_of(L), units);
 }
 
+void budget_charge_slow(lua_State *L, uint64_t ns)
+{
+    struct vm *vm = vm_of(L);
+    if (ns == 0 || !vm->running || !vm_charges_more(vm) || !runtime_ordinary(L))
+        return;
+    vm->budget.slow_left_ns -= (int64_t)ns;
+    if (budget_left(&vm->budget) < vm->budget.kept)
+        budget_refuse(L, &vm->budget);
+}
+
 void budget_charge_call(lua_State *L, int function)
 {
-    budget_charge_more(L, sample_call(L, &vm_of(L)->sampler, function));
+    const struct sample sample = sample_call(L, &vm_of(L)->sampler, function);
+    budget_charge_more(L, sample.units);
+    budget_charge_slow(L, sample.slow_ns);
 }
 
 void budget_charge_read(lua_State *L, int at)
@@ -262,6 +280,17 @@ void budget_check_depth(lua_State *L)
     lua_Debug frame;
     if (lua_getstack(L, (int)budget_of(L)->depth_max, &frame) != 0)
         budget_too_deep(L);
+}
+
+/* The results may become the arguments of a function, and a few calls that pass on more than EXTRA_ARGUMENTS could
+ * overflow the stack before the hook notices. */
+void budget_check_results(lua_State *L, int64_t count, const char *function)
+{
+    if (count <= RUNTIME_2_RESULTS)
+        return;
+    const int most = runtime_ordinary(L) ? EXTRA_ARGUMENTS : RUNTIME_2_RESULTS;
+    if (count > most)
+        luaL_error(L, "%s: more than %d values", function, most);
 }
 
 void budget_rethrow(lua_State *L)

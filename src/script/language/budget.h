@@ -5,6 +5,10 @@
  * so that no loop is in step with it, and looks at what is about to run, too (script/language/sample.h). Over the limit
  * an error is raised that no pcall of the sandbox can hold: a sticky flag makes the wrappers re-raise, until the entry
  * ends.
+ *
+ * A few operations take far longer than their units say, such as reading "1.5e300" as a number. More units for them
+ * would fail commands that fit their budget under runtime 2. So runtime 3 adds up their estimated time separately, and
+ * the budget is spent when either the units or that time run out.
  */
 #ifndef SCRIPT_LANGUAGE_BUDGET_H
 #define SCRIPT_LANGUAGE_BUDGET_H
@@ -19,6 +23,7 @@ enum {
     BUDGET_INSTRUCTIONS = 10 * 1000 * 1000, /* default of the replicated limit, for each entry */
     BUDGET_DEPTH = 200,                     /* default of the replicated limit */
     BUDGET_STEP = 100,
+    BUDGET_UNIT_NS = 80,            /* the time of slow operations that each unit of a budget allows */
     BUDGET_CLOSE_TEXT = 256 * 1024, /* bytes */
     BUDGET_TEXT_BYTES = 640,
     BUDGET_SAYS_BYTES = 768 /* a place, budget_text, and a word */
@@ -35,6 +40,7 @@ enum budget_fault {
 
 struct budget {
     int64_t left;
+    int64_t slow_left_ns;
     int64_t kept; /* units of `left` that this run may not use (vm_lend); usually 0 */
     uint32_t depth_max;
     enum budget_fault fault; /* sticky until budget_begin */
@@ -60,6 +66,24 @@ void budget_charge(struct lua_State *L, uint64_t units);
 /* Like budget_charge, for work that version 0.1.0 did not charge for. By its rules it is still free
  * (script/language/runtime.h). It is also free while a module is loaded, except for the first time. */
 void budget_charge_more(struct lua_State *L, uint64_t units);
+
+/* From runtime 3 on, charges the estimated time of a slow operation. The estimate must depend on values alone. It is
+ * free whenever budget_charge_more is. */
+void budget_charge_slow(struct lua_State *L, uint64_t ns);
+
+/* Sets what is left of the budget. */
+static inline void budget_fill(struct budget *budget, int64_t units)
+{
+    budget->left = units;
+    budget->slow_left_ns = units < INT64_MAX / BUDGET_UNIT_NS ? units * BUDGET_UNIT_NS : INT64_MAX;
+}
+
+/* Returns the units that are left, or those that the time left for slow operations is worth if they are fewer. */
+static inline int64_t budget_left(const struct budget *budget)
+{
+    const int64_t slow = budget->slow_left_ns / BUDGET_UNIT_NS;
+    return slow < budget->left ? slow : budget->left;
+}
 
 /* Raises what a charge raises that does not fit. */
 __attribute__((cold, noreturn)) void budget_refuse(struct lua_State *L, struct budget *budget);
@@ -109,6 +133,9 @@ void budget_too_deep(struct lua_State *L);
 /* Raises DEPTH when calls are nested deeper than the limit: for functions that can call themselves through C alone,
  * where no instruction is counted. */
 void budget_check_depth(struct lua_State *L);
+
+/* Raises an error if a library function may not return so many values. */
+void budget_check_results(struct lua_State *L, int64_t count, const char *function);
 
 /* Returns the text of the fault, without its place. */
 const char *budget_text(const struct budget *budget);

@@ -1,6 +1,8 @@
 /* script/language/environment.c - see script/language/environment.h. */
 #include "script/language/environment.h"
 
+#include <lauxlib.h>
+
 #include "script/language/concat.h"
 #include "script/language/dump.h"
 #include "script/language/heavy.h"
@@ -97,6 +99,7 @@ static int write_global(lua_State *L)
     const int type = push_handler(L, "__newindex");
     if (type == LUA_TNIL) {
         lua_settop(L, 3);
+        environment_check_key(L);
         lua_rawset(L, 1);
         return 0;
     }
@@ -116,6 +119,12 @@ static bool push_host_metatable(lua_State *L, int at)
     const bool is_globals = lua_tocfunction(L, -1) == read_global;
     lua_pop(L, 1);
     return is_globals && lua_getmetatable(L, at);
+}
+
+void environment_check_key(lua_State *L)
+{
+    if (lua_type(L, 2) == LUA_TSTRING && lua_tostring(L, 2)[0] == '\1' && push_host_metatable(L, 1))
+        luaL_error(L, "names of globals that begin with '\\1' are reserved; choose another name");
 }
 
 bool environment_get_metatable(lua_State *L, int at)

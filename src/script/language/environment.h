@@ -51,6 +51,10 @@ bool environment_answer(lua_State *L);
 bool environment_get_metatable(lua_State *L, int at);
 bool environment_set_metatable(lua_State *L, int at);
 
+/* Call this before a raw write of the key at 2 into the table at 1. Raises an error if it would put a mark
+ * (script/language/rewrite.h) into a _G, where a rewritten instruction would find it instead of asking the host. */
+void environment_check_key(lua_State *L);
+
 /* Whether the module has left the standard globals and libraries as they were. It may have added globals. */
 bool environment_is_standard(lua_State *L, int env);
 

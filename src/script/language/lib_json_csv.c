@@ -38,6 +38,7 @@
 #include "wire/pack.h"
 
 enum { CHARGE_BYTES = 16, CHARGE_FIELD = 5, JSON_BYTES = 2, FIELDS_MAX = 1000 };
+enum { PARSE_BYTE_NS = 3, PARSE_VALUE_NS = 50 };
 
 /* Returns the runtime whose rules apply. From runtime 3 on, a service gets the same rules while it loads as in its
  * calls. A snapshot format is loaded as for the newest runtime, but must read a snapshot by the rules that wrote it. */
@@ -48,6 +49,16 @@ static uint64_t rules_of(lua_State *L)
 }
 
 /* --- JSON ------------------------------------------------------------------------------------------------------------- */
+
+/* Appends scratch->packed to scratch->text as JSON. Returns false if that would take more than `bytes_max`. */
+static bool write_packed(lua_State *L, struct scratch *scratch, size_t bytes_max)
+{
+    uint64_t slow_ns = 0;
+    const enum status status =
+        json_write_timed(&scratch->text, buffer_slice(&scratch->packed), bytes_max, &slow_ns);
+    budget_charge_slow(L, slow_ns);
+    return status == STATUS_OK;
+}
 
 /* Appends the value at `at` as JSON. */
 static void append_json(lua_State *L, int at, struct scratch *scratch, const char *function)
@@ -60,8 +71,17 @@ static void append_json(lua_State *L, int at, struct scratch *scratch, const cha
         budget_lack_memory(L);
         fail(L, "TOO_LARGE", "%s: the value is larger than all memory", function);
     }
-    if (why != NULL || json_write(&scratch->text, buffer_slice(&scratch->packed)) != STATUS_OK)
+    if (why != NULL || !write_packed(L, scratch, SIZE_MAX / 2))
         luaL_error(L, "%s: %s", function, why != NULL ? why : "no value");
+}
+
+/* Charges for parsing the first bytes of a string that then turned out not to be JSON. */
+static void charge_failed_parse(lua_State *L, struct slice text, size_t parsed, uint64_t times)
+{
+    uint64_t values = 1;
+    for (size_t i = 0; i < parsed; i++)
+        values += text.data[i] == ',' || text.data[i] == '[' || text.data[i] == ':';
+    budget_charge_slow(L, times * (parsed * PARSE_BYTE_NS + values * PARSE_VALUE_NS));
 }
 
 static void push_json(lua_State *L, struct slice text, struct scratch *scratch, const char *function)
@@ -72,8 +92,8 @@ static void push_json(lua_State *L, struct slice text, struct scratch *scratch, 
     const enum number_length longest = rules_of(L) >= 3 ? NUMBER_LONG : NUMBER_SHORT;
     size_t fault_at = 0;
     const char *why = json_sentence(json_parse(text, JSON_NULL_ABSENT, longest, &scratch->packed, &fault_at));
-    if (why != NULL && rules_of(L) >= 3) /* the part before the fault was parsed, and json_say parses it again */
-        budget_charge_more(L, fault_at / JSON_BYTES);
+    if (why != NULL)
+        charge_failed_parse(L, text, fault_at, 2); /* json_say parses it again */
     if (why != NULL && rules_of(L) >= 2) {
         char said[JSON_WHY_BYTES];
         budget_charge(L, text.size / CHARGE_BYTES);
@@ -264,7 +284,8 @@ static void take_field(lua_State *L, struct slice *row, uint8_t separator, struc
             buffer_append_byte(&scratch->text, *at);
         }
         if (at == end)
-            luaL_error(L, "csv.decode: a quoted field does not end");
+            luaL_error(L, "csv.decode: a quoted field does not end%s",
+                       rules_of(L) >= 3 ? "; if it contains a line break, append '\\n' and the next line" : "");
         at = newer ? skip_blanks(at + 1, end, separator) : at + 1;
     } else {
         const uint8_t *comma = at < end ? memchr(at, separator, (size_t)(end - at)) : NULL;
@@ -294,9 +315,8 @@ static bool encodes_as_field(lua_State *L, struct scratch *scratch)
             return false;
     }
     buffer_clear(&scratch->packed);
-    const bool written =
-        value_pack_free(L, at, &scratch->packed, SIZE_MAX / 2, &size) == NULL &&
-        json_write_at_most(&scratch->text, buffer_slice(&scratch->packed), field_size) == STATUS_OK;
+    const bool written = value_pack_free(L, at, &scratch->packed, SIZE_MAX / 2, &size) == NULL &&
+                         write_packed(L, scratch, field_size);
     const bool same = written && scratch->text.size == 2 * field_size &&
                       memcmp(scratch->text.data, scratch->text.data + field_size, field_size) == 0;
     scratch->text.size = field_size;
@@ -312,9 +332,12 @@ static void push_json_or_string(lua_State *L, struct scratch *scratch)
     buffer_clear(&scratch->packed);
     if (field.size / 2 > budget_value_bytes_max(L))
         budget_lack_memory(L);
-    if (field.data[0] != '"')
-        budget_charge_more(L, field.size / JSON_BYTES);
-    if (json_to_pack(field, JSON_NULL_REFUSED, NUMBER_SHORT, &scratch->packed) == NULL) {
+    size_t fault_at = 0;
+    if (json_parse(field, JSON_NULL_REFUSED, NUMBER_SHORT, &scratch->packed, &fault_at) != JSON_GOOD) {
+        charge_failed_parse(L, field, fault_at, 1);
+    } else {
+        if (field.data[0] != '"')
+            budget_charge_more(L, field.size / JSON_BYTES);
         heavy_note(L, scratch->packed.size);
         if (value_push(L, buffer_slice(&scratch->packed), &why)) {
             if (encodes_as_field(L, scratch))

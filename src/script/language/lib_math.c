@@ -40,8 +40,11 @@ static int math_ceil(lua_State *L)
 
 static int math_fmod(lua_State *L)
 {
-    double x = text_number(L, 1);
-    return push(L, fmod(x, text_number(L, 2)));
+    const double x = text_number(L, 1);
+    const double y = text_number(L, 2);
+    if (isfinite(x) && y != 0 && fabs(x) > fabs(y)) /* the C library takes a step for each bit of the quotient */
+        budget_charge_slow(L, (uint64_t)(ilogb(x) - ilogb(y)) * 3 / 5);
+    return push(L, fmod(x, y));
 }
 
 static int math_modf(lua_State *L)
@@ -110,6 +113,7 @@ static int math_ipow(lua_State *L)
     double count = text_number(L, 2);
     if (!(count >= 0 && count <= POWER_MAX && count == floor(count)))
         return luaL_error(L, "math.ipow: the exponent must be a whole number from 0 to %d", POWER_MAX);
+    budget_charge_slow(L, (uint64_t)count * 11 / 10);
     double result = 1;
     for (int i = 0; i < (int)count; i++)
         result *= base;

@@ -10,8 +10,10 @@
 #include "script/language/errors.h"
 #include "script/language/heavy.h"
 #include "script/language/lua_state.h"
+#include "script/language/number_cost.h"
+#include "script/language/runtime.h"
 
-enum { BYTES_A_UNIT = 16, BYTE_VALUES_MAX = 200, DIGITS_A_UNIT = 16, SHORT_NUMBER = 64 };
+enum { BYTES_A_UNIT = 16, DIGITS_A_UNIT = 16, SHORT_NUMBER = 64 };
 
 static const double whole_max = 9007199254740992.0;
 
@@ -61,8 +63,20 @@ void text_push(struct text *text)
 
 void text_charge_digits(lua_State *L, int at)
 {
-    if (lua_type(L, at) == LUA_TSTRING && lua_objlen(L, at) >= SHORT_NUMBER)
-        budget_charge_more(L, lua_objlen(L, at) / DIGITS_A_UNIT);
+    if (lua_type(L, at) != LUA_TSTRING)
+        return;
+    size_t size = 0;
+    const char *string = lua_tolstring(L, at, &size);
+    if (size >= SHORT_NUMBER)
+        budget_charge_more(L, size / DIGITS_A_UNIT);
+    budget_charge_slow(L, number_cost_read(string));
+}
+
+const char *text_string(lua_State *L, int at, size_t *size)
+{
+    if (lua_type(L, at) == LUA_TNUMBER)
+        budget_charge_slow(L, number_cost_write(lua_tonumber(L, at)));
+    return luaL_checklstring(L, at, size);
 }
 
 double text_number(lua_State *L, int at)
@@ -99,7 +113,7 @@ static size_t range(size_t size, int64_t from, int64_t to, size_t *start)
 static int text_len(lua_State *L)
 {
     size_t size = 0;
-    (void)luaL_checklstring(L, 1, &size);
+    (void)text_string(L, 1, &size);
     lua_pushnumber(L, (double)size);
     return 1;
 }
@@ -108,7 +122,7 @@ static int text_sub(lua_State *L)
 {
     size_t size = 0;
     size_t start = 0;
-    const char *text = luaL_checklstring(L, 1, &size);
+    const char *text = text_string(L, 1, &size);
     text_number(L, 2);
     size_t count = range(size, text_whole(L, 2, 1), text_whole(L, 3, -1), &start);
     if (count >= BYTES_A_UNIT)
@@ -121,11 +135,10 @@ static int text_byte(lua_State *L)
 {
     size_t size = 0;
     size_t start = 0;
-    const char *text = luaL_checklstring(L, 1, &size);
+    const char *text = text_string(L, 1, &size);
     int64_t from = text_whole(L, 2, 1);
     size_t count = range(size, from, text_whole(L, 3, from), &start);
-    if (count > BYTE_VALUES_MAX)
-        return luaL_error(L, "string.byte: more than %d values", BYTE_VALUES_MAX);
+    budget_check_results(L, (int64_t)count, "string.byte");
     budget_charge_more(L, count / 8);
     luaL_checkstack(L, (int)count + 1, "string.byte");
     for (size_t i = 0; i < count; i++)
@@ -153,7 +166,7 @@ static int text_char(lua_State *L)
 static int change_case(lua_State *L, const char *what, uint8_t first)
 {
     size_t size = 0;
-    const char *from = luaL_checklstring(L, 1, &size);
+    const char *from = text_string(L, 1, &size);
     struct text text;
     text_begin(L, &text, what);
     uint8_t part[128];
@@ -184,7 +197,7 @@ static int text_upper(lua_State *L)
 static int text_reverse(lua_State *L)
 {
     size_t size = 0;
-    const char *from = luaL_checklstring(L, 1, &size);
+    const char *from = text_string(L, 1, &size);
     struct text text;
     text_begin(L, &text, "string.reverse");
     text_add(&text, from, size);
@@ -197,17 +210,22 @@ static int text_reverse(lua_State *L)
 static int text_rep(lua_State *L)
 {
     size_t size = 0;
-    const char *from = luaL_checklstring(L, 1, &size);
+    const char *from = text_string(L, 1, &size);
     text_number(L, 2);
     int64_t count = text_whole(L, 2, 0);
+    size_t between = 0;
+    const char *separator = lua_isstring(L, 3) && runtime_ordinary(L) ? text_string(L, 3, &between) : "";
     struct text text;
     text_begin(L, &text, "string.rep");
-    if (count > 0 && (double)size * (double)count > TEXT_REPEAT_MAX)
+    if (count > 0 && (double)(size + between) * (double)count - (double)between > TEXT_REPEAT_MAX)
         return fail(L, "TOO_LARGE", "string.rep: more than 1 MiB");
-    if (size == 0)
+    if (size + between == 0)
         count = 0;
-    for (int64_t i = 0; i < count; i++)
+    for (int64_t i = 0; i < count; i++) {
+        if (i > 0 && between > 0)
+            text_add(&text, separator, between);
         text_add(&text, from, size);
+    }
     budget_charge(L, count > 0 ? (uint64_t)count / 4 : 0);
     text_push(&text);
     return 1;

@@ -36,6 +36,9 @@ void text_push(struct text *text);
 /* Charges for taking the text at `at`, if it is one, for a number. */
 void text_charge_digits(struct lua_State *L, int at);
 
+/* Returns the argument at `at` as a string, like luaL_checklstring. Charges for converting a number. */
+const char *text_string(struct lua_State *L, int at, size_t *size);
+
 /* The argument at `at` as a number; raises if it is not one. Charges for a long text. */
 double text_number(struct lua_State *L, int at);
 

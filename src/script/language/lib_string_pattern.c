@@ -28,9 +28,9 @@ static void begin(lua_State *L, struct match *match, int text, int pattern)
     size_t size = 0;
     match->L = L;
     match->steps = 0;
-    match->text = (const uint8_t *)luaL_checklstring(L, text, &size);
+    match->text = (const uint8_t *)text_string(L, text, &size);
     match->text_end = match->text + size;
-    match->pattern = (const uint8_t *)luaL_checklstring(L, pattern, &size);
+    match->pattern = (const uint8_t *)text_string(L, pattern, &size);
     match->pattern_end = match->pattern + size;
 }
 
@@ -224,7 +224,7 @@ static void add_given(struct match *match, struct text *out, const uint8_t *from
     else if (!lua_isstring(L, -1))
         luaL_error(L, "invalid replacement value (a %s)", luaL_typename(L, -1));
     else
-        with = lua_tolstring(L, -1, &size);
+        with = text_string(L, -1, &size);
     if (with != NULL)
         text_add(out, with, size);
     lua_pop(L, 1);

@@ -128,7 +128,7 @@ static int utf8_char(lua_State *L)
 static int next_code(lua_State *L)
 {
     size_t size = 0;
-    const uint8_t *const text = (const uint8_t *)luaL_checklstring(L, 1, &size);
+    const uint8_t *const text = (const uint8_t *)text_string(L, 1, &size);
     const int64_t before = text_whole(L, 2, 0);
     luaL_argcheck(L, before >= 0 && before <= (int64_t)size, 2, "the place is outside of the text");
     const uint8_t *at = text + before;

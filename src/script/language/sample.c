@@ -8,6 +8,7 @@
 #include <lua.h>
 
 #include "script/language/dump.h"
+#include "script/language/number_cost.h"
 #include "script/language/stack.h"
 
 /* Bytes from the beginning of LuaJIT's lua_State and of its functions, as lj_obj.h has them where references have 64
@@ -91,28 +92,33 @@ void sample_add_reader(lua_State *L, struct sampler *sampler)
         sampler->readers[sampler->readers_count++] = lua_topointer(L, -1);
 }
 
-/* For the value at `at`: LuaJIT reads a text up to the first byte that no number has. */
-static uint64_t reading(lua_State *L, int at)
+/* Adds the cost of reading the value at `at` as a number. LuaJIT stops at the first byte that no number has. */
+static void add_read(lua_State *L, int at, struct sample *sample)
 {
-    if (lua_type(L, at) != LUA_TSTRING || lua_objlen(L, at) < SHORT_TEXT)
-        return 0;
-    return strspn(lua_tostring(L, at), "0123456789abcdefABCDEF.xXpP+- \t\n\v\f\r") / BYTES_A_UNIT;
+    if (lua_type(L, at) != LUA_TSTRING)
+        return;
+    size_t size = 0;
+    const char *string = lua_tolstring(L, at, &size);
+    sample->slow_ns += number_cost_read(string);
+    if (size >= SHORT_TEXT)
+        sample->units += strspn(string, "0123456789abcdefABCDEF.xXpP+- \t\n\v\f\r") / BYTES_A_UNIT;
 }
 
-static uint64_t reading_argument(lua_State *L, const struct sampler *sampler, int function, int argument)
+static void add_call(lua_State *L, const struct sampler *sampler, int function, int argument, struct sample *sample)
 {
     if (lua_type(L, argument) != LUA_TSTRING)
-        return 0;
+        return;
     const void *called = lua_topointer(L, function);
     for (uint32_t i = 0; i < sampler->readers_count; i++)
         if (sampler->readers[i] == called)
-            return reading(L, argument);
-    return 0;
+            add_read(L, argument, sample);
 }
 
-uint64_t sample_call(lua_State *L, const struct sampler *sampler, int function)
+struct sample sample_call(lua_State *L, const struct sampler *sampler, int function)
 {
-    return reading_argument(L, sampler, function, function + 1);
+    struct sample sample = {0};
+    add_call(L, sampler, function, function + 1, &sample);
+    return sample;
 }
 
 /* --- tables behind tables ----------------------------------------------------------------------------------------------- */
@@ -146,30 +152,29 @@ static uint64_t going_on_some(lua_State *L, int at, const char *event, uint64_t 
 /* --- all of them -------------------------------------------------------------------------------------------------------- */
 
 /* In a hook the registers of the function are the stack, from 1 on. */
-uint64_t sample_units(lua_State *L, const struct sampler *sampler, uint64_t drawn)
+struct sample sample_next(lua_State *L, const struct sampler *sampler, uint64_t drawn)
 {
+    struct sample sample = {0};
     if (sampler->place == 0)
-        return 0;
+        return sample;
     const uint8_t *code = (const uint8_t *)find_next(L, sampler->place);
     const uint8_t op = code[0];
     const int a = code[1] + 1;
     const int b = code[3] + 1;
     const int c = code[2] + 1;
     if (op >= OP_TGETV && op <= OP_TGETB)
-        return going_on_some(L, b, "__index", drawn);
+        sample.units = going_on_some(L, b, "__index", drawn);
     if (op >= OP_TSETV && op < OP_TSETM)
-        return going_on_some(L, b, "__newindex", drawn);
-    if (op >= OP_ADDVN && op <= OP_MODNV)
-        return reading(L, b);
-    if (op > OP_MODNV && op <= OP_POW)
-        return reading(L, b) + reading(L, c);
-    if (op == OP_UNM)
-        return reading(L, c);
-    if (op == OP_FORI)
-        return reading(L, a) + reading(L, a + 1) + reading(L, a + 2);
+        sample.units = going_on_some(L, b, "__newindex", drawn);
+    if (op >= OP_ADDVN && op <= OP_POW)
+        add_read(L, b, &sample);
+    if ((op > OP_MODNV && op <= OP_POW) || op == OP_UNM)
+        add_read(L, c, &sample);
+    for (int i = 0; op == OP_FORI && i < 3; i++)
+        add_read(L, a + i, &sample);
     if (op >= OP_CALLM && op <= OP_CALLT) /* one register is between the function and its arguments */
-        return reading_argument(L, sampler, a, a + 2);
+        add_call(L, sampler, a, a + 2, &sample);
     if (op == OP_ITERC)
-        return reading_argument(L, sampler, a - 3, a - 2);
-    return 0;
+        add_call(L, sampler, a - 3, a - 2, &sample);
+    return sample;
 }

@@ -17,6 +17,12 @@ struct lua_State;
 
 enum { SAMPLE_READERS = 4 };
 
+/* What an instruction costs beyond the one unit that each costs. */
+struct sample {
+    uint64_t units;
+    uint64_t slow_ns; /* see budget_charge_slow */
+};
+
 struct sampler {
     uint32_t place; /* sample_find; 0: nothing is charged, and behaviour_hash says so */
     uint32_t readers_count;
@@ -34,12 +40,11 @@ bool sample_is_first(struct lua_State *L, const struct sampler *sampler, const v
 /* The function at the top reads its first argument as a number, and is LuaJIT's own. */
 void sample_add_reader(struct lua_State *L, struct sampler *sampler);
 
-/* For the budget's hook: units that the instruction about to run takes, beyond the one that every one takes. `drawn`: a
- * number at random. */
-uint64_t sample_units(struct lua_State *L, const struct sampler *sampler, uint64_t drawn);
+/* For the budget's hook: returns the cost of the instruction that is about to run. `drawn` is a random number. */
+struct sample sample_next(struct lua_State *L, const struct sampler *sampler, uint64_t drawn);
 
-/* Units for a call of the function at `function` with the argument behind it, if it is a reader. */
-uint64_t sample_call(struct lua_State *L, const struct sampler *sampler, int function);
+/* Returns the cost of a call of the function at `function` with the argument behind it, if it is a reader. */
+struct sample sample_call(struct lua_State *L, const struct sampler *sampler, int function);
 
 /* Units for a read of the table at `at` that may continue through its metatables. */
 uint64_t sample_read(struct lua_State *L, int at);

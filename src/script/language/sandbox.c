@@ -22,6 +22,7 @@
 #include "script/language/errors.h"
 #include "script/language/heavy.h"
 #include "script/language/libraries.h"
+#include "script/language/number_cost.h"
 #include "script/language/place.h"
 #include "script/language/runtime.h"
 #include "script/language/slots.h"
@@ -44,6 +45,7 @@
 #define UNICODE_USUAL   "15.0.0"
 
 enum { RESULT_BYTES_MAX = 1024 * 1024, LEVEL_MAX = 250, CHARGE_FLOAT = 20, FORMAT_BYTES = 16, LONG_FORMAT = 4096 };
+enum { LOGGED_BYTE_NS = 4 };
 
 /* --- base --------------------------------------------------------------------------------------------------------------------- */
 
@@ -177,6 +179,7 @@ static int sandbox_rawset(lua_State *L)
     list_check_open(L, "rawset");
     luaL_checkany(L, 3);
     lua_settop(L, 3);
+    environment_check_key(L);
     lua_rawset(L, 1);
     return 1;
 }
@@ -240,11 +243,61 @@ static void hide_address(lua_State *L, int at)
     lua_replace(L, at);
 }
 
+/* Moves *at to the letter of the next directive of a format, which may be the zero byte at its end. Returns false if
+ * there is no directive left. */
+static bool find_directive(const char *format, size_t size, size_t *at)
+{
+    size_t i = *at;
+    for (; i < size && (format[i] != '%' || format[i + 1] == '%'); i++)
+        i += format[i] == '%';
+    if (i >= size)
+        return false;
+    for (i++; i < size && strchr("-+ #0123456789.", format[i]) != NULL;)
+        i++;
+    *at = i;
+    return true;
+}
+
+/* Machines differ in how they convert a number beyond the range of an integer, so the nearest integer replaces it. */
+static void make_loggable_number(lua_State *L, int at, char directive)
+{
+    int is_number = 0;
+    const double number = lua_tonumberx(L, at, &is_number);
+    if (!is_number)
+        return; /* LuaJIT raises an error that names only the type */
+    budget_charge_slow(L, lua_type(L, at) == LUA_TSTRING ? number_cost_read(lua_tostring(L, at)) : 0);
+    const double most = directive == 'c' ? INT32_MAX : 0x1p63 - 1024;
+    const bool fits = strchr("diuxXoc", directive) == NULL || fabs(number) <= most;
+    lua_pushnumber(L, fits ? number : number < 0 ? -most : most);
+    lua_replace(L, at);
+}
+
+void sandbox_check_log_arguments(lua_State *L)
+{
+    size_t size = 0;
+    const char *format = lua_tolstring(L, 1, &size);
+    const int top = lua_gettop(L);
+    int arg = 1;
+    for (size_t i = 0; find_directive(format, size, &i) && ++arg <= top; i++) {
+        if (format[i] == 's' || format[i] == 'q') {
+            hide_address(L, arg);
+            budget_charge_slow(L, lua_type(L, arg) == LUA_TSTRING ? lua_objlen(L, arg) * LOGGED_BYTE_NS : 0);
+        } else if (format[i] == 'p') {
+            lua_pushnil(L);
+            lua_replace(L, arg);
+        } else {
+            make_loggable_number(L, arg, format[i]);
+        }
+        if (lua_type(L, arg) == LUA_TNUMBER)
+            budget_charge_slow(L, 2 * number_cost_write(lua_tonumber(L, arg)));
+    }
+}
+
 /* string.format without addresses and without surprises of size. */
 static int sandbox_format(lua_State *L)
 {
     size_t size = 0;
-    const char *format = luaL_checklstring(L, 1, &size);
+    const char *format = text_string(L, 1, &size);
     int top = lua_gettop(L);
     int arg = 1;
     size_t total = size;
@@ -252,13 +305,7 @@ static int sandbox_format(lua_State *L)
     uint64_t floats = 0;
     if (size >= LONG_FORMAT)
         budget_charge_more(L, size / FORMAT_BYTES); /* also if it is refused */
-    for (size_t i = 0; i < size; i++) {
-        if (format[i] != '%')
-            continue;
-        if (++i < size && format[i] == '%')
-            continue;
-        while (i < size && strchr("-+ #0123456789.", format[i]) != NULL)
-            i++;
+    for (size_t i = 0; find_directive(format, size, &i); i++) {
         if (i >= size || strchr("diuxXocsqeEfgG", format[i]) == NULL || format[i] == 0)
             return luaL_error(L, "string.format: there are %%d %%i %%u %%x %%X %%o %%c %%s %%q %%e %%f %%g");
         if (++arg > top)
@@ -279,6 +326,7 @@ static int sandbox_format(lua_State *L)
             quoted += lua_objlen(L, arg);
         } else if (format[i] == 'q') {
             hide_address(L, arg);
+            budget_charge_slow(L, lua_type(L, arg) == LUA_TNUMBER ? number_cost_write(lua_tonumber(L, arg)) : 0);
         }
         if (strchr("eEfgG", format[i]) != NULL) {
             floats++;

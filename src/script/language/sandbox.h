@@ -42,4 +42,9 @@ bool sandbox_is_frozen(struct lua_State *L);
  * not empty, its library has that. */
 bool sandbox_has(struct lua_State *L, struct slice name, struct slice field);
 
+/* The stack holds the format and the arguments of ctx.log. Makes the arguments safe for LuaJIT's string.format, and
+ * charges for them. Unlike the sandbox's string.format it refuses nothing, because a log line must not fail a command
+ * that runtime 2 accepted [-0, +0]. */
+void sandbox_check_log_arguments(struct lua_State *L);
+
 #endif
