@@ -39,6 +39,22 @@ describe('a service made at random', function()
     assert.same(run_once(P.released '0.2.0', 2, 1, SERVICES), run_once(P.BIN, 2, 1, SERVICES))
   end)
 
+  it('gives under runtime 3 the answer of runtime 2 at no higher cost, unless it shows the result of next', function()
+    local function results(runtime)
+      local list, said = {}, select(2, P.sh(('%s run spec/live/random_services.lua 1 200 %d show 2> /dev/null'):format(P.BIN, runtime)))
+      for answer, cost in said:gmatch '%d+\t(.-)\ncost (%d+)[^\n]*' do list[#list + 1] = { answer = answer, cost = tonumber(cost) } end
+      assert.equal(200, #list)
+      return list
+    end
+    local old, new = results(2), results(3)
+    for seed = 1, #old do
+      if not require 'spec.support.programs'.module(seed, 1):find('say(next(t))', 1, true) then
+        assert.equal(old[seed].answer, new[seed].answer, seed)
+        assert.is_true(new[seed].cost <= old[seed].cost, seed)
+      end
+    end
+  end)
+
   -- In 0.1.0 some services depend on hash order, and a few processes may agree by chance. Any second result proves that dependence, whereas
   -- waiting for one particular result fails when that one is rare.
   local function varies(binary, service, line)
