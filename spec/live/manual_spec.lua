@@ -244,7 +244,8 @@ describe('the manual', function()
       sessions = { ['8123.1-89abcdef'] = '1' },
       simulator = { ['1..20'] = '1..1', ['--seed 17'] = '--seed 1', ['--exhaustive 3'] = '--exhaustive 2' },
       snapshots = { OLD = '$TIDELOCK_TO', NEW = '$TIDELOCK_TO' },
-      trials = { ['--shadow 10m'] = '--shadow 100ms --eager', ['kv.snapshot --seeds 1..100'] = 'kv.snapshot --seeds 1..2' },
+      trials = { ['--shadow 10m'] = '--shadow 100ms --eager; test $? = 3', -- kv_v2 migrates its maps, so they are not compared
+        ['kv.snapshot --seeds 1..100'] = 'kv.snapshot --seeds 1..2' },
       testing = { ['sim stock.lua'] = 'sim stock.lua --seeds 1..1', ['--check-determinism'] = '--check-determinism --runs 2' },
     }
 
