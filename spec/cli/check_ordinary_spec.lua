@@ -80,7 +80,14 @@ describe('third-party code', function()
   it('is not linted in lua_modules, or if it has a copyright notice that the service lacks', function()
     write { [ROCKS .. 'rock/init.lua'] = LIBRARY, ['copy.lua'] = '-- Copyright (c) its authors\n' .. LIBRARY }
     assert.same({ 0, '' }, check("local a, b = require 'rock', require 'copy'", 'return a:square(2) + b:square(3)'))
-    assert.equal(1, check("local b = require 'copy' -- Copyright (c) its authors", 'return b:square(3)')[1])
+  end)
+
+  it('fails no service if it is not recognized, unless the file uses ctx', function()
+    write { ['copy.lua'] = '-- Copyright (c) its authors\n' .. LIBRARY, ['own.lua'] = '-- Takes a ctx.\n' .. LIBRARY }
+    local found = check("local b = require 'copy' -- Copyright (c) its authors", 'return b:square(3)')
+    assert.equal(0, found[1])
+    assert.matches('note: copy.lua:3: io.write is not available', found[2], 1, true)
+    assert.equal(1, check("local b = require 'own'", 'return b:square(3)')[1])
   end)
 
   it('gives a note where it changes an object that the author keeps in the module', function()
@@ -137,8 +144,10 @@ describe('check', function()
   end
 
   it('follows a require in a call, and names a file in a directory by its path', function()
-    write { ['lib/money.lua'] = 'return { read = function()\nreturn io.read() end }' }
-    assert.matches('^lib/money.lua:2: io.read is not available', check('', "return require 'lib.money'.read()")[2])
+    write { ['lib/money.lua'] = 'return { read = function()\nreturn (io.read()) end }' }
+    local found = check('', "return require 'lib.money'.read()")
+    assert.equal(1, found[1])
+    assert.matches('^note: lib/money.lua:2: io.read is not available[^\n]*\nlib/money.lua:2: s.go%(%) fails', found[2])
     assert.same({ 1, "s.lua:2: module 'lib.mony' not found; add its file, or correct the name\n" }, check('', "return require 'lib.mony'"))
   end)
 end)

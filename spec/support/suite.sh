@@ -19,7 +19,7 @@ times=build/suite.times # what each job took, by its name: hundredths of a secon
 costs=build/suite.costs # a line for each job: CPU seconds, elapsed seconds, name
 
 # The longest jobs, in this order, where nothing was timed yet.
-SLOW='release:tidy release:cli/determinism release:cli/sim checked:sim/swarm_faults
+SLOW='release:tidy release:cli/sim checked:sim/swarm_faults
 release:cli/test asan:sim/cluster_script release:cli/check checked:sim/deploys asan:sim/swarm_faults asan:sim/replica_trouble
 asan:sim/replica_snapshot checked:sim/async_raft release:cli/deploy checked:sim/cluster_script release:cli/install asan:sim/swarm
 asan:fault/restore asan:sim/replica_slow asan:sim/deploys checked:fault/log_base checked:sim/swarm_members checked:lua/index

@@ -46,7 +46,8 @@ end
 -- Returns { [line of the opening parenthesis] = field } for the calls of any method named patch.
 local function scan(source)
   local code, found, line, counted = bare(source), {}, 1, 1
-  for at, arguments in code:gmatch ':%s*patch%s*()(%b())' do
+  for position, arguments in code:gmatch ':%s*patch%s*()(%b())' do
+    local at = position --[[@as integer]]
     line, counted = line + select(2, code:sub(counted, at):gsub('\n', '')), at
     found[line] = found[line] or nil_field(arguments)
   end

@@ -99,6 +99,10 @@ local function is_before(a, b)
   return a.text < b.text
 end
 
+-- True for a required file that never mentions ctx. A general library has branches that the service never takes, so a finding there is only a
+-- note. The trial fails the service if a call does get there.
+local function may_be_library(is, file) return file ~= is.main and not (is.sources[file] or ''):find '%f[%w_]ctx%f[^%w_]' end
+
 -- Returns what all functions of a module share while they are followed.
 local function new_run(is)
   local required = {}
@@ -129,7 +133,9 @@ function service.look(is)
   local found, seen, made, run = {}, {}, {}, new_run(is)
   local function take(result, more)
     for _, report in ipairs(result.reports) do
-      if not seen[report.key] and not service.is_excused(is, report) then found[#found + 1] = report end
+      if not seen[report.key] and not service.is_excused(is, report) then
+        table.insert(may_be_library(is, report.file) and run.notes or found, report)
+      end
       seen[report.key] = true
     end
     for _, one in ipairs(result.made) do made[#made + 1] = one end

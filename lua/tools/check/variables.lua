@@ -53,14 +53,14 @@ end
 ---@param notes lint.finding[] receives those that may be intended, because the file tests whether the global exists
 ---@return lint.finding[]
 function variables.undefined(is, notes)
-  local found, out = variables.assigned(is), {}
+  local found, out, seen = variables.assigned(is), {}, {}
   if is.written[is.env] or getmetatable(is.env) then return out end -- any name may exist
   for _, read in ipairs(found.reads) do
     if is.env[read.name] == nil and not found.known[read.name] and not is.third_party[read.file] then
       local text = ("there is no variable '%s'; %s"):format(read.name, words.likely(read.name, is.env) or 'define it, or correct the name')
       local key = ('%s:%d:%s'):format(read.file, read.line, text)
       local list = found.tested[read.file .. ' ' .. read.name] and notes or out
-      if not list[key] then list[key], list[#list + 1] = true, { key = key, file = read.file, line = read.line, text = text } end
+      if not seen[key] then seen[key], list[#list + 1] = true, { key = key, file = read.file, line = read.line, text = text } end
     end
   end
   return out

@@ -1,4 +1,4 @@
--- A counter in a local of a function that has ended. (Refused when it is loaded.)
+-- A counter in a local of a function that has ended. (Runtime 2 refuses it.)
 local function counter()
   local n = 0
   return function() n = n + 1 return n end

@@ -1,4 +1,4 @@
--- A cache that the collector empties. (Refused when it is loaded.)
+-- A cache that the collector empties. (Runtime 2 refuses it.)
 local cache = setmetatable({}, { __mode = 'k' })
 return { name = 'm', version = 1, commands = { size = function()
   rawset(cache, {}, true)
