@@ -20,7 +20,8 @@
 #include "script/language/lib_string.h"
 
 enum { UNPACK_MAX = 200, MERGE_COST = 3, JOIN_COST = 2, JOINS_AT_ONCE = 32, NUMBER_COST = 8, COMPARED = 128 };
-enum { LIST = 1, ORDER = 2, FROM = 3, TO = 4 }; /* stack places of sort */
+enum { LIST = 1, ORDER = 2, KEPT = 3, BUFFERS = 4 }; /* stack places of sort */
+enum { AHEAD = 4 };                                  /* elements that sort prefetches */
 
 void list_check_open(lua_State *L, const char *name)
 {
@@ -59,87 +60,96 @@ static int length(lua_State *L, const char *name)
 
 /* --- sort ------------------------------------------------------------------------------------------------------------------- */
 
-/* Whether the value at the top comes before the one below it [-0, +0]. */
-static bool comes_before(lua_State *L)
+/* Whether the element `one` comes before `other`. `may_read`: the order function may be one that reads strings as
+ * numbers (script/language/sample.h). */
+static inline bool comes_before(lua_State *L, uint64_t one, uint64_t other, bool may_read)
 {
+    bool before;
+    stack_push_value(L, other);
+    stack_push_value(L, one);
     if (lua_isnil(L, ORDER)) {
-        if (lua_type(L, -1) == LUA_TSTRING && lua_objlen(L, -1) >= COMPARED)
-            budget_charge_more(L, lua_objlen(L, -1) / COMPARED);
-        return lua_lessthan(L, -1, -2) != 0;
+        if (stack_tag(one) == STACK_TEXT)
+            vm_charge_more(L, vm_of(L), ((const struct stack_text *)stack_object(one))->size / COMPARED);
+        before = lua_lessthan(L, -1, -2) != 0;
+    } else {
+        lua_pushvalue(L, ORDER);
+        stack_push_value(L, one);
+        stack_push_value(L, other);
+        if (may_read)
+            budget_charge_call(L, lua_gettop(L) - 2);
+        lua_call(L, 2, 1);
+        before = stack_tag(stack_value(L, -1)) > STACK_FALSE;
     }
-    lua_pushvalue(L, ORDER);
-    lua_pushvalue(L, -2);
-    lua_pushvalue(L, -4);
-    budget_charge_call(L, lua_gettop(L) - 2);
-    lua_call(L, 2, 1);
-    bool before = lua_toboolean(L, -1) != 0;
-    lua_pop(L, 1);
+    lua_settop(L, BUFFERS);
     return before;
 }
 
-/* Merges [lo, middle) and [middle, hi) of one table into the other; of equals the left one comes first. */
-static void merge(lua_State *L, int from, int to, int lo, int middle, int hi)
+/* Each pass reads all records, and waiting for them would take most of its time. A depth-first sort would avoid that,
+ * but an order function can observe the sequence of comparisons, so the sequence must stay. GCC drops
+ * the calls of a function that only prefetches, unless it is inlined first. */
+__attribute__((always_inline)) static inline void prefetch(const uint64_t *next, const uint64_t *end)
 {
-    int left = lo;
-    int right = middle;
-    budget_charge(L, (uint64_t)(hi - lo) * MERGE_COST);
-    for (int at = lo; at < hi; at++) {
-        bool take_right = left == middle;
-        if (left < middle && right < hi) {
-            lua_rawgeti(L, from, left);
-            lua_rawgeti(L, from, right);
-            take_right = comes_before(L);
-            lua_pop(L, 2);
-        }
-        lua_rawgeti(L, from, take_right ? right++ : left++);
-        lua_rawseti(L, to, at);
-    }
+    if (end - next <= 2 * AHEAD || stack_tag(next[AHEAD]) != STACK_TABLE)
+        return;
+    const struct stack_table *table = stack_object(next[AHEAD]);
+    __builtin_prefetch(&((const struct stack_table *)stack_object(next[2 * AHEAD]))->pairs);
+    __builtin_prefetch(table->pairs);
+    __builtin_prefetch(table->pairs + table->pairs_mask / 2);
+    __builtin_prefetch(&table->pairs[table->pairs_mask].key);
 }
 
-/* Raises if an element of the sorted list comes before the one in front of it: then the order function contradicts
- * itself. */
-static void check_order(lua_State *L, int from, int count)
+/* Merges each two neighboring runs of `width` elements. Of equal elements, the left one comes first. */
+static void merge_runs(lua_State *L, const uint64_t *from, uint64_t *to, size_t count, size_t width, bool may_read)
 {
-    for (int i = 2; i <= count && !lua_isnil(L, ORDER); i++) {
-        lua_rawgeti(L, from, i - 1);
-        lua_rawgeti(L, from, i);
-        if (comes_before(L))
-            luaL_error(L, "table.sort: the order contradicts itself: of two elements each comes before the other");
-        lua_pop(L, 2);
+    for (size_t left = 0, end = 0; left < count; left = end) {
+        const size_t middle = left + width < count ? left + width : count;
+        size_t right = middle;
+        end = middle + width < count ? middle + width : count;
+        vm_charge(L, vm_of(L), (end - left) * MERGE_COST);
+        while (left < middle || right < end) {
+            const bool take_right =
+                left == middle || (right < end && comes_before(L, from[right], from[left], may_read));
+            const size_t taken = take_right ? right++ : left++;
+            prefetch(from + taken, from + count);
+            *to++ = from[taken];
+        }
     }
 }
 
 /* A stable merge sort over copies: the list is written when all is done, so an error leaves it as it was. An order
  * function that contradicts itself ends sooner or later, everywhere alike, and is found out in the end, if the result
- * shows it. */
+ * shows it. The collector does not see the buffers, and the order function may change the list, so the table at KEPT
+ * keeps the elements alive. */
 static int list_sort(lua_State *L)
 {
     list_check_open(L, "table.sort");
     if (!lua_isnoneornil(L, ORDER))
         luaL_checktype(L, ORDER, LUA_TFUNCTION);
     lua_settop(L, 2);
-    int count = length(L, "table.sort");
-    lua_createtable(L, count, 0);
-    lua_createtable(L, count, 0);
-    for (int i = 1; i <= count; i++) {
-        lua_rawgeti(L, LIST, i);
-        lua_rawseti(L, FROM, i);
+    const size_t count = (size_t)length(L, "table.sort");
+    const bool may_read = lua_iscfunction(L, ORDER);
+    lua_createtable(L, (int)count, 0);
+    uint64_t *from = lua_newuserdata(L, 2 * count * sizeof *from);
+    uint64_t *to = from + count;
+    for (size_t i = 0; i < count; i++) {
+        lua_rawgeti(L, LIST, (int)i + 1);
+        from[i] = stack_value(L, -1);
+        lua_rawseti(L, KEPT, (int)i + 1);
     }
-    int from = FROM;
-    int to = TO;
-    for (int64_t width = 1; width < count; width *= 2) {
-        for (int64_t lo = 1; lo <= count; lo += 2 * width) {
-            int64_t middle = lo + width <= count ? lo + width : count + 1;
-            int64_t hi = lo + 2 * width <= count ? lo + 2 * width : count + 1;
-            merge(L, from, to, (int)lo, (int)middle, (int)hi);
-        }
-        from = from == FROM ? TO : FROM;
-        to = to == TO ? FROM : TO;
+    for (size_t width = 1; width < count; width *= 2) {
+        uint64_t *merged = to;
+        merge_runs(L, from, merged, count, width, may_read);
+        to = from;
+        from = merged;
     }
-    check_order(L, from, count);
-    for (int i = 1; i <= count; i++) {
-        lua_rawgeti(L, from, i);
-        lua_rawseti(L, LIST, i);
+    for (size_t i = 1; i < count && !lua_isnil(L, ORDER); i++) {
+        prefetch(from + i, from + count);
+        if (comes_before(L, from[i], from[i - 1], may_read))
+            luaL_error(L, "table.sort: the order contradicts itself: of two elements each comes before the other");
+    }
+    for (size_t i = 0; i < count; i++) {
+        stack_push_value(L, from[i]);
+        lua_rawseti(L, LIST, (int)i + 1);
     }
     return 0;
 }

@@ -129,9 +129,8 @@ void slots_loosen(lua_State *L)
     if (!vm->gave_large || !vm->slots_known || vm->runtime < 2)
         return;
     for (int at = lua_gettop(L); at > 0; at--) {
-        if (lua_type(L, at) != LUA_TTABLE)
-            continue;
-        if (may_fit(L) && is_full(vm, table_at(L, at)))
+        const uint64_t value = stack_value(L, at);
+        if (stack_tag(value) == STACK_TABLE && is_full(vm, stack_object(value)) && may_fit(L))
             rebuild(L, at, true);
     }
 }

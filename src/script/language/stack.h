@@ -84,6 +84,7 @@ struct stack_closure {
 enum {
     STACK_ADDRESS_BITS = 47,
     STACK_NIL = 0,
+    STACK_FALSE = 1,
     STACK_TEXT = 4,
     STACK_TABLE = 11,
     STACK_USERDATA = 12,
