@@ -68,6 +68,20 @@ static void skip_table_item(struct dump *dump)
     }
 }
 
+static void read_table(struct dump *dump, struct table_constant *table)
+{
+    const uint32_t list_size = read_uleb(dump);
+    table->pairs_count_at = dump->at;
+    table->pairs_count = read_uleb(dump);
+    table->bytes = ITEM_BYTES * list_size + PAIR_BYTES * table->pairs_count; /* a file has 1 MiB */
+    table->list = dump->at;
+    for (uint32_t i = 0; i < list_size && !dump->bad; i++)
+        skip_table_item(dump);
+    table->pairs = dump->at;
+    for (uint32_t i = 0; i < 2 * table->pairs_count && !dump->bad; i++)
+        skip_table_item(dump);
+}
+
 static void read_constant(struct dump *dump, struct function *function, uint32_t place)
 {
     uint32_t type = read_uleb(dump);
@@ -79,13 +93,7 @@ static void read_constant(struct dump *dump, struct function *function, uint32_t
         else
             dump->functions[dump->open[--dump->open_count]].parent = dump->count;
     } else if (type == KEY_TABLE) {
-        uint32_t list = read_uleb(dump);
-        uint32_t pairs = read_uleb(dump);
-        function->tables[place] = ITEM_BYTES * list + PAIR_BYTES * pairs; /* a file has 1 MiB */
-        for (uint32_t i = 0; i < list && !dump->bad; i++)
-            skip_table_item(dump);
-        for (uint32_t i = 0; i < 2 * pairs && !dump->bad; i++)
-            skip_table_item(dump);
+        read_table(dump, &function->tables[place]);
     } else {
         for (int i = 0; i < (type == KEY_COMPLEX ? 4 : 2); i++)
             (void)read_uleb(dump);
@@ -232,6 +240,19 @@ int dump_append(struct lua_State *L, const void *bytes, size_t size, void *conte
     (void)L;
     buffer_append(context, bytes, size);
     return 0;
+}
+
+void dump_append_uleb(struct buffer *out, uint32_t value)
+{
+    for (; value >= 0x80; value >>= 7)
+        buffer_append_byte(out, (uint8_t)(value | 0x80));
+    buffer_append_byte(out, (uint8_t)value);
+}
+
+void dump_append_text(struct buffer *out, struct slice text)
+{
+    dump_append_uleb(out, (uint32_t)text.size + KEY_TEXT);
+    buffer_append(out, text.data, text.size);
 }
 
 static uint32_t take_uleb(const uint8_t **at)

@@ -79,6 +79,15 @@ enum op {
     OP_JMP = 88
 };
 
+/* A constant that TDUP copies. In a dump: the size of its list, the number of its pairs, the list, the pairs. */
+struct table_constant {
+    uint32_t bytes; /* that a copy takes, about */
+    uint32_t pairs_count;
+    const uint8_t *pairs_count_at; /* NULL: this constant is no table */
+    const uint8_t *list;
+    const uint8_t *pairs;
+};
+
 struct function {
     const uint8_t *start;    /* flags */
     const uint8_t *numbers;  /* behind the count of object constants */
@@ -88,8 +97,8 @@ struct function {
     const uint8_t *lines;    /* NULL: none */
     const uint8_t *names;    /* of upvalues, each ended by 0; then those of locals */
     const uint8_t *end;
-    struct slice *texts; /* object constants that are text, by the instructions' count */
-    uint32_t *tables;    /* and those that are tables: bytes that a copy takes, about */
+    struct slice *texts;           /* object constants that are text, by the instructions' count */
+    struct table_constant *tables; /* and those that are tables */
     uint32_t texts_count;
     uint32_t numbers_count;
     uint32_t lines_count; /* of the source */
@@ -122,6 +131,11 @@ void dump_close(struct dump *dump);
 
 /* The object constant at a place of the instructions' count, if it is text. */
 struct slice dump_text(const struct function *function, uint32_t index);
+
+void dump_append_uleb(struct buffer *out, uint32_t value);
+
+/* Appends a string in the form of an object constant, which is also that of a key in a table constant. */
+void dump_append_text(struct buffer *out, struct slice text);
 
 /* The name of an upvalue; "?": it has none. */
 struct slice dump_upvalue_name(const struct function *function, uint32_t wanted);

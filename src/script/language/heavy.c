@@ -91,7 +91,7 @@ static uint32_t table_bytes(const struct function *function, const uint8_t *code
 {
     const unsigned d = dump_d(code);
     if (code[0] == OP_TDUP)
-        return d < function->texts_count ? function->tables[d] : 0;
+        return d < function->texts_count ? function->tables[d].bytes : 0;
     return (d & ((1u << LIST_BITS) - 1)) * 8 + (d >> LIST_BITS > 0 ? 24u << (d >> LIST_BITS) : 0);
 }
 

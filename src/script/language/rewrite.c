@@ -5,8 +5,6 @@
 
 #include "base/memory.h"
 
-enum { OBJECT_TEXT = 5 };
-
 uint32_t rewrite_add_text(struct rewriting *rewriting, struct slice text)
 {
     for (uint32_t i = 0; i < rewriting->count; i++)
@@ -29,26 +27,19 @@ void rewrite_append(struct rewriting *rewriting, uint32_t like, uint8_t op, uint
                       function->line_bytes);
 }
 
-static void append_uleb(struct buffer *out, uint32_t value)
-{
-    for (; value >= 0x80; value >>= 7)
-        buffer_append_byte(out, (uint8_t)(value | 0x80));
-    buffer_append_byte(out, (uint8_t)value);
-}
-
 /* Up to the instructions. */
 static void append_head(const struct rewriting *rewriting, struct buffer *body)
 {
     const struct function *function = rewriting->function;
     const uint8_t head[4] = {function->start[0], function->start[1], (uint8_t)rewriting->frame, function->start[3]};
     buffer_append(body, head, sizeof head);
-    append_uleb(body, function->texts_count + rewriting->count);
-    append_uleb(body, function->numbers_count);
-    append_uleb(body, (uint32_t)(rewriting->code.size / 4));
-    append_uleb(body, function->debug_bytes + (uint32_t)rewriting->lines.size);
+    dump_append_uleb(body, function->texts_count + rewriting->count);
+    dump_append_uleb(body, function->numbers_count);
+    dump_append_uleb(body, (uint32_t)(rewriting->code.size / 4));
+    dump_append_uleb(body, function->debug_bytes + (uint32_t)rewriting->lines.size);
     if (function->debug_bytes > 0) {
-        append_uleb(body, function->first_line);
-        append_uleb(body, function->lines_count);
+        dump_append_uleb(body, function->first_line);
+        dump_append_uleb(body, function->lines_count);
     }
 }
 
@@ -59,15 +50,14 @@ static void append_function(const struct rewriting *rewriting, struct buffer *ou
     append_head(rewriting, &body);
     buffer_append(&body, rewriting->code.data, rewriting->code.size);
     buffer_append(&body, function->upvalues, (size_t)(function->objects - function->upvalues));
-    for (uint32_t i = rewriting->count; i > 0; i--) { /* the last one comes first */
-        append_uleb(&body, (uint32_t)rewriting->texts[i - 1].size + OBJECT_TEXT);
-        buffer_append(&body, rewriting->texts[i - 1].data, rewriting->texts[i - 1].size);
-    }
+    for (uint32_t i = rewriting->count; i > 0; i--) /* the last one comes first */
+        dump_append_text(&body, rewriting->texts[i - 1]);
+    buffer_append(&body, rewriting->objects.data, rewriting->objects.size);
     const uint8_t *rest = function->lines != NULL ? function->names : function->end;
-    buffer_append(&body, function->objects, (size_t)(rest - function->objects));
+    buffer_append(&body, rewriting->unchanged, (size_t)(rest - rewriting->unchanged));
     buffer_append(&body, rewriting->lines.data, rewriting->lines.size);
     buffer_append(&body, rest, (size_t)(function->end - rest));
-    append_uleb(out, (uint32_t)body.size);
+    dump_append_uleb(out, (uint32_t)body.size);
     buffer_append(out, body.data, body.size);
     buffer_close(&body);
 }
@@ -109,7 +99,8 @@ static void mark_tested_results(struct rewriting *rewriting)
 static void rewrite_function(const struct dump *dump, uint32_t at, rewrite_pass *const *passes, struct buffer *out)
 {
     const struct function *function = &dump->functions[at];
-    struct rewriting rewriting = {.dump = dump, .at = at, .function = function, .frame = function->frame};
+    struct rewriting rewriting = {
+        .dump = dump, .at = at, .function = function, .frame = function->frame, .unchanged = function->objects};
     buffer_append(&rewriting.code, function->code, (size_t)function->code_count * 4);
     mark_tested_results(&rewriting);
     for (; *passes != NULL; passes++)
@@ -120,6 +111,7 @@ static void rewrite_function(const struct dump *dump, uint32_t at, rewrite_pass 
     mem_free(rewriting.texts);
     buffer_close(&rewriting.code);
     buffer_close(&rewriting.lines);
+    buffer_close(&rewriting.objects);
 }
 
 enum status rewrite_dump(struct slice bytes, rewrite_pass *const *passes, struct buffer *out, size_t *longest)
@@ -130,7 +122,7 @@ enum status rewrite_dump(struct slice bytes, rewrite_pass *const *passes, struct
     if (status == STATUS_OK) {
         /* Up to the first function's length, which stands right before it. */
         struct buffer length = {0};
-        append_uleb(&length, (uint32_t)(dump.functions[0].end - dump.functions[0].start));
+        dump_append_uleb(&length, (uint32_t)(dump.functions[0].end - dump.functions[0].start));
         const uint8_t *head_end = dump.functions[0].start - length.size;
         buffer_close(&length);
         buffer_append(out, bytes.data, (size_t)(head_end - bytes.data));

@@ -23,6 +23,8 @@ struct rewriting {
     struct buffer lines; /* of instructions behind the function's own */
     struct slice *texts; /* new constants */
     uint32_t count;
+    struct buffer objects; /* replaces the function's object constants that lie before `unchanged` in the dump */
+    const uint8_t *unchanged;
 };
 
 /* The place of a text among the constants, for D of an instruction; beyond UINT16_MAX there is no room. */

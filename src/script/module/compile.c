@@ -11,6 +11,7 @@
 #include "script/language/budget.h"
 #include "script/language/dump.h"
 #include "script/module/bytecode.h"
+#include "script/language/constructor.h"
 #include "script/language/heavy.h"
 #include "script/module/lexer.h"
 #include "script/language/length.h"
@@ -96,10 +97,12 @@ void compile_rewrite(lua_State *L, const char *name, bool charged)
     struct buffer dump = {0};
     struct buffer rewritten = {0};
     size_t longest = 0;
-    rewrite_pass *passes[4] = {length_rewrite};
+    rewrite_pass *passes[5] = {length_rewrite};
     size_t count = 1;
-    if (runtime_ordinary(L))
+    if (runtime_ordinary(L)) {
         passes[count++] = power_rewrite;
+        passes[count++] = constructor_rewrite;
+    }
     if (charged)
         passes[count++] = heavy_rewrite;
     CHECK(lua_dump(L, dump_append, &dump) == 0);
