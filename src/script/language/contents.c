@@ -9,7 +9,7 @@
 #include "script/language/lua_state.h"
 #include "script/language/slots.h"
 
-enum { PLACE_BITS = 28, PLACE_MAX = 1 << PLACE_BITS, FEW_KEYS = 16, WANTED_COST = 3 };
+enum { PLACE_BITS = 28, FEW_KEYS = 16, WANTED_COST = 3 };
 
 int contents_compare(lua_State *L, int a, int b)
 {
@@ -68,11 +68,32 @@ static bool is_in_pairs(lua_State *L, int at, uint32_t index)
 }
 
 /* Whether `table`, which is at `at`, has a value at `index`. */
-static inline bool is_there(lua_State *L, int at, const struct stack_table *table, uint32_t index)
+static inline bool is_there(lua_State *L, int at, const struct stack_table *table, bool has_pairs, size_t index)
 {
     if (index < table->list_size)
         return table->list[index] != UINT64_MAX;
-    return table->pairs_mask > 0 && is_in_pairs(L, at, index);
+    return has_pairs && is_in_pairs(L, at, (uint32_t)index);
+}
+
+/* Inlined twice, so that the search in a table without pairs is free of calls. */
+__attribute__((always_inline)) static inline int search_length(lua_State *L, int at,
+                                                               const struct stack_table *table, bool has_pairs)
+{
+    size_t step = 1;
+#pragma GCC unroll 28
+    for (int bit = 0; bit < PLACE_BITS; bit++, step *= 2)
+        if (!is_there(L, at, table, has_pairs, step))
+            break;
+    size_t there = step / 2;
+    for (step /= 4; step > 0; step /= 2)
+        if (is_there(L, at, table, has_pairs, there + step))
+            there += step;
+    return (int)there;
+}
+
+static __attribute__((noinline)) int search_with_pairs(lua_State *L, int at, const struct stack_table *table)
+{
+    return search_length(L, at, table, true);
 }
 
 int contents_length(lua_State *L, int at)
@@ -80,11 +101,5 @@ int contents_length(lua_State *L, int at)
     if (!runtime_by_contents(L))
         return (int)lua_objlen(L, at);
     const struct stack_table *table = stack_object(stack_value(L, at));
-    uint32_t step = 1;
-    while (step < PLACE_MAX && is_there(L, at, table, step))
-        step *= 2;
-    uint32_t there = step / 2;
-    for (step /= 4; step > 0; step /= 2)
-        there += is_there(L, at, table, there + step) ? step : 0;
-    return (int)there;
+    return table->pairs_mask > 0 ? search_with_pairs(L, at, table) : search_length(L, at, table, false);
 }

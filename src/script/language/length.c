@@ -381,10 +381,8 @@ bool length_answer(lua_State *L)
     stack_push_value(L, value);
     if (stack_tag(value) == STACK_TABLE) {
         const int length = contents_length(L, lua_gettop(L));
-        uint64_t units = CHARGE_TABLE;
-        for (unsigned left = (unsigned)length; left > 0; left /= 8) /* it is searched for by halves */
-            units++;
-        vm_charge_more(L, vm_of(L), units);
+        const unsigned bits = 31 - (unsigned)__builtin_clz(2 * (unsigned)length + 1);
+        vm_charge_more(L, vm_of(L), CHARGE_TABLE + (bits + 2) / 3); /* a unit for each octal digit of the length */
         lua_pushnumber(L, length);
     } else if (stack_tag(value) == STACK_TEXT)
         lua_pushnumber(L, ((const struct stack_text *)stack_object(value))->size);

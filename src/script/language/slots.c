@@ -128,6 +128,7 @@ void slots_loosen(lua_State *L)
     struct vm *vm = vm_of(L);
     if (!vm->gave_large || !vm->slots_known || vm->runtime < 2)
         return;
+    vm->gave_large = false; /* a table that is rehashed again sets it again */
     for (int at = lua_gettop(L); at > 0; at--) {
         const uint64_t value = stack_value(L, at);
         if (stack_tag(value) == STACK_TABLE && is_full(vm, stack_object(value)) && may_fit(L))
