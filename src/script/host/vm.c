@@ -12,6 +12,7 @@
 #include "rows/deadlines.h"
 #include "script/host/lua_heap.h"
 #include "script/language/libraries.h"
+#include "script/language/collector.h"
 #include "script/language/environment.h"
 #include "script/language/errors.h"
 #include "script/language/heavy.h"
@@ -266,6 +267,8 @@ void vm_end(struct vm *vm)
         map_close_loops(vm, 0, true);
     if (vm->has_lent_errors)
         fail_take_back(vm);
+    if (vm->postponed_at > 0)
+        collector_catch_up(vm);
     scratch_release(&vm->value);
     scratch_release(&vm->scratch.packed);
     scratch_release(&vm->scratch.text);

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/memory_budget.h"
+#include "script/language/collector.h"
 #include "script/language/place.h"
 #include "script/language/runtime.h"
 #include "script/language/slots.h"
@@ -134,6 +135,7 @@ static void on_count(lua_State *L, lua_Debug *debug)
         else if (vm->runtime >= 2 && is_too_wide(L))
             set_too_wide(L, budget);
         if (budget->fault == BUDGET_OK) {
+            collector_postpone(vm);
             if (vm->gave_large)
                 slots_loosen(L);
             return;

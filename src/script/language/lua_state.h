@@ -43,7 +43,8 @@ struct vm {
     size_t whole_bytes_max; /* lua_bytes_max, where no caller has lowered it */
     bool collects_eagerly;  /* vm_spare_memory is on */
     uint32_t objects_made;  /* the latest serial number (identity.h) */
-    bool gave_large;        /* this entry has allocated a block that may be a large table's (slots.c) */
+    bool gave_large;        /* a block that may be a large table's was allocated since slots_loosen ran */
+    size_t postponed_at;    /* lua_bytes when this entry postponed the collector (collector.h); 0: it has not */
 
     /* --- rules: the numbers of runtime.h --- */
 

@@ -1,0 +1,31 @@
+/* script/language/collector.c - see script/language/collector.h. */
+#include "script/language/collector.h"
+
+#include "script/language/lua_state.h"
+
+enum { LONG_ENTRY_UNITS = 20000, HEAP_BYTES_MAX = 16 * 1024 * 1024, SHARE_OF_BOUND = 16 };
+
+void collector_postpone(struct vm *vm)
+{
+    if (vm->postponed_at > 0 || !vm->running || (int64_t)vm->limits.budget - vm->budget.left < LONG_ENTRY_UNITS)
+        return;
+    const size_t share = vm->lua_bytes_max / SHARE_OF_BOUND;
+    const size_t allowed = share < HEAP_BYTES_MAX ? share : HEAP_BYTES_MAX;
+    /* Garbage counts against the bound that decides a policy's result, and instruments steer the collector themselves. */
+    if (2 * vm->lua_bytes > allowed || vm->collects_eagerly || vm->policy || vm->instruments != 0)
+        return;
+    vm->postponed_at = vm->lua_bytes;
+    const int pause = lua_gc(vm->L, LUA_GCSETPAUSE, (int)(100 * allowed / vm->lua_bytes));
+    lua_gc(vm->L, LUA_GCRESTART, -1); /* with -1, LuaJIT applies the pause to the present size of the heap */
+    lua_gc(vm->L, LUA_GCSETPAUSE, pause);
+}
+
+void collector_catch_up(struct vm *vm)
+{
+    const size_t grown = vm->lua_bytes > vm->postponed_at ? vm->lua_bytes - vm->postponed_at : 0;
+    const size_t bound = vm->lua_bytes_max;
+    vm->lua_bytes_max = SIZE_MAX; /* the collector allocates when it shrinks the table of strings */
+    lua_gc(vm->L, LUA_GCSTEP, (int)((grown < HEAP_BYTES_MAX ? grown : HEAP_BYTES_MAX) / 1024));
+    vm->lua_bytes_max = bound;
+    vm->postponed_at = 0;
+}
