@@ -48,7 +48,9 @@ describe('tidelock check', function()
     says(renew, 0, '^note: m.lua:3: no call of m.renew was seen to succeed: SHUT\n$')
   end)
 
-  it('fails such a command with --strict', function() says(renew, 1, '^m.lua:3: no call of m.renew was seen to succeed: SHUT; ', '--strict ') end)
+  it('fails such a command with --strict', function()
+    says(renew, 1, '^m.lua:3: no call of m.renew was seen to succeed: SHUT; ', '--strict ')
+  end)
 
   it('does so in sim and the determinism check too, unless a spec or the workload shows a call #long', function()
     local file = write('m.lua', m .. renew .. '\nreturn m\n')
