@@ -88,6 +88,10 @@ micro-costs: $(BUILD)/libcore.so ## what four services, the budget's hook, the d
 bench-prices: $(BUILD)/libcore.so ## what one unit of a budget takes, for all that a service can do: the slowest first
 	@LUA_PATH='./?.lua;./lua/?.lua;;' TIDELOCK_BUILD=$(BUILD) luajit spec/bench/prices.lua $(or $(ROWS),1000 100000 1000000)
 
+# Settings by environment: ONLY=pattern SEED=1.
+bench-arguments: $(BUILD)/libcore.so ## the arguments with which each sandbox function takes longest to spend a budget
+	@LUA_PATH='./?.lua;./lua/?.lua;;' TIDELOCK_BUILD=$(BUILD) luajit spec/bench/worst_arguments.lua
+
 # Settings by environment: PAIRS=101, and those that spec/bench/compute.lua names.
 bench-compute: $(BUILD)/libcore.so ## sorting, an order book and string work in a command, relative to luajit -joff
 	@LUA_PATH='./?.lua;./lua/?.lua;;' TIDELOCK_BUILD=$(BUILD) luajit -joff spec/bench/compute.lua

@@ -13,6 +13,8 @@ local function host(body, runtime)
     return { name = 't', version = 1, commands = { run = function(ctx, n)
       local huge, tiny, price, x = '1.5e300', 1.5e-300, '19.99'
       local list = { tiny, tiny, tiny, tiny, tiny, tiny, tiny, tiny }
+      local holes, broken = { [2000] = 1 }, '[' .. ('1e-300,'):rep(1000)
+      for i = 1, 1000 do holes[i] = i end
       for i = 1, n do %s end
     end } }]]):format(body) }
 end
@@ -23,11 +25,12 @@ describe('a slow operation', function()
       ['tonumber(huge)'] = 40000, ['tonumber " -15E-301 "'] = 25000, ['tonumber(("0"):rep(50) .. huge)'] = 40000,
       ['x = huge + 1'] = 40000, ['x = 1 / huge'] = 40000, ['x = -huge'] = 40000, ['x = huge ^ 1'] = 40000, ['for _ = huge, 0 do end'] = 40000,
       ['math.floor(huge)'] = 40000, ['pcall(math.abs, huge)'] = 40000, ['math.max(1, huge)'] = 40000, ['price:sub(1, huge)'] = 40000,
-      ['("%g"):format(huge)'] = 40000, ['ctx.log("%g", huge)'] = 40000,
+      ['("%g"):format(huge)'] = 40000, ['ctx.log("%g", huge)'] = 40000, ['pcall(tonumber, "1", huge)'] = 40000,
+      ['ipairs(list)(list, huge)'] = 40000, ['pcall(json.encode, holes)'] = 10000, ['pcall(json.decode, broken)'] = 100000,
       ['x = tiny .. tiny .. tiny'] = 2400, ['string.len(tiny)'] = 800, ['string.find(tiny, tiny)'] = 1600,
       ['json.encode(list)'] = 4000, ['csv.encode(list)'] = 4000, ['math.ipow(1.004, 1000)'] = 1000, ['math.fmod(1e300, 7)'] = 500,
     } do
-      local units = host(body):cost('t.run', 100) / 100
+      local units = host(body):cost('t.run', 300) / 300
       assert.is_true(units * UNIT_NS > ns / (ns > 10000 and 4 or 1), ('%s: %.1f units'):format(body, units)) -- the hook only samples
     end
   end)
@@ -43,8 +46,9 @@ describe('a slow operation', function()
 
   it('adds nothing to the cost of a command that was quick under runtime 2', function()
     for _, body in ipairs { 'tonumber(price)', 'tonumber "12"', 'tonumber "1e999"', 'tonumber "1.5e300 apples"',
-      'x = i .. ":" .. i / 7', 'math.fmod(i, 7)', 'math.ipow(1.05, 30)', 'json.encode { i / 7, 19.99, i }', 'ctx.log("%d %s %.2f", i, price, 0.1)',
-      'x = i == 1 and tonumber(huge)', 'pcall(json.decode, "[1,2,3,4,5,6,7,8,9,x]")', 'pcall(csv.decode, "[" .. ("1"):rep(200) .. " x")' } do
+      'x = i .. ":" .. i / 7', 'math.fmod(i, 7)', 'math.ipow(1.05, 30)', 'json.encode { i / 7, 19.99, i }',
+      'ctx.log("%d %s %.2f", i, price, 0.1)', 'x = i == 1 and tonumber(huge)',
+      'pcall(json.decode, "[1,2,3,4,5,6,7,8,9,x]")', 'pcall(csv.decode, "[" .. ("1"):rep(200) .. " x")' } do
       local now, before = host(body):cost('t.run', 300), host(body, 2):cost('t.run', 300)
       assert.is_true(now <= before, ('%s: %d units, and %d under runtime 2'):format(body, now, before))
     end
@@ -75,7 +79,8 @@ describe('a number in JSON', function()
       for i = 1, 100 do
         local whole = random(2 ^ 26) * 2 ^ 26 + random(2 ^ 26) - 1
         local power = tonumber('1e' .. random(21) - 6)
-        local kinds = { whole / 2 ^ random(70), random(1000000) / 10 ^ random(12), 2 ^ (random(70) - 20), power * (1 + (random(9) - 5) * 2 ^ -53) }
+        local kinds = { whole / 2 ^ random(70), random(1000000) / 10 ^ random(12), 2 ^ (random(70) - 20),
+          power * (1 + (random(9) - 5) * 2 ^ -53) }
         for _, number in ipairs(kinds) do
           list[#list + 1] = i % 2 == 0 and number or -number
           expected[#list] = number % 1 == 0 and ('%.0f'):format(list[#list]) or shortest(list[#list])

@@ -132,7 +132,10 @@ static bool parse_text(struct json *json, struct buffer *text)
         if (c < 0x20)
             return wrong_at(json, json->at - 1, JSON_CONTROL);
         if (c != '\\') {
-            buffer_append_byte(text, c);
+            const uint8_t *from = json->at - 1;
+            while (json->at < json->end && *json->at >= 0x20 && *json->at != '"' && *json->at != '\\')
+                json->at++;
+            buffer_append(text, from, (size_t)(json->at - from));
             continue;
         }
         if (json->at == json->end)

@@ -11,7 +11,7 @@
 #include "wire/pack.h"
 
 /* The measured time of one snprintf and strtod, which grows with the binary exponent. */
-enum { TRY_NS = 280, BITS_A_NS = 3 };
+enum { TRY_NS = 450, BITS_A_NS = 3 };
 
 /* What all parts of one value share. */
 struct progress {

@@ -8,8 +8,8 @@
 
 #include "script/language/budget.h"
 #include "script/language/heavy.h"
+#include "script/language/lib_string.h"
 #include "script/language/lua_state.h"
-#include "script/language/number_cost.h"
 #include "script/language/rewrite.h"
 
 enum { MARK_BYTES = 2, REGISTERS_BYTES = 4, BYTES_A_UNIT = 384, CHARGE_CALL = 6, NUMBER_BYTES = 16 };
@@ -73,7 +73,7 @@ bool concat_answer(lua_State *L)
         bytes += type == LUA_TSTRING ? lua_objlen(L, -1) : NUMBER_BYTES;
         plain = plain && (type == LUA_TSTRING || type == LUA_TNUMBER);
         if (type == LUA_TNUMBER)
-            budget_charge_slow(L, number_cost_write(lua_tonumber(L, -1)));
+            text_charge_conversion(L, -1);
     }
     budget_charge_more(L, CHARGE_CALL + bytes / (bytes < LARGE_BYTES ? BYTES_A_UNIT : LARGE_BYTES_A_UNIT));
     heavy_note(L, bytes);

@@ -38,7 +38,7 @@
 #include "wire/pack.h"
 
 enum { CHARGE_BYTES = 16, CHARGE_FIELD = 5, JSON_BYTES = 2, FIELDS_MAX = 1000 };
-enum { PARSE_BYTE_NS = 3, PARSE_VALUE_NS = 50 };
+enum { EXPONENT_NS = 160 };
 
 /* Returns the runtime whose rules apply. From runtime 3 on, a service gets the same rules while it loads as in its
  * calls. A snapshot format is loaded as for the newest runtime, but must read a snapshot by the rules that wrote it. */
@@ -75,13 +75,16 @@ static void append_json(lua_State *L, int at, struct scratch *scratch, const cha
         luaL_error(L, "%s: %s", function, why != NULL ? why : "no value");
 }
 
-/* Charges for parsing the first bytes of a string that then turned out not to be JSON. */
-static void charge_failed_parse(lua_State *L, struct slice text, size_t parsed, uint64_t times)
+/* Charges the time of two passes over the first bytes of a JSON string, for work that runtime 2 did not charge. */
+static void charge_two_passes(lua_State *L, struct slice text, size_t size)
 {
-    uint64_t values = 1;
-    for (size_t i = 0; i < parsed; i++)
-        values += text.data[i] == ',' || text.data[i] == '[' || text.data[i] == ':';
-    budget_charge_slow(L, times * (parsed * PARSE_BYTE_NS + values * PARSE_VALUE_NS));
+    static const uint8_t byte_ns[256] = {[','] = 30, [':'] = 30, ['['] = 30, ['{'] = 30, ['\\'] = 10};
+    uint64_t ns = size;
+    for (size_t i = 0; i < size; i++) {
+        const bool is_exponent = i > 0 && (text.data[i] | 32) == 'e' && (uint8_t)(text.data[i - 1] - '0') <= 9;
+        ns += is_exponent ? EXPONENT_NS : byte_ns[text.data[i]];
+    }
+    budget_charge_slow(L, 2 * ns);
 }
 
 static void push_json(lua_State *L, struct slice text, struct scratch *scratch, const char *function)
@@ -93,7 +96,7 @@ static void push_json(lua_State *L, struct slice text, struct scratch *scratch, 
     size_t fault_at = 0;
     const char *why = json_sentence(json_parse(text, JSON_NULL_ABSENT, longest, &scratch->packed, &fault_at));
     if (why != NULL)
-        charge_failed_parse(L, text, fault_at, 2); /* json_say parses it again */
+        charge_two_passes(L, text, fault_at); /* json_say parses it again */
     if (why != NULL && rules_of(L) >= 2) {
         char said[JSON_WHY_BYTES];
         budget_charge(L, text.size / CHARGE_BYTES);
@@ -279,9 +282,14 @@ static void take_field(lua_State *L, struct slice *row, uint8_t separator, struc
     at = quote < end ? quote : at;
     buffer_clear(&scratch->text);
     if (at < end && *at == '"') {
-        for (at++; at < end && (*at != '"' || (at + 1 < end && at[1] == '"')); at++) {
-            at += *at == '"';
-            buffer_append_byte(&scratch->text, *at);
+        for (at++;; at += 2) { /* up to each doubled quote, and the first half of it */
+            const uint8_t *from = at;
+            while (at < end && *at != '"')
+                at++;
+            const bool doubled = end - at >= 2 && at[1] == '"';
+            buffer_append(&scratch->text, from, (size_t)(at - from) + doubled);
+            if (!doubled)
+                break;
         }
         if (at == end)
             luaL_error(L, "csv.decode: a quoted field does not end%s",
@@ -333,9 +341,10 @@ static void push_json_or_string(lua_State *L, struct scratch *scratch)
     if (field.size / 2 > budget_value_bytes_max(L))
         budget_lack_memory(L);
     size_t fault_at = 0;
-    if (json_parse(field, JSON_NULL_REFUSED, NUMBER_SHORT, &scratch->packed, &fault_at) != JSON_GOOD) {
-        charge_failed_parse(L, field, fault_at, 1);
-    } else {
+    const bool parsed =
+        json_parse(field, JSON_NULL_REFUSED, NUMBER_SHORT, &scratch->packed, &fault_at) == JSON_GOOD;
+    charge_two_passes(L, field, parsed ? field.size : fault_at); /* the value is written again, to compare */
+    if (parsed) {
         if (field.data[0] != '"')
             budget_charge_more(L, field.size / JSON_BYTES);
         heavy_note(L, scratch->packed.size);

@@ -59,8 +59,9 @@ static int math_modf(lua_State *L)
 static int math_frexp(lua_State *L)
 {
     int exponent = 0;
-    push(L, frexp(text_number(L, 1), &exponent));
-    return 1 + push(L, isfinite(lua_tonumber(L, 1)) ? exponent : 0);
+    const double x = text_number(L, 1);
+    push(L, frexp(x, &exponent));
+    return 1 + push(L, isfinite(x) ? exponent : 0);
 }
 
 static int math_ldexp(lua_State *L)

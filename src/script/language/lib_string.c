@@ -61,21 +61,28 @@ void text_push(struct text *text)
 
 /* --- arguments ------------------------------------------------------------------------------------------------------------ */
 
+void text_charge_conversion(lua_State *L, int at)
+{
+    const int type = lua_type(L, at);
+    if (type == LUA_TSTRING)
+        budget_charge_slow(L, number_cost_read(lua_tostring(L, at)));
+    else if (type == LUA_TNUMBER)
+        budget_charge_slow(L, number_cost_write(lua_tonumber(L, at)));
+}
+
 void text_charge_digits(lua_State *L, int at)
 {
     if (lua_type(L, at) != LUA_TSTRING)
         return;
-    size_t size = 0;
-    const char *string = lua_tolstring(L, at, &size);
-    if (size >= SHORT_NUMBER)
-        budget_charge_more(L, size / DIGITS_A_UNIT);
-    budget_charge_slow(L, number_cost_read(string));
+    if (lua_objlen(L, at) >= SHORT_NUMBER)
+        budget_charge_more(L, lua_objlen(L, at) / DIGITS_A_UNIT);
+    text_charge_conversion(L, at);
 }
 
 const char *text_string(lua_State *L, int at, size_t *size)
 {
     if (lua_type(L, at) == LUA_TNUMBER)
-        budget_charge_slow(L, number_cost_write(lua_tonumber(L, at)));
+        text_charge_conversion(L, at);
     return luaL_checklstring(L, at, size);
 }
 

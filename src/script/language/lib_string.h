@@ -33,6 +33,9 @@ void text_add(struct text *text, const void *bytes, size_t size);
 /* Pushes what was built [-0, +1]. */
 void text_push(struct text *text);
 
+/* Charges the time of converting the value at `at`: a string to a number, or a number to a string. */
+void text_charge_conversion(struct lua_State *L, int at);
+
 /* Charges for taking the text at `at`, if it is one, for a number. */
 void text_charge_digits(struct lua_State *L, int at);
 

@@ -20,6 +20,8 @@
 #include "script/language/lib_string.h"
 #include "script/language/lua_state.h"
 
+enum { SEARCHED_BYTES_A_NS = 64 };
+
 /* --- results ---------------------------------------------------------------------------------------------------------------- */
 
 /* Takes the text at 1 and the pattern at 2. */
@@ -37,6 +39,7 @@ static void begin(lua_State *L, struct match *match, int text, int pattern)
 static void refuse_zeros(const struct match *match)
 {
     size_t size = (size_t)(match->pattern_end - match->pattern);
+    budget_charge_slow(match->L, size / SEARCHED_BYTES_A_NS);
     if (size > 0 && memchr(match->pattern, 0, size) != NULL)
         luaL_error(match->L, "a zero byte in a pattern: write %%z");
 }

@@ -14,6 +14,7 @@ enum { DIGITS_MAX = 800, SCALED_DIGITS = 18, MAGNITUDE_MAX = 312, MAGNITUDE_MIN 
 struct shape {
     int64_t digits;
     int64_t magnitude;
+    const char *end; /* of what was read */
 };
 
 static const char *skip_spaces(const char *at)
@@ -30,6 +31,10 @@ static bool read_shape(const char *at, struct shape *shape)
     bool point = false;
     at = skip_spaces(at);
     at += *at == '-' || *at == '+';
+    if (at[0] == '0' && at[1] != 0 && strchr("xXbB", at[1]) != NULL) {
+        shape->end = at + strspn(at, "0123456789abcdefABCDEFxXpP.+- \t\n\v\f\r");
+        return false;
+    }
     for (; (*at >= '0' && *at <= '9') || (*at == '.' && !point); at++) {
         if (*at == '.') {
             point = true;
@@ -48,20 +53,23 @@ static bool read_shape(const char *at, struct shape *shape)
             exponent = exponent < EXPONENT_MAX ? exponent * 10 + (*at - '0') : exponent;
         shape->magnitude += negative ? -exponent : exponent;
     }
-    return *skip_spaces(at) == 0;
+    shape->end = skip_spaces(at);
+    return *shape->end == 0;
 }
 
 /* Each pass multiplies or divides all digits by 64, and adds digits for the next pass. The factors are measured. */
 uint64_t number_cost_read(const char *string)
 {
     struct shape shape = {0};
-    if (!read_shape(string, &shape) || shape.digits == 0 || shape.magnitude > MAGNITUDE_MAX ||
-        shape.magnitude < MAGNITUDE_MIN || (shape.digits <= shape.magnitude && shape.magnitude <= SCALED_DIGITS))
-        return 0;
+    const bool is_decimal = read_shape(string, &shape);
+    const int64_t scan = 20 + (shape.end - string) * 3 / 2;
+    if (!is_decimal || shape.digits == 0 || shape.magnitude > MAGNITUDE_MAX || shape.magnitude < MAGNITUDE_MIN ||
+        (shape.digits <= shape.magnitude && shape.magnitude <= SCALED_DIGITS))
+        return (uint64_t)scan;
     const int64_t digits = shape.digits < DIGITS_MAX ? shape.digits : DIGITS_MAX;
     const int64_t passes = llabs(shape.magnitude - SCALED_DIGITS) * 5 / 9;
     const int64_t growth = shape.magnitude > SCALED_DIGITS ? 2 : 1;
-    return (uint64_t)(50 + 2 * digits + passes * (digits + growth * passes + 5));
+    return (uint64_t)(30 + scan + passes * (digits + growth * passes + 5));
 }
 
 uint64_t number_cost_write(double number)

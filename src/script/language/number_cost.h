@@ -8,7 +8,7 @@
 
 #include <stdint.h>
 
-/* Returns the nanoseconds that reading a string as a number takes, apart from one pass over its bytes. */
+/* Returns the nanoseconds that reading a string as a number takes. */
 uint64_t number_cost_read(const char *string);
 
 /* Returns the most nanoseconds that tostring takes for a number of this magnitude. */

@@ -104,11 +104,15 @@ static void add_read(lua_State *L, int at, struct sample *sample)
         sample->units += strspn(string, "0123456789abcdefABCDEF.xXpP+- \t\n\v\f\r") / BYTES_A_UNIT;
 }
 
-static void add_call(lua_State *L, const struct sampler *sampler, int function, int argument, struct sample *sample)
+/* The call has at most `count` arguments. The registers after them hold leftovers, which differ between replicas. */
+static void add_call(lua_State *L, const struct sampler *sampler, int function, int argument, int count,
+                     struct sample *sample)
 {
-    if (lua_type(L, argument) != LUA_TSTRING)
-        return;
     const void *called = lua_topointer(L, function);
+    if (called == sampler->ipairs_step && count >= 2 && lua_type(L, argument + 1) == LUA_TSTRING)
+        sample->slow_ns += number_cost_read(lua_tostring(L, argument + 1));
+    if (count == 0 || lua_type(L, argument) != LUA_TSTRING)
+        return;
     for (uint32_t i = 0; i < sampler->readers_count; i++)
         if (sampler->readers[i] == called)
             add_read(L, argument, sample);
@@ -117,7 +121,7 @@ static void add_call(lua_State *L, const struct sampler *sampler, int function, 
 struct sample sample_call(lua_State *L, const struct sampler *sampler, int function)
 {
     struct sample sample = {0};
-    add_call(L, sampler, function, function + 1, &sample);
+    add_call(L, sampler, function, function + 1, 2, &sample);
     return sample;
 }
 
@@ -170,11 +174,13 @@ struct sample sample_next(lua_State *L, const struct sampler *sampler, uint64_t 
         add_read(L, b, &sample);
     if ((op > OP_MODNV && op <= OP_POW) || op == OP_UNM)
         add_read(L, c, &sample);
+    if (op > OP_MODNV && op <= OP_POW && sample.slow_ns > 0 && !lua_isnumber(L, c))
+        sample.slow_ns *= 2; /* LuaJIT reads the first operand again to decide which one to blame */
     for (int i = 0; op == OP_FORI && i < 3; i++)
         add_read(L, a + i, &sample);
     if (op >= OP_CALLM && op <= OP_CALLT) /* one register is between the function and its arguments */
-        add_call(L, sampler, a, a + 2, &sample);
+        add_call(L, sampler, a, a + 2, op == OP_CALL || op == OP_CALLT ? code[2] - 1 : 2, &sample);
     if (op == OP_ITERC)
-        add_call(L, sampler, a - 3, a - 2, &sample);
+        add_call(L, sampler, a - 3, a - 2, 2, &sample);
     return sample;
 }

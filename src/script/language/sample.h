@@ -27,6 +27,7 @@ struct sampler {
     uint32_t place; /* sample_find; 0: nothing is charged, and behaviour_hash says so */
     uint32_t readers_count;
     const void *readers[SAMPLE_READERS]; /* LuaJIT's own functions that read a text as a number */
+    const void *ipairs_step;             /* reads its second argument as a number */
 };
 
 /* Where a C frame of LuaJIT's has the instruction that is about to run, in bytes; 0: not where it is expected. Takes

@@ -126,8 +126,13 @@ static int sandbox_tonumber(lua_State *L)
 {
     lua_settop(L, 2);
     text_charge_digits(L, 1);
-    if (lua_isnil(L, 2))
+    if (lua_isnil(L, 2)) {
         lua_settop(L, 1);
+    } else {
+        text_charge_conversion(L, 2);
+        if (lua_type(L, 1) == LUA_TNUMBER)
+            text_charge_conversion(L, 1);
+    }
     lua_pushvalue(L, lua_upvalueindex(1));
     lua_insert(L, 1);
     lua_call(L, lua_gettop(L) - 1, 1);
@@ -265,7 +270,7 @@ static void make_loggable_number(lua_State *L, int at, char directive)
     const double number = lua_tonumberx(L, at, &is_number);
     if (!is_number)
         return; /* LuaJIT raises an error that names only the type */
-    budget_charge_slow(L, lua_type(L, at) == LUA_TSTRING ? number_cost_read(lua_tostring(L, at)) : 0);
+    text_charge_conversion(L, at);
     const double most = directive == 'c' ? INT32_MAX : 0x1p63 - 1024;
     const bool fits = strchr("diuxXoc", directive) == NULL || fabs(number) <= most;
     lua_pushnumber(L, fits ? number : number < 0 ? -most : most);
@@ -326,7 +331,8 @@ static int sandbox_format(lua_State *L)
             quoted += lua_objlen(L, arg);
         } else if (format[i] == 'q') {
             hide_address(L, arg);
-            budget_charge_slow(L, lua_type(L, arg) == LUA_TNUMBER ? number_cost_write(lua_tonumber(L, arg)) : 0);
+            if (lua_type(L, arg) == LUA_TNUMBER)
+                text_charge_conversion(L, arg);
         }
         if (strchr("eEfgG", format[i]) != NULL) {
             floats++;
@@ -512,6 +518,11 @@ static void add_base(lua_State *L, int env)
         lua_setfield(L, -2, one->name);
     }
     take(L, "_G", plain);
+    lua_getfield(L, -1, "ipairs");
+    lua_newtable(L);
+    lua_call(L, 1, 1);
+    vm_of(L)->sampler.ipairs_step = lua_topointer(L, -1);
+    lua_pop(L, 1);
     wrap(L, "_G", "tonumber", sandbox_tonumber);
     lua_pushliteral(L, "Lua 5.1");
     lua_setfield(L, -2, "_VERSION");

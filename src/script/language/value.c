@@ -23,6 +23,7 @@ enum {
     PATH_BYTES = 160,
     MAP_KEYS_INLINE = 16,
     BYTES_A_UNIT = 16,
+    KEY_NS = 15,                       /* to examine a key of a table */
     ITEMS_PUSHED = 2,                  /* for a unit */
     TABLE_ITEMS = 3,                   /* a table takes the time of as many numbers */
     TEXT_HEADED = 32,                  /* from here on the head of a text is as long as that of bytes */
@@ -38,6 +39,7 @@ struct packer {
     size_t measured;    /* bytes that were not kept, for it has more */
     uint64_t items;     /* packed values; a table counts TABLE_ITEMS */
     uint64_t sorting;   /* what it takes to sort the keys of large maps, as so many items */
+    uint64_t keys;      /* that were examined, whether or not they were packed */
     uint64_t items_max; /* then it is too large */
     bool stopped;
     char path[PATH_BYTES];
@@ -199,10 +201,10 @@ static bool pack_table(struct packer *packer, int at, int depth)
             numbers = numbers && key >= 1 && key == floor(key);
             highest = key > highest ? key : highest;
         } else {
-            lua_pop(L, 2);
-            return refuse(packer, "keys must be 1..n, or all text");
+            numbers = false; /* the rest is counted too, because the order of the keys differs between replicas */
         }
     }
+    packer->keys += count;
     if (count == 0 && !value_is_map(L, at)) {
         pack_array(packer->out, 0);
         return keep(packer);
@@ -257,7 +259,7 @@ static bool pack_any(struct packer *packer, int at, int depth)
 }
 
 static const char *pack_bounded(lua_State *L, int at, struct buffer *out, size_t most, uint64_t *items,
-                                size_t *size)
+                                uint64_t *keys, size_t *size)
 {
     struct packer packer;
     packer.L = L;
@@ -267,6 +269,7 @@ static const char *pack_bounded(lua_State *L, int at, struct buffer *out, size_t
     packer.measured = 0;
     packer.items = 0;
     packer.sorting = 0;
+    packer.keys = 0;
     packer.items_max = *items;
     packer.stopped = false;
     packer.path[0] = packer.why[0] = 0; /* its room need not be cleared */
@@ -274,6 +277,7 @@ static const char *pack_bounded(lua_State *L, int at, struct buffer *out, size_t
         at = lua_gettop(L) + 1 + at;
     bool good = pack_any(&packer, at, 0) || packer.stopped;
     *items = packer.items + packer.sorting;
+    *keys = packer.keys;
     *size = packer.measured + out->size - packer.start;
     if (packer.stopped && *size <= most)
         *size = most + 1;
@@ -286,8 +290,11 @@ const char *value_pack_charged(lua_State *L, struct vm *vm, int at, struct buffe
     const int64_t left = vm->running ? vm->budget.left : INT64_MAX;
     const int64_t kept = vm->running ? vm->budget.kept : 0;
     uint64_t items = charged && left > 0 ? (uint64_t)(left > kept ? left - kept : 0) : UINT64_MAX;
-    const char *why = pack_bounded(L, at, out, most, &items, size);
+    uint64_t keys = 0;
+    const char *why = pack_bounded(L, at, out, most, &items, &keys, size);
     vm->work.steps += items;
+    if (charged && (why != NULL || *size > most))
+        budget_charge_slow(L, keys * KEY_NS);
     if (charged)
         budget_charge_more(L, items + items / 4 + (*size > most ? most / BYTES_A_UNIT : 0));
     return why;
@@ -301,7 +308,8 @@ const char *value_pack_within(lua_State *L, int at, struct buffer *out, size_t m
 const char *value_pack_free(lua_State *L, int at, struct buffer *out, size_t most, size_t *size)
 {
     uint64_t items = UINT64_MAX;
-    return pack_bounded(L, at, out, most, &items, size);
+    uint64_t keys = 0;
+    return pack_bounded(L, at, out, most, &items, &keys, size);
 }
 
 const char *value_pack(lua_State *L, int at, struct buffer *out)

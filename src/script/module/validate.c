@@ -58,7 +58,7 @@ static void __attribute__((format(printf, 3, 4))) say(struct shape *shape, int l
 
 bool module_is_word(struct slice name)
 {
-    for (size_t i = 0; i < name.size; i++) {
+    for (size_t i = 0; i < name.size && i < WORD_MAX; i++) {
         uint8_t c = name.data[i];
         if (!((c >= 'a' && c <= 'z') || (i > 0 && ((c >= '0' && c <= '9') || c == '_'))))
             return false;
