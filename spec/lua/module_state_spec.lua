@@ -8,6 +8,20 @@ local function service(top, body)
     .. 'queries = { look = function(ctx) %s end } }'):format(top, body, body)
 end
 
+local function fail_a_deploy(m)
+  assert.is_false((m:entry(8, machine.pack { kind = 'machine', mount = 'bad', expect = '' }
+    .. machine.pack { 1, 'machine', 'bad', 'module', { { 'module', 'error "no"' } } })))
+end
+
+describe('a deploy that fails under runtime 2', function()
+  it('does not leave its require to the calls that follow', function()
+    local m = machine.new { runtime = 2, m = service('', 'return type(require "tidelock.json")') }
+    local before = { m:call 'm.run' }
+    fail_a_deploy(m)
+    assert.same(before, { m:call 'm.run' })
+  end)
+end)
+
 describe('a write to a module', function()
   -- The top of a file; a body that writes, and returns what it has left; that result in a fresh module.
   for _, case in ipairs {
@@ -103,6 +117,21 @@ describe('a write to a module', function()
     assert.same({ 1 }, (m:call('m.add', 3)))
   end)
 
+  it('by the host does not reach a shared library that upgrade_row returns', function()
+    local text = [[
+      return { name = 'm', version = %d, state = { rows = 'map' }, upgrade_row = %s,
+        init = function(ctx) for key = 1, 2 do ctx.db.rows:put(key, 'old') end end,
+        commands = { write = function(ctx)
+          local rows = ctx.db.rows
+          return { (pcall(rows.add, rows, 1, 1, 'a')), (pcall(rows.add, rows, 2, 1, 'inner.b')), (pcall(rows.patch, rows, 1, { c = 1 })),
+            next(io.stdout) ~= nil }
+        end } }]]
+    local m = machine.new { m = text:format(1, 'nil') }
+    assert.is_true((m:entry(8, machine.pack { kind = 'machine', mount = 'm', expect = m:code_hash 'm' }
+      .. assert(machine.bundle('m', text:format(2, 'function(_, key) return key == 1 and io.stdout or { inner = io.stdout } end'))))))
+    assert.same({ false, false, false, false }, (m:call 'm.write'))
+  end)
+
   it('is undone, whatever it did to the layout of tables', function()
     local m = machine.new { m = [[
       local tables = {}
@@ -150,6 +179,18 @@ describe('an index with a function', function()
     local token = m:query('m.page').next
     m:entry(machine.C.ENTRY_RUNTIME, machine.pack(3))
     assert.same({ { 'b', 'b' } }, assert(m:query('m.page', token)).rows)
+  end)
+
+  it('gives the same page tokens on a node that has seen a deploy fail under runtime 2', function()
+    local function token(fails)
+      local m = machine.new { runtime = 2, m = text('', 'row') }
+      m:call('m.put', 'a')
+      m:call('m.put', 'b')
+      if fails then fail_a_deploy(m) else m:call('m.put', 'b') end
+      m:entry(machine.C.ENTRY_RUNTIME, machine.pack(3))
+      return m:query('m.page').next
+    end
+    assert.equal(token(false), token(true))
   end)
 
   for top, key in pairs { ['function key_of() return %d end'] = 'key_of()', ['function string.key() return %d end'] = 'row:key()',

@@ -83,10 +83,18 @@ describe('tables and functions as keys', function()
 
   it('have no order if the host or another service created them', function()
     fails('for _ in pairs { [ctx.db.rows] = 1 } do end', 'have no order')
-    fails('for _ in pairs { [ctx] = 1 } do end', 'have no order')
+    for _, key in ipairs { 'ctx', 'ctx.db', 'ctx.id' } do fails('for _ in pairs { [' .. key .. '] = 1 } do end', 'have no order') end
     local m = machine.new { m = source 'local a, b = unpack(ctx.call "o.run") for _ in pairs { [a] = 1, [b] = 1 } do end',
       o = 'local both = { {}, {} }\n' .. source 'return both' }
     assert.matches('have no order', select(2, m:call 'm.run').message)
+  end)
+
+  it('follow the same rules if a command ends with a tail call of next', function()
+    local m = machine.new { m = source 'return next { [ctx.call "o.run"] = 1, [ctx.call "p.run"] = 1 }',
+      o = 'local function f() end\n' .. source 'return f', p = 'local _, f = {}, function() end\n' .. source 'return f',
+      own = 'local a, b = { "a" }, { "b" }\n' .. source 'return next { [b] = 1, [a] = 1 }' }
+    assert.matches('have no order', select(2, m:call 'm.run').message)
+    assert.same({ 'a' }, (m:call 'own.run'))
   end)
 end)
 

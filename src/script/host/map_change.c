@@ -150,6 +150,19 @@ static void add_number(lua_State *L, const struct use *use, const char *what, do
     lua_pushnumber(L, was + n);
 }
 
+/* Call this before a raw write into the table at the top. upgrade_row may have returned ctx or a library, which all calls
+ * share and nothing restores. Storing the row would fail anyway, but only after the write. */
+static void check_writable(lua_State *L, const struct use *use)
+{
+    const int at = lua_gettop(L);
+    if (!upgrade_is_on(use->vm) || runtime_version(L) < 3 || !lua_getmetatable(L, at))
+        return;
+    lua_pop(L, 1);
+    if (!value_is_map(L, at) && !value_is_error(L, at))
+        map_refuse(L, use,
+                   "upgrade_row returned a table with a metatable, which cannot be stored; return a plain table");
+}
+
 /* Adds n to the field of the row at the top. The new number is left there [-0, +1]. */
 static void add_to_field(lua_State *L, const struct use *use, const char *field, double n)
 {
@@ -159,6 +172,7 @@ static void add_to_field(lua_State *L, const struct use *use, const char *field,
     const char *const name = map_enter_field(L, field);
     if (name == NULL)
         map_refuse(L, use, "the row has no field %s: what it would be in is no table", field);
+    check_writable(L, use);
     lua_pushstring(L, name);
     lua_rawget(L, -2);
     add_number(L, use, "the field", n);
@@ -280,6 +294,7 @@ int map_patch(lua_State *L)
     push_row(L, &use, 0, 0, &deadline_ms);
     if (!lua_istable(L, ROW))
         map_refuse(L, &use, "the row is a %s, and has no fields; put stores another one", luaL_typename(L, ROW));
+    check_writable(L, &use);
     if (!lua_isnil(L, 4))
         remove_fields(L, &use, ROW);
     set_fields(L, &use, ROW);

@@ -245,6 +245,7 @@ void vm_begin(struct vm *vm, const struct vm_entry *entry, const struct vm_limit
     vm->running = true;
     vm->gave_large = false;
     vm->serial++;
+    vm->objects_made = IDENTITY_CALL;
     if (vm->maps_have_later != (vm->runtime >= 2))
         map_offer_methods(vm, vm->runtime >= 2);
     heavy_begin(vm);
@@ -418,7 +419,6 @@ void vm_end_call(struct vm *vm)
     }
     if (vm->has_cursors)
         pairs_drop_cursors(vm);
-    vm->objects_made = IDENTITY_CALL;
 }
 
 /* Takes back what a call that failed has done since `mark`, and gives its error. */

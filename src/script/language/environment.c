@@ -166,20 +166,33 @@ void environment_set(lua_State *L, int env, enum environment_fact fact)
     lua_pop(L, 1);
 }
 
+/* Replaces the function at the top with a fact of its environment [-1, +1]. */
+static void replace_with_fact(lua_State *L, enum environment_fact fact)
+{
+    lua_getfenv(L, -1);
+    environment_get(L, -1, fact);
+    lua_replace(L, -3);
+    lua_pop(L, 1);
+}
+
 void environment_get_of_caller(lua_State *L, enum environment_fact fact, lua_Debug *frame)
 {
     for (int level = 1; lua_getstack(L, level, frame) != 0; level++) {
         lua_getinfo(L, "Sf", frame);
         const bool is_lua = !lua_iscfunction(L, -1) && frame->what[0] != 'C';
-        lua_getfenv(L, -1);
-        environment_get(L, -1, fact);
-        lua_replace(L, -3);
-        lua_pop(L, 1);
+        replace_with_fact(L, fact);
         if (is_lua)
             return;
         lua_pop(L, 1);
     }
-    lua_pushnil(L);
+    const struct vm *vm = vm_of(L);
+    if (vm->calls_open == 0) {
+        lua_pushnil(L);
+        return;
+    }
+    lua_rawgeti(L, LUA_REGISTRYINDEX, vm->entered_ref); /* a tail call has replaced its frame */
+    lua_getinfo(L, ">Sf", frame);
+    replace_with_fact(L, fact);
 }
 
 /* Pushes a new _G; `loaded` receives its libraries [-0, +1]. */

@@ -12,8 +12,8 @@
 #include <stdint.h>
 #include <string.h>
 
-/* Numbers below IDENTITY_LOAD are those of the host's own objects. Each load of a module counts from IDENTITY_LOAD, and
- * each call from IDENTITY_CALL, because nothing that a call creates outlives it. */
+/* Numbers below IDENTITY_LOAD are those of the host's own objects. Each load of a module counts from IDENTITY_LOAD,
+ * including its ctx. Each entry or query counts from IDENTITY_CALL, because nothing that it creates outlives it. */
 #define IDENTITY_LOAD UINT32_C(0x00100000)
 #define IDENTITY_CALL UINT32_C(0x40000000)
 

@@ -31,16 +31,16 @@ static void check_object(lua_State *L, int key, const char *function)
     lua_Debug frame;
     if (!lua_istable(L, key) && !lua_isfunction(L, key))
         refuse_key(L, function);
-    if (!identity_is_of_module(lua_topointer(L, key)))
-        return;
+    if (!identity_is_of_module(lua_topointer(L, key)) || runtime_version(L) == RUNTIME_FIRST)
+        return; /* a module that is loading has only its own objects */
     environment_get_of_caller(L, ENVIRONMENT_REACHED, &frame);
     if (lua_istable(L, -1)) {
         lua_pushvalue(L, key);
         lua_rawget(L, -2);
-        if (lua_isnil(L, -1))
-            refuse_key(L, function);
-        lua_pop(L, 1);
+        lua_remove(L, -2);
     }
+    if (lua_isnil(L, -1))
+        refuse_key(L, function);
     lua_pop(L, 1);
 }
 

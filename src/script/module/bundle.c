@@ -248,11 +248,8 @@ static int load_protected(lua_State *L)
         buffer_close(&why);
         lua_error(L);
     }
-    if (runtime_ordinary(L))
-        return 1;
-    loading->holds = compile_check_loaded(L);
-    lua_pushnil(L);
-    sandbox_add(L, 2, "require");
+    if (!runtime_ordinary(L))
+        loading->holds = compile_check_loaded(L);
     return 1;
 }
 
@@ -301,7 +298,8 @@ static enum status load(lua_State *L, struct slice bundle, struct loading *loadi
     lua_pushvalue(L, env);
     int status = lua_pcall(L, 2, 1, handler);
     lua_remove(L, handler);
-    vm_of(L)->objects_made = IDENTITY_CALL;
+    lua_pushnil(L);
+    sandbox_add(L, env, "require"); /* also after an error: it points to `loading` */
     pairs_drop_cursors(vm_of(L));
     if (status == 0)
         return STATUS_OK;

@@ -76,7 +76,7 @@ struct walk {
     struct pristine *pristine;
     /* Places on the stack: */
     int globals; /* nil if the module has the shared environment, which cannot change */
-    int reached; /* value -> enum reach */
+    int reached; /* value, or the address of an upvalue -> enum reach */
     int queue;   /* the tables and functions to visit */
     int queued;
 };
@@ -125,6 +125,15 @@ static void copy_upvalue(struct walk *walk, int function, int number)
     struct pristine *pristine = walk->pristine;
     const uint64_t *slot = stack_upvalue(L, function, number);
     CHECK(*slot == stack_value(L, -1));
+    lua_pushnumber(L, (double)(uintptr_t)slot);
+    lua_rawget(L, walk->reached);
+    const bool copied = !lua_isnil(L, -1); /* closures share upvalues, and each may assign to them many times */
+    lua_pop(L, 1);
+    if (copied)
+        return;
+    lua_pushnumber(L, (double)(uintptr_t)slot);
+    lua_pushnumber(L, COPIED);
+    lua_rawset(L, walk->reached);
     MEM_RESERVE(pristine->upvalues, pristine->upvalues_capacity, pristine->upvalues_count + 1);
     pristine->upvalues[pristine->upvalues_count++] =
         (struct upvalue_copy){slot, *slot, stack_value(L, function), number};
