@@ -1,4 +1,4 @@
--- What runtime 3 changes in string.rep, ctx.log and writes to _G.
+-- What runtime 3 changes in string.rep, unpack, ctx.log and writes to _G.
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local sh = require 'spec.support.sh'
@@ -17,6 +17,18 @@ describe('string.rep', function()
   it('counts the separators towards its limit', function()
     assert.equal(2 ^ 20, run "return #(''):rep(1025, ('-'):rep(1024))")
     assert.equal('TOO_LARGE', select(2, run "return (''):rep(1026, ('-'):rep(1024))").code)
+  end)
+end)
+
+describe('unpack and string.byte', function()
+  it('return as many values as a function may take', function()
+    local pass = "local function pass(n, ...) if n == 0 then return string.char(...) end return (pass(n - 1, ...)) end "
+    assert.equal(('x'):rep(1000), run(pass .. "return pass(10, unpack { ('x'):rep(1000):byte(1, -1) })"))
+  end)
+
+  it('return 200 values under runtime 2', function()
+    assert.matches('unpack: more than 200 values', select(2, run('unpack({}, 1, 201)', 2)).message)
+    assert.matches('string.byte: more than 200 values', select(2, run("('x'):rep(201):byte(1, -1)", 2)).message)
   end)
 end)
 

@@ -86,7 +86,7 @@ static void add_unavailable(lua_State *L, const char *library, const char *names
 
 static int collect_garbage(lua_State *L)
 {
-    if (strcmp(luaL_optstring(L, 1, "collect"), "count") == 0)
+    if (!lua_isnoneornil(L, 1) && strcmp(text_string(L, 1, NULL), "count") == 0)
         return luaL_error(L, "collectgarbage('count') is not available: memory use differs between nodes");
     lua_pushnumber(L, 0);
     return 1;

@@ -19,7 +19,7 @@
 #include "script/language/slots.h"
 #include "script/language/lib_string.h"
 
-enum { UNPACK_MAX = 200, MERGE_COST = 3, JOIN_COST = 2, JOINS_AT_ONCE = 32, NUMBER_COST = 8, COMPARED = 128 };
+enum { MERGE_COST = 3, JOIN_COST = 2, JOINS_AT_ONCE = 32, NUMBER_COST = 8, COMPARED = 128 };
 enum { LIST = 1, ORDER = 2, KEPT = 3, BUFFERS = 4 }; /* stack places of sort */
 enum { AHEAD = 4 };                                  /* elements that sort prefetches */
 
@@ -162,7 +162,7 @@ static int list_concat(lua_State *L)
     size_t size = 0;
     size_t between = 0;
     uint64_t numbers = 0; /* that became texts, and are not charged */
-    const char *separator = luaL_optlstring(L, 2, "", &between);
+    const char *separator = lua_isnoneornil(L, 2) ? "" : text_string(L, 2, &between);
     int64_t from = text_whole(L, 3, 1);
     int64_t to = lua_isnoneornil(L, 4) ? length(L, "table.concat") : text_whole(L, 4, 0);
     lua_settop(L, 4);
@@ -178,7 +178,10 @@ static int list_concat(lua_State *L)
         if (!lua_isstring(L, -1))
             return luaL_error(L, "table.concat: the element at %f must be text or a number, is %s", (double)i,
                               luaL_typename(L, -1));
-        numbers += lua_type(L, -1) == LUA_TNUMBER;
+        if (lua_type(L, -1) == LUA_TNUMBER) {
+            numbers++;
+            text_charge_conversion(L, -1);
+        }
         const char *bytes = lua_tolstring(L, -1, &size);
         text_add(&text, bytes, size);
         if (i < to)
@@ -242,10 +245,9 @@ int list_unpack(lua_State *L)
     luaL_checktype(L, 1, LUA_TTABLE);
     int64_t from = text_whole(L, 2, 1);
     int64_t to = lua_isnoneornil(L, 3) ? length(L, "unpack") : text_whole(L, 3, 0);
-    if (to - from >= UNPACK_MAX)
-        return luaL_error(L, "unpack: more than %d values", UNPACK_MAX);
+    budget_check_results(L, to - from + 1, "unpack");
     budget_charge_more(L, to > from ? (uint64_t)(to - from) / 4 : 0);
-    luaL_checkstack(L, UNPACK_MAX + 8, "unpack");
+    luaL_checkstack(L, (to > from ? (int)(to - from) : 0) + 8, "unpack");
     int count = 0;
     for (int64_t i = from; i <= to; i++, count++) {
         lua_pushnumber(L, (double)i);
