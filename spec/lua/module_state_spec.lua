@@ -132,6 +132,21 @@ describe('a write to a module', function()
     assert.same({ false, false, false, false }, (m:call 'm.write'))
   end)
 
+  it('by a patch that fails does not depend on the order of a hash table', function()
+    local text = [[
+      local row
+      return { name = 'm', version = %d, state = { rows = 'map' }, upgrade_row = %s,
+        init = function(ctx) ctx.db.rows:put(1, 'old') end,
+        commands = { patch = function(ctx)
+          assert(not pcall(ctx.db.rows.patch, ctx.db.rows, 1, { 'not a field', a = 1, b = 2, [true] = 3, c = 4 }))
+          return row
+        end } }]]
+    local m = machine.new { m = text:format(1, 'nil') }
+    assert.is_true((m:entry(8, machine.pack { kind = 'machine', mount = 'm', expect = m:code_hash 'm' }
+      .. assert(machine.bundle('m', text:format(2, 'function() row = {} return row end'))))))
+    assert.same({ a = 1, b = 2, c = 4 }, (m:call 'm.patch'))
+  end)
+
   it('is undone, whatever it did to the layout of tables', function()
     local m = machine.new { m = [[
       local tables = {}

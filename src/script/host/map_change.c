@@ -225,18 +225,22 @@ static void set_fields(lua_State *L, const struct use *use, int row)
     if (!lua_isnil(L, -1))
         map_refuse(L, use, "the row is a list, and has no fields; put stores another one");
     slots_fit(L, 3);
-    while (good && lua_next(L, 3) != 0) {
-        good = lua_type(L, -2) == LUA_TSTRING;
+    /* upgrade_row may have kept the row, so a refusal must not leave it with the fields that lua_next gave first. */
+    while ((good || runtime_version(L) >= 3) && lua_next(L, 3) != 0) {
         count++;
-        if (good) {
+        if (lua_type(L, -2) == LUA_TSTRING) {
             lua_pushvalue(L, -2);
             lua_insert(L, -2);
             lua_rawset(L, row);
+        } else {
+            good = false;
+            lua_pop(L, 1);
         }
     }
+    if (good || runtime_version(L) >= 3)
+        budget_charge(L, count * CHARGE_FIELD);
     if (!good)
         map_refuse(L, use, "the fields must have names, as in { open = false }");
-    budget_charge(L, count * CHARGE_FIELD);
 }
 
 /* Removes from the row at `row` the field whose name is at the top of the stack [-1, +0]. */
