@@ -29,7 +29,7 @@ describe('a slow operation', function()
       ['ipairs(list)(list, huge)'] = 40000, ['pcall(json.encode, holes)'] = 10000, ['pcall(json.decode, broken)'] = 100000,
       ['x = tiny .. tiny .. tiny'] = 2400, ['string.len(tiny)'] = 800, ['string.find(tiny, tiny)'] = 1600,
       ['table.concat(list)'] = 6000,
-      ['json.encode(list)'] = 4000, ['csv.encode(list)'] = 4000, ['math.ipow(1.004, 1000)'] = 1000, ['math.fmod(1e300, 7)'] = 500,
+      ['json.encode(list)'] = 4000, ['csv.encode(list)'] = 4000, ['math.ipow(1.004, 1000)'] = 1000,
     } do
       local units = host(body):cost('t.run', 300) / 300
       assert.is_true(units * UNIT_NS > ns / (ns > 10000 and 4 or 1), ('%s: %.1f units'):format(body, units)) -- the hook only samples
@@ -47,7 +47,7 @@ describe('a slow operation', function()
 
   it('adds nothing to the cost of a command that was quick under runtime 2', function()
     for _, body in ipairs { 'tonumber(price)', 'tonumber "12"', 'tonumber "1e999"', 'tonumber "1.5e300 apples"',
-      'x = i .. ":" .. i / 7', 'math.fmod(i, 7)', 'math.ipow(1.05, 30)', 'json.encode { i / 7, 19.99, i }',
+      'x = i .. ":" .. i / 7', 'math.fmod(1e300, 7)', 'math.ipow(1.05, 30)', 'json.encode { i / 7, 19.99, i }',
       'ctx.log("%d %s %.2f", i, price, 0.1)', 'x = i == 1 and tonumber(huge)',
       'pcall(json.decode, "[1,2,3,4,5,6,7,8,9,x]")', 'pcall(csv.decode, "[" .. ("1"):rep(200) .. " x")' } do
       local now, before = host(body):cost('t.run', 300), host(body, 2):cost('t.run', 300)
@@ -57,6 +57,22 @@ describe('a slow operation', function()
 
   it('is free under runtime 2', function()
     assert.equal(host('tonumber(price)', 2):cost('t.run', 100), host('tonumber(huge)', 2):cost('t.run', 100))
+  end)
+end)
+
+describe('math.fmod', function()
+  it('gives the result of the C library, however far apart its arguments are', function()
+    local m = machine.new { t = [[return { name = 't', version = 1, commands = { fmod = function(_, xs, ys)
+      for i, x in ipairs(xs) do xs[i] = math.fmod(x, ys[i]) end
+      return xs
+    end } }]] }
+    local random, xs, ys, expected = core.random(1), {}, {}, {}
+    local function draw() return math.ldexp((random(2) * 2 - 3) * (1 + random(2 ^ 26) / 2 ^ 27 * (random(3) - 1) / 3), random(2097) - 1075) end
+    for i = 1, 3000 do
+      xs[i], ys[i] = draw(), draw()
+      expected[i] = math.fmod(xs[i], ys[i])
+    end
+    assert.same(expected, m:call('t.fmod', xs, ys))
   end)
 end)
 

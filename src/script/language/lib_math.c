@@ -38,13 +38,24 @@ static int math_ceil(lua_State *L)
     return push(L, ceil(text_number(L, 1)) + 0.0);
 }
 
+/* Returns fmod(x, y) for a finite x that is far larger than y. The result is exact, as that of the C library is, but this
+ * divides 64 bits at a time instead of one. */
+static double fmod_distant(double x, double y)
+{
+    int x_exponent = 0;
+    int y_exponent = 0;
+    const uint64_t divisor = (uint64_t)(frexp(fabs(y), &y_exponent) * 0x1p53);
+    uint64_t rest = (uint64_t)(frexp(fabs(x), &x_exponent) * 0x1p53);
+    for (int bits = x_exponent - y_exponent; bits > 0; bits -= 64)
+        rest = (uint64_t)(((unsigned __int128)rest << (bits < 64 ? bits : 64)) % divisor);
+    return copysign(ldexp((double)rest, y_exponent - 53), x);
+}
+
 static int math_fmod(lua_State *L)
 {
     const double x = text_number(L, 1);
     const double y = text_number(L, 2);
-    if (isfinite(x) && y != 0 && fabs(x) > fabs(y)) /* the C library takes a step for each bit of the quotient */
-        budget_charge_slow(L, (uint64_t)(ilogb(x) - ilogb(y)) * 3 / 5);
-    return push(L, fmod(x, y));
+    return push(L, isfinite(x) && y != 0 && fabs(x) > fabs(y) * 0x1p64 ? fmod_distant(x, y) : fmod(x, y));
 }
 
 static int math_modf(lua_State *L)

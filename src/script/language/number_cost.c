@@ -75,5 +75,5 @@ uint64_t number_cost_read(const char *string)
 uint64_t number_cost_write(double number)
 {
     const int exponent = isfinite(number) && number != 0 ? ilogb(number) : 0;
-    return (uint64_t)(exponent < 0 ? 80 - exponent * 4 / 5 : 50 + exponent / 3);
+    return (uint64_t)(exponent < 0 ? 80 - exponent * 4 / 5 : 50 + exponent / 2);
 }
