@@ -30,7 +30,7 @@ local function translated(step, ids)
   for key, value in pairs(step) do out[key] = value end
   for i = 1, list and list.n or 0 do list[i] = ids[step.list[i]] or step.list[i] end
   if list then out.list, out.args = list, test.pack_list(list.n, list) end
-  if step.ticket then out.ticket = { ids[step.ticket[1]] or step.ticket[1], step.ticket[2], step.ticket[3] } end
+  if step.ticket then out.ticket = { ids[step.ticket[1]] or step.ticket[1], unpack(step.ticket, 2) } end
   return out
 end
 
