@@ -23,6 +23,27 @@ describe('a deploy that fails under runtime 2', function()
 end)
 
 describe('a write to a module', function()
+  it('is restored after random writes to tables of any size and shape', function()
+    local m = machine.new { m = service([[
+      local tables = {}
+      for size = 0, 40, 4 do
+        local t = {}
+        for i = 1, size do t[i], t['k' .. i] = i, -i end
+        tables[#tables + 1] = t
+      end]], [[
+      local found = {}
+      for _, t in ipairs(tables) do
+        for key, value in pairs(t) do found[#found + 1] = key .. '=' .. value end
+        for _ = 1, math.random(4) ^ 4 - 1 do
+          local key = math.random(2) == 1 and math.random(60) or 'k' .. math.random(300)
+          t[key] = math.random(3) > 1 and math.random(3) or nil
+        end
+      end
+      return table.concat(found, ' ')]]) }
+    local first = assert(m:call 'm.run')
+    for _ = 1, 100 do assert.equal(first, m:call 'm.run') end
+  end)
+
   -- The top of a file; a body that writes, and returns what it has left; that result in a fresh module.
   for _, case in ipairs {
     { 'local n = 0', 'n = n + 1 return n', 1 },

@@ -338,6 +338,31 @@ static bool push_slot(lua_State *L, const struct table_copy *copy, uint32_t slot
     return true;
 }
 
+/* Removes the fields of the table at `table` that differ from the copy, and removes the others from the copy. If the
+ * table was not resized, a write to one field of a large table then costs one write to undo. */
+static void remove_differences(lua_State *L, int table, struct table_copy *copy)
+{
+    const struct stack_table *now = stack_object(copy->table);
+    const struct table_copy current = {.list_size = now->list_size,
+                                       .pairs_count = count_pairs(now),
+                                       .list = (uint64_t *)(uintptr_t)now->list,
+                                       .pairs = (struct stack_pair *)(uintptr_t)now->pairs};
+    for (uint32_t slot = 0; slot < current.list_size + current.pairs_count; slot++) {
+        const uint32_t pair = slot - current.list_size;
+        if (slot < current.list_size && slot < copy->list_size && current.list[slot] == copy->list[slot]) {
+            copy->list[slot] = UINT64_MAX;
+        } else if (slot >= current.list_size && pair < copy->pairs_count &&
+                   current.pairs[pair].key == copy->pairs[pair].key &&
+                   current.pairs[pair].value == copy->pairs[pair].value) {
+            copy->pairs[pair].value = UINT64_MAX;
+        } else if (push_slot(L, &current, slot)) {
+            lua_pop(L, 1);
+            lua_pushnil(L);
+            lua_rawset(L, table); /* this moves no other field */
+        }
+    }
+}
+
 /* Writes through Lua's API, so that the collector and LuaJIT's caches see the change. The table may end with another
  * layout than it had, which no result depends on (script/language/contents.h). */
 static __attribute__((noinline)) void restore_table(lua_State *L, struct table_copy *copy)
@@ -349,12 +374,7 @@ static __attribute__((noinline)) void restore_table(lua_State *L, struct table_c
     vm->lua_bytes_max = SIZE_MAX;
     stack_push_value(L, copy->table);
     const int table = lua_gettop(L);
-    for (lua_pushnil(L); lua_next(L, table) != 0;) {
-        lua_pop(L, 1);
-        lua_pushvalue(L, -1);
-        lua_pushnil(L);
-        lua_rawset(L, table);
-    }
+    remove_differences(L, table, copy);
     if (now->list_size + count_pairs(now) > 2 * slots + 8)
         slots_shrink(L, table); /* or each later call would compare all the slots that this one has used */
     for (uint32_t slot = 0; slot < slots; slot++)
