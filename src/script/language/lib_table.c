@@ -20,6 +20,7 @@
 #include "script/language/lib_string.h"
 
 enum { MERGE_COST = 3, JOIN_COST = 2, JOINS_AT_ONCE = 32, NUMBER_COST = 8, COMPARED = 128 };
+enum { KEY_NS = 15 };                                /* to examine a key of a table */
 enum { LIST = 1, ORDER = 2, KEPT = 3, BUFFERS = 4 }; /* stack places of sort */
 enum { AHEAD = 4 };                                  /* elements that sort prefetches */
 
@@ -50,9 +51,11 @@ static int length(lua_State *L, const char *name)
         if (key > count && key == floor(key) && (behind == 0 || (key < behind && !any)))
             behind = key;
     }
-    if (behind > 0)
+    if (behind > 0) {
+        budget_charge_slow(L, keys * KEY_NS);
         luaL_error(L, "%s: a list with holes: there is nothing at %d, and something at %s", name, count + 1,
                    lua_pushfstring(L, "%f", behind));
+    }
     budget_charge(L, keys / 2 + 1);
     budget_charge_more(L, keys / 2);
     return count;

@@ -62,7 +62,8 @@ uint64_t number_cost_read(const char *string)
 {
     struct shape shape = {0};
     const bool is_decimal = read_shape(string, &shape);
-    const int64_t scan = 20 + (shape.end - string) * 3 / 2;
+    const int64_t bytes = shape.end - string;
+    const int64_t scan = 20 + (bytes < 100 ? bytes * 3 / 2 : bytes * 3); /* read_shape takes its time, too */
     if (!is_decimal || shape.digits == 0 || shape.magnitude > MAGNITUDE_MAX || shape.magnitude < MAGNITUDE_MIN ||
         (shape.digits <= shape.magnitude && shape.magnitude <= SCALED_DIGITS))
         return (uint64_t)scan;
