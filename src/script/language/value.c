@@ -23,7 +23,7 @@ enum {
     PATH_BYTES = 160,
     MAP_KEYS_INLINE = 16,
     BYTES_A_UNIT = 16,
-    KEY_NS = 15,                       /* to examine a key of a table */
+    KEY_NS = 30,                       /* to examine a key of a table */
     ITEMS_PUSHED = 2,                  /* for a unit */
     TABLE_ITEMS = 3,                   /* a table takes the time of as many numbers */
     TEXT_HEADED = 32,                  /* from here on the head of a text is as long as that of bytes */
