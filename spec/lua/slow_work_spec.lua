@@ -28,7 +28,7 @@ describe('a slow operation', function()
       ['("%g"):format(huge)'] = 40000, ['ctx.log("%g", huge)'] = 40000, ['pcall(tonumber, "1", huge)'] = 40000,
       ['ipairs(list)(list, huge)'] = 40000, ['pcall(json.encode, holes)'] = 10000, ['pcall(json.decode, broken)'] = 100000,
       ['x = tiny .. tiny .. tiny'] = 2400, ['string.len(tiny)'] = 800, ['string.find(tiny, tiny)'] = 1600,
-      ['table.concat(list)'] = 6000, ['pcall(unpack, holes)'] = 10000,
+      ['x = setmetatable({}, { __index = ipairs {} })[huge]'] = 40000, ['table.concat(list)'] = 6000, ['pcall(unpack, holes)'] = 10000,
       ['json.encode(list)'] = 4000, ['csv.encode(list)'] = 4000, ['math.ipow(1.004, 1000)'] = 1000,
     } do
       local units = host(body):cost('t.run', 300) / 300

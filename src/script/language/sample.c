@@ -7,13 +7,14 @@
 #include <lauxlib.h>
 #include <lua.h>
 
+#include "base/check.h"
 #include "script/language/dump.h"
 #include "script/language/number_cost.h"
 #include "script/language/stack.h"
 
 /* Bytes from the beginning of LuaJIT's lua_State and of its functions, as lj_obj.h has them where references have 64
  * bits. */
-enum { STATE_FRAME = 80, FUNCTION_CODE = 32, FRAME_MARKS = 3 };
+enum { STATE_FRAME = 80, FUNCTION_CODE = 32, FUNCTION_C = 40, FRAME_MARKS = 3 };
 
 /* The distance from a C frame to the pointer at the next instruction, in bytes, as lj_frame.h has it: for x86-64, for
  * arm64, and for arm64 until 2021. */
@@ -92,6 +93,17 @@ void sample_add_reader(lua_State *L, struct sampler *sampler)
         sampler->readers[sampler->readers_count++] = lua_topointer(L, -1);
 }
 
+sample_fallback *sample_replace_fallback(lua_State *L, sample_fallback *fallback)
+{
+    lua_pushcfunction(L, fallback);
+    CHECK(word_at((uintptr_t)lua_topointer(L, -1) + FUNCTION_C) == (uintptr_t)fallback);
+    lua_pop(L, 1);
+    sample_fallback **field = (sample_fallback **)((uintptr_t)lua_topointer(L, -1) + FUNCTION_C);
+    sample_fallback *old = *field;
+    *field = fallback;
+    return old;
+}
+
 /* Adds the cost of reading the value at `at` as a number. LuaJIT stops at the first byte that no number has. */
 static void add_read(lua_State *L, int at, struct sample *sample)
 {
@@ -104,15 +116,11 @@ static void add_read(lua_State *L, int at, struct sample *sample)
         sample->units += strspn(string, "0123456789abcdefABCDEF.xXpP+- \t\n\v\f\r") / BYTES_A_UNIT;
 }
 
-/* The call has at most `count` arguments. The registers after them hold leftovers, which differ between replicas. */
-static void add_call(lua_State *L, const struct sampler *sampler, int function, int argument, int count,
-                     struct sample *sample)
+static void add_call(lua_State *L, const struct sampler *sampler, int function, int argument, struct sample *sample)
 {
-    const void *called = lua_topointer(L, function);
-    if (called == sampler->ipairs_step && count >= 2 && lua_type(L, argument + 1) == LUA_TSTRING)
-        sample->slow_ns += number_cost_read(lua_tostring(L, argument + 1));
-    if (count == 0 || lua_type(L, argument) != LUA_TSTRING)
+    if (lua_type(L, argument) != LUA_TSTRING)
         return;
+    const void *called = lua_topointer(L, function);
     for (uint32_t i = 0; i < sampler->readers_count; i++)
         if (sampler->readers[i] == called)
             add_read(L, argument, sample);
@@ -121,7 +129,7 @@ static void add_call(lua_State *L, const struct sampler *sampler, int function, 
 struct sample sample_call(lua_State *L, const struct sampler *sampler, int function)
 {
     struct sample sample = {0};
-    add_call(L, sampler, function, function + 1, 2, &sample);
+    add_call(L, sampler, function, function + 1, &sample);
     return sample;
 }
 
@@ -178,9 +186,11 @@ struct sample sample_next(lua_State *L, const struct sampler *sampler, uint64_t 
         sample.slow_ns *= 2; /* LuaJIT reads the first operand again to decide which one to blame */
     for (int i = 0; op == OP_FORI && i < 3; i++)
         add_read(L, a + i, &sample);
-    if (op >= OP_CALLM && op <= OP_CALLT) /* one register is between the function and its arguments */
-        add_call(L, sampler, a, a + 2, op == OP_CALL || op == OP_CALLT ? code[2] - 1 : 2, &sample);
+    /* One register is between the function and its arguments. Without arguments, the next one holds a leftover value,
+     * which differs between replicas. */
+    if (op == OP_CALLM || op == OP_CALLMT || ((op == OP_CALL || op == OP_CALLT) && code[2] > 1))
+        add_call(L, sampler, a, a + 2, &sample);
     if (op == OP_ITERC)
-        add_call(L, sampler, a - 3, a - 2, 2, &sample);
+        add_call(L, sampler, a - 3, a - 2, &sample);
     return sample;
 }

@@ -23,11 +23,13 @@ struct sample {
     uint64_t slow_ns; /* see budget_charge_slow */
 };
 
+typedef int sample_fallback(struct lua_State *L);
+
 struct sampler {
     uint32_t place; /* sample_find; 0: nothing is charged, and behaviour_hash says so */
     uint32_t readers_count;
     const void *readers[SAMPLE_READERS]; /* LuaJIT's own functions that read a text as a number */
-    const void *ipairs_step;             /* reads its second argument as a number */
+    sample_fallback *ipairs_fallback;    /* LuaJIT's own */
 };
 
 /* Where a C frame of LuaJIT's has the instruction that is about to run, in bytes; 0: not where it is expected. Takes
@@ -40,6 +42,10 @@ bool sample_is_first(struct lua_State *L, const struct sampler *sampler, const v
 
 /* The function at the top reads its first argument as a number, and is LuaJIT's own. */
 void sample_add_reader(struct lua_State *L, struct sampler *sampler);
+
+/* The function at the top is built into LuaJIT, which calls a C function for arguments that its assembly code does not
+ * handle. Replaces that C function, and returns the old one. */
+sample_fallback *sample_replace_fallback(struct lua_State *L, sample_fallback *fallback);
 
 /* For the budget's hook: returns the cost of the instruction that is about to run. `drawn` is a random number. */
 struct sample sample_next(struct lua_State *L, const struct sampler *sampler, uint64_t drawn);

@@ -141,6 +141,14 @@ static int sandbox_tonumber(lua_State *L)
     return 1;
 }
 
+/* The iterator of ipairs reads a string as its index. As a metamethod, it does so where the hook sees no call. */
+static int step_ipairs_slowly(lua_State *L)
+{
+    if (lua_type(L, 2) == LUA_TSTRING)
+        text_charge_conversion(L, 2);
+    return vm_of(L)->sampler.ipairs_fallback(L);
+}
+
 static int sandbox_setmetatable(lua_State *L)
 {
     static const char *const refused[] = {"__gc", "__mode"};
@@ -521,7 +529,7 @@ static void add_base(lua_State *L, int env)
     lua_getfield(L, -1, "ipairs");
     lua_newtable(L);
     lua_call(L, 1, 1);
-    vm_of(L)->sampler.ipairs_step = lua_topointer(L, -1);
+    vm_of(L)->sampler.ipairs_fallback = sample_replace_fallback(L, step_ipairs_slowly);
     lua_pop(L, 1);
     wrap(L, "_G", "tonumber", sandbox_tonumber);
     lua_pushliteral(L, "Lua 5.1");
