@@ -56,6 +56,17 @@ static void swarm_draw_snapshots(struct replica_world_options *how, struct prng 
     }
 }
 
+/* Each snapshot contains the code. With large libraries, tiny chunks and low rates would make a transfer outlast the
+ * deadline for recovery, and so fail a correct service. */
+static void allow_for_code(struct replica_snapshots *snapshots, size_t code_bytes)
+{
+    enum { SMALL_CODE_BYTES = 32 * 1024, CHUNKS_OF_CODE = 32 };
+    if (code_bytes <= SMALL_CODE_BYTES)
+        return;
+    snapshots->chunk_bytes += (uint32_t)(code_bytes / CHUNKS_OF_CODE);
+    snapshots->rate += snapshots->rate != 0 ? code_bytes : 0;
+}
+
 /* --- the report on nodes that do not settle ------------------------------------------------------------------- */
 
 /* What a seed says of its nodes when they do not come to rest: how far each is, why it is down,
@@ -217,6 +228,7 @@ static void make_world(struct swarm *swarm, struct prng *prng)
         .cache_bytes = prng_below(prng, 2) == 0 ? 0 : (size_t)1 << prng_between(prng, 8, 16)};
     swarm_draw_snapshots(&how, prng);
     draw_own(swarm, &how);
+    allow_for_code(&how.snapshots, swarm->options.bundles.size);
     swarm_spoils_begin(swarm, &how);
     how.heartbeat_ms = how.election_ms / (uint32_t)prng_between(prng, 3, 10);
     char line[REPLICA_WORLD_LINE_BYTES];
