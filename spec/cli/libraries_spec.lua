@@ -115,3 +115,21 @@ describe('tidelock.csv in a script', function()
     assert.equal(',a,,[1],', out:match '[^\n]*')
   end)
 end)
+
+it('a spec requires the packages and rocks of its service', function()
+  write { ['geo/init.lua'] = 'return 1', [ROCKS .. 'rock.lua'] = 'return 2',
+    ['spec/s_spec.lua'] = "it('finds them', function() assert.equal(3, require 'geo' + require 'rock') end)" }
+  p:says('test ' .. p:path 'spec/s_spec.lua', 0, '1 passed')
+end)
+
+it('the simulator has time to send snapshots that contain large libraries', function()
+  local digits, x = {}, 1
+  for i = 1, 60000 do
+    x = x * 48271 % 2147483647
+    digits[i] = x
+  end
+  write { ['big.lua'] = ('return "%s"'):format(table.concat(digits)), ['s.lua'] = [[local big = require 'big'
+    return { name = 's', version = 1, state = { m = 'map' },
+      commands = { go = { args = '', run = function(ctx) ctx.db.m:put(1, #big) end } } }]] }
+  p:says(('sim %s --seed 15'):format(p:path 's.lua'), 0)
+end)

@@ -52,6 +52,11 @@ describe('a service computes what plain Lua does:', function()
 end)
 
 describe('next', function()
+  it('stores and returns a table whose metatable only tags it, as JSON libraries do', function()
+    assert.same({ { a = 1 }, { 2 } }, run [[ctx.db.rows:put(1, setmetatable({ a = 1 }, { __jsontype = 'object' }))
+      return { ctx.db.rows:get(1), setmetatable({ 2 }, {}) }]])
+  end)
+
   it('visits keys in the order of pairs', function()
     assert.equal('false true -1 2 a b', run [[local out = {}
       for k in next, { b = 1, a = 1, [2] = 1, [-1] = 1, [true] = 1, [false] = 1 } do out[#out + 1] = tostring(k) end

@@ -54,14 +54,16 @@ local function names_of(env)
 end
 
 -- Finds the files that the author did not write: those of LuaRocks, and copies beside the service, which usually carry a copyright notice or
--- the header of LDoc. If the main file has one too, such a notice says nothing.
+-- the header of LDoc. If the main file has one too, such a notice says nothing, and a file that mentions ctx was written for tidelock.
 local function find_third_party(files, main)
   local function has_notice(file)
     local source = files[file]:lower()
     return (source:find 'copyright' or source:find '%-%- *@module ' or source:find '%-%- *@classmod ') ~= nil
   end
   local out, is_distinctive = {}, not has_notice(main)
-  for file in pairs(files) do out[file] = source_names.is_rock(file) or is_distinctive and has_notice(file) end
+  for file, source in pairs(files) do
+    out[file] = source_names.is_rock(file) or is_distinctive and has_notice(file) and not source:find '%f[%w_]ctx%.'
+  end
   return out
 end
 
