@@ -8,6 +8,7 @@
 
 #include <math.h>
 #include <stdbool.h>
+#include <stddef.h>
 
 #include <lauxlib.h>
 #include <lua.h>
@@ -95,7 +96,7 @@ __attribute__((always_inline)) static inline void prefetch(const uint64_t *next,
     if (end - next <= 2 * AHEAD || stack_tag(next[AHEAD]) != STACK_TABLE)
         return;
     const struct stack_table *table = stack_object(next[AHEAD]);
-    __builtin_prefetch(&((const struct stack_table *)stack_object(next[2 * AHEAD]))->pairs);
+    __builtin_prefetch((void *)((uintptr_t)stack_object(next[2 * AHEAD]) + offsetof(struct stack_table, pairs)));
     __builtin_prefetch(table->pairs);
     __builtin_prefetch(table->pairs + table->pairs_mask / 2);
     __builtin_prefetch(&table->pairs[table->pairs_mask].key);
