@@ -132,6 +132,7 @@ static int setup(lua_State *L)
     value_setup(L);
     fail_setup(L);
     slots_setup(L);
+    collector_setup(L);
     vm->sampler.place = sample_find(L);
     heavy_setup(L);
     map_setup(L);

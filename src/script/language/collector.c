@@ -3,7 +3,18 @@
 
 #include "script/language/lua_state.h"
 
+enum { SPARE_STRINGS = 96 };
 enum { LONG_ENTRY_UNITS = 20000, HEAP_BYTES_MAX = 16 * 1024 * 1024, SHARE_OF_BOUND = 16 };
+
+void collector_setup(lua_State *L)
+{
+    lua_createtable(L, SPARE_STRINGS, 0);
+    for (int i = 1; i <= SPARE_STRINGS; i++) {
+        lua_pushfstring(L, "\1%d", i);
+        lua_rawseti(L, -2, i);
+    }
+    lua_setfield(L, LUA_REGISTRYINDEX, "tidelock.spare_strings");
+}
 
 void collector_postpone(struct vm *vm)
 {
