@@ -3,8 +3,15 @@ local P = require 'spec.support.processes'
 
 local MAIN = [[
 #include <lauxlib.h>
+#include <stdlib.h>
+#include "script/language/identity.h"
 #include "script/language/stack.h"
-int main(void) { stack_check_layout(luaL_newstate()); return 0; }
+static void *allocate(void *serial, void *old, size_t old_size, size_t size) {
+  void *block = size > 0 ? realloc(old, size) : (free(old), NULL);
+  if (old_size == 0 && size >= 16) identity_set(block, ++*(uint32_t *)serial);
+  return block;
+}
+int main(void) { uint32_t serial = 0; stack_check_layout(lua_newstate(allocate, &serial)); return 0; }
 ]]
 
 -- Runs each inline form and LuaJIT's own function on two states, while their stacks grow. -> the line of a difference
@@ -53,7 +60,8 @@ local function check_with(script, main)
   local p = P.new(0)
   p:write('main.c', main or MAIN)
   local status, said = P.sh((([[(mkdir -p DIR/script/language && sed '%s' src/script/language/stack.h > DIR/script/language/stack.h &&
-    cc -IDIR $(cat build/.luajit) -o DIR/check DIR/main.c src/script/language/stack.c $(pkg-config --cflags --libs luajit) &&
+    cc -IDIR -Isrc -ffunction-sections -Wl,--gc-sections $(cat build/.luajit) -o DIR/check DIR/main.c src/script/language/stack.c \
+      $(pkg-config --cflags --libs luajit) &&
     DIR/check) 2>&1]])
     :gsub('DIR', p.dir)):format(script))
   p:close()

@@ -107,10 +107,10 @@ static int compare(lua_State *L)
 void stack_check_layout(lua_State *L)
 {
     lua_newtable(L);
-    lua_pushvalue(L, -1);
+    (lua_pushvalue)(L, -1);
     lua_pushcclosure(L, compare, 1);
     (void)lua_newuserdata(L, 1);
-    lua_pushvalue(L, -3);
+    (lua_pushvalue)(L, -3);
     lua_setmetatable(L, -2);
     lua_call(L, 1, 1);
     const bool known = lua_toboolean(L, -1) != 0;
@@ -118,8 +118,7 @@ void stack_check_layout(lua_State *L)
     if (known)
         return;
     fputs("tidelock: this LuaJIT has a memory layout that tidelock does not know: build tidelock with LuaJIT 2.1 "
-          "and GC64, "
-          "as Debian 12 has it\n",
+          "and GC64, as Debian 12 has it\n",
           stderr);
     _exit(EX_CONFIG);
 }
