@@ -140,9 +140,9 @@ static int setup(lua_State *L)
     sandbox_open(L);
     lua_pushcfunction(L, ctx_pcall);
     fail_name_function(L, "pcall");
-    sandbox_add(L, -2, "pcall");
+    sandbox_add(L, "pcall");
     library_push_utf8(L);
-    sandbox_add(L, -2, "utf8");
+    sandbox_add(L, "utf8");
     lua_setfield(L, LUA_REGISTRYINDEX, "tidelock.env");
     library_setup(L);
     library_setup_caught(L);

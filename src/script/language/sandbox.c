@@ -580,9 +580,8 @@ void sandbox_open(lua_State *L)
     sandbox_freeze(L);
 }
 
-void sandbox_add(lua_State *L, int env, const char *name)
+void sandbox_add(lua_State *L, const char *name)
 {
-    (void)env;
     lua_getfield(L, LUA_REGISTRYINDEX, "tidelock.names");
     lua_insert(L, -2);
     lua_setfield(L, -2, name);

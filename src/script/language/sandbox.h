@@ -29,8 +29,8 @@ void sandbox_open(struct lua_State *L);
 /* Pushes what tostring gives for the value at `at`, which never contains an address [-0, +1]. */
 void sandbox_push_text(struct lua_State *L, int at);
 
-/* Adds a name to the environment at `env`, which scripts cannot change: its value is at the top [-1, +0]. */
-void sandbox_add(struct lua_State *L, int env, const char *name);
+/* Adds a name to the shared environment, which scripts cannot change. Its value is at the top [-1, +0]. */
+void sandbox_add(struct lua_State *L, const char *name);
 
 /* Puts an empty, read-only table in front of the one at the top [-1, +1]. */
 void sandbox_freeze(struct lua_State *L);

@@ -217,7 +217,7 @@ static void open_shared(lua_State *L, struct loading *loading)
     lua_pushlightuserdata(L, loading);
     lua_newtable(L);
     lua_pushcclosure(L, sandbox_require, 2);
-    sandbox_add(L, 2, "require");
+    sandbox_add(L, "require");
 }
 
 static int load_protected(lua_State *L)
@@ -299,7 +299,7 @@ static enum status load(lua_State *L, struct slice bundle, struct loading *loadi
     int status = lua_pcall(L, 2, 1, handler);
     lua_remove(L, handler);
     lua_pushnil(L);
-    sandbox_add(L, env, "require"); /* also after an error: it points to `loading` */
+    sandbox_add(L, "require"); /* also after an error: it points to `loading` */
     pairs_drop_cursors(vm_of(L));
     if (status == 0)
         return STATUS_OK;
