@@ -55,6 +55,27 @@ describe('a slow operation', function()
     end
   end)
 
+  it('is not charged for a value that only a node with little memory refuses #long', function()
+    local C = core.load 'base/memory_budget.h'
+    finally(function() C.memory_budget_adopt { 0 } end)
+    C.memory_budget_adopt { 256 * 2 ^ 20 }
+    local small, budget = tonumber(C.memory_share(C.MEMORY_LUA)), 5000000
+    local function run(lua_bytes_max)
+      local m = machine.new { lua_bytes_max = lua_bytes_max, t = [[local json = require 'tidelock.json'
+        return { name = 't', version = 1, commands = { run = function(_, reads, count, item)
+          local list = {}
+          for i = 1, count do list[i] = item end
+          for _ = 1, reads do tonumber '1.5e300' end
+          return #json.encode(list)
+        end } }]] }
+      m:limit('budget', budget)
+      local reads = math.floor((budget - 10000) / (m:cost('t.run', 1000, 0) / 1000)) -- they leave less time than a refusal takes
+      return m:call('t.run', reads, 50000, ('x'):rep(math.ceil(small / 6 / 50000)))
+    end
+    assert.is_number((run(64 * 2 ^ 20)))
+    assert.equal('PARKED', select(2, run(small)).code)
+  end)
+
   it('is free under runtime 2', function()
     assert.equal(host('tonumber(price)', 2):cost('t.run', 100), host('tonumber(huge)', 2):cost('t.run', 100))
   end)

@@ -299,12 +299,16 @@ const char *value_pack_charged(lua_State *L, struct vm *vm, int at, struct buffe
     const int64_t kept = vm->running ? vm->budget.kept : 0;
     uint64_t items = charged && left > 0 ? (uint64_t)(left > kept ? left - kept : 0) : UINT64_MAX;
     uint64_t keys = 0;
+    const size_t start = out->size;
     const char *why = pack_bounded(L, at, out, most, &items, &keys, size);
     vm->work.steps += items;
-    if (charged && (why != NULL || *size > most))
+    if (!charged)
+        return why;
+    budget_charge_more(L, items + items / 4 + (*size > most ? most / BYTES_A_UNIT : 0));
+    if (*size > most && start + most == budget_value_bytes_max(L))
+        budget_lack_memory(L); /* a node with more memory accepts the value, and charges no refusal */
+    if (why != NULL || *size > most)
         budget_charge_slow(L, keys * KEY_NS);
-    if (charged)
-        budget_charge_more(L, items + items / 4 + (*size > most ? most / BYTES_A_UNIT : 0));
     return why;
 }
 
