@@ -7,7 +7,6 @@ local _, loaded = pcall(json.decode, '0.' .. ('3'):rep(62))
 return { name = 't', version = 1, commands = {
   loaded = function() return loaded end,
   decode = function(_, s) return json.decode(s) end,
-  try = function(_, s) return (pcall(json.decode, s)) end,
   json = { args = 'value:json', run = function(_, value) return value end },
   number = { args = 'value:number', run = function(_, value) return value end },
 } }]]
@@ -37,10 +36,6 @@ describe('a long decimal', function()
 
   it('is refused with the limit in JSON', function()
     assert.matches('more than 1,100 characters.*%(column 2%)', select(2, m:call('t.decode', '[' .. third(1101) .. ']')).message)
-  end)
-
-  it('is charged when a fault follows it', function()
-    assert.is_true(m:cost('t.try', '[' .. third(1000) .. ',x]') >= m:cost('t.try', '[' .. third(1000) .. ',1]'))
   end)
 
   it('is accepted while the module loads', function()

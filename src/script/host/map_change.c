@@ -158,7 +158,7 @@ static void check_writable(lua_State *L, const struct use *use)
     if (!upgrade_is_on(use->vm) || runtime_version(L) < 3 || !lua_getmetatable(L, at))
         return;
     lua_pop(L, 1);
-    if (!value_is_map(L, at) && !value_is_error(L, at))
+    if (!value_is_map(L, at) && !value_is_error(L, at) && luaL_getmetafield(L, at, "__index"))
         map_refuse(L, use,
                    "upgrade_row returned a table with a metatable, which cannot be stored; return a plain table");
 }

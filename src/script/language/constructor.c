@@ -44,7 +44,8 @@ void constructor_rewrite(struct rewriting *rewriting)
             used_at[dump_d(function->code + (size_t)i * 4)] = i + 1;
     for (uint32_t i = function->texts_count; i-- > 0; buffer_clear(&names)) { /* the last one comes first */
         const struct table_constant *table = &function->tables[i];
-        const uint32_t count = used_at[i] > 0 ? append_names(function, used_at[i] - 1, &names) : 0;
+        const uint32_t count =
+            used_at[i] > 0 && !table->has_nil_value ? append_names(function, used_at[i] - 1, &names) : 0;
         if (count == 0)
             continue;
         buffer_append(out, rewriting->unchanged, (size_t)(table->pairs_count_at - rewriting->unchanged));

@@ -78,8 +78,11 @@ static void read_table(struct dump *dump, struct table_constant *table)
     for (uint32_t i = 0; i < list_size && !dump->bad; i++)
         skip_table_item(dump);
     table->pairs = dump->at;
-    for (uint32_t i = 0; i < 2 * table->pairs_count && !dump->bad; i++)
+    for (uint32_t i = 0; i < 2 * table->pairs_count && !dump->bad; i++) {
+        const uint8_t *item = dump->at;
         skip_table_item(dump);
+        table->has_nil_value |= !dump->bad && *item == 0; /* no key is nil */
+    }
 }
 
 static void read_constant(struct dump *dump, struct function *function, uint32_t place)

@@ -83,6 +83,7 @@ enum op {
 struct table_constant {
     uint32_t bytes; /* that a copy takes, about */
     uint32_t pairs_count;
+    bool has_nil_value;            /* only newer versions of LuaJIT dump such pairs */
     const uint8_t *pairs_count_at; /* NULL: this constant is no table */
     const uint8_t *list;
     const uint8_t *pairs;
