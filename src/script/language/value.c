@@ -181,14 +181,11 @@ static bool pack_table(struct packer *packer, int at, int depth)
     if (lua_getmetatable(L, at)) {
         lua_pop(L, 1);
         if (!value_is_map(L, at) && !value_is_frozen(L, at) && !value_is_error(L, at)) {
-            if (packer->most == SIZE_MAX || runtime_version(L) < 3)
+            /* Without __index, the fields are all that the table has. */
+            const bool has_index = luaL_getmetafield(L, at, "__index") != 0;
+            lua_pop(L, has_index);
+            if (has_index || packer->most == SIZE_MAX || runtime_version(L) < 3)
                 return refuse(packer, "a table with a metatable is no value");
-            if (luaL_getmetafield(L, at, "__index")) { /* without it, the fields are all that the table has */
-                lua_pop(L, 1);
-                return refuse(
-                    packer,
-                    "a table with a metatable is no value if that has __index; copy its fields into a plain table");
-            }
         }
     }
     if (packer->most < SIZE_MAX)
