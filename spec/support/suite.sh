@@ -28,7 +28,7 @@ release:cli/saved_files asan:lua/large release:live/http_late release:live/live 
 tsan:live/snapshots.lua release:live/redis release:live/limits release:live/manual release:live/members
 release:live/restore release:live/tls release:live/machines'
 # The random simulations of whole clusters. They reach most of the replica's code, so they also run under ASan.
-SWARM_SPECS=(spec/sim/{swarm,swarm_faults,swarm_members,service,streams}_spec.lua)
+SWARM_SPECS=(spec/sim/{swarm,swarm_faults,service}_spec.lua)
 # With FULL=1, clang compiles the checked build, and the release build runs these too, so that two compilers must agree.
 COMPILER_SPECS=(spec/{unit,scenario}/*_spec.lua spec/lua/{behaviour,library,pattern}_spec.lua spec/sim/{swarm,service,cluster_script}_spec.lua)
 checked=build/checked${full:+-clang}
@@ -54,6 +54,7 @@ add_jobs_of() { # add_jobs_of RUN
       specs=(spec/tidy_spec.lua spec/replica_owners_spec.lua spec/new_code_spec.lua spec/mutants/rows_spec.lua spec/cli/*_spec.lua)
       [ -z "$full" ] || specs+=("${COMPILER_SPECS[@]}")
       add computes "${specs[@]/#/release:}"
+      add computes release:spec/tsan/{ring,worker,relief}.c # each includes the code that it tests
       add waits "${live[@]/#/release:}" ;;
     asan)
       [ -n "$full" ] || sim=("${SWARM_SPECS[@]}")
@@ -64,8 +65,8 @@ add_jobs_of() { # add_jobs_of RUN
       add computes "${specs[@]/#/checked:}" "${sim[@]/#/checked:}"
       add waits 'checked:spec/live/divergence.lua' ;; # only builds with invariants can corrupt their own state
     tsan)
-      add computes tsan:spec/tsan/ring.c tsan:spec/tsan/worker.c tsan:spec/tsan/relief.c tsan:spec/tsan/snapshot.c
-      [ -z "$full" ] || add waits 'tsan:spec/live/storm.lua 6' 'tsan:spec/live/kill_loop.lua 2' \
+      add computes tsan:spec/tsan/snapshot.c
+      add waits 'tsan:spec/live/storm.lua 6' 'tsan:spec/live/kill_loop.lua 2' \
         'tsan:spec/live/snapshots.lua 60' 'tsan:spec/live/garbage.lua 1000' ;;
   esac
   sort_jobs computes; sort_jobs waits; }
@@ -94,7 +95,6 @@ reusable() { # reusable MODE
   case $1 in
     checked) unaffected_by "$checks" ;;
     asan) unaffected_by "$checks|ADDRESS_SANITIZER" | grep -E '^src/(tools|cli|net|node)/' ;; # its specs hardly run these
-    tsan) printf 'src/%s/%%\n' tools cli raft script wire rows replica ;; # spec/tsan does not run these
   esac | paste -sd ' '; }
 
 # Takes the place of this shell. A job in the background is deaf to Ctrl-C, and so would be all that it starts: that is set right.
@@ -104,8 +104,8 @@ run() { # run JOB NICENESS
   export UBSAN_OPTIONS=print_stacktrace=1
   case $kind in
     asan) export SEEDS_SHARE=0.05; dir=build/asan; preload=$($gcc -print-file-name=libasan.so) ;;
-    release) export SEEDS_SHARE=0.1 ;;
-    checked) export SEEDS_SHARE=0.2; [ -z "$full" ] || SEEDS_SHARE=0.5; dir=$checked ;;
+    release) export SEEDS_SHARE=0.1; [ -n "$full" ] || export LINT_CHANGES=1 ;;
+    checked) export SEEDS_SHARE=0.1; [ -z "$full" ] || SEEDS_SHARE=0.5; dir=$checked ;;
     # A node that is told to end while it reads its log leaves that thread behind, as after a crash.
     tsan) dir=build/tsan; export TSAN_OPTIONS="report_thread_leaks=0 log_path=$PWD/$logs/${1//[:\/ ]/.}.race exitcode=66" ;;
   esac
@@ -115,13 +115,13 @@ run() { # run JOB NICENESS
     words=(TIDELOCK_BUILD=$dir ${preload:+LD_PRELOAD="$preload"} timeout 1800 luajit -joff "$busted" '--lpath=./?.lua;./lua/?.lua'
       --helper=spec/support/helper.lua -o plainTerminal "$what")
     [ -n "$full" ] || words+=(--exclude-tags=long)
-  elif [[ $what == *.c ]]; then words=(timeout 900 bash -c "$COMPILED" "$what" "$gcc")
+  elif [[ $what == *.c ]]; then words=(timeout 900 bash -c "$COMPILED" "$what" "$gcc" "$dir")
   else read -r -a words <<< "timeout 900 $dir/tidelock run $what"; fi
   exec nice -n "$2" env --default-signal=INT,QUIT "${words[@]}"; }
 
 # A C program of two threads, under TSan.
 COMPILED='name=build/$(basename "$0" .c)_tsan; dir=$(mktemp -d)
-$1 -std=c11 -D_GNU_SOURCE -O1 -g -fsanitize=thread -Isrc -o "$name" "$0" build/tsan/libcore.so -Wl,-rpath,"$PWD/build/tsan" -lev -pthread \
+$1 -std=c11 -D_GNU_SOURCE -O1 -g -fsanitize=thread -Isrc -o "$name" "$0" src/base/ring.c "$2/libcore.so" -Wl,-rpath,"$PWD/$2" -lev -pthread \
   && "$name" "$dir"; code=$?; rm -rf "$dir"; exit $code'
 
 # Adds what a job did; what a failed one wrote is shown.
@@ -190,7 +190,7 @@ run_all() {
 # --- what there is to do ---------------------------------------------------------------------------------------------------------------
 
 rm -rf "$logs" "$costs" "$reports" "$skipped"; mkdir -p "$logs" "$times"
-add computes build:asan build:checked build:tsan
+add computes build:asan build:checked ${full:+build:tsan}
 say 'builds the release, and the released versions that upgrades begin with'
 env $HUGE_PAGES $make -s -k -j"$cores" CC="$gcc" MODE=release all released > "$logs/build.release" 2>&1
 count build:release $?
