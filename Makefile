@@ -117,7 +117,7 @@ OBJ      := $(call objects,$(SRC)) $(BUILD)/embed.o $(FOREIGN)
 CORE_OBJ := $(call objects,$(CORE_SRC)) $(BUILD)/embed.o $(FOREIGN)
 # Workloads of the simulator that only specs run.
 SPEC_OBJ := $(patsubst %.c,$(BUILD)/%.o,$(wildcard spec/support/sim/*.c))
-EXAMPLES := $(wildcard examples/*.lua examples/spec/*.lua)
+EXAMPLES := $(wildcard examples/*.lua examples/spec/*.lua examples/formats/*.lua examples/demos/*.lua examples/demos/*/*.lua)
 EMBED    := $(sort $(shell find lua src/web -type f ! -name '.*' 2>/dev/null) $(EXAMPLES))
 BYTECODE := $(patsubst %.lua,build/%.luac,$(filter lua/cli/% lua/tools/% lua/internal/% lua/tidelock/%,$(EMBED)))
 Q        := $(if $(V),,@)
@@ -131,14 +131,14 @@ all: $(BUILD)/tidelock $(BUILD)/libcore.so ## build build/release/tidelock (MODE
 
 core: $(BUILD)/libcore.so ## build libcore.so, which specs load
 
-# LuaJIT is linked in, and no symbol of it leaves: the binary exports only what lua/tools/native/ calls, and unused
-# sections are dropped.
+# The binary exports only what lua/tools/native/ calls, and Lua's C API for the C modules that scripts load. Unused sections are
+# dropped.
 $(BUILD)/tidelock: $(OBJ) $(BUILD)/native.exports
 	@echo "LINK $@"
 	$(Q)$(CC) $(SANITIZE) -pthread -Wl,--gc-sections -Wl,--dynamic-list=$(BUILD)/native.exports $(LDFLAGS) -o $@ $(OBJ) $(LIBS)
 
-$(BUILD)/native.exports: $(filter lua/tools/native%,$(EMBED)) $(BUILD)/embed.list
-	@{ echo '{'; grep -oh '\<C\.[a-z][a-z0-9_]*' $(filter lua/%,$^) | sort -u | sed 's/^C\.//; s/$$/;/'; echo '};'; } > $@
+$(BUILD)/native.exports: $(filter lua/tools/native%,$(EMBED)) $(BUILD)/embed.list Makefile
+	@{ echo '{ lua_*; luaL_*; luaJIT_*; luaopen_*;'; grep -oh '\<C\.[a-z][a-z0-9_]*' $(filter lua/%,$^) | sort -u | sed 's/^C\.//; s/$$/;/'; echo '};'; } > $@
 
 # What the headers in src/cli/native.h declare, as a Lua module for LuaJIT's FFI.
 DECLARATIONS := $(BUILD)/lua/internal/declarations.lua
@@ -298,10 +298,10 @@ $(LAB_WEB)/lessons.json: $(LESSONS) $(LAB_BUILD)/lessons.list src/tools/lab/less
 
 # --- running ----------------------------------------------------------------------------------------------------------
 demo: all ## three nodes, a Lua service, a killed leader, nothing lost
-	@$(BUILD)/tidelock run examples/demos/failover.lua
+	@$(BUILD)/tidelock run examples/demos/failover.lua < /dev/null
 
 demo-grow: all ## one node becomes five and three again under load, by a policy written in Lua
-	@$(BUILD)/tidelock run examples/demos/grow.lua
+	@$(BUILD)/tidelock run examples/demos/grow.lua < /dev/null
 
 ifdef SPEC
 test: spec
