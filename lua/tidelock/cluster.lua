@@ -60,17 +60,14 @@ local function check(options)
       wrong('priorities are whole numbers from 0 to 100 by the ids of nodes: { [2] = 10 }')
     end
   end
-  for id, port in pairs(options.ports or {}) do
+  for id, port in pairs(mode == 'live' and options.ports or {}) do
     if not is_whole(id, 1, nodes or 3) or not is_whole(port, 1, 65535) then wrong('ports are those of the nodes: { 7301, 7302, 7303 }') end
   end
-  if options.ports and mode == 'sim' then wrong("ports are of processes: mode 'sim' has none") end
   for key, number in pairs(options.snapshots or {}) do
     if not snapshot_keys[key] or not is_whole(number, 0, 2^50) then
       wrong('snapshots are whole numbers by name: bytes, entries, every, keep, like { entries = 1000, keep = 100 }')
     end
   end
-  if options.flags and mode == 'sim' then wrong("flags are words for tidelock start: mode 'sim' has none") end
-  if options.direct and mode == 'sim' then wrong("direct is of links between processes: mode 'sim' has none") end
   return mode
 end
 

@@ -16,6 +16,23 @@ local function play(code)
 end
 
 describe('a script on real processes', function()
+  it("lets a page from one node's port call the other members, and no other page", function()
+    local status, said = sh(([[timeout 600 BIN run -e "
+      local c = require 'tidelock.cluster' { nodes = 2, machine = 'examples/kv.lua', flags = { '--http-files', 'examples/guests.html' } }
+      local own = c:node(1):address()
+      assert(c:node(2):client(60000):status())
+      local other = assert(c:node(1):client(60000):status()).members[2].address
+      for _, origin in ipairs { own, (own:gsub('127.0.0.1', 'localhost')), '127.0.0.1:1' } do
+        os.execute(('curl -si -m 60 -H Origin:http://%s %s/v1/status | grep -ci ^access-control-allow-origin'):format(origin, other))
+      end" 2>&1]]):gsub('BIN', BIN))
+    assert.same({ 0, '1\n1\n0\n' }, { status, said })
+  end)
+
+  it('loads C modules', function()
+    local status, said = sh(BIN .. [[ run -e "print(require 'socket.url'.escape 'a b', require 'socket'.gettime() > 0)" 2>&1]])
+    assert.same({ 0, 'a%20b\ttrue\n' }, { status, said })
+  end)
+
   it('has tasks, faults, a history and a report', function()
     local status, said = play(([[
       local n = c:wait_leader()

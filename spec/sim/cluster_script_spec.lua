@@ -403,6 +403,13 @@ describe('report', function()
     assert.truthy(said:find('--html is for a script', 1, true), said)
   end)
 
+  it('ignores the options that only real processes have', function()
+    local file = write('live.lua', [[local c = require 'tidelock.cluster' { machine = 'examples/kv.lua', ports = { 7301, 7302, 7303 },
+      flags = { '--http-files', 'examples/guests.html' }, direct = true }
+      print(c.mode, (c:call('kv.set', 'a', 1)))]])
+    assert.same({ 0, 'sim\ttrue\n' }, { tidelock('run --mode sim ' .. file) })
+  end)
+
   it('does not begin with more nodes than there can be', function()
     local status, said = tidelock('run --mode sim --nodes 9 examples/demos/failover.lua')
     assert.equal(1, status)

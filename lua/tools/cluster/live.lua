@@ -183,6 +183,17 @@ end
 
 -- --- the cluster's part ---
 
+-- A node with --http-files allows the pages of other members, which it recognizes by their member addresses. Those are the proxy's ports,
+-- but a browser loads a page from the node's own port, so the nodes need that origin as a flag.
+local function allow_pages(flags, nodes)
+  if not (' ' .. table.concat(flags, ' ')):find ' %-%-http%-files' then return end
+  for _, one in ipairs(nodes) do
+    for host in ('http://127.0.0.1 http://localhost https://127.0.0.1 https://localhost'):gmatch '%S+' do
+      flags[#flags + 1] = ('--http-origin=%s:%d'):format(host, one.port)
+    end
+  end
+end
+
 function live.open(cluster, options)
   local flags = {}
   for name, number in pairs(options.snapshots or {}) do
@@ -222,6 +233,7 @@ function live.open(cluster, options)
       error(got, 0)
     end
     self.proxy = got
+    allow_pages(flags, self.list)
   end
   return self
 end
