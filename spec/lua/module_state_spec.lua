@@ -240,3 +240,12 @@ describe('an index with a function', function()
     end)
   end
 end)
+
+it('a module whose declarations change after their validation is refused', function()
+  local source = [[local reads = { 0 }
+    local function read(t) t[1] = t[1] + 1 return t[1] end
+    return setmetatable({ name = 't', version = 1 }, { __index = function(_, key)
+      if key == 'commands' then return read(reads) > 2 and { [true] = 1, [false] = 2 } or { a = function() end } end
+    end })]]
+  for runtime = 2, 3 do assert.matches('changed its declarations', machine.refusal(source, runtime)) end
+end)

@@ -11,6 +11,7 @@
 #include "script/host/index.h"
 #include "script/module/pristine.h"
 #include "script/module/row_schema.h"
+#include "script/module/validate.h"
 
 struct mounting {
     struct vm *vm;
@@ -21,6 +22,15 @@ struct mounting {
     void *context;
     bool refused; /* `why` says it */
 };
+
+/* Returns the key below the top. Validation has accepted the names, but an __index of the module runs after it, and may
+ * have replaced them. */
+static const char *name_of_key(lua_State *L)
+{
+    if (lua_type(L, -2) != LUA_TSTRING || !module_is_word(slice_make(lua_tostring(L, -2), lua_objlen(L, -2))))
+        luaL_error(L, "the module changed its declarations while they were read; return plain tables");
+    return lua_tostring(L, -2);
+}
 
 /* A command given as a table stays callable: module.commands.set(ctx, ...). */
 static int call_table(lua_State *L)
@@ -96,7 +106,7 @@ static void add_table(lua_State *L, struct mounting *mounting, int module, const
     size_t filled = 0;
     if (count > 0)
         for (lua_pushnil(L); lua_next(L, table) != 0; lua_pop(L, 1))
-            names[filled++] = lua_tostring(L, -2); /* all are text: script/module/validate.h */
+            names[filled++] = name_of_key(L);
     if (count > 0)
         qsort(names, count, sizeof *names, by_text);
     for (size_t i = 0; i < count; i++) { /* errors about them are part of the state */
@@ -121,7 +131,7 @@ static void take_timer(lua_State *L, struct vm_timer *timer, int schedule)
 {
     const int value = lua_gettop(L);
     *timer = (struct vm_timer){.takes_due = lua_istable(L, value)};
-    snprintf(timer->name, sizeof timer->name, "%s", lua_tostring(L, value - 1));
+    snprintf(timer->name, sizeof timer->name, "%s", name_of_key(L));
     if (timer->takes_due) {
         take_schedule(L, timer);
         lua_getfield(L, value, "run");
@@ -213,7 +223,7 @@ static void push_maps(lua_State *L, struct mounting *mounting, int module)
     if (lua_istable(L, state)) {
         for (lua_pushnil(L); lua_next(L, state) != 0 && count < 256; lua_pop(L, 1)) {
             size_t at = count++;
-            const char *name = lua_tostring(L, -2);
+            const char *name = name_of_key(L);
             for (; at > 0 && strcmp(names[at - 1], name) > 0; at--)
                 names[at] = names[at - 1];
             names[at] = name;
