@@ -11,19 +11,19 @@
 -- ends only processes that it started. Their files are in a temporary directory, which c:close() removes.
 local tasks, calls, settled = require 'tools.cluster.tasks', require 'tools.cluster.call_history', require 'tools.cluster.is_idle'
 local sessions, setting = require 'tidelock.session', require 'tools.cluster.script_options'
+local recording, pins = require 'tools.cluster.recording', require 'tools.cluster.pins'
 
 local cluster, handle = {}, {}
 cluster.__index, handle.__index = cluster, handle
 
 local POLL_MS, LEADER_MS, EQUAL_MS = 20, 20000, 30000
-local SEEN_MAX, EVENTS_MAX = 100000, 100000
 
 local running = {} -- open clusters, in the order in which they were opened
 
 -- --- opening ---
 
 local keys = { mode = true, nodes = true, machine = true, machines = true, flags = true, timeout = true, seed = true,
-  direct = true, founders = true, policy = true, ports = true, priorities = true, snapshots = true }
+  direct = true, founders = true, policy = true, ports = true, priorities = true, snapshots = true, title = true }
 local snapshot_keys = { bytes = true, entries = true, every = true, keep = true }
 
 local function is_whole(number, low, high)
@@ -37,7 +37,7 @@ local function check(options)
   for key in pairs(options) do
     if not keys[key] then
       wrong('unknown key ' .. tostring(key) .. '; there are direct, flags, founders, machine, machines, mode, nodes, policy, ports, '
-        .. 'priorities, seed, snapshots, timeout')
+        .. 'priorities, seed, snapshots, timeout, title')
     end
   end
   local mode = options.mode or 'live'
@@ -53,6 +53,7 @@ local function check(options)
   end
   if options.seed ~= nil and not is_whole(options.seed, 0, 2^53 - 1) then wrong('seed must be a whole number below 2^53') end
   if options.timeout ~= nil and not is_whole(options.timeout, 1, 3600000) then wrong('timeout must be a whole number of ms') end
+  if options.title ~= nil and type(options.title) ~= 'string' then wrong('title must be a string') end
   if options.machines ~= nil and type(options.machines) ~= 'table' then wrong("machines must be a table: { kv = 'kv.lua' }") end
   if not options.machine and not next(options.machines or {}) then wrong("no machine; give machine = 'kv.lua'") end
   for id, priority in pairs(options.priorities or {}) do
@@ -84,14 +85,19 @@ local function open(options, prepared)
   local how = {}
   for key, value in pairs(options) do how[key] = value end
   how.nodes = setting.nodes or options.nodes or 3
-  local self = setmetatable({ mode = mode, timeout = options.timeout or 10000, free = {}, single = {}, clients = 0,
-    events = {}, cuts = {} }, cluster)
+  local self = setmetatable({ mode = mode, timeout = options.timeout or 10000, free = {}, single = {}, clients = 0, requests = 0,
+    cuts = {} }, cluster)
   self.back = require(mode == 'sim' and 'tools.cluster.sim' or 'tools.cluster.live').open(self, how)
   running[#running + 1] = self
   self.list, self.dir, self.to, self.seed = self.back.list, self.back.dir, self.back.to, self.back.seed
   self.calls = calls.new(function() return self:time() end)
-  self.was = {}
-  for id = 1, #self.list do self.was[id] = { { at = 0 } } end
+  self.recording = recording.new(function() return self.started and self:time() or 0 end, function()
+    if not self.started then return nil end
+    local events, base = self.back:events()
+    return events, events and base - self.started
+  end)
+  self.recording:add('cluster', { title = options.title or setting.file or 'A cluster of tidelock', mode = mode, seed = self.seed,
+    nodes = #self.list })
   for id = 1, how.founders or #self.list do self.list[id]:start() end
   self.started = self.back.now()
   return self
@@ -128,11 +134,19 @@ function cluster:status()
   return list
 end
 
--- Lists the members of the cluster: { id, address, up, role, term }.
+-- True if a committed change has removed the node. The node itself does not learn that while it is down or cut off.
+local function is_removed(self, id)
+  self.recording:poll()
+  return self.recording.removed[id]
+end
+
+-- Lists the nodes, except removed ones: { id, address, up, role, term }.
 function cluster:members()
   local list = {}
   for i, s in ipairs(self:status()) do
-    list[i] = { id = s.id, address = self.list[i]:address(), up = not s.down, role = s.role, term = s.term }
+    if not is_removed(self, i) then
+      list[#list + 1] = { id = s.id, address = self.list[i]:address(), up = not s.down, role = s.role, term = s.term }
+    end
   end
   return list
 end
@@ -157,10 +171,17 @@ local function ask(self, options, verb, name, ...)
   c.timeout, c.read = options.timeout or self.timeout, options.read
   local stale = verb == 'query' and options.read == 'stale'
   local call = not stale and self.calls:began(c.name, name, ...)
+  self.requests = self.requests + 1
+  local request = self.requests
+  if call then self.recording:add('request', { request = request, name = name, args = { ... } }) end
   local value, err, index
   if options.session and verb == 'call' then value, err, index = options.session:call_by(c, name, ...)
   else value, err, index = c[verb](c, name, ...) end
-  if call then self.calls:ended(call, value, err) end
+  if call then
+    self.calls:ended(call, value, err)
+    self.recording:add('reply', { request = request, ok = not err, definite = not err or err.definite == true,
+      value = err and { code = err.code, message = err.message, data = err.data } or value })
+  end
   free[#free + 1] = c
   if err then return nil, err end -- no third value, because assert would raise it
   if verb == 'call' and value == nil then value = true end -- so that assert(c:call(...)) raises only for real errors
@@ -170,6 +191,12 @@ end
 local none = {}
 function cluster:call(name, ...) return ask(self, none, 'call', name, ...) end
 function cluster:query(name, ...) return ask(self, none, 'query', name, ...) end
+
+-- Pins a query: the recording gets its answer at each node, whenever that changes. -> the number of the pin
+function cluster:show(name, ...)
+  self.pins = self.pins or pins.new(self)
+  return (self.pins:add(name, ...))
+end
 
 -- Deploys [MOUNT=]FILE, and waits until it is in force. options: budget; kind: 'machine' (default), 'format', 'policy' -> the answer; nil, err
 function cluster:deploy(word, options)
@@ -236,7 +263,8 @@ function cluster:restore(which)
   local one = pick(self, which)
   local snapshot, err = one:snapshot(self.timeout)
   if not snapshot then return nil, err end
-  self.cuts = {}
+  for _, link in pairs(self.cuts) do self.back:cut(link[1], link[2], false) end
+  self.cuts, self.cuts_changed = {}, next(self.cuts) ~= nil
   local done, why = self.back:restore(one)
   if not done then return nil, { code = 'IO', message = why, definite = false } end
   self:happened('restore', one.id, ('a new cluster begins with the snapshot of node %d'):format(one.id))
@@ -327,21 +355,18 @@ function cluster.go(_, f, ...) return tasks.go(f, ...) end
 -- Returns ms since the cluster was opened.
 function cluster:time() return self.back.now() - self.started end
 
--- Records an action of the script, on node `id`, or nil.
+-- Records an action of the script on node `id`, or nil, and the links that it has changed. The presenter's controls set `by_hand` meanwhile.
 function cluster:happened(kind, id, text)
   if not self.started then return end -- the first start of all nodes is not recorded
   text = text or ('%s node %d'):format(kind, id)
   if self.back.tell then self.back:tell(kind, text, id) end
-  if #self.events >= EVENTS_MAX then return end
-  self.events[#self.events + 1] = { at = self:time(), kind = kind, node = id, text = text }
-end
-
--- Records the role in which a node was seen; nil: down.
-function cluster:seen(id, role, term)
-  local list = self.was[id]
-  local last = list[#list]
-  if #list >= SEEN_MAX or last.role == role and last.term == term then return end
-  list[#list + 1] = { at = self:time(), role = role, term = term }
+  self.recording:add('script', { what = kind, node = id, text = text, by_hand = self.by_hand or nil })
+  if not self.cuts_changed then return end
+  local links = {}
+  for _, link in pairs(self.cuts) do links[#links + 1] = { link[1].id, link[2].id } end
+  table.sort(links, function(a, b) return a[1] * 100 + a[2] < b[1] * 100 + b[2] end)
+  self.cuts_changed = nil
+  self.recording:add('links', { cut = links })
 end
 
 local function say(self, kind, text)
@@ -365,18 +390,23 @@ function cluster:report(options)
     error("report: give html = 'FILE.html', trace = 'FILE.jsonl', or both", 2)
   end
   local data = { title = options.title or 'A cluster of tidelock', mode = self.mode, seed = self.seed, finish = self:time(),
-    nodes = self.was, events = self.events, calls = self.calls.list }
+    nodes = {}, events = {}, calls = self.calls.list }
+  for id = 1, #self.list do data.nodes[id] = { { at = 0 } } end
+  self.recording:follow(function(line)
+    if line.kind == 'state' or line.kind == 'stopped' then table.insert(data.nodes[line.node], line) end
+    if line.kind == 'script' then table.insert(data.events, { at = line.at, kind = line.what, node = line.node, text = line.text }) end
+  end)()
   local function write(path, text)
     local done, why = self.back.write_file(path, text)
     if not done then error('report: ' .. tostring(why), 3) end
   end
   if html then write(html, require 'tools.cluster.report'.page(data)) end
-  if trace then write(trace, require 'tools.cluster.recording'.text(data)) end
+  if trace then write(trace, self.recording:text()) end
 end
 
 -- --- waiting ---
 
--- Waits until f() returns a value, for at most `within` ms. Then raises an error with `what`.
+-- Waits until f() returns a value, for at most `within` ms. Then raises an error with `what`: a string, or a function that returns one.
 function cluster:wait(what, within, f)
   local deadline = self.back.now() + (within or LEADER_MS)
   repeat
@@ -384,7 +414,7 @@ function cluster:wait(what, within, f)
     if value then return value end
     tasks.sleep(POLL_MS)
   until self.back.now() > deadline
-  error(('waited %d ms for %s'):format(within or LEADER_MS, what), 0)
+  error(('waited %d ms for %s'):format(within or LEADER_MS, type(what) == 'function' and what() or what), 0)
 end
 
 function cluster:leader()
@@ -411,14 +441,26 @@ function cluster:wait_leader(options)
   end)
 end
 
+local function describe(statuses)
+  local parts = {}
+  for i, s in ipairs(statuses) do
+    parts[i] = s.down and ('node %d does not answer'):format(s.id) or ('node %d has applied entry %.0f of %.0f (digest %s)%s'):format(s.id,
+      s.applied, s.last, s.digest:sub(1, 8), s.leader == 0 and ' and knows no leader' or '')
+  end
+  return table.concat(parts, '; ')
+end
+
 -- Waits until all nodes that were started, except removed ones, are up and have applied the same entries, with equal digests. -> applied index,
 -- digest
 function cluster:wait_equal(options)
-  local list = self:wait('all nodes equal', (options or {}).within or EQUAL_MS, function()
-    local all = {}
+  local all
+  local list = self:wait(function() return 'all nodes equal: ' .. describe(all) end, (options or {}).within or EQUAL_MS, function()
+    all = {}
     for _, n in ipairs(self.list) do
       check_alive(n)
-      if n.joined and not n.left then all[#all + 1] = n:alive() and n:status() or { id = n.id, down = true } end
+      local s = n.joined and not n.left and (n:alive() and n:status() or { id = n.id, down = true })
+      -- A removed node that the others can reach ends soon, and that is worth waiting for.
+      if s and not ((s.down or next(self.cuts)) and is_removed(self, n.id)) then all[#all + 1] = s end
     end
     return settled(all) and all
   end)
@@ -452,7 +494,7 @@ local function cut(self, from, to, on)
   local name = from.id * 100 + to.id
   if (self.cuts[name] ~= nil) == on then return true end
   local done, why = self.back:cut(from, to, on)
-  if done then self.cuts[name] = on and { from, to } or nil end
+  if done then self.cuts[name], self.cuts_changed = on and { from, to } or nil, true end
   return done, why
 end
 
@@ -501,6 +543,14 @@ function cluster:cut(a, b, options)
   must('cut', cut(self, a, b, true))
   if not (options and options.one_way) then must('cut', cut(self, b, a, true)) end
   self:happened('cut', nil, ('cut %d and %d'):format(a.id, b.id))
+end
+
+-- Repairs the links between two nodes.
+function cluster:reconnect(a, b)
+  a, b = pick(self, a), pick(self, b)
+  must('reconnect', cut(self, a, b, false))
+  must('reconnect', cut(self, b, a, false))
+  self:happened('reconnect', nil, ('reconnect %d and %d'):format(a.id, b.id))
 end
 
 -- Loses this fraction of the messages between nodes: 0.1, or { lost = 0.1, doubled = 0.05, overtaken = 0.1 }.
@@ -571,12 +621,13 @@ end
 
 -- --- closing ---
 
--- Ends all nodes. Raises the error of a failed task for which no code waited.
-function cluster:close()
+-- Ends all nodes. Raises the error of a failed task for which no code waited. failure: the error that has ended the script
+function cluster:close(failure)
   local kept = {}
   for _, one in ipairs(running) do if one ~= self then kept[#kept + 1] = one end end
   if #kept == #running then return end
   running = kept
+  self.recording:add('ended', { ok = not failure, text = failure and tostring(failure) or 'the script has ended' })
   if setting.html then self:report { html = setting.html, title = setting.file } end
   for _, free in pairs(self.free) do for _, c in ipairs(free) do c:close() end end
   for _, c in ipairs(self.single) do c:close() end
@@ -586,8 +637,8 @@ function cluster:close()
 end
 
 -- Closes every cluster that a script left open.
-function cluster.close_all()
-  while running[1] do running[#running]:close() end
+function cluster.close_all(failure)
+  while running[1] do running[#running]:close(failure) end
 end
 
 return setmetatable(cluster, { __call = function(_, options) return open(options) end })

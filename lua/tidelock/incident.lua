@@ -103,9 +103,9 @@ end
 -- Lets the times of the script, and those of the cluster's report, begin now.
 local function begin(self)
   local c = self.cluster
-  self.zero, c.started, c.events = tasks.now(), tasks.now(), {}
-  for id in ipairs(c.was) do c.was[id] = { { at = 0 } } end
-  c.back:look()
+  c.recording:poll()
+  self.zero, c.started = tasks.now(), tasks.now()
+  c.recording:rewind()
 end
 
 --- Lets virtual time pass until this time of the incident.
@@ -346,10 +346,8 @@ end
 
 local function leaders_of(self)
   local by_term, terms, ids = {}, {}, {}
-  for place, seen in ipairs(self.cluster.was) do
-    for _, one in ipairs(seen) do
-      if one.role == 'leader' and not by_term[one.term] then by_term[one.term], terms[#terms + 1] = self.ids[place], one.term end
-    end
+  for _, line in ipairs(self.cluster.recording.lines) do
+    if line.role == 'leader' and not by_term[line.term] then by_term[line.term], terms[#terms + 1] = self.ids[line.node], line.term end
   end
   table.sort(terms)
   for i, term in ipairs(terms) do ids[i] = by_term[term] end

@@ -157,7 +157,7 @@ describe('a script on real processes', function()
       c:heal()
       c:wait_equal()
       print(n:status().term > before, (c:check_history()))]])
-    assert.equal('true\tnil\ttrue\ntrue\nfalse\twaited 500 ms for all nodes equal\n3\ntrue\tlinearizable\n', said)
+    assert.equal('true\tnil\ttrue\ntrue\nfalse\twaited 500 ms for all nodes equal\n3\ntrue\tlinearizable\n', (said:gsub(': node 1 [^\n]*', '')))
     assert.equal(0, status)
   end)
 

@@ -215,8 +215,9 @@ describe('faults', function()
       print(c:with { node = n }:query('kv.get', 'a'))
       for _, other in ipairs(c:nodes()) do if other ~= n then c:cut(n, other) end end
       c:call('kv.set', 'a', 3)
-      print(pcall(c.wait_equal, c, { within = 500 }))]],
-      'true\ttrue\ntrue\tnil\t6\n2\tnil\t6\nfalse\twaited 500 ms for all nodes equal\n')
+      print((select(2, pcall(c.wait_equal, c, { within = 500 })):gsub(' %(digest %x+%)', '')))]],
+      'true\ttrue\ntrue\tnil\t6\n2\tnil\t6\nwaited 500 ms for all nodes equal: node 1 has applied entry 7 of 7; '
+        .. 'node 2 has applied entry 6 of 6; node 3 has applied entry 7 of 7\n')
   end)
 
   it('snapshot: a node takes one when it is asked, or says why not; what is kept behind it is what cluster{} says', function()

@@ -297,6 +297,7 @@ static int node_start(lua_State *L)
         return luaL_error(L, "log level");
     const char *format = text_field(L, "log_format");
     options.log_format = format != NULL && strcmp(format, "json") == 0 ? LOG_JSON : LOG_TEXT;
+    options.record = text_field(L, "record");
     options.resp_mount = text_field(L, "resp");
     options.http_hosts = text_field(L, "http_hosts");
     options.http_origins = text_field(L, "http_origins");

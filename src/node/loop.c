@@ -55,6 +55,10 @@ static void arm_wake(struct node *node)
 {
     const bool more = node->watches.more || clients_can_resume(node->clients) || node->signals_pending;
     uint64_t at = more ? 0 : replica_wake_at(node->replica);
+    if (node->options->record != NULL) {
+        const uint64_t due = replica_log_events(node->replica, node_time().boot_ms);
+        at = due < at ? due : at;
+    }
     if (ev_is_active(&node->wake) && at == node->wake_at)
         return;
     node->wake_at = at;

@@ -61,6 +61,7 @@ struct node_options {
     const char *http_hosts;   /* "a,b": other names by which browsers may call this node; NULL: none */
     const char *http_origins; /* "http://a,https://b": pages of these sites may call it; "*": all; NULL: none */
     struct operator_files http_files; /* what browsers get below "/files/" */
+    const char *record;               /* the file for the events of this node (node/event_file.h); NULL: none */
     enum log_level log_level;
     enum log_format log_format;
     /* Called at SIGHUP: reads the configuration and `http_files` again. Returns false if that cannot be done. */

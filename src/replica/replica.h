@@ -188,6 +188,7 @@ struct replica_options {
     bool needs_no_token; /* without the row "anonymous", a client without a token may do everything here */
     const struct replica_recovered *recovered;
     struct trace_sink trace;
+    struct trace_sink events; /* for a recording: see replica_log_events */
 };
 
 /* Makes a replica from what recovery found. `storage` is only read from, and only during this call. Everything in
@@ -214,6 +215,10 @@ void replica_turn(struct replica *replica, struct replica_time now);
 
 /* Call replica_turn no later than this boot_ms. UINT64_MAX: never. */
 uint64_t replica_wake_at(const struct replica *replica);
+
+/* Reports to options.events what has changed: role, members, code, snapshots, and at most every 50 ms the indexes of the
+ * log. Call it after a turn, with the time of any steady clock. Returns when to call it again; UINT64_MAX: after a turn. */
+uint64_t replica_log_events(struct replica *replica, uint64_t now_ms);
 
 /* --- clients ------------------------------------------------------------------------------------------------------ */
 

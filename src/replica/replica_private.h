@@ -75,10 +75,23 @@ struct replica_config {
     bool limits_clock_jumps;
 };
 
+/* What this node has reported to a recording, so that it reports each change once (event_log.c). */
+struct event_log {
+    struct trace_sink sink; /* Without a function, nothing is reported. */
+    const char *role;
+    raft_term term;
+    raft_index members; /* The id of the configuration. */
+    uint64_t service;   /* Changes whenever the machine's info does. */
+    uint64_t taken, installed;
+    raft_index last, commit, applied;
+    uint64_t progress_due; /* The time before which these three are not reported again. */
+};
+
 struct replica {
     OWNED_BY(top) struct replica_env env;
     OWNED_BY(top) struct replica_config config;
     OWNED_BY(top) struct leadership_log leadership;
+    OWNED_BY(top) struct event_log event_log;
 
     OWNED_BY(shared) struct replica_time now;
     OWNED_BY(shared) struct prng prng;

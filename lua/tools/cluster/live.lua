@@ -8,14 +8,20 @@ local world, proxy = require 'tools.native.world', require 'tools.cluster.proxy'
 local live, node = {}, {}
 live.__index, node.__index = live, node
 
-local STOP_MS = 60000
+local STOP_MS, WATCH_MS, PEEK_MS, EVENTS_BYTES_MAX = 60000, 20, 2000, 1024 * 1024
+
+local opened = {} -- the set of open clusters
+local watch_at = 0
 
 local driver = {}
 function driver.now() return sys.now() * 1000 end
 function driver.idle(at, waiting)
   local sockets = {}
   for _, waiter in ipairs(waiting) do sockets[#sockets + 1] = waiter.socket end
-  sys.poll(sockets, (at - driver.now()) / 1000)
+  sys.poll(sockets, (math.min(at, watch_at) - driver.now()) / 1000)
+  if driver.now() < watch_at then return end
+  watch_at = driver.now() + WATCH_MS
+  for backing in pairs(opened) do backing:watch() end
 end
 
 -- --- clients: while one waits, other tasks run ---
@@ -43,7 +49,8 @@ function node:address() return '127.0.0.1:' .. self.port end
 function node:start()
   if self.pid then error(('node %d runs already'):format(self.id), 2) end
   local backing = self.live
-  local words = { sys.exe(), 'start', '--id', tostring(self.id), '--data', self.data, '--listen', self:address() }
+  local words = { sys.exe(), 'start', '--id', tostring(self.id), '--data', self.data, '--listen', self:address(),
+    '--record', backing.events_path }
   if self.member ~= self:address() then
     words[#words + 1] = '--advertise'
     words[#words + 1] = self.member
@@ -70,7 +77,6 @@ function node:start()
   end
   self.pid = assert(sys.spawn(words, self.log))
   self.wanted = true
-  if self.formed then self.cluster:seen(self.id, 'follower') end -- until its status says more
   self.cluster:happened('start', self.id)
   return self
 end
@@ -85,7 +91,7 @@ local function gone(self)
   local identity = io.open(self.data .. '/identity')
   if identity then identity:close() end
   self.pid, self.formed, self.paused, self.wanted = nil, identity ~= nil, nil, nil
-  self.cluster:seen(self.id, nil)
+  self.cluster.recording:add('stopped', { node = self.id })
 end
 
 -- Sends kill -9. The process has ended on return.
@@ -133,8 +139,14 @@ function node:status()
   local c = self:client(1000)
   local answer = c:status()
   c:close()
-  self.cluster:seen(self.id, answer and answer.role, answer and answer.term)
   return answer
+end
+
+-- Runs a query with packed arguments on the node's own state. -> packed value; nil, error; nothing if the node did not answer
+function node:peek(name, args)
+  self.peeker = self.peeker or self:client(PEEK_MS)
+  local packed, err = self.peeker:raw(name, args, { query = true, read = 'stale' }, true)
+  if packed or not client.may_pass(err) then return packed, err end
 end
 
 -- Makes the node take a snapshot now, within ms (60000). -> { bytes, index, term } | nil, error
@@ -151,7 +163,7 @@ function node:alive()
   local code = sys.wait(self.pid, false)
   if code == nil then return true end
   self.pid, self.exit = nil, code
-  self.cluster:seen(self.id, nil)
+  self.cluster.recording:add('stopped', { node = self.id })
   return false
 end
 
@@ -201,12 +213,14 @@ function live.open(cluster, options)
     flags[#flags + 1] = number == 0 and name ~= 'keep' and 'off' or ('%d'):format(number)
   end
   for _, word in ipairs(options.flags or {}) do flags[#flags + 1] = word end
-  local self = setmetatable({ flags = flags, priorities = options.priorities or {}, list = {},
+  local self = setmetatable({ flags = flags, priorities = options.priorities or {}, list = {}, cluster = cluster,
     machines = options.machines or { options.machine }, founders = options.founders or options.nodes, policy = options.policy }, live)
   tasks.drive(driver)
   local why
   self.dir, why = sys.tmpdir()
   if not self.dir then error(why, 0) end
+  self.events_path, self.unread = self.dir .. '/events', ''
+  self.events_file = assert(io.open(self.events_path, 'a+'))
   local addresses, members, doors, taken, given = {}, {}, {}, {}, options.ports or {}
   for _, port in ipairs(given) do taken[port] = true end
   self.held = {} -- sockets: no other program gets the port of a node that is down, or has yet to start
@@ -235,7 +249,42 @@ function live.open(cluster, options)
     self.proxy = got
     allow_pages(flags, self.list)
   end
+  opened[self] = true
   return self
+end
+
+-- Returns the new events of the nodes as JSON lines, or nil; and the time at which their clock began.
+function live:events()
+  -- A node may have opened the previous file just before it was removed.
+  local text = self.unread .. (self.events_before and self.events_before:read '*a' or '') .. (self.events_file:read '*a' or '')
+  if text == '' then return nil end
+  if self.events_file:seek() > EVENTS_BYTES_MAX then
+    os.remove(self.events_path)
+    if self.events_before then self.events_before:close() end
+    self.events_before, self.events_file = self.events_file, assert(io.open(self.events_path, 'a+'))
+  end
+  local lines = text:match '^.*\n' or ''
+  self.unread = text:sub(#lines + 1)
+  return lines, 0
+end
+
+-- True if the process has ended. It is not reaped here, because node:stop and `dev` want its exit status.
+local function has_ended(pid)
+  local file = io.open(('/proc/%d/stat'):format(pid))
+  if not file then return false end
+  local stat = file:read '*a' or ''
+  file:close()
+  return stat:find '%) Z ' ~= nil
+end
+
+-- Brings the recording up to date.
+function live:watch()
+  local recording = self.cluster.recording
+  recording:poll()
+  for id, n in ipairs(self.list) do
+    if recording.up[id] and n.pid and has_ended(n.pid) then recording:add('stopped', { node = id }) end
+  end
+  if self.cluster.pins then self.cluster.pins:refresh(tasks.go) end
 end
 
 -- Ends all nodes, and starts the founders again with the newest snapshot of one of them. -> true; nil, why
@@ -251,6 +300,7 @@ function live:restore(one)
     if os.execute(command) ~= 0 then return nil, n:said():match('([^\n]+)\n*$') end
     n.formed, n.joined, n.left = nil, nil, nil
   end
+  self.cluster.recording:restored()
   self.machines, self.policy = {}, nil -- the snapshot has the code
   for id = 1, self.founders do self.list[id]:start() end
   return true
@@ -302,7 +352,10 @@ end
 
 -- Ends all nodes and removes the directory.
 function live:close()
+  opened[self] = nil
   for _, n in ipairs(self.list) do if n:alive() then n:kill() end end
+  self.events_file:close()
+  if self.events_before then self.events_before:close() end
   if self.proxy then self.proxy:close() end
   for _, socket in ipairs(self.held) do socket:close() end
   os.execute('rm -rf "' .. self.dir .. '"')

@@ -1,58 +1,185 @@
--- tools/cluster/recording.lua: writes the history of a cluster as a recorded run, which the page of a node shows.
+-- tools/cluster/recording.lua: the recording of a cluster, `c.recording`: what its nodes, its script and its clients did, in order of time.
 --
--- Its lines are of the same form as those that `tidelock sim --trace` prints (spec/sim/README.md), but fewer: what a script did and saw.
+-- Every view of a run is a function of these lines. lua/help/scripts.md describes their kinds. The nodes report their own events
+-- (src/replica/event_log.c), in both modes as JSON lines. This file merges them with the lines that the script adds.
 local wire = require 'tidelock.wire'
 
 local recording = {}
+recording.__index = recording
 
-local function json(value) return value == nil and 'null' or wire.pack_json(assert(wire.pack(value))) end
+-- The number of lines that are kept of the frequent kinds, and separately of all other kinds, so that load does not displace roles.
+local LINES_MAX = 200000
+local frequent = { request = true, reply = true, progress = true, shown = true }
 
--- A line: fields are pairs of a name and its text in JSON.
-local function line(at, node, kind, ...)
-  local parts = { ('{"at":%.0f'):format(at), node and ('"node":%d'):format(node) or nil }
-  parts[#parts + 1] = '"kind":' .. json(kind)
-  for i = 1, select('#', ...), 2 do
-    local name, text = select(i, ...)
-    parts[#parts + 1] = json(name) .. ':' .. text
-  end
-  return { at = at, text = table.concat(parts, ',') .. '}\n' }
+--- Makes an empty recording.
+---@param now fun(): number ms since the cluster was opened
+---@param read fun(): string?, number? the lines that the nodes have written since the last call, and what to add to their times
+function recording.new(now, read)
+  return setmetatable({ now = now, read = read, lines = {}, followers = {}, counts = { [true] = 0, [false] = 0 }, at = 0, up = {}, code = {},
+    members_index = -1, service_index = -1, removed = {} }, recording)
 end
 
-local function add_call(lines, number, call)
-  local args, request = {}, ('%d'):format(number)
-  for i = 1, call.args.n do args[i] = json(call.args[i]) end
-  lines[#lines + 1] = line(call.began, nil, 'request', 'request', request, 'name', json(call.name),
-    'args', '[' .. table.concat(args, ',') .. ']')
-  if not call.ended then return end
-  local err = call.err
-  lines[#lines + 1] = line(call.ended, nil, 'reply', 'request', request, 'ok', json(not err), 'definite', json(not err or err.definite == true),
-    'value', json(err and { code = err.code, message = err.message, data = err.data } or call.value))
+-- Returns the part of the cluster's current state that a line sets. A later line with the same subject replaces it.
+local function subject(line)
+  local kind = line.kind == 'stopped' and 'state' or line.kind
+  if kind == 'reply' then return ('reply %s %s'):format(line.ok, line.definite) end
+  if kind == 'request' or kind == 'script' or kind == 'snapshot' then return nil end
+  return ('%s %s %s'):format(kind, line.node or '', line.pin or line.mount or '')
 end
 
--- Makes the text of a recorded run. data: nodes (for each a list of { at, role, term }), events ({ at, kind, text, node }), calls (the list of
--- tools/cluster/call_history.lua)
-function recording.text(data)
-  local lines = {}
-  for id, list in ipairs(data.nodes) do
-    local ran = false
-    for _, seen in ipairs(list) do
-      ran = ran or seen.role ~= nil
-      if not seen.role then lines[#lines + 1] = ran and line(seen.at, id, 'stopped') or nil
-      elseif seen.term then lines[#lines + 1] = line(seen.at, id, 'state', 'role', json(seen.role), 'term', ('%.0f'):format(seen.term))
-      else lines[#lines + 1] = line(seen.at, id, 'state', 'role', json(seen.role)) end
+-- Drops the first `count` lines for which matches(line) is true, except those that describe the state at the end of them. The last reply
+-- with each outcome is kept too, and counts the dropped ones.
+local function drop(self, count, matches)
+  local subjects, last, kept = {}, {}, {}
+  for i, line in ipairs(self.lines) do
+    if count > 0 and matches(line) then
+      local name = subject(line)
+      if line.kind == 'reply' and last[name] then line.count = (line.count or 1) + (last[name].count or 1) end
+      if name then last[name] = line end
+      subjects[i], count = name or '', count - 1
     end
   end
-  for _, event in ipairs(data.events) do
-    lines[#lines + 1] = line(event.at, event.node, 'script', 'what', json(event.kind), 'text', json(event.text))
+  for i, line in ipairs(self.lines) do
+    if not subjects[i] or last[subjects[i]] == line then kept[#kept + 1] = line
+    else
+      local class = frequent[line.kind] or false
+      self.counts[class] = self.counts[class] - 1
+    end
   end
-  for number, call in ipairs(data.calls) do add_call(lines, number, call) end
-  for i, one in ipairs(lines) do one.order = i end
-  table.sort(lines, function(a, b)
-    if a.at ~= b.at then return a.at < b.at end
-    return a.order < b.order
-  end)
-  for i, one in ipairs(lines) do lines[i] = one.text end
-  return table.concat(lines)
+  self.lines = kept
+end
+
+local function append(self, line, at)
+  if self.ended then return end
+  self.at = math.max(self.at, math.floor(at)) -- a process can be delayed between reading the clock and writing its line
+  line.at, self.ended = self.at, line.kind == 'ended'
+  local class = frequent[line.kind] or false
+  self.lines[#self.lines + 1], self.counts[class] = line, self.counts[class] + 1
+  if self.counts[class] > LINES_MAX then
+    drop(self, LINES_MAX / 2, function(one) return (frequent[one.kind] or false) == class end)
+    self.lines[1].thinned = true
+  end
+  for _, follower in ipairs(self.followers) do follower(line) end
+end
+
+-- Every node reports each configuration and each deploy, and again after a restart. The first report of the highest index counts.
+local merge = {}
+
+function merge.members(self, event, at)
+  if event.index <= self.members_index then return end
+  self.members_index = event.index
+  local names = table.concat(event.voters, ' ') .. ',' .. table.concat(event.learners, ' ')
+  if names == self.members then return end
+  self.members = names
+  for id in pairs(self.removed) do self.removed[id] = true end
+  for id in names:gmatch '%d+' do self.removed[tonumber(id)] = false end
+  append(self, { kind = 'members', voters = event.voters, learners = event.learners }, at)
+end
+
+function merge.service(self, event, at)
+  if event.index <= self.service_index then return end
+  local initial, before, code, mounts = self.service_index < 0, self.code, event.service.mounts, {}
+  code['(policy)'], code['(format)'] = event.service.policy, event.service.format
+  self.service_index, self.code = event.index, code
+  for mount in pairs(code) do mounts[#mounts + 1] = mount end
+  for mount in pairs(before) do mounts[#mounts + 1] = not code[mount] and mount or nil end
+  table.sort(mounts)
+  for _, mount in ipairs(mounts) do
+    local old, new = before[mount] or {}, code[mount] or {}
+    if old.hash ~= new.hash and not (initial and mount:find '^%(') then -- nobody has deployed the defaults
+      append(self, { kind = 'deployed', mount = mount, version = new.version }, at)
+    end
+  end
+end
+
+function merge.state(self, event, at)
+  self.up[event.node] = true
+  append(self, event, at)
+end
+
+function merge.stopped(self, event, at)
+  if not self.up[event.node] then return end
+  self.up[event.node] = nil
+  append(self, event, at)
+end
+
+--- Takes in what the nodes have reported. The cluster calls this whenever the script waits.
+function recording:poll()
+  if self.polling or self.ended then return end -- a follower may add a line
+  local text, offset = self.read()
+  if not text then return end
+  self.polling = true
+  for json in text:gmatch '[^\n]+' do
+    local ok, event = wire.unpack(wire.rough(wire.json_pack(json, true) or '\192'))
+    -- A full disk can leave a part of a line.
+    if ok and type(event) == 'table' then (merge[event.kind] or append)(self, event, event.at + offset) end
+  end
+  self.polling = false
+end
+
+--- Adds a line at the current time, after all that the nodes have reported so far.
+---@param kind string
+---@param fields? table becomes the line
+function recording:add(kind, fields)
+  self:poll()
+  local line = fields or {}
+  line.kind = kind;
+  (merge[kind] or append)(self, line, self.now())
+end
+
+--- Calls f for all lines so far, and then for each new one. f must not wait, and must not change the line.
+---@param f fun(line: table)
+---@return fun() stop
+function recording:follow(f)
+  self:poll()
+  for _, line in ipairs(self.lines) do f(line) end
+  self.followers[#self.followers + 1] = f
+  return function()
+    local others = {}
+    for _, follower in ipairs(self.followers) do others[#others + 1] = follower ~= f and follower or nil end
+    self.followers = others
+  end
+end
+
+--- Keeps only the current state, and moves it to time 0. Call it after poll(), when the cluster's time starts again.
+function recording:rewind()
+  drop(self, math.huge, function() return true end)
+  for _, line in ipairs(self.lines) do line.at = 0 end
+  self.at = 0
+end
+
+--- Prepares for a restored cluster, whose log can be shorter than the previous one.
+function recording:restored()
+  self.members_index, self.service_index, self.members, self.removed = -1, 0, nil, {}
+end
+
+-- A call is recorded even if its arguments cannot be sent.
+local function json(value)
+  local packed = wire.pack(value)
+  return packed and wire.pack_json(packed) or 'null'
+end
+
+-- These fields come first, in the order of `tidelock sim --trace`. The others follow in alphabetical order.
+local ranks = { at = '1', node = '2', kind = '3', what = '4', role = '5', request = '6' }
+
+--- Returns a line as JSON, without a newline.
+---@param line table
+---@return string
+function recording.encode(line)
+  local names = {}
+  for name in pairs(line) do names[#names + 1] = name end
+  table.sort(names, function(a, b) return (ranks[a] or a) < (ranks[b] or b) end)
+  for i, name in ipairs(names) do names[i] = ('"%s":%s'):format(name, json(line[name])) end
+  return '{' .. table.concat(names, ',') .. '}'
+end
+
+--- Returns all lines as the text of a file.
+---@return string
+function recording:text()
+  self:poll()
+  local texts = {}
+  for i, line in ipairs(self.lines) do texts[i] = recording.encode(line) .. '\n' end
+  return table.concat(texts)
 end
 
 return recording

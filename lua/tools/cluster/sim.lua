@@ -10,6 +10,7 @@ virtual.__index, node.__index = virtual, node
 local WALL_START_MS, PAUSE_MS, STOP_MS, JOIN_MS, RETRY_MS = 1700000000000, 1e14, 60000, 60000, 500
 local LINKS_MS, WRITE_MS, APPLY_MS, SNAPSHOT_MS, ELECTION_MS, HEARTBEAT_MS = 3, 2, 1, 20, 1000, 100
 local SNAPSHOT_BYTES, SNAPSHOT_KEEP = 64 * 1024 * 1024, 100000 -- the defaults of `tidelock start`
+local SLICE_MS = 10
 
 local open     -- the open world; its `base`: virtual ms when it began
 local clock = 0 -- virtual ms while no world is open
@@ -17,14 +18,25 @@ local clock = 0 -- virtual ms while no world is open
 local driver = {}
 function driver.now() return open and open.base + open.world:now() or clock end
 
+local function call(f, ...) f(...) end
+
+-- Runs the world until `at`, or until it has news. The script must not continue between slices: it could notice something earlier than in a
+-- run that nobody watches. Pins are read at fixed times for the same reason.
+local function run_world(self, at)
+  local cluster = self.cluster
+  local sliced = self.between or cluster.recording.followers[1]
+  repeat
+    local left = math.max(1, math.ceil(at - driver.now()))
+    local broken = self.world:run(sliced and math.min(left, SLICE_MS - self.world:now() % SLICE_MS) or left)
+    cluster.recording:poll()
+    if broken then error(('the simulator found a broken promise: %s (seed %.0f)'):format(broken, self.seed), 0) end
+    local news = self.world:stopped_for_news()
+    if cluster.pins and self.world:now() % SLICE_MS == 0 then cluster.pins:refresh(call) end
+  until self.between and self.between() or news or driver.now() >= at
+end
+
 function driver.idle(at)
-  if not open then
-    clock = at
-  else
-    local broken = open.world:run(math.max(1, math.ceil(at - driver.now())))
-    if broken then error(('the simulator found a broken promise: %s (seed %.0f)'):format(broken, open.seed), 0) end
-    open:look()
-  end
+  if open then run_world(open, at) else clock = at end
   setting.clock(WALL_START_MS + driver.now())
 end
 
@@ -281,6 +293,13 @@ function node:status()
   return answer
 end
 
+-- Runs a query with packed arguments on the node's own state. -> packed value; nil, error
+function node:peek(name, args)
+  local ok, packed = self.world:peek(self.id, name, args)
+  if ok then return packed end
+  return nil, (select(2, wire.unpack(packed)))
+end
+
 function node:alive() return (self.world:look(self.id)) end
 
 function node:said() return self.world:last_words(self.id) or '' end
@@ -331,6 +350,7 @@ local function begin_world(self)
   return begun
 end
 
+-- A viewer may set `between` in the result: a function that is called every 10 virtual ms, and returns true if it has changed the cluster.
 -- Beside the options of a cluster: world, other options for tools/native/world.lua; prepare(world), called before any node starts.
 function virtual.open(cluster, options)
   if open then error("cluster: in mode 'sim' one cluster is there at a time: close the other first", 0) end
@@ -340,7 +360,7 @@ function virtual.open(cluster, options)
     founders = options.founders or options.nodes, delay_ms = LINKS_MS,
     write_ms = WRITE_MS, apply_ms = APPLY_MS, election_ms = ELECTION_MS, heartbeat_ms = HEARTBEAT_MS, snapshot_ms = SNAPSHOT_MS,
     snapshot_bytes = snapshots.bytes or SNAPSHOT_BYTES, snapshot_entries = snapshots.entries or 0, snapshot_every = snapshots.every or 0,
-    snapshot_keep = snapshots.keep or SNAPSHOT_KEEP, trace = setting.trace }
+    snapshot_keep = snapshots.keep or SNAPSHOT_KEEP, trace = setting.trace, record = true }
   self.priorities = options.priorities or {}
   for name, value in pairs(options.world or {}) do self.begins[name] = value end
   self.world = begin_world(self)
@@ -367,6 +387,7 @@ function virtual:restore(one)
     return nil, why
   end
   old:close()
+  self.cluster.recording:restored()
   self.world, self.base = new, now - new:now()
   for id, n in ipairs(self.list) do
     n.world, n.joined, n.let_in, n.left, n.refused = new, nil, nil, nil, nil
@@ -376,13 +397,8 @@ function virtual:restore(one)
   return true
 end
 
--- Reports the current roles of all nodes to the cluster.
-function virtual:look()
-  for _, one in ipairs(self.list) do
-    local _, _, role, term = self.world:look(one.id)
-    self.cluster:seen(one.id, role, term)
-  end
-end
+-- Returns the new events of the nodes as JSON lines, or nil; and the time at which their clock began.
+function virtual:events() return self.world:events(), self.base end
 
 -- A client of all nodes may begin with any of them: it knows only addresses.
 function virtual:client(one, timeout) return new_client(one and { one } or self.list, timeout) end

@@ -3,7 +3,7 @@
 --   world.new(options) -> w        options: seed, nodes, founders, bundles (a list of texts), delay_ms, write_ms, apply_ms, election_ms,
 --                                  heartbeat_ms, snapshot_ms, snapshot_bytes, snapshot_entries, snapshot_every, snapshot_keep,
 --                                  trace (a transcript to standard output), sweep_rows (0: as a real node; else by the seed), keep_log,
---                                  invariants
+--                                  invariants, record
 --   w:METHOD(...)                  nodes are named by their ids, from 1; times are virtual ms
 local native = require 'tools.native'
 local ffi, C, whole = native.ffi, native.C, native.whole
@@ -30,7 +30,8 @@ function world.new(options)
   local nodes, seed = whole('nodes', options.nodes, 1, C.REPLICA_WORLD_NODES_MAX), whole('seed', options.seed, 0, 2 ^ 64 - 2048)
   local how = ffi.new('struct replica_world_options', { seed = seed, nodes = nodes, lua_bytes_max = LUA_BYTES_MAX,
     sweep_rows = options.sweep_rows or seed % 3 == 0 and 0 or seed % 40 + 1, keep_log = options.keep_log == true,
-    invariants = options.invariants == true, delay_ms_max = whole('delay_ms', options.delay_ms, 1, SLOW_MS_MAX) })
+    invariants = options.invariants == true, record = options.record == true,
+    delay_ms_max = whole('delay_ms', options.delay_ms, 1, SLOW_MS_MAX) })
   for _, name in ipairs { 'write_ms', 'apply_ms', 'snapshot_ms' } do how[name .. '_max'] = slow_ms(name, options[name]) end
   for _, name in ipairs { 'election_ms', 'heartbeat_ms' } do how[name] = slow_ms(name, options[name]) end
   for option, field in pairs { bytes = 'bytes', entries = 'entries', every = 'every_ms', keep = 'keep' } do
@@ -63,6 +64,14 @@ function methods:run(ms)
   local broken = native.string(run(self.w, whole('ms', ms, 0, 1e15)))
   self.at = tonumber(C.replica_world_now(self.w))
   return broken
+end
+
+function methods:stopped_for_news() return C.replica_world_stopped_for_news(self.w) end
+
+-- Returns the events of the nodes since the last call, as JSON lines; nil: there are none.
+function methods:events()
+  local events = C.replica_world_take_events(self.w)
+  return events.size > 0 and native.text(events) or nil
 end
 
 -- Adds a line of the script to the transcript, if there is one.
@@ -136,6 +145,12 @@ function methods:status(id)
 end
 
 -- --- clients ---
+
+-- Runs a query on the state of a running node, outside the simulation. Returns whether it succeeded, and the packed value or error map.
+function methods:peek(id, name, args)
+  local out = native.buffer()
+  return C.replica_world_peek(self.w, node_of(self, id, true), native.slice(name), native.slice(args), out), native.text(out)
+end
 
 local reads = { linearizable = C.READ_LINEARIZABLE, lease = C.READ_LEASE, stale = C.READ_STALE }
 

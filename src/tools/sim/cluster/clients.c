@@ -92,16 +92,30 @@ static bool has_news(struct replica_world *world)
     return news;
 }
 
+/* A real node wakes up to report the progress that it has held back. Here that would change the run. */
+static void log_progress(struct replica_world *world)
+{
+    for (uint32_t i = 0; i < world->options.nodes; i++)
+        if (world->nodes[i].replica != NULL && world->nodes[i].paused_until <= world->now)
+            (void)replica_log_events(world->nodes[i].replica, world->now);
+}
+
+bool replica_world_stopped_for_news(const struct replica_world *world)
+{
+    return world->stopped_for_news;
+}
+
 const char *replica_world_run_to_news(struct replica_world *world, uint64_t ms)
 {
     const uint64_t until = world->now + ms;
-    uint64_t events = world->events;
     const char *broken = NULL;
-    while (world->now < until && broken == NULL) {
+    world->stopped_for_news = false;
+    while (world->now < until && broken == NULL && !world->stopped_for_news) {
+        const uint64_t events = world->events;
         broken = replica_world_run(world, 1);
-        if (broken == NULL && world->events != events && has_news(world))
-            break;
-        events = world->events;
+        world->stopped_for_news = broken == NULL && world->events != events && has_news(world);
+        if (world->now % 25 == 0)
+            log_progress(world);
     }
     return broken;
 }

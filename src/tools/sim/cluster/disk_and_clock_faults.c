@@ -51,6 +51,7 @@ bool replica_world_peek(struct replica_world *world, uint32_t node, struct slice
 {
     struct machine_results results = {0};
     CHECK(world->nodes[node].replica != NULL);
+    machine_ask_for(world->nodes[node].machine, (struct slice){0}); /* the last ticket may be freed */
     machine_query(world->nodes[node].machine, name, args, 0, &results);
     bool ok = results.list[0].ok;
     buffer_append(out, results.bytes.data + results.list[0].offset, results.list[0].size);

@@ -313,6 +313,7 @@ static void make_replica(struct world_node *node, const struct identity *identit
                                   .scrub_rate = options->scrub_rate,
                                   .log_scrub_rate = node->world->log_scrub_rate,
                                   .distrusts_log_end = options->distrusts_log_end,
+                                  .events = {options->record ? world_record : NULL, node},
                                   .recovered = recovered};
     node->machine = recovered->machine;
     node->replica = replica_new(&how, &env, node->storage);
@@ -393,6 +394,8 @@ void replica_world_crash(struct replica_world *world, uint32_t number)
     if (node->replica == NULL)
         return;
     world_trace_end(node);
+    if (world->options.record)
+        world_record(node, "{\"kind\":\"stopped\"}");
     end_requests(node);
     checker_ended(world->checker, number);
     world_wires_crash(node);
@@ -472,6 +475,7 @@ void world_after(struct world_node *node)
     if (checker_looked(node->world->checker, node->number, replica_raft(node->replica)))
         world_hold_leases(node);
     world_trace_state(node);
+    (void)replica_log_events(node->replica, node->world->now);
     world_wires_close(node);
     world_say_end(node, world_time(node));
     if (!node->dying && node->leaving[0] != 0 && replica_stopped(node->replica))
@@ -680,6 +684,7 @@ void replica_world_free(struct replica_world *world)
     world_replies_free(world);
     world_followers_free(world);
     mem_free(world->watches);
+    buffer_close(&world->recorded);
     buffer_close(&world->log);
     buffer_close(&world->log_events);
     checker_free(world->checker);

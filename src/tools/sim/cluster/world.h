@@ -39,6 +39,7 @@ struct replica_world_options {
     /* Of the modules: each machine holds its state against them after each entry, and parks never */
     bool invariants;
     bool keep_log;          /* for replica_world_log */
+    bool record;            /* for replica_world_take_events */
     bool offers_writes;     /* the log thread begins the next write by itself, as on a real node */
     bool gathers;           /* a node's turn may come after several things that happened to it, as on a real one */
     bool distrusts_log_end; /* as a real node does (replica/replica.h) */
@@ -155,6 +156,11 @@ const char *replica_world_run(struct replica_world *world, uint64_t ms);
 /* Like replica_world_run, but ends earlier when a script may want to look: a request ended, a stream may have news, or a
  * node started, ended, paused, or changed its role or term. */
 const char *replica_world_run_to_news(struct replica_world *world, uint64_t ms);
+/* Whether that call found news, which can also happen in its last ms. */
+bool replica_world_stopped_for_news(const struct replica_world *world);
+/* With options.record: returns the events of the nodes since the last call, as JSON lines (replica_log_events). They are
+ * valid until the world is used again. */
+struct slice replica_world_take_events(struct replica_world *world);
 uint64_t replica_world_now(const struct replica_world *world);
 uint64_t replica_world_hash(const struct replica_world *world);
 uint64_t replica_world_events(const struct replica_world *world);

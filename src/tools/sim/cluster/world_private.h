@@ -186,6 +186,8 @@ struct replica_world {
     struct invariant_checker *checker;
     struct world_replies *replies;
     struct transcript transcript;
+    struct buffer recorded;   /* with options.record: the events of the nodes that were not taken yet */
+    bool stopped_for_news;    /* the last replica_world_run_to_news did */
     struct buffer log;        /* the applied entries, if they are kept */
     struct buffer log_events; /* and their events (replica/state/events.h) */
     raft_index log_last;
@@ -217,6 +219,8 @@ bool world_tells(struct world_node *node, const char *kind);
 void world_trace_start(struct world_node *node, bool started);
 void world_trace_end(struct world_node *node);
 void world_trace_state(struct world_node *node);
+/* The sink for the events of a replica; its context is the struct world_node. It needs options.record, not a transcript. */
+void world_record(void *node, const char *event);
 /* A snapshot was "taken", so that it counts, or "installed". */
 void world_trace_snapshot(struct world_node *node, const char *what, raft_index index);
 void world_trace_log_job(struct world_node *node, const struct log_job *job, bool ran);

@@ -23,6 +23,23 @@ bool world_tells(struct world_node *node, const char *kind)
     return transcript_begin(&node->world->transcript, node->world->now, node->number + 1, kind);
 }
 
+void world_record(void *node, const char *event)
+{
+    const struct world_node *from = node;
+    struct buffer *out = &from->world->recorded;
+    char head[80];
+    snprintf(head, sizeof head, "{\"at\":%" PRIu64 ",\"node\":%u,", from->world->now, from->number + 1);
+    buffer_append_text(out, head);
+    transcript_gather(out, event + 1);
+}
+
+struct slice replica_world_take_events(struct replica_world *world)
+{
+    const struct slice events = buffer_slice(&world->recorded);
+    buffer_clear(&world->recorded);
+    return events;
+}
+
 /* --- lives ------------------------------------------------------------------------------------------------------------------ */
 
 void world_trace_start(struct world_node *node, bool started)
