@@ -16,6 +16,7 @@ function pins.new(cluster)
   cluster.recording:follow(function(line)
     if line.kind == 'progress' or line.kind == 'state' or line.what == 'resume' then self.due[line.node] = true end
   end)
+  require 'tools.cluster.terminal_view'.start(cluster)
   return self
 end
 

@@ -1,0 +1,113 @@
+-- tools/cluster/terminal_view.lua: draws the nodes of a recording below a script's output, while the script runs in a terminal.
+--
+-- Between frames the cursor stays where the script's next output belongs, above the view, and no terminal mode stays changed. So a key's
+-- echo or a sudden end of the process cannot leave the terminal in a bad state.
+local escape, wire = require 'internal.escape', require 'tidelock.wire'
+
+local terminal_view = {}
+
+local ERASE_BELOW, SAVE, RESTORE, CLIP, WRAP = '\27[J', '\0277', '\0278', '\27[?7l', '\27[?7h'
+local COLOURS = { leader = '1;32', candidate = '33', paused = '33', down = '31' }
+local PIN_WIDTH = 44 -- characters
+
+---@class TerminalPicture
+---@field nodes table<integer, table> by id: role, term, last, commit, paused, answers
+---@field pins table<integer, string> labels by number
+---@field cut integer[][]
+---@field members table<integer, string> 'voter' or 'learner' by id
+
+local function width(text) return select(2, text:gsub('[^\128-\191]', '')) end
+
+local function shorten(text)
+  text = escape.line(text)
+  if width(text) <= PIN_WIDTH then return text end
+  return text:match(('[^\128-\191][\128-\191]*'):rep(PIN_WIDTH - 3)) .. '...'
+end
+
+---@return TerminalPicture
+function terminal_view.picture() return { nodes = {}, pins = {}, cut = {}, members = {} } end
+
+---@param picture TerminalPicture
+---@param line table of a recording
+---@return boolean relevant false if lines of this kind do not appear in the picture
+function terminal_view.update(picture, line)
+  local kind = line.kind
+  if line.node and (kind == 'state' or kind == 'progress' or kind == 'shown') then
+    picture.nodes[line.node] = picture.nodes[line.node] or { answers = {} }
+  end
+  local node = picture.nodes[line.node]
+  if kind == 'state' then node.role, node.term = line.role, line.term
+  elseif kind == 'progress' then node.last, node.commit = line.last, line.commit
+  elseif kind == 'stopped' and node then node.role, node.paused = 'down', nil
+  elseif kind == 'script' and node and (line.what == 'pause' or line.what == 'resume') then node.paused = line.what == 'pause'
+  elseif kind == 'pin' then picture.pins[line.pin] = shorten(line.label)
+  elseif kind == 'shown' then
+    node.answers[line.pin] = shorten(line.error and line.error:match '^[^:]*' or wire.pack_json(wire.pack(line.value)))
+  elseif kind == 'links' then picture.cut = line.cut
+  elseif kind == 'members' then
+    picture.members = {}
+    for _, id in ipairs(line.voters) do picture.members[id] = 'voter' end
+    for _, id in ipairs(line.learners) do picture.members[id] = 'learner' end
+  else return false end
+  return true
+end
+
+local function cells_of(picture, id, node)
+  local role = node.paused and 'paused' or node.role == 'follower' and picture.members[id] == 'learner' and 'learner' or node.role or 'starting'
+  local cells, cut = { id, role, node.term or '-', node.last or '-', node.commit or '-' }, {}
+  for pin in ipairs(picture.pins) do cells[#cells + 1] = node.answers[pin] or '-' end
+  for _, link in ipairs(picture.cut) do cut[#cut + 1] = link[1] == id and link[2] or nil end
+  cells[#cells + 1] = table.concat(cut, ' ')
+  return cells
+end
+
+-- Returns a table with a heading and a row for each node that has run.
+---@param picture TerminalPicture
+---@param coloured boolean?
+---@return string[] lines
+function terminal_view.lines(picture, coloured)
+  local rows, widths, lines = { { 'node', 'role', 'term', 'log end', 'commit', unpack(picture.pins) } }, { [2] = #'candidate' }, {}
+  table.insert(rows[1], picture.cut[1] and 'cut from' or '')
+  for id = 1, 9 do rows[#rows + 1] = picture.nodes[id] and cells_of(picture, id, picture.nodes[id]) end
+  for _, row in ipairs(rows) do
+    for i, cell in ipairs(row) do widths[i] = math.max(widths[i] or 0, width(tostring(cell))) end
+  end
+  for at, row in ipairs(rows) do
+    local colour = coloured and (at == 1 and '2' or COLOURS[row[2]])
+    for i, cell in ipairs(row) do row[i] = cell .. (' '):rep(widths[i] - width(tostring(cell))) end
+    local text = '  ' .. table.concat(row, '  '):gsub(' +$', '')
+    lines[at] = colour and ('\27[%sm%s\27[m'):format(colour, text) or text
+  end
+  return lines
+end
+
+-- Starts the view if standard output is a terminal. It ends, and is erased, with the recording.
+---@param cluster table
+function terminal_view.start(cluster)
+  local ffi = require 'ffi' -- a script on virtual time has neither tidelock.sys nor os.getenv
+  ffi.cdef 'int isatty(int fd); int fflush(void *file); char *getenv(const char *name);'
+  local term = ffi.C.getenv 'TERM'
+  if ffi.C.isatty(1) == 0 or term ~= nil and ffi.string(term) == 'dumb' or require 'tools.cluster.script_options'.trace then return end
+  local picture, coloured, say, drawn, ended = terminal_view.picture(), ffi.C.getenv 'NO_COLOR' == nil, cluster.back.say, nil, false
+  local function draw()
+    local lines = terminal_view.lines(picture, coloured)
+    local text = ended and '' or '\n' .. table.concat(lines, '\n')
+    if text == drawn then return end
+    drawn = text
+    -- Scrolling would invalidate the saved position, so the rows are reserved first, without a change of column.
+    local reserve = ended and '' or ('\27D'):rep(#lines) .. ('\27[%dA'):format(#lines)
+    say(ERASE_BELOW .. reserve .. SAVE .. CLIP .. text .. WRAP .. RESTORE)
+    ffi.C.fflush(nil)
+  end
+  function cluster.back.say(text)
+    say(ERASE_BELOW .. text)
+    drawn = nil
+    draw()
+  end
+  cluster.recording:follow(function(line)
+    ended = ended or line.kind == 'ended'
+    if terminal_view.update(picture, line) or ended then draw() end
+  end)
+end
+
+return terminal_view
