@@ -5,7 +5,7 @@ import { showChosen } from './lab_chosen.js'
 import { loadCore } from './lab_core.js'
 import { listLessons, listSource, markSource, showStory, showText } from './lab_guide.js'
 import { showLogs } from './lab_logs.js'
-import { Picture } from './lab_picture.js'
+import { LabPicture } from './lab_picture.js'
 import { actions, freePlay, Play } from './lab_play.js'
 import { sayCluster } from './lab_words.js'
 
@@ -200,7 +200,7 @@ function onKey(event) {
 function begin(lesson, title, unsafe) {
   play = new Play(core, lesson, unsafe)
   chosen = {}
-  picture = new Picture(byId('picture'), core.options.nodes,
+  picture = new LabPicture(byId('picture'), core.options.nodes,
     { node: (node, byKey) => choose({ node }, byKey), message: (message, byKey) => choose({ message }, byKey), link: toggleLink })
   setText(byId('title'), title)
   byId('rule').hidden = !unsafe

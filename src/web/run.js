@@ -1,27 +1,27 @@
-// Starts the page that shows a recorded run: a picture of it, and what happened around a moment.
-import { make } from './dom.js'
-import { readRun } from './recording.js'
-import { drawRun, secondsOf } from './timeline.js'
+// Starts the page that plays a recorded run, and lists the lines around the moment. A report is this page with its recording inside.
+import { make, setText } from './dom.js'
+import { readLines } from './recording.js'
+import { Scene, textOf } from './scene.js'
+import { drawTimeline, secondsOf } from './timeline.js'
+import { byId, say, showSpeed, Viewer, worldOf } from './viewer.js'
 
 const BEFORE = 40, AFTER = 160 // lines shown around the moment
 const LINE_MAX = 500 // characters
 const BYTES_MAX = 256 * 1024 * 1024
+const FRAME_MS = 40
 
 // Kinds of lines that one can leave out; the others are few.
 const GROUPS = {
   requests: ['request', 'reply', 'begin', 'end'],
   messages: ['send', 'receive', 'lose', 'hold', 'double'],
-  log: ['write', 'synced', 'read', 'marked', 'compacted', 'commit', 'apply', 'applied', 'taken', 'installed', 'check'],
+  log: ['write', 'synced', 'read', 'marked', 'compacted', 'commit', 'apply', 'applied', 'taken', 'installed', 'check', 'progress', 'shown'],
 }
 
-const $ = id => document.getElementById(id)
-const boxes = Object.keys(GROUPS).map(name => make('input', { type: 'checkbox', name, checked: name === 'requests', change: showLines }))
-let run, mark, lines // `lines`: those of the kinds that are shown
-
-function say(mark, text) {
-  $('headline').className = mark
-  $('headline').textContent = text
-}
+const viewer = new Viewer(byId('viewer'))
+const boxes = Object.keys(GROUPS).map(name => make('input', { type: 'checkbox', name, checked: name === 'requests', change: filterLines }))
+let run // { lines, whole: the scene after all lines, begin, end }
+let moment // { at, scene, count: of the lines in that scene }
+let listed, mark, timer
 
 // Texts, and what has the name of its kind, say enough without their names.
 function fieldText([name, value], kind) {
@@ -36,65 +36,122 @@ function wordsOf({ at, node, kind, ...fields }) {
     rest.length <= LINE_MAX ? rest : `${rest.slice(0, LINE_MAX)} …`]
 }
 
-function showMoment() {
-  const at = Number($('moment').value)
-  const found = lines.findIndex(line => line.at >= at)
-  const place = found < 0 ? lines.length - 1 : found
-  const from = Math.max(0, place - BEFORE)
-  const items = lines.slice(from, place + AFTER).map((line, i) =>
-    make('li', { class: line === run.failure ? 'bad' : line.kind, 'aria-current': from + i === place && 'true' }, ...wordsOf(line)))
-  $('lines').replaceChildren(...items)
-  $('lines').scrollTop = items.length > 0 ? items[place - from].offsetTop - $('lines').offsetTop - 60 : 0
-  mark(at)
-}
-
 function showLines() {
+  const found = listed.findIndex(line => line.at >= moment.at), place = found < 0 ? listed.length - 1 : found
+  const from = Math.max(0, place - BEFORE)
+  const items = listed.slice(from, place + AFTER).map((line, i) =>
+    make('li', { class: line.kind, 'aria-current': from + i === place && 'true' }, ...wordsOf(line)))
+  byId('lines').replaceChildren(...items)
+  byId('lines').scrollTop = items.length > 0 ? items[place - from].offsetTop - byId('lines').offsetTop - 60 : 0
+}
+
+function filterLines() {
   const hidden = boxes.filter(box => !box.checked).flatMap(box => GROUPS[box.name])
-  lines = run.lines.filter(line => !hidden.includes(line.kind))
-  showMoment()
-}
-
-function choose(at) {
-  $('moment').value = at
-  showMoment()
-}
-
-function showPicture() {
-  if (!run) return
-  mark = drawRun($('timeline'), run, choose)
-  mark(Number($('moment').value))
-}
-
-function showRun() {
-  const { begin, end, nodes, requests, failure } = run
-  const count = result => requests.filter(one => one.result === result).length
-  say(failure ? 'bad' : 'good', failure ? `Failed at ${secondsOf(failure.at)}: ${failure.what}`
-    : `${nodes.size} nodes, ${secondsOf(end - begin)}; requests: ${count('ok')} ok, ${count('refused')} refused, ${count('unknown')} unknown`)
-  $('shown').hidden = false
-  Object.assign($('moment'), { min: begin, max: end, value: failure?.at ?? begin })
-  showPicture()
+  listed = run.lines.filter(line => !hidden.includes(line.kind))
   showLines()
 }
 
+function seek(at) {
+  if (!moment || at < moment.at) moment = { scene: new Scene(), count: 0 }
+  moment.at = Math.min(at, run.end)
+  moment.scene.node(run.whole.nodes.length)
+  while (run.lines[moment.count]?.at <= moment.at) moment.scene.add(run.lines[moment.count++])
+  viewer.show(moment.scene)
+  mark(moment.at)
+  byId('moment').value = moment.at
+  setText(byId('clock'), secondsOf(moment.at, 2))
+  if (byId('lines').getBoundingClientRect().top < innerHeight || !timer) showLines()
+}
+
+function pause() {
+  timer = clearInterval(timer)
+  setText(byId('play'), 'Play')
+}
+
+function playOrPause() {
+  if (timer) {
+    pause()
+    return showLines()
+  }
+  if (moment.at >= run.end) seek(run.begin)
+  let last = performance.now()
+  timer = setInterval(() => {
+    const at = moment.at + (performance.now() - last) * byId('speed').value
+    last = performance.now()
+    if (at >= run.end) pause()
+    seek(at)
+  }, FRAME_MS)
+  setText(byId('play'), 'Pause')
+}
+
+function choose(at) {
+  pause()
+  seek(at)
+}
+
+function showTimeline() {
+  if (!run) return
+  mark = drawTimeline(byId('timeline'), run.whole, { begin: run.begin, now: run.end, end: run.end }, choose)
+  mark(moment?.at ?? run.begin)
+}
+
+function showParts(visible) {
+  for (const id of ['viewer', 'player', 'shown']) byId(id).hidden = !visible
+  byId('help').hidden = visible
+}
+
+function showRun(text, name) {
+  const lines = readLines(text), whole = new Scene(), begin = lines[0].at
+  for (const line of lines) whole.add(line)
+  whole.finish()
+  const { verdict, totals, nodes } = whole, failed = verdict?.ok === false
+  run = { lines, whole, begin, end: Math.max(begin + 1, whole.at) }
+  moment = undefined
+  listed = []
+  document.title = textOf(name ?? whole.cluster?.title ?? 'A recorded run')
+  setText(byId('title'), document.title)
+  setText(byId('world'), worldOf(whole))
+  say(byId('headline'), failed ? 'bad' : verdict ? 'good' : '', failed ? `Failed at ${secondsOf(verdict.at)}: ${verdict.text}`
+    : `${verdict?.text ? `${verdict.text}. ` : ''}${nodes.length} node${nodes.length === 1 ? '' : 's'}, ${secondsOf(run.end - begin, 1)}; `
+      + `${whole.cluster?.thinned ? 'latest ' : ''}requests: ${totals.ok} ok, ${totals.refused} refused, ${totals.unknown} unknown`)
+  showParts(true)
+  Object.assign(byId('moment'), { min: Math.floor(begin), max: Math.ceil(run.end) })
+  showTimeline()
+  choose(failed ? verdict.at : begin)
+  filterLines()
+}
+
 async function open(file) {
+  pause()
   try {
     if (file.size > BYTES_MAX) throw new Error(`it has more than ${BYTES_MAX / 1024 / 1024} MiB`)
-    run = readRun(await file.text())
-    document.title = `${file.name}: a recorded run`
-    showRun()
+    showRun(await file.text(), file.name)
   } catch (error) {
     run = undefined
-    $('shown').hidden = true
-    say('bad', `${file.name} cannot be shown: ${error.message}.`)
+    showParts(false)
+    say(byId('headline'), 'bad', `${file.name} cannot be shown: ${error.message}.`)
   }
 }
 
-$('kinds').append(...boxes.map(box => make('label', {}, make('span', {}, box.name), box)))
-$('file').addEventListener('change', event => event.target.files[0] && open(event.target.files[0]))
-$('moment').addEventListener('input', showMoment)
+showSpeed(1)
+byId('kinds').append(...boxes.map(box => make('label', {}, box, ' ', box.name)))
+byId('file').addEventListener('change', event => event.target.files[0] && open(event.target.files[0]))
+byId('moment').addEventListener('input', event => choose(event.target.valueAsNumber))
+byId('play').addEventListener('click', playOrPause)
+addEventListener('keydown', event => {
+  if (event.key !== ' ' || !run || event.target.matches('button, select, input:not([type=range])')) return
+  event.preventDefault()
+  playOrPause()
+})
 addEventListener('dragover', event => event.preventDefault())
 addEventListener('drop', event => {
   event.preventDefault()
   if (event.dataTransfer.files[0]) open(event.dataTransfer.files[0])
 })
-addEventListener('resize', showPicture)
+addEventListener('resize', showTimeline)
+
+if (byId('recording')) {
+  byId('open').hidden = true
+  showRun(byId('recording').textContent)
+  if (run.whole.verdict?.ok !== false && !matchMedia('(prefers-reduced-motion: reduce)').matches) playOrPause()
+}

@@ -1,88 +1,70 @@
-// Draws a recorded run: the roles of each node over time, faults, and how requests ended.
+// Draws the history of a scene: each node's roles over time, steps, faults, changes, and the outcomes of calls.
+import { draw } from './dom.js'
 
-const SVG = 'http://www.w3.org/2000/svg'
-const LEFT = 56, LANE = 30, TOP = 18, REQUESTS = 56, COLUMN = 4, TICK = 70 // pixels
+const LEFT = 58, TOP = 22, CALLS = 36, COLUMN = 4, TICK = 64 // pixels
 
-export const secondsOf = ms => `${(ms / 1000).toFixed(3)} s`
+export const secondsOf = (ms, digits = 3) => `${(ms / 1000).toFixed(digits)} s`
 
-function draw(parent, tag, attributes, text, title) {
-  const element = document.createElementNS(SVG, tag)
-  for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value)
-  if (text) element.textContent = text
-  if (title) draw(element, 'title', {}, title)
-  parent.append(element)
-  return element
+const titled = (tag, attributes, title) => draw(tag, attributes, draw('title', {}, title))
+
+// Ticks stand at multiples of 1, 2 or 5 times a power of ten.
+function drawAxis({ begin, end, x, bottom }) {
+  const least = (end - begin) * TICK / (x(end) - LEFT), unit = 10 ** Math.floor(Math.log10(least))
+  const step = [1, 2, 5, 10].map(times => times * unit).find(one => one >= least), first = Math.ceil(begin / step)
+  return Array.from({ length: Math.floor(end / step) - first + 1 }, (_, i) => (first + i) * step).flatMap(at => [
+    draw('line', { x1: x(at), x2: x(at), y1: TOP - 4, y2: bottom, class: 'axis' }),
+    draw('text', { x: x(at), y: 13, class: 'tick', 'text-anchor': x(end) - x(at) < TICK / 3 ? 'end' : 'middle' },
+      `${Number((at / 1000).toFixed(4))} s`)])
 }
 
-function drawAxis(svg, run, x, bottom) {
-  const least = (run.end - run.begin) * TICK / (x(run.end) - LEFT) // ms between two ticks
-  const unit = 10 ** Math.floor(Math.log10(least))
-  const step = [1, 2, 5, 10].map(times => times * unit).find(one => one >= least)
-  for (let at = Math.ceil(run.begin / step) * step; at <= run.end; at += step) {
-    draw(svg, 'line', { x1: x(at), x2: x(at), y1: TOP - 4, y2: bottom, class: 'axis' })
-    const last = x(run.end) - x(at) < TICK / 2
-    draw(svg, 'text', { x: last ? x(run.end) : x(at), y: 11, 'text-anchor': last ? 'end' : 'middle' }, `${Number((at / 1000).toFixed(3))} s`)
-  }
-}
-
-function drawNode(svg, id, spans, x, y) {
-  draw(svg, 'text', { x: 0, y: y + 17 }, `node ${id}`)
-  for (const { from, to, role, term } of spans) {
+function drawNode({ begin, now, x, lane }, { id, spans }) {
+  const y = TOP + (id - 1) * lane, baseline = y + lane / 2 + 3
+  const shown = spans.filter(({ to = now, role }) => to >= begin && role !== 'not started')
+  return [draw('text', { x: 0, y: baseline }, `node ${id}`), ...shown.flatMap(({ from, to = now, role, term }) => {
     const width = Math.max(1, x(to) - x(from))
-    const inTerm = term === undefined ? '' : `, term ${term}`
-    draw(svg, 'rect', { x: x(from), y: y + 2, width, height: LANE - 8, class: role }, '',
-      `node ${id}: ${role}${inTerm}, ${secondsOf(from)} to ${secondsOf(to)}`)
-    if (role === 'leader' && width > 56) draw(svg, 'text', { x: x(from) + 4, y: y + 17, class: 'term' }, `term ${term}`)
-  }
+    const bar = titled('rect', { x: x(from), y, width, height: lane - 3, class: role },
+      `node ${id}: ${role}${term === undefined ? '' : `, term ${term}`}, ${secondsOf(from)} to ${secondsOf(to)}`)
+    const label = role === 'leader' ? `leader, term ${term}` : role === 'follower' ? '' : role
+    const fitting = [label, role === 'leader' ? `term ${term}` : ''].find(one => one && width > 8 * one.length + 8)
+    return fitting ? [bar, draw('text', { x: x(from) + 6, y: baseline, class: `label ${role}` }, fitting)] : [bar]
+  })]
 }
 
-function drawRequests(svg, run, x, y) {
+function drawCalls({ begin, x, bottom }, slots) {
   const columns = new Map()
-  for (const { at, result } of run.requests) {
+  for (const [at, counts] of slots) {
+    if (at < begin) continue
     const place = Math.floor(x(at) / COLUMN) * COLUMN
     if (!columns.has(place)) columns.set(place, { ok: 0, refused: 0, unknown: 0 })
-    columns.get(place)[result]++
+    for (const outcome in counts) columns.get(place)[outcome] += counts[outcome]
   }
   const most = Math.max(...[...columns.values()].map(({ ok, refused, unknown }) => ok + refused + unknown))
-  draw(svg, 'text', { x: 0, y: y + 32 }, 'requests')
-  for (const [place, counts] of columns) {
-    let base = y + REQUESTS
-    for (const [result, count] of Object.entries(counts).filter(([, count]) => count > 0)) {
-      const height = Math.max(1, count / most * (REQUESTS - 6))
-      draw(svg, 'rect', { x: place, y: base -= height, width: COLUMN - 0.5, height, class: result }, '', `${count} ${result}`)
-    }
-  }
+  return [draw('text', { x: 0, y: bottom - 10 }, 'calls'), ...[...columns].flatMap(([place, counts]) => {
+    let base = bottom
+    return Object.entries(counts).filter(([, count]) => count > 0).map(([outcome, count]) => {
+      const height = Math.max(outcome === 'ok' ? 1 : 4, count / most * (CALLS - 6))
+      return titled('rect', { x: place, y: base -= height, width: COLUMN - 0.5, height, class: outcome }, `${count} ${outcome}`)
+    })
+  })]
 }
 
-// Puts the drawing of a run into a figure, as wide as that is. choose(ms) is called for a click. Returns a function that marks a moment.
-export function drawRun(figure, run, choose) {
-  const width = Math.max(280, figure.clientWidth)
-  const x = at => LEFT + (at - run.begin) / (run.end - run.begin) * (width - LEFT - 1)
-  const lanes = TOP + run.nodes.size * LANE
-  const bottom = lanes + REQUESTS
-  const svg = document.createElementNS(SVG, 'svg')
-  svg.setAttribute('viewBox', `0 0 ${width} ${bottom + 1}`)
-  svg.setAttribute('role', 'img')
-  svg.setAttribute('aria-label', 'Roles of the nodes, faults and requests over time')
-  drawAxis(svg, run, x, bottom)
-  let y = TOP
-  const tops = new Map()
-  for (const [id, spans] of run.nodes) {
-    tops.set(id, y)
-    drawNode(svg, id, spans, x, y)
-    y += LANE
-  }
-  if (run.requests.length > 0) drawRequests(svg, run, x, lanes)
-  for (const { at, node, fault, text } of run.faults) {
-    const top = tops.get(node)
-    draw(svg, 'line', { x1: x(at), x2: x(at), y1: top ?? TOP, y2: top === undefined ? bottom : top + LANE - 4, class: 'fault' }, '',
-      `${secondsOf(at)} ${fault ?? text}`)
-  }
-  const mark = draw(svg, 'line', { y1: TOP - 4, y2: bottom, class: 'moment' })
-  svg.addEventListener('click', event => {
-    const at = (event.clientX - svg.getBoundingClientRect().left - LEFT) / (width - LEFT - 1)
-    choose(run.begin + Math.max(0, at) * (run.end - run.begin))
-  })
+function drawMark({ x, lane, bottom }, { at, node, sort, text }) {
+  const y1 = node ? TOP + (node - 1) * lane - 1 : TOP - 4, y2 = node ? y1 + lane - 1 : bottom
+  return titled('line', { x1: x(at), x2: x(at), y1, y2, class: sort }, `${secondsOf(at)} ${text}`)
+}
+
+// Draws the time from `begin` to `end` into a figure, at its width. Open spans last until `now`. A click calls choose(ms), if given.
+// Returns a function that marks a moment.
+export function drawTimeline(figure, scene, { begin, now, end }, choose) {
+  const width = Math.max(280, figure.clientWidth), lane = scene.nodes.length > 5 ? 15 : 21
+  const x = at => LEFT + Math.max(0, at - begin) / (end - begin) * (width - LEFT - 1)
+  const frame = { begin, now, end, x, lane, bottom: TOP + scene.nodes.length * lane + CALLS }
+  const moment = draw('line', { y1: TOP - 4, y2: frame.bottom, class: 'moment' })
+  const click = event => choose?.(begin + Math.max(0, event.offsetX - LEFT) / (width - LEFT - 1) * (end - begin))
+  const svg = draw('svg', { viewBox: `0 0 ${width} ${frame.bottom + 1}`, role: 'img', 'aria-label': 'Roles, faults and calls over time', click })
+  const parts = [drawAxis(frame), ...scene.nodes.map(node => drawNode(frame, node)), drawCalls(frame, scene.slots),
+    scene.marks.filter(mark => mark.at >= begin).map(mark => drawMark(frame, mark)), [moment]]
+  for (const part of parts) svg.append(...part)
   figure.replaceChildren(svg)
-  return at => ['x1', 'x2'].forEach(name => mark.setAttribute(name, x(at)))
+  return at => ['x1', 'x2'].forEach(name => moment.setAttribute(name, x(at)))
 }

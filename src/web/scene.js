@@ -1,0 +1,180 @@
+// Folds the lines of a recording into a scene: the state of the cluster after those lines, and the history that the timeline draws.
+
+const NODES_MAX = 32, RECENT_MAX = 12, HISTORY_MAX = 5000, SLOTS_MAX = 20000, OPEN_MAX = 10000
+
+/** @typedef {{ at: number, kind: string, [field: string]: any }} Line */
+/** @typedef {'ok' | 'refused' | 'unknown'} Outcome */
+/** @typedef {{ from: number, to?: number, role: string, term?: number }} Span */
+/**
+ * @typedef {object} Node
+ * @property {number} id
+ * @property {boolean} [running] undefined until its first start
+ * @property {boolean} [paused]
+ * @property {boolean} [wasMember]
+ * @property {string} [role] in Raft
+ * @property {number} [term]
+ * @property {number} [last]
+ * @property {number} [commit]
+ * @property {number} [snapshot]
+ * @property {Map<number, Line>} answers by pin
+ * @property {Span[]} spans
+ */
+
+/** @param {unknown} value */
+export const textOf = value => typeof value === 'string' ? value : JSON.stringify(value) ?? 'nil'
+
+/** @template T @param {T[]} list @param {T} item @param {number} most */
+function keep(list, item, most) {
+  if (list.push(item) > most) list.shift()
+}
+
+export class Scene {
+  /** @type {Line | undefined} */ cluster
+  /** @type {Line | undefined} */ members
+  /** @type {Line | undefined} */ pace
+  /** @type {Line | undefined} */ prompt
+  /** @type {Node[]} */ nodes = []
+  /** @type {number[][]} */ cut = []
+  /** @type {Map<number, string>} labels by pin */ pins = new Map()
+  /** @type {string[]} since the last step */ notes = []
+  /** @type {Map<number, Line>} requests without a reply */ open = new Map()
+  /** @type {{ request?: Line, reply: Line, outcome: Outcome }[]} the latest */ calls = []
+  /** @type {Map<number, Record<Outcome, number>>} outcomes by the start of a slot of time */ slots = new Map()
+  /** @type {{ at: number, node?: number, sort: 'step' | 'fault' | 'change', text: string }[]} */ marks = []
+  /** @type {{ at: number, ok: boolean, text: string } | undefined} */ verdict
+  totals = { ok: 0, refused: 0, unknown: 0 }
+  saves = false // the server offers what the presenter did as a script
+  slotMs = 1
+  step = ''
+  at = 0
+
+  /** @param {number} id @returns {Node | undefined} */
+  node(id) {
+    while (id <= NODES_MAX && this.nodes.length < id) this.nodes.push({ id: this.nodes.length + 1, answers: new Map(), spans: [] })
+    return this.nodes[id - 1]
+  }
+
+  /** Returns the word that describes a node: its role in Raft, unless something else matters more. @param {Node} node */
+  roleOf({ id, running, paused, wasMember, role = 'follower' }) {
+    const learns = this.members?.learners.includes(id), outside = this.members && !learns && !this.members.voters.includes(id)
+    if (outside && wasMember && !(running && role === 'leader')) return 'removed'
+    if (!running) return running === undefined ? 'not started' : 'down'
+    if (paused) return 'paused'
+    return role !== 'follower' ? role : learns ? 'learner' : outside ? 'joining' : role
+  }
+
+  /** @param {number} from @param {number} to */
+  isCut(from, to) {
+    return this.cut.some(([a, b]) => a === from && b === to)
+  }
+
+  /** @param {Line} line */
+  add(line) {
+    const node = this.node(line.node)
+    this.at = Math.max(this.at, line.at)
+    if (node) this.addToNode(node, line)
+    switch (line.kind) {
+      case 'cluster': this.cluster = line; this.node(line.nodes); break
+      case 'members': this.addMembers(line); break
+      case 'deployed':
+        this.mark(line, 'change', `${textOf(line.mount)} ${line.version === undefined ? 'removed' : `version ${textOf(line.version)} deployed`}`)
+        break
+      case 'links': this.cut = Array.from(line.cut ?? []); break
+      case 'script': this.addScript(line); break
+      case 'strike': this.mark(line, 'fault', textOf(line.fault) + (node ? `, node ${node.id}` : '')); break
+      case 'request': if (this.open.size < OPEN_MAX) this.open.set(line.request, line); break
+      case 'reply': this.addReply(line); break
+      case 'pin': this.pins.set(line.pin, textOf(line.label)); break
+      case 'prompt': this.prompt = line; break
+      case 'continued': this.prompt = undefined; break
+      case 'saving': this.saves = true; break
+      case 'pace': this.pace = line; break
+      case 'ended': this.verdict = { at: line.at, ok: line.ok, text: textOf(line.text ?? '') }; this.prompt = undefined; break
+      case 'failed': case 'broken': if (!node) this.verdict ??= { at: line.at, ok: false, text: textOf(line.what) }
+    }
+  }
+
+  /** The kinds start, crash, fatal, refuse, write, commit, taken and installed are the simulator's. @param {Node} node @param {Line} line */
+  addToNode(node, line) {
+    switch (line.kind) {
+      case 'start': Object.assign(node, { running: true, role: 'follower' }); break
+      case 'state': Object.assign(node, { running: true, role: textOf(line.role), term: line.term }); break
+      case 'stopped': case 'crash': case 'fatal': case 'refuse': Object.assign(node, { running: false, paused: false }); break
+      case 'script': if (line.what === 'pause' || line.what === 'resume') node.paused = line.what === 'pause'; break
+      case 'progress': node.last = line.last; node.commit = line.commit; return
+      case 'write': node.last = line.last ?? node.last; return
+      case 'commit': node.commit = line.index; return
+      case 'shown': node.answers.set(line.pin, line); return
+      case 'snapshot': case 'taken': case 'installed':
+        node.snapshot = line.index
+        return this.mark(line, 'change', `node ${node.id} ${line.installed || line.kind === 'installed' ? 'installs' : 'takes'} `
+          + `a snapshot at ${line.index}`)
+      default: return
+    }
+    this.addSpan(node, line.at)
+  }
+
+  /** @param {Node} node @param {number} at */
+  addSpan(node, at) {
+    const role = this.roleOf(node), last = node.spans.at(-1)
+    if (last?.role === role && last.term === node.term) return
+    if (last) last.to = at
+    keep(node.spans, { from: at, role, term: node.term }, HISTORY_MAX)
+  }
+
+  /** @param {Line} line */
+  addMembers(line) {
+    const voters = Array.from(line.voters ?? []), learners = Array.from(line.learners ?? []) // an empty Lua table may arrive as {}
+    if (this.members) this.mark(line, 'change', `voters ${voters.join(' ')}${learners.length > 0 ? `, learners ${learners.join(' ')}` : ''}`)
+    this.members = { ...line, voters, learners }
+    for (const node of this.nodes) {
+      node.wasMember ||= voters.includes(node.id) || learners.includes(node.id) && node.running !== undefined
+      this.addSpan(node, line.at)
+    }
+  }
+
+  /** @param {Line} line */
+  addScript(line) {
+    const text = textOf(line.text)
+    if (line.what === 'note') return keep(this.notes, text, RECENT_MAX)
+    if (line.what === 'step') Object.assign(this, { step: text, notes: [] })
+    const repairs = ['start', 'join', 'resume', 'heal', 'reconnect'].includes(line.what)
+    this.mark(line, line.what === 'step' ? 'step' : repairs ? 'change' : 'fault', line.by_hand ? `${text} (by hand)` : text)
+  }
+
+  /** In a thinned recording, one reply stands for `count` of them. @param {Line} reply */
+  addReply(reply) {
+    const outcome = reply.ok ? 'ok' : reply.definite ? 'refused' : 'unknown', count = reply.count ?? 1
+    keep(this.calls, { request: this.open.get(reply.request), reply, outcome }, RECENT_MAX)
+    this.open.delete(reply.request)
+    this.totals[outcome] += count
+    this.slot(reply.at)[outcome] += count
+    if (this.slots.size <= SLOTS_MAX) return
+    const finer = this.slots
+    this.slots = new Map()
+    this.slotMs *= 2
+    for (const [at, { ok, refused, unknown }] of finer) {
+      const slot = this.slot(at)
+      Object.assign(slot, { ok: slot.ok + ok, refused: slot.refused + refused, unknown: slot.unknown + unknown })
+    }
+  }
+
+  /** @param {number} at */
+  slot(at) {
+    const start = at - at % this.slotMs, slot = this.slots.get(start) ?? { ok: 0, refused: 0, unknown: 0 }
+    this.slots.set(start, slot)
+    return slot
+  }
+
+  /** @param {Line} line @param {'step' | 'fault' | 'change'} sort @param {string} text */
+  mark({ at, node }, sort, text) {
+    keep(this.marks, { at, node, sort, text }, HISTORY_MAX)
+  }
+
+  /** Counts the requests that never got a reply as unknown, at the time when they began. Call it after the last line. */
+  finish() {
+    for (const { at } of this.open.values()) this.slot(at).unknown++
+    this.totals.unknown += this.open.size
+    this.open.clear()
+  }
+}

@@ -1,0 +1,141 @@
+// Shows a scene: the caption, the picture, each node's log and answers, calls, and changes. show.js and run.js add their own controls.
+import { make, setText } from './dom.js'
+import { Picture } from './picture.js'
+import { textOf } from './scene.js'
+import { secondsOf } from './timeline.js'
+
+const NOTES = 2, LISTED = 8, ANSWER_MAX = 14, TEXT_MAX = 300 // lines, lines, characters in the picture, characters elsewhere
+const SIGNS = { ok: '✓', refused: '✕', unknown: '?', waiting: '…' }
+
+/** @typedef {import('./scene.js').Scene} Scene */
+/** @typedef {import('./scene.js').Node} Node */
+/** @typedef {import('./scene.js').Line} Line */
+
+/** @param {string} id @returns {any} */
+export const byId = id => document.getElementById(id)
+
+/** @param {string} text */
+const shorten = (text, most = TEXT_MAX) => text.length > most ? `${text.slice(0, most - 1)}…` : text
+
+/** @param {number} [count] */
+const numberOf = count => count?.toLocaleString('en') ?? '–'
+
+/** @param {any} error */
+const errorText = error => textOf(error?.code ?? error)
+
+/** @param {Line} [shown] */
+const answerText = shown => !shown ? '' : shown.error ? errorText(shown.error) : textOf(shown.value)
+
+/** @param {Line} [request] */
+const callText = request => request ? shorten([request.name, ...Array.from(request.args ?? [])].map(textOf).join(' ')) : 'a call'
+
+/** Says where a scene runs. @param {Scene} scene */
+export const worldOf = ({ cluster }) => !cluster ? '' : cluster.mode === 'sim' ? `virtual time, seed ${cluster.seed}` : 'real processes'
+
+/**
+ * Returns a node's answer to a pinned query. It is `old` if the node cannot answer now, and `differs` from that of the most advanced node.
+ * @param {Scene} scene @param {Node} node @param {number} pin
+ */
+function answerOf(scene, node, pin) {
+  const ahead = scene.nodes.reduce((a, b) => b.answers.has(pin) && (b.commit ?? 0) > (a.commit ?? 0) ? b : a, node)
+  const text = answerText(node.answers.get(pin)), old = !node.running || scene.roleOf(node) === 'removed'
+  return { text, looks: `answer ${old ? 'old' : text !== answerText(ahead.answers.get(pin)) ? 'differs' : ''}` }
+}
+
+/** @param {Scene} scene @param {Node} node @param {number} longest the end of the longest log */
+function rowOf(scene, node, longest) {
+  const role = scene.roleOf(node), last = node.last === undefined ? undefined : Math.max(node.last, node.commit ?? 0)
+  const bars = Object.entries({ stored: last, committed: node.commit, snapshot: node.snapshot }).map(([name, index = 0]) => {
+    const bar = make('i', { class: name })
+    bar.style.width = `${100 * Math.min(index, last ?? 0) / longest}%`
+    return bar
+  })
+  const answers = [...scene.pins.keys()].map(pin => answerOf(scene, node, pin))
+  return make('tr', { id: `row-${node.id}`, class: role.replaceAll(' ', '-') },
+    make('th', { scope: 'row' }, make('b', {}, String(node.id)), ' ', make('span', {}, role)),
+    make('td', { class: 'log' }, make('div', {}, ...bars)),
+    make('td', { class: 'commit' }, numberOf(node.commit)), make('td', { class: 'last' }, numberOf(last)),
+    ...answers.map(({ text, looks }) => make('td', { class: looks, title: shorten(text) }, shorten(text))))
+}
+
+/** @param {Scene} scene */
+function showTable(scene) {
+  const longest = Math.max(1, ...scene.nodes.map(node => Math.max(node.last ?? 0, node.commit ?? 0)))
+  const head = (/** @type {string} */ name, /** @type {any[]} */ ...content) => make('th', { scope: 'col', class: name }, ...content)
+  const legend = Object.entries({ snapshot: 'snapshot', committed: 'committed', stored: 'uncommitted' })
+    .map(([name, text]) => make('small', {}, make('i', { class: name }), text))
+  byId('nodes').replaceChildren(
+    make('thead', {}, make('tr', {}, head('who', 'node'), head('log', 'log', ...scene.pins.size > 1 ? [] : legend), head('commit', 'commit'),
+      head('last', 'end'), ...[...scene.pins.values()].map(label => head('answer', shorten(label))))),
+    make('tbody', {}, ...scene.nodes.map(node => rowOf(scene, node, longest))))
+}
+
+/** @param {Scene} scene */
+function showLists({ totals, open, calls, marks }) {
+  const item = (/** @type {keyof SIGNS} */ outcome, /** @type {string} */ call, result = '') =>
+    make('li', { class: outcome }, make('b', {}, SIGNS[outcome]), make('span', {}, call), make('em', {}, shorten(result)))
+  byId('totals').replaceChildren(...Object.entries(totals).map(([outcome, count]) =>
+    make('span', { class: count > 0 && outcome }, `${numberOf(count)} ${outcome}`)))
+  byId('calls').replaceChildren(...[...open.values()].slice(-1).map(request => item('waiting', callText(request), 'waiting')),
+    ...calls.slice(-LISTED).reverse().map(({ request, reply, outcome }) =>
+      item(outcome, callText(request), reply.ok ? `→ ${textOf(reply.value ?? undefined)}` : errorText(reply.value ?? outcome))))
+  byId('changes').replaceChildren(...marks.filter(mark => mark.sort !== 'step').slice(-LISTED).reverse().map(({ at, sort, text }) =>
+    make('li', { class: sort }, make('small', {}, secondsOf(at, 1)), make('span', { title: shorten(text) }, shorten(text)))))
+}
+
+export class Viewer {
+  /** @type {Picture | undefined} */ picture
+
+  /** @param {HTMLElement} root @param {import('./picture.js').Handlers} [on] for clicks in the picture */
+  constructor(root, on) {
+    this.on = on
+    const list = (/** @type {string} */ id, /** @type {any[]} */ ...title) => make('section', {}, make('h3', {}, ...title), make('ol', { id }))
+    root.prepend(make('div', { id: 'story' }, make('h2', { id: 'caption', 'aria-live': 'polite' }), make('ul', { id: 'notes' })),
+      make('figure', { id: 'picture' }),
+      make('div', { id: 'facts' }, make('section', {}, make('table', { id: 'nodes' })),
+        list('calls', 'Calls', make('span', { id: 'totals' })), list('changes', 'Events'),
+        make('section', {}, make('figure', { id: 'timeline' }))))
+  }
+
+  /** @param {Scene} scene */
+  show(scene) {
+    const leader = scene.nodes.filter(node => scene.roleOf(node) === 'leader').sort((a, b) => (b.term ?? 0) - (a.term ?? 0))[0]
+    setText(byId('caption'), shorten(scene.step || (leader ? `Node ${leader.id} leads term ${leader.term}` : 'No node leads')))
+    byId('notes').replaceChildren(...scene.notes.slice(-NOTES).map(note => make('li', {}, shorten(note))))
+    byId('facts').dataset.size = scene.nodes.length > 5 ? 'many' : scene.nodes.length > 3 ? 'some' : 'few'
+    if (scene.nodes.length > 0) this.showPicture(scene)
+    showTable(scene)
+    showLists(scene)
+  }
+
+  /** @param {Scene} scene */
+  showPicture(scene) {
+    const count = scene.nodes.length, radius = Math.max(92, 21 * count), [pin] = scene.pins.keys()
+    const frame = (/** @type {import('./picture.js').Point[]} */ places) => {
+      const x = Math.max(60, ...places.map(place => place.x)) + 64, y = Math.max(40, -places[0].y) + 78
+      return [-x, -y, 2 * x, 2 * y]
+    }
+    if (this.picture?.nodes.length !== count) this.picture = new Picture(byId('picture'), count, radius, frame, this.on)
+    for (const node of scene.nodes) {
+      const { answer } = this.picture.showNode(node.id, scene.roleOf(node), node.term), { text, looks } = answerOf(scene, node, pin)
+      answer.setAttribute('class', looks)
+      setText(answer, shorten(text, ANSWER_MAX))
+    }
+    this.picture.showLinks((from, to) => scene.isCut(from, to))
+    const absent = scene.nodes.map(node => ['removed', 'not started'].includes(scene.roleOf(node)))
+    for (const { a, b, element } of this.picture.links) element.classList.toggle('unused', absent[a - 1] || absent[b - 1])
+  }
+}
+
+/** Fills the menu of speeds, and selects one. @param {number} speed */
+export function showSpeed(speed) {
+  const speeds = [...new Set([0.02, 0.1, 0.25, 0.5, 1, 2, 5, 20, speed])].sort((a, b) => a - b)
+  if (byId('speed').value === String(speed)) return
+  byId('speed').replaceChildren(...speeds.map(one => make('option', { value: one, selected: one === speed }, `${one}×`)))
+}
+
+/** @param {HTMLElement} element @param {string} looks @param {string} text */
+export function say(element, looks, text) {
+  element.className = looks
+  setText(element, text)
+}
