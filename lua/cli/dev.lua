@@ -2,6 +2,7 @@
 local sys, client, deploy = require 'tidelock.sys', require 'tidelock.client', require 'internal.deploy'
 local check, status_text, text_file = require 'cli.check', require 'cli.status_text', require 'tidelock.text_file'
 local dev_trials, http_files = require 'cli.dev_trials', require 'cli.http_files'
+local audience, dev_script, setting = require 'cli.audience', require 'cli.dev_script', require 'tools.cluster.script_options'
 local quote, source_names = require 'internal.shell'.quote, require 'internal.source_names'
 
 local PAGES_S, PAGES_SHOWN, REBUILD_S = 0.5, 10, 1
@@ -19,8 +20,8 @@ local function files_of(built)
 end
 
 -- Watches the files of the deployed modules. trials: of cli/dev_trials.lua -> a function to call from time to time
-local function watcher(to, words, trials, cli)
-  local c = assert(client.new(to, { timeout = 10000 }))
+local function watcher(cluster, words, trials, cli)
+  local c = cluster.back:client(nil, 10000) -- the page is served while this client waits
   local watched = {}
   for i, word in ipairs(words) do
     local built = assert(deploy.build(word))
@@ -34,7 +35,10 @@ local function watcher(to, words, trials, cli)
     if not built then return end
     one.files = files_of(built)
     local before, err = deploy.before(c, built)
-    if not before then return cli.say(one.mount, ': ', err.message) end
+    if not before then -- the user may have stopped a majority of the nodes
+      one.retry_at = sys.now() + REBUILD_S
+      return saved and cli.say(one.mount, ': ', err.message, '; dev deploys it when the cluster answers again')
+    end
     local answer, refused, index = deploy.send(c, built, before.hash, { any_version = true })
     if answer and answer.migrating then answer, refused = deploy.wait(c, built, answer, index) end
     if not answer then return cli.say(one.mount, ' was not deployed: ', refused.code, ': ', refused.message) end
@@ -84,8 +88,8 @@ local function page_watcher(c, path, shown, cli)
 end
 
 -- Watches for timers that fail, whom no client hears of. -> a function to call from time to time
-local function failure_watcher(to, cli)
-  local c, told, next_at = assert(client.new(to, { timeout = 500 })), {}, 0
+local function failure_watcher(cluster, cli)
+  local c, told, next_at = cluster.back:client(nil, 500), {}, 0
   return function()
     if sys.now() < next_at then return end
     local status = c:status()
@@ -110,17 +114,19 @@ local function default_ports(nodes)
   return ports
 end
 
--- Starts a cluster and waits for its leader. `tidelock bench` uses it, too. -> the cluster, true if it uses `ports`; nil, nil, why
-local function begin(nodes, machines, flags, ports)
+-- Starts a cluster and waits for its leader. `tidelock bench` uses it, too. proxied: its links can be cut. -> the cluster, true if it uses
+-- `ports`; nil, nil, why
+local function begin(nodes, machines, flags, ports, proxied)
   client.token, require 'tidelock.transport'.files = '', {} -- the credentials in the environment are of another cluster
-  local made, c = pcall(require 'tidelock.cluster', { nodes = nodes, machines = machines, direct = true, flags = flags, ports = ports })
+  local made, c = pcall(require 'tidelock.cluster', { nodes = nodes, machines = machines, direct = not proxied, flags = flags,
+    ports = ports })
   if not made then return nil, nil, tostring(c) end
   local ok, why = pcall(c.wait_leader, c, { within = 20000 })
   if ok and not sys.interrupted() then return c, ports ~= nil end
   local raced = false -- another process took a port meanwhile
   for _, n in ipairs(c:nodes()) do raced = raced or n.exit == 75 end
   c:close()
-  if ports and raced and not sys.interrupted() then return begin(nodes, machines, flags, nil) end
+  if ports and raced and not sys.interrupted() then return begin(nodes, machines, flags, nil, proxied) end
   return nil, nil, ok and 'interrupted' or tostring(why)
 end
 
@@ -163,7 +169,7 @@ local function unset_line()
 end
 
 -- Prints what to type in another terminal, even if that was last used with another cluster.
-local function say_how(c, files, pages, found)
+local function say_how(c, files, pages, found, url)
   local export = '  export TIDELOCK_TO=' .. c.to .. '\n'
   local one, count = #c:nodes() == 1, require 'cli.cli'.count
   local lines = { ('%s %s in %s with %s. Ctrl-C ends %s. In another terminal:\n\n'):format(count(#c:nodes(), 'node'), one and 'runs' or 'run',
@@ -173,6 +179,7 @@ local function say_how(c, files, pages, found)
   local first = c.to:match('^[^,]+')
   lines[#lines + 1] = ('  curl %s      # the same over HTTP\n'):format(first)
   lines[#lines + 1] = ('\nIn a browser, http://%s/ shows the cluster, and has a form for each command and query.\n'):format(first)
+  lines[#lines + 1] = ('To watch the nodes, and to kill them or cut their links by hand, open %s\n'):format(url)
   for i, file in ipairs(pages or {}) do
     if file[1]:find '%.html$' and i <= PAGES_SHOWN then lines[#lines + 1] = ('Your page: http://%s/files/%s\n'):format(first, file[1]) end
   end
@@ -185,7 +192,7 @@ end
 return {
   summary = 'run a temporary cluster on this machine, to try a service', part = 'Start', pages = 'running deploy',
   usage = [[
-tidelock dev [NAME=]FILE... [--nodes 3] [--http-files PATH]
+tidelock dev [NAME=]FILE... [--nodes 3] [--http-files PATH] [--show PORT]
 
   tidelock dev examples/kv.lua
   tidelock dev examples/guests.lua --http-files examples/guests.html
@@ -195,9 +202,12 @@ others, and dev prints what to type. When you save the file, dev deploys it agai
 changed. Without a migrate, rows stay as the version before left them. Ctrl-C ends the nodes and deletes their data.
 dev deploys with an admin token of its own, tidelock-dev, so you can limit what clients without a token may do.
 
+dev also serves a live picture of the nodes. There you can kill, pause and restart them, cut links, and save what you did as a script.
+
   --nodes N            how many nodes run, 1 to 9 (3)
+  --show PORT          the port of the picture on 127.0.0.1 (7400, or any free port)
   --http-files PATH    a page of your own, or a folder with its files. The nodes show it to browsers below /files/, as you saved it last]],
-  options = { nodes = 'value', ['http-files'] = 'value' },
+  options = { nodes = 'value', ['http-files'] = 'value', show = 'value' },
   begin = begin,
   run = function(options, files, cli)
     if #files == 0 then cli.stop(2, 'dev which file? like: tidelock dev examples/kv.lua') end
@@ -206,8 +216,13 @@ dev deploys with an admin token of its own, tidelock-dev, so you can limit what 
     local machines = {}
     for i, word in ipairs(files) do machines[i] = word end
     local path, pages = options['http-files'], http_files.of(options, cli)
+    local watchers, script = audience.new(), dev_script.new(nodes, files)
+    watchers:listen(cli.number(options, 'show', 1, 65535), cli)
+    function watchers.script() return script:text() end
+    function setting.on_control(control) script:add(control, sys.now() * 1000) end
+    setting.audience = watchers.link
     sys.on_interrupt()
-    local c, found, why = begin(nodes, machines, path and { '--http-files', path }, default_ports(nodes))
+    local c, found, why = begin(nodes, machines, path and { '--http-files', path }, default_ports(nodes), nodes > 1)
     if not c then cli.stop(sys.interrupted() and 130 or 1, cli.lines(why)) end
     local trials = dev_trials.new(files)
     local function finish(code)
@@ -218,17 +233,17 @@ dev deploys with an admin token of its own, tidelock-dev, so you can limit what 
     c:wait_equal()
     local watches, watch = pcall(function() -- before printing that the cluster is up
       client.token = require('cli.token').add_for_dev(c.to)
-      return watcher(c.to, files, trials, cli)
+      return watcher(c, files, trials, cli)
     end)
     if not watches then
       finish()
       cli.stop(sys.interrupted() and 130 or 1, cli.lines(watch))
     end
-    say_how(c, files, pages, found)
+    say_how(c, files, pages, found, watchers.url)
     for _, word in ipairs(files) do trials:begin(word) end
-    local tell_failures, watch_pages = failure_watcher(c.to, cli), page_watcher(c, path, pages, cli)
+    local tell_failures, watch_pages = failure_watcher(c, cli), page_watcher(c, path, pages, cli)
     while not sys.interrupted() do
-      sys.sleep(0.2)
+      c:sleep(200)
       watch()
       watch_pages()
       tell_failures()
@@ -237,6 +252,8 @@ dev deploys with an admin token of its own, tidelock-dev, so you can limit what 
       end
     end
     io.stdout:write('\nending\n')
-    return finish(130)
+    finish()
+    watchers:dismiss(nil, cli)
+    return 130
   end,
 }

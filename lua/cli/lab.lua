@@ -67,7 +67,8 @@ exit codes: 0 ended by Ctrl-C, 2 usage, 75 the port is in use, 78 a file is inva
     io.stdout:write(options.json and ('{"url":"%s"}'):format(url) or url, '\n')
     io.stdout:flush()
     if not options.json then cli.say('Open this address in a browser. Ctrl-C ends the lab.') end
-    file_server.run(listener, site(files))
+    local server = file_server.new(listener, site(files))
+    while not sys.interrupted() do server:step(1) end
     return 0
   end,
 }

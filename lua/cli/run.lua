@@ -1,28 +1,43 @@
 -- cli/run.lua: runs a script in plain LuaJIT with the modules tidelock.*, or on virtual time.
 local sys, setting, sim_script = require 'tidelock.sys', require 'tools.cluster.script_options', require 'cli.sim_script'
+local audience = require 'cli.audience'
 
 local run = {
   summary = 'run a Lua script that uses the modules tidelock.*', part = 'Tools', pages = 'scripts',
-  usage = [[
-tidelock run [--mode live|sim] [--seed N] [--nodes N] FILE ARG...
+  usage = [=[
+tidelock run [--mode live|sim] [--seed N] [--nodes N] FILE [--show[=PORT]] ARG...
 tidelock run [--mode ...] -e CODE
 
   tidelock run examples/demos/failover.lua                three real processes
   tidelock run --mode sim examples/demos/failover.lua     the same script on virtual time: one seed fixes everything
+  tidelock run examples/demos/failover.lua --show         follow it in a browser
 
   --mode live|sim    whether cluster{...} starts real processes or simulates them, whatever the script says
   --seed N           the seed of the simulation; in mode live, of math.random
   --nodes N          how many nodes cluster{...} opens
+  --show[=PORT]      serve a page that follows the script, on 127.0.0.1 (7400, or any free port). The script begins when a browser connects
+                     or you press Enter. This option may also follow FILE; after the argument --, it belongs to the script
 
 In mode sim, a script can use the libraries of a service, print, io.write, and require for files beside it, tidelock.cluster and
 tidelock.history. It has nothing else, because a seed must fix all that it does. If a script that was started without --mode calls
-cluster{ mode = 'sim' }, it starts again from its beginning, on virtual time.]],
+cluster{ mode = 'sim' }, it starts again from its beginning, on virtual time.]=],
   raw = true,
 }
 
 local options = { ['--mode'] = 'mode', ['--seed'] = 'seed', ['--nodes'] = 'nodes' }
 
--- Reads tidelock's options, which come before the script.
+-- Removes --show[=PORT] from anywhere before `--`. Returns whether it was there, and the port.
+local function read_show(words, cli)
+  for i, word in ipairs(words) do
+    if word == '--' then break end
+    if words[i - 1] ~= '-e' and (word == '--show' or word:find '^%-%-show=') then
+      table.remove(words, i)
+      return true, cli.number({ show = word:match '=(.*)' }, 'show', 1, 65535)
+    end
+  end
+end
+
+-- Reads tidelock's other options, which come before the script.
 local function read_options(words, cli)
   local read = {}
   while words[1] and words[1]:sub(1, 2) == '--' and words[1] ~= '--help' do
@@ -70,36 +85,43 @@ local function watch()
   return function() return acted end
 end
 
-local function close_clusters()
+local function close_clusters(failure)
   local cluster = package.loaded['tidelock.cluster']
-  if cluster then cluster.close_all() end
+  if cluster then cluster.close_all(failure) end
 end
 
-local function start_over(script, cli)
-  return function(how)
-    script.seed = script.seed or how.seed
-    local code, why = sim_script.once(script)
-    if why then cli.say('tidelock: ', cli.lines(why)) end
-    os.exit(code)
-  end
+-- Prints the script's error, if any, and shows its end to the audience. Returns the exit code.
+local function finish(script, code, why, cli)
+  io.stdout:flush()
+  if why then cli.say('tidelock: ', cli.lines(why)) end
+  script.watchers:dismiss(why or code ~= 0 and ('the script ended with exit code %s'):format(code) or nil, cli)
+  return code
+end
+
+local function run_virtual(script, cli)
+  local code, why = sim_script.once(script)
+  return finish(script, code == 'service' and 0 or code, why, cli)
 end
 
 local function run_live(script, seed, cli)
   -- luacheck: ignore (a shebang line is no Lua)
   local chunk, why = load((script.source:gsub('^#[^\n]*', '')), (script.name == '-e' and '=' or '@') .. script.name, 't')
-  if not chunk then cli.stop(1, why) end
+  if not chunk then return finish(script, 1, why, cli) end
   if seed then math.randomseed(seed) end
   local beside = script.name:match('^(.*/)')
   if beside then package.path = beside .. '?.lua;' .. package.path end
   script.args[0] = script.name
   rawset(_G, 'arg', script.args)
-  setting.has_acted, setting.start_over = watch(), start_over(script, cli)
-  -- However a script ends, its nodes must end too.
   local exit = os.exit
-  rawset(os, 'exit', function(...)
+  setting.has_acted = watch()
+  function setting.start_over(how)
+    script.seed = script.seed or how.seed
+    exit(run_virtual(script, cli))
+  end
+  -- However a script ends, its nodes must end too.
+  rawset(os, 'exit', function(code, ...)
     close_clusters()
-    io.stdout:flush()
-    exit(...)
+    exit(finish(script, code == false and 1 or tonumber(code) or 0, nil, cli), ...)
   end)
   sys.stop_on_signal()
   local function call()
@@ -115,27 +137,29 @@ local function run_live(script, seed, cli)
     return (debug.traceback(tostring(e), 2):gsub("\n[^\n]*cli/run%.lua:[^\n]*in function <.*", ''):gsub(
       "\n%s*%[C%]: in function 'xpcall'.*", ''))
   end)
-  if not ok then pcall(close_clusters) end
-  if sys.interrupted() then cli.stop(130, 'interrupted') end
-  if not ok then cli.stop(1, cli.lines(result)) end
-  return type(result) == 'number' and result or 0
+  if not ok then pcall(close_clusters, result) end
+  if sys.interrupted() then return finish(script, 130, 'interrupted', cli) end
+  if not ok then return finish(script, 1, result, cli) end
+  return finish(script, type(result) == 'number' and result or 0, nil, cli)
 end
 
 function run.run(words, cli)
+  local shown, port = read_show(words, cli)
   local mode, seed, nodes = read_options(words, cli)
   if words[1] == '--help' or words[1] == '-h' then
     io.stdout:write(require('cli.help').of 'run')
     return 0
   end
   local script = read_script(words, cli)
-  script.seed, script.nodes = seed, nodes
-  if mode ~= 'sim' then
-    setting.mode, setting.nodes = mode, nodes
-    return run_live(script, seed, cli)
+  script.seed, script.nodes, script.watchers = seed, nodes, audience.new()
+  script.audience = (shown or sys.isatty(0)) and script.watchers.link or nil
+  if shown then
+    script.watchers:listen(port, cli)
+    script.watchers:gather(cli)
   end
-  local code, why = sim_script.once(script)
-  if why then cli.stop(code, cli.lines(why)) end
-  return code == 'service' and 0 or code
+  if mode == 'sim' then return run_virtual(script, cli) end
+  setting.mode, setting.nodes, setting.audience = mode, nodes, script.audience
+  return run_live(script, seed, cli)
 end
 
 return run

@@ -5,12 +5,13 @@ local sim_script = {}
 
 local SECONDS = 10 -- longest time that a script may run without letting virtual time pass
 
--- script: source, name (of its file), args, seed and nodes (nil: the script's own), html (file for the report of its cluster), trace. -> exit
--- code, and the reason if it is not 0; or 'service': the file only returned a table
+-- script: source, name (of its file), args, seed and nodes (nil: the script's own), html (file for the report of its cluster), trace,
+-- audience (the link of cli/audience.lua). -> exit code, and the reason if it is not 0; or 'service': the file only returned a table
 function sim_script.once(script, quiet)
   io.stdout:flush()
   local kind, result = native.play { source = script.source, name = script.name, args = script.args, seed = script.seed,
-    nodes = script.nodes, html = script.html, quiet = quiet, trace = script.trace and not quiet, seconds = SECONDS }
+    nodes = script.nodes, html = script.html, quiet = quiet, trace = script.trace and not quiet, seconds = SECONDS,
+    audience = script.audience }
   io.stdout:flush()
   if not kind then
     local message, frames = result:match '^(.-)\nstack traceback:(.*)$'

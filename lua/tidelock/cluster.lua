@@ -11,7 +11,7 @@
 -- ends only processes that it started. Their files are in a temporary directory, which c:close() removes.
 local tasks, calls, settled = require 'tools.cluster.tasks', require 'tools.cluster.call_history', require 'tools.cluster.is_idle'
 local sessions, setting = require 'tidelock.session', require 'tools.cluster.script_options'
-local recording, pins = require 'tools.cluster.recording', require 'tools.cluster.pins'
+local recording, pins, presenter = require 'tools.cluster.recording', require 'tools.cluster.pins', require 'tools.cluster.presenter'
 
 local cluster, handle = {}, {}
 cluster.__index, handle.__index = cluster, handle
@@ -86,7 +86,7 @@ local function open(options, prepared)
   for key, value in pairs(options) do how[key] = value end
   how.nodes = setting.nodes or options.nodes or 3
   local self = setmetatable({ mode = mode, timeout = options.timeout or 10000, free = {}, single = {}, clients = 0, requests = 0,
-    cuts = {} }, cluster)
+    cuts = {}, open_steps = 0 }, cluster)
   self.back = require(mode == 'sim' and 'tools.cluster.sim' or 'tools.cluster.live').open(self, how)
   running[#running + 1] = self
   self.list, self.dir, self.to, self.seed = self.back.list, self.back.dir, self.back.to, self.back.seed
@@ -100,6 +100,7 @@ local function open(options, prepared)
     nodes = #self.list })
   for id = 1, how.founders or #self.list do self.list[id]:start() end
   self.started = self.back.now()
+  presenter.attach(self)
   return self
 end
 
@@ -378,10 +379,19 @@ function cluster:note(format, ...)
   say(self, 'note', select('#', ...) > 0 and format:format(...) or format)
 end
 
+local function end_step(self, ...)
+  self.open_steps = self.open_steps - 1
+  return ...
+end
+
 function cluster:step(title, f)
   say(self, 'step', title)
-  return f()
+  if not setting.audience then return f() end -- a tail call keeps this function out of tracebacks
+  self.open_steps = self.open_steps + 1
+  return end_step(self, f())
 end
+
+cluster.prompt = presenter.prompt
 
 -- Writes the recorded history as a page, or as lines that the page of a node shows: report{ html = FILE, trace = FILE, title = TEXT }.
 function cluster:report(options)
@@ -628,6 +638,7 @@ function cluster:close(failure)
   if #kept == #running then return end
   running = kept
   self.recording:add('ended', { ok = not failure, text = failure and tostring(failure) or 'the script has ended' })
+  presenter.detach(self)
   if setting.html then self:report { html = setting.html, title = setting.file } end
   for _, free in pairs(self.free) do for _, c in ipairs(free) do c:close() end end
   for _, c in ipairs(self.single) do c:close() end

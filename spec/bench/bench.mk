@@ -14,6 +14,9 @@ build/.peers-deps:
 bench-live: all ## the same with and without 10,000 quiet live queries (ROUNDS=3)
 	@$(BUILD)/tidelock run spec/bench/live.lua $(or $(SECONDS_EACH),2) $(or $(ROUNDS),3)
 
+bench-show: all ## run --show: the time from an event to a viewer, and a demo's rate with and without one (ROUNDS=5)
+	@$(RUN_BENCH) spec/bench/show.lua $(or $(SECONDS_EACH),2) $(or $(ROUNDS),5)
+
 bench-rewind: all ## why and at on a million entries: the time to the first answer, and the digest (ENTRIES=1000000 ROWS=100000)
 	@$(RUN_BENCH) spec/bench/rewind.lua $(or $(ENTRIES),1000000) $(or $(ROWS),100000)
 

@@ -2,7 +2,7 @@
  * (tools/test/sim_script.h), on virtual time. See cli/bind.h.
  *
  *   sim_script.play(options) -> kind, exit code     options: source, name, args (a list), seed, nodes, html, quiet, trace,
- *                                              seconds
+ *                                              seconds, audience (a function)
  *                       -> nil, the error
  *
  * In that state lua/tools/cluster/prelude.lua runs first. It gets a table of the functions below.
@@ -31,7 +31,8 @@ struct play {
     double seconds;     /* longest time that the script may run without returning to the world */
     double until;
     bool quiet;
-    bool trace; /* the transcript goes to standard output, so the script's own output goes to standard error */
+    bool attended; /* options.audience is given */
+    bool trace;    /* the transcript goes to standard output, so the script's own output goes to standard error */
     char over[160];
 };
 
@@ -139,6 +140,36 @@ static int host_rest(lua_State *S)
     return 0;
 }
 
+/* audience(verb, a, b) -> a string or nil: calls options.audience in the command's own state. Only strings cross between the
+ * states. The time that it waits does not count as a script that hangs. */
+static int host_audience(lua_State *S)
+{
+    enum { ARGUMENTS = 3 };
+    struct play *play = play_of(S);
+    lua_State *L = play->options;
+    const double began = bind_seconds();
+    size_t size = 0;
+    (void)fflush(stdout);
+    lua_settop(L, 1);
+    lua_getfield(L, 1, "audience");
+    for (int i = 1; i <= ARGUMENTS; i++) {
+        const char *argument = lua_tolstring(S, i, &size);
+        if (argument != NULL)
+            lua_pushlstring(L, argument, size);
+        else
+            lua_pushnil(L);
+    }
+    const bool failed = lua_pcall(L, ARGUMENTS, 1, 0) != 0;
+    const char *result = lua_tolstring(L, -1, &size);
+    if (result != NULL)
+        lua_pushlstring(S, result, size);
+    else
+        lua_pushnil(S);
+    lua_settop(L, 1);
+    play->until += bind_seconds() - began;
+    return failed ? lua_error(S) : 1;
+}
+
 /* describe(error) -> its text, with a traceback */
 static int describe(lua_State *S)
 {
@@ -176,6 +207,10 @@ static void push_host(lua_State *S, struct sim_script *sim_script)
     lua_pushlightuserdata(S, sim_script);
     lua_pushcclosure(S, host_clock, 1);
     lua_setfield(S, -2, "clock");
+    if (play_of(S)->attended) {
+        lua_pushcfunction(S, host_audience);
+        lua_setfield(S, -2, "audience");
+    }
     sim_script_push_env(S);
     lua_setfield(S, -2, "env");
     lua_newtable(S);
@@ -249,6 +284,8 @@ static int play(lua_State *L)
     play.quiet = lua_toboolean(L, -1) != 0;
     lua_getfield(L, 1, "trace");
     play.trace = lua_toboolean(L, -1) != 0;
+    lua_getfield(L, 1, "audience");
+    play.attended = lua_isfunction(L, -1);
     lua_getfield(L, 1, "seconds");
     play.seconds = luaL_optnumber(L, -1, 10);
     lua_getfield(L, 1, "seed");

@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <sched.h>
 #include <signal.h>
 #include <spawn.h>
@@ -398,6 +399,23 @@ static int sys_isatty(lua_State *L)
     return 1;
 }
 
+/* entered() -> true if a line has arrived on standard input, which it consumes; false if none has; nil if none can, because the
+ * input has ended or this is a background job of its terminal. Never waits. */
+static int sys_entered(lua_State *L)
+{
+    enum { BYTES_MAX = 4096 };
+    struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
+    const pid_t foreground = tcgetpgrp(STDIN_FILENO);
+    char byte = 0;
+    if (foreground > 0 && foreground != getpgrp())
+        return 0;
+    for (int i = 0; i < BYTES_MAX && byte != '\n' && poll(&input, 1, 0) > 0; i++)
+        if (read(STDIN_FILENO, &byte, 1) != 1)
+            return 0;
+    lua_pushboolean(L, byte == '\n');
+    return 1;
+}
+
 /* Below the ports that the kernel gives to outgoing connections, so no such connection can take the port before it is
  * used. */
 enum { PORT_FIRST = 10240, PORTS = 32768 - PORT_FIRST, PORT_TRIES = 1000 };
@@ -528,6 +546,7 @@ int bind_sys(lua_State *L)
                                          {"follow_links", sys_follow_links},
                                          {"exe", sys_exe},
                                          {"isatty", sys_isatty},
+                                         {"entered", sys_entered},
                                          {"say", sys_say},
                                          {"yield_cpu", sys_yield_cpu},
                                          {"free_port", sys_free_port},

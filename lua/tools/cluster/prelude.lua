@@ -19,7 +19,7 @@ end
 rawset(_G, 'require', need)
 
 loaded['tools.cluster.script_options'] = { mode = 'sim', file = script.name, seed = script.seed, nodes = script.nodes, trace = script.trace,
-  html = script.html, clock = host.clock, say = host.write, write_file = host.write_file }
+  html = script.html, clock = host.clock, say = host.write, write_file = host.write_file, audience = host.audience }
 local tasks
 loaded['tidelock.sys'] = setmetatable({ now = function() return tasks.now() / 1000 end },
   { __index = function(_, name) error(("tidelock.sys.%s is not there in mode 'sim'"):format(tostring(name)), 2) end })
@@ -79,8 +79,8 @@ rawset(env, 'arg', { [0] = script.name, unpack(script.args) })
 local chunk, why = host.load(script.source, script.name)
 if not chunk then error(why, 0) end
 
-local function close_clusters()
-  if loaded['tidelock.cluster'] then need 'tidelock.cluster'.close_all() end
+local function close_clusters(failure)
+  if loaded['tidelock.cluster'] then need 'tidelock.cluster'.close_all(failure) end
 end
 
 -- Clusters write their reports when they are closed, so a failed script leaves one too.
@@ -88,7 +88,7 @@ local function run_script()
   if not script.html then return chunk(unpack(script.args)) end
   local ok, result = xpcall(function() return chunk(unpack(script.args)) end, host.describe)
   if ok then return result end
-  pcall(close_clusters)
+  pcall(close_clusters, result)
   error({ message = result })
 end
 

@@ -8,6 +8,7 @@ local tasks = {}
 local TASKS_MAX = 10000
 
 local driver
+local idle            -- replaces driver.idle, if set
 local waiting = {}    -- in the order in which they began to wait
 local current         -- the task that runs; nil: the script itself
 local alive, failed = 0, nil
@@ -16,6 +17,10 @@ local task = {}
 task.__index = task
 
 function tasks.drive(by) driver = by end
+
+-- Lets f(driver, at, list) pass the time from now on, in place of driver.idle.
+function tasks.idle_by(f) idle = f end
+
 function tasks.now() return driver.now() end
 
 local function pack(...) return { n = select('#', ...), ... } end
@@ -70,7 +75,7 @@ function tasks.wait(at, ready, socket)
     local soonest = math.huge
     for _, one in ipairs(waiting) do soonest = math.min(soonest, one.at) end
     if soonest == math.huge then error('every task waits for another: nothing will ever happen', 0) end
-    driver.idle(soonest, waiting)
+    if idle then idle(driver, soonest, waiting) else driver.idle(soonest, waiting) end
   end
   tasks.check()
   return waiter.value

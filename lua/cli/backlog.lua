@@ -1,0 +1,37 @@
+-- cli/backlog.lua: the lines of a recording that a viewer gets when it connects. Old lines are thinned to keep it bounded.
+local backlog = {}
+backlog.__index = backlog
+
+local LINES_MAX, BYTES_MAX = 20000, 4 * 1024 * 1024
+
+-- Kinds of lines that grow with the load. They are thinned first.
+backlog.frequent = { request = true, reply = true, progress = true, shown = true }
+
+function backlog.new() return setmetatable({ texts = {}, subjects = {}, bytes = 0 }, backlog) end
+
+-- Drops old lines until half of the limits is reached. The newest line about each subject stays, so the current picture is complete.
+local function thin(self, only_frequent)
+  local texts, subjects, newest, count = {}, {}, {}, #self.texts
+  for i, subject in ipairs(self.subjects) do newest[subject] = i end
+  for i, subject in ipairs(self.subjects) do
+    local over = count > LINES_MAX / 2 or self.bytes > BYTES_MAX / 2
+    if over and newest[subject] ~= i and (not only_frequent or backlog.frequent[subject:match '^%S*']) then
+      count, self.bytes = count - 1, self.bytes - #self.texts[i]
+    else
+      texts[#texts + 1], subjects[#subjects + 1] = self.texts[i], subject
+    end
+  end
+  self.texts, self.subjects = texts, subjects
+end
+
+---@param text string the line as JSON
+---@param subject string its kind; then, after a space, what it is about, such as a node
+function backlog:add(text, subject)
+  local count = #self.texts + 1
+  self.texts[count], self.subjects[count], self.bytes = text, subject, self.bytes + #text
+  if count <= LINES_MAX and self.bytes <= BYTES_MAX then return end
+  thin(self, true)
+  thin(self, false)
+end
+
+return backlog

@@ -1,0 +1,63 @@
+-- tools/cluster/controls.lua: the faults that a presenter causes by hand. A control that does not apply raises its reason.
+local controls = {}
+
+local function refuse_if(condition, format, ...)
+  if condition then error(format:format(...), 0) end
+end
+
+local function node_of(c, id)
+  local node = type(id) == 'number' and c:node(id)
+  refuse_if(not node, 'name a node from 1 to %d', #c:nodes())
+  return node
+end
+
+local function running(c, id)
+  local node = node_of(c, id)
+  refuse_if(not node:alive(), 'node %d is not running', id)
+  return node
+end
+
+local function link_of(c, control)
+  local a, b = node_of(c, control.a), node_of(c, control.b)
+  refuse_if(a == b, 'a link joins two different nodes')
+  return a.id, b.id, c.cuts[a.id * 100 + b.id], c.cuts[b.id * 100 + a.id]
+end
+
+function controls.kill(c, control) running(c, control.node):kill() end
+
+function controls.pause(c, control)
+  local node = running(c, control.node)
+  refuse_if(node.paused, 'node %d is already paused', node.id)
+  node:pause()
+end
+
+function controls.resume(c, control)
+  local node = running(c, control.node)
+  refuse_if(not node.paused, 'node %d is not paused', node.id)
+  node:resume()
+end
+
+function controls.start(c, control)
+  local node = node_of(c, control.node)
+  refuse_if(node:alive(), 'node %d is already running', node.id)
+  node:failed() -- notices a removal
+  refuse_if(node.left, 'node %d was removed from the cluster', node.id)
+  refuse_if(not node.joined, 'node %d has not joined yet; only the script can add it', node.id)
+  node:start()
+end
+
+function controls.cut(c, control)
+  local a, b, there, back = link_of(c, control)
+  refuse_if(there and back, 'the link between %d and %d is already cut', a, b)
+  c:cut(a, b)
+end
+
+function controls.reconnect(c, control)
+  local a, b, there, back = link_of(c, control)
+  refuse_if(not there and not back, 'the link between %d and %d is not cut', a, b)
+  c:reconnect(a, b)
+end
+
+function controls.heal(c) c:heal() end
+
+return controls

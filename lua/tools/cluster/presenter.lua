@@ -1,0 +1,118 @@
+-- tools/cluster/presenter.lua: connects a script's cluster to its audience (cli/audience.lua): prompts, the page's lines and controls.
+--
+-- The audience is served only while all tasks wait. That adds no task and no turn of tasks, so watching does not change a simulation.
+local controls, pace = require 'tools.cluster.controls', require 'tools.cluster.pace'
+local json, wire, recording = require 'tidelock.json', require 'tidelock.wire', require 'tools.cluster.recording'
+local setting, tasks = require 'tools.cluster.script_options', require 'tools.cluster.tasks'
+
+local presenter = {}
+
+local POLL_MS, PROMPT_MS = 20, 3600000
+
+local function link(...) return setting.audience and setting.audience(...) end
+local stage -- the cluster that is presented: { c, pace, shown, prompts, polled }
+
+local function publish(line)
+  local packed = wire.pack(line) -- much faster than recording.encode, which orders the fields
+  local text = packed and wire.pack_json(packed) or recording.encode(line)
+  link('line', text, line.kind .. ' ' .. (line.node or '') .. ' ' .. (line.pin or line.mount or ''))
+end
+
+local function apply(self, control)
+  local verb, c = control['do'], self.c
+  if verb == 'continue' then
+    if not self.prompts[1] then error('no prompt is waiting', 0) end
+    table.remove(self.prompts, 1).done = true
+  elseif pace.controls[verb] then
+    if not self.pace then error(verb .. ' needs virtual time: tidelock run --mode sim', 0) end
+    pace.controls[verb](self.pace, control)
+  elseif controls[verb] then
+    if c.open_steps > 0 and not self.prompts[1] then error('the script is in the middle of a step; wait for its end or a prompt', 0) end
+    c.by_hand = true
+    controls[verb](c, control)
+    if setting.on_control then setting.on_control(control) end
+  else
+    error('there is no such control', 0)
+  end
+end
+
+-- Serves the audience for at most `ms`, and applies a control. Returns true if that control may concern the script's tasks.
+local function poll(self, ms)
+  local text = link('poll', tostring(ms), self.prompts[1] and 'keys')
+  if not text then return false end
+  local control = json.decode(text) --[[@as table]]
+  local ok, why = pcall(apply, self, control)
+  self.c.by_hand = nil
+  link('answer', not ok and tostring(why):gsub('^%S+%.lua:%d+: ', '') or nil)
+  return ok and not pace.controls[control['do']]
+end
+
+local function idle_live(self, driver, at, waiting)
+  if driver.now() >= self.polled + POLL_MS then
+    self.polled = driver.now()
+    if poll(self, 0) then return end
+  end
+  driver.idle(math.min(at, self.polled + POLL_MS), waiting)
+end
+
+-- Waits until the wall clock has caught up with virtual time. Returns true early if a control may concern the script's tasks.
+local function keep_pace(self)
+  if stage ~= self or not self.shown and not self.prompts[1] then return false end
+  repeat
+    local wall = tonumber(link 'now')
+    local wait = self.pace:delay(self.c:time(), wall)
+    if wait or wall >= self.polled + POLL_MS then
+      self.polled = wall
+      if poll(self, wait or 0) then return true end
+    end
+  until not wait
+  return false
+end
+
+local function idle(driver, at, waiting)
+  if stage and not stage.pace and (stage.shown or stage.prompts[1]) then return idle_live(stage, driver, at, waiting) end
+  if not (stage and stage.pace and keep_pace(stage)) then driver.idle(at, waiting) end
+end
+
+-- Presents a cluster that was just opened, in place of any earlier one.
+---@param c table
+function presenter.attach(c)
+  if not setting.audience then return end
+  local self = { c = c, shown = link 'shown', prompts = {}, polled = 0 }
+  local function publish_pace(speed, paused) publish { at = c:time(), kind = 'pace', speed = speed, paused = paused } end
+  stage, self.pace = self, c.mode == 'sim' and pace.new(publish_pace) or nil
+  tasks.idle_by(idle)
+  if self.pace then function c.back.between() return keep_pace(self) end end
+  if not self.shown then return end
+  c.recording:follow(function(line)
+    if stage ~= self then return end
+    if line.kind == 'ended' then return link('closed', tostring(line.at)) end -- the script may go on after this cluster
+    publish(line)
+    if self.pace then self.pace:recorded(line.kind) end
+  end)
+  if self.pace then publish_pace(1, false) end
+  if setting.on_control then publish { at = c:time(), kind = 'saving' } end
+end
+
+---@param c table a cluster that was closed
+function presenter.detach(c)
+  if stage and stage.c == c then stage = nil end
+end
+
+-- c:prompt(text): waits for Enter or the page while other tasks go on. Without an audience it returns at once.
+---@param c table
+---@param text string
+function presenter.prompt(c, text)
+  if type(text) ~= 'string' then error("prompt: give a string, like c:prompt('Now we kill the leader')", 2) end
+  local self = stage and stage.c == c and link 'attended' and stage
+  c.recording:add('prompt', { text = text })
+  c.back.say(('%6.2f s  %s%s\n'):format(c:time() / 1000, text, self and '  [Enter]' or ''))
+  if self then
+    local ticket = {}
+    self.prompts[#self.prompts + 1] = ticket
+    repeat until tasks.wait(tasks.now() + PROMPT_MS, function() return ticket.done end)
+  end
+  c.recording:add('continued', {})
+end
+
+return presenter

@@ -1,0 +1,174 @@
+-- `tidelock run --show` and the picture of `tidelock dev`, over real sockets.
+local P = require 'spec.support.processes'
+local sh = P.sh
+
+local OPEN = "local c = require 'tidelock.cluster' { machines = { counter = 'examples/counter.lua' } }\n"
+local TALK = OPEN .. [[
+print('arguments', ...)
+c:wait_equal()
+local over, votes = false, 0
+local load = c:go(function()
+  while not over do votes = votes + (c:call('counter.add', 'votes') and 1 or 0) c:sleep(50) end
+end)
+c:step('Voting', function() c:prompt('<b>"Break" it') end)
+over = true
+load:wait()
+c:wait_equal()
+]]
+
+describe('a shown script', function()
+  local p, url
+  before_each(function()
+    p = P.new(1)
+    url = ('http://127.0.0.1:%d/'):format(p.ports[1])
+  end)
+  after_each(function() p:close() end)
+
+  local function await(file, text, from) p:wait(text, function() return p:read(file):find(text, from or 1, true) end) end
+
+  local function http(path, words)
+    local said = select(2, sh(("curl -sS -m 60 -w ' %%{http_code}' %s %s%s"):format(words or '', url, path)))
+    return tonumber(said:sub(-3)), said:sub(1, -5)
+  end
+
+  local function control(body, reason)
+    local status, said = http('control', ("-d '%s'"):format(body))
+    assert.equal(reason and 409 or 200, status, said)
+    assert.truthy(said:find(reason or '"ok":true', 1, true), said)
+  end
+
+  -- Starts the command, and a viewer that writes to the file `events` until the command ends.
+  local function start(words, environment)
+    p:background(words:gsub('PORT', p.ports[1]), 'show', environment)
+    await('show.said', url)
+    p:write('events', '')
+    sh(('curl -sN -m 300 %sevents > %s 2>&1 & true'):format(url, p:path 'events'))
+  end
+
+  local function interrupt()
+    sh('kill -INT ' .. p:read 'show.group':match '%d+')
+    await('show.status', '\n')
+    return tonumber(p:read 'show.status')
+  end
+
+  for _, mode in ipairs { 'live', 'sim' } do
+    it('waits at a prompt under load, obeys controls and keeps its last picture, in mode ' .. mode, function()
+      start(('run --mode %s %s one --show=PORT two'):format(mode, p:write('talk.lua', TALK)))
+      if mode == 'sim' then
+        await('events', '"pace"')
+        control '{"do":"speed","speed":5}'
+      else control('{"do":"hold"}', 'needs virtual time') end
+      await('events', '<b>\\"Break\\" it')
+      await('show.said', 'arguments\tone\ttwo\n')
+      await('events', '"reply"', #p:read 'events')
+      for _, case in ipairs { { '"kill","node":2' }, { '"kill","node":2', 'node 2 is not running' }, { '"start","node":2' },
+        { '"start","node":2', 'already running' }, { '"resume","node":1', 'not paused' }, { '"pause","node":1' }, { '"resume","node":1' },
+        { '"cut","a":1,"b":3' }, { '"reconnect","a":3,"b":1' }, { '"reconnect","a":3,"b":1', 'is not cut' }, { '"heal"' },
+        { '"cut","a":1,"b":1', 'two different nodes' }, { '"kill","node":{"id":1}', 'name a node from 1 to 3' },
+        { '"kill","node":4', 'name a node' }, { '"close"', 'no such control' }, { '"continue"' } } do
+        control('{"do":' .. case[1] .. '}', case[2])
+      end
+      await('events', '"ended"')
+      assert.equal(7, select(2, p:read 'events':gsub('"by_hand":true', '')))
+      control('{"do":"kill","node":1}', 'the script has ended')
+      assert.matches('"cluster".*"continued".*"ended"', (p:stream(url .. 'events', { { '"ended"' } })))
+      assert.equal(0, interrupt())
+    end)
+  end
+
+  it('refuses other origins, foreign hosts and malformed controls', function()
+    start('run --show=PORT ' .. p:write('fails.lua', "error('no luck')"))
+    await('events', 'no luck')
+    for words, status in pairs { ["-d {} -H 'Origin: http://other.invalid'"] = 403, ["-d {} -H 'Origin: http://127.0.0.1'"] = 403,
+      ["-d {} -H 'Host: other.invalid'"] = 403, ["-d '{\"do\":\"heal\"}' -H 'Origin: " .. url:sub(1, -2) .. "'"] = 409,
+      [''] = 405, ['-d {'] = 400, ['-d []'] = 400, ['-d ' .. ('x'):rep(1025)] = 413 } do
+      assert.equal(status, (http('control', words)), words)
+    end
+    assert.equal(403, (http('events', "-H 'Sec-Fetch-Site: cross-site'")))
+    assert.equal(404, (http 'script.lua'))
+    p:says(('run --show=%d -e ""'):format(p.ports[1]), 75, 'choose another')
+    assert.equal(1, interrupt())
+  end)
+
+  it('holds and steps virtual time, and prints what it prints unwatched', function()
+    local file = p:write('run.lua', OPEN .. [[
+      c:step('Working', function()
+        for round = 1, 60 do
+          c:wait_leader { not_node = c:leader():kill() }
+          c:note('%s %s', c:call('counter.add', 'votes'), math.random(1000))
+          for _, n in ipairs(c:nodes()) do if not n:alive() then n:start() end end
+          c:sleep(round)
+        end
+      end)]])
+    start('run --mode sim --show=PORT ' .. file)
+    await('events', 'Working')
+    control '{"do":"hold"}'
+    control('{"do":"kill","node":1}', 'in the middle of a step')
+    control('{"do":"speed","speed":0}', 'speed is a number')
+    await('events', '"paused":true')
+    local held = #p:read 'events'
+    control '{"do":"step"}'
+    await('events', '"paused":true', held)
+    assert.truthy(p:read 'events':find('"state"', held, true))
+    control '{"do":"speed","speed":100}'
+    control '{"do":"play"}'
+    await('show.said', 'The final picture')
+    assert.equal(p:says('run --mode sim ' .. file, 0), p:read 'show.said':match '^[^\n]*\n(.*)The final picture')
+  end)
+
+  it('does not wait at a prompt without an audience', function()
+    local file = p:write('talk.lua', TALK)
+    p:says('run --mode sim ' .. file .. ' -- --show < /dev/null', 0, '"Break" it\n', 'arguments\t--\t--show\n')
+    p:says('sim ' .. file .. ' --seeds 1..2', 0, 'none failed')
+  end)
+
+  it('waits for Enter on a terminal', function()
+    if not P.has_terminals() then return pending 'there are no terminals' end
+    local file, said = p:write('key.lua', OPEN .. "c:prompt('Ready') print('went on')"), p:write('said', '')
+    sh(([[(for i in $(seq 600); do grep -q Enter %s && break; sleep 0.1; done; cp %s %s; echo) |
+      timeout 100 script -qefc '%s run --mode sim %s' %s]]):format(said, said, p:path 'before', P.BIN, file, said))
+    assert.matches('Ready  %[Enter%]%s*$', p:read 'before')
+    assert.matches('went on', p:read 'said')
+  end)
+
+  it('goes on while a viewer reads nothing, and bounds viewers and old lines', function()
+    p:says('run ' .. p:write('stuck.lua', ([[
+      local sys, audience, sockets = require 'tidelock.sys', require 'cli.audience'.new(), {}
+      audience:listen(%d)
+      for i = 1, 17 do
+        sockets[i] = assert(sys.connect('127.0.0.1', %d, 10))
+        sockets[i]:send 'GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n'
+        local answer
+        repeat audience.link('poll', '1') answer = sockets[i]:receive(-1) until answer
+        assert(answer:find(i <= 16 and '^HTTP/1.1 200' or '^HTTP/1.1 503'))
+      end
+      audience.link('line', '"first"', 'cluster')
+      audience.link('line', '"leads"', 'state 1')
+      for _ = 1, 400 do
+        audience.link('line', ('1'):rep(100000), 'reply')
+        audience.link('poll', '0')
+      end
+      assert(#audience.viewers == 0)
+      local kept = table.concat(audience.backlog.texts)
+      assert(#kept < 5e6 and kept:find '^"first""leads"')]]):format(p.ports[1], p.ports[1])), 0)
+  end)
+
+  it('is what dev serves, which deploys after a kill by hand and saves the controls as a script', function()
+    local source = select(2, sh 'cat examples/counter.lua')
+    p:write("it's.lua", source)
+    start(('dev "counter=%s" --show PORT'):format(p:path "it's.lua"), 'TMPDIR=' .. p.dir .. ' ')
+    control '{"do":"cut","a":1,"b":2}'
+    control '{"do":"kill","node":1}'
+    p:write('new', source .. '-- saved\n')
+    os.rename(p:path 'new', p:path "it's.lua")
+    control '{"do":"reconnect","a":1,"b":2}'
+    await('show.said', 'counter deployed again')
+    local status, script = http 'script.lua'
+    assert.equal(200, status)
+    assert.equal(130, interrupt())
+    for _, mode in ipairs { 'sim', 'live' } do
+      p:says(('run --mode %s %s'):format(mode, p:write('saved.lua', (script:gsub('sleep%(%d+', 'sleep(1')))), 0, 'Cut nodes 1 and 2',
+        'Kill node 1', 'Reconnect nodes 1 and 2')
+    end
+  end)
+end)
