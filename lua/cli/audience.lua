@@ -30,7 +30,7 @@ local function add_viewer(self)
   if #self.viewers >= VIEWERS_MAX then return { status = 503, body = ('at most %d pages can watch; close one'):format(VIEWERS_MAX) } end
   return function(connection)
     connection:begin_events()
-    connection:send(event(self.backlog.texts))
+    connection:send(event(self.backlog:lines()))
     self.viewers[#self.viewers + 1] = connection
   end
 end

@@ -7,7 +7,7 @@ local LINES_MAX, BYTES_MAX = 20000, 4 * 1024 * 1024
 -- Kinds of lines that grow with the load. They are thinned first.
 backlog.frequent = { request = true, reply = true, progress = true, shown = true }
 
-function backlog.new() return setmetatable({ texts = {}, subjects = {}, bytes = 0 }, backlog) end
+function backlog.new() return setmetatable({ texts = {}, subjects = {}, dropped = {}, bytes = 0 }, backlog) end
 
 -- Drops old lines until half of the limits is reached. The newest line about each subject stays, so the current picture is complete.
 local function thin(self, only_frequent)
@@ -17,6 +17,7 @@ local function thin(self, only_frequent)
     local over = count > LINES_MAX / 2 or self.bytes > BYTES_MAX / 2
     if over and newest[subject] ~= i and (not only_frequent or backlog.frequent[subject:match '^%S*']) then
       count, self.bytes = count - 1, self.bytes - #self.texts[i]
+      self.dropped[subject] = (self.dropped[subject] or 0) + 1
     else
       texts[#texts + 1], subjects[#subjects + 1] = self.texts[i], subject
     end
@@ -32,6 +33,17 @@ function backlog:add(text, subject)
   if count <= LINES_MAX and self.bytes <= BYTES_MAX then return end
   thin(self, true)
   thin(self, false)
+end
+
+-- Returns the lines as JSON. The first reply with each outcome has a `count` that includes the dropped ones, so that totals stay right.
+---@return string[]
+function backlog:lines()
+  local lines, counted = {}, {}
+  for i, subject in ipairs(self.subjects) do
+    local dropped = not counted[subject] and subject:find '^reply' and self.dropped[subject]
+    lines[i], counted[subject] = dropped and ('{"count":%d,'):format(dropped + 1) .. self.texts[i]:sub(2) or self.texts[i], true
+  end
+  return lines
 end
 
 return backlog

@@ -152,7 +152,7 @@ function run.run(words, cli)
   end
   local script = read_script(words, cli)
   script.seed, script.nodes, script.watchers = seed, nodes, audience.new()
-  script.audience = (shown or sys.isatty(0)) and script.watchers.link or nil
+  script.audience = (shown or sys.isatty(0) and sys.isatty(1)) and script.watchers.link or nil
   if shown then
     script.watchers:listen(port, cli)
     script.watchers:gather(cli)

@@ -43,11 +43,12 @@ describe('a shown script', function()
     await('show.said', url)
     p:write('events', '')
     sh(('curl -sN -m 300 %sevents > %s 2>&1 & true'):format(url, p:path 'events'))
+    await('events', 'data: ')
   end
 
   local function interrupt()
     sh('kill -INT ' .. p:read 'show.group':match '%d+')
-    await('show.status', '\n')
+    p:wait('the command ends', function() return sh('test -s ' .. p:path 'show.status') == 0 end)
     return tonumber(p:read 'show.status')
   end
 
@@ -145,12 +146,13 @@ describe('a shown script', function()
       audience.link('line', '"first"', 'cluster')
       audience.link('line', '"leads"', 'state 1')
       for _ = 1, 400 do
-        audience.link('line', ('1'):rep(100000), 'reply')
+        audience.link('line', '{' .. ('1'):rep(100000), 'reply')
         audience.link('poll', '0')
       end
       assert(#audience.viewers == 0)
-      local kept = table.concat(audience.backlog.texts)
-      assert(#kept < 5e6 and kept:find '^"first""leads"')]]):format(p.ports[1], p.ports[1])), 0)
+      local kept = table.concat(audience.backlog:lines())
+      assert(#kept < 5e6 and kept:find '^"first""leads"')
+      assert(kept:match '"count":(%%d+)' + #audience.backlog:lines() - 3 == 400)]]):format(p.ports[1], p.ports[1])), 0)
   end)
 
   it('is what dev serves, which deploys after a kill by hand and saves the controls as a script', function()

@@ -8,6 +8,7 @@ end
 local function node_of(c, id)
   local node = type(id) == 'number' and c:node(id)
   refuse_if(not node, 'name a node from 1 to %d', #c:nodes())
+  refuse_if(node.stopping, 'the script is stopping node %d', id)
   return node
 end
 

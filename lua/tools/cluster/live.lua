@@ -90,7 +90,7 @@ end
 local function gone(self)
   local identity = io.open(self.data .. '/identity')
   if identity then identity:close() end
-  self.pid, self.formed, self.paused, self.wanted = nil, identity ~= nil, nil, nil
+  self.pid, self.formed, self.paused, self.wanted, self.stopping = nil, identity ~= nil, nil, nil, nil
   self.cluster.recording:add('stopped', { node = self.id })
 end
 
@@ -107,6 +107,7 @@ end
 function node:stop()
   if self.paused then error(('node %d is paused: resume it first'):format(self.id), 2) end
   self:signal('TERM')
+  self.stopping = true
   local deadline = driver.now() + STOP_MS
   local code
   repeat

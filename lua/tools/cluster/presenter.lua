@@ -15,7 +15,8 @@ local stage -- the cluster that is presented: { c, pace, shown, prompts, polled 
 local function publish(line)
   local packed = wire.pack(line) -- much faster than recording.encode, which orders the fields
   local text = packed and wire.pack_json(packed) or recording.encode(line)
-  link('line', text, line.kind .. ' ' .. (line.node or '') .. ' ' .. (line.pin or line.mount or ''))
+  local outcome = line.kind == 'reply' and (line.ok and 'ok' or line.definite and 'failed' or 'unknown')
+  link('line', text, line.kind .. ' ' .. (line.node or '') .. ' ' .. (outcome or line.pin or line.mount or ''))
 end
 
 local function apply(self, control)

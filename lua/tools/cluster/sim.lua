@@ -239,7 +239,7 @@ end
 -- Ends the requests that wait for a node: their clients learn that the node is gone.
 local function gone(self)
   for _, entry in ipairs(self.held) do entry.died = true end
-  self.held, self.paused, self.wanted = {}, nil, nil
+  self.held, self.paused, self.wanted, self.stopping = {}, nil, nil, nil
 end
 
 function node:kill()
@@ -254,7 +254,7 @@ function node:stop()
   check_up(self)
   if self.paused then error(('node %d is paused: resume it first'):format(self.id), 2) end
   self.world:stop(self.id)
-  self.wanted = nil
+  self.wanted, self.stopping = nil, true
   self.cluster:happened('stop', self.id)
   local down = tasks.wait(driver.now() + STOP_MS, function() return not self:alive() end)
   if not down then error(('node %d did not stop within %d ms'):format(self.id, STOP_MS), 2) end
