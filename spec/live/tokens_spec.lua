@@ -16,6 +16,7 @@ local REQUESTS = {
   { 'tidelock.sync_time', '[1]', 'admin' }, { 'tidelock.reach', '[]', 'deploy' },
   { 'tidelock.notable', '[]', 'admin' }, -- or a role in all services
   { 'tidelock.past', '[]', 'admin' }, { 'tidelock.past_log', '[]', 'admin' }, { 'tidelock.past_snapshot', '[]', 'admin' },
+  { 'tidelock.why', '[]', 'admin' },
   { 'tidelock.past_digest', '[]', 'admin' }, { 'tidelock.rows', '["kv","rows"]', 'admin' }, { 'tidelock.ready', '[]', 'none' },
   { 'tidelock.code', '[""]', 'admin' }, { 'tidelock.code', '["(format)"]', 'admin' }, { 'tidelock.code', '["(policy)"]', 'admin' },
   { 'tidelock.code', '["kv","interface"]', 'read' }, { 'tidelock.code', '["other","interface"]', 'admin' },

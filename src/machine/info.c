@@ -62,7 +62,11 @@ void machine_pack_info(const struct machine *machine, struct buffer *out)
     struct listing listing = {0};
     const struct machine_format *format = &machine->format;
     vm_mounts(machine->vm, list_mount, &listing);
-    pack_map(out, 8);
+    pack_map(out, machine->deploy_error.packed.size > 0 ? 9 : 8);
+    if (machine->deploy_error.packed.size > 0) {
+        pack_name(out, "deploy_error");
+        buffer_append(out, machine->deploy_error.packed.data, machine->deploy_error.packed.size);
+    }
     pack_name(out, "failures"); /* of timers and the like */
     failures_pack(machine, out);
     pack_name(out, "format");

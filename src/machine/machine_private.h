@@ -70,6 +70,11 @@ struct machine {
     struct machine_format format;
     struct buffer refused; /* pairs: mount, why */
     uint32_t refused_count;
+    /* The last deploy whose code was refused. It is only for status, so no snapshot has it. */
+    struct {
+        struct buffer mount;
+        struct buffer packed; /* {at, code, entry, message, mount}; empty: there is none */
+    } deploy_error;
     struct machine_migration migration;
     struct machine_waiting waiting;
     struct machine_sweep sweep;

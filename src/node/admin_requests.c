@@ -161,6 +161,7 @@ static void take_tamper(struct node *node, uint64_t call, const struct request *
 #define take_past_snapshot take_past
 #define take_unwatch       watch_end
 #define take_watch         watch_begin
+#define take_why           why_begin
 
 #define HANDLER(name, ...) [ADMIN_##name] = take_##name,
 static void (*const handlers[ADMIN_COUNT])(struct node *node, uint64_t call, const struct request *request) = {

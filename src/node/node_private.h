@@ -15,6 +15,7 @@
 #include "node/secure.h"
 #include "node/service_manager.h"
 #include "node/watch.h"
+#include "node/why.h"
 #include "node/worker.h"
 #include "replica/log/startup.h"
 #include "replica/replica.h"
@@ -90,6 +91,7 @@ struct node {
     } readers[REPLICA_READERS];
     struct node_reading reading;
     struct watches watches;
+    struct why_search why_search;
     struct service_manager service_manager;
     struct first_token first_token;
     struct metrics *metrics;

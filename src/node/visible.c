@@ -39,7 +39,7 @@ static struct slice field_of(struct slice map, const char *name)
     return (struct slice){0};
 }
 
-/* Whether the client may see a migration, or the failure of a timer. The `what` of a failure ends with MOUNT or MOUNT.NAME. */
+/* Whether the client may see a migration, a deploy error, or the failure of a timer. The `what` of a failure ends with MOUNT or MOUNT.NAME. */
 static bool shows_item(struct slice roles, struct slice item)
 {
     const struct slice what = string_of(field_of(item, "what"));
@@ -94,7 +94,8 @@ static void filter_service(struct slice roles, struct slice service, struct buff
             filter_items(roles, value, true, out);
         else if (slice_equal(key, slice_text("failures")) || slice_equal(key, slice_text("migrations")))
             filter_items(roles, value, false, out);
-        else if (slice_equal(key, slice_text("migration")) && !shows_item(roles, value))
+        else if ((slice_equal(key, slice_text("migration")) || slice_equal(key, slice_text("deploy_error"))) &&
+                 !shows_item(roles, value))
             pack_nil(out);
         else
             buffer_append(out, value.data, value.size);

@@ -46,6 +46,7 @@
     ADMIN_IN_DEBUG_BUILDS(NODE(tamper, ADMIN, ALL_MOUNTS, 1_MIB, ADMIN_CHANGES, NO_ROUTE, "flips a bit in a row, for specs")) \
     NODE(unwatch, NONE, ANY_MOUNT, 1_MIB, ADMIN_CHANGES, NO_ROUTE, "stops a watch or a live query") \
     NODE(watch, READ, NAMED_MOUNT, 1_MIB, ADMIN_LOCAL, GET("/v1/watch", EVENTS), "follows the events of a service") \
+    NODE(why, ADMIN, ALL_MOUNTS, 1_MIB, ADMIN_LOCAL, NO_ROUTE, "the latest entries that changed a row") \
     STATE(code, READ, NAMED_MOUNT, 1_MIB, 0, NO_ROUTE, "lists the deployed code, or returns one bundle or interface") \
     STATE(commands, READ, ANY_MOUNT, 1_MIB, 0, NO_ROUTE, "the interface of each service") \
     LEADER(deploy, DEPLOY, DEPLOYED_MOUNT, BUNDLE, 0, NO_ROUTE, "deploys a service, a snapshot format or a membership policy") \

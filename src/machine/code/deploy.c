@@ -490,6 +490,33 @@ static enum vm_outcome refuse_meanwhile(const struct machine *machine, struct bu
     return refuse(result, ERROR_BUSY, text);
 }
 
+/* Keeps the error of a refused deploy for status, until a deploy or undeploy of the same mount succeeds. */
+static enum vm_outcome note_outcome(struct machine *machine, const struct entry *entry, struct slice mount,
+                                    enum vm_outcome outcome, const struct buffer *result)
+{
+    struct buffer *packed = &machine->deploy_error.packed;
+    struct slice code;
+    struct slice message;
+    struct slice data;
+    if (outcome == VM_OK && packed->size > 0 && slice_equal(mount, buffer_slice(&machine->deploy_error.mount))) {
+        buffer_clear(packed);
+        machine->info_version++;
+    }
+    if (outcome != VM_REFUSED || error_unpack(buffer_slice(result), &code, &message, &data) != STATUS_OK)
+        return outcome;
+    buffer_clear(&machine->deploy_error.mount);
+    buffer_append(&machine->deploy_error.mount, mount.data, mount.size);
+    buffer_clear(packed);
+    pack_map(packed, 5);
+    pack_field_u64(packed, "at", machine->now_ms);
+    pack_field_text(packed, "code", code);
+    pack_field_u64(packed, "entry", entry->index);
+    pack_field_text(packed, "message", message);
+    pack_field_text(packed, "mount", mount);
+    machine->info_version++;
+    return outcome;
+}
+
 enum vm_outcome deploy_apply(struct machine *machine, const struct entry *entry, struct buffer *result)
 {
     struct deploy deploy;
@@ -499,7 +526,7 @@ enum vm_outcome deploy_apply(struct machine *machine, const struct entry *entry,
         return refuse(result, ERROR_BAD_REQUEST, why);
     find_in_force(machine, &deploy, in_force);
     if (is_in_force(machine, &deploy, in_force, result))
-        return VM_OK;
+        return note_outcome(machine, entry, deploy.mount, VM_OK, result);
     if (!slice_equal(deploy.expect, slice_text(in_force)))
         return refuse_conflict(result, &deploy, in_force);
     if (deploy.verb == DEPLOY_ABORT)
@@ -511,7 +538,7 @@ enum vm_outcome deploy_apply(struct machine *machine, const struct entry *entry,
     enum vm_outcome outcome =
         deploy.verb == DEPLOY_REMOVE ? take_out(machine, &deploy, result) : put(machine, entry, &deploy, result);
     machine->info_version += outcome == VM_OK;
-    return outcome;
+    return note_outcome(machine, entry, deploy.mount, outcome, result);
 }
 
 /* --- MIGRATE entries, which continue a deploy ----------------------------------------------------------------- */

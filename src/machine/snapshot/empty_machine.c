@@ -48,6 +48,8 @@ void machine_free(struct machine *machine)
     tree_free(machine->tree);
     buffer_close(&machine->result);
     buffer_close(&machine->refused);
+    buffer_close(&machine->deploy_error.mount);
+    buffer_close(&machine->deploy_error.packed);
     buffer_close(&machine->configuration);
     buffer_close(&machine->waiting.position);
     mem_pages_free(machine->digests, sizeof *machine->digests);

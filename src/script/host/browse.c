@@ -5,6 +5,7 @@
 
 #include "rows/deadlines.h"
 #include "rows/host_rows.h"
+#include "script/host/index.h"
 #include "script/host/row_upgrade.h"
 #include "state/key.h"
 #include "wire/error.h"
@@ -14,8 +15,9 @@ enum { PAGE_DEPTH = 3 }; /* lists and maps around a value in the answer */
 
 struct page {
     const struct vm_mount *mount;
-    uint32_t number;      /* of the map */
-    struct buffer lo, hi; /* lo <= key < hi */
+    const struct vm_map *map;
+    const struct vm_index *index; /* not NULL: the page walks its entries, not the map's rows */
+    struct buffer lo, hi;         /* lo <= key < hi */
     uint64_t limit;
     bool reverse;
     bool keys_only;
@@ -42,13 +44,9 @@ static bool append_element(struct buffer *key, const struct pack_item *item, boo
     return true;
 }
 
-/* Reads a key, and appends it to the number of its map. */
-static bool read_key(struct pack_reader *reader, uint32_t number, bool is_prefix, struct buffer *key)
+static bool read_elements(struct pack_reader *reader, bool is_prefix, struct buffer *key)
 {
-    uint8_t head[ROW_NUMBER_BYTES];
     struct pack_item item;
-    row_number_write(head, number);
-    buffer_append(key, head, sizeof head);
     if (pack_read(reader, &item) != STATUS_OK)
         return false;
     if (item.type != PACK_ARRAY)
@@ -58,6 +56,43 @@ static bool read_key(struct pack_reader *reader, uint32_t number, bool is_prefix
     for (uint32_t i = 0; good && i < count; i++)
         good = pack_read(reader, &item) == STATUS_OK && append_element(key, &item, false);
     return good;
+}
+
+/* Writes the bytes that all keys of the page begin with. */
+static void begin_key(const struct page *page, struct buffer *key)
+{
+    uint8_t head[ROW_NUMBER_BYTES];
+    if (page->index != NULL) {
+        index_begin_entry(key, page->index, true);
+        return;
+    }
+    row_number_write(head, page->map->number);
+    buffer_append(key, head, sizeof head);
+}
+
+/* Reads a key of the map or of the index, in the form that the tree has. */
+static bool read_key(struct pack_reader *reader, const struct page *page, bool is_prefix, struct buffer *key)
+{
+    struct buffer elements = {0};
+    const bool good = read_elements(reader, is_prefix, &elements);
+    begin_key(page, key);
+    if (page->index != NULL)
+        index_append_elements(key, buffer_slice(&elements));
+    else
+        buffer_append(key, elements.data, elements.size);
+    buffer_close(&elements);
+    return good;
+}
+
+/* Reads the `after` of an index. It is the bytes of an entry, because many rows may share one index key. */
+static bool read_entry(struct pack_reader *reader, const struct page *page, struct buffer *key)
+{
+    struct pack_item item;
+    if (pack_read(reader, &item) != STATUS_OK || (item.type != PACK_STR && item.type != PACK_BIN))
+        return false;
+    begin_key(page, key);
+    buffer_append(key, item.bytes.data, item.bytes.size);
+    return true;
 }
 
 /* Moves a bound to `key`, if that leaves fewer rows. `inward`: 1 for the lower bound, -1 for the upper one. */
@@ -81,12 +116,13 @@ static bool read_bound(struct pack_reader *reader, struct slice name, struct pag
     struct pack_reader ahead = *reader;
     uint32_t count = 0;
     const bool is_list = pack_read_array(&ahead, &count) == STATUS_OK;
-    bool good = read_key(reader, page->number, is(name, "prefix"), &key);
+    bool good = page->index != NULL && is(name, "after") ? read_entry(reader, page, &key)
+                                                         : read_key(reader, page, is(name, "prefix"), &key);
     if (good && (is(name, "key") || is(name, "prefix"))) {
         narrow(&page->lo, &key, 1);
-        if (is(name, "key"))
+        if (is(name, "key") && page->index == NULL)
             buffer_append_byte(&key, 0);
-        else if (is_list)
+        else if (is(name, "key") || is_list)
             key_after_elements(&key);
         else
             key_after_prefix(&key);
@@ -121,6 +157,8 @@ static bool read_options(struct pack_reader *reader, struct page *page)
             good = pack_read_boolean(reader, &page->reverse) == STATUS_OK;
         else if (is(name, "keys_only"))
             good = pack_read_boolean(reader, &page->keys_only) == STATUS_OK;
+        else if (is(name, "by"))
+            good = pack_read_text(reader, &name) == STATUS_OK; /* find_index has used it */
         else
             good = read_bound(reader, name, page, &after);
     }
@@ -139,21 +177,47 @@ static bool find_map(const struct vm *vm, struct slice mount, struct slice map, 
     page->mount = vm_mount_find(vm, mount);
     for (size_t i = 0; page->mount != NULL && i < page->mount->maps_count; i++) {
         if (is(map, page->mount->maps[i].name)) {
-            page->number = page->mount->maps[i].number;
+            page->map = &page->mount->maps[i];
             return true;
         }
     }
     return false;
 }
 
+/* Looks ahead for the option `by`, which decides what the other options mean. False: it names no usable index. */
+static bool find_index(struct pack_reader options, struct page *page)
+{
+    struct slice name;
+    struct slice value;
+    uint32_t count = 0;
+    if (pack_read_map(&options, &count) != STATUS_OK)
+        return true;
+    for (; count > 0 && pack_read_text(&options, &name) == STATUS_OK; count--) {
+        if (is(name, "by") && pack_read_text(&options, &value) == STATUS_OK) {
+            for (size_t i = 0; i < page->map->indexes_count; i++)
+                if (is(value, page->map->indexes[i].declared.name) && page->map->indexes[i].ready)
+                    page->index = &page->map->indexes[i];
+            return page->index != NULL;
+        }
+        if (pack_skip(&options, PACK_SKIP_DEPTH, NULL) != STATUS_OK)
+            break;
+    }
+    return true;
+}
+
 /* --- the answer ------------------------------------------------------------------------------------------------------- */
 
-static void pack_row(const struct page *page, struct slice key, struct slice value, uint64_t deadline_ms,
-                     struct buffer *out)
+/* `by`: the elements of the row's index key; empty without an index. */
+static void pack_row(const struct page *page, struct slice by, struct slice key, struct slice value,
+                     uint64_t deadline_ms, struct buffer *out)
 {
     const bool expires = deadline_ms != DEADLINE_NEVER;
     const bool older = upgrade_take_mark(page->mount, &value);
-    pack_map(out, 1u + expires + older + !page->keys_only);
+    pack_map(out, 1u + (by.size > 0) + expires + older + !page->keys_only);
+    if (by.size > 0) {
+        pack_name(out, "by");
+        row_key_pack(out, by);
+    }
     if (expires)
         pack_field_u64(out, "expires", deadline_ms);
     pack_name(out, "key");
@@ -170,6 +234,37 @@ static void pack_row(const struct page *page, struct slice key, struct slice val
         pack_name(out, "packed");
         pack_bin(out, value);
     }
+}
+
+/* Packs the row of an index entry. False: it has expired. */
+static bool pack_indexed_row(struct rows *all, const struct page *page, struct slice entry, uint64_t now_ms,
+                             struct buffer *out)
+{
+    uint8_t head[ROW_NUMBER_BYTES];
+    struct buffer by = {0};
+    struct buffer key = {0};
+    struct slice value;
+    uint64_t deadline_ms = 0;
+    const struct slice row = index_split_entry(entry, &by);
+    row_number_write(head, page->map->number);
+    buffer_append(&key, head, sizeof head);
+    buffer_append(&key, row.data, row.size);
+    const bool visible = rows_get(all, buffer_slice(&key), &value, &deadline_ms) && deadline_ms > now_ms;
+    if (visible)
+        pack_row(page, buffer_slice(&by), buffer_slice(&key), value, deadline_ms, out);
+    buffer_close(&by);
+    buffer_close(&key);
+    return visible;
+}
+
+static void pack_after(const struct page *page, struct slice last, struct buffer *out)
+{
+    struct slice key = row_key(last);
+    pack_name(out, "after");
+    if (page->index != NULL && key_pass(&key)) /* begin_key writes the first element */
+        pack_bin(out, key);
+    else
+        row_key_pack(out, key);
 }
 
 static void pack_page(const struct vm *vm, const struct page *page, uint64_t now_ms, struct buffer *out)
@@ -191,17 +286,17 @@ static void pack_page(const struct vm *vm, const struct page *page, uint64_t now
             break;
         buffer_clear(&last);
         buffer_append(&last, key.data, key.size);
-        if (deadline_ms > now_ms) {
-            pack_row(page, key, value, deadline_ms, &rows);
+        if (page->index != NULL) {
+            count += pack_indexed_row(&all, page, key, now_ms, &rows);
+        } else if (deadline_ms > now_ms) {
+            pack_row(page, (struct slice){0}, key, value, deadline_ms, &rows);
             count++;
         }
     }
     rows_close(&cursor);
     pack_map(out, 1u + more);
-    if (more) {
-        pack_name(out, "after");
-        row_key_pack(out, row_key(buffer_slice(&last)));
-    }
+    if (more)
+        pack_after(page, buffer_slice(&last), out);
     pack_name(out, "rows");
     pack_array(out, count);
     buffer_append(out, rows.data, rows.size);
@@ -214,7 +309,7 @@ static enum vm_outcome refuse_arguments(struct buffer *result)
     error_pack(result, ERROR_BAD_ARGS,
                "tidelock.rows takes a mount, a map, and perhaps a map with key, prefix, from, before, after (each "
                "a text, a number, a boolean, or a list of 1 to 16 of those), limit (1 to 1000), reverse, "
-               "keys_only");
+               "keys_only, by (the name of an index)");
     return VM_REFUSED;
 }
 
@@ -232,7 +327,13 @@ enum vm_outcome vm_browse(const struct vm *vm, struct slice args, uint64_t now_m
         error_pack(result, ERROR_NOT_FOUND, page.mount == NULL ? "there is no such mount" : "there is no such map");
         return VM_REFUSED;
     }
-    row_bounds(page.number, &page.lo, &page.hi);
+    if (count == 3 && !find_index(reader, &page)) {
+        error_pack(result, ERROR_NOT_FOUND, "the map has no such index, or the index is still being built");
+        return VM_REFUSED;
+    }
+    begin_key(&page, &page.lo);
+    begin_key(&page, &page.hi);
+    key_after_prefix(&page.hi);
     const bool good = count == 2 || read_options(&reader, &page);
     if (good)
         pack_page(vm, &page, now_ms, result);

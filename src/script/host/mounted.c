@@ -280,7 +280,13 @@ bool vm_interface(const struct vm *vm, struct slice name, struct buffer *out)
     pack_map(out, (uint32_t)mount->maps_count);
     for (size_t i = 0; i < mount->maps_count; i++) { /* in the order of their names: mount.c */
         pack_name(out, mount->maps[i].name);
-        pack_map(out, mount->maps[i].row != NULL);
+        pack_map(out, (uint32_t)(mount->maps[i].indexes_count > 0) + (mount->maps[i].row != NULL));
+        if (mount->maps[i].indexes_count > 0) {
+            pack_name(out, "indexes");
+            pack_array(out, (uint32_t)mount->maps[i].indexes_count);
+            for (size_t j = 0; j < mount->maps[i].indexes_count; j++)
+                pack_name(out, mount->maps[i].indexes[j].declared.name);
+        }
         if (mount->maps[i].row != NULL) {
             pack_name(out, "row");
             row_schema_describe(mount->maps[i].row, out);
