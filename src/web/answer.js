@@ -14,7 +14,7 @@ export function layOut(value, indent = '') {
   return `${first}\n${inner}${parts.join(`,\n${inner}`)}\n${indent}${last}`
 }
 
-function textOf(value) {
+export function textOf(value) {
   const text = layOut(value)
   return text.length <= SHOWN_MAX ? text : `${text.slice(0, SHOWN_MAX)}\n... and ${text.length - SHOWN_MAX} more characters`
 }

@@ -50,13 +50,13 @@ function rowOf(member) {
   return rows.get(member.id)
 }
 
-// Another member's name leads to its own page.
+// Another member's address leads to its own page.
 function showName(cell, member, own) {
   const title = member.address
   if (cell.title === title) return
   cell.title = title
-  const name = own ? `${member.id}` : make('a', { href: `${location.protocol}//${title}/` }, `${member.id}`)
-  cell.replaceChildren(name, ' ', make('small', {}, title))
+  const address = own ? title : make('a', { href: `${location.protocol}//${title}/` }, title)
+  cell.replaceChildren(make('b', {}, `${member.id}`), ' ', make('small', {}, address))
 }
 
 function showMembers(status, members) {
@@ -66,6 +66,7 @@ function showMembers(status, members) {
     const facts = members.find(one => one.id === member.id)
     showName(name, member, member.id === status.id)
     setText(role, roleOf(member, status))
+    role.className = member.id === status.leader ? 'leader' : ''
     setText(lag, lagOf(member, status, facts))
     setText(state, stateOf(member, status, facts))
     row.className = state.textContent.startsWith('✕') ? 'bad' : ''

@@ -50,7 +50,7 @@ function changed() {
 }
 
 export function startEvents(section) {
-  section.append(make('form', { class: 'offer', submit: toggle, change: changed }, make('div', {},
+  section.append(make('form', { submit: toggle, change: changed }, make('div', { class: 'bar' },
     make('label', {}, make('span', {}, 'service'), mount),
     make('label', {}, make('span', {}, 'topic ', make('small', {}, 'optional')), topic), button), said), list)
 }

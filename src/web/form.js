@@ -70,7 +70,8 @@ export function makeForm(mount, name, offer, reads) {
 
   const element = make('form', { class: 'offer', 'aria-label': `${mount}.${name}`, submit, change: changed },
     make('p', {}, make('b', {}, name), ' ', offer.help ?? '', usage),
-    make('div', {}, typed && make('label', {}, make('span', {}, 'name'), typed), ...fields.labels, run, live),
+    make('div', { class: 'fields' }, typed && make('label', {}, make('span', {}, 'name'), typed), ...fields.labels),
+    make('div', { class: 'actions' }, run, live),
     answer)
   return { element, usage, close: end }
 }

@@ -29,15 +29,35 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal(0, code, said)
   end)
 
+  it('browses a million rows', function()
+    local p = P.new(3)
+    p.times = ''
+    finally(function() p:close() end)
+    for id = 1, 3 do p:start(id, 'n' .. id, '--machine spec/live/page/shop.lua --cluster ' .. p.line) end
+    p:ready()
+    local lines = { 'shop.fill_odd' }
+    for last = 2000, 1000000, 2000 do lines[#lines + 1] = ('shop.fill %d %d'):format(last - 1999, last) end
+    p:says('repl --timeout 60000 --stop-on-error < ' .. p:write('lines', table.concat(lines, '\n')), 0)
+    p:write('broken.lua', "return { name = 'shop', version = 2, state = { items = { index = { shelf = 'shelf' } }, odd = 'map' },\n"
+      .. "  migrate = function(ctx) return ctx.db.items:get(0).stock end, queries = { one = function() return 1 end } }")
+    local code, said = P.sh(('node spec/live/page/data.mjs %d %d %s %s %s 2>&1'):format(p.ports[1], p.pids[1].pid, P.BIN, p:path 'broken.lua',
+      os.getenv('SHOTS') or ''))
+    if code == 0 then p.pids[1] = nil end -- it was killed
+    assert.equal(0, code, said)
+  end)
+
   it('asks for a token where the node wants one', function()
     local p = P.new(1)
     finally(function() p:close() end)
     p:run('key new ' .. p:path 'key')
-    p:start(1, 'n1', ('--machine examples/kv.lua --cluster %s --key %s'):format(p.line, p:path 'key'))
+    p:start(1, 'n1', ('--machine examples/kv.lua --machine examples/bank.lua --cluster %s --key %s'):format(p.line, p:path 'key'))
     local with = ' --timeout 20000 --cluster-key ' .. p:path 'key'
     assert.equal(0, (p:run('status --wait' .. with)))
     p:write('token', (select(2, p:run('token add anna --role kv=write' .. with))))
-    local code, said = P.sh(('node spec/live/page/token.mjs %d %s %s 2>&1'):format(p.ports[1], p:path 'token', os.getenv('SHOTS') or ''))
+    p:write('admin', p:says('token add boss --role admin' .. with, 0))
+    p:says('call kv.set colour teal' .. with, 0)
+    local code, said = P.sh(('node spec/live/page/token.mjs %d %s %s %s 2>&1'):format(p.ports[1], p:path 'token', p:path 'admin',
+      os.getenv('SHOTS') or ''))
     assert.equal(0, code, said)
   end)
 
@@ -60,7 +80,7 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     for id = 1, 2 do start(id) end
     p:says('status --wait' .. key, 0)
     p:says('call kv.set k before' .. key, 0)
-    local token = p:says('token add anna --role write' .. key, 0):match '%S+'
+    local token = p:says('token add anna --role admin' .. key, 0):match '%S+'
     proxy.start(p, 'nginx', of_manual, proxy.of_manual(p, 'nginx', of_manual))
     proxy.start(p, 'nginx', plain, (proxy.of_manual(p, 'nginx', plain):gsub('error_page[^;]*;', '')))
     p.binary = 'node'

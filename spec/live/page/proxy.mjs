@@ -7,6 +7,7 @@ const [one, two, ofManual, plain, token, folder] = process.argv.slice(2)
 const browser = await openBrowser(folder)
 const page = await browser.open(`https://127.0.0.1:${plain}/db/`) // this proxy answers 502 while the nodes are down
 const FORM = `document.querySelector('form[aria-label="kv.get"]')`
+const ROWS = 'document.getElementById("data-rows").textContent'
 const ANSWER = `${FORM}.querySelector('pre')?.textContent`
 
 // Opens an EventSource as `name`, which counts errors and retry events, and keeps its last message.
@@ -25,6 +26,7 @@ await browser.step('the page works below a prefix', async () => {
   await page.until(`document.querySelectorAll("#members tr").length === 2 && ${FORM}`)
   await page.run(`${FORM}.querySelector('input').value = 'k'; ${FORM}.querySelector('[aria-pressed]').click()`)
   await page.until(`${ANSWER} === '"before"'`)
+  await page.until(`${ROWS} === '"k""before"'`)
 }, page)
 
 const guests = await browser.open(`https://127.0.0.1:${plain}/db/page/lab.html`)
@@ -50,6 +52,7 @@ await browser.step('the page of another member authenticates by cookie, and in t
 
 await browser.step('streams keep retrying while no node runs', async () => {
   await guests.until('proxied.errors >= 2')
+  await page.until('/not live/.test(document.getElementById("data-note").textContent)')
   await page.until(`/no connection/.test(${FORM}.textContent)`)
   await guests.run('document.getElementById("name").value = "Bob"; document.getElementById("form").requestSubmit()')
 })
@@ -59,7 +62,7 @@ await browser.step('and while there is no leader', () => member.until('cookie.re
 await browser.step('then all are current again', async () => {
   await member.until('cookie.last === "after" && address.last === "after"')
   await guests.until('proxied.last === "after" && document.querySelectorAll("li span").length === 2')
-  await page.until(`${ANSWER} === '"after"'`)
+  await page.until(`${ANSWER} === '"after"' && ${ROWS} === '"k""after"'`)
 }, page, guests)
 
 await browser.close()

@@ -1,0 +1,203 @@
+// The data browser: the maps with their counts, and one page of rows. Each second it reads that page again if the node has applied
+// an entry, so its cost does not depend on the size of a map, and it needs none of the browser's few streams.
+import { make, setText } from './dom.js'
+import { call } from './request.js'
+import { openRow, refreshRow } from './row.js'
+import { lineOf, readRows, STALE } from './rows.js'
+import { askForToken } from './token.js'
+
+/** @typedef {import('./rows.js').Row} Row */
+/** @typedef {{ mount: string, map: string, count: number, hash: string }} MapInfo */
+
+const PAGE_ROWS = 10
+
+/** @type {(id: string) => any} */
+const $ = id => document.getElementById(`data-${id}`)
+
+/** @type {MapInfo | undefined} */
+let chosen
+/** @type {unknown[]} The `after` of each page before the current one. */
+let cursors = []
+/** @type {unknown} The `after` of the current page. */
+let next
+/** @type {Map<string, HTMLElement>} The table's rows, by their keys. */
+let shown = new Map()
+/** @type {Map<string, HTMLElement>} */
+let buttons = new Map()
+/** @type {string | undefined} The node and entry that the section shows. */
+let current
+let indexesOf = '' // the map and code whose indexes are offered
+let requests = 0 // only the answer to the latest request is shown
+let denied = false
+
+/**
+ * Returns the keys that a typed word may mean, the most likely one first: 42 is a number or a string.
+ * @param {string} word
+ * @returns {unknown[]}
+ */
+function keysOf(word) {
+  try {
+    const key = JSON.parse(word)
+    if (typeof key === 'string' || Array.isArray(key) || typeof key?.$base64 === 'string') return [key]
+    return Number.isFinite(key) || typeof key === 'boolean' ? [key, word] : [word]
+  } catch {
+    return [word]
+  }
+}
+
+/** @param {MapInfo} map */
+async function search(map) {
+  const options = { limit: PAGE_ROWS, by: $('by').value || undefined, reverse: $('reverse').checked, after: cursors.at(-1) }
+  const [key, other] = $('word').value === '' ? [] : keysOf($('word').value)
+  const match = $('match').value
+  const page = await readRows(map, { ...options, [match]: key })
+  return other === undefined || page.rows.length > 0 || page.after !== undefined ? page : readRows(map, { ...options, [match]: other })
+}
+
+/**
+ * Reuses the element of a row that is already shown, so that focus and selection survive an update.
+ * @param {MapInfo} map
+ * @param {Row} row
+ * @param {boolean} live whether to highlight a new or changed row
+ * @returns {[string, HTMLElement]}
+ */
+function elementOf(map, row, live) {
+  const id = JSON.stringify([map.mount, map.map, row.by, row.key])
+  const element = shown.get(id) ?? make('tr', { click: () => getSelection()?.isCollapsed && openRow(map, row.key) },
+    row.by === undefined ? undefined : make('td', {}, make('code', {}, lineOf(row.by))),
+    make('th', { scope: 'row' }, make('button', { type: 'button' }, make('code', {}, lineOf(row.key)))), make('td'))
+  const tags = [row.expires && 'expires', row.older && 'older version', row.packed && 'MessagePack'].filter(Boolean).join(', ')
+  const value = lineOf(row.packed ?? row.value)
+  if (element.lastChild.textContent !== tags + value) {
+    element.lastChild.replaceChildren(tags && make('small', { class: 'tag' }, tags), make('code', {}, value))
+    if (live) element.animate({ backgroundColor: ['var(--changed)', 'transparent'] }, 1500)
+  }
+  return [id, element]
+}
+
+/**
+ * @param {HTMLElement} parent
+ * @param {HTMLElement[]} children
+ */
+function setChildren(parent, children) {
+  const focused = /** @type {HTMLElement} */ (document.activeElement)
+  if (children.length === parent.children.length && children.every((child, i) => child === parent.children[i])) return
+  parent.replaceChildren(...children)
+  if (parent.contains(focused)) focused.focus({ preventScroll: true })
+}
+
+/**
+ * @param {[string, HTMLElement][]} rows
+ * @param {string} empty what to show in place of no rows
+ * @param {string} note
+ */
+function showRows(rows, empty, note) {
+  shown = new Map(rows)
+  setChildren($('rows'), [...shown.values()])
+  $('index').hidden = $('by').value === ''
+  setText($('index'), $('by').value)
+  setText($('empty'), rows.length === 0 ? empty : '')
+  setText($('note'), note)
+  $('first').disabled = $('previous').disabled = cursors.length === 0
+  $('next').disabled = next === undefined
+}
+
+/** @param {MapInfo} map */
+async function offerIndexes(map) {
+  const name = `${map.mount}.${map.map} ${map.hash}`
+  if (name === indexesOf) return
+  const { value } = await call('tidelock', 'code', JSON.stringify([map.mount, 'interface']), STALE)
+  if (map.mount !== chosen?.mount || map.map !== chosen.map) return
+  /** @type {string[]} */
+  const indexes = value.maps[map.map]?.indexes ?? []
+  const by = $('by').value
+  $('by').replaceChildren($('by').options[0], ...indexes.map(index => make('option', { value: index }, `index ${index}`)))
+  $('by').value = indexes.includes(by) ? by : ''
+  if ($('by').value !== by) cursors = []
+  indexesOf = name
+}
+
+/** @param {boolean} live true if this is an update of the page that is already shown */
+async function load(live) {
+  const map = chosen, request = ++requests
+  if (!map || denied) return
+  try {
+    await offerIndexes(map)
+    const { rows, after, index } = await search(map)
+    if (request !== requests) return
+    next = after
+    const empty = after !== undefined ? 'The rows of this page have expired.' : map.count === 0 ? 'This map is empty.' : 'No rows match.'
+    showRows(rows.map(row => elementOf(map, row, live)), empty, `Page ${cursors.length + 1} · live, at entry ${index.toLocaleString('en')}`)
+  } catch (/** @type {any} */ refusal) {
+    if (request !== requests) return
+    denied = refusal.code === 'DENIED'
+    $('denied').hidden = !denied
+    $('browser').hidden = denied
+    if (!refusal.definite) current = undefined
+    if (live && !refusal.definite) return showDataSilence()
+    next = undefined
+    showRows([], refusal.code === 'BAD_ARGS' ? 'A key is a string, a number, a boolean, or a JSON list of up to 16 of these.'
+      : `${refusal.code}: ${refusal.message}`, '')
+  }
+}
+
+/** @param {unknown[]} wanted the new `cursors` */
+function turnTo(wanted) {
+  cursors = wanted
+  next = undefined
+  $('next').disabled = true
+  return load(false)
+}
+
+/** @param {MapInfo | undefined} map */
+function choose(map) {
+  chosen = map
+  $('search').reset()
+  for (const [name, button] of buttons) button.setAttribute('aria-pressed', `${name === `${map?.mount}.${map?.map}`}`)
+  return turnTo([])
+}
+
+/** @param {MapInfo[]} maps */
+function showMaps(maps) {
+  buttons = new Map(maps.map(map => {
+    const name = `${map.mount}.${map.map}`
+    const button = buttons.get(name) ?? make('button', { type: 'button', 'aria-pressed': 'false' }, name, ' ', make('small'))
+    button.onclick = () => choose(map)
+    setText(button.lastChild, map.count.toLocaleString('en'))
+    return [name, button]
+  }))
+  setChildren($('maps'), [...buttons.values()])
+  $('section').hidden = maps.length === 0
+  const same = maps.find(map => map.mount === chosen?.mount && map.map === chosen.map)
+  if (!same) return choose(maps.find(map => map.count > 0) ?? maps[0])
+  chosen = same
+  return load(true)
+}
+
+/** Marks the rows as outdated while the node does not answer. */
+export function showDataSilence() {
+  current = undefined
+  setText($('note'), `Page ${cursors.length + 1} · not live: the node does not answer`)
+}
+
+/**
+ * Call it once a second.
+ * @param {{ id: number, applied: number }} status
+ */
+export async function showData({ id, applied }) {
+  if (current === `${id} ${applied}`) return
+  current = `${id} ${applied}`
+  /** @type {{ mount: string, hash: string, rows?: Record<string, number> }[] | undefined} */
+  const code = (await call('tidelock', 'code', '[]', STALE).catch(showDataSilence))?.value
+  if (!code) return
+  await showMaps(code.flatMap(({ mount, hash, rows }) => Object.entries(rows ?? {}).map(([map, count]) => ({ mount, map, count, hash })))
+    .sort((a, b) => a.mount.localeCompare(b.mount)))
+  await refreshRow()
+}
+
+$('search').addEventListener('input', () => turnTo([]))
+$('search').addEventListener('submit', (/** @type {Event} */ event) => event.preventDefault())
+$('first').addEventListener('click', () => turnTo([]))
+$('previous').addEventListener('click', () => turnTo(cursors.slice(0, -1)))
+$('next').addEventListener('click', () => turnTo([...cursors, next]))
+$('token').addEventListener('click', () => askForToken({ message: 'Enter a token with the role admin.' }))
