@@ -1,66 +1,54 @@
--- partition.lua: a cluster falls apart and comes together, while clients go on; nobody is told a lie.
+-- partition.lua: a leader that is cut off from the majority cannot commit, and no client sees stale data.
 --
---   tidelock sim examples/demos/partition.lua                 three nodes on virtual time; --seed N, --seeds 1..100, --nodes 5
---   tidelock run --mode live examples/demos/partition.lua     the same on real processes
+--   tidelock demo partition        (or: tidelock sim examples/demos/partition.lua --seeds 1..100)
 --
--- Clients write and read the same few keys all the time. The leader is cut off: it cannot commit, and the others elect one of
--- their own. When the links are whole again the old leader follows, and all nodes are equal. The script then compares all
--- answers with one copy of the data: linearizability. A page shows who led when, if a file is named for it.
-local cluster = require 'tidelock.cluster'
+-- An argument names a file for the report.
+local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' }, mode = 'sim' }
+assert(c:call('kv.set', 'side', 'nobody'))
+c:show('kv.get', 'side')
 
-local CLIENTS, KEYS = 4, 3
-
-local c = cluster { nodes = 3, machines = { kv = 'examples/kv.lua' }, mode = 'sim' }
-local is_over = false
-
--- One client: writes, swaps and reads, each within 400 ms, until all is over. -> how many of its requests were answered
-local function client(name)
-  local answered, number = 0, 0
-  local quick = c:with { timeout = 400 }
-  while not is_over do
-    local key, kind = 'k' .. math.random(KEYS), math.random(4)
-    number = number + 1
-    local value, err
-    if kind <= 2 then value, err = quick:query('kv.get', key)
-    elseif kind == 3 then value, err = quick:call('kv.set', key, name .. number)
-    else
-      local now = quick:query('kv.get', key)
-      value, err = quick:call('kv.cas', key, now or 'nothing', name .. number)
+-- Four clients read, write and swap three keys throughout. The cluster object records every answer.
+local done, clients = false, {}
+for i = 1, 4 do
+  clients[i] = c:go(function()
+    local quick, n = c:with { timeout = 400 }, 0
+    while not done do
+      n = n + 1
+      local key, value = 'k' .. math.random(3), i .. '-' .. n
+      local seen = quick:query('kv.get', key)
+      if seen and n % 2 == 0 then quick:call('kv.cas', key, seen, value) else quick:call('kv.set', key, value) end
+      c:sleep(math.random(60))
     end
-    if value ~= nil or not err or err.definite and err.code ~= 'NO_LEADER' then answered = answered + 1 end
-    c:sleep(math.random(20))
-  end
-  return answered
+  end)
 end
+c:note('Node %d leads %d nodes', c:wait_leader().id, #c:nodes())
+c:sleep(1500)
 
-local old = c:wait_leader()
-c:note('node %d leads %d nodes', old.id, #c:nodes())
-local clients = {}
-for i = 1, CLIENTS do clients[i] = c:go(client, string.char(96 + i)) end
-c:sleep(2000)
-
-c:step(('the leader, node %d, is cut off'):format(old.id), function()
+c:prompt('Next, we cut the leader off from the other nodes')
+local old = c:leader()
+c:step(('Node %d is in the minority; clients can still reach it'):format(old.id), function()
   c:partition({ old }, 'rest')
-  local new = c:wait_leader { not_node = old, within = 10000 }
-  c:note('node %d leads in term %d', new.id, new:status().term)
-  local _, err = c:with { node = old, timeout = 1000 }:call('kv.set', 'alone', 1)
-  assert(err, 'a write was acknowledged by a minority')
-  c:note('node %d alone refuses a write: %s', old.id, err.code)
-  c:sleep(3000)
+  local ok, err = c:with { node = old, timeout = 1000 }:call('kv.set', 'side', 'minority')
+  assert(not ok, 'the minority acknowledged a write')
+  c:note('A write to node %d is not acknowledged: %s', old.id, err.code)
+  local new = c:wait_leader { not_node = old }
+  assert(c:with { node = new }:call('kv.set', 'side', 'majority'))
+  c:note('The majority elects node %d, which commits a write', new.id)
+  assert(not c:with { node = old, timeout = 1000 }:query('kv.get', 'side'), 'the minority answered a read')
+  c:note('Node %d has an old value, and does not answer a linearizable read', old.id)
 end)
 
-c:step('the links are whole again', function()
+c:prompt('Next, we repair the network')
+c:step(('Node %d rejoins, and drops the entries that it could not commit'):format(old.id), function()
   c:heal()
-  c:sleep(2000)
-  is_over = true
-  local answered = 0
-  for _, one in ipairs(clients) do answered = answered + one:wait() end
-  local applied = c:wait_equal { within = 20000 }
-  c:note('%d requests were answered, and all nodes have applied entry %d', answered, applied)
+  c:sleep(1500)
+  done = true
+  for _, client in ipairs(clients) do client:wait() end
+  c:wait_equal()
 end)
 
-local verdict, judged = c:check_history()
+assert(c:with { node = old, read = 'stale' }:query('kv.get', 'side') == 'majority', "the minority's write survived")
+local verdict, checked = c:check_history()
+assert(verdict == 'linearizable', 'the checker could not decide')
+c:note('Verdict: %d operations on %d keys are linearizable', checked.operations, checked.keys)
 if arg[1] then c:report { html = arg[1], title = 'A partition' } end
-c:close()
-print(('%d operations on %d keys are %s'):format(judged.operations, judged.keys, verdict))
-return verdict == 'linearizable' and 0 or 1

@@ -112,6 +112,7 @@ local function fitting(list, cli)
     local line = words.read(before, name == 'query')
     if line and not line.name then
       add(found, complete.verbs[name] or '')
+      for _, one in ipairs(name == 'demo' and command.names() or {}) do add(found, one, command.about(one)) end
       if name == 'why' then add_maps(found, words.likely(line), cli) end
       if kinds_of[name] or of_mounts[name] then add_services(found, words.likely(line), kinds_of[name], cli) end
     end

@@ -32,6 +32,7 @@ local OPERATE = { title = 'Operate',
   'metrics     Prometheus metrics and alerts' }
 local TOOLS = { title = 'Tools',
   'scripts     Lua scripts that drive clients and clusters',
+  'demos       presenting a cluster to an audience',
   'simulator   testing a service under simulated faults',
   'trials      trying a version on real commands and real data',
   'rewind      finding the commands that changed a row',
@@ -59,7 +60,7 @@ end
 
 -- These commands are listed first, and others follow alphabetically. Of two that are equally close to a typo, the earlier one is suggested.
 local ORDER = [[dev start call query repl at watch status doctor members transfer deploy undeploy code snapshot backup restore rebuild
-  recover limits key token skip new check types test run sim incident lab bench history log why rehearse version help ]]
+  recover limits key token skip new check types test run sim incident lab bench history log why rehearse version help demo ]]
 
 -- True if lua/cli/NAME.lua is a command, which means that it names its part. This reads the source, because loading a file would run it.
 function manual.is_command(name) return (pages.file('lua/cli/' .. name .. '.lua') or ''):find [=[[%s.]part%s*=%s*['"]%u]=] ~= nil end

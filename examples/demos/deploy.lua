@@ -1,0 +1,50 @@
+-- deploy.lua: a new version migrates its rows under load, and no node restarts.
+--
+--   tidelock demo deploy        (or: tidelock run examples/demos/deploy.lua)
+local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' } }
+c:show('kv.count')
+c:show('kv.get', 'colour')
+assert(c:call('kv.set', 'colour', 'teal'))
+
+-- Three clients write new keys throughout. Version 3 returns nothing for a write, and version 4 returns a revision.
+local written, by_old, by_new, failed, done, clients = {}, 0, 0, 0, false, {}
+for i = 1, 3 do
+  clients[i] = c:go(function()
+    local n = 0
+    while not done do
+      n = n + 1
+      local key = i .. '-' .. n
+      local answer = c:call('kv.set', key, n)
+      if answer then written[key] = n else failed = failed + 1 end
+      if answer == true then by_old = by_old + 1 elseif answer then by_new = by_new + 1 end
+      c:sleep(10)
+    end
+  end)
+end
+c:note('Version 3 of the service stores plain values, and three clients write')
+c:wait('writes to version 3', 60000, function() return by_old >= 300 end)
+
+c:prompt('Next, we deploy version 4, which stores a revision with each value')
+c:step('The code goes through the log, so every node switches at the same entry', function()
+  assert(c:deploy('kv=examples/kv_v2.lua'))
+  local cell = assert(c:query('kv.cell', 'colour'))
+  c:note('The migration is complete: colour is %s, at revision %d', cell.value, cell.revision)
+  c:wait('writes to version 4', 60000, function() return by_new >= 300 end)
+end)
+
+c:prompt('Next, we use the new compare-and-set, which takes a revision')
+c:step('Two clients try to replace revision 1 of colour', function()
+  c:note('The first gets revision %d', assert(c:call('kv.cas', 'colour', 1, 'blue')))
+  local ok, err = c:call('kv.cas', 'colour', 1, 'red')
+  assert(not ok and err.code == 'CONFLICT', 'an outdated revision was accepted')
+  c:note('The second gets %s', err.code)
+end)
+done = true
+for _, client in ipairs(clients) do client:wait() end
+c:wait_equal()
+
+for key, n in pairs(written) do
+  local cell = c:query('kv.cell', key)
+  assert(cell and cell.value == n, key .. ' is lost')
+end
+c:note('Verdict: all %d writes to version 3 and %d to version 4 are in the new format; %d calls failed', by_old, by_new, failed)

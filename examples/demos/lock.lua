@@ -1,0 +1,53 @@
+-- lock.lua: a fencing token stops a client that still believes it holds an expired lock.
+--
+--   tidelock demo lock        (or: tidelock run examples/demos/lock.lua)
+local c = require 'tidelock.cluster' { nodes = 3,
+  machines = { lock = 'examples/lock.lua', file = 'examples/demos/services/fenced_file.lua' } }
+c:show('lock.holder', 'report')
+c:show('file.read')
+
+local ada = c:step('Ada takes the lock, and writes the file with her token', function()
+  local lease = assert(c:call('lock.acquire', 'report', 'ada', { ttl = '2s' }))
+  assert(c:call('file.write', lease.token, 'draft by Ada'))
+  c:note('Ada has token %d, and a lease of 2 s', lease.token)
+  return lease
+end)
+
+-- Like any holder of a lease, Ada renews it in the background.
+local stalled = false
+c:go(function()
+  while not stalled do
+    c:call('lock.renew', 'report', ada.token)
+    c:sleep(200)
+  end
+end)
+
+c:prompt('Next, Bob asks for the lock')
+c:step('Bob waits in the queue', function()
+  assert(c:call('lock.acquire', 'report', 'bob', { ttl = '1h', wait = true }).place == 1, 'two clients hold the lock')
+end)
+
+c:prompt("Next, Ada's process stalls, and the leader dies too")
+local bob = c:step('Ada stops renewing her lease, and the leader is killed', function()
+  stalled = true
+  local old = c:leader():kill()
+  local lease = c:wait('the lease to expire', 30000, function()
+    local holder = c:query('lock.holder', 'report')
+    return holder and holder.owner == 'bob' and holder
+  end)
+  c:note('Node %d leads, and expires the lease. Bob gets token %d, and writes', c:leader().id, lease.token)
+  assert(c:call('file.write', lease.token, 'final by Bob'))
+  old:start()
+  return lease
+end)
+
+c:prompt('Next, Ada wakes up. She does not know that her lease has expired')
+c:step(('Ada writes with token %d'):format(ada.token), function()
+  local ok, err = c:call('file.write', ada.token, 'late edit by Ada')
+  assert(not ok and err.code == 'FENCED', 'the file accepted an old token')
+  c:note('%s: %s', err.code, err.message)
+end)
+
+c:wait_equal()
+assert(c:query('file.read') == 'final by Bob', "Bob's write was overwritten")
+c:note("Verdict: token %d fenced off token %d across a failover, and Bob's write is intact", bob.token, ada.token)
