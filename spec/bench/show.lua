@@ -14,7 +14,9 @@ c:note('origin %.3f', sys.now() * 1000 - c:time())
 local count, began, cpu, loads = 0, sys.now(), os.clock(), {}
 for i = 1, clients do
   loads[i] = c:go(function()
-    while sys.now() < began + seconds do count = count + (c:call('counter.add', 'votes') and 1 or 0) end
+    while sys.now() < began + seconds do
+      if c:call('counter.add', 'votes') then count = count + 1 end
+    end
   end)
 end
 for _, load in ipairs(loads) do load:wait() end

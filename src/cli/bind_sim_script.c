@@ -141,13 +141,12 @@ static int host_rest(lua_State *S)
 }
 
 /* audience(verb, a, b) -> a string or nil: calls options.audience in the command's own state. Only strings cross between the
- * states. The time that it waits does not count as a script that hangs. */
+ * states. A script that serves its audience does not hang, however long a prompt or a hold lasts. */
 static int host_audience(lua_State *S)
 {
     enum { ARGUMENTS = 3 };
     struct play *play = play_of(S);
     lua_State *L = play->options;
-    const double began = bind_seconds();
     size_t size = 0;
     (void)fflush(stdout);
     lua_settop(L, 1);
@@ -166,7 +165,7 @@ static int host_audience(lua_State *S)
     else
         lua_pushnil(S);
     lua_settop(L, 1);
-    play->until += bind_seconds() - began;
+    play->until = bind_seconds() + play->seconds;
     return failed ? lua_error(S) : 1;
 }
 
