@@ -29,7 +29,10 @@ local function watcher(cluster, words, trials, cli)
   end
   local function redeploy(one, saved)
     local built, why = deploy.build(one.word)
-    if not built and (saved or why ~= one.failure) then cli.say(cli.lines(why)) end
+    if not built and (saved or why ~= one.failure) then
+      cli.say(cli.lines(why))
+      deploy.publish_error(c, one.mount, why)
+    end
     -- A failed build does not say which files it needs, and some may not exist yet. So it is repeated until it succeeds.
     one.failure, one.retry_at = why, not built and sys.now() + REBUILD_S
     if not built then return end
@@ -39,7 +42,8 @@ local function watcher(cluster, words, trials, cli)
       one.retry_at = sys.now() + REBUILD_S
       return saved and cli.say(one.mount, ': ', err.message, '; dev deploys it when the cluster answers again')
     end
-    local answer, refused, index = deploy.send(c, built, before.hash, { any_version = true })
+    -- Unchanged code is sent too, by expecting no hash: a save that undoes a mistake must clear the error on the nodes' pages.
+    local answer, refused, index = deploy.send(c, built, before.hash ~= built.hash and before.hash or '', { any_version = true })
     if answer and answer.migrating then answer, refused = deploy.wait(c, built, answer, index) end
     if not answer then return cli.say(one.mount, ' was not deployed: ', refused.code, ': ', refused.message) end
     cli.say(('%s deployed again, from entry %.0f on'):format(one.mount, index))

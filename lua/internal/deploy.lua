@@ -130,6 +130,19 @@ function deploy.send(client, built, expect, options)
   return answer, nil, index
 end
 
+--- Has the cluster refuse a deploy with the message `why`, so that its status and pages show an error that was found before sending. The
+--- bundle only raises that error: the broken file itself is not sent, because it may crash the parser.
+---@param client table
+---@param mount string of a deployed service
+---@param why string
+function deploy.publish_error(client, mount, why)
+  local before = deploy.look(client, mount)
+  if not before or not before.bundle then return end
+  local format = select(2, wire.unpack(before.bundle))[1]
+  local bundle = wire.pack { format, before.kind, mount, before.main, { { before.main, ('error(%q, 0)'):format(why) } } }
+  deploy.send(client, opened(bundle), before.hash, { any_version = true })
+end
+
 -- Removes what is in force at a place. abort: ends a migration in progress. -> true, nil, index; nil, err
 function deploy.remove(client, mount, expect, abort)
   local kind = mount == '' and 'format' or mount == '(policy)' and 'policy' or 'machine'

@@ -79,6 +79,16 @@ describe('dev', function()
     save(6, '', 'note: version 6 has no migrate: rows stay as version 5 left them')
   end)
 
+  it("gives the nodes' pages the error of a save that it refuses, until the mistake is undone", function()
+    local function deploy_error() return run 'query tidelock.status':match '"deploy_error":(%b{})' end
+    save(6, 'local x = = "quoted"', 'price.lua:4:')
+    p:wait('the error', deploy_error)
+    assert.matches('"message":"[^" ]*price.lua:4: unexpected symbol near [^"]*","mount":"price"', deploy_error())
+    assert.equal('{"cents":300}\n', run 'query price.get tea')
+    save(6, '', 'deployed again')
+    p:wait('the error is gone', function() return not deploy_error() end)
+  end)
+
   it('still deploys after the rights of clients without a token were limited', function()
     assert.matches('CONFLICT', run 'token add anonymous --role price=write') -- the token of dev does not count as an administrator's
     run 'token add boss --role admin'
