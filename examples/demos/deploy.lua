@@ -1,7 +1,7 @@
 -- deploy.lua: a new version migrates its rows under load, and no node restarts.
 --
 --   tidelock demo deploy        (or: tidelock run examples/demos/deploy.lua)
-local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' } }
+local c = require 'tidelock.cluster' { title = 'A deploy under load', nodes = 3, machines = { kv = 'examples/kv.lua' } }
 c:show('kv.count')
 c:show('kv.get', 'colour')
 assert(c:call('kv.set', 'colour', 'teal'))

@@ -1,7 +1,7 @@
 -- failover.lua: the leader is killed under load, and no acknowledged write is lost.
 --
 --   tidelock demo failover        (or: tidelock run examples/demos/failover.lua [WRITES])
-local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' } }
+local c = require 'tidelock.cluster' { title = 'A failover', nodes = 3, machines = { kv = 'examples/kv.lua' } }
 local WRITES = tonumber(arg[1]) or 1000
 c:show('kv.count')
 

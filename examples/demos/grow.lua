@@ -1,8 +1,8 @@
 -- grow.lua: a Lua policy grows one node to five, replaces a dead one, and shrinks to three, under load.
 --
 --   tidelock demo grow        (or: tidelock run examples/demos/grow.lua)
-local c = require 'tidelock.cluster' { nodes = 6, founders = 1, machines = { kv = 'examples/kv.lua' },
-  policy = 'examples/policy_autopilot.lua' }
+local c = require 'tidelock.cluster' { title = 'Growing by a policy', nodes = 6, founders = 1,
+  machines = { kv = 'examples/kv.lua' }, policy = 'examples/policy_autopilot.lua' }
 c:show('kv.count')
 
 local acknowledged, done = {}, false

@@ -1,15 +1,15 @@
 -- lock.lua: a fencing token stops a client that still believes it holds an expired lock.
 --
 --   tidelock demo lock        (or: tidelock run examples/demos/lock.lua)
-local c = require 'tidelock.cluster' { nodes = 3,
+local c = require 'tidelock.cluster' { title = 'A lock with fencing', nodes = 3,
   machines = { lock = 'examples/lock.lua', file = 'examples/demos/services/fenced_file.lua' } }
 c:show('lock.holder', 'report')
 c:show('file.read')
 
 local ada = c:step('Ada takes the lock, and writes the file with her token', function()
-  local lease = assert(c:call('lock.acquire', 'report', 'ada', { ttl = '2s' }))
+  local lease = assert(c:call('lock.acquire', 'report', 'ada', { ttl = '5s' }))
   assert(c:call('file.write', lease.token, 'draft by Ada'))
-  c:note('Ada has token %d, and a lease of 2 s', lease.token)
+  c:note('Ada has token %d, and a lease of 5 s', lease.token)
   return lease
 end)
 

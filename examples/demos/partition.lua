@@ -3,7 +3,7 @@
 --   tidelock demo partition        (or: tidelock sim examples/demos/partition.lua --seeds 1..100)
 --
 -- An argument names a file for the report.
-local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' }, mode = 'sim' }
+local c = require 'tidelock.cluster' { title = 'A minority partition', nodes = 3, machines = { kv = 'examples/kv.lua' }, mode = 'sim' }
 assert(c:call('kv.set', 'side', 'nobody'))
 c:show('kv.get', 'side')
 
@@ -51,4 +51,4 @@ assert(c:with { node = old, read = 'stale' }:query('kv.get', 'side') == 'majorit
 local verdict, checked = c:check_history()
 assert(verdict == 'linearizable', 'the checker could not decide')
 c:note('Verdict: %d operations on %d keys are linearizable', checked.operations, checked.keys)
-if arg[1] then c:report { html = arg[1], title = 'A partition' } end
+if arg[1] then c:report { html = arg[1] } end

@@ -1,7 +1,8 @@
 -- snapshot.lua: a node catches up from a snapshot whose format is written in Lua.
 --
 --   tidelock demo snapshot        (or: tidelock run examples/demos/snapshot.lua)
-local c = require 'tidelock.cluster' { nodes = 3, machines = { kv = 'examples/kv.lua' }, snapshots = { keep = 10 } }
+local c = require 'tidelock.cluster' { title = 'A snapshot in a Lua format', nodes = 3, machines = { kv = 'examples/kv.lua' },
+  snapshots = { keep = 10 } }
 local ROWS = 200
 c:show('kv.count')
 

@@ -94,8 +94,8 @@ function demo.run(given, cli)
   end
   local options, words = cli.parse({ name = 'demo', options = demo.options }, given)
   if options.help then return io.stdout:write(require 'cli.help'.of 'demo') and 0 end
-  local name = words[1]
-  if words[2] or not name and next(options) then cli.stop(2, 'name one demo: ', table.concat(demo.names(), ', ')) end
+  local name, names = words[1], table.concat(demo.names(), ', ')
+  if words[2] or not name and next(options) then cli.stop(2, 'name one demo: ', names) end
   if not name then
     for _, one in ipairs(demo.names()) do io.stdout:write(('%-11s%s\n'):format(one, demo.about(one))) end
     io.stdout:flush()
@@ -103,7 +103,7 @@ function demo.run(given, cli)
     return 0
   end
   local script = FOLDER .. name .. '.lua'
-  if name:find '/' or not pages.file(script) then cli.stop(2, 'there is no demo ', name, '; choose from: ', table.concat(demo.names(), ', ')) end
+  if name:find '/' or not pages.file(script) then cli.stop(2, 'there is no demo ', name, '; choose from: ', names) end
   if options.source then
     io.stdout:write(pages.file(script))
     return 0

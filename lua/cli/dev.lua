@@ -194,7 +194,7 @@ local function say_how(c, files, pages, found, url)
 end
 
 return {
-  summary = 'run a temporary cluster on this machine, to try a service', part = 'Start', pages = 'running deploy',
+  summary = 'run a temporary cluster on this machine, to try a service', part = 'Start', pages = 'running deploy demos',
   usage = [[
 tidelock dev [NAME=]FILE... [--nodes 3] [--http-files PATH] [--show PORT]
 

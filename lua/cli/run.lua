@@ -3,7 +3,7 @@ local sys, setting, sim_script = require 'tidelock.sys', require 'tools.cluster.
 local audience = require 'cli.audience'
 
 local run = {
-  summary = 'run a Lua script that uses the modules tidelock.*', part = 'Tools', pages = 'scripts',
+  summary = 'run a Lua script that uses the modules tidelock.*', part = 'Tools', pages = 'scripts demos',
   usage = [=[
 tidelock run [--mode live|sim] [--seed N] [--nodes N] FILE [--show[=PORT]] ARG...
 tidelock run [--mode ...] -e CODE

@@ -67,7 +67,7 @@ describe('a demo fails', function()
   for title, case in pairs {
     ['if a write is lost'] = { 'failover.lua 20', 'kv.lua', LOSE_SEVEN, 'lost write 7' },
     ['if an old token is accepted'] = { 'lock.lua', 'demos/services/fenced_file.lua', 's/token < newest/false/', 'accepted an old token' },
-    ['if the migration loses a value #long'] = { 'deploy.lua', 'kv_v2.lua', 's/value = value, revision = 1/value = 0, revision = 1/', 'is lost' },
+    ['if the migration loses a value #long'] = { 'deploy.lua', 'kv_v2.lua', 's/value, revision = 1/0, revision = 1/', 'is lost' },
     ['if the format loses rows #long'] = { 'snapshot.lua', 'formats/jsonl.lua', '/:put(key/d', 'snapshot.lua:' },
     ['if a swap is not atomic #long'] = { 'partition.lua', 'kv.lua', '/if now ~= old/d;s/return new end/return old end/', 'linearizable' },
     ['if a voter lacks a write #long'] = { 'grow.lua', 'kv.lua', LOSE_SEVEN, 'is lost' },
@@ -93,15 +93,26 @@ describe('in a terminal', function()
       c:show('kv.get', 'a\27[2J')
       assert(c:call('kv.set', 'a\27[2J', 'b\27[2J'))
       c:wait_equal()
-      c:sleep(200) c:kill(3) c:cut(1, 2) c:pause(2) c:sleep(100) c:note('over')]])
+      c:sleep(200) c:kill(3) c:cut(1, 2) c:pause(2) c:sleep(100) print('over')]])
     t = pty.start(p, ('%s run --mode sim %s'):format(BIN, script))
-    local shown = t:expect('', 'over', 'exit 0.')
+    local shown = t:expect('', '\27[Jover', 'exit 0.')
     for _, pattern in ipairs { 'node +role +term +log end +commit +kv%.get[^\n]*cut from', '%d +leader +%d+ +%d+ +%d+ +"b\\u001b%[2J"',
       '2 +paused [^\n]*" +1', '3 +down ' } do
       assert.truthy(shown:find(pattern), pattern .. '\n' .. shown)
     end
     assert.falsy(shown:find('\27[2J', 1, true))
     assert.truthy(shown:find '\27%[J[^\n]*exit 0%.$', 'the view is erased at the end')
+  end)
+
+  it('virtual time passes at a prompt, however much has passed before', function()
+    if not P.has_terminals() then return pending 'no pseudo-terminal can be made here' end
+    local script = p:write('late.lua', [[local c = require 'tidelock.cluster' { nodes = 1, machine = 'examples/kv.lua' }
+      c:prompt('first') c:sleep(120000)
+      c:go(function() c:sleep(100) print('tick') end) c:prompt('second')]])
+    t = pty.start(p, ('%s run --mode sim %s'):format(BIN, script))
+    t:expect('', 'first')
+    t:expect('\r', 'second', 'tick')
+    t:expect('\r', 'exit 0.')
   end)
 
   for _, mode in ipairs { 'sim', 'live' } do

@@ -33,6 +33,10 @@ function controls.speed(self, control)
   set(self, speed, self.paused)
 end
 
+-- Starts pacing at this virtual time, so that the wall clock need not catch up with time that has passed unpaced.
+---@param now number virtual ms
+function pace:restart(now) self.now, self.due = now, 0 end
+
 ---@param kind string of a line that was just recorded
 function pace:recorded(kind)
   if self.step_end and not routine[kind] then self.step_end = 0 end

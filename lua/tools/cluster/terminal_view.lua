@@ -2,12 +2,12 @@
 --
 -- Between frames the cursor stays where the script's next output belongs, above the view, and no terminal mode stays changed. So a key's
 -- echo or a sudden end of the process cannot leave the terminal in a bad state.
-local escape, wire = require 'internal.escape', require 'tidelock.wire'
+local escape, wire, setting = require 'internal.escape', require 'tidelock.wire', require 'tools.cluster.script_options'
 
 local terminal_view = {}
 
 local ERASE_BELOW, SAVE, RESTORE, CLIP, WRAP = '\27[J', '\0277', '\0278', '\27[?7l', '\27[?7h'
-local COLOURS = { leader = '1;32', candidate = '33', paused = '33', down = '31' }
+local COLOURS = { leader = '1;32', candidate = '33', ['pre-candidate'] = '33', paused = '33', down = '31' }
 local PIN_WIDTH = 44 -- characters
 
 ---@class TerminalPicture
@@ -66,7 +66,7 @@ end
 ---@param coloured boolean?
 ---@return string[] lines
 function terminal_view.lines(picture, coloured)
-  local rows, widths, lines = { { 'node', 'role', 'term', 'log end', 'commit', unpack(picture.pins) } }, { [2] = #'candidate' }, {}
+  local rows, widths, lines = { { 'node', 'role', 'term', 'log end', 'commit', unpack(picture.pins) } }, { [2] = #'pre-candidate' }, {}
   table.insert(rows[1], picture.cut[1] and 'cut from' or '')
   for id = 1, 9 do rows[#rows + 1] = picture.nodes[id] and cells_of(picture, id, picture.nodes[id]) end
   for _, row in ipairs(rows) do
@@ -87,7 +87,7 @@ function terminal_view.start(cluster)
   local ffi = require 'ffi' -- a script on virtual time has neither tidelock.sys nor os.getenv
   ffi.cdef 'int isatty(int fd); int fflush(void *file); char *getenv(const char *name);'
   local term = ffi.C.getenv 'TERM'
-  if ffi.C.isatty(1) == 0 or term ~= nil and ffi.string(term) == 'dumb' or require 'tools.cluster.script_options'.trace then return end
+  if ffi.C.isatty(1) == 0 or term ~= nil and ffi.string(term) == 'dumb' or setting.trace then return end
   local picture, coloured, say, drawn, ended = terminal_view.picture(), ffi.C.getenv 'NO_COLOR' == nil, cluster.back.say, nil, false
   local function draw()
     local lines = terminal_view.lines(picture, coloured)
@@ -99,10 +99,17 @@ function terminal_view.start(cluster)
     say(ERASE_BELOW .. reserve .. SAVE .. CLIP .. text .. WRAP .. RESTORE)
     ffi.C.fflush(nil)
   end
-  function cluster.back.say(text)
-    say(ERASE_BELOW .. text)
-    drawn = nil
-    draw()
+  local globals = setting.globals or _G
+  for name, owner in pairs { say = cluster.back, print = globals, write = globals.io } do
+    local output = owner[name]
+    rawset(owner, name, function(...)
+      if ended then return output(...) end
+      say(ERASE_BELOW)
+      local result = output(...)
+      drawn = nil
+      draw()
+      return result
+    end)
   end
   cluster.recording:follow(function(line)
     ended = ended or line.kind == 'ended'
