@@ -24,7 +24,7 @@ cluster{ mode = 'sim' }, it starts again from its beginning, on virtual time.]=]
   raw = true,
 }
 
-local options = { ['--mode'] = 'mode', ['--seed'] = 'seed', ['--nodes'] = 'nodes' }
+local options = { ['--mode'] = 'mode', ['--seed'] = 'seed', ['--nodes'] = 'nodes', ['--show'] = 'show' }
 
 -- Removes --show[=PORT] from anywhere before `--`. Returns whether it was there, and the port.
 local function read_show(words, cli)
@@ -43,6 +43,7 @@ local function read_options(words, cli)
   while words[1] and words[1]:sub(1, 2) == '--' and words[1] ~= '--help' do
     local name, value = words[1]:match('^(%-%-[%w-]+)=(.*)$')
     name = name or words[1]
+    if name == '--show' then cli.stop(2, '--show is given twice') end -- read_show has removed the first
     if not options[name] then cli.stop(2, 'unknown option ', name, ' (tidelock help run)') end
     table.remove(words, 1)
     value = value or table.remove(words, 1)
