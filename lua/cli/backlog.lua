@@ -9,6 +9,12 @@ backlog.frequent = { request = true, reply = true, progress = true, shown = true
 
 function backlog.new() return setmetatable({ texts = {}, subjects = {}, dropped = {}, bytes = 0 }, backlog) end
 
+-- Returns for how many calls a reply stands, and where its other fields begin.
+local function count_of(text)
+  local count, rest = text:match '^{"count":(%d+),()'
+  return tonumber(count) or 1, rest or 2
+end
+
 -- Drops old lines until half of the limits is reached. The newest line about each subject stays, so the current picture is complete.
 local function thin(self, only_frequent)
   local texts, subjects, newest, count = {}, {}, {}, #self.texts
@@ -17,7 +23,7 @@ local function thin(self, only_frequent)
     local over = count > LINES_MAX / 2 or self.bytes > BYTES_MAX / 2
     if over and newest[subject] ~= i and (not only_frequent or backlog.frequent[subject:match '^%S*']) then
       count, self.bytes = count - 1, self.bytes - #self.texts[i]
-      self.dropped[subject] = (self.dropped[subject] or 0) + 1
+      self.dropped[subject] = (self.dropped[subject] or 0) + count_of(self.texts[i])
     else
       texts[#texts + 1], subjects[#subjects + 1] = self.texts[i], subject
     end
@@ -41,7 +47,11 @@ function backlog:lines()
   local lines, counted = {}, {}
   for i, subject in ipairs(self.subjects) do
     local dropped = not counted[subject] and subject:find '^reply' and self.dropped[subject]
-    lines[i], counted[subject] = dropped and ('{"count":%d,'):format(dropped + 1) .. self.texts[i]:sub(2) or self.texts[i], true
+    lines[i], counted[subject] = self.texts[i], true
+    if dropped then
+      local count, rest = count_of(lines[i])
+      lines[i] = ('{"count":%d,'):format(dropped + count) .. lines[i]:sub(rest)
+    end
   end
   return lines
 end

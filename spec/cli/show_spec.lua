@@ -117,6 +117,18 @@ describe('a shown script', function()
     assert.equal(p:says('run --mode sim ' .. file, 0), p:read 'show.said':match '^[^\n]*\n(.*)The final picture')
   end)
 
+  it('summarizes calls that are too many to read, and keeps their total', function()
+    start('run --mode sim --show=PORT ' .. p:write('load.lua', OPEN .. [[
+      local loads = {}
+      for i = 1, 50 do loads[i] = c:go(function() for _ = 1, 10 do assert(c:call('counter.add', 'votes')) end end) end
+      for _, load in ipairs(loads) do load:wait() end]]))
+    await('events', '"ended"')
+    local lines, total = 0, 0
+    for reply in p:read 'events':gmatch '{[^{}]*"kind":"reply"' do lines, total = lines + 1, total + (reply:match '"count":(%d+)' or 1) end
+    assert.equal(500, total)
+    assert.is_true(lines < 250, lines)
+  end)
+
   it('does not wait at a prompt without an audience', function()
     local file = p:write('talk.lua', TALK)
     p:says('run --mode sim ' .. file .. ' -- --show < /dev/null', 0, '"Break" it\n', 'arguments\t--\t--show\n')

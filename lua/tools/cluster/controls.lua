@@ -6,7 +6,7 @@ local function refuse_if(condition, format, ...)
 end
 
 local function node_of(c, id)
-  local node = type(id) == 'number' and c:node(id)
+  local node = c:nodes()[id]
   refuse_if(not node, 'name a node from 1 to %d', #c:nodes())
   refuse_if(node.stopping, 'the script is stopping node %d', id)
   return node

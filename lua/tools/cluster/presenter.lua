@@ -8,15 +8,43 @@ local setting, tasks = require 'tools.cluster.script_options', require 'tools.cl
 local presenter = {}
 
 local POLL_MS, PROMPT_MS = 20, 3600000
+local CALLS_MAX = 4 -- published one by one in POLL_MS
 
 local function link(...) return setting.audience and setting.audience(...) end
-local stage -- the cluster that is presented: { c, pace, shown, prompts, polled }
+local stage ---@type table? the state of the cluster that is presented
 
-local function publish(line)
+local function publish(line, count)
   local packed = wire.pack(line) -- much faster than recording.encode, which orders the fields
   local text = packed and wire.pack_json(packed) or recording.encode(line)
+  if count then text = ('{"count":%d,'):format(count) .. text:sub(2) end
   local outcome = line.kind == 'reply' and (line.ok and 'ok' or line.definite and 'failed' or 'unknown')
   link('line', text, line.kind .. ' ' .. (line.node or '') .. ' ' .. (outcome or line.pin or line.mount or ''))
+end
+
+local function publish_summary(self)
+  if self.summarized > 0 then publish(self.last_reply, self.summarized) end
+  self.summarized = 0
+end
+
+-- Nobody can read thousands of calls a second, and publishing them would slow the script down. Beyond CALLS_MAX, requests are left out,
+-- and one reply with a count stands for those that succeeded.
+local function forward(self, line)
+  if line.kind == 'request' then
+    if line.at >= self.window + POLL_MS then self.window, self.calls = line.at, 0 end
+    self.calls = self.calls + 1
+    if self.calls > CALLS_MAX then return end
+    self.published[line.request] = true
+  elseif line.kind == 'reply' then
+    if line.ok and not self.published[line.request] then
+      self.last_reply, self.summarized = line, self.summarized + 1
+      return
+    end
+    self.published[line.request] = nil
+  end
+  publish_summary(self)
+  if line.kind == 'ended' then return link('closed', tostring(line.at)) end -- the script may go on after this cluster
+  publish(line)
+  if self.pace then self.pace:recorded(line.kind) end
 end
 
 local function apply(self, control)
@@ -39,6 +67,7 @@ end
 
 -- Serves the audience for at most `ms`, and applies a control. Returns true if that control may concern the script's tasks.
 local function poll(self, ms)
+  publish_summary(self)
   local text = link('poll', tostring(ms), self.prompts[1] and 'keys')
   if not text then return false end
   local control = json.decode(text) --[[@as table]]
@@ -79,18 +108,13 @@ end
 ---@param c table
 function presenter.attach(c)
   if not setting.audience then return end
-  local self = { c = c, shown = link 'shown', prompts = {}, polled = 0 }
+  local self = { c = c, shown = link 'shown', prompts = {}, polled = 0, window = 0, calls = 0, published = {}, summarized = 0 }
   local function publish_pace(speed, paused) publish { at = c:time(), kind = 'pace', speed = speed, paused = paused } end
   stage, self.pace = self, c.mode == 'sim' and pace.new(publish_pace) or nil
   tasks.idle_by(idle)
   if self.pace then function c.back.between() return keep_pace(self) end end
   if not self.shown then return end
-  c.recording:follow(function(line)
-    if stage ~= self then return end
-    if line.kind == 'ended' then return link('closed', tostring(line.at)) end -- the script may go on after this cluster
-    publish(line)
-    if self.pace then self.pace:recorded(line.kind) end
-  end)
+  c.recording:follow(function(line) if stage == self then forward(self, line) end end)
   if self.pace then publish_pace(1, false) end
   if setting.on_control then publish { at = c:time(), kind = 'saving' } end
 end
