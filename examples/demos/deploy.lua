@@ -43,8 +43,7 @@ done = true
 for _, client in ipairs(clients) do client:wait() end
 c:wait_equal()
 
-for key, n in pairs(written) do
-  local cell = c:query('kv.cell', key)
-  assert(cell and cell.value == n, key .. ' is lost')
-end
+local found = {}
+for _, row in ipairs(assert(c:query('kv.list', '', 1e6))) do found[row[1]] = row[2].value end
+for key, n in pairs(written) do assert(found[key] == n, key .. ' is lost') end
 c:note('Verdict: all %d writes to version 3 and %d to version 4 are in the new format; %d calls failed', by_old, by_new, failed)

@@ -39,10 +39,9 @@ client:wait()
 local _, digest = c:wait_equal()
 
 for _, node in ipairs(c:nodes()) do
-  local replica = c:with { node = node, read = 'stale' } -- reads this node's own state
-  for _, n in ipairs(acknowledged) do
-    assert(replica:query('kv.get', 'key-' .. n) == n, ('node %d lost write %d'):format(node.id, n))
-  end
+  local replica, found = c:with { node = node, read = 'stale' }, {} -- reads this node's own state
+  for _, row in ipairs(assert(replica:query('kv.list', 'key-', 1e6))) do found[row[1]] = row[2] end
+  for _, n in ipairs(acknowledged) do assert(found['key-' .. n] == n, ('node %d lost write %d'):format(node.id, n)) end
 end
 c:note('Verdict: %d acknowledged writes, %d found on every node (all); digests of all nodes are equal: %s',
   #acknowledged, #acknowledged, digest)

@@ -7,9 +7,8 @@ c:show('kv.count')
 
 local acknowledged, done = {}, false
 local client = c:go(function()
-  local n = 0
-  while not done do
-    n = n + 1
+  for n = 1, math.huge do
+    if done then break end
     if c:call('kv.set', 'key-' .. n, n) then acknowledged[#acknowledged + 1] = n end
     c:sleep(20)
   end
@@ -49,11 +48,12 @@ c:step('The new policy runs', function() assert(c:deploy('examples/policy_autopi
 local voters = wait_for_voters(3)
 done = true
 client:wait()
-local _, digest = c:wait_equal()
 
+local _, digest = c:wait_equal()
 for _, id in ipairs(voters) do
-  local replica = c:with { node = id, read = 'stale' } -- reads this node's own state
-  for _, n in ipairs(acknowledged) do assert(replica:query('kv.get', 'key-' .. n) == n, 'a write is lost') end
+  local replica, found = c:with { node = id, read = 'stale' }, {} -- reads this node's own state
+  for _, row in ipairs(assert(replica:query('kv.list', 'key-', 1e6))) do found[row[1]] = row[2] end
+  for _, n in ipairs(acknowledged) do assert(found['key-' .. n] == n, 'a write is lost') end
 end
 assert(#acknowledged > 0 and c:check_history() == 'linearizable', 'the history proves nothing')
 c:note('Verdict: %d writes on 3 voters: 0 missing; the history is linearizable; digests of all members are equal: %s', #acknowledged, digest)
