@@ -1,20 +1,20 @@
 -- tools/cluster/pins.lua: the queries that c:show has pinned. Each node answers them from its own state, and each change is recorded.
 --
--- A node is asked only after the recording has a new line about it. So an idle or paused node costs nothing, and a busy one is asked as often
--- as it reports progress.
+-- The nodes are asked together, so that their answers can be compared, and only after one of them has reported something. So an idle cluster
+-- costs nothing. A node that has not answered is left alone until it reports something itself.
 local wire = require 'tidelock.wire'
 
 local pins = {}
 pins.__index = pins
 
-local PINS_MAX, VALUE_BYTES_MAX = 16, 4096
+local PINS_MAX, VALUE_BYTES_MAX, ROUND_MS = 16, 4096, 40
 
 --- Starts to follow the recording of a cluster.
 ---@param cluster table
 function pins.new(cluster)
-  local self = setmetatable({ cluster = cluster, list = {}, due = {}, busy = {} }, pins)
+  local self = setmetatable({ cluster = cluster, list = {}, busy = {}, silent = {}, next_at = 0 }, pins)
   cluster.recording:follow(function(line)
-    if line.kind == 'progress' or line.kind == 'state' or line.what == 'resume' then self.due[line.node] = true end
+    if line.kind == 'progress' or line.kind == 'state' or line.what == 'resume' then self.due, self.silent[line.node] = true, nil end
   end)
   require 'tools.cluster.terminal_view'.start(cluster)
   return self
@@ -35,14 +35,15 @@ function pins:add(name, ...)
   end
   self.list[#self.list + 1] = { name = name, args = args, answers = {} }
   self.cluster.recording:add('pin', { pin = #self.list, label = table.concat(words, ' ') })
-  for id in ipairs(self.cluster.list) do self.due[id] = true end
+  self.due = true
   return #self.list
 end
 
 local function ask(self, node)
   for number, pin in ipairs(self.list) do
     local packed, err = node:peek(pin.name, pin.args)
-    if not packed and not err then break end
+    self.silent[node.id] = not packed and not err
+    if self.silent[node.id] then break end
     if packed and #packed > VALUE_BYTES_MAX then
       packed, err = nil, { code = 'TOO_LARGE', message = ('a pinned answer can have at most %d bytes'):format(VALUE_BYTES_MAX) }
     end
@@ -56,12 +57,15 @@ local function ask(self, node)
   self.busy[node.id] = nil
 end
 
---- Asks the nodes whose answers may have changed.
+--- Asks the nodes, if their answers may have changed.
 ---@param run fun(f: function, ...) calls f(...); as a task if node:peek can wait
 function pins:refresh(run)
+  if not self.due or self.cluster:time() < self.next_at then return end
+  self.due, self.next_at = false, self.cluster:time() + ROUND_MS
   for id, node in ipairs(self.cluster.list) do
-    if self.due[id] and not self.busy[id] and self.cluster.recording.up[id] and not node.paused then
-      self.due[id], self.busy[id] = nil, true
+    if self.busy[id] then self.due = true -- its answer may be outdated when it arrives
+    elseif self.cluster.recording.up[id] and not node.paused and not self.silent[id] then
+      self.busy[id] = true
       run(ask, self, node)
     end
   end

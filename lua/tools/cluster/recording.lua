@@ -11,12 +11,14 @@ recording.__index = recording
 local LINES_MAX = 200000
 local frequent = { request = true, reply = true, progress = true, shown = true }
 
+local function class_of(line) return frequent[line.kind] and 'frequent' or 'rare' end
+
 --- Makes an empty recording.
 ---@param now fun(): number ms since the cluster was opened
 ---@param read fun(): string?, number? the lines that the nodes have written since the last call, and what to add to their times
 function recording.new(now, read)
-  return setmetatable({ now = now, read = read, lines = {}, followers = {}, counts = { [true] = 0, [false] = 0 }, at = 0, up = {}, code = {},
-    members_index = -1, service_index = -1, removed = {} }, recording)
+  return setmetatable({ now = now, read = read, lines = {}, calls = {}, followers = {}, counts = { frequent = 0, rare = 0 }, at = 0, up = {},
+    code = {}, members_index = -1, service_index = -1, removed = {} }, recording)
 end
 
 -- Returns the part of the cluster's current state that a line sets. A later line with the same subject replaces it.
@@ -29,6 +31,7 @@ end
 
 -- Drops the first `count` lines for which matches(line) is true, except those that describe the state at the end of them. The last reply
 -- with each outcome is kept too, and counts the dropped ones.
+---@param self table
 local function drop(self, count, matches)
   local subjects, last, kept = {}, {}, {}
   for i, line in ipairs(self.lines) do
@@ -41,22 +44,20 @@ local function drop(self, count, matches)
   end
   for i, line in ipairs(self.lines) do
     if not subjects[i] or last[subjects[i]] == line then kept[#kept + 1] = line
-    else
-      local class = frequent[line.kind] or false
-      self.counts[class] = self.counts[class] - 1
-    end
+    else self.counts[class_of(line)] = self.counts[class_of(line)] - 1 end
   end
   self.lines = kept
 end
 
+---@param self table
 local function append(self, line, at)
   if self.ended then return end
   self.at = math.max(self.at, math.floor(at)) -- a process can be delayed between reading the clock and writing its line
   line.at, self.ended = self.at, line.kind == 'ended'
-  local class = frequent[line.kind] or false
+  local class = class_of(line)
   self.lines[#self.lines + 1], self.counts[class] = line, self.counts[class] + 1
   if self.counts[class] > LINES_MAX then
-    drop(self, LINES_MAX / 2, function(one) return (frequent[one.kind] or false) == class end)
+    drop(self, LINES_MAX / 2, function(one) return class_of(one) == class end)
     self.lines[1].thinned = true
   end
   for _, follower in ipairs(self.followers) do follower(line) end
@@ -103,17 +104,25 @@ function merge.stopped(self, event, at)
   append(self, event, at)
 end
 
---- Takes in what the nodes have reported. The cluster calls this whenever the script waits.
+--- Takes in what the nodes have reported, and merges it by time with the calls since the last poll. The cluster calls this while the script
+--- waits.
 function recording:poll()
-  if self.polling or self.ended then return end -- a follower may add a line
-  local text, offset = self.read()
-  if not text then return end
-  self.polling = true
-  for json in text:gmatch '[^\n]+' do
+  if self.polling then return end -- a follower may add a line
+  local calls, next_call, text, offset = self.calls, 1, self.read()
+  if not text and not calls[1] then return end
+  self.polling, self.calls = true, {}
+  for json in (text or ''):gmatch '[^\n]+' do
     local ok, event = wire.unpack(wire.rough(wire.json_pack(json, true) or '\192'))
-    -- A full disk can leave a part of a line.
-    if ok and type(event) == 'table' then (merge[event.kind] or append)(self, event, event.at + offset) end
+    if ok and type(event) == 'table' then -- a full disk can leave a part of a line
+      local at, take = event.at + offset, merge[event.kind] or append
+      while calls[next_call] and calls[next_call].at <= at do
+        append(self, calls[next_call], calls[next_call].at)
+        next_call = next_call + 1
+      end
+      take(self, event, at)
+    end
   end
+  for i = next_call, #calls do append(self, calls[i], calls[i].at) end
   self.polling = false
 end
 
@@ -122,10 +131,14 @@ end
 ---@param fields? table becomes the line
 function recording:add(kind, fields)
   self:poll()
-  local line = fields or {}
-  line.kind = kind;
-  (merge[kind] or append)(self, line, self.now())
+  local line, take = fields or {}, merge[kind] or append
+  line.kind = kind
+  take(self, line, self.now())
 end
+
+--- Adds a request or a reply, which has its `kind` and `at`, with the next poll. Reading the nodes' events for each call would slow clients.
+---@param line table
+function recording:add_call(line) self.calls[#self.calls + 1] = line end
 
 --- Calls f for all lines so far, and then for each new one. f must not wait, and must not change the line.
 ---@param f fun(line: table)
