@@ -93,7 +93,10 @@ function demo.run(given, cli)
     if given[i]:find '^%-%-show=' then show, given[i] = given[i], '--show' end
   end
   local options, words = cli.parse({ name = 'demo', options = demo.options }, given)
-  if options.help then return io.stdout:write(require 'cli.help'.of 'demo') and 0 end
+  if options.help then
+    io.stdout:write(require 'cli.help'.of 'demo')
+    return 0
+  end
   local name, names = words[1], table.concat(demo.names(), ', ')
   if words[2] or not name and next(options) then cli.stop(2, 'name one demo: ', names) end
   if not name then
