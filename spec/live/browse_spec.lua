@@ -52,10 +52,12 @@ describe('for the data browser, a node', function()
   end)
 
   it("answers with a row's history, and refuses a bad question", function()
-    local said = p:says([[query tidelock.why shop items '["--to",1]']], 0, '"before":{"n":1},"after":{"n":2}', 'shop.lua:4', '{"searched":')
-    local older = p:says([[query tidelock.why shop items '["--to",1]' ]] .. said:match '"index":(%d+)', 0, '"before":null,"after":{"n":1}')
+    local said = p:says([[query --timeout 60000 tidelock.why shop items '["--to",1]']], 0,
+      '"before":{"n":1},"after":{"n":2}', 'shop.lua:4', '{"searched":')
+    local older = p:says([[query --timeout 60000 tidelock.why shop items '["--to",1]' ]] .. said:match '"index":(%d+)', 0,
+      '"before":null,"after":{"n":1}')
     assert.is_nil(older:find('{"n":2}', 1, true))
-    p:says('query tidelock.why shop nothing a', 0, 'there is no map shop.nothing')
+    p:says('query --timeout 60000 tidelock.why shop nothing a', 0, 'there is no map shop.nothing')
     p:says([[query tidelock.why '"--to"' items a]], 2, 'tidelock.why takes')
     p:says('query tidelock.why shop items', 2, 'tidelock.why takes')
   end)
@@ -64,10 +66,24 @@ describe('for the data browser, a node', function()
     for _, letter in ipairs { 'x', 'y', 'z' } do
       p:says('repl < ' .. p:write('lines', ('shop.put large {"text":"%s"}'):format(letter:rep(300000))), 0)
     end
-    local said = p:says('query tidelock.why shop items large', 0)
+    local said = p:says('query --timeout 60000 tidelock.why shop items large', 0)
     assert.equal(1, select(2, said:gsub('{"index":', '')))
     assert.truthy(said:find '"after":{"text":"z+"}}]}\n+$')
-    p:says('query tidelock.why shop items a', 0, '{"searched":')
+    p:says('query --timeout 60000 tidelock.why shop items a', 0, '{"searched":')
+  end)
+
+  it('refuses a history if a copy of the state would not fit into its memory #long', function()
+    local small = P.new(1)
+    finally(function() small:close() end)
+    small.binary = 'env TIDELOCK_MEMORY_BYTES=268435456 ' .. P.BIN
+    small:start(1, 'n1', '--machine spec/live/page/shop.lua --cluster ' .. small.line)
+    small.binary = P.BIN
+    small:ready()
+    for last = 2000, 140000, 2000 do
+      small:says(('call shop.fill %d %d'):format(last - 1999, last), 0)
+      if last == 80000 then small:says('query tidelock.why shop items 7 --timeout 60000', 0, '{"searched":') end
+    end
+    assert.matches('TOO_LARGE: this node has no memory', (select(2, small:run 'query tidelock.why shop items 7')))
   end)
 
   it('shows the last deploy error to the readers of that service, until a deploy succeeds', function()

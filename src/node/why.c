@@ -75,7 +75,7 @@ static int spawn(const struct node *node, const struct question *question, int o
 /* The child may use the memory that the state has left. The CPU limit ends a child whose node was killed. */
 static void limit(pid_t child, uint64_t bytes)
 {
-    (void)setpriority(PRIO_PROCESS, (id_t)child, 19);
+    (void)setpriority(PRIO_PROCESS, (id_t)child, 10);
     (void)prlimit(child, RLIMIT_CORE, &(struct rlimit){0, 0}, NULL);
     (void)prlimit(child, RLIMIT_CPU, &(struct rlimit){WHY_SECONDS_MAX, WHY_SECONDS_MAX}, NULL);
     if (!ADDRESS_SANITIZER) /* its shadow memory would count */
@@ -163,7 +163,7 @@ void why_begin(struct node *node, uint64_t call, const struct request *request)
 {
     struct question question = {0};
     struct buffer error = {0};
-    const uint64_t state = replica_state_bytes(node->replica);
+    const uint64_t state = replica_state_footprint(node->replica);
     const uint64_t share = memory_share(MEMORY_STATE);
     if (!read_question(request, replica_applied(node->replica), &question))
         error_pack(&error, ERROR_BAD_ARGS,

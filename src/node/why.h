@@ -1,7 +1,7 @@
 /* node/why.h - tidelock.why: the history of a row, for clients that cannot replay a log themselves. Private to node/.
  *
  * The node runs `tidelock why --json --data DIR` as a child process, and answers with its output. A replay therefore shares no
- * thread or memory with the node. One child runs at a time, at the lowest priority, with limits on time, memory and output.
+ * thread or memory with the node. One child runs at a time, at a low priority, with limits on time, memory and output.
  */
 #ifndef NODE_WHY_H
 #define NODE_WHY_H

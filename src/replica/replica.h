@@ -421,7 +421,8 @@ const char *replica_parked(const struct replica *replica, raft_index *index);
 uint64_t replica_scrubbed(const struct replica *replica); /* passes over the whole state */
 void replica_get_snapshots(const struct replica *replica, struct replica_snapshot_status *status);
 raft_index replica_applied(const struct replica *replica);
-uint64_t replica_state_bytes(const struct replica *replica); /* of all rows */
+uint64_t replica_state_bytes(const struct replica *replica);     /* of all rows */
+uint64_t replica_state_footprint(const struct replica *replica); /* the memory that they take */
 const struct raft *
 replica_raft(const struct replica *replica); /* NULL while the cluster forms, or the log is damaged */
 /* Returns how far a damaged log is mended; NULL: the log is not damaged. */
