@@ -275,7 +275,7 @@ local function has_ended(pid)
   if not file then return false end
   local stat = file:read '*a' or ''
   file:close()
-  return stat:find '%) Z ' ~= nil
+  return stat:find(') Z ', 1, true) ~= nil
 end
 
 -- Brings the recording up to date.
