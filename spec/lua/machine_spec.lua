@@ -341,7 +341,7 @@ describe('loading a module', function()
 
   -- Nothing of it would be rolled back, nor be there after a restart.
   it('gives nobody its tables to change: ctx.call answers with copies of them', function()
-    local m = machine.new { o = [[
+    local how = { o = [[
       local config = { color = 'red', deep = { n = 1 } }
       config.deep.up = config
       return { name = 'o', version = 1, commands = { config = function() return config end,
@@ -353,7 +353,11 @@ describe('loading a module', function()
         config.color, config.deep.n, config.more, inside[2][1].n, object[1].color = 'blue', 2, true, 3, 'green'
         return was
       end } }]] }
-    for _ = 1, 3 do assert.same({ 'red', 1, 1, 'red', 'called', true }, (m:call 'm.run')) end
+    for runtime = 2, 3 do
+      how.runtime = runtime
+      local m = machine.new(how)
+      for _ = 1, 3 do assert.same({ 'red', 1, 1, 'red', 'called', true }, (m:call 'm.run')) end
+    end
   end)
 
   it('under runtime 2 may keep a map of another service, and is told when the module that it was of is gone', function()
