@@ -123,7 +123,7 @@ BYTECODE := $(patsubst %.lua,build/%.luac,$(filter lua/cli/% lua/tools/% lua/int
 Q        := $(if $(V),,@)
 
 .PHONY: all core demo demo-grow test spec tidy tidy-c tidy-lua fmt golden sim bugs soak storm overload damage install uninstall clean help FORCE
-.PHONY: types released unicode test-page manual lab
+.PHONY: types released unicode picture test-page manual lab
 .PHONY: deps test-deps install-deps
 .DELETE_ON_ERROR:
 
@@ -302,6 +302,11 @@ demo: all ## three nodes, a Lua service, a killed leader, nothing lost
 
 demo-grow: all ## one node becomes five and three again under load, by a policy written in Lua
 	@$(BUILD)/tidelock run examples/demos/grow.lua < /dev/null
+
+picture: all ## make the README's picture from the failover demo, on virtual time
+	@$(BUILD)/tidelock run --mode sim --seed 1 -e "local cluster = require 'tidelock.cluster' local close = cluster.close \
+	  function cluster:close(...) self:report { svg = 'examples/demos/failover.svg', title = 'tidelock demo failover' } close(self, ...) end \
+	  require 'examples.demos.failover'" < /dev/null
 
 ifdef SPEC
 test: spec

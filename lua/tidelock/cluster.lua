@@ -393,26 +393,8 @@ end
 
 cluster.prompt = presenter.prompt
 
--- Writes the recorded history as a page, or as lines that the page of a node shows: report{ html = FILE, trace = FILE, title = TEXT }.
-function cluster:report(options)
-  local html, trace = type(options) == 'table' and options.html, type(options) == 'table' and options.trace
-  if type(html or trace) ~= 'string' or type(trace or html) ~= 'string' then
-    error("report: give html = 'FILE.html', trace = 'FILE.jsonl', or both", 2)
-  end
-  local data = { title = options.title or 'A cluster of tidelock', mode = self.mode, seed = self.seed, finish = self:time(),
-    nodes = {}, events = {}, calls = self.calls.list }
-  for id = 1, #self.list do data.nodes[id] = { { at = 0 } } end
-  self.recording:follow(function(line)
-    if line.kind == 'state' or line.kind == 'stopped' then table.insert(data.nodes[line.node], line) end
-    if line.kind == 'script' then table.insert(data.events, { at = line.at, kind = line.what, node = line.node, text = line.text }) end
-  end)()
-  local function write(path, text)
-    local done, why = self.back.write_file(path, text)
-    if not done then error('report: ' .. tostring(why), 3) end
-  end
-  if html then write(html, require 'tools.cluster.report'.page(data)) end
-  if trace then write(trace, self.recording:text()) end
-end
+-- Writes the recording as a web page, an animation or JSON lines: report{ html = FILE, svg = FILE, trace = FILE, title = TEXT }.
+function cluster:report(options) return require 'tools.cluster.report'.write(self, options) end
 
 -- --- waiting ---
 
@@ -639,7 +621,7 @@ function cluster:close(failure)
   running = kept
   self.recording:add('ended', { ok = not failure, text = failure and tostring(failure) or 'the script has ended' })
   presenter.detach(self)
-  if setting.html then self:report { html = setting.html, title = setting.file } end
+  if setting.html then self:report { html = setting.html } end
   for _, free in pairs(self.free) do for _, c in ipairs(free) do c:close() end end
   for _, c in ipairs(self.single) do c:close() end
   self.back:close()

@@ -366,25 +366,61 @@ describe('check_history', function()
 end)
 
 describe('report', function()
-  it('is one page without anything from outside, its text escaped', function()
+  local function read(name)
+    local file = assert(io.open(dir .. '/' .. name))
+    local text = file:read('*a')
+    file:close()
+    return text
+  end
+
+  -- Returns the page without its recording, and the recording.
+  local function split(name)
+    local before, lines, after = read(name):match '^(.-id="recording">)(.-)(</script>.*)$'
+    return before .. after, lines
+  end
+
+  it('is one page that needs no other file, and an SVG without scripts; text stays text in both', function()
     local status, said = play(([[
       local n = c:wait_leader()
-      c:step('<script>&"', function() n:kill() end)
-      c:note("Gr\195\188\195\159e \255\1 it's\n<i>")
+      c:step('</script>&"', function() n:kill() end)
+      c:note("Gr\195\188\195\159e \255\1 <!--\239\191\191")
       c:wait_leader()
       c:call('kv.set', 'a', 1) c:call('kv.set', 'a', 1, true)
-      c:report { html = '%s/r.html', title = '<b>' }]]):format(dir))
+      c:report { html = '@/r.html', svg = '@/r.svg', title = '<b>' }]]):gsub('@', dir), nil)
     assert.equal(0, status, said)
-    local file = assert(io.open(dir .. '/r.html'))
-    local page = file:read('*a')
-    file:close()
-    assert.truthy(page:find('<h1>&lt;b&gt;</h1>', 1, true))
-    assert.truthy(page:find('&lt;script&gt;&amp;&quot;', 1, true))
-    assert.truthy(page:find('Grüße \\xff\\x01 it&#39;s\n&lt;i&gt;', 1, true))
-    assert.truthy(page:find('node %d: leader, term 2'))
-    assert.truthy(page:find('Calls: 1 ok, 1 refused, 0 with an unknown outcome.', 1, true))
-    for _, bad in ipairs { '<script', 'http:', 'https:', 'src=', 'href=', 'url%(', '@import' } do assert.falsy(page:find(bad), bad) end
+    local page, lines = split 'r.html'
+    assert.falsy(lines:find '<')
+    for _, text in ipairs { [["title":"\u003cb>"]], [[\u003c/script>&\"]], [[Grüße \\xff\\x01 \u003c!--]], '"role":"leader","term":2' } do
+      assert.truthy(lines:find(text, 1, true), text)
+    end
+    for _, bad in ipairs { 'http:', 'https:', 'src=', '<link rel="stylesheet"', 'url%(', '@import' } do assert.falsy(page:find(bad), bad) end
     assert.truthy(page:find('</html>\n$'))
+    local svg = read 'r.svg'
+    for _, text in ipairs { '>&lt;/script&gt;&amp;&quot;<', [[>Grüße \xff\x01 &lt;!--?<]], 'class="node down"', '>term 2<', '<animate ' } do
+      assert.truthy(svg:find(text, 1, true), text)
+    end
+    assert.falsy(svg:find '<script')
+  end)
+
+  it('stays small for many calls, large values and many notes, and keeps the totals', function()
+    local status, said = play(([[
+      c:call('kv.set', 'a', ('x'):rep(100000))
+      for i = 1, 12000 do
+        c.recording:add('request', { request = -i, name = 'kv.get' })
+        c.recording:add('reply', { request = -i, ok = i % 3 > 0, definite = true })
+        if i % 100 == 0 then c:sleep(1) end
+      end
+      c:report { html = '@/calls.html' }
+      for _ = 1, 2500 do c.recording:add('script', { what = 'note', text = ('y'):rep(1900) }) end
+      c:report { html = '@/notes.html', svg = '@/notes.svg' }]]):gsub('@', dir), nil)
+    assert.equal(0, status, said)
+    local totals, lines = { ['true'] = 0, ['false'] = 0 }, select(2, split 'calls.html')
+    for count, ok in lines:gmatch '"count":(%d+),"definite":true,"ok":(%a+)' do totals[ok] = totals[ok] + tonumber(count) end
+    assert.same({ ['true'] = 8001, ['false'] = 4000 }, totals)
+    assert.truthy(#lines < 90000, #lines)
+    lines = select(2, split 'notes.html')
+    assert.truthy(#lines < 4.01 * 2 ^ 20 and lines:find 'The report is full', #lines)
+    assert.truthy(#read 'notes.svg' < 50000)
   end)
 
   it('is written by --html, also of a script that fails', function()

@@ -112,8 +112,8 @@ function showRun(text, name) {
   setText(byId('title'), document.title)
   setText(byId('world'), worldOf(whole))
   say(byId('headline'), failed ? 'bad' : verdict ? 'good' : '', failed ? `Failed at ${secondsOf(verdict.at)}: ${verdict.text}`
-    : `${verdict?.text ? `${verdict.text}. ` : ''}${nodes.length} node${nodes.length === 1 ? '' : 's'}, ${secondsOf(run.end - begin, 1)}; `
-      + `${whole.cluster?.thinned ? 'latest ' : ''}requests: ${totals.ok} ok, ${totals.refused} refused, ${totals.unknown} unknown`)
+    : `${nodes.length} node${nodes.length === 1 ? '' : 's'}, ${secondsOf(run.end - begin, 1)}; `
+      + `requests: ${totals.ok} ok, ${totals.refused} refused, ${totals.unknown} unknown`)
   showParts(true)
   Object.assign(byId('moment'), { min: Math.floor(begin), max: Math.ceil(run.end) })
   showTimeline()

@@ -77,7 +77,7 @@ export class Scene {
       case 'cluster': this.cluster = line; this.node(line.nodes); break
       case 'members': this.addMembers(line); break
       case 'deployed':
-        this.mark(line, 'change', `${textOf(line.mount)} ${line.version === undefined ? 'removed' : `version ${textOf(line.version)} deployed`}`)
+        this.mark(line, 'change', textOf(line.mount) + (line.version === undefined ? ' removed' : ` version ${textOf(line.version)} deployed`))
         break
       case 'links': this.cut = Array.from(line.cut ?? []); break
       case 'script': this.addScript(line); break
@@ -89,7 +89,10 @@ export class Scene {
       case 'continued': this.prompt = undefined; break
       case 'saving': this.saves = true; break
       case 'pace': this.pace = line; break
-      case 'ended': this.verdict = { at: line.at, ok: line.ok, text: textOf(line.text ?? '') }; this.prompt = undefined; break
+      case 'ended':
+        this.verdict = { at: line.at, ok: line.ok, text: textOf(line.text ?? '').split('\nstack traceback:')[0] }
+        this.prompt = undefined
+        break
       case 'failed': case 'broken': if (!node) this.verdict ??= { at: line.at, ok: false, text: textOf(line.what) }
     }
   }

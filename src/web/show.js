@@ -38,15 +38,14 @@ function openMenu(id, byKey) {
     control(name, { node: id })
   } }, `${name[0].toUpperCase()}${name.slice(1)} node ${id}`)))
   menu.showPopover()
-  menu.style.left = `${scrollX + Math.min(box.right + 8, document.documentElement.clientWidth - menu.offsetWidth - 8)}px`
-  menu.style.top = `${scrollY + box.top}px`
+  menu.style.left = `${Math.min(box.right + 8, document.documentElement.clientWidth - menu.offsetWidth - 8)}px`
+  menu.style.top = `${box.top}px`
   if (byKey) menu.firstChild.focus()
 }
 
 function showStatus() {
   const { verdict, prompt } = scene, status = byId('status')
-  const ending = verdict?.text ? `: ${verdict.text}` : '.'
-  if (verdict) say(status, verdict.ok ? 'good' : 'bad', `The script has ${verdict.ok ? 'ended' : 'failed'}${ending}`)
+  if (verdict) say(status, verdict.ok ? 'good' : 'bad', verdict.ok ? 'The script has ended.' : `The script has failed: ${verdict.text}`)
   else if (!connected) say(status, 'lost', 'No connection to the script. Trying again …')
   else if (performance.now() < refusal.until) say(status, 'bad', refusal.text)
   else if (prompt) say(status, 'prompt', textOf(prompt.text ?? ''))

@@ -50,7 +50,9 @@ function drawCalls({ begin, x, bottom }, slots) {
 
 function drawMark({ x, lane, bottom }, { at, node, sort, text }) {
   const y1 = node ? TOP + (node - 1) * lane - 1 : TOP - 4, y2 = node ? y1 + lane - 1 : bottom
-  return titled('line', { x1: x(at), x2: x(at), y1, y2, class: sort }, `${secondsOf(at)} ${text}`)
+  const title = `${secondsOf(at)} ${text}`
+  return sort === 'change' ? titled('path', { d: `M${x(at) - 4} ${y1 - 1}h8l-4 7z`, class: sort }, title)
+    : titled('line', { x1: x(at), x2: x(at), y1, y2, class: sort }, title)
 }
 
 // Draws the time from `begin` to `end` into a figure, at its width. Open spans last until `now`. A click calls choose(ms), if given.
@@ -61,7 +63,7 @@ export function drawTimeline(figure, scene, { begin, now, end }, choose) {
   const frame = { begin, now, end, x, lane, bottom: TOP + scene.nodes.length * lane + CALLS }
   const moment = draw('line', { y1: TOP - 4, y2: frame.bottom, class: 'moment' })
   const click = event => choose?.(begin + Math.max(0, event.offsetX - LEFT) / (width - LEFT - 1) * (end - begin))
-  const svg = draw('svg', { viewBox: `0 0 ${width} ${frame.bottom + 1}`, role: 'img', 'aria-label': 'Roles, faults and calls over time', click })
+  const svg = draw('svg', { viewBox: `0 0 ${width} ${frame.bottom + 1}`, role: 'img', 'aria-label': 'The run over time', click })
   const parts = [drawAxis(frame), ...scene.nodes.map(node => drawNode(frame, node)), drawCalls(frame, scene.slots),
     scene.marks.filter(mark => mark.at >= begin).map(mark => drawMark(frame, mark)), [moment]]
   for (const part of parts) svg.append(...part)

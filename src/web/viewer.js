@@ -5,6 +5,7 @@ import { textOf } from './scene.js'
 import { secondsOf } from './timeline.js'
 
 const NOTES = 2, LISTED = 8, ANSWER_MAX = 14, TEXT_MAX = 300 // lines, lines, characters in the picture, characters elsewhere
+const SKEW_MS = 250 // the nodes are asked at different times, so answers that have just changed may differ without any lag
 const SIGNS = { ok: '✓', refused: '✕', unknown: '?', waiting: '…' }
 
 /** @typedef {import('./scene.js').Scene} Scene */
@@ -24,7 +25,7 @@ const numberOf = count => count?.toLocaleString('en') ?? '–'
 const errorText = error => textOf(error?.code ?? error)
 
 /** @param {Line} [shown] */
-const answerText = shown => !shown ? '' : shown.error ? errorText(shown.error) : textOf(shown.value)
+const answerText = shown => !shown ? '' : shown.error ? textOf(shown.error).split(':')[0] : textOf(shown.value ?? undefined)
 
 /** @param {Line} [request] */
 const callText = request => request ? shorten([request.name, ...Array.from(request.args ?? [])].map(textOf).join(' ')) : 'a call'
@@ -39,7 +40,8 @@ export const worldOf = ({ cluster }) => !cluster ? '' : cluster.mode === 'sim' ?
 function answerOf(scene, node, pin) {
   const ahead = scene.nodes.reduce((a, b) => b.answers.has(pin) && (b.commit ?? 0) > (a.commit ?? 0) ? b : a, node)
   const text = answerText(node.answers.get(pin)), old = !node.running || scene.roleOf(node) === 'removed'
-  return { text, looks: `answer ${old ? 'old' : text !== answerText(ahead.answers.get(pin)) ? 'differs' : ''}` }
+  const differs = text !== answerText(ahead.answers.get(pin)) && scene.at - (node.answers.get(pin)?.at ?? 0) > SKEW_MS
+  return { text, looks: `answer ${old ? 'old' : differs ? 'differs' : ''}` }
 }
 
 /** @param {Scene} scene @param {Node} node @param {number} longest the end of the longest log */
@@ -62,7 +64,7 @@ function rowOf(scene, node, longest) {
 function showTable(scene) {
   const longest = Math.max(1, ...scene.nodes.map(node => Math.max(node.last ?? 0, node.commit ?? 0)))
   const head = (/** @type {string} */ name, /** @type {any[]} */ ...content) => make('th', { scope: 'col', class: name }, ...content)
-  const legend = Object.entries({ snapshot: 'snapshot', committed: 'committed', stored: 'uncommitted' })
+  const legend = Object.entries({ snapshot: 'snapshot', committed: 'committed', stored: 'pending' })
     .map(([name, text]) => make('small', {}, make('i', { class: name }), text))
   byId('nodes').replaceChildren(
     make('thead', {}, make('tr', {}, head('who', 'node'), head('log', 'log', ...scene.pins.size > 1 ? [] : legend), head('commit', 'commit'),
@@ -78,7 +80,7 @@ function showLists({ totals, open, calls, marks }) {
     make('span', { class: count > 0 && outcome }, `${numberOf(count)} ${outcome}`)))
   byId('calls').replaceChildren(...[...open.values()].slice(-1).map(request => item('waiting', callText(request), 'waiting')),
     ...calls.slice(-LISTED).reverse().map(({ request, reply, outcome }) =>
-      item(outcome, callText(request), reply.ok ? `→ ${textOf(reply.value ?? undefined)}` : errorText(reply.value ?? outcome))))
+      item(outcome, callText(request), !reply.ok ? errorText(reply.value ?? outcome) : (reply.value ?? null) === null ? 'ok' : `→ ${textOf(reply.value)}`)))
   byId('changes').replaceChildren(...marks.filter(mark => mark.sort !== 'step').slice(-LISTED).reverse().map(({ at, sort, text }) =>
     make('li', { class: sort }, make('small', {}, secondsOf(at, 1)), make('span', { title: shorten(text) }, shorten(text)))))
 }

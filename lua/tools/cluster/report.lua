@@ -1,149 +1,145 @@
--- tools/cluster/report.lua: writes the history of a cluster as one HTML page: leaders over time, faults, and results of clients' calls.
+-- tools/cluster/report.lua: c:report, which writes a cluster's recording as a web page, an animated SVG or JSON lines.
 --
--- The page needs no other file: no script, no font, no download. All text in it is escaped.
-local visible = require 'internal.escape'
+-- The page is src/web/run.html with its stylesheets, its modules and the recording inside, so it plays from a file without a network.
+local base64, pages = require 'tidelock.base64', require 'tidelock.pages'
+local escape, recording = require 'internal.escape', require 'tools.cluster.recording'
 
 local report = {}
 
-local WIDTH, LEFT, LANE, TOP = 1100, 90, 34, 30
-local COLUMNS = 275 -- columns for clients' calls, 4 wide
-local MARKS_MAX = 2000
+local UNTHINNED_MAX, SLICES = 10000, 500 -- a recording with more lines is thinned in this many slices of time
+local LINE_MAX, TEXT_MAX, BYTES_MAX = 2048, 1000, 4 * 1024 * 1024 -- bytes of a line, of a string in a longer line, of all lines
+local POLICY = "default-src 'none'; script-src 'unsafe-inline' data:; style-src 'unsafe-inline'; img-src data:"
 
-local colours = { leader = '#2b7a4b', candidate = '#d99a2b', ['pre-candidate'] = '#e6c27a', follower = '#9db4c8', forming = '#d7dde2',
-  formed = '#d7dde2', down = '#ffffff' }
-
-local escapes = { ['&'] = '&amp;', ['<'] = '&lt;', ['>'] = '&gt;', ['"'] = '&quot;', ["'"] = '&#39;' }
-
--- Escapes text for HTML and its attributes. Characters that HTML cannot contain become \xNN.
-function report.escape(text)
-  return (visible.lines(text):gsub('[&<>"\']', escapes))
-end
-local escape = report.escape
-
-local function seconds(ms) return ('%.3f s'):format(ms / 1000) end
-
--- Turns the observations of a node into a list of { from, to, role, term }.
-local function spans(list, finish)
-  local out = {}
-  for i, one in ipairs(list) do
-    out[i] = { from = one.at, to = list[i + 1] and list[i + 1].at or finish, role = one.role or 'down', term = one.term }
-  end
-  return out
+---@param line table
+---@return table
+local function copy(line)
+  local result = {}
+  for name, value in pairs(line) do result[name] = value end
+  return result
 end
 
-local function node_lane(add, x, y, id, list, finish)
-  add(('<text x="8" y="%d">node %d</text>'):format(y + 20, id))
-  for _, span in ipairs(spans(list, finish)) do
-    local from, width = x(span.from), math.max(0.5, x(span.to) - x(span.from))
-    local what = ('node %d: %s%s, %s to %s'):format(id, span.role, span.term and ', term ' .. ('%.0f'):format(span.term) or '',
-      seconds(span.from), seconds(span.to))
-    add(('<rect x="%.2f" y="%d" width="%.2f" height="22" fill="%s" stroke="#778"%s><title>%s</title></rect>'):format(from, y + 4, width,
-      colours[span.role] or '#eeeeee', span.role == 'down' and ' stroke-dasharray="3 3"' or ' stroke-opacity="0.3"', escape(what)))
-    if span.role == 'leader' and width > 40 then
-      add(('<text x="%.2f" y="%d" fill="#fff">term %.0f</text>'):format(from + 4, y + 20, span.term))
+--- Keeps, in each slice of time, the last progress and answers of each node, and the last call with each outcome. Its reply gets a `count`.
+---@param lines table[]
+---@return table[]
+local function thin(lines)
+  local slice_ms, latest, wanted, result = math.max(1, lines[#lines].at / SLICES), {}, {}, {}
+  for i = #lines, 1, -1 do
+    local line = lines[i]
+    local kind, keep = line.kind, true
+    if kind == 'reply' or kind == 'progress' or kind == 'shown' then
+      local key = ('%d %s %s %s %s %s'):format(line.at / slice_ms, kind, line.node, line.pin, line.ok, line.definite)
+      keep = latest[key] == nil
+      if keep then line = copy(line) latest[key] = line end
+      if kind == 'reply' then latest[key].count, wanted[line.request] = (keep and 0 or latest[key].count) + (line.count or 1), keep end
+    elseif kind == 'request' then
+      keep = wanted[line.request] ~= false
     end
+    if keep then result[#result + 1] = line end
   end
+  for i = 1, math.floor(#result / 2) do result[i], result[#result + 1 - i] = result[#result + 1 - i], result[i] end
+  return result
 end
 
-local function kind_of(call)
-  if not call.ended or call.err and not call.err.definite then return 'unknown' end
-  return call.err and 'refused' or 'ok'
-end
-
--- Draws how many calls ended at each time, by result. The largest number has the full height.
-local function client_lane(add, y, calls, finish)
-  local columns, most = {}, 1
-  for _, call in ipairs(calls) do
-    local at = math.min(COLUMNS, math.floor((call.ended or call.began) / finish * COLUMNS) + 1)
-    local column = columns[at] or { ok = 0, refused = 0, unknown = 0 }
-    columns[at] = column
-    local kind = kind_of(call)
-    column[kind] = column[kind] + 1
-    most = math.max(most, column.ok + column.refused + column.unknown)
-  end
-  add(('<text x="8" y="%d">clients</text>'):format(y + 40))
-  for i = 1, COLUMNS do
-    local column, base = columns[i], y + 56
-    for _, kind in ipairs { 'ok', 'refused', 'unknown' } do
-      local count = column and column[kind] or 0
-      if count > 0 then
-        local height = math.max(1, count / most * 50)
-        base = base - height
-        add(('<rect x="%.2f" y="%.2f" width="3.5" height="%.2f" fill="%s"><title>%d %s</title></rect>'):format(
-          LEFT + (i - 1) * (WIDTH - LEFT) / COLUMNS, base, height,
-          kind == 'ok' and '#4a7fb5' or kind == 'refused' and '#d99a2b' or '#c0392b', count, kind))
-      end
+--- Returns a line as JSON that cannot end a script element or begin a comment in it.
+---@param line table
+---@return string
+local function encode(line)
+  line = copy(line)
+  line.text = line.text and escape.lines(line.text) -- a note with invalid UTF-8 stays readable
+  local json = recording.encode(line)
+  if #json > LINE_MAX then
+    for name, value in pairs(copy(line)) do
+      if type(value) == 'string' and #value > TEXT_MAX then line[name] = escape.lines(value:sub(1, TEXT_MAX)) .. '…'
+      elseif type(value) == 'table' then line[name] = name == 'args' and { '…' } or '…' end
     end
+    json = recording.encode(line)
   end
+  return (json:gsub('<', '\\u003c'))
 end
 
-local function axis(add, x, y, finish)
-  for i = 0, 10 do
-    local at = finish * i / 10
-    add(('<line x1="%.2f" y1="%d" x2="%.2f" y2="%d" stroke="#ccd"/><text x="%.2f" y="16" text-anchor="middle">%s</text>'):format(
-      x(at), TOP - 8, x(at), y, x(at), escape(seconds(at))))
-  end
-end
-
-local function marks(add, x, y, events)
-  for i, event in ipairs(events) do
-    if i > MARKS_MAX then break end
-    local to = event.node and TOP + event.node * LANE or y
-    local from = event.node and to - LANE or TOP
-    local is_fault = event.kind ~= 'step' and event.kind ~= 'note'
-    add(('<line x1="%.2f" y1="%d" x2="%.2f" y2="%d" stroke="%s" stroke-width="%s"><title>%s %s</title></line>'):format(x(event.at), from,
-      x(event.at), to, is_fault and '#c0392b' or '#556', is_fault and '2' or '1', seconds(event.at), escape(event.text)))
-  end
-end
-
-local function drawing(data)
-  local finish = math.max(1, data.finish)
-  local function x(at) return LEFT + at / finish * (WIDTH - LEFT - 10) end
-  local lines, bottom = {}, TOP + #data.nodes * LANE
-  local function add(line) lines[#lines + 1] = line end
-  add(('<svg viewBox="0 0 %d %d" role="img">'):format(WIDTH, bottom + 70))
-  axis(add, x, bottom + 60, finish)
-  for id, list in ipairs(data.nodes) do node_lane(add, x, TOP + (id - 1) * LANE, id, list, finish) end
-  client_lane(add, bottom, data.calls, finish)
-  marks(add, x, bottom, data.events)
-  add('</svg>')
-  return table.concat(lines, '\n')
-end
-
-local function totals(calls)
-  local count = { ok = 0, refused = 0, unknown = 0 }
-  for _, call in ipairs(calls) do count[kind_of(call)] = count[kind_of(call)] + 1 end
-  return ('Calls: %d ok, %d refused, %d with an unknown outcome.'):format(count.ok, count.refused, count.unknown)
-end
-
--- Makes the page. data: title, mode, seed (in mode sim), finish (ms), nodes (for each a list of { at, role, term }), events ({ at, kind, text,
--- node }), calls (the list of tools/cluster/call_history.lua) -> HTML
-function report.page(data)
-  local rows = {}
-  for i, event in ipairs(data.events) do
-    if i > MARKS_MAX then
-      rows[#rows + 1] = ('<tr><td></td><td></td><td>%d more</td></tr>'):format(#data.events - MARKS_MAX)
+--- The last line is always kept, because it has the verdict.
+---@param lines table[]
+---@return string
+local function bounded_text(lines)
+  if #lines > UNTHINNED_MAX then lines = thin(lines) end
+  local parts, bytes = {}, 0
+  for i = 1, #lines - 1 do
+    parts[i] = encode(lines[i])
+    bytes = bytes + #parts[i] + 1
+    if bytes > BYTES_MAX then
+      parts[i] = encode { at = lines[i].at, kind = 'script', what = 'step', text = 'The report is full: the rest of the run is left out' }
       break
     end
-    rows[#rows + 1] = ('<tr class="%s"><td>%s</td><td>%s</td><td>%s</td></tr>'):format(escape(event.kind), seconds(event.at),
-      escape(event.kind), escape(event.text))
   end
-  local world = data.mode == 'sim' and ('on virtual time, seed %.0f'):format(data.seed) or 'on real processes'
-  return ([[<!DOCTYPE html>
-<html lang="en"><head><meta charset="utf-8"><title>%s</title><style>
-body { font: 14px/1.4 sans-serif; margin: 2em; color: #223; } svg { width: 100%%; font: 11px sans-serif; }
-td { padding: 0 1em 0 0; vertical-align: top; } td:first-child { font-variant-numeric: tabular-nums; text-align: right; }
-tr.step td { font-weight: bold; padding-top: 0.5em; } b { font-weight: normal; padding: 0 0.4em; border: 1px solid #889; }
-</style></head><body><h1>%s</h1>
-<p>%d node%s %s, %s. %s</p>
-<p><b style="background:#2b7a4b;color:#fff">leader</b> <b style="background:#d99a2b">candidate</b>
-<b style="background:#9db4c8">follower</b> <b style="border-style:dashed">down</b>; red lines: faults. Point at something to read it.</p>
-%s
-<table>
-%s
-</table></body></html>
-]]):format(escape(data.title), escape(data.title), #data.nodes, #data.nodes == 1 and '' or 's', world, seconds(data.finish),
-    totals(data.calls), drawing(data), table.concat(rows, '\n'))
+  parts[#parts + 1] = encode(lines[#lines])
+  return table.concat(parts, '\n')
+end
+
+---@param name string of a file in src/web
+---@return string
+local function web_file(name) return (assert(pages.web('/page/' .. name))) end
+
+--- Adds a module and all that it imports to the entries of an import map. A data: URL has no base, so the imports become bare names.
+---@param name string
+---@param entries string[]
+---@param seen table<string, boolean>
+---@return string[] entries
+local function add_module(name, entries, seen)
+  if seen[name] then return entries end
+  seen[name] = true
+  local source = web_file(name):gsub(" from '%./([^']+)'", function(imported)
+    add_module(imported, entries, seen)
+    return (" from '%s'"):format(imported)
+  end)
+  entries[#entries + 1] = ('"%s": "data:text/javascript;base64,%s"'):format(name, base64.encode(source))
+  return entries
+end
+
+--- Returns the page that plays a recording.
+---@param lines table[]
+---@return string
+function report.page(lines)
+  return (web_file 'run.html'
+    :gsub('<link rel="icon" href="([^"]+)">', function(name)
+      return ('<meta http-equiv="Content-Security-Policy" content="%s">\n  <link rel="icon" href="data:image/svg+xml;base64,%s">')
+        :format(POLICY, base64.encode(web_file(name)))
+    end)
+    :gsub('<link rel="stylesheet" href="([^"]+)">', function(name) return '<style>\n' .. web_file(name) .. '</style>' end)
+    :gsub('<script type="module" src="([^"]+)"></script>', function(name)
+      return ('<script type="importmap">{"imports": {\n%s}}</script>\n<script type="module">import "%s"</script>\n')
+        :format(table.concat(add_module(name, {}, {}), ',\n'), name)
+        .. '<script type="application/jsonl" id="recording">\n' .. bounded_text(lines) .. '\n</script>'
+    end))
+end
+
+--- Returns the lines of a cluster's recording up to now, under a title.
+---@param cluster table
+---@param title any
+---@return table[]
+local function lines_of(cluster, title)
+  local lines = copy(cluster.recording.lines)
+  lines[1] = copy(lines[1])
+  lines[1].title = escape.line(title or lines[1].title)
+  if lines[#lines].kind ~= 'ended' then lines[#lines + 1] = { at = math.max(cluster:time(), lines[#lines].at), kind = 'reported' } end
+  return lines
+end
+
+--- Writes the recording so far to one or more files.
+---@param cluster table
+---@param options { html: string?, svg: string?, trace: string?, title: string? }
+function report.write(cluster, options)
+  local valid = type(options) == 'table' and (options.html or options.svg or options.trace)
+  for _, format in ipairs { 'html', 'svg', 'trace' } do valid = valid and type(options[format] or '') == 'string' end
+  if not valid then error("report: give html = 'FILE.html', svg = 'FILE.svg', trace = 'FILE.jsonl', or several", 2) end
+  local function write(path, text)
+    local done, why = cluster.back.write_file(path, text)
+    if not done then error('report: ' .. tostring(why), 3) end
+  end
+  cluster.recording:poll()
+  local lines = lines_of(cluster, options.title)
+  if options.html then write(options.html, report.page(lines)) end
+  if options.svg then write(options.svg, require 'tools.cluster.animation'.svg(lines)) end
+  if options.trace then write(options.trace, cluster.recording:text()) end
 end
 
 return report

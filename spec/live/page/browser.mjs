@@ -104,7 +104,7 @@ function makePage(send, said) {
 
   // Presses a key, as a person does.
   async function press(key) {
-    const code = { Enter: 13, Tab: 9, PageUp: 33, ArrowLeft: 37, ArrowRight: 39 }[key]
+    const code = { Enter: 13, Tab: 9, Escape: 27, PageUp: 33, End: 35, Home: 36, ArrowLeft: 37, ArrowRight: 39 }[key]
     for (const type of ['keyDown', 'keyUp'])
       await send('Input.dispatchKeyEvent', { type, key, code: key, windowsVirtualKeyCode: code, text: key === 'Enter' ? '\r' : undefined })
   }

@@ -124,6 +124,13 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal(0, code, said)
   end)
 
+  it('presents a demo, breaks the cluster of dev by mouse, and plays a saved script and reports', function()
+    local p = P.new(1)
+    finally(function() p:close() end)
+    local code, said = P.sh(('node spec/live/page/show.mjs %s %s %d %s 2>&1'):format(P.BIN, p.dir, p.ports[1], os.getenv('SHOTS') or ''))
+    assert.equal(0, code, said)
+  end)
+
   it('hears from an EventSource what all clients are told', function()
     local p = P.new(3)
     finally(function() p:close() end)

@@ -1,0 +1,197 @@
+// The viewer as a presenter uses it, by mouse and keys. The steps start `tidelock run --show` and `tidelock dev` themselves.
+//
+//   node spec/live/page/show.mjs BINARY DIRECTORY PORT_OF_THE_PAGE [FOLDER FOR PICTURES]
+import assert from 'node:assert/strict'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { pathToFileURL } from 'node:url'
+import { openBrowser } from './browser.mjs'
+
+const [binary, directory, port, folder] = process.argv.slice(2)
+const browser = await openBrowser(folder), page = await browser.open('about:blank'), address = `http://127.0.0.1:${port}/`
+const { run, until, send, press } = page
+let child
+process.on('exit', () => child?.kill('SIGINT'))
+
+const resize = (width, height) => send('Emulation.setDeviceMetricsOverride', { width, height, deviceScaleFactor: 1, mobile: false })
+const prefer = value => send('Emulation.setEmulatedMedia', { features: [{ name: 'prefers-color-scheme', value }] })
+const find = selector => `document.querySelector(${JSON.stringify(selector)})`
+const text = selector => run(`${find(selector)}.textContent`)
+const texts = selector => run(`[...document.querySelectorAll(${JSON.stringify(selector)})].map(one => one.textContent)`)
+const says = (selector, pattern) => until(`${pattern}.test(${find(selector)}?.textContent)`)
+const leader = () => until(`${find('.node.leader')}?.id.slice(5)`)
+
+// After each step the page fits a projector and a phone.
+const step = (what, work) => browser.step(`show ${what}`, async () => {
+  await work()
+  assert.ok(await run(`(${find('#screen')}?.scrollHeight ?? 0) <= innerHeight && document.documentElement.scrollWidth <= innerWidth`))
+  await resize(390, 844)
+  await prefer('dark')
+  assert.ok(await run(`!${find('#screen')} || document.documentElement.scrollWidth <= innerWidth`))
+  if (folder) await sleep(300).then(() => page.shoot(`${folder}/show-${what.replaceAll(' ', '-')}-narrow.png`))
+  await resize(1280, 720)
+  await prefer(what.includes('link') ? 'dark' : 'light')
+  if (folder) await sleep(300)
+}, page)
+
+// Clicks the middle of an element with the mouse, so nothing may lie above it.
+async function click(selector) {
+  const box = await run(`${find(selector)}.getBoundingClientRect().toJSON()`), x = box.x + box.width / 2, y = box.y + box.height / 2
+  for (const type of ['mouseMoved', 'mousePressed', 'mouseReleased'])
+    await send('Input.dispatchMouseEvent', { type, x, y, button: type === 'mouseMoved' ? 'none' : 'left', clickCount: 1 })
+}
+
+async function tell(id, action, role) {
+  await click(`#node-${id} .body`)
+  await click(`#menu [name=${action}]`)
+  await until(find(`#node-${id}${role}`))
+}
+
+// Starts tidelock, and waits until it prints the address of its page. stop(text) waits for that output, interrupts, and returns the exit code.
+async function start(...args) {
+  child = spawn(binary, args, { stdio: ['ignore', 'pipe', 'pipe'] })
+  const ended = once(child, 'exit')
+  let output = ''
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', piece => { output += piece })
+  const printed = text => eventually(() => output.includes(text), () => output)
+  await printed(`:${port}`)
+  return { async stop(text) {
+    await printed(text)
+    child.kill('SIGINT')
+    return (await ended)[0]
+  } }
+}
+
+async function eventually(holds, explain) {
+  for (const end = Date.now() + 60000; !holds(); await sleep(50)) assert.ok(Date.now() < end, explain())
+}
+
+await resize(1280, 720)
+let started
+
+await step('presents a demo up to a prompt', async () => {
+  started = await start('run', 'examples/demos/failover.lua', `--show=${port}`, '100')
+  await page.go(address)
+  await says('#status.prompt', /kill the leader/)
+  const old = await leader()
+  await press('ArrowRight')
+  await says('#status.prompt', /restart/)
+  assert.match(await text('#caption'), new RegExp(`node ${old}`))
+  assert.notEqual(await leader(), old)
+  assert.equal(await text(`#node-${old} .role`), 'down')
+  await until(`Number(${find('.node.leader .answer')}.textContent) > Number(${find('.node.down .answer')}.textContent)`)
+  assert.match(await text('#calls .ok'), /kv\.set key-\d+/)
+})
+
+await step('presents a demo to its end', async () => {
+  await click('#continue')
+  await says('#status.good', /has ended/)
+  const answers = await texts('#nodes td.answer')
+  assert.deepEqual(answers, Array(3).fill(answers[0]))
+  assert.ok(Number(answers[0]) >= Number((await text('#notes')).match(/Verdict: (\d+) acknowledged/)[1]))
+  assert.equal(await started.stop('The final picture'), 0)
+})
+
+await step('follows the next run and holds virtual time', async () => {
+  writeFileSync(`${directory}/talk.lua`, `
+    local c = require 'tidelock.cluster' { nodes = 5, founders = 4, machines = { kv = 'examples/kv.lua' } }
+    c:show('kv.get', 'a')
+    assert(c:call('kv.set', 'a', '<i>x</i>'))
+    assert(c:change_members { add = 5 })
+    c:start(5)
+    c:wait_equal()
+    assert(c:change_members { remove = c:leader().id % 4 + 1 })
+    assert(c:snapshot(c:leader()))
+    c:step('</script><!--<script><i>', function() c:note('<i>&amp;') end)
+    c:prompt('<i>Go on')
+    c:report { html = '${directory}/talk.html', svg = '${directory}/talk.svg', title = '</title><i>' }
+    error('<i>no luck', 0)`)
+  started = await start('run', '--mode', 'sim', `${directory}/talk.lua`, `--show=${port}`)
+  await says('#status.prompt', /^<i>Go on$/)
+  await until(`${find('#node-5.learner')} && ${find('.node.removed')}`)
+  await click('#hold')
+  await says('#hold', /Play/)
+  const held = await until(`/\\.\\d{3} s/.test(${find('#clock')}.textContent) && ${find('#clock')}.textContent`)
+  await click('#step')
+  await until(`parseFloat(${find('#clock')}.textContent) > ${parseFloat(held)}`)
+  await click('#hold')
+  await says('#hold', /Hold/)
+  assert.match(await text('#changes'), /takes a snapshot/)
+})
+
+await step('says that a script has failed', async () => {
+  await press('Enter')
+  await says('#status.bad', /has failed: <i>no luck/)
+  assert.equal(await started.stop('The final picture'), 1)
+})
+
+let killed
+await step('kills and pauses nodes of dev by mouse', async () => {
+  started = await start('dev', 'examples/kv.lua', '--show', port)
+  await until(`!${find('#save')}.hidden`)
+  killed = await leader()
+  await tell(killed, 'kill', '.down')
+  const next = await leader()
+  await tell(next, 'pause', '.paused')
+  await tell(next, 'resume', ':not(.paused)')
+  await click(`#node-${killed} .body`)
+})
+
+await step('cuts a link and saves the script', async () => {
+  await press('Escape')
+  await tell(killed, 'start', ':not(.down)')
+  await click('#link-1-2 .reach')
+  await until(find('#link-1-2.cut'))
+  await click('#heal')
+  await until(`!${find('.link.cut')}`)
+  await click('#link-2-3 .reach')
+  await until(find('#link-2-3.cut'))
+  await send('Page.setDownloadBehavior', { behavior: 'allow', downloadPath: directory })
+  await click('#save')
+  await eventually(() => existsSync(`${directory}/script.lua`), () => 'nothing was saved')
+})
+
+await step('plays the saved script again', async () => {
+  await started.stop('')
+  const played = spawnSync(binary, ['sim', `${directory}/script.lua`, '--html', `${directory}/again.html`], { encoding: 'utf8' })
+  assert.equal(played.status, 0, played.stderr + readFileSync(`${directory}/script.lua`, 'utf8'))
+  await page.go(pathToFileURL(`${directory}/again.html`).href)
+  await until(`${find('#moment')}.value > 0`)
+  await run(`${find('#moment')}.focus()`)
+  await press('End')
+  await says('#play', /Play/)
+  assert.deepEqual((await texts('#changes span')).reverse().map(one => one.split(' ')[0]).filter(word => word !== 'kv'),
+    ['kill', 'pause', 'resume', 'start', 'cut', 'heal', 'cut'])
+})
+
+await step('plays a report from a file', async () => {
+  await send('Network.enable')
+  await send('Network.emulateNetworkConditions', { offline: true, latency: 0, downloadThroughput: -1, uploadThroughput: -1 })
+  browser.said.length = 0
+  await page.go(pathToFileURL(`${directory}/talk.html`).href)
+  await says('#caption', /^<\/script><!--<script><i>$/)
+  assert.equal(await text('h1'), '</title><i>')
+  assert.equal(await text('#notes'), '<i>&amp;')
+  await run(`${find('#moment')}.focus()`)
+  await press('Home')
+  assert.equal(await text('#notes'), '')
+  await press('End')
+  assert.equal(await text('.node.leader .answer'), '<i>x</i>')
+  assert.equal(await run('document.querySelectorAll("i:not([class])").length'), 0)
+  assert.deepEqual(browser.said, [])
+})
+
+await step('animates the SVG', async () => {
+  await page.go(pathToFileURL(`${directory}/talk.svg`).href)
+  const captionAt = part => run(`{ const svg = document.documentElement
+    svg.pauseAnimations()
+    svg.setCurrentTime(${part} * ${find('animate')}.getSimpleDuration())
+    new Promise(drawn => requestAnimationFrame(() => requestAnimationFrame(drawn))).then(() =>
+      [...document.querySelectorAll('.caption')].filter(one => one.getBoundingClientRect().width > 0).map(one => one.textContent)) }`)
+  assert.deepEqual(await captionAt(0), ['</title><i>'])
+  assert.deepEqual(await captionAt(0.99), ['</script><!--<script><i>'])
+})
+
+await browser.close()
