@@ -57,10 +57,12 @@ describe('the page', function()
   end)
 
   it('names only files that are there, and no other site', function()
+    local served_at_root = { ['index.html'] = true, ['show.html'] = true }
     for name, text in pairs(files) do
       for file in text:gmatch("from '%./([^']+)'") do assert.truthy(files[file], name .. ' imports ' .. file) end
       for file in text:gmatch(' [hs]r[ec]f?="([^"#]+)"') do
-        assert.truthy(file == '../' or files[name == 'index.html' and file:match '^page/(.*)' or file], name .. ' names ' .. file)
+        local is_route = file == '../' or name == 'show.html' and file == 'script.lua'
+        assert.truthy(is_route or files[served_at_root[name] and file:match '^page/(.*)' or file], name .. ' names ' .. file)
       end
       assert.is_nil(text:match '[(,=] ?[\'"`]/[vpm][1ae][^\n]*', name) -- lost below the prefix of a proxy
       for address in text:gmatch('%w+://[^\'"`%s]+') do

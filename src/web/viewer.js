@@ -5,6 +5,7 @@ import { textOf } from './scene.js'
 import { secondsOf } from './timeline.js'
 
 const NOTES = 2, LISTED = 8, ANSWER_MAX = 14, TEXT_MAX = 300 // lines, lines, characters in the picture, characters elsewhere
+const CAPTION_MAX = 64 // characters that fit a line in large type
 const SKEW_MS = 250 // the nodes are asked at different times, so answers that have just changed may differ without any lag
 const SIGNS = { ok: '✓', refused: '✕', unknown: '?', waiting: '…' }
 
@@ -27,8 +28,9 @@ const errorText = error => textOf(error?.code ?? error)
 /** @param {Line} [shown] */
 const answerText = shown => !shown ? '' : shown.error ? textOf(shown.error).split(':')[0] : textOf(shown.value ?? undefined)
 
-/** @param {Line} [request] */
-const callText = request => request ? shorten([request.name, ...Array.from(request.args ?? [])].map(textOf).join(' ')) : 'a call'
+/** @param {Line} [request] it is missing where a thinned recording only counts replies */
+const callText = (request, count = 1) => request ? shorten([request.name, ...Array.from(request.args ?? [])].map(textOf).join(' '))
+  : count === 1 ? 'a call' : `${numberOf(count)} calls`
 
 /** Says where a scene runs. @param {Scene} scene */
 export const worldOf = ({ cluster }) => !cluster ? '' : cluster.mode === 'sim' ? `virtual time, seed ${cluster.seed}` : 'real processes'
@@ -80,7 +82,8 @@ function showLists({ totals, open, calls, marks }) {
     make('span', { class: count > 0 && outcome }, `${numberOf(count)} ${outcome}`)))
   byId('calls').replaceChildren(...[...open.values()].slice(-1).map(request => item('waiting', callText(request), 'waiting')),
     ...calls.slice(-LISTED).reverse().map(({ request, reply, outcome }) =>
-      item(outcome, callText(request), !reply.ok ? errorText(reply.value ?? outcome) : (reply.value ?? null) === null ? 'ok' : `→ ${textOf(reply.value)}`)))
+      item(outcome, callText(request, reply.count),
+        !reply.ok ? errorText(reply.value ?? outcome) : (reply.value ?? null) === null ? 'ok' : `→ ${textOf(reply.value)}`)))
   byId('changes').replaceChildren(...marks.filter(mark => mark.sort !== 'step').slice(-LISTED).reverse().map(({ at, sort, text }) =>
     make('li', { class: sort }, make('small', {}, secondsOf(at, 1)), make('span', { title: shorten(text) }, shorten(text)))))
 }
@@ -103,6 +106,7 @@ export class Viewer {
   show(scene) {
     const leader = scene.nodes.filter(node => scene.roleOf(node) === 'leader').sort((a, b) => (b.term ?? 0) - (a.term ?? 0))[0]
     setText(byId('caption'), shorten(scene.step || (leader ? `Node ${leader.id} leads term ${leader.term}` : 'No node leads')))
+    byId('caption').classList.toggle('long', scene.step.length > CAPTION_MAX)
     byId('notes').replaceChildren(...scene.notes.slice(-NOTES).map(note => make('li', {}, shorten(note))))
     byId('facts').dataset.size = scene.nodes.length > 5 ? 'many' : scene.nodes.length > 3 ? 'some' : 'few'
     if (scene.nodes.length > 0) this.showPicture(scene)

@@ -73,9 +73,10 @@ local function draw_cluster(state, places)
       links[#links + 1] = (role_of(state, other) or 'removed') ~= 'removed' and ('<line%s x1="%d" y1="%d" x2="%d" y2="%d"/>')
         :format(cut[other .. ' ' .. id] and ' class="cut"' or '', at.x, at.y, places[other].x, places[other].y) or nil
     end
-    nodes[#nodes + 1] = role and ('<g class="node %s" transform="translate(%d %d)"><circle r="%d"/><text class="id" y="1">%d</text>'
+    nodes[#nodes + 1] = role and ('<g class="node %s" transform="translate(%d %d)%s"><circle r="%d"/><text class="id" y="1">%d</text>'
       .. '<text class="term" y="15">term %d</text><text class="role" y="%d">%s</text></g>')
-      :format(xml(role, 20), at.x, at.y, RADIUS, id, state.nodes[id].term or 0, at.y < 211 and -RADIUS - 7 or RADIUS + 16, xml(role, 20))
+      :format(xml(role, 20), at.x, at.y, #places > 6 and ' scale(.7)' or '', RADIUS, id, state.nodes[id].term or 0,
+        at.y < 211 and -RADIUS - 7 or RADIUS + 16, xml(role, 20))
   end
   return links, nodes
 end
@@ -139,7 +140,7 @@ local function animate(shape, times, total)
   for i, time in ipairs(times) do
     if time < total then keys[#keys + 1], values[#values + 1] = ('%.4g'):format(time / total), i % 2 == 1 and 'inline' or 'none' end
   end
-  return ('<g%s><animate attributeName="display" values="%s" keyTimes="%s" dur="%gs" repeatCount="indefinite"/>%s</g>')
+  return ('<g%s><animate attributeName="display" calcMode="discrete" values="%s" keyTimes="%s" dur="%gs" repeatCount="indefinite"/>%s</g>')
     :format(times[#times] < total and ' display="none"' or '', table.concat(values, ';'), table.concat(keys, ';'), total / 1000, shape)
 end
 
