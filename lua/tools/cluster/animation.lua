@@ -110,7 +110,8 @@ end
 ---@param lines table[]
 ---@param frame fun(state: table, at: number, ms: number)
 local function sample(lines, frame)
-  local state, interval, taken, captions = states.picture(), math.max(1, lines[#lines].at) / FRAMES, 0, 0
+  local state = states.picture() --[[@as table]]
+  local interval, taken, captions = math.max(1, lines[#lines].at) / FRAMES, 0, 0
   state.removed, state.step, state.note = {}, lines[1].title, ''
   for _, line in ipairs(lines) do
     while (taken + 1) * interval < line.at do
