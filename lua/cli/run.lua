@@ -16,7 +16,7 @@ tidelock run [--mode ...] -e CODE
   --seed N           the seed of the simulation; in mode live, of math.random
   --nodes N          how many nodes cluster{...} opens
   --show[=PORT]      serve a page that follows the script, on 127.0.0.1 (7400, or any free port). The script begins when a browser connects
-                     or you press Enter. This option may also follow FILE; after the argument --, it belongs to the script
+                     or you press Enter. It may also follow FILE, unless -- precedes it or the script has a string '--show'
 
 In mode sim, a script can use the libraries of a service, print, io.write, and require for files beside it, tidelock.cluster and
 tidelock.history. It has nothing else, because a seed must fix all that it does. If a script that was started without --mode calls
@@ -26,32 +26,29 @@ cluster{ mode = 'sim' }, it starts again from its beginning, on virtual time.]=]
 
 local options = { ['--mode'] = 'mode', ['--seed'] = 'seed', ['--nodes'] = 'nodes', ['--show'] = 'show' }
 
--- Removes --show[=PORT] from anywhere before `--`. Returns whether it was there, and the port.
-local function read_show(words, cli)
-  for i, word in ipairs(words) do
+-- Removes --show[=PORT] from a script's arguments, up to `--`. Returns its port, or '' if it has none; nil: it is not there.
+local function take_show(script)
+  if script.source:find '[\'"]%-%-show[\'"=]' then return nil end -- the script has such an option itself
+  for i, word in ipairs(script.args) do
     if word == '--' then break end
-    if words[i - 1] ~= '-e' and (word == '--show' or word:find '^%-%-show=') then
-      table.remove(words, i)
-      return true, cli.number({ show = word:match '=(.*)' }, 'show', 1, 65535)
-    end
+    if word == '--show' or word:find '^%-%-show=' then return table.remove(script.args, i):sub(#'--show=' + 1) end
   end
 end
 
--- Reads tidelock's other options, which come before the script.
+-- Reads tidelock's options, which come before the script.
 local function read_options(words, cli)
   local read = {}
   while words[1] and words[1]:sub(1, 2) == '--' and words[1] ~= '--help' do
     local name, value = words[1]:match('^(%-%-[%w-]+)=(.*)$')
     name = name or words[1]
-    if name == '--show' then cli.stop(2, '--show is given twice') end -- read_show has removed the first
     if not options[name] then cli.stop(2, 'unknown option ', name, ' (tidelock help run)') end
     table.remove(words, 1)
-    value = value or table.remove(words, 1)
+    value = value or name == '--show' and '' or table.remove(words, 1)
     if not value then cli.stop(2, name, ' wants a value') end
     read[options[name]] = value
   end
   if read.mode and read.mode ~= 'live' and read.mode ~= 'sim' then cli.stop(2, '--mode ', read.mode, ': there are live and sim') end
-  return read.mode, cli.number(read, 'seed', 0, 2^53 - 1), cli.number(read, 'nodes', 1, 9)
+  return read.mode, cli.number(read, 'seed', 0, 2^53 - 1), cli.number(read, 'nodes', 1, 9), read.show
 end
 
 -- Returns the script to run, and its own arguments.
@@ -145,17 +142,17 @@ local function run_live(script, seed, cli)
 end
 
 function run.run(words, cli)
-  local shown, port = read_show(words, cli)
-  local mode, seed, nodes = read_options(words, cli)
+  local mode, seed, nodes, shown = read_options(words, cli)
   if words[1] == '--help' or words[1] == '-h' then
     io.stdout:write(require('cli.help').of 'run')
     return 0
   end
   local script = read_script(words, cli)
+  shown = shown or take_show(script)
   script.seed, script.nodes, script.watchers = seed, nodes, audience.new()
   script.audience = (shown or sys.isatty(0) and sys.isatty(1)) and script.watchers.link or nil
   if shown then
-    script.watchers:listen(port, cli)
+    script.watchers:listen(cli.number({ show = shown ~= '' and shown or nil }, 'show', 1, 65535), cli)
     script.watchers:gather(cli)
   end
   if mode == 'sim' then return run_virtual(script, cli) end

@@ -132,6 +132,7 @@ describe('a shown script', function()
   it('does not wait at a prompt without an audience', function()
     local file = p:write('talk.lua', TALK)
     p:says('run --mode sim ' .. file .. ' -- --show < /dev/null', 0, '"Break" it\n', 'arguments\t--\t--show\n')
+    p:says(('run %s --show'):format(p:write('own.lua', "print(arg[1] == '--show')")), 0, 'true')
     p:says('sim ' .. file .. ' --seeds 1..2', 0, 'none failed')
   end)
 
