@@ -86,6 +86,11 @@ describe('for the data browser, a node', function()
     assert.matches('TOO_LARGE: this node has no memory', (select(2, small:run 'query tidelock.why shop items 7')))
   end)
 
+  it('gives a deploy error as a string, even if its message is not UTF-8', function()
+    assert.are_not.equal(0, (p:run('deploy ' .. p:write('shop.lua', SHOP:format(2, [[error 'bad key \255']])))))
+    p:says('query tidelock.status', 0, [[shop.lua:2: bad key \\xff]])
+  end)
+
   it('shows the last deploy error to the readers of that service, until a deploy succeeds', function()
     local function status(role)
       local token = p:says(('token add %s --role %s=read'):format(role, role), 0):match 'tidelock_%x+'

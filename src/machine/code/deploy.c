@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/escape.h"
 #include "base/trace.h"
 #include "machine/apply/failures.h"
 #include "machine/apply/limits.h"
@@ -498,12 +499,16 @@ static enum vm_outcome note_outcome(struct machine *machine, const struct entry 
     struct slice code;
     struct slice message;
     struct slice data;
+    char escaped[2048];
     if (outcome == VM_OK && packed->size > 0 && slice_equal(mount, buffer_slice(&machine->deploy_error.mount))) {
         buffer_clear(packed);
         machine->info_version++;
     }
     if (outcome != VM_REFUSED || error_unpack(buffer_slice(result), &code, &message, &data) != STATUS_OK)
         return outcome;
+    if (!pack_is_utf8(message)) /* it quotes a binary key, or was truncated inside a character */
+        message =
+            slice_make(escaped, escape_line(escaped, sizeof escaped, (const char *)message.data, message.size));
     buffer_clear(&machine->deploy_error.mount);
     buffer_append(&machine->deploy_error.mount, mount.data, mount.size);
     buffer_clear(packed);
