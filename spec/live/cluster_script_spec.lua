@@ -20,7 +20,7 @@ describe('a script on real processes', function()
     local status, said = sh(([[timeout 600 BIN run -e "
       local c = require 'tidelock.cluster' { nodes = 2, machine = 'examples/kv.lua', flags = { '--http-files', 'examples/guests.html' } }
       local own = c:node(1):address()
-      assert(c:node(2):client(60000):status())
+      c:wait_equal()
       local other = assert(c:node(1):client(60000):status()).members[2].address
       for _, origin in ipairs { own, (own:gsub('127.0.0.1', 'localhost')), '127.0.0.1:1' } do
         os.execute(('curl -si -m 60 -H Origin:http://%s %s/v1/status | grep -ci ^access-control-allow-origin'):format(origin, other))
