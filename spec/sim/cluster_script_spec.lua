@@ -351,6 +351,12 @@ describe('check_history', function()
     fails('c:check_history()', 'none of the calls is one that it knows')
   end)
 
+  it('is not misled by a script that changes a table after a call', function()
+    gives([[local row = {}
+      for n = 1, 2 do row.n = n c:call('kv.set', 'a', row) c:query('kv.get', 'a').n = 'changed' end
+      print((c:check_history()))]], 'linearizable\n')
+  end)
+
   it('leaves out what was refused because it makes no sense', function()
     gives("c:call('kv.set', 'a', 1) c:call('kv.set') c:call('kv.set', 'a') print((c:check_history()))", 'linearizable\n')
   end)

@@ -28,15 +28,24 @@ local kv = {
 -- now(): the time in ms
 function calls.new(now) return setmetatable({ now = now, list = {} }, calls) end
 
+-- Copies a table, because the script may change it after the call. A table that cannot be sent is kept as it is.
+local function copy(value)
+  local packed = type(value) == 'table' and wire.pack(value)
+  if not packed then return value end
+  local ok, result = wire.unpack(packed)
+  return ok and result or value
+end
+
 -- Records the begin of a call -> the argument for `ended`.
 function calls:began(client, name, ...)
   local one = { client = client, name = name, args = { n = select('#', ...), ... }, began = self.now() }
+  for i = 1, one.args.n do one.args[i] = copy(one.args[i]) end
   if #self.list < CALLS_MAX then self.list[#self.list + 1] = one else self.full = true end
   return one
 end
 
 function calls:ended(one, value, err)
-  one.ended, one.value, one.err = self.now(), value, err
+  one.ended, one.value, one.err = self.now(), copy(value), err
 end
 
 -- Writes a value as one word: names and numbers as they are, the rest as JSON without blanks.
