@@ -386,6 +386,7 @@ end
 
 function cluster:step(title, f)
   say(self, 'step', title)
+  if not f then return end
   if not setting.audience then return f() end -- a tail call keeps this function out of tracebacks
   self.open_steps = self.open_steps + 1
   return end_step(self, f())

@@ -105,6 +105,7 @@ describe('a shown script', function()
     await('events', 'Working')
     control '{"do":"hold"}'
     control('{"do":"kill","node":1}', 'in the middle of a step')
+    control '{"do":"heal"}'
     control('{"do":"speed","speed":0}', 'speed is a number')
     await('events', '"paused":true')
     local held = #p:read 'events'

@@ -56,7 +56,11 @@ local function apply(self, control)
     if not self.pace then error(verb .. ' needs virtual time: tidelock run --mode sim', 0) end
     pace.controls[verb](self.pace, control)
   elseif controls[verb] then
-    if c.open_steps > 0 and not self.prompts[1] then error('the script is in the middle of a step; wait for its end or a prompt', 0) end
+    -- A step may be waiting for what the presenter has broken, so repairs are always allowed.
+    local is_fault = verb == 'kill' or verb == 'pause' or verb == 'cut'
+    if is_fault and c.open_steps > 0 and not self.prompts[1] then
+      error('the script is in the middle of a step; wait for its end or a prompt', 0)
+    end
     c.by_hand = true
     controls[verb](c, control)
     if setting.on_control then setting.on_control(control) end

@@ -11,6 +11,9 @@ local COLOURS = { leader = '1;32', candidate = '33', ['pre-candidate'] = '33', p
 local PIN_WIDTH = 44 -- characters
 
 ---@class TerminalPicture
+---@field removed? table<integer, boolean> these three are kept by tools/cluster/animation.lua
+---@field step? string
+---@field note? string
 ---@field nodes table<integer, table> by id: role, term, last, commit, paused, answers
 ---@field pins table<integer, string> labels by number
 ---@field cut integer[][]
