@@ -174,14 +174,16 @@ local function ask(self, options, verb, name, ...)
   local call = not stale and self.calls:began(c.name, name, ...)
   self.requests = self.requests + 1
   local request = self.requests
-  if call then self.recording:add_call { at = call.began, kind = 'request', request = request, name = name, args = { ... } } end
+  if call then -- the history has copies, which the script cannot change later
+    self.recording:add_call { at = call.began, kind = 'request', request = request, name = name, args = { unpack(call.args, 1, call.args.n) } }
+  end
   local value, err, index
   if options.session and verb == 'call' then value, err, index = options.session:call_by(c, name, ...)
   else value, err, index = c[verb](c, name, ...) end
   if call then
     self.calls:ended(call, value, err)
     self.recording:add_call { at = call.ended, kind = 'reply', request = request, ok = not err, definite = not err or err.definite == true,
-      value = err and { code = err.code, message = err.message, data = err.data } or value }
+      value = err and { code = err.code, message = err.message, data = err.data } or call.value }
   end
   free[#free + 1] = c
   if err then return nil, err end -- no third value, because assert would raise it

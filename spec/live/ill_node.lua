@@ -91,6 +91,7 @@ local typed = {
   { 'version' },
   { 'help' },
   { 'lab --no-such-option', 2 }, -- serves until Ctrl-C
+  { 'demo' },
   { 'dev', 2 }, -- three nodes of its own, until Ctrl-C
 }
 
