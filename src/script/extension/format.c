@@ -157,7 +157,7 @@ enum status format_open(struct slice bundle, size_t lua_bytes_max, uint64_t rule
         buffer_append(why, text, sizeof text - 1);
         return STATUS_INVALID;
     }
-    /* Runtime 2 loads formats by the first rules, and one that is in force may still need them. */
+    /* Runtime 2 loads formats by the first rules, and one that is deployed may still need them. */
     const size_t said = why->size;
     for (uint64_t load_rules = rules >= 3 ? rules : RUNTIME_FIRST;; load_rules = RUNTIME_FIRST) {
         struct opening opening = {.format = make(lua_bytes_max, load_rules, false), .bundle = bundle, .why = why};

@@ -39,7 +39,7 @@ void vm_set_rules(struct vm *vm, uint64_t rules);
 
 /* Loads a bundle under its mount's name. `map_number` gives each map of the module its number. OK; INVALID with lines
  * in `why`; EXISTS: the name is mounted already; NO_SPACE: this node lacks the memory, and vm_why says so. For a module
- * that is in force: older rules may have accepted it. If it fails to load by those of vm_set_rules, it is loaded by
+ * that is deployed: older rules may have accepted it. If it fails to load by those of vm_set_rules, it is loaded by
  * earlier ones. */
 enum status vm_mount(struct vm *vm, struct slice bundle,
                      uint32_t (*map_number)(void *context, struct slice mount, struct slice map), void *context,
