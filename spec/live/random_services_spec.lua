@@ -55,10 +55,12 @@ describe('a service made at random', function()
     end
   end)
 
-  -- In 0.1.0 some services depend on hash order, and a few processes may agree by chance. Any second result proves that dependence, whereas
-  -- waiting for one particular result fails when that one is rare.
-  local function varies(binary, service, line)
-    for _ = 1, 300 do if run_once(binary, 1, service, service)[1] ~= line then return true end end
+  -- Under runtime 1 some services depend on hash order, so a few processes of 0.1.0 may agree by chance on `line`. Such a service passes
+  -- when 0.1.0 gives another result or this version gives `line`. Both are tried, because either event alone can be too rare to wait for.
+  local function agrees_by_chance(released, service, line)
+    for _ = 1, 300 do
+      if run_once(P.BIN, 1, service, service)[1] == line or run_once(released, 1, service, service)[1] ~= line then return true end
+    end
     return false
   end
 
@@ -69,7 +71,7 @@ describe('a service made at random', function()
     assert.is_true(#list > SERVICES / 40, 'these services find nothing') -- that version depends on hash order and on tables' pasts
     local new = run(P.BIN, 1, 1)[1]
     for service = 1, SERVICES do
-      assert.is_true(of[service] or old[1][service] == new[service] or varies(released, service, old[1][service]),
+      assert.is_true(of[service] or old[1][service] == new[service] or agrees_by_chance(released, service, old[1][service]),
         ('tidelock run spec/live/random_services.lua %d %d 1 show'):format(service, service))
     end
   end)
