@@ -25,6 +25,11 @@ describe('a node and a redis-server', function()
     assert(tonumber(said:match '^(%d+) commands, 0 differences\n$' or 0) > 15 * (last - first), said)
   end)
 
+  it('find the same keys by SCAN, also while keys are added and deleted', function()
+    local _, said = P.sh(('timeout 100 /usr/bin/python3 spec/live/redis/scan.py %d %s 2>&1'):format(p.ports[1], p:path 'redis.socket'))
+    assert.equal('done\n', said)
+  end)
+
   it('take a mass insertion by redis-cli --pipe', function()
     for input, replies in pairs { ['*3\r\n$3\r\nSET\r\n$1\r\np\r\n$1\r\n1\r\n'] = 1, ['SET p 1\nINCR p\n'] = 2, [''] = 0 } do
       for _, to in ipairs { '-p ' .. p.ports[1], '-s ' .. p:path 'redis.socket' } do

@@ -130,6 +130,8 @@ describe('a Redis client', function()
       { 'set a 1 xx', '(error) ERR syntax error: SET takes a key, a value, NX, and EX seconds or PX milliseconds' },
       { 'set a 1 ex 0', "(error) ERR invalid expire time in 'set' command" },
       { 'get', "(error) ERR wrong number of arguments for 'get' command" },
+      { 'eval "return 1" 0', "(error) ERR unknown command 'eval': clients cannot send scripts. Write the script as a command of a service, "
+        .. 'and call it as MOUNT.NAME (tidelock help services)' },
       { 'lpush a 1', "(error) ERR unknown command 'lpush': services are called as MOUNT.NAME (tidelock help redis)" } } do
       assert.equal(case[2] .. '\n', cli(case[1], '--no-raw'), case[1])
     end

@@ -25,10 +25,11 @@ TTL_MS_MAX = 9 * 10**15
 TIMES = [b'1000000', b'2000000', b'3000000'] * 8 + NOT_INTEGERS + LIMITS + [b'0', b'-1'] * 3 + [
     b'%d' % n for n in (TTL_MS_MAX, TTL_MS_MAX // 1000, 2**53 // 1000, 2**63 // 1000, -(2**63 // 1000), -(2**63 // 1000) - 1)]
 NAMES = [b'get', b'SET', b'del', b'mset', b'mget', b'exists', b'incr', b'incrby', b'decr', b'decrby', b'expire', b'pexpire', b'ttl', b'pttl',
-         b'ping', b'echo', b'hello', b'auth', b'select', b'client', b'client|id', b'config|get', b'info', b'command', b'multi', b'exec',
-         b'discard', b'unwatch', b'reset', b'quit', b'subscribe', b'psubscribe', b'unsubscribe', b'punsubscribe', b'nosuch', b'']
+         b'setex', b'psetex', b'unlink', b'ping', b'echo', b'hello', b'auth', b'select', b'client', b'client|id', b'config|get', b'info',
+         b'command', b'multi', b'exec', b'discard', b'unwatch', b'reset', b'quit', b'subscribe', b'psubscribe', b'unsubscribe', b'punsubscribe',
+         b'nosuch', b'']
 PROBE = [[b'MGET', *KEYS]] + [[b'PTTL', key] for key in KEYS]
-KEY_COMMANDS = {name.upper() for name in NAMES[:14]}
+KEY_COMMANDS = {name.upper() for name in NAMES[:17]}
 
 
 def some(rng, pool, most, least=1):
@@ -42,7 +43,9 @@ def key_command(rng):
         return [name, key, rng.choice(VALUES), *sum(some(rng, options + [[b'PX'], [b'NO']], rng.choice([1, 1, 3]), 0), [])]
     if name == b'MSET':
         return [name, *(word for key in some(rng, KEYS, 4) for word in (key, rng.choice(VALUES)))]
-    if name in (b'DEL', b'MGET', b'EXISTS'):
+    if name.endswith(b'SETEX'):
+        return [name, key, rng.choice(TIMES), rng.choice(VALUES)]
+    if name in (b'DEL', b'UNLINK', b'MGET', b'EXISTS'):
         return [name, *some(rng, KEYS, 5)]
     if name.endswith(b'BY'):
         return [name, key, rng.choice(VALUES)]
@@ -175,6 +178,8 @@ def beyond_range(words, theirs):
             return b'overflow' in theirs[1] or (b'not an integer' in theirs[1] and words[-1] in LIMITS)
         by = int(words[2] if name.endswith(b'BY') else 1) * (1 if name[0:1] == b'I' else -1)
         return max(abs(theirs[1]), abs(theirs[1] - by), abs(by) - 1) >= 2**53
+    if theirs[0] != '-' and name.endswith(b'SETEX'):
+        return int(words[2]) * (1000 if name == b'SETEX' else 1) > TTL_MS_MAX
     if theirs[0] == '-' or name not in (b'SET', b'EXPIRE', b'PEXPIRE'):
         return False
     times = [(unit.upper(), n) for unit, n in zip(words[3:], words[4:]) if unit.upper() in (b'EX', b'PX')] if name == b'SET' else [(name, words[2])]

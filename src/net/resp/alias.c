@@ -121,15 +121,10 @@ static bool read_set_options(struct client *client, struct slice name, struct re
 }
 
 /* The options go by name, so a service may declare them in any order. */
-static void set(struct client *client, struct slice name, struct resp_words *words)
+static void send_set(struct client *client, struct slice key, struct slice value, struct set_options options)
 {
     struct resp_ask ask = resp_ask_make(client);
-    struct set_options options = {0};
     char text[MOUNT_NAME_BYTES];
-    const struct slice key = resp_next(words);
-    const struct slice value = resp_next(words);
-    if (!read_set_options(client, name, words, &options))
-        return;
     const uint32_t pairs = (options.nx ? 1U : 0U) + (options.ttl_ms > 0 ? 1U : 0U);
     resp_ask(&ask, name_of(client, "set", text), pairs > 0 ? 3 : 2);
     pack_text(ask.bytes, key);
@@ -141,6 +136,24 @@ static void set(struct client *client, struct slice name, struct resp_words *wor
     if (options.ttl_ms > 0)
         pack_field_u64(ask.bytes, "ttl", (uint64_t)options.ttl_ms);
     resp_send(client, &ask, options.nx ? RESP_FORM_OK_OR_NO : RESP_FORM_OK);
+}
+
+static void set(struct client *client, struct slice name, struct resp_words *words)
+{
+    struct set_options options = {0};
+    const struct slice key = resp_next(words);
+    const struct slice value = resp_next(words);
+    if (read_set_options(client, name, words, &options))
+        send_set(client, key, value, options);
+}
+
+/* SETEX and PSETEX */
+static void setex(struct client *client, struct slice name, struct resp_words *words)
+{
+    struct set_options options = {0};
+    const struct slice key = resp_next(words);
+    if (read_ttl(client, name, resp_next(words), resp_is(name, "PSETEX") ? 1 : 1000, 1, &options.ttl_ms))
+        send_set(client, key, resp_next(words), options);
 }
 
 /* One entry, whatever the number of keys. */
@@ -228,4 +241,8 @@ const struct resp_command resp_aliases[] = {
     {"decrby", "key decrement", 3, RESP_BATCHED, RESP_WRITES, incr},
     {"pexpire", "key milliseconds", -3, RESP_BATCHED, RESP_WRITES, expire},
     {"pttl", "key", 2, RESP_BATCHED, RESP_READS, ttl},
+    {"setex", "key seconds value", 4, RESP_BATCHED, RESP_WRITES, setex},
+    {"psetex", "key milliseconds value", 4, RESP_BATCHED, RESP_WRITES, setex},
+    {"unlink", "key [key ...]", -2, RESP_BATCHED, RESP_WRITES, del},
+    {"scan", "cursor [MATCH pattern] [COUNT count]", -2, 0, RESP_READS, resp_scan},
     {0}};

@@ -214,8 +214,7 @@ static struct resp_channel *find_by_id(const struct resp *resp, uint64_t id)
     return channel;
 }
 
-/* True if the same request may succeed later, or at another node. */
-static bool is_temporary(struct slice error)
+bool resp_is_temporary(struct slice error)
 {
     struct slice code, message, data;
     if (error_unpack(error, &code, &message, &data) != STATUS_OK)
@@ -233,7 +232,7 @@ void resp_channel_answer(struct client *client, const struct client_call *call, 
     resp->subscribing--;
     if (answer->ok || channel == NULL) {
         buffer_append(out, confirmation.data, confirmation.size);
-    } else if (is_temporary(answer->value)) {
+    } else if (resp_is_temporary(answer->value)) {
         buffer_close(&confirmation);
         disconnect(client, "this node cannot begin a subscription now");
         return; /* the place stays open, so that no later answer is taken for this one */

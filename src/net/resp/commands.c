@@ -41,8 +41,13 @@ static const struct resp_command own[] = {
     {"command|info", "[name ...]", -2, 0, RESP_NOTHING, command},
     {0}};
 
-static const struct resp_command *const tables[] = {resp_aliases,    resp_multi_commands,  resp_channel_commands,
-                                                    resp_courtesies, resp_server_commands, own};
+static const struct resp_command *const tables[] = {resp_aliases,
+                                                    resp_multi_commands,
+                                                    resp_channel_commands,
+                                                    resp_courtesies,
+                                                    resp_server_commands,
+                                                    resp_sentinel_commands,
+                                                    own};
 
 enum { TABLES = sizeof tables / sizeof tables[0] };
 
@@ -177,8 +182,7 @@ static void add_tables(struct listing *listing)
         }
 }
 
-/* Returns the value of a field; empty: the map has none of this name. */
-static struct slice field_of(struct slice map, const char *name)
+struct slice resp_field(struct slice map, const char *name)
 {
     struct pack_reader reader = pack_reader_make(map);
     uint32_t pairs = 0;
@@ -195,16 +199,16 @@ static struct slice field_of(struct slice map, const char *name)
     return (struct slice){0};
 }
 
-static struct slice text_of(struct slice map, const char *name)
+struct slice resp_field_text(struct slice map, const char *name)
 {
-    struct pack_reader reader = pack_reader_make(field_of(map, name));
+    struct pack_reader reader = pack_reader_make(resp_field(map, name));
     struct slice text;
     return pack_read_text(&reader, &text) == STATUS_OK ? text : (struct slice){0};
 }
 
-static bool is_set(struct slice map, const char *name)
+bool resp_field_is_set(struct slice map, const char *name)
 {
-    struct pack_reader reader = pack_reader_make(field_of(map, name));
+    struct pack_reader reader = pack_reader_make(resp_field(map, name));
     bool value = false;
     return pack_read_boolean(&reader, &value) == STATUS_OK && value;
 }
@@ -212,13 +216,13 @@ static bool is_set(struct slice map, const char *name)
 /* Appends an argument as people write it: key, [TTL ms], [NX] or key...; by_name: an optional one may be given so. */
 static void append_argument(struct buffer *words, struct slice arg, bool by_name)
 {
-    const struct slice name = text_of(arg, "name");
-    const struct slice type = text_of(arg, "type");
+    const struct slice name = resp_field_text(arg, "name");
+    const struct slice type = resp_field_text(arg, "type");
     if (words->size > 0)
         buffer_append_byte(words, ' ');
-    if (is_set(arg, "rest") || !is_set(arg, "optional")) {
+    if (resp_field_is_set(arg, "rest") || !resp_field_is_set(arg, "optional")) {
         buffer_append(words, name.data, name.size);
-        buffer_append_text(words, is_set(arg, "rest") ? "..." : "");
+        buffer_append_text(words, resp_field_is_set(arg, "rest") ? "..." : "");
         return;
     }
     buffer_append_byte(words, '[');
@@ -245,10 +249,10 @@ static struct slice last_of(struct pack_reader list, uint32_t count)
 /* Adds a command or query of a service: {args, help, session}. */
 static void add_function(struct listing *listing, struct slice name, struct slice about, bool reads)
 {
-    struct pack_reader args = pack_reader_make(field_of(about, "args"));
+    struct pack_reader args = pack_reader_make(resp_field(about, "args"));
     struct buffer words = {0};
     struct entry entry = {
-        .name = name, .summary = text_of(about, "help"), .arity = -1, .flag = reads ? "readonly" : "write"};
+        .name = name, .summary = resp_field_text(about, "help"), .arity = -1, .flag = reads ? "readonly" : "write"};
     struct slice arg;
     uint32_t count = 0;
     if (pack_read_array(&args, &count) == STATUS_OK) {
@@ -256,8 +260,8 @@ static void add_function(struct listing *listing, struct slice name, struct slic
         bool fixed = true;
         int required = 0;
         for (uint32_t i = 0; i < count && pack_skip(&args, PACK_DEPTH_MAX, &arg) == STATUS_OK; i++) {
-            const bool needed = !is_set(arg, "optional") && !is_set(arg, "rest");
-            append_argument(&words, arg, !is_set(last, "rest"));
+            const bool needed = !resp_field_is_set(arg, "optional") && !resp_field_is_set(arg, "rest");
+            append_argument(&words, arg, !resp_field_is_set(last, "rest"));
             required += needed;
             fixed = fixed && needed;
         }
@@ -301,8 +305,8 @@ static void add_services(struct listing *listing, struct slice services)
         if (pack_read_text(&reader, &mount) != STATUS_OK ||
             pack_skip(&reader, PACK_DEPTH_MAX, &service) != STATUS_OK)
             return;
-        add_functions(listing, mount, field_of(service, "commands"), false);
-        add_functions(listing, mount, field_of(service, "queries"), true);
+        add_functions(listing, mount, resp_field(service, "commands"), false);
+        add_functions(listing, mount, resp_field(service, "queries"), true);
     }
 }
 

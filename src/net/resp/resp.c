@@ -40,13 +40,25 @@ static void end(struct client *client)
 
 /* --- requests ---------------------------------------------------------------------------------------------------------------- */
 
+static bool is_scripting(struct slice name)
+{
+    static const char *const names[] = {"eval",   "eval_ro", "evalsha",  "evalsha_ro",
+                                        "script", "fcall",   "fcall_ro", "function"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        if (resp_is(name, names[i]))
+            return true;
+    return false;
+}
+
 /* Finds the row of a command, and takes its subcommand from `words`. Answers with an error if there is none. */
 static const struct resp_command *look_up(struct client *client, struct slice name, struct resp_words *words)
 {
     const struct resp_command *command = resp_find_command(name);
     if (command == NULL) {
-        resp_wrong(client, "unknown command '%.*s': services are called as MOUNT.NAME (tidelock help redis)",
-                   resp_shown(name), (const char *)name.data);
+        resp_wrong(client, "unknown command '%.*s': %s", resp_shown(name), (const char *)name.data,
+                   is_scripting(name) ? "clients cannot send scripts. Write the script as a command of a service, "
+                                        "and call it as MOUNT.NAME (tidelock help services)"
+                                      : "services are called as MOUNT.NAME (tidelock help redis)");
         return NULL;
     }
     if ((command->flags & RESP_SUBCOMMANDS) == 0 || words->left == 0)
@@ -218,6 +230,12 @@ static void write_answer(struct client *client, const struct client_call *call, 
         return;
     case RESP_FORM_INFO:
         resp_info_answer(client, call, answer);
+        return;
+    case RESP_FORM_SCAN:
+        resp_scan_answer(client, call, answer);
+        return;
+    case RESP_FORM_SENTINEL:
+        resp_sentinel_answer(client, call, answer);
         return;
     default:
         break;

@@ -1,7 +1,7 @@
 /* net/resp/resp_private.h - what the files of RESP share: a client's state, and how it answers and asks. Private to net/resp/.
  *
- * net/resp/call.c is the lowest: net/resp/form.c, net/resp/service.c, net/resp/alias.c, net/resp/multi.c, net/resp/channel.c, net/resp/courtesy.c and
- * net/resp/server.c build on it, and resp.c on them.
+ * net/resp/call.c is the lowest: net/resp/form.c, net/resp/service.c, net/resp/alias.c, net/resp/multi.c, net/resp/channel.c, net/resp/courtesy.c,
+ * net/resp/scan.c, net/resp/sentinel.c and net/resp/server.c build on it, and resp.c on them.
  */
 #ifndef NET_RESP_RESP_PRIVATE_H
 #define NET_RESP_RESP_PRIVATE_H
@@ -39,6 +39,8 @@ enum resp_form {
     RESP_FORM_SUBSCRIBED,
     RESP_FORM_INFO,
     RESP_FORM_COMMANDS,
+    RESP_FORM_SCAN,
+    RESP_FORM_SENTINEL,
     RESP_FORM_SILENT
 };
 
@@ -225,8 +227,13 @@ const struct resp_command *resp_find_subcommand(const struct resp_command *comma
 void resp_commands_answer(struct client *client, const struct client_call *call,
                           const struct client_answer *answer);
 
+/* Read a field of a MessagePack map. A missing field is empty or false. */
+struct slice resp_field(struct slice map, const char *name);
+struct slice resp_field_text(struct slice map, const char *name);
+bool resp_field_is_set(struct slice map, const char *name);
+
 extern const struct resp_command resp_aliases[], resp_multi_commands[], resp_channel_commands[], resp_courtesies[],
-    resp_server_commands[]; /* each ends with a row without a name */
+    resp_server_commands[], resp_sentinel_commands[]; /* each ends with a row without a name */
 
 void resp_multi_answer(struct client *client, const struct client_call *call, const struct client_answer *answer);
 /* Keeps a command that is no service's for EXEC. */
@@ -244,5 +251,11 @@ uint32_t resp_channel_form(struct client *client, const struct client_notice *no
 void resp_channels_end(struct client *client);
 void resp_channels_close(struct resp *resp);
 void resp_info_answer(struct client *client, const struct client_call *call, const struct client_answer *answer);
+void resp_scan(struct client *client, struct slice name, struct resp_words *words);
+void resp_scan_answer(struct client *client, const struct client_call *call, const struct client_answer *answer);
+void resp_sentinel_answer(struct client *client, const struct client_call *call,
+                          const struct client_answer *answer);
+/* True if the request that got this error may succeed later, or at another node. */
+bool resp_is_temporary(struct slice error);
 
 #endif
