@@ -230,7 +230,6 @@ describe('the manual', function()
       ['make rock'] = 'builds a package: lua_client_spec.lua',
       ['luarocks '] = 'installs it',
       ['sudo '] = 'changes an installed package, and its service under systemd',
-      ['redis-cli -p 7301 subscribe '] = 'waits for an event: redis_spec.lua',
       ['tidelock token add anna --role admin --tls-ca '] = 'needs certificates of an authority: certificates_spec.lua',
     }
 

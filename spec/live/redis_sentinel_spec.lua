@@ -18,7 +18,7 @@ describe('a Redis client with Sentinel discovery', function()
   teardown(function() p:close() end)
 
   local function cli(id, words)
-    return (select(2, P.sh(('timeout 60 redis-cli --no-auth-warning --tls --cacert %s -p %d %s 2>&1'):format(p:path 'crt', p.ports[id], words))))
+    return (select(2, P.sh(('redis-cli --no-auth-warning --tls --cacert %s -p %d %s 2>&1'):format(p:path 'crt', p.ports[id], words))))
   end
   local function master_at(id) return cli(id, ('-a %s sentinel get-master-addr-by-name x'):format(token)) end
 

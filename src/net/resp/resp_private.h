@@ -192,6 +192,11 @@ bool resp_take_integer(struct client *client, struct slice word, int64_t *number
 /* The precision with which a client's word is printed in an error: "%.*s". */
 int resp_shown(struct slice word);
 
+/* Read a field of a MessagePack map. A missing field is empty or false. */
+struct slice resp_field(struct slice map, const char *name);
+struct slice resp_field_text(struct slice map, const char *name);
+bool resp_field_is_set(struct slice map, const char *name);
+
 /* --- the others ---------------------------------------------------------------------------------------------------------- */
 
 /* net/resp/form.c: writes one answer, of the next `parts` values. */
@@ -226,11 +231,6 @@ const struct resp_command *resp_find_command(struct slice name);
 const struct resp_command *resp_find_subcommand(const struct resp_command *command, struct slice word);
 void resp_commands_answer(struct client *client, const struct client_call *call,
                           const struct client_answer *answer);
-
-/* Read a field of a MessagePack map. A missing field is empty or false. */
-struct slice resp_field(struct slice map, const char *name);
-struct slice resp_field_text(struct slice map, const char *name);
-bool resp_field_is_set(struct slice map, const char *name);
 
 extern const struct resp_command resp_aliases[], resp_multi_commands[], resp_channel_commands[], resp_courtesies[],
     resp_server_commands[], resp_sentinel_commands[]; /* each ends with a row without a name */
