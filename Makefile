@@ -35,7 +35,7 @@ LLHTTP_NEEDS  := llhttp.h:libllhttp-dev
 LLHTTP_LIBS   ?= -lllhttp
 endif
 BUILD_NEEDS := pkg-config:pkg-config luajit.pc:libluajit-5.1-dev msgpack.h:libmsgpack-dev ev.h:libev-dev \
-               libxxhash.pc:libxxhash-dev libzstd.pc:libzstd-dev libcrypto.pc:libssl-dev \
+               libxxhash.pc:libxxhash-dev libzstd.pc:libzstd-dev libcrypto.pc:libssl-dev wslay/wslay.h:libwslay-dev \
                $(LLHTTP_NEEDS) histedit.h:libedit-dev libaio.h:libaio-dev mpfr.h:libmpfr-dev
 LAB_NEEDS   := clang:clang wasm-ld:lld /usr/lib/wasm32-wasi/libc.a:wasi-libc libclang_rt.builtins-wasm32.a:libclang-rt-dev-wasm32
 TEST_NEEDS  := gcc:gcc curl:curl luajit:luajit busted:lua-busted luacheck:lua-check clang:clang clang-format:clang-format \
@@ -58,6 +58,7 @@ MSGPACK_CFLAGS = $(call once,MSGPACK_CFLAGS,pkg-config --cflags msgpack-c 2>/dev
 EV_CFLAGS     ?=
 EV_LIBS       ?= -lev
 AIO_LIBS      ?= -laio
+WSLAY_LIBS    ?= -lwslay
 # MPFR and GMP are under the LGPL. Linked as shared libraries, they can be replaced as it requires.
 MPFR_LIBS     ?= -lmpfr
 XXHASH_CFLAGS  = $(call once,XXHASH_CFLAGS,pkg-config --cflags libxxhash)
@@ -106,7 +107,7 @@ WARN += $(if $(COMPILER),-Wno-enum-float-conversion)
 CFLAGS_ALL = -std=c11 -D_GNU_SOURCE -DTIDELOCK_VERSION='"$(VERSION)"' -fPIC -pthread -ffp-contract=off -ffunction-sections \
              -fdata-sections $(OPT_$(MODE)) $(WARN) -Isrc $(LUAJIT_CFLAGS) $(LUAJIT_LAYOUT) $(MSGPACK_CFLAGS) $(EV_CFLAGS) \
              $(XXHASH_CFLAGS) $(ZSTD_CFLAGS) $(CRYPTO_CFLAGS) $(LLHTTP_CFLAGS) $(CFLAGS)
-LIBS = $(LUAJIT_LIBS) $(EV_LIBS) $(AIO_LIBS) $(ZSTD_LIBS) $(CRYPTO_LIBS) $(LLHTTP_LIBS) $(MPFR_LIBS) -lm -ldl
+LIBS = $(LUAJIT_LIBS) $(EV_LIBS) $(AIO_LIBS) $(ZSTD_LIBS) $(CRYPTO_LIBS) $(LLHTTP_LIBS) $(WSLAY_LIBS) $(MPFR_LIBS) -lm -ldl
 
 SRC      := $(filter-out src/cli/bytecode.c,$(sort $(shell find src -name '*.c')))
 CORE_SRC := $(filter-out src/tools/bench/load% src/net/% src/node/% src/cli/%,$(SRC)) src/net/client/ordered.c src/net/socket/output.c

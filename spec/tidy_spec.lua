@@ -27,7 +27,7 @@ local order = {
   script = 'language module host extension',
   machine = 'apply membership code snapshot',
   replica = 'shared disk_space log reads snapshot members repair state requests links restore',
-  net = 'tls socket client rpc http resp',
+  net = 'tls socket client rpc websocket http resp',
   ['tools/sim'] = 'disk cores cluster swarm workload',
 }
 
@@ -40,7 +40,7 @@ local includers = {
   ['^ev%.h'] = 'net node tools/bench', ['^net/'] = 'net node cli tools/bench', ['^p?threads?%.h'] = 'node', ['^libaio%.h'] = 'node',
   ['^lua%l*%.h'] = 'script cli tools/test tools/replay', ['^lauxlib%.h'] = 'script cli tools/test tools/replay', ['^histedit%.h'] = 'cli',
   ['^xxhash%.h'] = 'base', ['^openssl/'] = 'base net', ['^zstd'] = 'storage', ['^llhttp%.h'] = 'wire', ['^msgpack'] = 'wire',
-  ['^mpfr%.h'] = 'script',
+  ['^mpfr%.h'] = 'script', ['^wslay/'] = 'wire',
 }
 
 local sources = lines_of("find src -name '*.[ch]' | sort")

@@ -67,6 +67,7 @@ static void take_auth(struct node *node, uint64_t call, const struct request *re
 
 static void take_live(struct node *node, uint64_t call, const struct request *request)
 {
+    clients_mark_live(node->clients, call);
     replica_live(node->replica, call, request, node_time());
 }
 
@@ -92,6 +93,27 @@ static void take_notable(struct node *node, uint64_t call, const struct request 
 static void take_past(struct node *node, uint64_t call, const struct request *request)
 {
     replica_request_past(node->replica, call, request, node_time());
+}
+
+/* A starting node answers too, but knows no members yet. */
+static void take_ping(struct node *node, uint64_t call, const struct request *request)
+{
+    const struct replica *replica = node->replica;
+    struct buffer value = {0};
+    struct members members;
+    bool pending = false;
+    (void)request;
+    if (replica == NULL || !replica_members(replica, &members, &pending))
+        members.count = 0;
+    pack_map(&value, 4);
+    pack_name(&value, "addresses");
+    pack_array(&value, (uint32_t)members.count);
+    for (size_t i = 0; i < members.count; i++)
+        pack_text(&value, slice_text(members.list[i].address));
+    pack_field_boolean(&value, "current", replica != NULL && replica_is_current(replica));
+    pack_field_u64(&value, "leader", replica != NULL ? replica_leader(replica) : 0);
+    pack_field_u64(&value, "node", replica != NULL ? replica_identity(replica)->id : node->reading.id);
+    reply(node, call, &value);
 }
 
 static void take_reach(struct node *node, uint64_t call, const struct request *request)
@@ -156,6 +178,7 @@ static void take_tamper(struct node *node, uint64_t call, const struct request *
 #endif
 
 #define take_batch         NULL /* admin_requests_take passes it to the replica, like a command of a service */
+#define take_live_sync     live_sync_begin
 #define take_past_digest   take_past
 #define take_past_log      take_past
 #define take_past_snapshot take_past
@@ -185,7 +208,10 @@ void admin_requests_take(struct node *node, uint64_t call, struct request *reque
     struct replica_refusal refusal;
     secure_requested(node, request->encrypted);
     if (node->replica == NULL) {
-        starting_refuse(node, call);
+        if (slice_equal(request->name, admin_rows[ADMIN_ping].name))
+            take_ping(node, call, request);
+        else
+            starting_refuse(node, call);
         return;
     }
     const struct replica_caller caller = {

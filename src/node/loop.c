@@ -55,6 +55,8 @@ static void arm_wake(struct node *node)
 {
     const bool more = node->watches.more || clients_can_resume(node->clients) || node->signals_pending;
     uint64_t at = more ? 0 : replica_wake_at(node->replica);
+    if (node->live_syncs.count > 0 && node->live_syncs.wake_at < at)
+        at = node->live_syncs.wake_at;
     if (node->options->record != NULL) {
         const uint64_t due = replica_log_events(node->replica, node_time().boot_ms);
         at = due < at ? due : at;
@@ -110,6 +112,7 @@ static void take_turn(struct node *node)
         worker_collect(threads[i]);
     metrics_time_passes(node->metrics);
     clients_resume(node->clients);
+    live_sync_turn(node);
     const struct replica_time now = node_time(); /* behind those above, which read the clocks themselves */
     service_manager_turn(&node->service_manager, node->replica, now);
     first_token_turn(&node->first_token, node->replica, node->address, now);

@@ -16,6 +16,7 @@
 #include "net/http/http.h"
 #include "net/resp/resp.h"
 #include "net/rpc/rpc.h"
+#include "net/websocket/websocket.h"
 #include "net/tls/tls.h"
 #include "node/log_appends.h"
 #include "node/node_private.h"
@@ -278,6 +279,8 @@ static void write_clients(const struct node *node, struct buffer *out)
     metrics_labelled(out, name, "protocol", slice_text("resp"),
                      (double)clients_count(node->clients, &resp_protocol));
     metrics_labelled(out, name, "protocol", slice_text("rpc"), (double)clients_count(node->clients, &rpc_protocol));
+    metrics_labelled(out, name, "protocol", slice_text("websocket"),
+                     (double)clients_count(node->clients, &websocket_protocol));
     metrics_gauge(out, "tidelock_clients_max", "Connections of clients that this node takes.",
                   (double)node->door.clients_max);
     metrics_counter(out, "tidelock_refused_tokens_total", "Clients that have shown an unknown token.",

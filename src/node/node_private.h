@@ -14,6 +14,7 @@
 #include "node/rest.h"
 #include "node/secure.h"
 #include "node/service_manager.h"
+#include "node/live_sync.h"
 #include "node/watch.h"
 #include "node/why.h"
 #include "node/worker.h"
@@ -91,6 +92,7 @@ struct node {
     } readers[REPLICA_READERS];
     struct node_reading reading;
     struct watches watches;
+    struct live_syncs live_syncs;
     struct why_search why_search;
     struct service_manager service_manager;
     struct first_token first_token;

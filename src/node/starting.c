@@ -2,7 +2,7 @@
  * does it. Meanwhile the loop answers each request with the progress. So the node does not look dead, and clients try
  * another node at once.
  *
- * Every request gets the definite error NO_LEADER. Its data is {"cluster", "id", "starting": progress}; cluster and id
+ * Every request but tidelock.ping gets the definite error NO_LEADER. Its data is {"cluster", "id", "starting": progress}; cluster and id
  * help to detect a copy of the directory. Links of members are refused until the node has started; members retry by
  * themselves.
  */

@@ -171,10 +171,26 @@ void watch_begin(struct node *node, uint64_t call, const struct request *request
     buffer_close(&error);
 }
 
-static void notify(struct watch *watch, const char *method, const struct buffer *params)
+static struct output_key event_key(const struct watch *watch)
 {
-    client_tell(watch->owned.owner,
-                &(struct client_notice){.id = watch->id, .method = method, .params = buffer_slice(params)});
+    return (struct output_key){.high = watch->state.told.index, .low = watch->state.told.n};
+}
+
+/* Sends a notification. `params` is a short list, whose last value may be missing and given as `tail`. */
+static void notify(struct watch *watch, const char *method, struct buffer *params, struct slice tail)
+{
+    uint8_t bytes[16];
+    struct buffer tag = {.data = bytes, .capacity = sizeof bytes}; /* never grows */
+    if (watch->state.options.tagged) {
+        params->data[0]++; /* the length of the list */
+        pack_u64(&tag, watch->id);
+    }
+    client_tell(watch->owned.owner, &(struct client_notice){.id = watch->id,
+                                                            .method = method,
+                                                            .params = buffer_slice(params),
+                                                            .tail = tail,
+                                                            .tag = buffer_slice(&tag),
+                                                            .key = event_key(watch)});
 }
 
 static void end(struct watch *watch, const struct buffer *error)
@@ -182,21 +198,19 @@ static void end(struct watch *watch, const struct buffer *error)
     struct buffer params = {0};
     pack_array(&params, 1);
     buffer_append(&params, error->data, error->size);
-    notify(watch, "tidelock.watch_end", &params);
-    client_end(watch->owned.owner, "its watch cannot go on");
+    notify(watch, "tidelock.watch_end", &params, (struct slice){0});
+    if (!watch->state.options.tagged)
+        client_end(watch->owned.owner, "its watch cannot go on");
     buffer_close(&params);
 }
 
 /* Sends the event that replica_watch_next has just returned. Returns false if the client has no room for it. */
-static bool tell_event(struct watch *watch, const struct buffer *head, struct slice data)
+static bool tell_event(struct watch *watch, struct buffer *head, struct slice data)
 {
-    const struct output_key key = {.high = watch->state.told.index, .low = watch->state.told.n};
+    const struct output_key key = event_key(watch);
     if (!client_has_room(watch->owned.owner, head->size + data.size, &key))
         return false;
-    client_tell(
-        watch->owned.owner,
-        &(struct client_notice){
-            .id = watch->id, .method = "tidelock.event", .params = buffer_slice(head), .tail = data, .key = key});
+    notify(watch, "tidelock.event", head, data);
     return true;
 }
 
@@ -226,7 +240,7 @@ static bool tell(struct node *node, struct watch *watch)
             break;
         }
         if (step == WATCH_POSITION)
-            notify(watch, "tidelock.position", &out);
+            notify(watch, "tidelock.position", &out, (struct slice){0});
         else if (step == WATCH_ENDED)
             end(watch, &out);
     }

@@ -1,9 +1,11 @@
 /* node/watch.h - clients that watch events: tidelock.watch and its notifications. Private to node/.
  *
- *     [0, id, "tidelock.watch", [mount, topic?, prefix?, from?, positions?]] -> [1, id, nil, {from: ID}]
+ *     [0, id, "tidelock.watch", [mount, topic?, prefix?, from?, positions?, tagged?]] -> [1, id, nil, {from: ID}]
  *     then, in order, each once                       -> [2, "tidelock.event", [ID, topic, key, data]]
  *     with `positions`, as the log grows              -> [2, "tidelock.position", [ID]]
  *     if it must end, before the connection is closed -> [2, "tidelock.watch_end", [{code, message, data}]]
+ *
+ * With `tagged`, each notification has the request's id as its last element, and the end of the watch leaves the connection open.
  *
  *     [0, id, "tidelock.unwatch", [ID OF THE REQUEST]] -> [1, id, nil, true]; false: there was no such watch
  *

@@ -275,6 +275,13 @@ bool replica_has_query(const struct replica *replica, struct slice name, struct 
 /* Live queries and watches end if this node has not been current for so many ms (replica/requests/streams.c). */
 uint32_t replica_stream_stale_ms(const struct replica *replica);
 
+/* The leader that this node knows of; 0: none. */
+node_id replica_leader(const struct replica *replica);
+
+/* False if clients should move to another node: this one is parked, repairing or stopping, or has had no leader for
+ * replica_stream_stale_ms. */
+bool replica_is_current(const struct replica *replica);
+
 /* Begins tidelock.ready: answers "ready" once this node has applied what was acknowledged before, on any node. An argument,
  * whichever: the answer has a line for each check. */
 void replica_request_ready(struct replica *replica, uint64_t client, const struct request *request,
@@ -293,6 +300,10 @@ void replica_live_pack(const struct replica_live *answer, struct buffer *out);
  * told. Returns false if there is none. */
 #define REPLICA_LIVE_ALL UINT64_MAX
 bool replica_live_stop(struct replica *replica, const void *follower, uint64_t request);
+
+/* Returns an index that this node has applied, and as of which (or later) the follower was told the result of each of its live
+ * queries. It grows to at least `wanted` in later turns, if this node applies that index. */
+raft_index replica_live_reached(struct replica *replica, const void *follower, raft_index wanted);
 
 /* Returns the size of the smallest volume for a node, in bytes. */
 uint64_t replica_volume_least(void);

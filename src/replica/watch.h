@@ -18,7 +18,7 @@ struct replica_watch {
     struct event_id told; /* the position that the client has */
     bool started;         /* WATCH_STARTED was returned */
     bool from_now;
-    bool wants_positions;
+    struct watch_options options;
     uint64_t number;      /* from_now: only a probe with a greater request number began after the watch */
     uint64_t deadline;    /* from_now: boot_ms at which it stops waiting for that probe */
     uint64_t ends;        /* streams.ends when it started */

@@ -31,6 +31,9 @@ static const char *const field_names[HTTP_FIELDS] = {
     [FIELD_TRANSFER_ENCODING] = "transfer-encoding",
     [FIELD_LAST_EVENT_ID] = "last-event-id",
     [FIELD_ORIGIN] = "origin",
+    [FIELD_UPGRADE] = "upgrade",
+    [FIELD_WEBSOCKET_KEY] = "sec-websocket-key",
+    [FIELD_WEBSOCKET_VERSION] = "sec-websocket-version",
     [FIELD_SESSION] = "tidelock-session",
     [FIELD_SEQ] = "tidelock-seq",
     [FIELD_DONE_BELOW] = "tidelock-done-below",
@@ -183,7 +186,7 @@ static int on_headers_complete(llhttp_t *parser)
 {
     struct http_reader *reader = parser->data;
     struct http_request request = {0};
-    parser->upgrade = 0; /* a client that offers HTTP/2 or a web socket is answered by HTTP/1.1 */
+    parser->upgrade = 0; /* the route decides whether to accept an upgrade */
     reader->state = HTTP_AT_BODY;
     if (parser->http_major != 1)
         return refuse(reader, 505, "this port speaks HTTP/1.1");

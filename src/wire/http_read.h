@@ -23,12 +23,15 @@ enum http_field {
     FIELD_IF_MATCH,
     FIELD_IF_NONE_MATCH,
     FIELD_TRANSFER_ENCODING,
+    FIELD_UPGRADE,
     HTTP_LIST_FIELDS, /* the fields above are lists, and may come in several lines */
     FIELD_AUTHORIZATION = HTTP_LIST_FIELDS,
     FIELD_HOST,
     FIELD_CONTENT_TYPE,
     FIELD_LAST_EVENT_ID,
     FIELD_ORIGIN,
+    FIELD_WEBSOCKET_KEY,
+    FIELD_WEBSOCKET_VERSION,
     FIELD_SESSION, /* Tidelock-Session; so are those below */
     FIELD_SEQ,
     FIELD_DONE_BELOW,

@@ -34,6 +34,7 @@ static const char *reason(int status)
                    {415, "Unsupported Media Type"},
                    {421, "Misdirected Request"},
                    {422, "Unprocessable Content"},
+                   {426, "Upgrade Required"},
                    {431, "Request Header Fields Too Large"},
                    {500, "Internal Server Error"},
                    {501, "Not Implemented"},

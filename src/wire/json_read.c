@@ -201,7 +201,8 @@ static bool parse_list(struct json *json, struct buffer *out, int depth)
     while (good && !ended) {
         skip_blank(json);
         if (take_word(json, "null")) {
-            good = is_argument(json, depth) || wrong_at(json, json->at - 4, JSON_NULL_IN_LIST);
+            good = is_argument(json, depth) || json->null == JSON_NULL_ANYWHERE ||
+                   wrong_at(json, json->at - 4, JSON_NULL_IN_LIST);
             pack_nil(out);
         } else {
             good = parse_value(json, out, depth);
@@ -435,7 +436,7 @@ enum json_fault json_parse(struct slice text, enum json_null null, enum number_l
         good = wrong(&json, JSON_MORE);
     struct pack_reader whole = pack_reader_make(slice_make(out->data + start, out->size - start));
     const uint32_t depth_max = VALUE_DEPTH_MAX + (null == JSON_NULL_ARGUMENTS ? 1 : 0);
-    if (good && pack_skip(&whole, depth_max, NULL) != STATUS_OK)
+    if (good && null != JSON_NULL_ANYWHERE && pack_skip(&whole, depth_max, NULL) != STATUS_OK)
         good = wrong(&json, JSON_DEEP);
     if (good)
         return JSON_GOOD;

@@ -15,8 +15,9 @@
  * JSON_NULL_ABSENT: the name is left out, like a field of a Lua table that is nil; for documents of other programs.
  * JSON_NULL_ARGUMENTS: the text is the list of a call's arguments, or an object with their names. There, null is an
  * argument that is not given; within an argument it is kept.
- * JSON_NULL_KEPT: the name is packed with nil. Only the service knows whether such a field is optional. */
-enum json_null { JSON_NULL_REFUSED, JSON_NULL_ABSENT, JSON_NULL_ARGUMENTS, JSON_NULL_KEPT };
+ * JSON_NULL_KEPT: the name is packed with nil. Only the service knows whether such a field is optional.
+ * JSON_NULL_ANYWHERE: the text is a message of the RPC protocol. Every null becomes nil, and request_decode limits the depth. */
+enum json_null { JSON_NULL_REFUSED, JSON_NULL_ABSENT, JSON_NULL_ARGUMENTS, JSON_NULL_KEPT, JSON_NULL_ANYWHERE };
 
 enum { JSON_WHY_BYTES = 300 };
 

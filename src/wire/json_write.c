@@ -238,23 +238,34 @@ static bool write_value(struct buffer *out, struct progress *progress, struct pa
     }
 }
 
-enum status json_write_timed(struct buffer *out, struct slice packed, size_t bytes_max, uint64_t *slow_ns)
+static enum status write_checked(struct buffer *out, struct slice value, size_t bytes_max, uint64_t *slow_ns)
 {
-    struct pack_reader reader = pack_reader_make(packed);
-    struct slice value;
-    size_t start = out->size;
-    enum status status = pack_skip(&reader, PACK_DEPTH_MAX, &value);
-    if (status != STATUS_OK)
-        return status == STATUS_INCOMPLETE ? STATUS_INVALID : status;
-    reader = pack_reader_make(value);
+    struct pack_reader reader = pack_reader_make(value);
+    const size_t start = out->size;
     struct progress progress = {.end = start + bytes_max};
     const bool written = write_value(out, &progress, &reader);
     *slow_ns += progress.slow_ns;
     if (written && out->size <= progress.end)
         return STATUS_OK;
-    status = out->size > progress.end ? STATUS_TOO_LARGE : STATUS_INVALID;
+    const enum status status = out->size > progress.end ? STATUS_TOO_LARGE : STATUS_INVALID;
     out->size = start;
     return status;
+}
+
+enum status json_write_timed(struct buffer *out, struct slice packed, size_t bytes_max, uint64_t *slow_ns)
+{
+    struct pack_reader reader = pack_reader_make(packed);
+    struct slice value;
+    const enum status status = pack_skip(&reader, PACK_DEPTH_MAX, &value);
+    if (status != STATUS_OK)
+        return status == STATUS_INCOMPLETE ? STATUS_INVALID : status;
+    return write_checked(out, value, bytes_max, slow_ns);
+}
+
+enum status json_write_message(struct buffer *out, struct slice packed, size_t bytes_max)
+{
+    uint64_t unused = 0;
+    return write_checked(out, packed, bytes_max, &unused);
 }
 
 enum status json_write_at_most(struct buffer *out, struct slice packed, size_t bytes_max)

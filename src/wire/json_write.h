@@ -22,4 +22,7 @@ enum status json_write_at_most(struct buffer *out, struct slice packed, size_t b
  * which depends on the value alone, to *slow_ns. */
 enum status json_write_timed(struct buffer *out, struct slice packed, size_t bytes_max, uint64_t *slow_ns) MUST_USE;
 
+/* Like json_write_at_most, for a message that the node has packed around valid values. It may be deeper than a value may. */
+enum status json_write_message(struct buffer *out, struct slice packed, size_t bytes_max) MUST_USE;
+
 #endif

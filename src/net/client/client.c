@@ -32,12 +32,13 @@ struct client {
     const struct client_protocol *protocol;
     struct connection *connection; /* NULL: the connection has ended; the client is freed with its last call */
     size_t calls;
-    size_t waiting; /* answers that client_waits told of; some have no call */
-    bool held;      /* in the list of held clients: nothing is read from it until it is within half of its bounds */
-    bool drains;    /* held until all of them have ended */
-    bool finished;  /* it sends no more: close it after its last answer */
-    bool stopped;   /* client_stop was called: nothing more is read */
-    bool listened;  /* clients_listen was called for it */
+    size_t live_calls; /* see clients_mark_live */
+    size_t waiting;    /* answers that client_waits told of; some have no call */
+    bool held;     /* in the list of held clients: nothing is read from it until it is within half of its bounds */
+    bool drains;   /* held until all of them have ended */
+    bool finished; /* it sends no more: close it after its last answer */
+    bool stopped;  /* client_stop was called: nothing more is read */
+    bool listened; /* clients_listen was called for it */
     enum client_admission admission;
     bool visits;    /* a visitor's last request was one that is served */
     size_t charged; /* for its calls (struct window) */
@@ -68,6 +69,7 @@ struct call {
     uint32_t older, newer; /* slots of the client's other calls, or NO_CALL */
     uint32_t charge;       /* its part of client->charged */
     uint32_t reserved;     /* its part of clients->reserved */
+    bool starts_live;
 };
 
 struct clients {
@@ -84,9 +86,8 @@ struct clients {
     bool lacked_room;        /* an answer or a notification had to wait since clients_resume */
     uint64_t lacked_room_at; /* net_progress at that time */
     size_t visitors;
-    struct buffer joined; /* the parameters of a notice with their tail */
     struct quiet_list *quiet;
-    struct buffer scratch;
+    struct buffer scratch, output_scratch;
     uint64_t adopted;  /* clients so far */
     uint64_t arrivals; /* of bytes, so far */
     uint64_t arrival;  /* clients_arrival */
@@ -159,7 +160,6 @@ enum {
     UNREAD_BYTES = 1024 * 1024,
     ANSWER_UNREAD_BYTES = 4 * 1024 * 1024, /* the same for accepting the answer of a query that has run */
     LARGE_ANSWER_BYTES = 16 * 1024,        /* a command that is expected to answer more needs memory set aside */
-    SHARED_BYTES = 2048,                   /* a smaller tail is copied for each client */
     REFUSED_BYTES_MAX =
         4096 /* of a request from a client that is refused; a longer one is closed without an answer */
 };
@@ -264,6 +264,13 @@ static void flow_release(struct client *client)
     *(client->next_held != NULL ? &client->next_held->held_at : &client->clients->held_end) = client->held_at;
 }
 
+static void close_connection(struct client *client, const char *why)
+{
+    if (client->protocol->closing != NULL && !connection_is_broken(client->connection))
+        client->protocol->closing(client, why);
+    connection_close(client->connection, why);
+}
+
 void client_stop(struct client *client, const char *why)
 {
     const struct clients_owner *owner = &client->clients->owner;
@@ -273,7 +280,7 @@ void client_stop(struct client *client, const char *why)
     client->why = why;
     connection_pause(client->connection, true);
     if (client->calls == 0)
-        connection_close(client->connection, why);
+        close_connection(client, why);
 }
 
 void client_hold(struct client *client)
@@ -387,7 +394,7 @@ void client_append_tail(struct client *client, const struct client_notice *notic
 {
     struct buffer *out = connection_output(client->connection);
     const size_t start = out->size;
-    const bool shared = notice->tail.size >= SHARED_BYTES;
+    const bool shared = notice->tail.size >= CLIENT_SHARED_BYTES;
     if (shared && connection_append_block(client->connection, notice->key, CLIENT_FORM_TAIL))
         return;
     buffer_append(out, notice->tail.data, notice->tail.size);
@@ -397,21 +404,20 @@ void client_append_tail(struct client *client, const struct client_notice *notic
 
 static void tell_joined(struct client *client, const struct client_notice *notice)
 {
-    struct buffer *joined = &client->clients->joined;
+    struct buffer *joined = client_output_scratch(client);
     buffer_append(joined, notice->params.data, notice->params.size);
     buffer_append(joined, notice->tail.data, notice->tail.size);
     client->protocol->tell(client, &(struct client_notice){
                                        .id = notice->id, .method = notice->method, .params = buffer_slice(joined)});
-    buffer_clear(joined);
-    if (joined->capacity > CLIENT_SCRATCH_KEEP_BYTES)
-        buffer_close(joined);
+    (void)client_output_scratch(client); /* frees a large one */
 }
 
 /* While a call is in progress, a protocol may have to put the notice behind its answer instead of into the output. */
 static void tell_shared(struct client *client, const struct client_notice *notice)
 {
     struct connection *connection = client->connection;
-    const bool shared = notice->tail.size >= SHARED_BYTES && client->calls == 0 && client->protocol->form != NULL;
+    const bool shared =
+        notice->tail.size >= CLIENT_SHARED_BYTES && client->calls == 0 && client->protocol->form != NULL;
     const uint32_t form = shared ? client->protocol->form(client, notice) : CLIENT_FORM_NONE;
     if (form == CLIENT_FORM_NONE || !connection_append_block(connection, notice->key, form)) {
         const size_t start = connection_output(connection)->size;
@@ -478,7 +484,7 @@ void clients_free(struct clients *clients)
     mem_free(clients->calls);
     quiet_free(clients->quiet);
     buffer_close(&clients->scratch);
-    buffer_close(&clients->joined);
+    buffer_close(&clients->output_scratch);
     mem_free(clients);
 }
 
@@ -547,13 +553,38 @@ struct connection *client_connection(const struct client *client)
     return client->connection;
 }
 
-struct buffer *client_scratch(struct client *client)
+static struct buffer *emptied(struct buffer *scratch)
 {
-    struct buffer *scratch = &client->clients->scratch;
     if (scratch->capacity > CLIENT_SCRATCH_KEEP_BYTES)
         buffer_close(scratch);
     buffer_clear(scratch);
     return scratch;
+}
+
+struct buffer *client_scratch(struct client *client)
+{
+    return emptied(&client->clients->scratch);
+}
+
+struct buffer *client_output_scratch(struct client *client)
+{
+    return emptied(&client->clients->output_scratch);
+}
+
+size_t clients_json_bytes_max(void)
+{
+    const size_t most = (size_t)24 * 1024 * 1024;
+    const size_t half = memory_share(MEMORY_OUTPUT) / 2;
+    return half < most ? half : most;
+}
+
+void client_switch(struct client *client, const struct client_protocol *protocol)
+{
+    CHECK(client->calls == 0 && protocol->state_bytes <= client->protocol->state_bytes);
+    client->protocol->end(client);
+    memset(client->state, 0, protocol->state_bytes);
+    client->protocol = protocol;
+    protocol->begin(client);
 }
 
 bool client_knows_host(const struct client *client, struct slice name)
@@ -750,6 +781,8 @@ void clients_reply(struct clients *clients, uint64_t number, const struct client
     call->next_free = clients->free_first;
     clients->free_first = (uint32_t)number;
     client->calls--;
+    client->live_calls -= call->starts_live;
+    call->starts_live = false;
     if (client->connection == NULL) {
         if (client->calls == 0)
             free_client(client);
@@ -758,7 +791,7 @@ void clients_reply(struct clients *clients, uint64_t number, const struct client
     if (!connection_is_broken(client->connection))
         client->protocol->answer(client, &own, answer);
     if (client->finished && client->calls == 0)
-        connection_close(client->connection, client->why);
+        close_connection(client, client->why);
 }
 
 void clients_refuse(struct clients *clients, uint64_t call, struct slice error)
@@ -781,6 +814,18 @@ struct client *clients_listen(struct clients *clients, uint64_t number, uint64_t
     }
     client->listened = true;
     return client;
+}
+
+void clients_mark_live(struct clients *clients, uint64_t number)
+{
+    struct call *call = clients_find_call(clients, number);
+    call->starts_live = true;
+    call->client->live_calls++;
+}
+
+bool client_awaits_live(const struct client *client)
+{
+    return client->live_calls > 0;
 }
 
 /* Once the kernel waits for an acknowledgement, it no longer asks by itself whether the other machine is alive. */
@@ -807,7 +852,7 @@ size_t client_pending(const struct client *client)
 void client_end(struct client *client, const char *why)
 {
     CHECK(client->connection != NULL);
-    connection_close(client->connection, why);
+    close_connection(client, why);
 }
 
 /* --- requests ------------------------------------------------------------------------------------------------------ */
@@ -853,6 +898,6 @@ void clients_close_all(struct clients *clients)
             continue;
         if (client->calls == 0 && client->protocol->goodbye != NULL)
             client->protocol->goodbye(client);
-        connection_close(client->connection, "this node ends");
+        close_connection(client, "this node ends");
     }
 }

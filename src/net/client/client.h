@@ -19,10 +19,15 @@ struct clients;
 struct client;
 
 enum {
-    CLIENT_TOKEN_BYTES = 32, /* of a token's SHA-256 */
+    CLIENT_TOKEN_BYTES = 32,    /* of a token's SHA-256 */
+    CLIENT_SHARED_BYTES = 2048, /* a notice's tail that is smaller is copied for each client */
     CLIENT_STREAM_LOST_MS =
         60 * 1000 /* a stream ends if the other side acknowledges or takes nothing for so long */
 };
+
+#define CLIENT_JSON_TOO_LARGE                                                                                      \
+    "the result is larger than 24 MiB as JSON, or than this node's memory allows: ask for less at a time, or by "  \
+    "MessagePack-RPC"
 
 /* The part of a request that a protocol keeps until its answer. */
 struct client_call {
@@ -47,8 +52,8 @@ struct client_notice {
     uint64_t id;         /* of the request that began the subscription */
     const char *method;  /* "tidelock.event" */
     struct slice params; /* a MessagePack list; with a `tail`, its beginning */
-    struct slice
-        tail; /* the rest of the list, which is the same for all clients that get this `key`; may be empty */
+    struct slice tail;   /* the next value, which is the same for all clients that get this `key`; may be empty */
+    struct slice tag;    /* the list's last element, if it is the id of a tagged watch; otherwise empty */
     struct output_key key;
 };
 
@@ -57,6 +62,7 @@ enum client_form {
     CLIENT_FORM_NONE, /* not to be shared */
     CLIENT_FORM_TAIL, /* the tail as it is */
     CLIENT_FORM_HTTP,
+    CLIENT_FORM_WEBSOCKET,
     CLIENT_FORM_RESP /* and the following numbers */
 };
 
@@ -85,6 +91,8 @@ struct client_protocol {
     void (*revoked)(struct client *client);
     /* Writes the last message to a client without requests in progress: this node ends. May be NULL. */
     void (*goodbye)(struct client *client);
+    /* Writes what precedes an orderly close. It may be called more than once. May be NULL. */
+    void (*closing)(struct client *client, const char *why);
 };
 
 /* The operator's choices for protocols. */
@@ -163,6 +171,10 @@ void clients_refuse(struct clients *clients, uint64_t call, struct slice error);
  * its last call, until `gone`. NULL: its connection has ended or ends, as it does when its rights have changed since the call began. */
 struct client *clients_listen(struct clients *clients, uint64_t call, uint64_t *id);
 
+/* Marks a call as the start of a live query. client_awaits_live is true until all such calls of its client have ended. */
+void clients_mark_live(struct clients *clients, uint64_t call);
+bool client_awaits_live(const struct client *client);
+
 /* Reads again from paused clients whose load has fallen. Call it once a turn. */
 void clients_resume(struct clients *clients);
 
@@ -226,6 +238,15 @@ bool client_authenticate(struct client *client, struct slice token);
 
 /* An empty buffer for a request that is being taken. Its memory serves all requests, so few need any of their own. */
 struct buffer *client_scratch(struct client *client);
+
+/* A second such buffer, for an answer or a notification that is being encoded. */
+struct buffer *client_output_scratch(struct client *client);
+
+/* The size limit of a result as JSON: 24 MiB, or less on a node with little memory. */
+size_t clients_json_bytes_max(void);
+
+/* Continues a connection without calls in another protocol, whose state must not be larger. The client keeps its token. */
+void client_switch(struct client *client, const struct client_protocol *protocol);
 
 /* True if the nodes of this cluster are known by this host name. */
 bool client_knows_host(const struct client *client, struct slice name);

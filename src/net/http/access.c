@@ -54,6 +54,38 @@ void http_check_host(struct client *client, const struct http_request *http, str
     http_route_refuse(route, 421, ERROR_DENIED, NULL, why);
 }
 
+/* True for a page from the host that the request names. A page that came without TLS may have been altered on its way, so it
+ * does not count as the origin of an encrypted connection. */
+static bool is_same_origin(struct client *client, const struct http_request *http)
+{
+    char origin[HTTP_WHY_BYTES];
+    const struct slice host = http->fields[FIELD_HOST];
+    const int size = snprintf(origin, sizeof origin, "https://%.*s", (int)host.size, (const char *)host.data);
+    if (size >= (int)sizeof origin)
+        return false;
+    if (slice_equal(http->fields[FIELD_ORIGIN], slice_text(origin)))
+        return true;
+    snprintf(origin, sizeof origin, "http://%.*s", (int)host.size, (const char *)host.data);
+    return !connection_is_encrypted(client_connection(client)) &&
+           slice_equal(http->fields[FIELD_ORIGIN], slice_text(origin));
+}
+
+/* Browsers apply no CORS to WebSockets, so the node refuses other origins itself. As in CORS, "*" does not let every site use
+ * its visitor's client certificate. */
+static void check_socket_origin(struct client *client, const struct http_request *http, struct http_route *route)
+{
+    if (route->status != 0 || is_same_origin(client, http))
+        return;
+    if (client_allows_origin(client, slice_text("*")) ? !connection_is_proven(client_connection(client))
+                                                      : client_allows_origin(client, http->fields[FIELD_ORIGIN]))
+        return;
+    if (client_node_is_starting(client))
+        refuse_while_starting(route);
+    else
+        http_route_refuse(route, 403, ERROR_DENIED, NULL,
+                          "pages of this origin may not call this node: start it with --http-origin");
+}
+
 enum http_sharing http_check_origin(struct client *client, const struct http_request *http,
                                     struct http_route *route)
 {
@@ -61,6 +93,8 @@ enum http_sharing http_check_origin(struct client *client, const struct http_req
     const bool stream = http_route_is_stream(route);
     if (origin.data == NULL)
         return SHARING_NONE;
+    if (route->kind == KIND_SOCKET)
+        check_socket_origin(client, http, route);
     if (client_allows_origin(client, slice_text("*")))
         return SHARING_WITHOUT_COOKIES; /* otherwise every site could read with its visitor's token */
     if (client_allows_origin(client, origin))
@@ -79,7 +113,7 @@ bool http_check_token(struct client *client, const struct http_request *http, st
     struct slice token = http_bearer_token(http->fields[FIELD_AUTHORIZATION]); /* other schemes are for a proxy */
     if (token.size == 0 && http_route_is_stream(route) && http_find_pair(http->query, HTTP_TOKEN_NAME, &in_query))
         token = http_decode(in_query, true, &decoded) ? buffer_slice(&decoded) : in_query;
-    if (token.size == 0)
+    if (token.size == 0 && route->kind != KIND_SOCKET) /* a browser adds cookies to the socket of any site */
         token = http_cookie(http->fields[FIELD_COOKIE], HTTP_TOKEN_NAME);
     const bool known = client_authenticate(client, token);
     if (!known && route->status == 0)

@@ -15,7 +15,8 @@ enum http_sharing {
 /* Refuses the route if the request was not addressed to this node. */
 void http_check_host(struct client *client, const struct http_request *http, struct http_route *route);
 
-/* Returns what the request's origin may do. Refuses the route for now if a starting node cannot tell yet. */
+/* Returns what the request's origin may do. Refuses the route for now if a starting node cannot tell yet, and
+ * refuses a WebSocket from an origin that is not allowed. */
 enum http_sharing http_check_origin(struct client *client, const struct http_request *http,
                                     struct http_route *route);
 

@@ -4,12 +4,12 @@
 #include <stdio.h>
 
 #include "base/embed.h"
-#include "base/memory_budget.h"
 #include "base/trace.h"
 #include "net/client/client.h"
 #include "net/client/ordered.h"
 #include "net/http/access.h"
 #include "net/http/route.h"
+#include "net/websocket/websocket.h"
 #include "wire/http_read.h"
 #include "wire/http_write.h"
 #include "wire/json_write.h"
@@ -40,12 +40,6 @@ enum {
     CALL_NOT_MODIFIED = 256  /* If-None-Match: *, so a success becomes status 304 */
 };
 
-enum { HTTP_RESULT_BYTES_MAX = 24 * 1024 * 1024 }; /* as JSON */
-
-#define HTTP_RESULT_TOO_LARGE                                                                                      \
-    "the result is larger than 24 MiB as JSON, or than this node's memory allows: ask for less at a time, or by "  \
-    "MessagePack-RPC"
-
 /* --- the place and the head of each response ------------------------------------------------------------------ */
 
 /* Returns the buffer for the response at `place`. Call http_written after appending to it. */
@@ -74,13 +68,6 @@ static struct http_head http_head_of(struct client *client, const struct client_
                               .shared = (call->flags & CALL_SHARED) != 0,
                               .origin = (call->flags & CALL_WITH_COOKIES) != 0 ? buffer_slice(&state->origin)
                                                                                : (struct slice){0}};
-}
-
-/* Returns that limit, or a lower one on a node with little memory. */
-static size_t http_result_bytes_max(void)
-{
-    const size_t half = memory_share(MEMORY_OUTPUT) / 2;
-    return half < HTTP_RESULT_BYTES_MAX ? half : HTTP_RESULT_BYTES_MAX;
 }
 
 /* --- server-sent events --------------------------------------------------------------------------------------- */
@@ -127,9 +114,9 @@ static void write_live(struct buffer *out, struct slice answer)
     if (value.size == 0 && error.size == 0) {
         write_id(out, id);
     } else if (!http_write_event(out, id, value.size > 0 ? NULL : "refused", value.size > 0 ? value : error,
-                                 http_result_bytes_max())) {
+                                 clients_json_bytes_max())) {
         struct buffer instead = {0};
-        error_pack(&instead, ERROR_TOO_LARGE, HTTP_RESULT_TOO_LARGE);
+        error_pack(&instead, ERROR_TOO_LARGE, CLIENT_JSON_TOO_LARGE);
         (void)http_write_event(out, id, "refused", buffer_slice(&instead), SIZE_MAX / 2);
         buffer_close(&instead);
     }
@@ -429,13 +416,13 @@ static void write_result(struct client *client, const struct client_call *call, 
     if ((call->flags & CALL_KIND_BITS) == KIND_DOCUMENT && pack_read_text(&reader, &text) == STATUS_OK)
         buffer_append(out, text.data, text.size);
     else
-        status = json_write_at_most(out, answer->value, http_result_bytes_max());
+        status = json_write_at_most(out, answer->value, clients_json_bytes_max());
     if (status != STATUS_OK)
         buffer_append_text(out, "null");
     if (status == STATUS_TOO_LARGE) {
         struct buffer error = {0};
         out->size = start;
-        error_pack(&error, ERROR_TOO_LARGE, HTTP_RESULT_TOO_LARGE);
+        error_pack(&error, ERROR_TOO_LARGE, CLIENT_JSON_TOO_LARGE);
         write_error(client, call, 500, NULL,
                     &(struct client_answer){.definite = (call->flags & CALL_ONLY_READS) != 0,
                                             .index = answer->index,
@@ -522,7 +509,21 @@ static void answer_options(struct client *client, const struct http_request *htt
         write_empty(client, &call, 204, route->field);
 }
 
-static void serve(struct client *client, const struct http_request *http)
+/* Accepts a request for /v1/socket, unless the node refuses this client altogether. Returns true if it did. */
+static bool accept_socket(struct client *client, const struct http_request *http, const struct client_call *call,
+                          struct http_route *route)
+{
+    if (client_is_refused(client)) {
+        client_request(client, call, &route->request); /* the node answers with its reason */
+        return false;
+    }
+    websocket_write_accept(http_output(client, call->id), http->fields[FIELD_WEBSOCKET_KEY]);
+    http_written(client, call->id, true);
+    return true;
+}
+
+/* Returns true if the connection has become a WebSocket. */
+static bool serve(struct client *client, const struct http_request *http)
 {
     struct http_client *state = client_state(client);
     struct http_route route;
@@ -530,10 +531,12 @@ static void serve(struct client *client, const struct http_request *http)
     struct client_call call = route_head(client, http, &route);
     if (http->method == METHOD_OPTIONS) {
         answer_options(client, http, &route, call);
-        return;
+        return false;
     }
     if (route.file.type == NULL && !http_check_token(client, http, &route))
         state->dismissed = true;
+    if (route.status == 0 && route.kind == KIND_SOCKET)
+        return accept_socket(client, http, &call, &route);
     if (route.status == 0 && route.file.type == NULL)
         http_route_args(http, &route, client_scratch(client), &options);
     if (route.status == 0)
@@ -554,6 +557,7 @@ static void serve(struct client *client, const struct http_request *http)
     if (state->streams && route.status != 0)
         client_stop(client, "refused");
     buffer_close(&options);
+    return false;
 }
 
 /* A client that expects to be told so sends its body only then. It learns at once if the request would be refused. */
@@ -621,12 +625,15 @@ static size_t take(struct client *client, struct slice bytes, size_t *need)
     }
     http_read_request(&state->reader, bytes, &http);
     const bool writes = http.method == METHOD_POST;
-    if (client_calls(client) > 0 && (writes || state->writes)) {
+    if (client_calls(client) > 0 && (writes || state->writes || http.fields[FIELD_WEBSOCKET_KEY].data != NULL)) {
         client_hold(client); /* only requests that read may be done side by side (RFC 9112, 9.3.2) */
         return 0;
     }
     state->writes = writes;
-    serve(client, &http);
+    if (serve(client, &http)) {
+        client_switch(client, &websocket_protocol);
+        return size;
+    }
     state->placed = false;
     http_read_begin(&state->reader);
     if (!http.keep_alive && !state->streams)

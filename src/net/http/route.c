@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "net/websocket/websocket.h"
 #include "wire/pack.h"
 
 static const char index_text[] = "This is a tidelock node. In a browser, this address is a page.\n"
@@ -74,6 +75,24 @@ static void take_admin(const struct http_request *http, const struct admin_row *
         refuse_method(route, allow_get, "this address takes GET");
 }
 
+/* RFC 6455, 4.2.1 */
+static void take_socket(const struct http_request *http, struct http_route *route)
+{
+    route->kind = KIND_SOCKET;
+    route->request.name = slice_text("socket");
+    if (!reads(http))
+        refuse_method(route, allow_get, "this address takes GET");
+    else if (http->method != METHOD_GET || http->version_1_0 ||
+             !http_list_has(http->fields[FIELD_UPGRADE], "websocket") ||
+             !http_list_has(http->fields[FIELD_CONNECTION], "upgrade") ||
+             !slice_equal(http->fields[FIELD_WEBSOCKET_VERSION], slice_text("13")))
+        http_route_refuse(
+            route, 426, ERROR_BAD_REQUEST, "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13",
+            "this address is a WebSocket of version 13; a proxy must pass on the headers Upgrade and Connection");
+    else if (!websocket_key_is_valid(http->fields[FIELD_WEBSOCKET_KEY]))
+        refuse(route, 400, ERROR_BAD_REQUEST, "Sec-WebSocket-Key must be 16 bytes in base64");
+}
+
 /* /v1/MOUNT/NAME becomes "MOUNT.NAME". */
 static bool take_name(struct slice path, struct http_route *route)
 {
@@ -131,6 +150,10 @@ static void find_place(const struct http_request *http, const struct operator_fi
             take_admin(http, row, route);
             return;
         }
+    if (slice_equal(path, slice_text("/v1/socket"))) {
+        take_socket(http, route);
+        return;
+    }
     if (!take_name(path, route)) {
         refuse(route, 404, ERROR_UNKNOWN_COMMAND,
                "there is nothing at this address; use POST /v1/MOUNT/COMMAND, or GET /v1/MOUNT/QUERY?name=value");

@@ -14,13 +14,14 @@
 #define HTTP_TEXT_TYPE  "text/plain; charset=utf-8"
 #define HTTP_ALLOW_POST "Allow: POST, OPTIONS"
 
-/* Kind of the answer: the format of a route, or a stream of a query's answers. */
+/* Kind of the answer: the format of a route, a stream of a query's answers, or an upgrade. */
 enum http_kind {
     KIND_JSON = FORMAT_JSON,
     KIND_DOCUMENT = FORMAT_DOCUMENT,
     KIND_TEXT = FORMAT_TEXT,
     KIND_EVENTS = FORMAT_EVENTS,
-    KIND_LIVE
+    KIND_LIVE,
+    KIND_SOCKET
 };
 
 struct http_route {

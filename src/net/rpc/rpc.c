@@ -20,51 +20,57 @@ static void begin(struct client *client)
     pack_walk_begin(&state->walk, true);
 }
 
-/* Appends the answer to the client's output. */
-static void write_answer(struct connection *connection, const struct request *request,
-                         const struct client_answer *answer)
+void rpc_pack_answer(struct buffer *out, const struct request *request, const struct client_answer *answer)
 {
-    struct buffer *out = connection_output(connection);
     if (answer->ok)
         response_ok(out, request, answer->value, answer->index);
     else
         response_error(out, request, answer->value, answer->definite, answer->index);
+}
+
+static void send_packed(struct client *client, const struct request *request, const struct client_answer *answer)
+{
+    struct connection *connection = client_connection(client);
+    rpc_pack_answer(connection_output(connection), request, answer);
     connection_queued(connection);
+}
+
+void rpc_answer(struct client *client, const struct client_call *call, const struct client_answer *answer,
+                rpc_send *send)
+{
+    const struct request request = {.id = call->id, .has_options = (call->flags & HAS_OPTIONS) != 0};
+    if ((call->flags & SILENT) == 0)
+        send(client, &request, answer);
 }
 
 static void answer_call(struct client *client, const struct client_call *call, const struct client_answer *answer)
 {
-    const struct request request = {.id = call->id, .has_options = (call->flags & HAS_OPTIONS) != 0};
-    if ((call->flags & SILENT) == 0)
-        write_answer(client_connection(client), &request, answer);
+    rpc_answer(client, call, answer, send_packed);
 }
 
-static void answer_bad(struct client *client, const struct request *request, enum status status, const char *why)
+static void answer_bad(struct client *client, const struct request *request, enum status status, const char *why,
+                       rpc_send *send)
 {
     struct buffer error = {0};
     enum error_code code = status == STATUS_TOO_LARGE     ? ERROR_TOO_LARGE
                            : status == STATUS_UNSUPPORTED ? ERROR_BAD_ARGS
                                                           : ERROR_BAD_REQUEST;
     error_pack(&error, code, why);
-    write_answer(client_connection(client), request,
-                 &(struct client_answer){.definite = true, .value = buffer_slice(&error)});
+    send(client, request, &(struct client_answer){.definite = true, .value = buffer_slice(&error)});
     buffer_close(&error);
 }
 
-/* Takes the request at the front of `bytes`. Returns its size; 0 if it is incomplete, or if nothing more will be
- * read. */
-static size_t take(struct client *client, struct slice bytes, size_t *need)
+size_t rpc_take(struct client *client, struct slice bytes, struct pack_walk *walk, rpc_send *send)
 {
-    struct rpc_state *state = client_state(client);
     struct request request;
     size_t size = 0;
     const char *why = NULL;
     bool answerable = false;
-    (void)need;
-    enum status status = request_decode(bytes, &state->walk, &request, &size, &why, &answerable);
+    enum status status = request_decode(bytes, walk, &request, &size, &why, &answerable);
     if (status == STATUS_INCOMPLETE)
         return 0;
-    pack_walk_begin(&state->walk, true);
+    if (walk != NULL)
+        pack_walk_begin(walk, true);
     if (status == STATUS_OK) {
         const struct client_call call = {.id = request.id,
                                          .flags = (request.has_options ? HAS_OPTIONS : 0) |
@@ -76,10 +82,17 @@ static size_t take(struct client *client, struct slice bytes, size_t *need)
     LOG(ends ? LOG_INFO : LOG_DEBUG, "net", "client %s: bad request: %s%s",
         connection_name(client_connection(client)), why, ends ? "; its connection is closed" : "");
     if (answerable)
-        answer_bad(client, &request, status, why);
+        answer_bad(client, &request, status, why, send);
     if (ends)
-        client_stop(client, "refused");
+        client_stop(client, why);
     return ends ? 0 : size;
+}
+
+static size_t take(struct client *client, struct slice bytes, size_t *need)
+{
+    struct rpc_state *state = client_state(client);
+    (void)need;
+    return rpc_take(client, bytes, &state->walk, send_packed);
 }
 
 static void notification_head(struct buffer *out, const char *method)
@@ -89,12 +102,21 @@ static void notification_head(struct buffer *out, const char *method)
     pack_name(out, method);
 }
 
+void rpc_pack_notice(struct buffer *out, const struct client_notice *notice, struct slice tail)
+{
+    notification_head(out, notice->method);
+    buffer_append(out, notice->params.data, notice->params.size);
+    buffer_append(out, tail.data, tail.size);
+    buffer_append(out, notice->tag.data, notice->tag.size);
+}
+
 static void tell(struct client *client, const struct client_notice *notice)
 {
     struct buffer *out = connection_output(client_connection(client));
     notification_head(out, notice->method);
     buffer_append(out, notice->params.data, notice->params.size);
     client_append_tail(client, notice);
+    buffer_append(out, notice->tag.data, notice->tag.size);
     connection_queued(client_connection(client));
 }
 

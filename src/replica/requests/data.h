@@ -44,7 +44,7 @@ struct live_follower {
     struct live_follower *next, *before; /* of the same query; NULL: none */
     uint64_t request;                    /* as env.live_begin set it */
     uint64_t told;                       /* the hash of the answer that it has */
-    raft_index index;                    /* of that answer */
+    raft_index index;                    /* the latest at which that answer was computed */
     bool behind;                         /* it did not take the last one */
 };
 
@@ -59,6 +59,7 @@ enum live_state {
 struct live_query {
     enum live_state state;
     bool hit;            /* what it reads was changed after its last run began */
+    bool tracked;        /* its last run has answered, and the machine has reported every change since */
     uint32_t asking;     /* new followers who wait for their first answer */
     struct buffer bytes; /* its name, its arguments, the user for whom it runs */
     uint32_t name_size;

@@ -195,6 +195,24 @@ bool replica_live_stop(struct replica *replica, const void *context, uint64_t re
     return found;
 }
 
+/* A result holds until its query is hit, so only the queries that a write has changed delay the follower. */
+raft_index replica_live_reached(struct replica *replica, const void *context, raft_index wanted)
+{
+    const struct live_queries *live = &replica->live;
+    raft_index reached = replica->applier.applied;
+    for (struct owned *owned = NULL; (owned = owners_next(&live->clients, context, owned)) != NULL;) {
+        const struct live_follower *follower = (const struct live_follower *)owned;
+        const struct live_query *query = query_of(replica, follower->query);
+        const bool will_run = live->all_hit || query->hit || query->state == LIVE_RUNNING || follower->behind;
+        if (query->tracked && !will_run)
+            continue;
+        if (!will_run && follower->index < wanted && wanted <= replica->applier.applied)
+            hit(replica, follower->query);
+        reached = follower->index < reached ? follower->index : reached;
+    }
+    return reached;
+}
+
 /* Tells answers apart. No answer has the hash 0. */
 static uint64_t hash_answer(bool ok, struct slice value)
 {
@@ -231,8 +249,12 @@ static void tell(struct replica *replica, struct live_query *query, struct repli
 {
     struct live_queries *live = &replica->live;
     for (struct live_follower *follower = query->followers; follower != NULL; follower = follower->next) {
-        if (follower->told == hash || answer->index < follower->index)
+        if (answer->index < follower->index)
             continue;
+        if (follower->told == hash) {
+            follower->index = answer->index;
+            continue;
+        }
         const bool takes = replica->env.live_takes(replica->env.context, follower->owned.owner, answer);
         live->behind -= follower->behind;
         follower->behind = !takes;
@@ -306,6 +328,8 @@ static void answered(struct replica *replica, const struct pending *request, boo
     const bool first = request->client != REPLICA_NOBODY;
     if (ok || index > 0)
         query->late_at = 0;
+    /* The machine learns only later what a long query has read. */
+    query->tracked = is_answer(ok, index, value) && !request->is_long;
     if (is_answer(ok, index, value)) {
         const uint64_t hash = hash_answer(ok, value);
         struct replica_live answer = {.index = index, .serial = ++replica->live.serial, .ok = ok, .value = value};

@@ -21,6 +21,20 @@ uint32_t replica_stream_stale_ms(const struct replica *replica)
     return STALE_ELECTIONS * replica->core.options.election_timeout_ms + STALE_EXTRA_MS;
 }
 
+node_id replica_leader(const struct replica *replica)
+{
+    return replica->leadership.leader;
+}
+
+bool replica_is_current(const struct replica *replica)
+{
+    if (replica->core.raft == NULL || replica->repair.log != NULL || replica->shutdown.stopping ||
+        replica_is_parked(replica))
+        return false;
+    return replica->leadership.leader != 0 ||
+           replica->now.boot_ms < replica->leadership.none_since + replica_stream_stale_ms(replica);
+}
+
 static bool has_streams(const struct replica *replica)
 {
     return replica->streams.watches > 0 || replica->live.followers > 0;

@@ -48,7 +48,7 @@ bool replica_watch_open(struct replica *replica, struct replica_watch *watch, co
                                     .deadline = now.boot_ms + request->timeout_ms,
                                     .ends = replica->streams.ends};
     const char *why = events_read_watch(request->args, replica->identity.cluster_id, &watch->filter, &watch->told,
-                                        &watch->from_now, &watch->wants_positions, &foreign);
+                                        &watch->from_now, &watch->options, &foreign);
     if (why != NULL && !foreign) {
         error_pack(error, ERROR_BAD_ARGS, why);
         return false;
@@ -126,7 +126,7 @@ static enum watch_step idle(const struct replica *replica, struct replica_watch 
                             struct buffer *out)
 {
     const uint64_t now = replica->now.boot_ms;
-    if (watch->wants_positions && watch->told.index <= replica->applier.applied &&
+    if (watch->options.positions && watch->told.index <= replica->applier.applied &&
         (ends || replica->shutdown.stopping || now >= watch->position_at)) {
         watch->told = applied_position(replica);
         watch->position_at = now - now % WATCH_POSITION_MS + WATCH_POSITION_MS;

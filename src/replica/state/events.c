@@ -268,17 +268,17 @@ static bool read_text(struct pack_reader *reader, uint32_t *left, struct slice *
 }
 
 /* An optional boolean. */
-static bool read_flag(struct pack_reader *reader, uint32_t left, bool *flag)
+static bool read_flag(struct pack_reader *reader, bool given, bool *flag)
 {
     struct pack_item item = {.type = PACK_NIL};
-    if (left > 0 && pack_read(reader, &item) != STATUS_OK)
+    if (given && pack_read(reader, &item) != STATUS_OK)
         return false;
     *flag = item.type == PACK_BOOLEAN && item.boolean;
     return item.type == PACK_BOOLEAN || item.type == PACK_NIL;
 }
 
 const char *events_read_watch(struct slice args, uint64_t cluster_id, struct event_filter *filter,
-                              struct event_id *from, bool *from_now, bool *positions, bool *compacted)
+                              struct event_id *from, bool *from_now, struct watch_options *options, bool *compacted)
 {
     struct pack_reader reader = pack_reader_make(args);
     struct slice mount, topic, prefix, id;
@@ -286,12 +286,12 @@ const char *events_read_watch(struct slice args, uint64_t cluster_id, struct eve
     char own[CLUSTER_DIGITS + 1];
     uint32_t left = 0;
     *compacted = false;
-    if (pack_read_array(&reader, &left) != STATUS_OK || left < 1 || left > 5 ||
+    if (pack_read_array(&reader, &left) != STATUS_OK || left < 1 || left > 6 ||
         !read_text(&reader, &left, &mount) || mount.size == 0 || !read_text(&reader, &left, &topic) ||
         !read_text(&reader, &left, &prefix) || !read_text(&reader, &left, &id) ||
-        !read_flag(&reader, left, positions))
+        !read_flag(&reader, left > 0, &options->positions) || !read_flag(&reader, left > 1, &options->tagged))
         return "tidelock.watch takes a mount, and a topic, a prefix of keys and an id, each text or nil; then "
-               "true, if you want positions";
+               "true if you want positions, and true if you want tagged notifications";
     if (mount.size + 1 + topic.size > EVENTS_NAME_MAX)
         return "there are no mounts and topics with such long names";
     if (prefix.size > EVENTS_PREFIX_MAX)

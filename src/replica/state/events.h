@@ -88,10 +88,16 @@ enum event_next events_next(const struct events *events, struct event_cursor *cu
 
 /* --- what is asked for, and told --------------------------------------------------------------------------------------- */
 
-/* Reads the arguments of tidelock.watch, [mount, topic?, prefix?, from?, positions?]. `from_now` is set where no
+struct watch_options {
+    bool positions;
+    bool tagged;
+};
+
+/* Reads the arguments of tidelock.watch, [mount, topic?, prefix?, from?, positions?, tagged?]. `from_now` is set where no
  * id is given. NULL; or why not, a sentence; *compacted: it is an id of another cluster. */
 const char *events_read_watch(struct slice args, uint64_t cluster_id, struct event_filter *filter,
-                              struct event_id *from, bool *from_now, bool *positions, bool *compacted);
+                              struct event_id *from, bool *from_now, struct watch_options *options,
+                              bool *compacted);
 bool events_wanted(const struct event_filter *filter, const struct event *event);
 
 /* "INDEX.N-CCCCCCCC" */

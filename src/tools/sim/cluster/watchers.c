@@ -160,7 +160,7 @@ const char *replica_world_check_watches(struct replica_world *world, uint64_t li
 {
     for (size_t i = 0; i < world->watches_count; i++) {
         struct world_watch *watch = &world->watches[i];
-        if (is_open(watch) && watch->state.started && watch->state.wants_positions &&
+        if (is_open(watch) && watch->state.started && watch->state.options.positions &&
             world_goal_is_overdue(watch->node, &watch->goal, watch->position.index - 1, limit_ms))
             wrong(watch, "is stale: it was not ended, and has not reached entry", watch->goal.index);
     }

@@ -1,0 +1,95 @@
+/* node/live_sync.c - see node/live_sync.h. */
+#include "node/live_sync.h"
+
+#include "base/memory.h"
+#include "node/node_private.h"
+
+enum { LIVE_SYNCS_MAX = 10000 };
+
+struct live_sync {
+    uint64_t call;
+    uint64_t sender;
+    uint64_t index;
+    uint64_t deadline; /* boot_ms */
+};
+
+static void refuse(struct node *node, uint64_t call, enum error_code code, const char *why)
+{
+    struct buffer error = {0};
+    error_pack(&error, code, why);
+    clients_refuse(node->clients, call, buffer_slice(&error));
+    buffer_close(&error);
+}
+
+void live_sync_begin(struct node *node, uint64_t call, const struct request *request)
+{
+    struct live_syncs *syncs = &node->live_syncs;
+    struct live_sync sync = {
+        .call = call, .sender = request->sender, .deadline = node_time().boot_ms + request->timeout_ms};
+    struct pack_reader reader = pack_reader_make(request->args);
+    uint32_t count = 0;
+    if (pack_read_array(&reader, &count) != STATUS_OK || count != 1 ||
+        pack_read_u64(&reader, &sync.index) != STATUS_OK) {
+        refuse(node, call, ERROR_BAD_ARGS, "tidelock.live_sync takes the index of a log entry");
+        return;
+    }
+    if (syncs->count == LIVE_SYNCS_MAX) {
+        refuse(node, call, ERROR_BUSY, "too many tidelock.live_sync requests wait at this node; try again");
+        return;
+    }
+    MEM_RESERVE(syncs->list, syncs->capacity, syncs->count + 1);
+    size_t at = syncs->count++;
+    for (; at > 0 && syncs->list[at - 1].sender > sync.sender; at--)
+        syncs->list[at] = syncs->list[at - 1];
+    syncs->list[at] = sync;
+    syncs->wake_at = 0;
+}
+
+/* Returns the index that all live queries of the client have reached. */
+static uint64_t reached_by(struct node *node, struct client *client, uint64_t wanted)
+{
+    return client_awaits_live(client) ? 0 : replica_live_reached(node->replica, client, wanted);
+}
+
+void live_sync_turn(struct node *node)
+{
+    static const uint8_t packed_true = 0xc3;
+    struct live_syncs *syncs = &node->live_syncs;
+    if (syncs->count == 0)
+        return;
+    const uint64_t now_ms = node_time().boot_ms;
+    uint64_t sender = 0, reached = 0, id = 0;
+    size_t kept = 0;
+    syncs->wake_at = UINT64_MAX;
+    for (size_t i = 0; i < syncs->count; i++) {
+        const struct live_sync sync = syncs->list[i];
+        struct client *client = clients_listen(node->clients, sync.call, &id);
+        if (client != NULL && sync.sender != sender)
+            reached = reached_by(node, client, sync.index);
+        sender = sync.sender;
+        if (client == NULL) {
+            refuse(node, sync.call, ERROR_NO_LEADER, "this connection is closing; resume on another");
+        } else if (sync.index <= reached) {
+            clients_reply(
+                node->clients, sync.call,
+                &(struct client_answer){.ok = true, .index = reached, .value = slice_make(&packed_true, 1)});
+        } else if (!replica_is_current(node->replica)) {
+            refuse(node, sync.call, ERROR_NO_LEADER,
+                   "this node cannot serve now (see tidelock status); resume at another node");
+        } else if (now_ms >= sync.deadline) {
+            refuse(node, sync.call, ERROR_TIMEOUT,
+                   "the live queries of this connection have not reached that index in time");
+        } else {
+            syncs->list[kept++] = sync;
+            syncs->wake_at = sync.deadline < syncs->wake_at ? sync.deadline : syncs->wake_at;
+        }
+    }
+    if (kept < syncs->count)
+        syncs->wake_at = 0; /* the next request of the same client may need other queries to run */
+    syncs->count = kept;
+}
+
+void live_sync_free(struct live_syncs *syncs)
+{
+    mem_free(syncs->list);
+}
