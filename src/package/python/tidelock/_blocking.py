@@ -1,0 +1,143 @@
+"""The blocking client, which runs the asyncio client on a background thread. Any thread may use it."""
+import asyncio
+import concurrent.futures
+import contextlib
+import functools
+import math
+import os
+import socket
+import threading
+import weakref
+from time import monotonic
+from typing import Any, Awaitable, Callable, Iterable, Sequence, TypeVar, cast
+
+from . import aio
+from ._link import Authority, State
+from ._streams import Event
+
+T = TypeVar('T')
+
+
+class _Loop(asyncio.SelectorEventLoop):
+    def __init__(self) -> None:
+        super().__init__()
+        self.pid, self.thread = os.getpid(), threading.Thread(target=self.run_forever, name='tidelock', daemon=True)
+        self.thread.start()
+
+    async def getaddrinfo(self, *args: Any, **options: Any) -> Any:
+        """The default executor refuses work once the main thread has ended, and delays the exit while a lookup hangs."""
+        found: concurrent.futures.Future[Any] = concurrent.futures.Future()
+        found.set_running_or_notify_cancel()
+
+        def look_up() -> None:
+            try:
+                found.set_result(socket.getaddrinfo(*args, **options))
+            except Exception as error:
+                found.set_exception(error)
+
+        threading.Thread(target=look_up, daemon=True).start()
+        return await asyncio.wrap_future(found)
+
+    def run(self, start: Callable[[], Awaitable[T]]) -> T:
+        if self.pid != os.getpid() or threading.current_thread() is self.thread:
+            raise RuntimeError('a blocking client cannot be used in on_state, or after a fork: connect again in the new process')
+
+        async def work() -> T:
+            return await start()
+
+        future = asyncio.run_coroutine_threadsafe(work(), self)
+        try:
+            return future.result()
+        finally:
+            future.cancel()  # after Ctrl-C, the request must not be retried
+
+
+@functools.cache
+def _loop_of(pid: int) -> _Loop:
+    return _Loop()
+
+
+def _release(loop: _Loop, client: aio.Client) -> None:
+    """Closes a client at exit or when it is collected, which can happen on any thread."""
+    if loop.pid == os.getpid():
+        closing = asyncio.run_coroutine_threadsafe(client.close(), loop)
+        if not threading.main_thread().is_alive() and threading.current_thread() is not loop.thread:
+            with contextlib.suppress(TimeoutError):
+                closing.result(1)
+
+
+class Stream(aio._Stream[T]):
+    """The results of a live query, or the events of a watch."""
+
+    def __init__(self, client: 'Client', stream: aio.Stream[T]):
+        super().__init__(stream._subscription)
+        self._client, self._stream = client, stream
+
+    def next(self, timeout: float = math.inf) -> T:
+        """Raises TimeoutError after `timeout` seconds, and EOFError once the stream is closed."""
+        deadline = monotonic() + timeout
+        while not (taken := self._subscription.take()):
+            self._client._loop.run(lambda: self._subscription.wait(deadline))
+        return cast(T, taken[0])
+
+    def close(self) -> None:
+        self._client._loop.run(self._stream.__aexit__)
+
+    def __enter__(self) -> 'Stream[T]':
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.close()
+
+    def __iter__(self) -> 'Stream[T]':
+        return self
+
+    def __next__(self) -> T:
+        try:
+            return self.next()
+        except EOFError:
+            raise StopIteration from None
+
+
+class Client:
+    """Has the options and methods of `tidelock.aio.Client`. `on_state` runs on the background thread, and must not block."""
+
+    def __init__(self, addresses: str | Sequence[str] | None = None, *, token: str | None = None, ca: Authority | None = None,
+                 timeout: float = 5, discover: bool = True, session_ttl: float = 30, on_state: Callable[[State], object] | None = None):
+        async def create() -> aio.Client:
+            return aio.Client(addresses, token=token, ca=ca, timeout=timeout, discover=discover, session_ttl=session_ttl, on_state=on_state)
+
+        self._loop = _loop_of(os.getpid())
+        self._client = self._loop.run(create)
+        weakref.finalize(self, _release, self._loop, self._client)
+
+    @property
+    def state(self) -> State:
+        return self._client.state
+
+    def __getattr__(self, mount: str) -> Any:
+        return getattr(aio._Name(self, ''), mount)
+
+    def call(self, name: str, *args: Any, timeout: float | None = None, read: aio.Read | None = None) -> Any:
+        return self._loop.run(lambda: self._client.call(name, *args, timeout=timeout, read=read))
+
+    def batch(self, calls: Iterable[tuple[str, Sequence[Any]]], *, timeout: float | None = None) -> list[Any]:
+        return list(self.call('tidelock.batch', *calls, timeout=timeout))
+
+    def live(self, name: str, *args: Any) -> Stream[Any]:
+        return Stream(self, self._loop.run(lambda: self._client.live(name, *args)))
+
+    def watch(self, what: str, *, prefix: str | bytes | None = None, after: str | None = None) -> Stream[Event]:
+        return Stream(self, self._loop.run(lambda: self._client.watch(what, prefix=prefix, after=after)))
+
+    def close(self) -> None:
+        self._loop.run(self._client.close)
+
+    def __enter__(self) -> 'Client':
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.close()
+
+
+connect = Client

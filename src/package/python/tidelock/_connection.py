@@ -1,0 +1,140 @@
+"""One WebSocket to one node, and ways to wait. Deadlines are in seconds of time.monotonic()."""
+import asyncio
+import contextlib
+import inspect
+import json
+import math
+import random
+import ssl
+from time import monotonic
+from typing import Any, Callable
+
+import websockets
+
+from ._values import Error, decode, read_error
+
+# Receives a request's answer and notifications: their kind ('result', 'error' or a method), contents, and size as JSON.
+Listener = Callable[[str, Any, int], None]
+
+
+async def back_off(failures: int, deadline: float = math.inf) -> None:
+    await asyncio.sleep(min(random.uniform(0.5, 1) * 0.002 * 2 ** min(failures, 8), deadline - monotonic()))
+
+
+class Signal:
+    """Wakes the tasks that wait for a condition. Unlike asyncio.Condition, it needs no lock, so callbacks can notify."""
+
+    def __init__(self) -> None:
+        self._waiters: list[asyncio.Event] = []
+
+    def notify(self) -> None:
+        for waiter in self._waiters:
+            waiter.set()
+
+    async def until(self, condition: Callable[[], object], deadline: float = math.inf) -> bool:
+        while not condition():
+            if monotonic() >= deadline:
+                return False
+            waiter = asyncio.Event()
+            timer = asyncio.get_running_loop().call_later(min(deadline - monotonic(), 3600), waiter.set)
+            self._waiters.append(waiter)
+            try:
+                await waiter.wait()
+            finally:
+                self._waiters.remove(waiter)
+                timer.cancel()
+        return True
+
+
+async def dial(url: str, tls: ssl.SSLContext | None, timeout: float) -> 'Connection':
+    library: Any = websockets  # its types differ between versions
+    # From version 15, the library would send all traffic, tokens included, through any proxy that the environment names.
+    direct = {'proxy': None} if 'proxy' in inspect.signature(library.connect).parameters else {}
+    return Connection(url, await library.connect(url, ssl=tls, open_timeout=timeout, close_timeout=0.01, ping_interval=None,
+                                                 compression=None, max_size=2 ** 25, **direct))
+
+
+class Connection:
+    def __init__(self, url: str, socket: Any):
+        self.url, self.open, self._socket, self._last_id = url, True, socket, 0
+        self._listeners: dict[int, Listener] = {}
+        self._unsent: dict[int, str] = {}
+        self._queued, self.closed = Signal(), Signal()
+        self._tasks = [asyncio.create_task(self._read()), asyncio.create_task(self._write())]
+
+    def send(self, name: str, args: str, options: dict[str, Any], listener: Listener | None = None) -> int:
+        """Queues a request, and returns its id. The listener is called until `forget`, and gets an error if the connection ends."""
+        self._last_id += 1
+        self._unsent[self._last_id] = f'[0,{self._last_id},{json.dumps(name)},{args},{json.dumps(options)}]'
+        self._queued.notify()
+        request = self._last_id
+        if listener:
+            self._listeners[request] = listener
+        if not self.open or request >= 2 ** 31:  # ids are limited, and must not be reused
+            asyncio.get_running_loop().call_soon(self.close)
+        return request
+
+    def listens(self, request: int) -> bool:
+        return request in self._listeners
+
+    def forget(self, request: int) -> bool:
+        """Returns whether the request may have reached the node. If it has not, it never will."""
+        self._listeners.pop(request, None)
+        return self._unsent.pop(request, None) is None
+
+    async def ask(self, name: str, args: str, options: dict[str, Any], deadline: float) -> tuple[Any, int]:
+        """Makes one attempt, and returns its result and index."""
+        answers: list[tuple[str, Any]] = []
+        answered = Signal()
+
+        def listen(kind: str, contents: Any, size: int) -> None:
+            answers.append((kind, contents))
+            answered.notify()
+
+        request = self.send(name, args, {**options, 'timeout_ms': int(min(max(1, (deadline - monotonic()) * 1000), 600_000))}, listen)
+        try:
+            await answered.until(lambda: answers, deadline + 0.25)  # the node's own error at the deadline may be definite
+        finally:
+            sent = self.forget(request)
+        kind, contents = answers[0] if answers else ('error', Error('TIMEOUT', f'{self.url} did not answer in time', not sent))
+        if kind == 'error':
+            raise contents
+        return contents[0], contents[1]
+
+    def close(self, why: str = 'was closed', definite: bool = False) -> None:
+        """Fails all requests. `definite`: the node has accepted none of them."""
+        self.open = False
+        self.closed.notify()
+        self._socket.transport.abort()  # a closing handshake would wait for a node that hangs
+        for task in self._tasks:
+            task.cancel()
+        for request, listener in list(self._listeners.items()):
+            unsent = not self.forget(request)
+            listener('error', Error('NO_LEADER' if unsent or definite else 'LOST', f'the connection to {self.url} {why}',
+                                    unsent or definite), 0)
+
+    async def _write(self) -> None:
+        with contextlib.suppress(Exception):  # the reader reports the failure, after the answers that have arrived
+            while await self._queued.until(lambda: self._unsent):
+                await self._socket.send(self._unsent.pop(next(iter(self._unsent))))
+
+    async def _read(self) -> None:
+        try:
+            while self.open:
+                text = await self._socket.recv()
+                self._dispatch(decode(text), len(text))
+        except Exception as error:
+            self.close(f'was lost ({error})')
+
+    def _dispatch(self, message: list[Any], size: int) -> None:
+        contents: Any
+        if message[0] == 1:
+            request = message[1]
+            kind, contents = ('error', read_error(message[2])) if message[2] else ('result', message[3:])
+        elif message[1] == 'tidelock.goodbye':
+            return self.close('was closed by a node that shuts down', definite=True)
+        else:
+            _, kind, contents = message
+            request = contents[0]['live'] if kind.startswith('tidelock.live') else contents[-1]
+        if listener := self._listeners.get(request):
+            listener(kind, contents, size)

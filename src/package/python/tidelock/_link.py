@@ -1,0 +1,167 @@
+"""Keeps a connection to a node that can serve, and repeats requests on it."""
+import asyncio
+import math
+import os
+import ssl
+from time import monotonic
+from typing import Any, Callable, Literal, Sequence
+from urllib.parse import urlsplit
+
+from ._connection import Connection, Signal, back_off, dial
+from ._values import TEMPORARY, Error, encode
+
+State = Literal['connecting', 'connected', 'closed']
+Authority = str | os.PathLike[str] | ssl.SSLContext
+PING_SECONDS = 0.5
+PATIENCE_SECONDS = 0.75
+
+
+def socket_url(address: str, secure: bool) -> str:
+    parts = urlsplit(address if '://' in address else f'{"https" if secure else "http"}://{address}')
+    if parts.scheme not in ('http', 'https', 'ws', 'wss') or not parts.hostname or parts.port == 0 or '@' in parts.netloc:
+        raise ValueError(f'{address!r} is not an address: write HOST:PORT or https://HOST/PATH')
+    if secure and parts.scheme in ('http', 'ws'):
+        raise ValueError(f'{address!r} is not encrypted, but `ca` or another address asks for TLS: write https://')
+    return f'{"wss" if secure else "ws"}://{parts.netloc}{parts.path.rstrip("/")}/v1/socket'
+
+
+class Link:
+    def __init__(self, addresses: Sequence[str], token: str | None, ca: Authority | None, timeout: float, discover: bool,
+                 on_state: Callable[[State], object] | None):
+        secure = bool(ca) or any(address.lower().startswith(('https:', 'wss:')) for address in addresses)
+        self._tls = ca if isinstance(ca, ssl.SSLContext) else None
+        if secure and not isinstance(ca, ssl.SSLContext):
+            self._tls = ssl.create_default_context(cafile=None if ca == 'system' else ca)
+        self._given = self.urls = [socket_url(address, secure) for address in addresses]
+        if not self.urls:
+            raise ValueError('the list of addresses is empty')
+        self._discover = discover and all(urlsplit(url).path == '/v1/socket' for url in self.urls)
+        self._token, self._on_state, self.timeout = token, on_state, timeout
+        self.state: State = 'connecting'
+        self._connection: Connection | None = None
+        self._changed = Signal()
+        self._patience = PATIENCE_SECONDS
+        self._failures: dict[str, str] = {}
+        self._denials: list[Error] = []
+        self._task = asyncio.get_running_loop().create_task(self._maintain())
+
+    def close(self) -> None:
+        self._set_state('closed')
+        self._task.cancel()
+        self.move()
+
+    def move(self) -> None:
+        """Continues at the next address."""
+        if self._connection:
+            self._connection.close('was given up')
+
+    async def connected(self, deadline: float = math.inf) -> Connection:
+        def denied() -> bool:  # a single node may not know a new token yet
+            return len(self._denials) >= len(self.urls)
+
+        await self._changed.until(lambda: self.state == 'closed' or denied() or self._connection and self._connection.open, deadline)
+        if self.state == 'closed':
+            raise Error('CLOSED', 'the client is closed')
+        if self._connection and self._connection.open:
+            return self._connection
+        if denied():
+            raise Error('DENIED', self._denials[-1].message)
+        raise Error('NO_LEADER', '; '.join(['no node is reachable', *(f'{url}: {why}' for url, why in self._failures.items())]))
+
+    async def request(self, name: str, args: str, options: dict[str, Any], deadline: float, repeatable: bool = True) -> tuple[Any, int]:
+        """Tries until there is an answer or the deadline has passed. Only a repeatable request is sent after an unknown outcome."""
+        unsure, failures = False, 0
+        while True:
+            try:
+                return await (await self.connected(deadline)).ask(name, args, options, deadline)
+            except Error as error:
+                # Queries have no effect. The session requests that this client repeats have none that the caller depends on.
+                error.definite |= repeatable and 'session' not in options
+                temporary = error.code in TEMPORARY and (error.definite or repeatable)
+                if temporary:
+                    await back_off(failures, deadline)
+                if temporary and monotonic() < deadline:
+                    unsure, failures = unsure or not error.definite, failures + 1
+                    continue
+                # A refusal says nothing about an earlier attempt, unless it is the result that the log stored for both.
+                if unsure and error.definite and (not error.index or error.code in ('SESSION_EXPIRED', 'BUSY')):
+                    raise Error('LOST', f'an attempt was lost, and the next one ended with {error}; the outcome is unknown', False) from None
+                raise
+
+    def _set_state(self, state: State) -> None:
+        if self.state not in (state, 'closed'):
+            self.state = state
+            if self._on_state:
+                asyncio.get_running_loop().call_soon(self._on_state, state)
+        self._changed.notify()
+
+    async def _maintain(self) -> None:
+        """Keeps an unhealthy node until a healthy one is found: it may recover, answers stale reads, and refuses commands definitely."""
+        turn, failures = 0, 0
+        while True:
+            old = self._connection
+            if old and await self._stays_healthy(old):
+                failures = 0
+                continue
+            self._set_state('connecting')
+            url, turn = self.urls[turn % len(self.urls)], turn % len(self.urls) + 1
+            new, healthy = await self._try(url)
+            if new and (healthy or not old or not old.open):
+                self._connection = new
+                self._set_state('connected' if healthy else 'connecting')
+                if old:
+                    old.close('was given up')
+            elif new:
+                new.close()
+            failures += 1
+            await back_off(failures // len(self.urls))
+
+    async def _stays_healthy(self, connection: Connection) -> bool:
+        try:
+            if not await self._ping(connection):
+                return False
+        except Error:
+            return False
+        self._set_state('connected')
+        await connection.closed.until(lambda: not connection.open, monotonic() + PING_SECONDS)
+        return connection.open
+
+    async def _try(self, url: str) -> tuple[Connection | None, bool]:
+        """Returns a connection on which the node has accepted this client, and whether the node is healthy."""
+        connection = None
+        try:
+            connection = await dial(url, self._tls, self._patience)
+            if self._token:
+                await connection.ask('tidelock.auth', encode([self._token]), {}, monotonic() + self._patience)
+            healthy = await self._ping(connection)
+        except BaseException as error:
+            if connection:
+                connection.close()
+            if not isinstance(error, Exception):
+                raise
+            self._failures[url] = str(error) or 'no answer'
+            if isinstance(error, TimeoutError):
+                self._be_more_patient()
+            if isinstance(error, Error) and error.code == 'DENIED':
+                self._denials = [*self._denials[-len(self.urls):], error]
+                self._changed.notify()
+            return None, False
+        self._failures.pop(url, None)
+        self._denials = []
+        return connection, healthy
+
+    def _be_more_patient(self) -> None:
+        """On a slow network, every node would otherwise look hung."""
+        self._patience = max(PATIENCE_SECONDS, min(self._patience * 1.5, self.timeout / 2))
+
+    async def _ping(self, connection: Connection) -> bool:
+        try:
+            node, _ = await connection.ask('tidelock.ping', '[]', {}, monotonic() + self._patience)
+        except Error as error:
+            if error.code == 'TIMEOUT':
+                self._be_more_patient()
+            raise
+        self._patience = max(PATIENCE_SECONDS, self._patience * 0.9)
+        if self._discover and node['addresses']:
+            self.urls = list(dict.fromkeys(self._given + [socket_url(address, bool(self._tls)) for address in node['addresses']]))
+        return bool(node['current'] and node.get('leader'))

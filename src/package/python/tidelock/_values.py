@@ -1,0 +1,63 @@
+"""Errors, and values as the JSON that nodes read and write."""
+import base64
+import json
+from typing import Any
+
+
+class Error(Exception):
+    """A failed request. If `definite` is true, it had no effect; otherwise its outcome is unknown.
+
+    `data` comes from the service. `command` is the position, from 1, of the command that failed a batch. `index` is that of the
+    log entry or state that gave the error, or 0.
+    """
+
+    def __init__(self, code: str, message: str, definite: bool = True, data: Any = None, command: int | None = None, index: int = 0):
+        super().__init__(code, message)
+        self.code, self.message, self.definite, self.data, self.command, self.index = code, message, definite, data, command, index
+
+    def __str__(self) -> str:
+        return f'{self.code}: {self.message}'
+
+
+# Another node, or the same one later, may do better.
+TEMPORARY = {'NO_LEADER', 'BUSY', 'PARKED', 'WRONG_CLUSTER', 'TIMEOUT', 'LOST'}
+
+
+def read_error(fields: dict[str, Any]) -> Error:
+    return Error(fields['code'], fields.get('message', ''), fields.get('definite', True), fields.get('data'), fields.get('command'),
+                 fields.get('index', 0))
+
+
+def _escape(value: Any) -> Any:
+    if isinstance(value, (bytes, bytearray, memoryview)):
+        return {'$base64': base64.b64encode(value).decode()}
+    if isinstance(value, (list, tuple)):
+        return [_escape(item) for item in value]
+    if not isinstance(value, dict):
+        return value
+    if not all(isinstance(key, (str, bytes)) for key in value):
+        raise TypeError('the keys of a dict must be str or bytes')
+    if any(isinstance(key, bytes) or key in ('$base64', '$map') for key in value):
+        return {'$map': _escape(list(value.items()))}
+    return {key: _escape(item) for key, item in value.items()}
+
+
+def _unescape(fields: dict[str, Any]) -> Any:
+    if len(fields) == 1 and '$base64' in fields:
+        return base64.b64decode(fields['$base64'])
+    return dict(fields['$map']) if len(fields) == 1 and '$map' in fields else fields
+
+
+def encode(value: Any, bytes_max: int = 2 ** 21) -> str:
+    """Refuses what the node would answer by closing the connection, which other requests share."""
+    try:
+        text = json.dumps(_escape(value), ensure_ascii=False, allow_nan=False, separators=(',', ':'))
+        size = len(text.encode())
+    except (TypeError, ValueError, RecursionError) as error:
+        raise Error('BAD_ARGS', f'the arguments cannot be sent: {error}') from None
+    if size > bytes_max - 1024:  # the rest is for the request's other fields
+        raise Error('TOO_LARGE', f'the request is larger than {bytes_max >> 20} MiB as JSON')
+    return text
+
+
+decode = json.JSONDecoder(object_hook=_unescape).decode

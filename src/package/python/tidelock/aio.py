@@ -1,0 +1,281 @@
+"""The client for asyncio. It belongs to the event loop in which it was created."""
+import asyncio
+import contextlib
+import math
+import os
+import weakref
+from time import monotonic
+from typing import Any, AsyncIterator, Callable, Generator, Generic, Iterable, Literal, Sequence, TypeVar, cast
+
+from ._connection import back_off
+from ._link import Authority, Link, State
+from ._streams import Event, Live, Subscription, Watch
+from ._values import TEMPORARY, Error, encode
+
+__all__ = ['Client', 'Error', 'Event', 'Stream', 'connect']
+
+T = TypeVar('T')
+Read = Literal['linearizable', 'lease', 'stale']
+COMMANDS_MAX = 256  # in progress at once; a session stores 1,000 results by default
+
+
+class _Name:
+    """`db.MOUNT` or `db.MOUNT.NAME`, of either kind of client."""
+
+    def __init__(self, client: Any, name: str):
+        self._client, self._name = client, name
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith('_'):
+            raise AttributeError(name)
+        if name == 'live' and '.' in self._name:
+            return lambda *args, **named: self._client.live(self._name, *args, *([named] if named else []))
+        return _Name(self._client, f'{self._name}.{name}' if self._name else name)
+
+    def __call__(self, /, *args: Any, **named: Any) -> Any:
+        return self._client.call(self._name, *args, *([named] if named else []))
+
+
+class _Stream(Generic[T]):
+    def __init__(self, subscription: Subscription):
+        self._subscription = subscription
+
+    @property
+    def value(self) -> T:
+        """The latest item that has arrived, even if it was not consumed. Raises a live query's current error."""
+        if isinstance(self._subscription.latest, Error):
+            raise self._subscription.latest.with_traceback(None)
+        return cast(T, self._subscription.latest)
+
+    @property
+    def closed(self) -> bool:
+        """False after a service's error in a live query, which is only a result."""
+        return self._subscription.closed
+
+
+class Stream(_Stream[T]):
+    """The results of a live query, or the events of a watch. Awaiting it waits until a node has accepted it."""
+
+    def __init__(self, subscription: Subscription):
+        super().__init__(subscription)
+        loop = asyncio.get_running_loop()
+        # Leaving a `for` loop early must not leave the node sending.
+        weakref.finalize(self, lambda: loop.is_closed() or loop.call_soon_threadsafe(subscription.close))
+
+    async def next(self, timeout: float = math.inf) -> T:
+        """Raises TimeoutError after `timeout` seconds, and EOFError once the stream is closed."""
+        while not (taken := self._subscription.take()):
+            await self._subscription.wait(monotonic() + timeout)
+        return cast(T, taken[0])
+
+    def close(self) -> None:
+        self._subscription.close()
+
+    def __await__(self) -> Generator[Any, None, 'Stream[T]']:
+        return self.__aenter__().__await__()
+
+    async def __aenter__(self) -> 'Stream[T]':
+        await self._subscription.start()
+        return self
+
+    async def __aexit__(self, *error: object) -> None:
+        self.close()
+
+    def __aiter__(self) -> 'Stream[T]':
+        return self
+
+    async def __anext__(self) -> T:
+        try:
+            return await self.next()
+        except EOFError:
+            raise StopAsyncIteration from None
+
+
+class _Session:
+    def __init__(self, id: str):
+        self.id, self.seq = id, 0
+        self.waiting: set[int] = set()
+
+
+class Client:
+    """A client of one cluster, which connects in the background. Times are in seconds.
+
+    addresses:   'HOST:PORT' or URLs, as a list or separated by commas; by default TIDELOCK_TO, or the nodes of `tidelock dev`
+    token:       by default TIDELOCK_TOKEN
+    ca:          turns on TLS: a file of trusted certificates, 'system' or an SSLContext; by default TIDELOCK_TLS_CA
+    timeout:     for a call, with all its attempts
+    discover:    whether to use the addresses of the other members, too
+    session_ttl: how long the session outlives a client that has lost contact
+    on_state:    is called in the event loop with each new `state`
+    """
+
+    def __init__(self, addresses: str | Sequence[str] | None = None, *, token: str | None = None, ca: Authority | None = None,
+                 timeout: float = 5, discover: bool = True, session_ttl: float = 30, on_state: Callable[[State], object] | None = None):
+        if addresses is None:
+            addresses = os.environ.get('TIDELOCK_TO', '').strip() or '127.0.0.1:7301,127.0.0.1:7302,127.0.0.1:7303'
+        self._link = Link(addresses.replace(',', ' ').split() if isinstance(addresses, str) else addresses,
+                          os.environ.get('TIDELOCK_TOKEN', '').strip() if token is None else token,
+                          ca or os.environ.get('TIDELOCK_TLS_CA') or None, timeout, discover, on_state)
+        self._session_ttl = session_ttl
+        self._session: _Session | None = None
+        self._keeper: asyncio.Task[None] | None = None
+        self._interfaces: dict[str, dict[str, Any]] = {}
+        self._subscriptions: set[Subscription] = set()
+        self._preparing, self._commands = asyncio.Lock(), asyncio.Semaphore(COMMANDS_MAX)
+
+    @property
+    def state(self) -> State:
+        """'connected' while a node that knows a leader answers; otherwise 'connecting', or 'closed'."""
+        return self._link.state
+
+    def __getattr__(self, mount: str) -> Any:
+        return getattr(_Name(self, ''), mount)
+
+    async def call(self, name: str, *args: Any, timeout: float | None = None, read: Read | None = None) -> Any:
+        """Runs a command at most once, or a query. Named arguments are a last dict. `read` is only for queries.
+
+        If the task is cancelled, the outcome of a command is unknown.
+        """
+        deadline = monotonic() + (self._link.timeout if timeout is None else timeout)
+        text = encode(args, 9 * 2 ** 20) if name == 'tidelock.deploy' else encode(args)
+        query = {'query': True, 'read': read or 'linearizable'}
+        if read:
+            return (await self._link.request(name, text, query, deadline))[0]
+        if name.startswith('tidelock.') and name != 'tidelock.batch':  # these take no session
+            return (await self._link.request(name, text, {}, deadline, repeatable=False))[0]
+        if name != 'tidelock.batch' and await self._is_query(name, deadline):
+            try:
+                return (await self._link.request(name, text, query, deadline))[0]
+            except Error as error:
+                if error.code != 'BAD_REQUEST':
+                    raise
+                self._interfaces.clear()  # a deploy may have turned the query into a command
+                if await self._is_query(name, deadline):
+                    raise
+        async with _holding(self._commands, deadline):
+            result, index = await self._command(name, text, deadline)
+        await self._sync(index, deadline)
+        return result
+
+    async def batch(self, calls: Iterable[tuple[str, Sequence[Any]]], *, timeout: float | None = None) -> list[Any]:
+        """Runs `(name, arguments)` pairs atomically, and returns their results."""
+        return list(await self.call('tidelock.batch', *calls, timeout=timeout))
+
+    def live(self, name: str, *args: Any) -> Stream[Any]:
+        """Follows a query. A slow consumer skips to the latest result."""
+        return self._stream(Live(self._link, name, args))
+
+    def watch(self, what: str, *, prefix: str | bytes | None = None, after: str | None = None) -> Stream[Event]:
+        """Follows the events of 'MOUNT' or 'MOUNT.TOPIC' whose keys have the prefix, from now on or after an event's id."""
+        return self._stream(Watch(self._link, what, prefix, after))
+
+    async def close(self) -> None:
+        """Ends the streams and the session. Calls in progress fail."""
+        for subscription in self._subscriptions:
+            subscription.close()
+        session, self._session = self._session, None
+        try:
+            if session:
+                with contextlib.suppress(Error):  # the session then expires by itself
+                    await self._link.request('tidelock.session_end', encode([session.id]), {}, monotonic() + 0.5)
+        finally:
+            self._link.close()
+            if self._keeper:
+                self._keeper.cancel()
+
+    async def __aenter__(self) -> 'Client':
+        return self
+
+    async def __aexit__(self, *error: object) -> None:
+        await self.close()
+
+    def _stream(self, subscription: Subscription) -> Stream[Any]:
+        self._subscriptions.add(subscription)
+        subscription.task.add_done_callback(lambda _: self._subscriptions.discard(subscription))
+        return Stream(subscription)
+
+    async def _is_query(self, name: str, deadline: float) -> bool:
+        """Queries need no session, which a read-only token could not open. An unknown name counts as one: the node explains the error."""
+        mount, _, short = name.partition('.')
+
+        def declares(kind: str) -> bool:
+            return short in (self._interfaces.get(mount, {}).get(kind) or ())
+
+        def is_command() -> bool:
+            return declares('commands') or self._interfaces.get(mount, {}).get('open', False) and not declares('queries')
+
+        if not declares('queries') and not is_command():
+            async with _holding(self._preparing, deadline):
+                if not declares('queries') and not is_command():
+                    try:
+                        self._interfaces[mount], _ = await self._link.request('tidelock.code', encode([mount, 'interface']), {}, deadline)
+                    except Error as error:
+                        if error.code in TEMPORARY or error.code == 'DENIED':
+                            raise
+        return not is_command()
+
+    async def _command(self, name: str, args: str, deadline: float) -> tuple[Any, int]:
+        while True:
+            session = self._session or await self._open_session(deadline)
+            seq = session.seq = session.seq + 1
+            session.waiting.add(seq)
+            try:
+                return await self._link.request(name, args, {'session': session.id, 'seq': seq, 'done_below': min(session.waiting)}, deadline)
+            except Error as error:
+                # This code means that no attempt has run. After an attempt that may have, the link reports LOST.
+                if error.code != 'SESSION_EXPIRED' or monotonic() >= deadline:
+                    raise
+                if self._session is session:
+                    self._session = None
+            finally:
+                session.waiting.remove(seq)
+
+    async def _open_session(self, deadline: float) -> _Session:
+        async with _holding(self._preparing, deadline):
+            if not self._session:
+                id, _ = await self._link.request('tidelock.session_open', encode([int(self._session_ttl * 1000)]), {}, deadline)
+                self._session = _Session(id)
+                self._keeper = self._keeper or asyncio.create_task(self._keep_sessions())
+            return self._session
+
+    async def _keep_sessions(self) -> None:
+        while self.state != 'closed':
+            await asyncio.sleep(self._session_ttl / 3)
+            if session := self._session:
+                try:
+                    await self._link.request('tidelock.session_keep', encode([session.id]), {}, monotonic() + self._session_ttl)
+                except Error as error:
+                    if error.code == 'SESSION_EXPIRED' and self._session is session:
+                        self._session = None
+
+    async def _sync(self, index: int, deadline: float) -> None:
+        """Waits until the live queries have received the write at `index`. The command has succeeded, so this never fails."""
+        lives = [one for one in self._subscriptions if isinstance(one, Live)]
+        while any(not live.closed for live in lives) and monotonic() < deadline:
+            try:
+                connection = await self._link.connected(deadline)
+                for live in lives:
+                    await live.changed.until(lambda: live.accepted_by is connection or live.closed or not connection.open, deadline)
+                await connection.ask('tidelock.live_sync', f'[{index}]', {}, deadline)
+                if all(live.accepted_by is connection or live.closed for live in lives):
+                    return
+            except Error as error:
+                if error.code not in TEMPORARY:
+                    return
+                await back_off(3, deadline)
+
+
+@contextlib.asynccontextmanager
+async def _holding(lock: asyncio.Lock | asyncio.Semaphore, deadline: float) -> AsyncIterator[None]:
+    try:
+        async with asyncio.timeout(deadline + 0.25 - monotonic()):  # the holder's error at the same deadline says more
+            await lock.acquire()
+    except TimeoutError:
+        raise Error('BUSY', 'the request was not sent, because earlier ones have not finished in time') from None
+    try:
+        yield
+    finally:
+        lock.release()
+
+
+connect = Client
