@@ -38,12 +38,15 @@ BUILD_NEEDS := pkg-config:pkg-config luajit.pc:libluajit-5.1-dev msgpack.h:libms
                libxxhash.pc:libxxhash-dev libzstd.pc:libzstd-dev libcrypto.pc:libssl-dev wslay/wslay.h:libwslay-dev \
                $(LLHTTP_NEEDS) histedit.h:libedit-dev libaio.h:libaio-dev mpfr.h:libmpfr-dev
 LAB_NEEDS   := clang:clang wasm-ld:lld /usr/lib/wasm32-wasi/libc.a:wasi-libc libclang_rt.builtins-wasm32.a:libclang-rt-dev-wasm32
+debian_python = $(foreach name,$(1),/usr/lib/python3/dist-packages/$(name):python3-$(name))
+WHEEL_NEEDS := $(call debian_python,build setuptools wheel)
 TEST_NEEDS  := gcc:gcc curl:curl luajit:luajit busted:lua-busted luacheck:lua-check clang:clang clang-format:clang-format \
                clang-tidy:clang-tidy libclang_rt.asan-x86_64.a:libclang-rt-dev nm:binutils \
                redis-server:redis-server /usr/sbin/nginx:nginx /usr/sbin/haproxy:haproxy systemd-sysusers:systemd-standalone-sysusers \
                redis-cli:redis-tools /usr/lib/python3/dist-packages/redis:python3-redis hiredis/hiredis.h:libhiredis-dev \
                /usr/lib/python3/dist-packages/pynvim:python3-pynvim groff:groff-base dpkg-shlibdeps:dpkg-dev \
-               lua5.1:lua5.1 lua5.4:lua5.4 /usr/share/lua/5.4/socket.lua:lua-socket zip:zip openssl:openssl pyflakes3:pyflakes3 \
+               lua5.1:lua5.1 lua5.4:lua5.4 /usr/share/lua/5.4/socket.lua:lua-socket zip:zip openssl:openssl flake8:flake8 mypy:mypy \
+               $(WHEEL_NEEDS) $(call debian_python,pip websockets) \
                /etc/ssl/certs/ca-certificates.crt:ca-certificates \
                $(filter-out clang:clang,$(LAB_NEEDS)) node:nodejs
 

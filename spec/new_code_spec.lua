@@ -55,7 +55,10 @@ describe('new code', function()
     assert.same(expected, found, said)
   end)
 
-  it('in Python passes pyflakes', function()
-    assert.same({ 0, '' }, { P.sh('pyflakes3 ' .. new_files "'*.py'" .. '2>&1 < /dev/null') })
+  it('in Python passes flake8 and, unless it is a test, the type check', function()
+    assert.same({ 0, '' }, { P.sh('flake8 --jobs 1 --max-line-length 144 ' .. new_files "'*.py'" .. '2>&1') })
+    -- Most of mypy's time goes into the standard library, so it shares a cache with live/python_client_spec.lua.
+    assert.same({ 0, '' }, { P.sh('flock build/mypy.lock mypy --strict --no-error-summary --cache-dir build/mypy '
+      .. new_files "'*.py' ':!spec'" .. '2>&1') })
   end)
 end)

@@ -157,7 +157,8 @@ def describe(words, reply):
         found = fields(value, b'\r\n', b':')
         return kind, b'redis_version' in found, [found.get(field) for field in (b'redis_mode', b'loading', b'role')]
     if words[0] == b'HELLO':
-        return kind, [(key, one[0] if key[1] in (b'server', b'version', b'id', b'modules') else one) for key, one in zip(value[::2], value[1::2])]
+        return kind, [(key, one[0] if key[1] in (b'server', b'version', b'id', b'modules') else one)
+                      for key, one in zip(value[::2], value[1::2])]
     return reply
 
 
@@ -182,7 +183,8 @@ def beyond_range(words, theirs):
         return int(words[2]) * (1000 if name == b'SETEX' else 1) > TTL_MS_MAX
     if theirs[0] == '-' or name not in (b'SET', b'EXPIRE', b'PEXPIRE'):
         return False
-    times = [(unit.upper(), n) for unit, n in zip(words[3:], words[4:]) if unit.upper() in (b'EX', b'PX')] if name == b'SET' else [(name, words[2])]
+    times = ([(unit.upper(), n) for unit, n in zip(words[3:], words[4:]) if unit.upper() in (b'EX', b'PX')] if name == b'SET'
+             else [(name, words[2])])
     return any(int(n) * (1000 if unit.startswith(b'EX') else 1) > TTL_MS_MAX for unit, n in times[-1:])
 
 
