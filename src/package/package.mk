@@ -1,6 +1,6 @@
-# Packages for others: a Debian package and source rocks. The Makefile at the top includes this file.
+# Packages for others: a Debian package, source rocks and the JavaScript client. The Makefile at the top includes this file.
 
-.PHONY: deb rock
+.PHONY: deb rock npm
 
 # The maintainer of a package that is given to others: DEB_MAINTAINER='Name <address>'.
 DEB_MAINTAINER ?= The tidelock developers <tidelock@packages.invalid>
@@ -19,3 +19,9 @@ build/.rock-deps:
 
 rock: build/.rock-deps ## make source rocks of the node and of the client for plain Lua, build/rock
 	@sh src/package/rock.sh $(VERSION) build/rock
+
+build/.npm-deps:
+	$(call need,npm:npm)
+
+npm: build/.npm-deps ## pack the JavaScript client for npm, build/npm-package
+	@sh src/package/npm.sh $(VERSION) build/npm-package

@@ -107,6 +107,8 @@ enum page_found page_find(const struct operator_files *files, struct slice path,
     struct slice rest;
     if (slice_equal(path, slice_text("/")))
         return http_prefers_html(accept) ? find_embedded(slice_text(front), file) : PAGE_ELSEWHERE;
+    if (slice_equal(path, slice_text("/client.js")))
+        return find_embedded(slice_text("client.js"), file);
     if (below(page_folder, path, &rest))
         return find_embedded(rest, file);
     return below(files_folder, path, &rest) ? find_operators(files, rest, file) : PAGE_ELSEWHERE;

@@ -32,8 +32,9 @@ enum page_found {
     PAGE_MISSING /* there is no such file below "/files/" */
 };
 
-/* Finds what is at `path`: the node's page at "/", for a browser alone, and its other files below "/page/"; `files`
- * below "/files/", where a folder stands for its index.html. `accept`: the field Accept of the request. */
+/* Finds what is at `path`: the node's page at "/", for a browser alone, and its other files below "/page/"; the
+ * JavaScript client at "/client.js"; `files` below "/files/", where a folder stands for its index.html. `accept`: the field Accept of
+ * the request. */
 enum page_found page_find(const struct operator_files *files, struct slice path, struct slice accept,
                           struct page_file *file);
 

@@ -1,0 +1,31 @@
+#!/bin/sh
+# package/npm.sh: packs the JavaScript client for npm, with declarations that tsc derives from its comments.
+#
+#   sh src/package/npm.sh VERSION FOLDER      at the top of the source
+set -e
+
+version=$1 out=$2
+umask 022
+rm -rf "$out" && mkdir -p "$out/package"
+cp src/web/client.js LICENSE "$out/package"
+cp lua/help/clients.md "$out/package/README.md"
+cd "$out/package"
+
+cat > package.json <<END
+{
+  "name": "tidelock",
+  "version": "$version",
+  "description": "The tidelock client for browsers and Node: failover, exactly-once commands, live queries and watches",
+  "license": "MIT",
+  "type": "module",
+  "types": "./client.d.ts",
+  "exports": { ".": { "types": "./client.d.ts", "default": "./client.js" } },
+  "engines": { "node": ">=18" },
+  "peerDependencies": { "ws": "^8" },
+  "peerDependenciesMeta": { "ws": { "optional": true } }
+}
+END
+npm exec --yes --prefer-offline --package typescript@5 -- \
+  tsc client.js --allowJs --declaration --emitDeclarationOnly --strict --skipLibCheck --target es2022 --module nodenext
+name=$(npm pack --silent --pack-destination ..)
+echo "made $out/$name"
