@@ -1,6 +1,6 @@
 # Packages for others: a Debian package, source rocks and the JavaScript client. The Makefile at the top includes this file.
 
-.PHONY: deb rock npm
+.PHONY: deb rock npm wheel
 
 # The maintainer of a package that is given to others: DEB_MAINTAINER='Name <address>'.
 DEB_MAINTAINER ?= The tidelock developers <tidelock@packages.invalid>
@@ -25,3 +25,16 @@ build/.npm-deps:
 
 npm: build/.npm-deps ## pack the JavaScript client for npm, build/npm-package
 	@sh src/package/npm.sh $(VERSION) build/npm-package
+
+WHEEL = build/wheel
+
+build/.wheel-deps:
+	$(call need,$(WHEEL_NEEDS))
+
+# setuptools writes into the source directory, so it gets a copy.
+wheel: build/.wheel-deps ## make a wheel of the Python client, build/wheel
+	@rm -rf $(WHEEL)/source $(WHEEL)/tidelock-*.whl && mkdir -p $(WHEEL) && cp -r src/package/python $(WHEEL)/source && cp LICENSE $(WHEEL)/source
+	@sed -i 's/^version = .*/version = "$(VERSION)"/' $(WHEEL)/source/pyproject.toml
+	@/usr/bin/python3 -m build --wheel --no-isolation --skip-dependency-check --outdir $(WHEEL) $(WHEEL)/source > $(WHEEL)/log 2>&1 \
+	  || { cat $(WHEEL)/log; exit 2; }
+	@ls $(WHEEL)/tidelock-*.whl

@@ -103,7 +103,7 @@ class Client:
     """Has the options and methods of `tidelock.aio.Client`. `on_state` runs on the background thread, and must not block."""
 
     def __init__(self, addresses: str | Sequence[str] | None = None, *, token: str | None = None, ca: Authority | None = None,
-                 timeout: float = 5, discover: bool = True, session_ttl: float = 30, on_state: Callable[[State], object] | None = None):
+                 timeout: float = 10, discover: bool = True, session_ttl: float = 30, on_state: Callable[[State], object] | None = None):
         async def create() -> aio.Client:
             return aio.Client(addresses, token=token, ca=ca, timeout=timeout, discover=discover, session_ttl=session_ttl, on_state=on_state)
 

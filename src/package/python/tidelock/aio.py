@@ -110,7 +110,7 @@ class Client:
     """
 
     def __init__(self, addresses: str | Sequence[str] | None = None, *, token: str | None = None, ca: Authority | None = None,
-                 timeout: float = 5, discover: bool = True, session_ttl: float = 30, on_state: Callable[[State], object] | None = None):
+                 timeout: float = 10, discover: bool = True, session_ttl: float = 30, on_state: Callable[[State], object] | None = None):
         if addresses is None:
             addresses = os.environ.get('TIDELOCK_TO', '').strip() or '127.0.0.1:7301,127.0.0.1:7302,127.0.0.1:7303'
         self._link = Link(addresses.replace(',', ' ').split() if isinstance(addresses, str) else addresses,

@@ -1,0 +1,12 @@
+-- A service for cases.py.
+local box = { name = 'box', version = 1, state = { rows = {} }, commands = {}, queries = {} }
+
+function box.commands.emit(ctx, first, count, bytes)
+  for n = first, first + count - 1 do ctx.emit('item', tostring(n), ('x'):rep(bytes)) end
+end
+function box.commands.session(ctx) return ctx.session end
+function box.queries.echo(_, value) return value end
+function box.queries.ended(ctx, session) return ctx.db.rows:get(session) or false end
+function box.on_session_end(ctx, session) ctx.db.rows:put(session, true) end
+
+return box

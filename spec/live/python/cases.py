@@ -1,0 +1,150 @@
+"""What is particular to Python. spec/live/conformance covers the behaviour under faults, which all clients share."""
+import asyncio
+import concurrent.futures
+import os
+import pickle
+import signal
+import socket
+import subprocess
+import sys
+import unittest
+import unittest.mock
+
+import tidelock
+
+
+def program(source):
+    return subprocess.Popen([sys.executable, '-W', 'error', '-c', 'import tidelock\n' + source], text=True,
+                            stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+
+
+class Blocking(unittest.TestCase):
+    def setUp(self):
+        self.db = self.enterContext(tidelock.connect(timeout=60))
+
+    def refused(self, code, call, *args):
+        with self.assertRaises(tidelock.Error) as caught:
+            call(*args)
+        error = pickle.loads(pickle.dumps(caught.exception))
+        self.assertEqual((code, True), (error.code, error.definite), error)
+
+    def test_values_come_back_unchanged(self):
+        value = [b'\xff\0', 'é"\n', 2 ** 53, 0.1, {'$base64': 'AA=='}, {'$map': [1]}, {b'\xfe': {'a': b'\xfd'}}]
+        self.assertEqual(value, self.db.box.echo(value))
+
+    def test_bad_arguments_fail_definitely(self):
+        for value in (float('nan'), {1}, {1: 2}, '\ud800', 2 ** 53 + 1):
+            with self.subTest(value=value):
+                self.refused('BAD_ARGS', self.db.kv.set, 'a', value)
+        self.refused('TOO_LARGE', self.db.kv.set, 'a', 'é' * 2 ** 20)
+        self.refused('UNKNOWN_COMMAND', self.db.kv.nothing)
+        self.refused('UNKNOWN_COMMAND', self.db.nothing.get)
+        self.refused('UNKNOWN_COMMAND', self.db.live, 'kv.nothing')
+
+    def test_a_service_with_its_own_dispatch_gets_commands(self):
+        self.assertEqual(('command', 'query'), (self.db.open.any(), self.db.call('open.any', read='linearizable')))
+
+    def test_threads_share_a_client(self):
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            self.assertEqual(list(range(1, 101)), sorted(pool.map(lambda _: self.db.kv.incr(key='threads'), range(100))))
+
+    def test_a_live_query_keeps_the_latest_result_and_survives_a_service_error(self):
+        live = self.db.kv.get.live(key='latest')
+        self.refused('NOT_FOUND', live.next)
+        for n in range(3):
+            self.db.kv.set('latest', n)
+            self.assertEqual(n, live.value)
+        self.assertEqual(2, live.next(0))
+        self.assertRaises(TimeoutError, live.next, 0)
+        self.db.close()
+        self.assertEqual([], list(live))
+        self.refused('CLOSED', self.db.kv.get, 'latest')
+
+    def test_a_slow_watch_is_bounded_and_loses_nothing(self):
+        watch = self.db.watch('box.item')
+        with self.db.watch('box.item', prefix='59') as last:
+            for first in range(0, 60, 20):
+                self.db.box.emit(first, 20, 100_000)
+            last.next(60)
+        self.assertLess(int(watch.value.key), 45)
+        self.assertEqual(list(range(60)), [int(watch.next(60).key) for _ in range(60)])
+
+    def test_tls_is_verified_and_never_downgraded(self):
+        self.assertRaises(ValueError, tidelock.connect, 'http://' + os.environ['TIDELOCK_TO'])
+        with tidelock.connect(ca='system') as db, self.assertRaises(tidelock.Error) as caught:
+            for _ in range(600):
+                try:
+                    db.call('kv.get', 'a', timeout=0.1)
+                except tidelock.Error as error:
+                    if 'CERTIFICATE_VERIFY_FAILED' in error.message:
+                        raise
+        self.assertTrue(caught.exception.definite)
+
+    def test_the_proxy_of_the_environment_is_not_used(self):
+        with socket.socket() as closed:
+            closed.bind(('127.0.0.1', 0))
+            with unittest.mock.patch.dict(os.environ, https_proxy='http://127.0.0.1:%d' % closed.getsockname()[1], no_proxy=''):
+                self.assertEqual(1, tidelock.connect(timeout=60).box.echo(1))
+
+    def test_ctrl_c_interrupts_a_wait_and_the_exit_ends_the_session(self):
+        child = program('import signal\nsignal.signal(signal.SIGINT, signal.default_int_handler)\n'
+                        'db = tidelock.connect(timeout=60, session_ttl=3600)\nwatch = db.watch("kv")\n'
+                        'try:\n print(db.box.session(), flush=True)\n next(watch)\nexcept KeyboardInterrupt:\n print(db.box.echo("on"))')
+        session = child.stdout.readline().strip()
+        child.send_signal(signal.SIGINT)
+        self.assertEqual(('on\n', ''), child.communicate(timeout=60))
+        self.assertIn(True, self.db.box.ended.live(session))
+
+    def test_a_thread_connects_after_the_main_thread_has_ended(self):
+        child = program('import os, threading\ndef work():\n threading.main_thread().join()\n'
+                        ' print(tidelock.connect(os.environ["TIDELOCK_TO"].replace("127.0.0.1", "localhost"), timeout=60).box.echo(1))\n'
+                        'threading.Thread(target=work).start()')
+        self.assertEqual(('1\n', ''), child.communicate(timeout=90))
+
+
+class Asyncio(unittest.IsolatedAsyncioTestCase):
+    async def asyncSetUp(self):
+        asyncio.get_running_loop().set_debug(False)
+        self.db = await self.enterAsyncContext(tidelock.aio.connect(timeout=60))
+
+    async def test_more_commands_at_once_than_a_session_stores(self):
+        self.assertEqual(list(range(1, 1201)), sorted(await asyncio.gather(*(self.db.kv.incr('many') for _ in range(1200)))))
+
+    async def test_cancelling_at_any_step_harms_no_other_task(self):
+        watch = await self.db.watch('box.item')
+        received = []
+        for steps in range(30):
+            tasks = [asyncio.create_task(work) for work in (self.db.kv.incr('cancelled'), watch.next())]
+            emit = asyncio.create_task(self.db.box.emit(steps, 1, 1))
+            for _ in range(steps * steps):
+                await asyncio.sleep(0)
+            for task in tasks:
+                task.cancel()
+            await emit
+            received += [one for one in await asyncio.gather(*tasks, return_exceptions=True) if isinstance(one, tidelock.Event)]
+        while len(received) < 30:
+            received.append(await watch.next(60))
+        self.assertEqual(list(range(30)), [int(event.key) for event in received])
+
+    async def test_a_consumer_sees_a_write_before_its_caller_continues(self):
+        seen = []
+
+        async def consume(live):
+            async for value in live:
+                seen.append(value)
+
+        await self.db.kv.set('own', 0)
+        consumer = asyncio.create_task(consume(self.db.live('kv.get', 'own')))
+        for _ in range(5):
+            self.assertEqual(await self.db.kv.incr('own'), seen[-1])
+        await self.db.close()
+        await consumer
+
+    async def test_leaving_a_loop_ends_its_stream(self):
+        async for _ in self.db.live('box.echo', 1):
+            break
+        await self.db.box.echo(1)
+        self.assertEqual(set(), self.db._subscriptions)
+
+
+unittest.main()
