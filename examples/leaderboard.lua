@@ -12,7 +12,7 @@ local function rank(ctx, name, player, score)
 end
 
 board.commands.submit = {
-  args = 'board player score:number', help = 'a score; the best one so far and its rank',
+  args = 'board player score:number', returns = 'best:number rank:int', help = 'a score; the best one so far and its rank',
   run = function(ctx, name, player, score)
     local best = ctx.db.scores:get { name, player }
     if not best or score > best then
@@ -26,7 +26,7 @@ board.commands.submit = {
 }
 
 board.commands.remove = {
-  args = 'board player', help = 'forget a player; false if there was none',
+  args = 'board player', returns = ':bool', help = 'forget a player; false if there was none',
   run = function(ctx, name, player) return ctx.db.scores:del { name, player } end,
 }
 
@@ -38,7 +38,7 @@ board.queries.top = {
 }
 
 board.queries.rank = {
-  args = 'board player', help = 'a player\'s rank, from 1',
+  args = 'board player', returns = ':int', help = 'a player\'s rank, from 1',
   run = function(ctx, name, player)
     return rank(ctx, name, player, ctx.db.scores:need { name, player })
   end,

@@ -5,29 +5,32 @@
 --   tidelock call orders.pay 1
 --   tidelock query orders.of ada
 local orders = { name = 'orders', version = 2, commands = {}, queries = {}, state = {
-  orders = { row = 'customer item count:int(1..) price:number paid:bool [note]', index = { customer = 'customer' } },
+  orders = { row = 'customer item count:int(1..) price:number paid:bool=false [note]', index = { customer = 'customer' } },
 } }
 
 orders.commands.place = {
-  args = 'customer item count:int(1..) price:number [note]', help = 'place an order; its number',
+  args = 'customer item count:int(1..) price:number [note]', returns = ':int', help = 'place an order; its number',
   run = function(ctx, customer, item, count, price, note)
-    local order = { customer = customer, item = item, count = count, price = price, paid = false, note = note }
+    local order = { customer = customer, item = item, count = count, price = price, note = note }
     return ctx.db.orders:insert(ctx.id(), order)
   end,
 }
 
 orders.commands.pay = {
-  args = 'id:int', help = 'an order is paid',
+  args = 'id:int', returns = 'nil', help = 'an order is paid',
   run = function(ctx, id)
     if ctx.db.orders:need(id).paid then return ctx.fail('CONFLICT', 'it is paid already') end
     ctx.db.orders:patch(id, { paid = true })
   end,
 }
 
-orders.queries.get = { args = 'id:int', help = 'one order', run = function(ctx, id) return ctx.db.orders:need(id) end }
+orders.queries.get = {
+  args = 'id:int', returns = '@orders', help = 'one order',
+  run = function(ctx, id) return ctx.db.orders:need(id) end,
+}
 
 orders.queries.of = {
-  args = 'customer', help = "the numbers of a customer's orders, oldest first",
+  args = 'customer', returns = ':int[]', help = "the numbers of a customer's orders, oldest first",
   run = function(ctx, customer)
     return ctx.db.orders:list { by = 'customer', keys = customer, row = function(id) return id end }
   end,

@@ -28,7 +28,7 @@ local function settle(ctx, id, lease)
 end
 
 queue.commands.push = {
-  args = 'queue:text(..200) body:any [delay:ms]', help = 'a new job; its number',
+  args = 'queue:text(..200) body:any [delay:ms]', returns = ':int', help = 'a new job; its number',
   run = function(ctx, name, body, delay)
     local id, job = ctx.id(), { queue = name, body = body, tries = 0 }
     ctx.db.jobs:put(id, job)
@@ -38,7 +38,7 @@ queue.commands.push = {
 }
 
 queue.commands.pull = {
-  args = 'queue lease:ms=30s', help = 'the oldest job that is ready, or null',
+  args = 'queue lease:ms=30s', returns = 'id:int lease:int body:any tries:int or nil', help = 'the oldest job that is ready, or null',
   run = function(ctx, name, ms)
     local key = ctx.db.ready:first { name }
     if not key then return nil end
@@ -60,7 +60,7 @@ queue.commands.failed = { args = 'id:int lease:int', help = 'the job was not don
   back(ctx, id)
 end }
 
-queue.queries.count = { args = 'queue', help = 'jobs that are ready, and dead ones', run = function(ctx, name)
+queue.queries.count = { args = 'queue', returns = 'ready:int dead:int', help = 'jobs that are ready, and dead ones', run = function(ctx, name)
   return { ready = ctx.db.ready:len { name }, dead = ctx.db.dead:len { name } }
 end }
 

@@ -35,6 +35,7 @@ end
 local function type_of(field, class, out)
   local kind = field.of or field.type
   local name = kind == 'map' and field.fields and class or names[kind]
+  if field.enum then name = "'" .. table.concat(field.enum, "'|'") .. "'" end
   if name == class then service_types.class(field, class, out) end
   if field.type ~= 'list' then return name end
   return name:find '[<|]' and '(' .. name .. ')[]' or name .. '[]'

@@ -233,9 +233,20 @@ end
 -- Returns all results of f, nil too. Errors of misuse and remarks have the line of the spec.
 local function from_spec(f) return give(pcall(f)) end
 
--- Runs a step of a spec, and reports a successful call or query to test.on_success.
+-- Fails the test if a packed answer is not as `returns` declares.
+local function check_answer(self, name, bytes)
+  local mismatch = self.machine:answer_mismatch(name, bytes)
+  if mismatch then error(mismatch, 0) end
+end
+
+-- Runs a step of a spec, checks its answers, and reports a successful call or query to test.on_success.
 local function observed_step(self, step)
   local ok, bytes = self:step(step)
+  if ok and step.list then check_answer(self, step.name, bytes) end
+  if ok and step.op == 'batch' then
+    local calls = wire.parts(step.args)
+    for i, part in ipairs(wire.parts(bytes)) do check_answer(self, select(2, wire.unpack(wire.parts(calls[i])[1])), part) end
+  end
   if ok and step.list and test.on_success then test.on_success(self, step) end
   return ok, bytes
 end
@@ -275,6 +286,7 @@ function host:dry_run(name, ...)
     self:look(name)
     local value, err = answer(name, ok, bytes)
     if not ok then return value, err end
+    check_answer(self, name, pack(value.answer))
     return value.answer, nil, value.events
   end)
 end

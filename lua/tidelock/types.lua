@@ -231,7 +231,7 @@ function utf8.codes(text) end
 function utf8.offset(text, n, i) end
 
 ---@alias tidelock.call fun(ctx: tidelock.ctx, ...): any
----@alias tidelock.function tidelock.call|{ run: tidelock.call, args?: string, help?: string, session?: boolean }
+---@alias tidelock.function tidelock.call|{ run: tidelock.call, args?: string, returns?: string, help?: string, session?: boolean }
 
 --- When the host fires a timer repeatedly, even if the last run failed.
 ---@class tidelock.schedule

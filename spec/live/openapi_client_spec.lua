@@ -31,6 +31,13 @@ describe('a client generated from OpenAPI', function()
     assert.is_true(seen.user_role_add_3 and seen.types_get_scalars_post_2)
   end)
 
+  it('is told the results and error codes of a service', function()
+    for _, part in ipairs { '"enum":["small","large"]', '"types-error":{"allOf"', '"enum":["TOO_FAR"]', '"#/components/schemas/types-error"',
+      '"schema":{"anyOf":[{"type":"null"},{"type":"object","additionalProperties":{"type":"array","items":{"type":"object"' } do
+      assert.truthy(p:read 'api.json':find(part, 1, true), part)
+    end
+  end)
+
   it('compiles, sends every type of argument, and keeps a session for more than 1,000 commands #long', function()
     local modules = npm(P.sh, 'typescript')
     if not modules then pending 'npm is not installed' return end

@@ -55,7 +55,7 @@ local first_orders = [[
 ]]
 
 local function new(format, runtime)
-  local orders = runtime == 1 and first_orders or file('examples/orders.lua')
+  local orders = runtime == 1 and first_orders or file(runtime == 2 and 'spec/fixtures/0.2.0/examples/orders.lua' or 'examples/orders.lua')
   local m = machine.new { runtime = runtime, m = service, kv = file('examples/kv.lua'), orders = orders }
   if format then m:entry(3, format) end
   return m

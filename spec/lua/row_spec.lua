@@ -304,7 +304,7 @@ describe('a schema', function()
     for row, why in pairs {
       ['age:what'] = 'the types are any text int number bool ms map chars',
       ['age:flag'] = 'the types are any text int number bool ms map chars',
-      ['n:int=1'] = 'a field has no default; write [name:type]', ['[name'] = 'a bracket is not closed',
+      ['n:int=x'] = 'the default is not a value of this type', ['[name'] = 'a bracket is not closed',
       ['a a:int'] = 'there is a field of that name already', ['a a.b'] = 'the field before the dot is not a map',
       ['a.b a'] = 'there are fields inside it, so its type is map or map[]',
       ['a[].b a:map'] = 'there are fields inside it, so its type is map or map[]',

@@ -110,14 +110,15 @@ static int node_refusal(lua_State *L)
     return refused ? 2 : 0;
 }
 
-/* describe(bundle) -> a MessagePack map that describes its module; or nil, why */
+/* describe(bundle[, interface]) -> a MessagePack map that describes its module, or the interface that a node would report;
+ * or nil, why */
 static int node_describe(lua_State *L)
 {
     struct slice bundle;
     struct buffer out = {0};
     struct buffer why = {0};
     bundle.data = (const uint8_t *)luaL_checklstring(L, 1, &bundle.size);
-    bool good = bundle_describe(bundle, &out, &why) == STATUS_OK;
+    bool good = (lua_toboolean(L, 2) ? bundle_interface : bundle_describe)(bundle, &out, &why) == STATUS_OK;
     if (!good)
         lua_pushnil(L);
     lua_pushlstring(L, (const char *)(good ? out : why).data, (good ? out : why).size);

@@ -35,9 +35,10 @@ function restJson(text, type) {
 
 function inputFor(arg) {
   if (arg.type === 'flag') return make('input', { type: 'checkbox' })
-  if (arg.type === 'bool' && !arg.list && !arg.rest)
+  const choices = arg.type === 'bool' ? ['true', 'false'] : arg.enum
+  if (choices && !arg.list && !arg.rest)
     return make('select', {}, ...(arg.optional ? [make('option', { value: '' }, arg.default ? `${arg.default}, by default` : '')] : []),
-      make('option', {}, 'true'), make('option', {}, 'false'))
+      ...choices.map(choice => make('option', {}, choice)))
   return make('input', { autocomplete: 'off', spellcheck: 'false', autocapitalize: 'off', placeholder: arg.default })
 }
 

@@ -181,6 +181,7 @@ static void element(struct buffer *out, struct slice of)
         text_bounds(out, of);
     } else if (is_of(of, "chars")) {
         text(out, "{\"type\":\"string\"");
+        bound(out, "enum", of, "enum");
         bound(out, "minLength", of, "least");
         bound(out, "maxLength", of, "most");
     } else if (is_of(of, "int") || is_of(of, "ms") || is_of(of, "number")) {
@@ -194,6 +195,14 @@ static void element(struct buffer *out, struct slice of)
             text(out, ",\"description\":\"in milliseconds\"");
     } else if (is_of(of, "bool") || is_of(of, "flag")) {
         text(out, "{\"type\":\"boolean\"");
+    } else if (is_of(of, "nil")) {
+        text(out, "{\"type\":\"null\"");
+    } else if (has(of, "of")) { /* script/module/result_schema.h */
+        text(out, is_of(of, "list")  ? "{\"type\":\"array\",\"items\":"
+                  : is_of(of, "map") ? "{\"type\":\"object\",\"additionalProperties\":"
+                                     : "{\"anyOf\":[{\"type\":\"null\"},");
+        schema(out, field(of, "of"), false);
+        text(out, is_of(of, "optional") ? "]" : "");
     } else if (is_of(of, "map") && has(of, "fields")) {
         object(out, field(of, "fields"), has(of, "open"));
         out->size--; /* the brace, for more keywords */
@@ -239,7 +248,10 @@ static void schema(struct buffer *out, struct slice of, bool nullable)
 #define BODY(schema)         "\"requestBody\":{\"required\":true," JSON_CONTENT(schema) "}"
 #define RESPONSES(success)                                                                                         \
     "\"responses\":{\"200\":" success ",\"default\":{\"$ref\":\"#/components/responses/error\"}}"
-#define RESULT        RESPONSES("{\"$ref\":\"#/components/responses/result\"}")
+#define RESULT RESPONSES("{\"$ref\":\"#/components/responses/result\"}")
+#define INDEX_HEADER                                                                                               \
+    "\"headers\":{\"Tidelock-Index\":{\"description\":\"index of the log entry, or of the state that was read\","  \
+    "\"schema\":{\"type\":\"integer\",\"format\":\"int64\",\"minimum\":0}}}"
 #define ANY_LIST      "{\"type\":\"array\",\"items\":{}}"
 #define ALL_ARGUMENTS "{\"in\":\"query\",\"name\":\"args\"," JSON_CONTENT(ANY_LIST) "}"
 
@@ -320,6 +332,7 @@ struct writer {
     struct buffer *out;
     struct slice mount;
     bool queries;
+    bool has_errors;          /* the service has the schema MOUNT-error */
     struct hash_set reserved; /* the ids MOUNT_NAME of all functions, and the ids with a suffix so far */
     struct hash_set written;  /* the ids MOUNT_NAME so far */
 };
@@ -386,13 +399,31 @@ static void begin_path(const struct writer *writer, struct slice name)
     buffer_close(&path);
 }
 
-static void end_operation(struct buffer *out, struct slice function)
+static void end_operation(const struct writer *writer, struct slice function)
 {
+    struct buffer *out = writer->out;
     if (has(function, "help")) {
         text(out, ",\"summary\":");
         quoted(out, field_text(function, "help"));
     }
-    text(out, "," RESULT "}");
+    text(out, ",\"responses\":{\"200\":");
+    if (has(function, "returns")) {
+        text(out,
+             "{\"description\":\"the result\"," INDEX_HEADER ",\"content\":{\"application/json\":{\"schema\":");
+        schema(out, field(function, "returns"), false);
+        text(out, "}}}");
+    } else {
+        text(out, "{\"$ref\":\"#/components/responses/result\"}");
+    }
+    if (writer->has_errors) {
+        text(out,
+             ",\"default\":{\"description\":\"a refusal, or an unknown outcome\",\"content\":{\"application/json\":"
+             "{\"schema\":{\"$ref\":\"#/components/schemas/");
+        buffer_append(out, writer->mount.data, writer->mount.size); /* a word: module_is_word */
+        text(out, "-error\"}}}}}}");
+    } else {
+        text(out, ",\"default\":{\"$ref\":\"#/components/responses/error\"}}}");
+    }
 }
 
 /* A query also takes POST, where arguments keep their JSON types and need no encoding that a generator may lack. */
@@ -405,7 +436,7 @@ static void function(void *context, struct slice name, struct slice what)
     if (writer->queries) {
         begin_operation(writer, "get", name, "");
         arguments_in_address(writer->out, args);
-        end_operation(writer->out, what);
+        end_operation(writer, what);
         text(writer->out, ",");
     }
     begin_operation(writer, "post", name, writer->queries ? "_post" : "");
@@ -413,7 +444,7 @@ static void function(void *context, struct slice name, struct slice what)
                       writer->queries        ? QUERY_HEADERS
                       : has(what, "session") ? COMMAND_HEADERS("needed_")
                                              : COMMAND_HEADERS(""));
-    end_operation(writer->out, what);
+    end_operation(writer, what);
     text(writer->out, "}");
 }
 
@@ -428,7 +459,7 @@ static void any_function(struct writer *writer)
         writer->out, none,
         "{\"in\":\"path\",\"name\":\"name\",\"required\":true,\"schema\":{\"type\":\"string\"}}," PARAMETER(
             "read") "," COMMAND_HEADERS(""));
-    end_operation(writer->out, none);
+    end_operation(writer, none);
     text(writer->out, "}");
 }
 
@@ -436,6 +467,7 @@ static void service_paths(struct writer *writer, struct slice interface)
 {
     bool open = false;
     struct pack_reader reader = pack_reader_make(field(interface, "open"));
+    writer->has_errors = has(interface, "errors");
     if (pack_read_boolean(&reader, &open) == STATUS_OK && open)
         any_function(writer);
     writer->queries = false;
@@ -485,8 +517,7 @@ static const char components[] =
            "\"description\":\"the lowest Tidelock-Seq whose answer is still needed; without it, the session keeps all answers, "
            "and refuses commands with BUSY when it is full\",", NUMBER_FROM("0"))
     "},\"responses\":{"
-    "\"result\":{\"description\":\"the result\",\"headers\":{\"Tidelock-Index\":{\"description\":"
-    "\"index of the log entry, or of the state that was read\",\"schema\":" NUMBER_FROM("0") "}}," JSON_CONTENT("{}") "},"
+    "\"result\":{\"description\":\"the result\"," INDEX_HEADER "," JSON_CONTENT("{}") "},"
     "\"error\":{\"description\":\"a refusal, or an unknown outcome\"," JSON_CONTENT("{\"$ref\":\"#/components/schemas/error\"}") "}},"
     "\"schemas\":{\"error\":{\"type\":\"object\",\"required\":[\"error\"],\"properties\":{\"error\":"
     "{\"type\":\"object\",\"required\":[\"code\",\"definite\"],\"properties\":{\"code\":" STRING ",\"message\":" STRING ",\"data\":{},"
@@ -508,6 +539,21 @@ static void map_schema(void *context, struct slice name, struct slice map)
     text(writer->out, ":");
     schema(writer->out, field(map, "row"), false);
     buffer_close(&whole);
+}
+
+/* Appends the schema MOUNT-error. Any code stays valid, because the node and other services have codes, too. */
+static void error_schema(const struct writer *writer, struct slice interface)
+{
+    struct buffer *out = writer->out;
+    if (!has(interface, "errors"))
+        return;
+    text(out, ",\"");
+    buffer_append(out, writer->mount.data, writer->mount.size);
+    text(out, "-error\":{\"allOf\":[{\"$ref\":\"#/components/schemas/"
+              "error\"},{\"type\":\"object\",\"properties\":{\"error\":"
+              "{\"type\":\"object\",\"properties\":{\"code\":{\"anyOf\":[{\"type\":\"string\"");
+    bound(out, "enum", interface, "errors");
+    text(out, "}," STRING "]}}}}}]}");
 }
 
 /* Appends the path of an admin request: its route, or else POST /v1/tidelock/NAME. */
@@ -559,6 +605,7 @@ void openapi_write(struct buffer *out, const char *version, const struct openapi
     for (size_t i = 0; i < count; i++) {
         writer.mount = slice_text(services[i].mount);
         visit(field(buffer_slice(&services[i].interface), "maps"), map_schema, &writer);
+        error_schema(&writer, buffer_slice(&services[i].interface));
     }
     text(out, "}}}");
     hash_set_close(&writer.reserved);

@@ -5,6 +5,7 @@ local args = {}
 ---@field name string
 ---@field type string any text int number bool ms flag json map chars list
 ---@field of? string of a list: the type of its elements
+---@field enum? string[] the words of an enum, whose type is chars
 ---@field least? number bounds of a number, in ms for a time; of the bytes or characters of a text; for a list, of its elements
 ---@field most? number
 ---@field least_count? number of the elements of a list
@@ -36,6 +37,11 @@ end
 function args.type(text, standard)
   local kind, more = text:match '^:(%a+)(.*)$'
   local out = { type = kind or standard }
+  if kind == 'enum' then
+    out.type, out.enum = 'chars', {}
+    for word in more:match '%b()':gmatch '[^(|)]+' do out.enum[#out.enum + 1] = word end
+    more = more:gsub('%b()', '', 1)
+  end
   out.least, out.most, more = range(more or text)
   if more:find('[]', 1, true) == 1 then
     out.type, out.of = 'list', out.type

@@ -34,7 +34,7 @@ function rows.parse(text)
   for word in text:gmatch '%S+' do
     if word:sub(1, 1) == ':' then return args.type(word, 'text') end
     local optional = word:match '^%[(.*)%]$'
-    local fields, rest = row.fields, optional or word
+    local fields, rest, equals = row.fields, (optional or word):match '^([^=]*)(=?)'
     while true do
       local name, list, more = rest:match '^([%w_]+)(%[?%]?)%.(.+)$'
       if not name then break end
@@ -44,7 +44,7 @@ function rows.parse(text)
     else
       local name, kind = rest:match '^([%w_]+)(.*)$'
       local field = args.type(kind, 'text')
-      field.name, field.optional, field.fields = name, optional ~= nil, fields[name] and fields[name].fields
+      field.name, field.optional, field.fields = name, optional ~= nil or equals ~= '', fields[name] and fields[name].fields
       fields[name] = field
     end
   end

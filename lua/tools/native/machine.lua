@@ -203,6 +203,14 @@ end
 -- Returns the warning about the service's code that ran; nil: there is none.
 function methods:remark() return native.string(C.machine_take_warning(self.m)) end
 
+-- Returns how a packed answer differs from the `returns` of its command or query; nil: it does not.
+local mismatch = native.buffer()
+function methods:answer_mismatch(name, bytes)
+  mismatch.size = 0
+  if C.machine_check_answer(self.m, native.slice(name), native.slice(bytes), mismatch) then return nil end
+  return name .. ': ' .. native.text(mismatch)
+end
+
 -- Returns a machine that was made from a snapshot of this one; or nil, why. format: the bundle of a snapshot format, or nil.
 function methods:through(format)
   if status_of(self).parked_at > 0 then error('through: the machine is parked', 0) end

@@ -115,7 +115,7 @@ function made_up.steps(bundles, seed, count, how)
       local repeats = step.op == 'call' and add_ticket(draw, h, session, step, maker:demands_session(step.name))
       local ok, answer = h:step(step)
       if not repeats then note_outcome(spins, step, ok, answer) end
-      if ok and step.op == 'call' then maker:learn(step.name, step.args, answer) end
+      if ok and step.op == 'call' and not repeats then maker:learn(step.name, step.args, answer) end
     end
     if how.most and h.machine:spent() > how.most then break end
   end

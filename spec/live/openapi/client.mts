@@ -41,6 +41,11 @@ await expect('user', client.POST('/v1/user/role_add', { body: [] }))
 await expect('user_role', client.POST('/v1/user_role/add', { body: [] }))
 await expect(['anything'], client.POST('/v1/user_role_add/{name}', { params: { path: { name: 'anything' } }, body: [] }))
 
+const places = (await client.POST('/v1/types/places', { body: { size: 'small' } })).data
+const city: string | undefined = places?.it[0].city
+await expect('Rome', Promise.resolve({ data: city }))
+await expect('TOO_FAR', client.POST('/v1/types/places', { body: { size: 'large' } }).then(({ error }) => ({ data: error?.error.code })))
+
 // More commands than a session stores answers for.
 const session = (await client.POST('/v1/tidelock/session_open', { body: { ttl_ms: 600000 } })).data!
 const AT_ONCE = 50, COMMANDS = 1050
@@ -59,6 +64,10 @@ export function refusedByTheCompiler(): void {
   client.POST('/v1/types/scalars', { body: { ...scalars, c: '1' } })
   // @ts-expect-error c is required
   client.POST('/v1/types/scalars', { body: { ...scalars, c: null } })
+  // @ts-expect-error the enum has no such word
+  client.POST('/v1/types/places', { body: { size: 'huge' } })
+  // @ts-expect-error the result has no such field
+  places?.it[0].town
   // @ts-expect-error the session is required
   client.POST('/v1/types/count', { body: {} })
 }

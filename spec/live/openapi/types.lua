@@ -12,12 +12,15 @@ return {
     rest = { args = 'a b:int[]...', run = echo },
     untyped_rest = { args = 'a:any b...', run = echo },
     undeclared = echo,
-    count = { session = true, args = '', run = function(ctx) return ctx.db.counts:add('n', 1) end },
+    count = { session = true, args = '', returns = ':int', run = function(ctx) return ctx.db.counts:add('n', 1) end },
     get_scalars_post = function() return 'a command' end,
   },
   queries = {
     get_scalars = { args = SCALARS, run = echo },
     get_values = { args = VALUES, run = echo },
+    places = { args = 'size:enum(small|large)', returns = 'map of list of @places or nil', run = function(ctx, size)
+      return size == 'small' and { it = { { city = 'Rome' } } } or ctx.fail('TOO_FAR')
+    end },
     get_reserved = { args = 'read args:int[]', run = echo },
   },
 }

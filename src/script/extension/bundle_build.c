@@ -91,6 +91,18 @@ enum status bundle_check_runtime(struct slice bundle, uint64_t runtime, struct b
     return try_mount(bundle, runtime, NULL, why); /* no bundle at all: it says so */
 }
 
+enum status bundle_interface(struct slice bundle, struct buffer *out, struct buffer *why)
+{
+    struct tree *tree = tree_new();
+    struct vm *vm = vm_new(tree, LUA_BYTES);
+    struct slice mount;
+    const bool good = vm_mount_scratch(vm, bundle, why) == STATUS_OK && bundle_mount(bundle, &mount) == STATUS_OK &&
+                      vm_interface(vm, mount, out);
+    vm_free(vm);
+    tree_free(tree);
+    return good ? STATUS_OK : STATUS_INVALID;
+}
+
 enum status bundle_check(struct slice bundle, struct buffer *why)
 {
     return bundle_check_runtime(bundle, RUNTIME_NEWEST, why);

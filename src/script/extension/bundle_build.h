@@ -33,4 +33,7 @@ enum status bundle_check_runtime(struct slice bundle, uint64_t runtime, struct b
  * Loads it in a sandbox of its own. OK; INVALID with `why`. */
 enum status bundle_describe(struct slice bundle, struct buffer *out, struct buffer *why) MUST_USE;
 
+/* Appends vm_interface (script/host/vm.h) of a service, which it mounts in a sandbox of its own. OK; INVALID with `why`. */
+enum status bundle_interface(struct slice bundle, struct buffer *out, struct buffer *why) MUST_USE;
+
 #endif

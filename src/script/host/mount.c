@@ -9,7 +9,9 @@
 #include "rows/host_rows.h"
 #include "script/module/bundle.h"
 #include "script/host/index.h"
+#include "script/module/error_codes.h"
 #include "script/module/pristine.h"
+#include "script/module/result_schema.h"
 #include "script/module/row_schema.h"
 #include "script/module/validate.h"
 
@@ -50,6 +52,24 @@ static void make_callable(lua_State *L, int table, int run)
     lua_setmetatable(L, table);
 }
 
+/* Takes `returns` of the table at `table`. No entry depends on it, and validate_service has refused what cannot be read. */
+static void take_returns(lua_State *L, int table, struct vm_function *function)
+{
+    const struct vm_mount *mount = function->mount;
+    struct buffer why = {0};
+    struct slice text = {0};
+    lua_pushliteral(L, "returns");
+    lua_rawget(L, table);
+    if (lua_type(L, -1) == LUA_TSTRING)
+        text.data = (const uint8_t *)lua_tolstring(L, -1, &text.size);
+    if (text.data != NULL && result_schema_parse(text, &function->returns, &why) == STATUS_OK)
+        for (size_t i = 0; i < mount->maps_count; i++)
+            if (strcmp(mount->maps[i].name, result_schema_map(function->returns)) == 0)
+                result_schema_bind(function->returns, mount->maps[i].row);
+    buffer_close(&why);
+    lua_pop(L, 1);
+}
+
 /* Takes one command or query: the value at the top, the name below it. */
 static void add_named(lua_State *L, struct mounting *mounting, enum vm_kind kind)
 {
@@ -65,9 +85,10 @@ static void add_named(lua_State *L, struct mounting *mounting, enum vm_kind kind
         lua_getfield(L, value, "args");
         struct slice text;
         text.data = (const uint8_t *)lua_tolstring(L, -1, &text.size);
-        if (text.data != NULL &&
-            args_parse(text, runtime_declares(L) < 2, &function->args, mounting->why) != STATUS_OK)
+        if (text.data != NULL && args_parse(text, runtime_declares(L), &function->args, mounting->why) != STATUS_OK)
             mounting->refused = true;
+        if (runtime_declares(L) >= 3)
+            take_returns(L, value, function);
         lua_getfield(L, value, "help");
         text.data = (const uint8_t *)lua_tolstring(L, -1, &text.size);
         buffer_append(&function->help, text.data, text.size);
@@ -208,7 +229,8 @@ static void take_row(lua_State *L, struct mounting *mounting, struct vm_map *map
     lua_getfield(L, -1, "row");
     if (lua_type(L, -1) == LUA_TSTRING)
         text.data = (const uint8_t *)lua_tolstring(L, -1, &text.size);
-    if (text.data != NULL && row_schema_parse(text, &map->row, mounting->why) != STATUS_OK)
+    if (text.data != NULL &&
+        row_schema_parse(text, "row", runtime_declares(L), &map->row, mounting->why) != STATUS_OK)
         mounting->refused = true;
     lua_pop(L, 1);
 }
@@ -307,6 +329,7 @@ static enum status mount_once(struct vm *vm, struct slice bundle,
     memcpy(mount->name, name.data, name.size);
     mount->number = ++vm->mounts_made;
     mount->hash = bundle_hash(bundle);
+    error_codes_pack(bundle, &mount->error_codes);
     mount->by_layout = !runtime_by_contents(vm->L);
     mount->apply_ref = mount->query_ref = mount->init_ref = LUA_NOREF;
     mount->workload_ref = mount->invariant_ref = mount->hold_ref = LUA_NOREF;

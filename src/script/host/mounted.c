@@ -9,6 +9,7 @@
 #include "script/language/heavy.h"
 #include "script/module/pristine.h"
 #include "script/host/vm_private.h"
+#include "script/module/result_schema.h"
 #include "script/module/row_schema.h"
 #include "wire/pack.h"
 
@@ -26,6 +27,7 @@ static size_t slot_of(const struct vm *vm, struct slice name)
 void vm_function_free(struct vm_function *function)
 {
     args_free(function->args);
+    result_schema_free(function->returns);
     buffer_close(&function->help);
     mem_free(function);
 }
@@ -228,6 +230,7 @@ void vm_mount_free(struct vm_mount *mount)
         mem_free(mount->maps[i].indexes);
         row_schema_free(mount->maps[i].row);
     }
+    buffer_close(&mount->error_codes);
     mem_free(mount->timers);
     mem_free(mount->maps);
     mem_free(mount);
@@ -241,7 +244,7 @@ static int by_name(const void *left, const void *right)
                   (*(const struct vm_function *const *)right)->name);
 }
 
-/* Appends the mount's functions of a kind: { NAME = { args = [...], session = true } }; args is missing where none are
+/* Appends the mount's functions of a kind: { NAME = { args, help, returns, session } }, without what is not
  * declared. */
 static void pack_functions(const struct vm *vm, const struct vm_mount *mount, enum vm_kind kind, struct buffer *out)
 {
@@ -255,13 +258,17 @@ static void pack_functions(const struct vm *vm, const struct vm_mount *mount, en
     for (uint32_t i = 0; i < count; i++) {
         pack_name(out, list[i]->name + strlen(mount->name) + 1);
         pack_map(out, (list[i]->args != NULL ? 1U : 0U) + (list[i]->help.size > 0 ? 1U : 0U) +
-                          (list[i]->demands_session ? 1U : 0U));
+                          (list[i]->returns != NULL ? 1U : 0U) + (list[i]->demands_session ? 1U : 0U));
         if (list[i]->args != NULL) {
             pack_name(out, "args");
             args_describe(list[i]->args, out);
         }
         if (list[i]->help.size > 0)
             pack_field_text(out, "help", buffer_slice(&list[i]->help));
+        if (list[i]->returns != NULL) {
+            pack_name(out, "returns");
+            result_schema_describe(list[i]->returns, out);
+        }
         if (list[i]->demands_session)
             pack_field_boolean(out, "session", true);
     }
@@ -273,9 +280,13 @@ bool vm_interface(const struct vm *vm, struct slice name, struct buffer *out)
     const struct vm_mount *mount = vm_mount_find(vm, name);
     if (mount == NULL)
         return false;
-    pack_map(out, 6);
+    pack_map(out, mount->error_codes.size > 0 ? 7 : 6);
     pack_name(out, "commands");
     pack_functions(vm, mount, VM_COMMAND, out);
+    if (mount->error_codes.size > 0) {
+        pack_name(out, "errors");
+        buffer_append(out, mount->error_codes.data, mount->error_codes.size);
+    }
     pack_name(out, "maps");
     pack_map(out, (uint32_t)mount->maps_count);
     for (size_t i = 0; i < mount->maps_count; i++) { /* in the order of their names: mount.c */
@@ -289,7 +300,7 @@ bool vm_interface(const struct vm *vm, struct slice name, struct buffer *out)
         }
         if (mount->maps[i].row != NULL) {
             pack_name(out, "row");
-            row_schema_describe(mount->maps[i].row, out);
+            row_schema_describe(mount->maps[i].row, true, out);
         }
     }
     pack_field_text(out, "name", slice_text(mount->module));

@@ -7,6 +7,7 @@
 #include "rows/deadlines.h"
 #include "rows/row_text.h"
 #include "script/host/row_upgrade.h"
+#include "script/language/errors.h"
 #include "script/language/place.h"
 #include "script/language/value.h"
 #include "script/module/args.h"
@@ -14,17 +15,23 @@
 
 enum { CHARGE_REFUSAL = 50 };
 
-/* Whether the value in the vm's scratch, from this byte on, is such a row; charges for looking. `at`: the row on the
- * stack. */
-static bool fits(lua_State *L, const struct row_schema *schema, size_t from, int at, struct row_fault *fault)
+/* Adds the defaults to the value in the vm's scratch, from this byte on, and returns whether it is such a row; charges
+ * for both. `at`: the row on the stack. */
+static bool fits(lua_State *L, const struct row_schema *schema, size_t from, size_t bytes_max, int at,
+                 struct row_fault *fault)
 {
     struct vm *vm = vm_of(L);
     uint64_t steps = 0;
     bool mended = false;
+    const bool filled = row_schema_add_defaults(schema, &vm->value, from, bytes_max, &steps);
+    if (filled && vm->value.size - from > bytes_max) {
+        budget_charge(L, steps);
+        fail(L, "TOO_LARGE", "with its defaults, the row has more than %d bytes", (int)bytes_max);
+    }
     const bool good = row_schema_fits(schema, &vm->value, from, fault, &mended, &steps);
     vm->work.steps += steps;
     budget_charge(L, steps + (good ? 0 : CHARGE_REFUSAL));
-    if (good && mended) {
+    if (good && (mended || filled)) {
         map_charge(L, vm, vm->value.size);
         value_push_row(L, slice_make(vm->value.data + from, vm->value.size - from));
         lua_replace(L, at);
@@ -71,7 +78,7 @@ void row_check(lua_State *L, const struct use *use, int at)
     struct slice value = buffer_slice(&vm->value);
     (void)deadline_split(&value);
     (void)upgrade_take_mark(vm->rows_of, &value);
-    if (fits(L, use->map->row, vm->value.size - value.size, at, &fault))
+    if (fits(L, use->map->row, vm->value.size - value.size, vm->limits.row_bytes, at, &fault))
         return;
     const struct slice key = row_key(buffer_slice(&vm->key));
     if (was_stored_so(L, use, &fault)) {
@@ -107,7 +114,7 @@ void row_check_upgraded(lua_State *L, const struct vm_map *map)
     const char *const why = value_pack_within(L, -1, &vm->value, ROW_BYTES_MAX, &size);
     if (why != NULL || size > ROW_BYTES_MAX)
         luaL_error(L, "upgrade_row: a row of the map %s: %s", map->name, why != NULL ? why : "it is too large");
-    if (fits(L, map->row, 0, lua_gettop(L), &fault))
+    if (fits(L, map->row, 0, ROW_BYTES_MAX, lua_gettop(L), &fault))
         return;
     struct slice key;
     key.data = (const uint8_t *)lua_tolstring(L, -2, &key.size);

@@ -69,7 +69,7 @@ void vm_set_busy(struct vm *vm, struct slice mount, bool busy);
 /* Finds the name (valid while it is mounted) and the version of a mount's module. False: there is no such mount. */
 bool vm_describe(const struct vm *vm, struct slice mount, const char **module, double *version);
 
-/* Appends what a mount offers: {commands, maps, name, open, queries, version} (lua/help/protocol.md). False: there is no
+/* Appends what a mount offers: {commands, errors, maps, name, open, queries, version} (lua/help/protocol.md). False: there is no
  * such mount. */
 bool vm_interface(const struct vm *vm, struct slice mount, struct buffer *out);
 

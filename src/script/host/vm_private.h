@@ -17,8 +17,9 @@ struct vm_function {
     char name[VM_NAME_MAX]; /* "kv.set" */
     size_t name_size;
     enum vm_kind kind;
-    int ref;           /* of the Lua function, in the registry */
-    struct args *args; /* NULL: not declared */
+    int ref;                       /* of the Lua function, in the registry */
+    struct args *args;             /* NULL: not declared */
+    struct result_schema *returns; /* NULL: not declared */
     struct buffer help;
     bool demands_session;
     struct vm_mount *mount;
@@ -83,6 +84,7 @@ struct vm_mount {
     size_t timers_count;
     struct vm_map *maps;
     size_t maps_count;
+    struct buffer error_codes; /* error_codes_pack */
     struct vm_mount *next;
 };
 

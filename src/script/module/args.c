@@ -18,6 +18,7 @@ void args_free(struct args *args)
         return;
     for (size_t i = 0; i < args->count; i++)
         buffer_close(&args->list[i].standard);
+    buffer_close(&args->declaration);
     mem_free(args);
 }
 
@@ -124,19 +125,19 @@ static const char *take_plain(struct arg *arg, struct slice *rest)
 }
 
 /* Takes the type, which begins where the name ends. */
-static const char *take_type(struct arg *arg, struct slice *rest)
+static const char *take_type(struct arg *arg, struct slice *rest, uint64_t rules)
 {
     size_t size = 0;
     while (size < rest->size && memchr(":([", rest->data[size], 3) == NULL)
         size++;
     const char *why =
-        type_parse(slice_make(rest->data + size, rest->size - size), arg->type.kind, false, &arg->type);
+        type_parse(slice_make(rest->data + size, rest->size - size), arg->type.kind, false, rules, &arg->type);
     rest->size = size;
     return why;
 }
 
 /* One word: name[:type][=default], in brackets or with dots. */
-static bool parse_word(struct arg *arg, struct slice word, bool plain, struct buffer *why)
+static bool parse_word(struct arg *arg, struct slice word, uint64_t rules, struct buffer *why)
 {
     struct slice rest = word;
     if (rest.data[0] == '[') {
@@ -158,7 +159,7 @@ static bool parse_word(struct arg *arg, struct slice word, bool plain, struct bu
         pack_text(&arg->standard, slice_make(equals + 1, rest.size - (size_t)(equals + 1 - rest.data)));
         rest.size = (size_t)(equals - rest.data);
     }
-    const char *wrong = plain ? take_plain(arg, &rest) : take_type(arg, &rest);
+    const char *wrong = rules < 2 ? take_plain(arg, &rest) : take_type(arg, &rest, rules);
     if (wrong != NULL)
         return say(why, word, wrong);
     if (!is_name(rest))
@@ -177,11 +178,13 @@ static bool parse_word(struct arg *arg, struct slice word, bool plain, struct bu
     return true;
 }
 
-enum status args_parse(struct slice text, bool plain, struct args **parsed, struct buffer *why)
+enum status args_parse(struct slice text, uint64_t rules, struct args **parsed, struct buffer *why)
 {
     struct args *args = mem_zalloc(1, sizeof *args);
     bool good = true;
     size_t at = 0;
+    buffer_append(&args->declaration, text.data, text.size);
+    text = buffer_slice(&args->declaration);
     while (good && at < text.size) {
         if (text.data[at] == ' ') {
             at++;
@@ -194,7 +197,7 @@ enum status args_parse(struct slice text, bool plain, struct args **parsed, stru
         if (args->count == ARGS_MAX)
             good = say(why, word, "too many arguments");
         else
-            good = parse_word(&args->list[args->count++], word, plain, why);
+            good = parse_word(&args->list[args->count++], word, rules, why);
         const char *misplaced = good ? check_place(args, &args->list[args->count - 1]) : NULL;
         if (misplaced != NULL)
             good = say(why, word, misplaced);

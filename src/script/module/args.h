@@ -14,9 +14,9 @@ struct args;
 
 enum { ARGS_MAX = 32 };
 
-/* Parses a declaration. `plain`: only what version 0.1.0 knows, without bounds, lists and maps. OK; INVALID with a
+/* Parses a declaration. `rules`: runtime_declares; runtime 1 has no bounds, lists and maps. OK; INVALID with a
  * sentence in `why`. The caller owns the result. */
-enum status args_parse(struct slice text, bool plain, struct args **args, struct buffer *why) MUST_USE;
+enum status args_parse(struct slice text, uint64_t rules, struct args **args, struct buffer *why) MUST_USE;
 void args_free(struct args *args);
 
 /* Returns how many places a map of arguments by name needs before it in the list of a call's arguments, so that it cannot be

@@ -25,6 +25,7 @@ struct arg {
 struct args {
     size_t count;
     struct arg list[ARGS_MAX];
+    struct buffer declaration; /* enums point into it */
 };
 
 #endif

@@ -140,7 +140,7 @@ static bool push_bounded_text(lua_State *L, const struct arg *arg, const struct 
         return false;
     text.data = (const uint8_t *)lua_tolstring(L, -1, &text.size);
     if (arg->type.kind == TYPE_CHARS)
-        budget_charge(L, text.size / TEXT_BYTES_A_UNIT);
+        budget_charge(L, (text.size + arg->type.choices.size) / TEXT_BYTES_A_UNIT);
     if (type_holds_text(&arg->type, text, said))
         return true;
     lua_pop(L, 1);

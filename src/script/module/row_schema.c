@@ -5,17 +5,21 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/memory.h"
 #include "script/module/nearest.h"
 #include "script/module/row_schema_private.h"
 #include "wire/pack.h"
+#include "wire/scalar.h"
 
 enum { PASSED_BYTES = 16, CELLS_A_STEP = 8, EMPTY_MAP = 0x80, EMPTY_LIST = 0x90 /* as they are packed */ };
 
 static void free_fields(struct row_fields *fields)
 {
-    for (size_t i = 0; i < fields->count; i++)
+    for (size_t i = 0; i < fields->count; i++) {
         free_fields(&fields->list[i].inside);
+        buffer_close(&fields->list[i].standard);
+    }
     mem_free(fields->list);
 }
 
@@ -24,6 +28,7 @@ void row_schema_free(struct row_schema *schema)
     if (schema == NULL)
         return;
     free_fields(&schema->row.inside);
+    buffer_close(&schema->declaration);
     mem_free(schema);
 }
 
@@ -78,10 +83,41 @@ static bool take_map(struct row_field *field, bool list)
 
 static const char bad_name[] = "a name is made of letters, digits and _";
 
-/* Takes what a word declares: "lines[].sku:text(1..)". */
-static const char *take_word(struct row_schema *schema, struct slice word, bool optional)
+/* Converts the text after "=" to the field's type. */
+static const char *take_default(struct row_field *field, struct slice text)
+{
+    const struct pack_item word = {.type = PACK_STR, .bytes = text};
+    const struct type *type = &field->type;
+    char why[TYPE_WHY_BYTES];
+    double number = 0;
+    bool boolean = false;
+    bool good = false;
+    if (type->list || type->kind == TYPE_MAP)
+        return "a list or map has no default; write [name:type]";
+    if (type->kind == TYPE_BOOL) {
+        good = convert_boolean(&word, NULL, &boolean) == NULL;
+        pack_boolean(&field->standard, boolean);
+    } else if (type->kind == TYPE_INT || type->kind == TYPE_MS || type->kind == TYPE_NUMBER) {
+        const char *wrong = type->kind == TYPE_INT  ? convert_int(&word, &number)
+                            : type->kind == TYPE_MS ? convert_ms(&word, &number)
+                                                    : convert_number(&word, NUMBER_SHORT, &number);
+        good = wrong == NULL && type_holds_number(type, number, why);
+        pack_number(&field->standard, good ? number : 0);
+    } else {
+        good = type_holds_text(type, text, why);
+        pack_text(&field->standard, text);
+    }
+    return good ? NULL : "the default is not a value of this type";
+}
+
+/* Takes what a word declares: "lines[].sku:text(1..)=none". */
+static const char *take_word(struct row_schema *schema, struct slice word, bool optional, uint64_t rules)
 {
     struct row_fields *fields = &schema->row.inside;
+    const uint8_t *const equals = memchr(word.data, '=', word.size);
+    const uint8_t *const end = word.data + word.size;
+    if (equals != NULL)
+        word.size = (size_t)(equals - word.data);
     for (;;) {
         struct slice name = word;
         name.size = 0;
@@ -106,14 +142,22 @@ static const char *take_word(struct row_schema *schema, struct slice word, bool 
         const struct type before = field->type;
         if (field->declared)
             return "there is a field of that name already";
-        const char *const why = type_parse(word, TYPE_TEXT, true, &field->type);
+        const char *const why = type_parse(word, TYPE_TEXT, true, rules, &field->type);
         if (why == NULL && field->inside.count > 0 &&
             (field->type.kind != TYPE_MAP || field->type.list != before.list))
             return "there are fields inside it, so its type is map or map[]";
         field->declared = true;
-        field->optional = optional;
-        return why;
+        field->optional = optional && equals == NULL;
+        if (why != NULL || equals == NULL)
+            return why;
+        schema->has_defaults = true;
+        return take_default(field, slice_make(equals + 1, (size_t)(end - equals) - 1));
     }
+}
+
+static bool may_be_omitted(const struct row_field *field)
+{
+    return field->optional || field->standard.size > 0;
 }
 
 /* A map that is there for its fields must be there if one of them must. */
@@ -126,18 +170,18 @@ static void settle(struct row_fields *fields)
             continue;
         field->optional = true;
         for (size_t k = 0; k < field->inside.count; k++)
-            field->optional = field->optional && field->inside.list[k].optional;
+            field->optional = field->optional && may_be_omitted(&field->inside.list[k]);
     }
 }
 
-static const char *parse_word(struct row_schema *schema, struct slice word, size_t words)
+static const char *parse_word(struct row_schema *schema, struct slice word, size_t words, uint64_t rules)
 {
     const bool optional = word.data[0] == '[';
     if (schema->plain || (words > 0 && word.data[0] == ':'))
         return "a type without a name stands alone";
     if (word.data[0] == ':') {
         schema->plain = true;
-        return type_parse(word, TYPE_TEXT, true, &schema->row.type);
+        return type_parse(word, TYPE_TEXT, true, rules, &schema->row.type);
     }
     if (schema->open)
         return "nothing can follow ...";
@@ -147,32 +191,35 @@ static const char *parse_word(struct row_schema *schema, struct slice word, size
     }
     if (memchr(word.data, ',', word.size) != NULL)
         return "fields are separated by spaces, not by commas, as in 'name age:int'";
-    if (memchr(word.data, '=', word.size) != NULL)
+    if (rules < 3 && memchr(word.data, '=', word.size) != NULL)
         return "a field has no default; write [name:type]";
     if (optional && word.data[word.size - 1] != ']')
         return "a bracket is not closed";
-    return take_word(schema, optional ? slice_make(word.data + 1, word.size - 2) : word, optional);
+    return take_word(schema, optional ? slice_make(word.data + 1, word.size - 2) : word, optional, rules);
 }
 
-enum status row_schema_parse(struct slice text, struct row_schema **parsed, struct buffer *why)
+enum status row_schema_parse(struct slice text, const char *what, uint64_t rules, struct row_schema **parsed,
+                             struct buffer *why)
 {
     struct row_schema *schema = mem_zalloc(1, sizeof *schema);
     const char *wrong = NULL;
     struct slice word = {0};
     size_t words = 0;
     schema->row.type = type_of_kind(TYPE_MAP);
+    buffer_append(&schema->declaration, text.data, text.size);
+    text = buffer_slice(&schema->declaration);
     for (size_t at = 0; at < text.size && wrong == NULL; at += word.size > 0 ? word.size : 1) {
         word = slice_make(text.data + at, 0);
         while (at + word.size < text.size && text.data[at + word.size] != ' ')
             word.size++;
         if (word.size > 0)
-            wrong = parse_word(schema, word, words++);
+            wrong = parse_word(schema, word, words++, rules);
     }
     if (wrong == NULL && words == 0)
         wrong = "it names no field; it is like 'name age:int [email] tags[]'";
     if (wrong != NULL) {
         char line[ROW_SAYS_BYTES];
-        snprintf(line, sizeof line, "row: \"%.*s\": %s", (int)(word.size < 64 ? word.size : 64),
+        snprintf(line, sizeof line, "%s: \"%.*s\": %s", what, (int)(word.size < 64 ? word.size : 64),
                  (const char *)word.data, wrong);
         buffer_append_text(why, line);
         row_schema_free(schema);
@@ -334,7 +381,7 @@ static bool fits_one(struct checking *checking, const struct type *type, const s
     case TYPE_CHARS:
         if (item.type != PACK_STR && item.type != PACK_BIN)
             return refuse_kind(checking, "a text", &item);
-        checking->steps += type->kind == TYPE_CHARS ? item.bytes.size / PASSED_BYTES : 0;
+        checking->steps += type->kind == TYPE_CHARS ? (item.bytes.size + type->choices.size) / PASSED_BYTES : 0;
         return type_holds_text(type, item.bytes, why) || refuse(checking, why);
     case TYPE_BOOL:
         return item.type == PACK_BOOLEAN || refuse_kind(checking, "true or false", &item);
@@ -393,6 +440,95 @@ bool row_schema_fits(const struct row_schema *schema, struct buffer *packed, siz
     *steps += checking.steps;
     *mended = checking.mended;
     return good;
+}
+
+/* --- defaults ----------------------------------------------------------------------------------------------------------- */
+
+struct filling {
+    struct pack_reader reader;
+    size_t room; /* bytes that defaults may still add */
+    bool added;
+    uint64_t steps;
+};
+
+static void fill_value(struct filling *filling, const struct row_field *field, bool list, struct buffer *out);
+
+/* Appends the field with its default, if it has one. Returns the number of fields that it appended. */
+static uint32_t add_default(struct filling *filling, const struct row_field *field, struct buffer *out)
+{
+    const size_t before = out->size;
+    filling->steps++;
+    if (field->standard.size == 0 || filling->room == 0)
+        return 0;
+    pack_name(out, field->name);
+    buffer_append(out, field->standard.data, field->standard.size);
+    filling->room -= out->size - before < filling->room ? out->size - before : filling->room;
+    filling->added = true;
+    return 1;
+}
+
+/* Merges the `count` fields of a map with the defaults. Both are sorted by name. */
+static void fill_fields(struct filling *filling, const struct row_fields *fields, uint32_t count,
+                        struct buffer *out)
+{
+    struct buffer pairs = {0};
+    uint32_t total = count;
+    size_t at = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct slice name;
+        CHECK(pack_read_text(&filling->reader, &name) == STATUS_OK);
+        while (at < fields->count && slice_compare(slice_text(fields->list[at].name), name) < 0)
+            total += add_default(filling, &fields->list[at++], &pairs);
+        const bool declared = at < fields->count && slice_equal(slice_text(fields->list[at].name), name);
+        const struct row_field *field = declared ? &fields->list[at++] : NULL;
+        pack_text(&pairs, name);
+        fill_value(filling, field, declared && field->type.list, &pairs);
+    }
+    while (at < fields->count)
+        total += add_default(filling, &fields->list[at++], &pairs);
+    pack_map(out, total);
+    buffer_append(out, pairs.data, pairs.size);
+    buffer_close(&pairs);
+}
+
+/* Copies the next value with its defaults. A value of the wrong kind is copied as it is, for row_schema_fits to refuse. */
+static void fill_value(struct filling *filling, const struct row_field *field, bool list, struct buffer *out)
+{
+    const struct pack_reader before = filling->reader;
+    struct pack_item item;
+    struct slice value;
+    const bool has_fields =
+        field != NULL && field->inside.count > 0 && pack_read(&filling->reader, &item) == STATUS_OK;
+    filling->steps++;
+    if (has_fields && list && item.type == PACK_ARRAY) {
+        pack_array(out, item.count);
+        for (uint32_t i = 0; i < item.count; i++)
+            fill_value(filling, field, false, out);
+    } else if (has_fields && !list && (item.type == PACK_MAP || (item.type == PACK_ARRAY && item.count == 0))) {
+        fill_fields(filling, &field->inside, item.count, out);
+    } else {
+        filling->reader = before;
+        CHECK(pack_skip(&filling->reader, PACK_DEPTH_MAX, &value) == STATUS_OK);
+        buffer_append(out, value.data, value.size);
+    }
+}
+
+bool row_schema_add_defaults(const struct row_schema *schema, struct buffer *packed, size_t from, size_t bytes_max,
+                             uint64_t *steps)
+{
+    if (!schema->has_defaults)
+        return false;
+    struct buffer out = {0};
+    struct filling filling = {.reader = pack_reader_make(slice_make(packed->data + from, packed->size - from)),
+                              .room = bytes_max};
+    fill_value(&filling, &schema->row, false, &out);
+    if (filling.added) {
+        packed->size = from;
+        buffer_append(packed, out.data, out.size);
+    }
+    *steps += filling.steps + out.size / PASSED_BYTES;
+    buffer_close(&out);
+    return filling.added;
 }
 
 /* --- fields of rows ------------------------------------------------------------------------------------------------------------ */
@@ -456,7 +592,7 @@ static bool has_optional(const struct row_fields *fields, struct slice name, uin
     *steps += fields->count;
     for (size_t i = 0; i < fields->count; i++) {
         const struct row_field *field = &fields->list[i];
-        if ((field->optional && slice_equal(name, slice_text(field->name))) ||
+        if ((may_be_omitted(field) && slice_equal(name, slice_text(field->name))) ||
             has_optional(&field->inside, name, steps))
             return true;
     }
@@ -486,24 +622,25 @@ bool row_schema_has(const struct row_schema *schema, const char *field, bool eac
 
 /* --- for clients -------------------------------------------------------------------------------------------------------- */
 
-static void describe(const struct row_field *field, bool open, struct buffer *out)
+static void describe(const struct row_field *field, bool open, bool with_defaults, struct buffer *out)
 {
     struct buffer inside = {0};
     if (field->inside.count > 0) {
         pack_array(&inside, (uint32_t)field->inside.count);
         for (size_t i = 0; i < field->inside.count; i++)
-            describe(&field->inside.list[i], false, &inside);
+            describe(&field->inside.list[i], false, with_defaults, &inside);
     }
     const struct type_field one = {.name = slice_text(field->name),
                                    .type = &field->type,
                                    .optional = field->optional,
                                    .open = open,
-                                   .fields = buffer_slice(&inside)};
+                                   .fields = buffer_slice(&inside),
+                                   .standard = with_defaults ? buffer_slice(&field->standard) : (struct slice){0}};
     type_pack_field(&one, out);
     buffer_close(&inside);
 }
 
-void row_schema_describe(const struct row_schema *schema, struct buffer *out)
+void row_schema_describe(const struct row_schema *schema, bool with_defaults, struct buffer *out)
 {
-    describe(&schema->row, schema->open, out);
+    describe(&schema->row, schema->open, with_defaults, out);
 }

@@ -1,6 +1,7 @@
 /* script/module/row_schema.h - what the rows of a map are: `row = 'name age:int(0..) [email] tags[]'`.
  *
- *   name:type  [name:type]    as in script/module/args.h, without defaults, flag and json
+ *   name:type  [name:type]    as in script/module/args.h, without flag and json
+ *   name:type=default         from runtime 3: a write that lacks the field stores this value
  *   address.city              a field inside the map `address`
  *   lines[].sku               a field of each map in the list `lines`
  *   ...                       a row may have other fields
@@ -22,8 +23,10 @@ struct row_schema;
 
 enum { ROW_FIELDS_MAX = 64, ROW_PATH_BYTES = 160, ROW_SAYS_BYTES = 320 };
 
-/* Parses a declaration. OK; INVALID with a sentence in `why`. The caller owns the result. */
-enum status row_schema_parse(struct slice text, struct row_schema **schema, struct buffer *why) MUST_USE;
+/* Parses a declaration. `rules`: runtime_declares. OK; INVALID with a sentence in `why` that begins with `what`, such
+ * as "row". The caller owns the result. */
+enum status row_schema_parse(struct slice text, const char *what, uint64_t rules, struct row_schema **schema,
+                             struct buffer *why) MUST_USE;
 void row_schema_free(struct row_schema *schema);
 
 /* Why a row is refused. */
@@ -37,8 +40,13 @@ struct row_fault {
 bool row_schema_fits(const struct row_schema *schema, struct buffer *packed, size_t from, struct row_fault *fault,
                      bool *mended, uint64_t *steps);
 
+/* Adds the defaults that the value in `packed`, from the byte `from` on, lacks, and returns whether there were any. It adds
+ * no more once the value exceeds `bytes_max`; the caller must refuse such a value. */
+bool row_schema_add_defaults(const struct row_schema *schema, struct buffer *packed, size_t from, size_t bytes_max,
+                             uint64_t *steps);
+
 /* Appends what a row is: type_pack_field, without a name. */
-void row_schema_describe(const struct row_schema *schema, struct buffer *out);
+void row_schema_describe(const struct row_schema *schema, bool with_defaults, struct buffer *out);
 
 /* Whether such rows can have this field, "address.city". If not, `why` gets a sentence. */
 bool row_schema_knows(const struct row_schema *schema, const char *field, char why[ROW_SAYS_BYTES]);

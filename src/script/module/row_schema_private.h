@@ -1,4 +1,4 @@
-/* script/module/row_schema_private.h - what a schema has become: row_schema.c, tools/test/random_args.c. Private to script/. */
+/* script/module/row_schema_private.h - what a schema has become: row_schema.c, result_schema.c, tools/test/random_args.c. Private to script/. */
 #ifndef SCRIPT_MODULE_ROW_SCHEMA_PRIVATE_H
 #define SCRIPT_MODULE_ROW_SCHEMA_PRIVATE_H
 
@@ -18,6 +18,7 @@ struct row_field {
     bool declared; /* else it is there for the fields inside it */
     bool optional;
     struct type type;
+    struct buffer standard;   /* the default, in MessagePack; empty: none */
     struct row_fields inside; /* none: a map may have any */
 };
 
@@ -26,6 +27,8 @@ struct row_schema {
     bool plain;           /* they are no maps, but this: */
     struct row_field row; /* or maps with the fields inside this */
     size_t count;
+    bool has_defaults;
+    struct buffer declaration; /* enums point into it */
 };
 
 #endif

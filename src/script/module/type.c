@@ -86,21 +86,63 @@ static const char *explain_kind(struct slice name, bool of_row)
     return of_row ? bad_kind_of_field : bad_kind;
 }
 
-const char *type_parse(struct slice text, enum type_kind standard, bool of_row, struct type *type)
+struct slice type_take_choice(struct slice *choices)
+{
+    const uint8_t *const bar = memchr(choices->data, '|', choices->size);
+    const struct slice word =
+        slice_make(choices->data, bar != NULL ? (size_t)(bar - choices->data) : choices->size);
+    const size_t taken = word.size + (bar != NULL);
+    *choices = slice_make(choices->data + taken, choices->size - taken);
+    return word;
+}
+
+static bool has_choice(struct slice choices, struct slice word)
+{
+    while (choices.size > 0)
+        if (slice_equal(type_take_choice(&choices), word))
+            return true;
+    return false;
+}
+
+/* Takes "(held|sold)" off the front. */
+static const char *take_choices(struct slice *text, struct type *type)
+{
+    static const char bad_enum[] = "an enum is like enum(held|sold), with words of letters, digits, _ and -";
+    static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-|";
+    size_t end = 1;
+    while (end < text->size && memchr(letters, text->data[end], sizeof letters - 1) != NULL)
+        end++;
+    if (end == 1 || end >= text->size || text->data[0] != '(' || text->data[end] != ')' ||
+        text->data[end - 1] == '|')
+        return bad_enum;
+    type->choices = slice_make(text->data + 1, end - 1);
+    *text = slice_make(text->data + end + 1, text->size - end - 1);
+    if (type->choices.size > TYPE_CHOICES_BYTES)
+        return "the words of an enum have at most 1024 bytes together";
+    for (struct slice rest = type->choices; rest.size > 0;) {
+        const struct slice word = type_take_choice(&rest);
+        if (word.size == 0 || has_choice(rest, word))
+            return word.size == 0 ? bad_enum : "the enum has a word twice";
+    }
+    return NULL;
+}
+
+const char *type_parse(struct slice text, enum type_kind standard, bool of_row, uint64_t rules, struct type *type)
 {
     const char *const unknown = of_row ? bad_kind_of_field : bad_kind;
     const bool named = text.size > 0 && text.data[0] == ':';
     size_t size = named ? 1 : 0;
     while (named && size < text.size && text.data[size] >= 'a' && text.data[size] <= 'z')
         size++;
-    *type = type_of_kind(standard);
-    if (named && !type_find_kind(slice_make(text.data + 1, size - 1), false, &type->kind))
+    const bool is_enum = rules >= 3 && slice_equal(slice_make(text.data, size), slice_text(":enum"));
+    *type = type_of_kind(is_enum ? TYPE_CHARS : standard);
+    if (named && !is_enum && !type_find_kind(slice_make(text.data + 1, size - 1), false, &type->kind))
         return explain_kind(slice_make(text.data + 1, size - 1), of_row);
     if (of_row && (type->kind == TYPE_FLAG || type->kind == TYPE_JSON))
         return unknown;
     text = slice_make(text.data + size, text.size - size);
     const bool bounded = text.size > 0 && text.data[0] == '(';
-    const char *why = take_range(&text, type->kind, &type->range);
+    const char *why = is_enum ? take_choices(&text, type) : take_range(&text, type->kind, &type->range);
     if (bounded && type->kind != TYPE_TEXT && type->kind != TYPE_CHARS && type->kind != TYPE_INT &&
         type->kind != TYPE_NUMBER && type->kind != TYPE_MS)
         return "only text chars int number ms have bounds";
@@ -156,7 +198,16 @@ bool type_holds_number(const struct type *type, double value, char why[TYPE_WHY_
 
 bool type_holds_text(const struct type *type, struct slice text, char why[TYPE_WHY_BYTES])
 {
+    enum { SHOWN = 100 };
     size_t count = 0;
+    if (type->choices.size > 0) {
+        if (has_choice(type->choices, text))
+            return true;
+        snprintf(why, TYPE_WHY_BYTES, "must be one of %.*s%s",
+                 (int)(type->choices.size < SHOWN ? type->choices.size : SHOWN), (const char *)type->choices.data,
+                 type->choices.size > SHOWN ? "..." : "");
+        return false;
+    }
     if (type->kind != TYPE_CHARS)
         return holds(&type->range, (double)text.size, " byte", why);
     const uint8_t *const wrong = unicode_check(text, &count);
@@ -199,10 +250,25 @@ static uint32_t pack_true(struct buffer *out, const char *name, bool is)
     return is;
 }
 
+static uint32_t pack_choices(struct buffer *out, struct slice choices)
+{
+    uint32_t count = 0;
+    for (struct slice rest = choices; rest.size > 0; count++)
+        (void)type_take_choice(&rest);
+    if (count > 0 && out != NULL) {
+        pack_name(out, "enum");
+        pack_array(out, count);
+        while (choices.size > 0)
+            pack_text(out, type_take_choice(&choices));
+    }
+    return count > 0;
+}
+
 static uint32_t pack_pairs(const struct type_field *field, struct buffer *out)
 {
     const struct type *type = field->type;
     uint32_t pairs = pack_value(out, "default", field->standard);
+    pairs += pack_choices(out, type->choices);
     pairs += pack_value(out, "fields", field->fields);
     pairs += pack_end(out, "least", type->range.least);
     pairs += pack_end(out, "least_count", type->count.least);

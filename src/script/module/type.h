@@ -4,6 +4,7 @@
  *   int(1..100) number(0.5..) ms(1s..1h)    bounds, which belong to them
  *   text(1..80) chars(1..80)                a text of so many bytes; one that is UTF-8, of so many characters
  *   text(1..80)[](..20)                     a list, and how many elements it may have
+ *   enum(held|sold)                         one of these words; from runtime 3
  */
 #ifndef SCRIPT_MODULE_TYPE_H
 #define SCRIPT_MODULE_TYPE_H
@@ -12,7 +13,7 @@
 
 #include "base/slice.h"
 
-enum { TYPE_WHY_BYTES = 160 };
+enum { TYPE_WHY_BYTES = 160, TYPE_CHOICES_BYTES = 1024 };
 
 enum type_kind {
     TYPE_ANY,
@@ -40,6 +41,7 @@ struct type {
     bool list;
     struct type_range range; /* of a number, of the milliseconds, of the bytes or characters of a text */
     struct type_range count; /* of the elements of a list */
+    struct slice choices;    /* "held|sold" of an enum, whose kind is TYPE_CHARS; borrowed from the declaration */
 };
 
 /* A type without bounds. */
@@ -49,8 +51,11 @@ struct type type_of_kind(enum type_kind kind);
 bool type_find_kind(struct slice name, bool plain, enum type_kind *kind);
 
 /* Reads what follows the name of a field: "", ":int(1..)", "[]", ":text(1..80)[]"; without a kind it is `standard`. `of_row`:
- * of a field of a row. NULL, or what is wrong. */
-const char *type_parse(struct slice text, enum type_kind standard, bool of_row, struct type *type);
+ * of a field of a row. `rules`: runtime_declares. `text` must outlive the type. NULL, or what is wrong. */
+const char *type_parse(struct slice text, enum type_kind standard, bool of_row, uint64_t rules, struct type *type);
+
+/* Removes the first word from "held|sold", and returns it. */
+struct slice type_take_choice(struct slice *choices);
 
 static inline bool type_range_has(const struct type_range *range, double value)
 {
@@ -74,7 +79,7 @@ struct type_field {
     struct slice standard; /* the default as it is declared, MessagePack; empty: none */
 };
 
-/* Appends {default, fields, least, least_count, list, most, most_count, name, open, optional, rest, type}, without those that say
+/* Appends {default, enum, fields, least, least_count, list, most, most_count, name, open, optional, rest, type}, without those that say
  * nothing. */
 void type_pack_field(const struct type_field *field, struct buffer *out);
 

@@ -15,6 +15,7 @@
 #include "script/module/declared_index.h"
 #include "script/language/runtime.h"
 #include "script/module/nearest.h"
+#include "script/module/result_schema.h"
 #include "script/module/row_schema.h"
 #include "script/module/schedule.h"
 
@@ -40,6 +41,8 @@ static const char *const format_fields[] = {"name", "version", "write", "read", 
 static const char *const policy_fields[] = {"name",    "version", "every", "state",
                                             "observe", "review",  "admit", NULL};
 static const char *const function_fields[] = {"run", "args", "help", "session", NULL};
+static const char *const typed_function_fields[] = {"run",  "args",    "returns",
+                                                    "help", "session", NULL}; /* runtime 3 */
 
 static void __attribute__((format(printf, 3, 4))) say(struct shape *shape, int line, const char *format, ...)
 {
@@ -142,6 +145,43 @@ static void check_fields(struct shape *shape, int line, const char *where, const
     mem_free(names);
 }
 
+/* Checks the field `returns` of the table at the top. It is read raw: earlier runtimes ran no __index for it. */
+static void check_returns(struct shape *shape, int line, const char *where)
+{
+    lua_State *L = shape->L;
+    struct result_schema *schema = NULL;
+    struct buffer why = {0};
+    struct slice text = {0};
+    lua_pushliteral(L, "returns");
+    lua_rawget(L, -2);
+    if (lua_type(L, -1) == LUA_TSTRING)
+        text.data = (const uint8_t *)lua_tolstring(L, -1, &text.size);
+    if (text.data == NULL && !lua_isnil(L, -1))
+        say(shape, line, "%sreturns must be a string, like ':int' or 'list of name age:int'", where);
+    else if (text.data != NULL && result_schema_parse(text, &schema, &why) != STATUS_OK)
+        say(shape, line, "%s%.*s", where, (int)why.size, (const char *)why.data);
+    buffer_close(&why);
+    char map[WORD_MAX + 1] = "";
+    if (schema != NULL)
+        snprintf(map, sizeof map, "%s", result_schema_map(schema));
+    result_schema_free(schema);
+    lua_pop(L, 1);
+    if (map[0] == 0)
+        return;
+    const char *const path[] = {"state", map, "row"};
+    lua_pushvalue(L, shape->module);
+    for (size_t i = 0; i < 3; i++) {
+        if (lua_istable(L, -1))
+            lua_getfield(L, -1, path[i]);
+        else
+            lua_pushnil(L);
+        lua_remove(L, -2);
+    }
+    if (lua_type(L, -1) != LUA_TSTRING)
+        say(shape, line, "%sreturns: state has no map '%s' that declares its row", where, map);
+    lua_pop(L, 1);
+}
+
 /* A command or query given as a table, at the top; `where` like "commands.set: ". */
 static void check_declared(struct shape *shape, const char *where)
 {
@@ -152,7 +192,9 @@ static void check_declared(struct shape *shape, const char *where)
     if (!lua_isfunction(L, -1))
         say(shape, line, "%sit has no function run", where);
     lua_settop(L, table);
-    check_fields(shape, line, where, function_fields);
+    check_fields(shape, line, where, runtime_declares(L) >= 3 ? typed_function_fields : function_fields);
+    if (runtime_declares(L) >= 3)
+        check_returns(shape, line, where);
     lua_getfield(L, table, "help");
     if (!lua_isnil(L, -1) && lua_type(L, -1) != LUA_TSTRING)
         say(shape, line, "%shelp must be text", where);
@@ -165,7 +207,7 @@ static void check_declared(struct shape *shape, const char *where)
         struct buffer why = {0};
         struct slice text;
         text.data = (const uint8_t *)lua_tolstring(L, -1, &text.size);
-        if (args_parse(text, runtime_declares(L) < 2, &args, &why) == STATUS_OK)
+        if (args_parse(text, runtime_declares(L), &args, &why) == STATUS_OK)
             args_free(args);
         else
             say(shape, line, "%s%.*s%s", where, (int)why.size, (const char *)why.data,
@@ -326,7 +368,7 @@ static void check_row(struct shape *shape, const char *where, const struct decla
         text.data = (const uint8_t *)lua_tolstring(L, -1, &text.size);
     if (text.data == NULL && !lua_isnil(L, -1))
         say(shape, 0, "%srow must be text, like 'name age:int [email] tags[]'", where);
-    else if (text.data != NULL && row_schema_parse(text, &schema, &why) != STATUS_OK)
+    else if (text.data != NULL && row_schema_parse(text, "row", runtime_declares(L), &schema, &why) != STATUS_OK)
         say(shape, 0, "%s%.*s", where, (int)why.size, (const char *)why.data);
     for (size_t i = 0; schema != NULL && i < indexes->count; i++) {
         const struct declared_index *index = &indexes->list[i];

@@ -12,4 +12,7 @@ void machine_pack_rows(const struct machine *machine, struct buffer *out);
 void machine_pack_indexes(const struct machine *machine, struct buffer *out);
 const char *machine_take_warning(struct machine *machine);
 
+/* Calls vm_check_answer of tools/test/sim_hooks.h. */
+bool machine_check_answer(struct machine *machine, struct slice name, struct slice answer, struct buffer *why);
+
 #endif

@@ -201,6 +201,18 @@ static bool take_word(const struct making *making, struct buffer *out)
     return true;
 }
 
+static void make_choice(const struct making *making, struct buffer *out)
+{
+    struct slice rest = making->type->choices;
+    struct slice chosen = {0};
+    for (uint64_t seen = 1; rest.size > 0; seen++) {
+        const struct slice word = type_take_choice(&rest);
+        if (prng_below(making->prng, seen) == 0)
+            chosen = word;
+    }
+    pack_text(out, chosen);
+}
+
 static void make_text(struct making *making, struct buffer *out)
 {
     static const char *const usual[] = {"a", "b", "c", "d"};
@@ -290,7 +302,10 @@ static void make_kind(struct making *making, struct buffer *out)
     switch (making->type->kind) {
     case TYPE_TEXT:
     case TYPE_CHARS:
-        make_text(making, out);
+        if (making->type->choices.size > 0)
+            make_choice(making, out);
+        else
+            make_text(making, out);
         return;
     case TYPE_INT:
         make_int(making, out);

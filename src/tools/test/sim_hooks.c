@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "script/host/vm_private.h"
+#include "script/module/result_schema.h"
 #include "wire/error.h"
 
 /* Calls the invariant of the mount in progress: the value that it returns after false becomes an error; after nil too,
@@ -80,6 +81,15 @@ bool vm_check_invariants(struct vm *vm, struct buffer *why)
     }
     buffer_close(&result);
     return holds;
+}
+
+bool vm_check_answer(struct vm *vm, struct slice name, struct slice answer, struct buffer *why)
+{
+    const struct vm_function *function = vm_function_find(vm, name);
+    if (function == NULL || function->returns == NULL || result_schema_fits(function->returns, answer, why))
+        return true;
+    buffer_append_text(why, "; correct the answer, or its declaration in `returns`");
+    return false;
 }
 
 bool vm_has_invariant(const struct vm *vm, struct slice name)

@@ -49,6 +49,9 @@ void vm_known_add(struct vm_known *known, size_t place, struct vm *vm, struct sl
 void vm_random_args(struct vm *vm, struct slice name, struct prng *prng, const struct vm_known *known,
                     struct buffer *args);
 
+/* Whether an answer of the command or query is as its `returns` declares, if it has one. If not, `why` gets a sentence. */
+bool vm_check_answer(struct vm *vm, struct slice name, struct slice answer, struct buffer *why);
+
 /* Whether it says which arguments it takes. */
 bool vm_declares(struct vm *vm, struct slice name);
 

@@ -59,9 +59,10 @@ end
 
 local function within(arg, wanted) return math.min(math.max(wanted, arg.least or -math.huge), arg.most or math.huge) end
 
--- Returns one or two values of a type.
+-- Returns one or two values of a type, or all of an enum.
 local function two_values(arg, kind)
-  if kind == 'text' or kind == 'chars' then
+  if arg.enum then return { unpack(arg.enum) }
+  elseif kind == 'text' or kind == 'chars' then
     local size = math.min(within(arg, 1), TEXT_BYTES)
     return { ('a'):rep(size), size > 0 and ('b'):rep(size) or nil }
   elseif kind == 'int' or kind == 'number' then

@@ -1,6 +1,6 @@
 -- tools/sim/exhaustive/space.lua: says which orders a search tries: the calls, the clients and the times, from a service and its author's plan.
 --
---   space   bundles, mount, seed; offers: by name, { query, session } of each command and query; clients: how many have a session;
+--   space   bundles, mount, seed; offers: by name, { query, session, returns } of each function; clients: how many have a session;
 --           before: calls; forms (tools/sim/exhaustive/forms.lua); origin: 'args', 'workload' or 'plan'; once: a set of names;
 --           sources: by command and field, the answers that clients remember; waits: ms that may pass while nothing is due
 local forms, ids, world = require 'tools.sim.exhaustive.forms', require 'tools.sim.exhaustive.ids', require 'tools.sim.exhaustive.world'
@@ -102,8 +102,8 @@ local function read_offers(self)
   m:close()
   for mount, interface in pairs(value_of(bytes)) do
     self.open[mount] = interface.open
-    for name, offer in pairs(interface.commands) do self.offers[mount .. '.' .. name] = { session = offer.session } end
-    for name in pairs(interface.queries) do self.offers[mount .. '.' .. name] = { query = true } end
+    for name, offer in pairs(interface.commands) do self.offers[mount .. '.' .. name] = { session = offer.session, returns = offer.returns } end
+    for name, offer in pairs(interface.queries) do self.offers[mount .. '.' .. name] = { query = true, returns = offer.returns } end
   end
 end
 

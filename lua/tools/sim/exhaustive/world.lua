@@ -79,6 +79,8 @@ end
 -- Reads the answer of a call. -> ok; the packed answer if the caller needs it, or the error; a failure
 local function read(self, call, result)
   local failure = failure_of(self, result)
+  local offer = self.space.offers[call.name]
+  if result.ok and offer and offer.returns then failure = failure or self.branch.machine:answer_mismatch(call.name, text_of(result.answer)) end
   if result.ok then return true, (self.tells or self.sources[call.name]) and text_of(result.answer), failure end
   if result.parked then return false, { code = 'PARKED', message = '' }, failure end
   local bytes = text_of(result.answer)

@@ -236,6 +236,15 @@ static void count_refused(struct service *service, const struct service_op *op, 
         judge_failure(service, op, true, args, code, message);
 }
 
+static void judge_answer(struct service *service, struct slice name, struct slice answer)
+{
+    struct buffer why = {0};
+    if (!vm_check_answer(service->vm, name, answer, &why))
+        service_wrong(service, "%.*s: %.*s", (int)name.size, (const char *)name.data, (int)why.size,
+                      (const char *)why.data);
+    buffer_close(&why);
+}
+
 static void service_count_ended(struct service *service, const struct service_op *op)
 {
     struct service_call *call = &service->calls[op->place];
@@ -244,6 +253,7 @@ static void service_count_ended(struct service *service, const struct service_op
     struct slice name = name_of(service, op, &args);
     if (op->outcome == SWARM_OK) {
         call->count.ok++;
+        judge_answer(service, name, value);
         if (!op->query)
             vm_known_add(&service->known, op->place, service->vm, name, value, args);
     } else if (op->outcome == SWARM_REFUSED) {
