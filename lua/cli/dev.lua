@@ -91,6 +91,14 @@ local function page_watcher(c, path, shown, cli)
   end
 end
 
+-- Returns the first NAME.html that lies beside a service NAME.lua; nil: there is none.
+local function page_beside(words)
+  for _, word in ipairs(words) do
+    local path = word:gsub('^[^=/]*=', ''):gsub('%.lua$', '') .. '.html'
+    if http_files.read(path) then return path end
+  end
+end
+
 -- Watches for timers that fail, whom no client hears of. -> a function to call from time to time
 local function failure_watcher(cluster, cli)
   local c, told, next_at = cluster.back:client(nil, 500), {}, 0
@@ -199,7 +207,7 @@ return {
 tidelock dev [NAME=]FILE... [--nodes 3] [--http-files PATH] [--show PORT]
 
   tidelock dev examples/kv.lua
-  tidelock dev examples/guests.lua --http-files examples/guests.html
+  tidelock dev examples/guests.lua
 
 The nodes listen on 127.0.0.1:7301 and the next ports, where commands look for nodes. If another process uses these ports, the nodes take
 others, and dev prints what to type. When you save the file, dev deploys it again, whatever its version; its migrate runs if the version has
@@ -210,7 +218,8 @@ dev also serves a live picture of the nodes. There you can kill, pause and resta
 
   --nodes N            how many nodes run, 1 to 9 (3)
   --show PORT          the port of the picture on 127.0.0.1 (7400, or any free port)
-  --http-files PATH    a page of your own, or a folder with its files. The nodes show it to browsers below /files/, as you saved it last]],
+  --http-files PATH    a page of your own, or a folder with its files. The nodes show it to browsers below /files/, as you saved it last.
+                       The default is NAME.html beside a service NAME.lua]],
   options = { nodes = 'value', ['http-files'] = 'value', show = 'value' },
   begin = begin,
   run = function(options, files, cli)
@@ -219,6 +228,7 @@ dev also serves a live picture of the nodes. There you can kill, pause and resta
     require('cli.start').bundle(files, cli, 1, cli.say) -- if the file is bad, this ends the command with the reason
     local machines = {}
     for i, word in ipairs(files) do machines[i] = word end
+    options['http-files'] = options['http-files'] or page_beside(files)
     local path, pages = options['http-files'], http_files.of(options, cli)
     local watchers, script = audience.new(), dev_script.new(nodes, files)
     watchers:listen(cli.number(options, 'show', 1, 65535), cli)

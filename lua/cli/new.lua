@@ -1,4 +1,5 @@
 -- cli/new.lua: writes a first service, its spec, and a scenario with a cluster that runs it.
+local pages = require 'tidelock.pages'
 local sys, from, types = require 'tidelock.sys', require 'cli.new_from', require 'internal.service_types'
 
 local MODULE = [[
@@ -19,7 +20,7 @@ local NAME = { name = 'NAME', version = 1, commands = {}, queries = {}, state = 
 } }
 
 NAME.commands.add = {
-  args = 'name n:int(1..)=1', help = 'count; the new number',
+  args = 'name n:int(1..)=1', returns = ':int', help = 'count; the new number',
   ---@param ctx NAME.ctx
   run = function(ctx, name, n)
     local count = ctx.db.counts:add(name, n)
@@ -29,7 +30,7 @@ NAME.commands.add = {
 }
 
 NAME.commands.take = {
-  args = 'name n:int(1..)=1', help = 'take some away; what is left',
+  args = 'name n:int(1..)=1', returns = ':int', help = 'take some away; what is left',
   ---@param ctx NAME.ctx
   run = function(ctx, name, n)
     if (ctx.db.counts:get(name) or 0) < n then return ctx.fail('TOO_FEW', 'there are not so many') end
@@ -38,9 +39,17 @@ NAME.commands.take = {
 }
 
 NAME.queries.get = {
-  args = 'name', help = 'how many',
+  args = 'name', returns = ':int', help = 'how many',
   ---@param ctx NAME.ctx
   run = function(ctx, name) return ctx.db.counts:get(name) or 0 end,
+}
+
+NAME.queries.list = {
+  args = '', returns = 'list of name count:int', help = 'the first 100 names and their counts',
+  ---@param ctx NAME.ctx
+  run = function(ctx)
+    return ctx.db.counts:list { limit = 100, row = function(name, count) return { name = name, count = count } end }
+  end,
 }
 
 -- What a client of the simulator does next.
@@ -71,7 +80,7 @@ describe('NAME', function()
     assert.equal(3, h:call('add', 'apples', 3))
     assert.equal(4, h:call('add', 'apples'))
     assert.emitted(h, 'added', 'apples', 4)
-    assert.equal(4, h:query('get', 'apples'))
+    assert.same({ { name = 'apples', count = 4 } }, h:query 'list')
   end)
 
   it('gives no more than there is, and then changes nothing', function()
@@ -114,6 +123,70 @@ c:step('all nodes are equal, and what was acknowledged is there', function()
 end)
 ]]
 
+local PAGE = [[
+<!doctype html>
+<!-- NAME.html: a live page for NAME.lua. `tidelock dev NAME.lua` serves it; other nodes need --http-files NAME.html. -->
+<html lang="en">
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<title>NAME</title>
+<style>
+  body { font: 1rem/1.6 system-ui, sans-serif; max-width: 30rem; margin: 2rem auto; padding: 0 1rem; color-scheme: light dark }
+  #error { color: #c00 }
+</style>
+<h1>NAME</h1>
+<form>
+  <label>Name <input name="thing" value="apples" required></label>
+  <button value="add">Add</button>
+  <button value="take">Take</button>
+</form>
+<p id="error" role="alert"></p>
+<ul></ul>
+
+<script type="module">
+  import { connect } from '/client.js'
+
+  const db = connect() // it finds the other nodes, and runs each command once, even across a failover
+  const form = document.querySelector('form')
+  const showError = error => { document.querySelector('#error').textContent = error?.message ?? '' }
+
+  // The callback runs again whenever the result changes, in every open tab.
+  db.live('NAME.list', [], rows => {
+    const items = rows.map(row => Object.assign(document.createElement('li'), { textContent: `${row.name}: ${row.count}` }))
+    document.querySelector('ul').replaceChildren(...items)
+  }, showError)
+
+  form.onsubmit = event => {
+    event.preventDefault()
+    db.call(`NAME.${event.submitter.value}`, [form.elements.thing.value]).then(() => showError(), showError)
+  }
+</script>
+
+<script type="module">
+  // During development, reload when this file is saved. It is a script of its own, so that it survives an error above.
+  let loaded
+  while (['127.0.0.1', 'localhost'].includes(location.hostname)) {
+    const saved = await fetch(location.href, { cache: 'no-store' }).then(answer => answer.ok ? answer.text() : loaded, () => loaded)
+    if (saved !== (loaded ??= saved)) location.reload()
+    await new Promise(resolve => setTimeout(resolve, 500))
+  }
+</script>
+</html>
+]]
+
+-- For lua-language-server. tidelock_types.lua is lua/tidelock/types.lua, followed by SPEC_TYPES.
+local LUARC = '{ "runtime.version": "LuaJIT" }\n'
+local SPEC_TYPES = [[
+
+-- The globals of specs.
+---@type fun(title: string, body?: function), fun(title: string, body: function), fun(title: string, body?: function)
+it, describe, pending = nil, nil, nil
+---@type fun(f: function), fun(f: function), fun(f: function), fun(f: function), fun(f: function)
+before_each, after_each, setup, teardown, finally = nil, nil, nil, nil, nil
+---@type any
+assert = nil
+]]
+
 local COUNTS = { "assert(c:call('NAME.add', 'apples', 3))", "c:call('NAME.add', 'pears')",
   "assert(c:query('NAME.get', 'apples') == 3)\n  assert(c:query('NAME.get', 'pears') <= 30)" }
 
@@ -136,6 +209,11 @@ end
 
 -- Names that the host uses as mounts, and a function that the module's file would hide from itself.
 local taken = { tidelock = true, watch = true, status = true, batch = true, require = true }
+
+local function exists(path)
+  local file = io.open(path, 'rb')
+  return file ~= nil and file:close()
+end
 
 -- Writes all files and the types, or none. -> the paths; nil, why
 local function write_all(files, name)
@@ -160,16 +238,17 @@ end
 
 return {
   summary = 'create a service with a spec, a scenario and types', part = 'Start', pages = 'tutorial services testing',
-  usage = 'tidelock new NAME [--from SERVICE] [--dir DIR]\n\n'
+  usage = 'tidelock new NAME [--from SERVICE | --web] [--dir DIR]\n\n'
     .. 'Writes NAME.lua, a module with a workload and an invariant for the simulator, NAME_spec.lua,\n'
     .. 'NAME_scenario.lua, a script that drives a cluster of it, and NAME_types.lua, types for your editor (tidelock help types).\n'
-    .. 'Exit 6 if one of them is there.\n\n'
+    .. 'Exit 6 if one of them is there. It adds tidelock_types.lua and .luarc.json for lua-language-server, unless they exist.\n\n'
     .. '  tidelock new stock && tidelock test stock_spec.lua && tidelock sim stock_scenario.lua && tidelock dev stock.lua\n'
     .. '  tidelock new jobs --from queue\n\n'
     .. '  --from SERVICE   begin with a service that comes with tidelock, and with its spec:\n'
     .. '                   ' .. table.concat(from.names, ' ') .. '\n'
+    .. '  --web            also write NAME.html, a live page. tidelock dev NAME.lua serves it, and it reloads when you save it\n'
     .. '  --dir DIR        write the files there (.)',
-  options = { dir = 'value', from = 'value' },
+  options = { dir = 'value', from = 'value', web = 'flag' },
   run = function(options, words, cli)
     local name = words[1]
     if #words ~= 1 or not name:match('^[a-z][a-z0-9_]*$') or #name > 48 then
@@ -178,6 +257,7 @@ return {
     if taken[name] or loadstring('local ' .. name) == nil then
       cli.stop(2, 'new: ', name, ' cannot be the name of a service: it is a word of Lua, or one that tidelock keeps for itself')
     end
+    if options.web and options.from then cli.stop(2, 'new: the page of --web is for the default service; omit --from') end
     local module, spec, acts = MODULE, SPEC, COUNTS
     if options.from then
       module, spec, acts = from.texts(options.from)
@@ -191,17 +271,15 @@ return {
       local ok, why = sys.mkdir(directory)
       if not ok then cli.stop(1, why) end
     end
-    local files = { { name .. '.lua', module }, { name .. '_spec.lua', spec }, { name .. '_scenario.lua', scenario },
-      { name .. '_types.lua' } }
-    for _, file in ipairs(files) do
+    local files = {}
+    for _, file in ipairs { { name .. '.lua', module }, { name .. '_spec.lua', spec }, { name .. '_scenario.lua', scenario },
+      { name .. '_types.lua' }, { '.luarc.json', LUARC, shared = true },
+      { 'tidelock_types.lua', pages.file 'lua/tidelock/types.lua' .. SPEC_TYPES, shared = true }, options.web and { name .. '.html', PAGE } or nil } do
       file.path = (options.dir and directory .. '/' or '') .. file[1]
-      local there = io.open(file.path, 'rb')
-      if there then
-        there:close()
-        cli.stop(6, file.path, ': there is such a file already')
-      end
+      local there = exists(file.path)
+      if there and not file.shared then cli.stop(6, file.path, ': there is such a file already') end
+      if file[2] and not there then files[#files + 1] = file end -- the types are made from the service
     end
-    table.remove(files) -- the types are made from the service
     local made, why = write_all(files, name)
     if not made then cli.stop(1, cli.lines(why)) end
     io.stdout:write(table.concat(made, '\n'), '\n')
