@@ -1,78 +1,102 @@
--- tidelock types: the types of a service for editors, which its rows declare.
-local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
-local dir
-local shell = require 'spec.support.sh'
+-- `returns` in the tools, `tidelock types --ts` and `--python`, and the editor files of `tidelock new`.
+local P = require 'spec.support.processes'
+local npm = require 'spec.support.npm'
 
-local function sh(command) return shell(command .. ' 2>&1') end
+local SEATS = [[
+local function echo(_, ...) return { ... } end
+return { name = 'seats', version = 1, state = { taken = { row = 'user state:enum(held|sold)=held [class.1st:bool]' } },
+  commands = {
+    hold = { args = 'seat:int [ttl:ms]', returns = '@taken', run = function(ctx) return ctx.fail('TAKEN', 'NOT_A_CODE here') end,
+      help = '*/ export const x: never = 1 /* @ts-nocheck """\'\'\'\n\\\255\226\128\168%s' },
+    set = { args = 'value:any new:enum(a|b) rest:int...', returns = 'nil', run = echo },
+    class = { args = 'self from from_ __debug__', returns = ':int', run = echo },
+    int = echo, plan_live = echo,
+  },
+  queries = { plan = { args = '', returns = 'map of list of @taken or nil', run = function(ctx) ctx.db.taken:need(1, "NO_PLAN") end } } }]]
 
-local function write(name, text)
-  local file = assert(io.open(dir .. '/' .. name, 'w'))
-  file:write(text)
-  file:close()
-  return dir .. '/' .. name
-end
+describe('declared types', function()
+  local p
+  before_each(function() p = P.new(1) end)
+  after_each(function() p:close() end)
 
-local function read(name)
-  local file = assert(io.open(dir .. '/' .. name))
-  local text = file:read '*a'
-  file:close()
-  return text
-end
+  local function shell(command)
+    local status, said = P.sh(('(cd %s && %s) 2>&1'):format(p.dir, command))
+    assert.equal(0, status, command .. '\n' .. said)
+  end
 
-setup(function() dir = select(2, sh 'mktemp -d'):gsub('%s', '') end)
-teardown(function() sh('rm -rf ' .. dir) end)
+  local function generate(language, file)
+    p:write(file, p:says(('types --%s %s'):format(language, p:write('seats.lua', SEATS)), 0))
+  end
 
-describe('tidelock types', function()
-  it('writes a class for each row, each map inside it, and ctx', function()
-    local path = write('shop.lua', "return { name = 'shop', version = 1, commands = {}, state = { seen = 'map', sums = { row = ':number' }, "
-      .. "orders = { row = 'item:text(1..80) [note] at.zip:int(1..) lines[].sku free:map[] tags[](..1) ...' } } }")
-    assert.same({ 0, dir .. '/shop_types.lua\n' }, { sh(BIN .. ' types ' .. path) })
-    local text = read 'shop_types.lua'
-    for _, part in ipairs { [[
----@class shop.orders.row.at
----@field zip integer at least 1
-
----@class shop.orders.row.lines
----@field sku string
-
----@class shop.orders.row
----@field at shop.orders.row.at
----@field free (table<string, tidelock.value>)[]
----@field item string from 1 to 80 bytes
----@field lines shop.orders.row.lines[]
----@field note? string
----@field tags string[] at most 1 element
----@field [string] tidelock.value
-
----@class shop.orders: tidelock.map
----@field get fun(self: shop.orders, key: tidelock.key): shop.orders.row?
-]], '---@field get fun(self: shop.sums, key: tidelock.key): number?\n', [[
----@class shop.db
----@field orders shop.orders
----@field seen tidelock.map
----@field sums shop.sums
-]], '---@class shop.ctx: tidelock.ctx\n---@field db shop.db\n' } do assert.truthy(text:find(part, 1, true), text) end
-    assert.truthy(loadstring(text))
+  it('fail a spec or a simulation at an answer that differs', function()
+    local path = p:write('m.lua', [[return { name = 'm', version = 1,
+      commands = { get = { args = 'kind:enum(good|bad)', returns = ':int', run = function(_, kind) return kind == 'good' and 1 or 'one' end },
+        none = { args = '', returns = 'map of :int', run = function(ctx) return ctx.map() end } },
+      queries = { peek = { args = '[n:int(1..1)]', returns = ':int', run = function(_, n) return n or 1 end },
+        look = { args = 'n:int(99..99)', returns = ':int', run = function(ctx) return ctx.user or 1 end } } }]])
+    local spec = p:write('m_spec.lua', [[local h = require 'tidelock.test'.host 'm.lua'
+      it('passes', function() h:call('get', 'good') h:dry_run 'none' h:batch { { 'none' }, { 'peek' } } end)
+      it('call', function() h:call('get', 'bad') end)
+      it('dry run', function() h:dry_run('get', 'bad') end)
+      it('batch', function() h:batch { { 'none' }, { 'get', 'bad' } } end)
+      it('query', function() h.user = 'ann' h:query('look', 99) end)]])
+    local said = p:says('test ' .. spec, 1)
+    assert.equal(4, select(2, said:gsub('m_spec.lua:[3-6]: m%.%l+: result must be a whole number, got a text', '')), said)
+    assert.falsy(said:find 'm_spec.lua:2', said)
+    p:write('m.lua', (p:read 'm.lua':gsub('ctx.user or 1', '1')))
+    for _, words in ipairs { '--seed 1', '--exhaustive 1' } do p:says(('sim %s %s'):format(path, words), 1, 'm.get: result must be a whole') end
   end)
 
-  it('writes its own file anew, and leaves others alone', function()
-    local path = write('a.lua', "return { name = 'a', version = 1, commands = {}, state = { x = 'map' } }")
-    assert.equal(0, (sh(BIN .. ' types ' .. path)))
-    write('a.lua', "return { name = 'a', version = 1, commands = {}, state = { y = 'map' } }")
-    assert.equal(0, (sh(BIN .. ' types ' .. path)))
-    assert.truthy(read 'a_types.lua':find('@field y', 1, true))
-    write('a_types.lua', 'mine')
-    local status, said = sh(BIN .. ' types ' .. path)
-    assert.equal(1, status)
-    assert.truthy(said:find('a_types.lua: there is such a file already', 1, true), said)
-    assert.equal('mine', read 'a_types.lua')
+  it('are the same from a file and from a cluster', function()
+    local path = p:write('seats.lua', SEATS)
+    p:start(1, 'n1', ('--machine %s --cluster %s'):format(path, p.line))
+    p:ready()
+    local printed = p:says('types --ts ' .. path, 0, "errors: 'NO_PLAN' | 'TAKEN'\n", 'args: [named: { seat: number; ttl?: number | string | null }]')
+    assert.equal(printed, p:says('types --ts --to 127.0.0.1:' .. p.ports[1], 0))
+    p:says('types --ts hall=' .. path, 0, "'hall': {")
+    p:says(('types --ts %s %s'):format(path, path), 2, 'two files have the mount seats')
   end)
 
-  it('says what is no service', function()
-    assert.equal(2, (sh(BIN .. ' types')))
-    local status, said = sh(BIN .. ' types ' .. write('f.lua',
-      'return { name = "f", version = 1, write = function() end, read = function() end }'))
-    assert.equal(1, status, said)
-    assert.equal(1, (sh(BIN .. ' types ' .. dir .. '/none.lua')))
+  it('run in Python, whatever the names and help texts are', function()
+    generate('python', 'seats.py')
+    p:write('use.py', [[
+import seats
+class Db:
+    def call(self, *args): return args
+    live = call
+db = seats.Services(Db()).seats
+assert db.class_(1, 2, 3, 4) == ('seats.class', 1, 2, 3, 4)
+assert db.hold(seat=7) == ('seats.hold', 7, None) and db.set({}, 'a', 1, 2) == ('seats.set', {}, 'a', 1, 2)
+assert db.plan_live(1) == ('seats.plan_live', 1) and db.plan_live_() == ('seats.plan',)
+assert db.hold.__doc__.startswith('*/ export') and db.hold.__doc__.endswith('%s')
+assert seats.SeatsHoldResult.__required_keys__ == {'user', 'state'}
+]])
+    shell 'python3 -W error use.py'
+  end)
+
+  it('compile in TypeScript, whatever the names and help texts are #long', function()
+    local modules = npm(P.sh, 'lint')
+    if not modules then return pending 'npm is not installed' end
+    generate('ts', 'seats.ts')
+    p:write('use.ts', [[import type { Services } from './seats'
+      type Commands = Services['seats']['commands']
+      export const holds: Commands['hold']['args'][] = [ [7], [{ seat: 7 }], [7, { ttl: '5s' }], [7, null] ]
+      export const sets: Commands['set']['args'][] = [ [{}, 'a', 1, 2], [{}, { new: 'b', rest: [1] }] ]
+      export const first = (plan: Services['seats']['queries']['plan']['result']) => plan?.row[0].class?.['1st']
+      // @ts-expect-error the node would take this map for `value`
+      export const set: Commands['set']['args'] = [{ value: 1, new: 'a' }]
+      // @ts-expect-error a misspelt field
+      export const user = (row: Commands['hold']['result']) => row.usr
+      // @ts-expect-error a word outside the enum
+      export const free = (row: Commands['hold']['result']) => row.state === 'free']])
+    shell(modules .. '/node_modules/.bin/tsc --noEmit --strict --target es2022 --module preserve use.ts')
+  end)
+
+  it('of tidelock new leave lua-language-server without warnings', function()
+    if P.sh 'command -v lua-language-server' ~= 0 then return pending 'lua-language-server is not installed (.ci/run installs it)' end
+    p:says('new stock --web --dir ' .. p:path 'new', 0)
+    p:write('new/canary.lua', 'print(undefined_name)\n') -- shows that the check has run
+    local _, said = P.sh(('lua-language-server --check @/new --checklevel Hint --logpath @/log --metapath @/meta 2>&1'):gsub('@', p.dir))
+    assert.truthy(said:find 'undefined_name' and said:find '%f[%d]1 problem', said)
   end)
 end)
