@@ -39,6 +39,26 @@ describe('the wheel', function()
     assert.equal(2, count)
   end)
 
+  it('runs with the output of `types --python`, with which mypy rejects a misspelt field of a result #long', function()
+    p:write('services.py', p:says('types --python --cluster-key ' .. p:path 'key', 0))
+    p:write('typed.py', [[
+import tidelock
+from services import AsyncServices, Services
+
+db = Services(tidelock.connect())
+print(db.box.size('abc')['bytes'], next(db.box.size_live('ab'))['bytes'])
+
+async def misspelt() -> None:
+    db.box.size('abc')['bites']
+    async for size in AsyncServices(tidelock.aio.connect()).box.size_live('ab'):
+        size['bits']
+]])
+    assert.equal('3 2\n', succeeds(python .. 'typed.py'))
+    local _, said = P.sh(('cd @ && flock ROOT/build/mypy.lock mypy --strict --cache-dir ROOT/build/mypy --python-executable venv/bin/python '
+      .. 'typed.py 2>&1'):gsub('@', p.dir):gsub('ROOT', root))
+    assert.matches('typed.py:8: error: [^\n]* has no key "bites".*typed.py:10: error: [^\n]* has no key "bits".*Found 2 errors', said)
+  end)
+
   it('handles values, threads, tasks, slow consumers and signals', function()
     assert.matches('^%.+\n%-+\nRan %d+ tests in %S+\n\nOK\n$', succeeds(python .. root .. '/spec/live/python/cases.py'))
   end)

@@ -1,4 +1,4 @@
-# Packages for others: a Debian package, source rocks and the JavaScript client. The Makefile at the top includes this file.
+# Packages for others: a Debian package, source rocks, and the clients for JavaScript and Python. The top Makefile includes this file.
 
 .PHONY: deb rock npm wheel
 

@@ -1,4 +1,4 @@
--- A service for cases.py.
+-- A service for python_client_spec.lua and cases.py.
 local box = { name = 'box', version = 1, state = { rows = {} }, commands = {}, queries = {} }
 
 function box.commands.emit(ctx, first, count, bytes)
@@ -6,6 +6,7 @@ function box.commands.emit(ctx, first, count, bytes)
 end
 function box.commands.session(ctx) return ctx.session end
 function box.queries.echo(_, value) return value end
+box.queries.size = { args = 'text', returns = 'bytes:int', run = function(_, text) return { bytes = #text } end }
 function box.queries.ended(ctx, session) return ctx.db.rows:get(session) or false end
 function box.on_session_end(ctx, session) ctx.db.rows:put(session, true) end
 
