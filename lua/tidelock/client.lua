@@ -94,6 +94,7 @@ end
 ---@class tidelock.client_options
 ---@field timeout? number ms for a request (5000)
 ---@field token? string TIDELOCK_TOKEN
+---@field discover? boolean also use the addresses of the other members, as each node that it connects to lists them
 ---@field key? string in tidelock's own scripts: the cluster's key file. With it or `ca`, connections are encrypted
 ---@field ca? string in tidelock's own scripts: a file of certificates that the client trusts, or 'system': those that this machine trusts
 ---@field connect? fun(host: string, port: integer, seconds: number): table?, string? in plain Lua: makes a socket (tidelock help lua)
@@ -112,7 +113,7 @@ function client.new(addresses, options)
   local dial, problem = transport.dialer(options)
   if not dial then return nil, problem end
   return setmetatable({ list = list, at = 1, id = 0, timeout = options.timeout or 5000, dial = dial, now = options.now,
-    sleep = options.sleep, token = options.token or client.token or client.given_token() }, client)
+    seeds = options.discover and list or nil, sleep = options.sleep, token = options.token or client.token or client.given_token() }, client)
 end
 
 function client:close()
@@ -126,6 +127,22 @@ end
 
 -- True if the next message in these bytes is the server's goodbye: it has shut down, and accepts no more requests.
 local function is_goodbye(bytes) return bytes ~= '' and select(2, wire.response(bytes)) == 'tidelock.goodbye' end
+
+-- Replaces the addresses by the given ones and those of the members that the connected node lists. The list is new, because
+-- subscriptions share the old one. A silent node is left to the checks that follow. -> true
+local function discover(self, seconds)
+  local node = self.seeds and self:look(seconds * 1000)
+  if type(node) ~= 'table' or not node.members then return true end
+  local list, position = {}, {}
+  local function add(address)
+    if address and not position[address.name] then list[#list + 1], position[address.name] = address, #list + 1 end
+  end
+  for _, address in ipairs(self.seeds) do add(address) end
+  for _, member in ipairs(node.members) do add((read_addresses(member.address) or {})[1]) end
+  add(self.list[self.at])
+  self.list, self.at = list, position[self.list[self.at].name]
+  return true
+end
 
 -- Connects to the current server, if there is no connection. The time of the name lookup does not count towards `seconds`; it is added to
 -- self.looked_up (ms). self.distrusts: this side does not trust the server's certificate. self.reached: some server has taken a connection.
@@ -142,12 +159,12 @@ function client:connect(seconds)
     return nil, why:find(address.host .. ':', 1, true) == 1 and why or address.name .. ': ' .. why
   end
   self.socket, self.input, self.sign_at, self.left, self.reached = socket, '', nil, nil, true
-  if not self.token then return true end
+  if not self.token then return discover(self, seconds) end
   local id = self:post('tidelock.auth', wire.pack { self.token }, { timeout_ms = math.ceil(seconds * 1000) }, seconds * 1000)
   local got, err = self:receive(id, self.now() + seconds * 1000)
   local _, refused = wire.unpack(got and err or '')
   -- A node of version 0.1.0 knows no tokens, and asks for none.
-  if got and (not err or refused.code == 'UNKNOWN_COMMAND') then self.denials = 0 return true end
+  if got and (not err or refused.code == 'UNKNOWN_COMMAND') then self.denials = 0 return discover(self, seconds) end
   self.denials = got and refused.code == 'DENIED' and (self.denials or 0) + 1 or 0
   self:close()
   return nil, address.name .. ': ' .. (got and refused.message or err or 'no answer')
@@ -332,6 +349,7 @@ function client:raw(name, args, options, is_query)
   local last, unsure = failure('NO_LEADER', 'no server answered', true), false
   local refused -- by a server: this says more than that another one cannot be reached
   self.looked_up = 0
+  if self.seeds == self.list then self:connect(math.min(1000, self.timeout / 2) / 1000) end -- `manner` needs the number of addresses
   while self.now() < deadline + self.looked_up do
     self:remind()
     local ends = deadline + self.looked_up
@@ -401,7 +419,7 @@ function client:call(name, ...)
 end
 
 --- Opens a session, whose commands run once, even if they are sent again.
----@param options? { ttl?: integer } ms of silence after which it ends (30000)
+---@param options? { ttl?: integer, renew?: boolean } ms of silence after which it ends (30000); whether a new one then replaces it
 ---@return tidelock.session? session
 ---@return tidelock.error? error
 function client:session(options) return require 'tidelock.session'.open(self, options) end

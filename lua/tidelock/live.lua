@@ -3,6 +3,7 @@
 --
 --   local live, err = client:live('kv.get', 'a')
 --   local answer, err = live:next(1000)     within ms; without an argument, it waits without limit
+--   answer, err = live:at_least(index)      the current answer, which includes the command that returned this index
 --   live:close()
 --
 -- answer: { value, index, id, packed = value as bytes }; if the service refused: { error = { code, message, data }, index, id }. A slow reader
@@ -40,10 +41,12 @@ local function unpacked(bytes) return select(2, wire.unpack(bytes)) end
 
 function live:began(answer)
   self.from = unpacked(field(answer, 'id'))
+  self.index = unpacked(field(answer, 'index'))
   if field(answer, 'known') then return nil end
   local value, err = field(answer, 'value'), field(answer, 'error')
-  return { id = self.from, index = unpacked(field(answer, 'index')), packed = value, value = value and unpacked(value),
+  self.latest = { id = self.from, index = self.index, packed = value, value = value and unpacked(value),
     error = err and wire.error(unpacked(err)) }
+  return self.latest
 end
 
 function live:take(method, parts) return method == 'tidelock.live' and self:began(parts[1]) or nil end
@@ -57,5 +60,22 @@ function live:is_final(err) return err.code ~= 'PARKED' and err.code ~= 'WRONG_C
 ---@return tidelock.live_answer? answer
 ---@return table? error
 function live:next(ms) return subscription.next(self, ms) end
+
+--- Returns the answer as of a log index or later, even if it has not changed. `next` continues after that answer.
+---@param index integer the third result of a command
+---@return tidelock.live_answer? answer
+---@return table? error TIMEOUT after the client's timeout
+function live:at_least(index)
+  local now = self.client.now
+  local deadline = now() + self.client.timeout
+  -- A node before 0.3.0 refuses this request. The query then starts again, and the answer to that has a current index.
+  while self.index < index and not (self.open and subscription.catch_up(self, 'tidelock.live_sync', wire.pack { index }, deadline)) do
+    if now() >= deadline then return nil, wire.error { code = 'TIMEOUT', message = 'no node has reached that index', definite = true } end
+    local _, err = self:next(1)
+    if err and err.code ~= 'TIMEOUT' then return nil, err end
+  end
+  self.first = nil
+  return self.latest
+end
 
 return live

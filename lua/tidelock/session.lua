@@ -21,7 +21,7 @@ function session.open(client, options)
     local text, err = client:call('tidelock.session_open', ttl)
     if text then
       local self = session.of(text)
-      self.client, self.ttl = client, ttl
+      self.client, self.ttl, self.renew = client, ttl, (options or {}).renew
       return self
     end
     if err.definite and err.code ~= 'NO_LEADER' or client.now() >= deadline then return nil, err end
@@ -41,14 +41,30 @@ if jit then jit.off(session.ticket) end -- a compiled loop over pairs() can miss
 
 function session:done(ticket) self.waiting[ticket.seq] = nil end
 
--- Works like client:call. `client`: may be another client than the one that opened the session, with the same token or key.
-function session:call_by(client, name, ...)
+local function call_once(self, client, name, ...)
   local before, ticket = client.ticket, self:ticket()
   client.ticket = ticket
   local value, err, index = client:call(name, ...)
   client.ticket = before
   self:done(ticket)
   return value, err, index
+end
+
+-- Works like client:call. `client`: may be another client than the one that opened the session, with the same token or key.
+function session:call_by(client, name, ...)
+  local id = self.id
+  local value, err, index = call_once(self, client, name, ...)
+  -- This code means that no attempt has run. After an attempt that may have, the client reports LOST.
+  if not (self.renew and err and err.code == 'SESSION_EXPIRED') or self.closed then return value, err, index end
+  if self.id == id then
+    local new, why = session.open(client, { ttl = self.ttl })
+    if not new then
+      why.definite = true -- the command was not sent
+      return nil, why
+    end
+    self.id = new.id
+  end
+  return call_once(self, client, name, ...)
 end
 
 --- Works like client:call, but the command runs once, however often it is sent.

@@ -53,7 +53,7 @@ end
 function subscription.new(kind, client, self)
   -- A separate client, because this connection receives notifications.
   self.client = setmetatable({ list = client.list, at = client.at, id = 0, timeout = client.timeout, read = client.read,
-    dial = client.dial, token = client.token, now = client.now, sleep = client.sleep }, getmetatable(client))
+    seeds = client.seeds, dial = client.dial, token = client.token, now = client.now, sleep = client.sleep }, getmetatable(client))
   self.patience = PATIENCE_MS
   setmetatable(self, kind)
   local own = self.client
@@ -110,6 +110,19 @@ function subscription:next(ms)
     if item or err then return item, err end
     if now() >= deadline then return nil, wire.error { code = 'TIMEOUT', message = self.nothing, definite = true } end
   end
+end
+
+-- Sends a request on the subscription's connection, and takes the notifications that arrive before its answer. After any failure,
+-- the next read resumes at another node. -> true if the request succeeded and the subscription is still open
+function subscription:catch_up(name, args, deadline)
+  local client = self.client
+  local ms = math.max(1, math.floor(math.min(deadline - client.now(), ANSWER_MS)))
+  local id, sent = client:post(name, args, { timeout_ms = ms }, ms)
+  local got, err
+  if sent then got, err = client:receive(id, client.now() + ms) end
+  if not got or err then return leave(self) end
+  while self.open and client.heard[1] do hear(self, deadline) end
+  return self.open
 end
 
 function subscription:close() self.client:unwatch() end
