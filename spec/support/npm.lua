@@ -2,11 +2,12 @@
 local SETS = {
   npm = 'redis@6 ioredis@6 @seriousme/openapi-schema-validator@2',
   typescript = 'openapi-typescript@7 openapi-fetch@0.14 typescript@5',
+  ws = 'ws@8',
   lint = 'typescript@5 @types/node@18 eslint@9 @eslint/js@9 globals@15',
 }
 
 ---@param sh fun(command: string): integer, string
----@param set? 'typescript'|'lint' by default, Redis clients and a validator of OpenAPI documents
+---@param set? 'typescript'|'ws'|'lint' by default, Redis clients and a validator of OpenAPI documents
 ---@return string? folder it contains node_modules; nil if there is no npm
 return function(sh, set)
   if sh('command -v npm > /dev/null') ~= 0 then return nil end

@@ -24,7 +24,7 @@ release:cli/test asan:sim/cluster_script release:cli/check checked:sim/deploys a
 asan:sim/replica_snapshot checked:sim/async_raft release:cli/deploy checked:sim/cluster_script release:cli/install asan:sim/swarm
 asan:fault/restore asan:sim/replica_slow asan:sim/deploys checked:fault/log_base checked:sim/swarm_members checked:lua/index
 asan:sim/replica_gate asan:sim/replica_room release:cli/random_calls asan:lua/load asan:unit/readers release:cli/command_line
-release:cli/saved_files asan:lua/large release:live/http_late release:live/live release:live/status release:live/network
+release:cli/saved_files asan:lua/large release:live/conformance release:live/http_late release:live/live release:live/status release:live/network
 tsan:live/snapshots.lua release:live/redis release:live/limits release:live/manual release:live/members
 release:live/restore release:live/tls release:live/machines'
 # The random simulations of whole clusters. They reach most of the replica's code, so they also run under ASan.

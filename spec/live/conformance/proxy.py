@@ -1,0 +1,63 @@
+"""Forwards each member's address to its node, and injects network faults. proxy.py ADDRESS_PORT=NODE_PORT...
+
+A JSON line on stdin sets the faults, and is answered with {}: `isolated` is a node that loses its links to the other members, and
+`refuse` disconnects all clients. An answer that contains lose-always, or a lose-once-WORD not seen before, closes its connection.
+"""
+import asyncio
+import json
+import re
+import sys
+
+faults, connections, lost = {}, {}, set()
+
+
+def is_cut(sender, receiver):
+    return faults.get('isolated') in (sender, receiver) if sender else faults.get('refuse')
+
+
+def is_lost(data):
+    markers = set(re.findall(rb'lose-once-\w+;', data)) - lost
+    lost.update(markers)
+    return markers or b'lose-always' in data
+
+
+async def pump(reader, writer, loses):
+    try:
+        while (data := await reader.read(65536)) and not (loses and is_lost(data)):
+            writer.write(data)
+    except OSError:
+        pass
+    writer.close()
+
+
+async def forward(node, port, reader, writer):
+    try:
+        start, sender = await reader.readexactly(1), None
+        if start == b'\xc1':  # a member: its HELLO has the cluster's id at byte 22, and then its own (wire/message.c)
+            start += await reader.readexactly(31)
+            sender = start[23 + {0xCC: 1, 0xCD: 2, 0xCE: 4, 0xCF: 8}.get(start[22], 0)]
+        node_reader, node_writer = await asyncio.open_connection('127.0.0.1', port)
+    except (OSError, EOFError):
+        return writer.close()
+    connections[writer] = sender, node
+    if is_cut(sender, node):
+        writer.close()
+    else:
+        node_writer.write(start)
+    await asyncio.gather(pump(reader, node_writer, False), pump(node_reader, writer, not sender))
+    del connections[writer]
+
+
+async def main():
+    global faults
+    for node, word in enumerate(sys.argv[1:], 1):
+        address, port = map(int, word.split('='))
+        await asyncio.start_server(lambda *ends, node=node, port=port: forward(node, port, *ends), '127.0.0.1', address)
+    while line := await asyncio.to_thread(sys.stdin.readline):
+        faults = json.loads(line) or {}
+        for writer, ends in connections.items():
+            if is_cut(*ends):
+                writer.close()
+        print('{}', flush=True)
+
+asyncio.run(main())

@@ -1,0 +1,287 @@
+-- The promises of all clients, on real nodes with faults. Each case runs all drivers at once (conformance/README.md).
+-- DRIVERS=lua,python selects some.
+local json = require 'dkjson'
+local P = require 'spec.support.processes'
+local closed_port = require 'spec.support.closed_port'
+local npm = require 'spec.support.npm'
+
+local HERE = 'spec/live/conformance/'
+local MACHINE = '--machine ' .. HERE .. 'service.lua'
+local TIMES = '--heartbeat 50 --election 300'
+
+-- Each returns the command of its driver, or nil if this machine cannot run it.
+local DRIVERS = {
+  lua = function() return P.BIN .. ' run ' .. HERE .. 'driver.lua' end,
+  python = function() return 'env PYTHONPATH=src/package/python /usr/bin/python3 -B ' .. HERE .. 'driver.py' end,
+  javascript = function(directory)
+    local modules = npm(P.sh, 'ws')
+    if not modules then return nil end
+    assert(P.sh(('cp src/web/client.js %s/client.mjs && ln -s %s/node_modules %s'):format(directory, modules, directory)) == 0)
+    return ('node %sdriver.mjs %s/client.mjs'):format(HERE, directory)
+  end,
+}
+
+describe('every client', function()
+  local p, proxy, addresses, token
+  local drivers, programs, missing, case = {}, {}, {}, 0
+
+  -- Starts a program that answers JSON lines. If it ends, `cat` takes its place, so that writing to it raises no SIGPIPE.
+  local function spawn(name, command)
+    local fifo, log = p:path(name .. '.fifo'), name .. '.log'
+    assert(P.sh('mkfifo ' .. fifo) == 0)
+    local input = assert(io.popen(('timeout 500 %s > %s 2> %s; cat > /dev/null'):format(command, fifo, p:path(log)), 'w'))
+    local output = assert(io.open(fifo))
+    local program = { name = name, input = input, unanswered = 0 }
+    function program.send(request)
+      input:write(json.encode(request), '\n')
+      input:flush()
+      program.unanswered = program.unanswered + 1
+    end
+    function program.receive() -- skips the replies that a failed case has left
+      local line
+      for _ = 1, program.unanswered do line = output:read() end
+      program.unanswered = 0
+      return line and json.decode(line) or error(name .. ' has ended: ' .. p:read(log), 0)
+    end
+    programs[#programs + 1] = program
+    return program
+  end
+
+  local function set_faults(faults)
+    proxy.send(faults)
+    proxy.receive()
+  end
+
+  local function start(id) p:start(id, 'n' .. id, ('%s --cluster %s --advertise %s'):format(MACHINE, p.line, addresses[id])) end
+  local function signal(id, name) assert(P.sh(('kill -%s %d'):format(name, p.pids[id].pid)) == 0) end
+  local function new_token(nodes, name) return nodes:says(('token add %s --role c=write 2> /dev/null | cat'):format(name), 0):match '%S+' end
+  local function query(name, driver) return (p:says(('query c.%s %s --timeout 60000'):format(name, driver.key), 0):match '%S+') end
+
+  -- Sends each driver the request that `make` returns for it, runs `meanwhile`, and passes each reply to `check`.
+  local function ask(make, check, meanwhile)
+    for _, driver in ipairs(drivers) do driver.send(make(driver)) end
+    if meanwhile then meanwhile() end
+    local failures = {}
+    for _, driver in ipairs(drivers) do
+      local reply = driver.receive()
+      local ok, why = pcall(check or type, reply, driver)
+      if not ok then failures[#failures + 1] = ('%s: %s\n%s'):format(driver.name, tostring(why), json.encode(reply)) end
+    end
+    if failures[1] then error(table.concat(failures, '\n'), 2) end
+  end
+
+  -- Gives each driver a new client and a new counter. By default the client knows only node 1.
+  local function connect(options)
+    options, case = options or {}, case + 1
+    ask(function(driver)
+      driver.key, driver.count = ('%s_%d_'):format(driver.name, case), 0
+      return { op = 'connect', addresses = options.addresses or { addresses[1] }, token = options.token or token, ca = options.ca,
+        timeout = options.timeout or 30000, ttl = options.ttl or 60000 }
+    end)
+    if options.follow then ask(function(driver) return { op = 'follow', key = driver.key } end) end
+    for _, driver in ipairs(drivers) do driver.follows = options.follow end
+  end
+
+  local function calling(name, marker, count)
+    return function(driver)
+      return { op = 'call', name = name, args = { driver.key, marker and marker:format(driver.key) }, count = count or 1 }
+    end
+  end
+
+  local function range(first, last)
+    local list = {}
+    for n = first, last do list[#list + 1] = n end
+    return list
+  end
+
+  -- Every command must succeed, run once, and be visible in the live query when it returns.
+  local function add(count, meanwhile, marker)
+    ask(calling('c.add', marker, count), function(reply, driver)
+      local numbers = {}
+      for i, result in ipairs(reply.results) do
+        numbers[i] = assert(result.value, 'a command failed').n
+        assert(not driver.follows or result.live >= numbers[i], "the live query lacks the caller's write")
+      end
+      table.sort(numbers)
+      assert.same(range(driver.count + 1, driver.count + count), numbers)
+      driver.count = driver.count + count
+    end, meanwhile)
+  end
+
+  local function check_streams()
+    ask(function(driver) return { op = 'collect', last = driver.count, timeout = 30000 } end, function(reply, driver)
+      local values = reply.live.items
+      assert.same({ items = range(1, driver.count) }, reply.watch)
+      assert.same({ driver.count }, { values[#values], reply.live.error })
+      for i = 2, #values do assert(values[i] >= values[i - 1], 'the live query went back') end
+    end)
+  end
+
+  local function fails(request, check, meanwhile)
+    ask(request, function(reply, driver) check(assert(reply.results[1].error, 'the command succeeded'), driver) end, meanwhile)
+  end
+
+  -- Injects a fault while commands are in progress. The fault lasts until later commands and the streams have got past it.
+  local function survives(fault)
+    add(2)
+    add(12, fault)
+    add(2)
+    check_streams()
+  end
+
+  setup(function()
+    p, addresses = P.new(3), {}
+    p.times = TIMES
+    local members, routes = {}, {}
+    for id = 1, 3 do
+      local port = closed_port()
+      addresses[id], members[id], routes[id] = '127.0.0.1:' .. port, id .. '=127.0.0.1:' .. port, port .. '=' .. p.ports[id]
+    end
+    p.line = table.concat(members, ',')
+    proxy = spawn('proxy', '/usr/bin/python3 ' .. HERE .. 'proxy.py ' .. table.concat(routes, ' '))
+    for name, command_of in pairs(DRIVERS) do
+      if (os.getenv 'DRIVERS' or name):find(name, 1, true) then
+        local command = command_of(p.dir)
+        table.insert(command and drivers or missing, command and spawn(name, command) or name)
+      end
+    end
+  end)
+
+  before_each(function()
+    set_faults {}
+    for id = 1, 3 do
+      if p.pids[id] then signal(id, 'CONT') else start(id) end
+    end
+    p:ready()
+    token = token or new_token(p, 'app')
+  end)
+
+  teardown(function()
+    p:close()
+    for _, program in ipairs(programs) do program.input:close() end
+  end)
+
+  for _, role in ipairs { 'leader', 'follower' } do
+    for what, fault in pairs { ['is killed'] = function() p:stop(1, 'KILL') end, ['is paused'] = function() signal(1, 'STOP') end,
+      ['is partitioned'] = function() set_faults { isolated = 1 } end } do
+      it(('discovers the members, and continues when its node, a %s, %s'):format(role, what), function()
+        p:transfer(role == 'leader' and 1 or 2)
+        connect { follow = true }
+        survives(fault)
+      end)
+    end
+  end
+
+  it('continues after all nodes were killed and restarted', function()
+    connect { follow = true }
+    survives(function()
+      for id = 1, 3 do p:stop(id, 'KILL') end
+      for id = 1, 3 do start(id) end
+    end)
+  end)
+
+  it('does not go back when it moves to a node that is behind', function()
+    p:transfer(1)
+    connect { follow = true, addresses = addresses }
+    set_faults { isolated = 2 }
+    add(2)
+    check_streams()
+    p:stop(1, 'KILL')
+    -- No majority is left, so the clients try every node while they wait for the live query to change.
+    ask(function(driver) return { op = 'collect', last = driver.count + 1, timeout = 1000 } end)
+    set_faults {}
+    add(2)
+    check_streams()
+  end)
+
+  it('receives the events and the result that it missed while it was disconnected', function()
+    connect { follow = true }
+    add(1)
+    set_faults { refuse = true }
+    for _, driver in ipairs(drivers) do
+      p:run('call c.add --timeout 60000 ' .. driver.key)
+      driver.count = tonumber(query('count', driver))
+    end
+    set_faults {}
+    check_streams()
+  end)
+
+  it('gets the first result or error of a command whose answer was lost', function()
+    connect { follow = true }
+    add(1, nil, 'lose-once-%s;')
+    check_streams()
+    fails(calling('c.refuse', 'lose-once-error_%s;'), function(err, driver)
+      assert.same({ code = 'TAKEN', definite = true, data = { key = driver.key } }, err)
+    end)
+  end)
+
+  it('reports an unknown outcome if no answer arrives in time', function()
+    connect { timeout = 1000 }
+    fails(calling('c.add', 'lose-always'), function(err, driver)
+      local count = query('count', driver)
+      assert(count == '0' or count == '1' and err.definite == false, 'the command ran ' .. count .. ' times') -- 0: a slow machine
+    end)
+  end)
+
+  it('reports a definite error if it reaches no node', function()
+    connect { timeout = 200, addresses = { '127.0.0.1:' .. closed_port() } }
+    fails(calling 'c.add', function(err) assert.is_true(err.definite) end)
+  end)
+
+  it('replaces a session that has expired', function()
+    connect { ttl = 1000 }
+    add(1)
+    set_faults { refuse = true }
+    for _, driver in ipairs(drivers) do p:wait('the session expires', function() return query('session', driver) == 'false' end) end
+    set_faults {}
+    add(4)
+  end)
+
+  it('does not repeat a command under a new session if it may have run', function()
+    connect()
+    fails(calling('c.add', 'lose-always'), function(err, driver)
+      assert.is_false(err.definite)
+      driver.count = 1
+    end, function()
+      for _, driver in ipairs(drivers) do
+        p:wait('the command runs', function() return query('count', driver) ~= '0' end)
+        local status, said = p:run('call tidelock.session_end --timeout 60000 ' .. query('session', driver), 'TIDELOCK_TOKEN=' .. token .. ' ')
+        assert(status == 0, said)
+      end
+    end)
+    add(1)
+  end)
+
+  it('ends its streams and refuses commands when its token is revoked', function()
+    connect { follow = true, token = new_token(p, 'revoked') }
+    add(1)
+    p:says('token revoke revoked', 0)
+    ask(function() return { op = 'collect', last = -1, timeout = 30000 } end, function(reply)
+      assert.same({ 'DENIED', 'DENIED' }, { reply.live.error.code, reply.watch.error.code })
+    end)
+    fails(calling 'c.add', function(err, driver) assert.same({ 'DENIED', true, '1' }, { err.code, err.definite, query('count', driver) }) end)
+  end)
+
+  it('fails over with TLS, and refuses a certificate that it does not trust', function()
+    local secure = P.new(3)
+    finally(function() secure:close() end)
+    for _, key in ipairs { 'key', 'other' } do
+      secure:says('key new ' .. secure:path(key), 0)
+      secure:write(key .. '.crt', secure:says('key cert ' .. secure:path(key), 0))
+    end
+    secure.times, secure.binary = TIMES, ('env TIDELOCK_KEY=%s %s'):format(secure:path 'key', P.BIN)
+    for id = 1, 3 do secure:start(id, 'n' .. id, ('%s --cluster %s --key %s'):format(MACHINE, secure.line, secure:path 'key')) end
+    secure:ready()
+    secure:transfer(1)
+    local first, secret = { '127.0.0.1:' .. secure.ports[1] }, new_token(secure, 'app')
+    connect { addresses = first, token = secret, ca = secure:path 'other.crt', timeout = 300 }
+    fails(calling 'c.add', function(err) assert.is_true(err.definite) end)
+    connect { addresses = first, token = secret, ca = secure:path 'key.crt', follow = true }
+    survives(function() secure:stop(1, 'KILL') end)
+  end)
+
+  it('was tested', function()
+    assert(drivers[1], 'DRIVERS names no driver')
+    if missing[1] then pending('this machine cannot run the driver for ' .. table.concat(missing, ', ')) end
+  end)
+end)
