@@ -1,7 +1,9 @@
--- Nodes behind a real nginx and a real HAProxy: with their defaults, and with the configurations that lua/help/http.md prints.
+-- Nodes behind a real nginx and a real HAProxy: with their defaults, and with the configurations in examples/proxies.
 local closed_port = require 'spec.support.closed_port'
 local P = require 'spec.support.processes'
 local proxy = require 'spec.support.proxy'
+
+local PYTHON = 'timeout 120 /usr/bin/python3'
 
 local DEFAULTS = {
   nginx = 'upstream the_nodes { server 127.0.0.1:NODE; } server { listen 127.0.0.1:PORT; location / { proxy_pass http://the_nodes; } }',
@@ -52,6 +54,9 @@ for _, name in ipairs { 'nginx', 'haproxy' } do
         p:path 'site.pem.crt', token)
       p:wait('the proxy has found the node', function() return curl(words .. base .. 'readyz') == 'ready\n' end)
       check_streams(p, words, base)
+
+      local socket = ('%s spec/live/websocket.py behind_proxy %d %s %s 2>&1'):format(PYTHON, port, p:path 'site.pem.crt', token)
+      assert.same({ 0, '' }, { P.sh(socket) })
 
       local script = curl(words .. '-H "Accept: text/html" ' .. base):match '<script [^>]*src="([^"]+)"'
       assert.truthy(curl(words .. base .. script):find('^// Starts the page'), script)

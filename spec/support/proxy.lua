@@ -10,7 +10,7 @@ function proxy.find(p, name)
   return select(2, p.sh('PATH=$PATH:/usr/sbin:/sbin; command -v ' .. name)):match '%S+'
 end
 
--- Returns the configuration in lua/help/http.md, with only addresses and paths replaced. Nodes that `p` lacks are closed ports.
+-- Returns the configuration in examples/proxies, with only addresses and paths replaced. Nodes that `p` lacks are closed ports.
 ---@param p table its directory has cluster.crt
 ---@param name 'nginx'|'haproxy'
 ---@param port integer
@@ -19,7 +19,7 @@ function proxy.of_manual(p, name, port)
   local site = p:path 'site.pem'
   assert(p.sh(('test -e %s || openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=db.example '
     .. '-addext subjectAltName=DNS:db.example -keyout %s.key -out %s.crt 2> /dev/null && cat %s.crt %s.key > %s'):gsub('%%s', site)) == 0)
-  local text = assert(io.open('lua/help/http.md')):read('*a'):match('```' .. name .. '\n(.-)```')
+  local text = assert(io.open(name == 'nginx' and 'examples/proxies/nginx.conf' or 'examples/proxies/haproxy.cfg')):read('*a')
   local ports = { p.ports[1], p.ports[2] or closed_port(), p.ports[3] or closed_port() }
   return (text:gsub('10%.0%.0%.(%d):7301', function(id) return '127.0.0.1:' .. ports[tonumber(id)] end)
     :gsub(':?443', '127.0.0.1:' .. port, 1)
