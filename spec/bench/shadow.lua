@@ -37,7 +37,7 @@ local function begin_load(address)
   local request = assert(requests.of({ 'kv.set', 'bench-{n}', '{value}' }, { size = 64 }))
   local running = load.new { connections = 16, depth = rate > 0 and 1024 or 16, rate = rate, numbers = 100000, zipf = 0, warm_seconds = 0,
     seconds = 86400, second_share = 0, requests = { request.parts } }
-  assert(nodes.connect(running, { address }, false, 2000))
+  assert(nodes.connect(running, { address }, {}, 2000))
   return running
 end
 

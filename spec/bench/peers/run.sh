@@ -10,7 +10,7 @@
 export SECS=${SECS:-3} REPS=${REPS:-3} QUIET=${QUIET:-2}
 export TMPDIR=${TMPDIR:-$BIN}
 . "$(dirname "$0")/turns.sh"
-PEERS=${PEERS:-tidelock tidelock-tls resp http etcd etcd-tls libraft redis}
+PEERS=${PEERS:-tidelock tidelock-tls resp websocket http etcd etcd-tls libraft redis}
 OUTSTANDING=${OUTSTANDING:-1 64 256 1024 4096}
 results results.jsonl conditions.txt
 

@@ -11,6 +11,7 @@ local names = { etcd = 'etcd', libraft = 'C raft', redis = 'Redis, one node' }
 local variants = {
   { peer = 'tidelock-tls', of = 'tidelock', name = 'tidelock with TLS' }, { peer = 'etcd-tls', of = 'etcd', name = 'etcd with TLS' },
   { peer = 'resp', of = 'tidelock', name = 'tidelock by RESP' }, { peer = 'http', of = 'tidelock', name = 'tidelock by HTTP' },
+  { peer = 'websocket', of = 'tidelock', name = 'tidelock by WebSocket' },
 }
 local is_variant = {}
 for _, variant in ipairs(variants) do is_variant[variant.peer] = true end

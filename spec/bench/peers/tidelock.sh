@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # spec/bench/peers/tidelock.sh: three nodes on 127.0.0.1, for run.sh (PARTS=serve), restart.sh (restarts) and failover.sh (around).
-# DOOR: how the client calls them: rpc, resp or http. KEY=1: a cluster with a key, so all connections are encrypted, also between
+# DOOR: how the client calls them: rpc, resp, websocket or http. KEY=1: a cluster with a key, so all connections are encrypted, also between
 # the nodes, and the client shows a token.
 . "$(dirname "$0")/lib.sh"
 TIDELOCK=$BIN/../tidelock; TB=${TB:-17400}; HB=100; EL=1000; declare -A NODE

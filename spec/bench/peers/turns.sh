@@ -9,6 +9,7 @@ version() { case $1 in
   tidelock) echo "tidelock $("$BIN/../tidelock" version | awk 'NR==1{print $2}'), three nodes, Lua";;
   tidelock-tls) echo "with a key: all connections by TLS 1.3, and the client shows a token";;
   resp) echo "by a Redis client: KV.SET";;
+  websocket) echo "by WebSocket, as JSON";;
   http) echo "by HTTP/1.1: POST /v1/kv/set, a connection for each request";;
   etcd) echo "etcd $(etcd --version | awk 'NR==1{print $3}'), three nodes";;
   etcd-tls) echo "with TLS for clients and between nodes";;

@@ -46,7 +46,8 @@ struct protocol {
     size_t (*answers)(struct connection *connection, struct slice in); /* takes whole answers -> bytes used */
 };
 
-extern const struct protocol protocol_resp, protocol_raw, protocol_etcd, protocol_rpc, protocol_http;
+extern const struct protocol protocol_resp, protocol_raw, protocol_etcd, protocol_rpc, protocol_http,
+    protocol_websocket;
 
 /* The options of the command line. */
 struct options {

@@ -2,7 +2,7 @@
  *
  *   loadgen -p PROTOCOL -P PORT,... [options]        127.0.0.1 only; ends by -n or -t
  *
- *   -p PROTOCOL   rpc, http (tidelock), etcd, raw (raftnode.c), resp (Redis)
+ *   -p PROTOCOL   rpc, websocket, http (tidelock), etcd, raw (raftnode.c), resp (Redis)
  *   -P PORTS      connections are dealt over them in turn
  *   -c N -d N     connections, and requests out on each
  *   -t S -n N     seconds, and most requests
@@ -67,8 +67,8 @@ void die(const char *text)
 
 static void choose_protocol(const char *name)
 {
-    static const struct protocol *const all[] = {&protocol_rpc, &protocol_etcd, &protocol_raw, &protocol_resp,
-                                                 &protocol_http};
+    static const struct protocol *const all[] = {&protocol_rpc,  &protocol_etcd, &protocol_raw,
+                                                 &protocol_resp, &protocol_http, &protocol_websocket};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
         if (strcmp(all[i]->name, name) == 0)
             options.protocol = all[i];
