@@ -1,8 +1,6 @@
 -- guests.lua: who comes to the party. guests.html is its page. Everybody who has it open sees the list as it is.
 --
 --   tidelock dev examples/guests.lua --http-files examples/guests.html
---
--- To run a command twice does no harm, so the page sends it again when it got no answer.
 local GUESTS_MAX = 500
 
 return {

@@ -1,12 +1,13 @@
 // Shows results and refusals.
+import { replacer } from './client.js'
 import { make } from './dom.js'
 
 const WIDTH = 76, SHOWN_MAX = 100_000 // characters
 
 // Lays a value out as JSON, in lines no longer than needed.
 export function layOut(value, indent = '') {
-  const line = JSON.stringify(value)
-  if (typeof value !== 'object' || value === null || indent.length + line.length <= WIDTH) return line
+  const line = JSON.stringify(value, replacer)
+  if (typeof value !== 'object' || value === null || line.startsWith('{"$') || indent.length + line.length <= WIDTH) return line
   const inner = `${indent}  `
   const parts = Array.isArray(value) ? value.map(one => layOut(one, inner))
     : Object.entries(value).map(([name, one]) => `${JSON.stringify(name)}: ${layOut(one, inner)}`)

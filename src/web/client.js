@@ -37,7 +37,8 @@
  */
 /**
  * @template A
- * @typedef {A extends [] ? Record<string, never> : A extends [(infer N)?] ? Exclude<Extract<N, object>, unknown[]> : never} Named
+ * @typedef {unknown[] extends A ? Record<string, unknown>
+ *   : A extends [(infer N)?] ? Exclude<Extract<N, object>, unknown[]> : never} Named
  */
 /**
  * @template D
@@ -275,7 +276,7 @@ class Dialer {
     this.engine = engine
     this.tls = Boolean(options.tls || options.ca || host.location?.protocol === 'https:' || addresses.some(one => /^(https|wss):/i.test(one)))
     this.seeds = this.urls = addresses.map(address => socketUrl(address, this.tls))
-    this.discover = options.discover !== false && this.seeds.every(url => new URL(url).pathname === '/v1/socket')
+    this.discover = options.discover !== false && this.seeds.every(url => url === socketUrl(new URL(url).origin, this.tls))
     this.url = ''
     this.socketClass = socketClass(options)
     this.dial()
@@ -559,8 +560,9 @@ class Engine {
   }
 
   openSession() {
-    this.requestSession('tidelock.session_open', this.ttl, id => { this.session = { id, seq: 0, pending: new Set(), usedAt: now() } }, error => {
-      if (TEMPORARY.includes(error.code) && error.code !== 'PARKED') return
+    const opened = (/** @type {string} */ id) => { this.session = { id, seq: 0, pending: new Set(), usedAt: now() } }
+    this.requestSession('tidelock.session_open', this.ttl, opened, error => {
+      if (TEMPORARY.includes(error.code) && error.code !== 'PARKED') return // flush() asks again while commands wait
       for (const call of this.unnumbered) this.finish(call, new TidelockError({ ...error, message: error.message, definite: true }))
     })
   }

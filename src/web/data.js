@@ -1,9 +1,10 @@
 // The data browser: the maps with their counts, and one page of rows. Each second it reads that page again if the node has applied
 // an entry, so its cost does not depend on the size of a map, and it needs none of the browser's few streams.
+import { reviver } from './client.js'
+import { db, STALE } from './connection.js'
 import { make, setText } from './dom.js'
-import { call } from './request.js'
 import { openRow, refreshRow } from './row.js'
-import { lineOf, readRows, STALE } from './rows.js'
+import { lineOf, readRows } from './rows.js'
 import { askForToken } from './token.js'
 
 /** @typedef {import('./rows.js').Row} Row */
@@ -37,8 +38,8 @@ let denied = false
  */
 function keysOf(word) {
   try {
-    const key = JSON.parse(word)
-    if (typeof key === 'string' || Array.isArray(key) || typeof key?.$base64 === 'string') return [key]
+    const key = JSON.parse(word, reviver)
+    if (typeof key === 'string' || Array.isArray(key) || key instanceof Uint8Array) return [key]
     return Number.isFinite(key) || typeof key === 'boolean' ? [key, word] : [word]
   } catch {
     return [word]
@@ -106,7 +107,7 @@ function showRows(rows, empty, note) {
 async function offerIndexes(map) {
   const name = `${map.mount}.${map.map} ${map.hash}`
   if (name === indexesOf) return
-  const { value } = await call('tidelock', 'code', JSON.stringify([map.mount, 'interface']), STALE)
+  const value = await db.call('tidelock.code', [map.mount, 'interface'], STALE)
   if (map.mount !== chosen?.mount || map.map !== chosen.map) return
   /** @type {string[]} */
   const indexes = value.maps[map.map]?.indexes ?? []
@@ -188,7 +189,7 @@ export async function showData({ id, applied }) {
   if (current === `${id} ${applied}`) return
   current = `${id} ${applied}`
   /** @type {{ mount: string, hash: string, rows?: Record<string, number> }[] | undefined} */
-  const code = (await call('tidelock', 'code', '[]', STALE).catch(showDataSilence))?.value
+  const code = await db.call('tidelock.code', [], STALE).catch(showDataSilence)
   if (!code) return
   await showMaps(code.flatMap(({ mount, hash, rows }) => Object.entries(rows ?? {}).map(([map, count]) => ({ mount, map, count, hash })))
     .sort((a, b) => a.mount.localeCompare(b.mount)))

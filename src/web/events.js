@@ -1,7 +1,7 @@
 // Shows the events of a service as they happen.
 import { layOut, showRefusal } from './answer.js'
+import { db, showFollowed } from './connection.js'
 import { make } from './dom.js'
-import { follow, showFollowed } from './stream.js'
 
 const SHOWN_MAX = 200
 
@@ -12,7 +12,7 @@ const said = make('output')
 const list = make('ol', { 'aria-label': 'Events, the newest first' })
 let stop
 
-function show({ topic, key, data }, id) {
+function show({ id, topic, key, data }) {
   const entry = id.split('.')[0]
   list.prepend(make('li', {}, make('small', {}, entry), ' ', make('b', {}, topic), ' ', make('span', {}, layOut(key)), ' ',
     make('code', {}, layOut(data))))
@@ -22,19 +22,13 @@ function show({ topic, key, data }, id) {
 function end() {
   stop?.()
   stop = undefined
-  showFollowed(button, false)
 }
 
 function begin() {
-  const wanted = new URLSearchParams({ mount: mount.value })
-  if (topic.value) wanted.set('topic', topic.value)
   said.replaceChildren()
-  stop = follow(`events of ${mount.value}`, `v1/watch?${wanted}`, {
-    message: show,
-    end: refusal => { end(); showRefusal(said, refusal, 'not followed') },
-    linked: linked => showFollowed(button, true, linked),
-  })
-  showFollowed(button, true)
+  stop = showFollowed(button, db.watch(topic.value ? `${mount.value}.${topic.value}` : mount.value, show, {
+    onError: refusal => { end(); showRefusal(said, refusal, 'not followed') },
+  }))
 }
 
 function toggle(event) {

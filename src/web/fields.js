@@ -1,4 +1,5 @@
 // Makes an input for each argument that a command declares, and reads it as JSON. The service converts texts to what it declares.
+import { reviver } from './client.js'
 import { make } from './dom.js'
 
 const KINDS = { any: 'text or JSON', json: 'JSON', map: 'JSON', int: 'whole number', number: 'number', ms: 'time, like 5s' }
@@ -56,11 +57,12 @@ export function makeFields(args = [{ name: 'arguments', hint: 'if it takes any',
   const labels = args.map((arg, i) => make('label', {}, make('span', {}, arg.name, ' ', make('small', {}, hintOf(arg))), inputs[i]))
   return {
     labels,
-    // All arguments, as a list in JSON
-    json() {
+    // All arguments. Numbers keep their digits, so that the node rejects one that JavaScript would round.
+    values() {
       const values = args.map((arg, i) => read(arg, inputs[i])).filter(text => text !== '')
       while (values.at(-1) === 'null' && values.length > 0) values.pop()
-      return `[${values.join(',')}]`
+      return JSON.parse(`[${values.join(',')}]`, (key, value, parsed) =>
+        typeof value === 'number' && parsed ? JSON.rawJSON(parsed.source) : reviver(key, value))
     },
     // Leads to the argument that a refusal names.
     blame(message) {

@@ -1,10 +1,8 @@
 // A form for one command or query, with its answer below it.
 import { showRefusal, showValue } from './answer.js'
+import { db, showFollowed } from './connection.js'
 import { make } from './dom.js'
 import { makeFields } from './fields.js'
-import { addressOf, call } from './request.js'
-import { ticket } from './session.js'
-import { follow, showFollowed } from './stream.js'
 
 // reads: it is a query, which can be followed, too. name: '*' has one type it. Returns the form's `element`, the element `usage` for a
 // text about its calls, and `close`, which ends what it follows.
@@ -25,11 +23,9 @@ export function makeForm(mount, name, offer, reads) {
   async function submit(event) {
     event.preventDefault()
     const began = performance.now()
-    const args = fields.json()
     run.disabled = true
     try {
-      const send = options => call(mount, typed?.value ?? name, args, options)
-      const { value, index } = await (offer.session ? ticket(send) : send())
+      const { value, index } = await db.request(`${mount}.${typed?.value ?? name}`, fields.values())
       fields.blame('')
       showValue(answer, value, `${Math.round(performance.now() - began)} ms, entry ${index}`)
     } catch (refusal) {
@@ -41,19 +37,17 @@ export function makeForm(mount, name, offer, reads) {
   function end() {
     stop?.()
     stop = undefined
-    if (live) showFollowed(live, false)
   }
 
   function begin() {
     let changes = 0
     const note = () => `${changes++ === 0 ? 'live' : `live, ${changes} answers`}, ${new Date().toLocaleTimeString()}`
-    stop = follow(`${mount}.${name}`, `${addressOf(mount, name)}?live&args=${encodeURIComponent(fields.json())}`, {
-      message: value => showValue(answer, value, note()),
-      refused: refusal => showRefusal(answer, refusal, note()),
-      end: refusal => { end(); refused(refusal, 'not followed') },
-      linked: linked => showFollowed(live, true, linked),
-    })
-    showFollowed(live, true)
+    const show = value => showValue(answer, value, note())
+    stop = showFollowed(live, db.live(`${mount}.${name}`, fields.values(), show, refusal => {
+      if (!refusal.ended) return showRefusal(answer, refusal, note())
+      end()
+      refused(refusal, 'not followed')
+    }))
   }
 
   function toggle() {

@@ -1,10 +1,10 @@
 // Starts the page. Every second each part gets what the node says of itself.
 import { showCluster, showSilence } from './cluster.js'
+import { db, STALE } from './connection.js'
 import { showData, showDataSilence } from './data.js'
 import { showDeployError } from './deploy_error.js'
 import { startEvents, offerMounts } from './events.js'
 import { showNotable } from './notable.js'
-import { pollNode } from './poll.js'
 import { showServices } from './services.js'
 import { askForToken } from './token.js'
 
@@ -12,7 +12,7 @@ startEvents(document.getElementById('events'))
 
 let version // of the node when the page began
 
-pollNode(async (status, members) => {
+async function show(status, members) {
   version ??= status.version
   if (status.version !== version) location.reload() // the node was upgraded, and has another page
   showCluster(status, members)
@@ -21,8 +21,21 @@ pollNode(async (status, members) => {
   await showServices(status)
   await showData(status)
   await showNotable()
-}, refusal => {
+}
+
+function showFailure(refusal) {
   showDataSilence()
   if (refusal.code === 'DENIED') askForToken(refusal)
   else showSilence(refusal)
-})
+}
+
+async function refresh() {
+  const members = db.call('tidelock.members', [], STALE).then(value => value.members, () => [])
+  const status = await db.call('tidelock.status', [], STALE).catch(showFailure)
+  if (status) await show(status, await members)
+}
+
+for (;;) {
+  if (!document.hidden) await refresh().catch(reportError)
+  await new Promise(resolve => setTimeout(resolve, 1000))
+}

@@ -1,6 +1,6 @@
 // Shows the last requests of this node's clients that were refused, have no known outcome, or took long.
+import { db, STALE } from './connection.js'
 import { make } from './dom.js'
-import { call } from './request.js'
 
 const WORDS = { ok: '✓ slow', refused: '✕', unknown: '? unknown' }
 const list = document.getElementById('notable')
@@ -17,7 +17,7 @@ function itemOf({ at, command, result, took_us, code, message }) {
 // Returns the requests; or why this page's token may not see those of all services.
 async function ask() {
   try {
-    return (await call('tidelock', 'notable')).value
+    return await db.call('tidelock.notable', [], STALE)
   } catch (refusal) {
     if (refusal.code !== 'DENIED') throw refusal
     return refusal.message

@@ -1,6 +1,7 @@
 // The dialog for one row: its current value, and its history as `tidelock why` finds it.
+import { reviver } from './client.js'
+import { db } from './connection.js'
 import { make, setText } from './dom.js'
-import { call } from './request.js'
 import { blockOf, lineOf, readRows } from './rows.js'
 
 /** @typedef {import('./rows.js').Row} Row */
@@ -8,7 +9,7 @@ import { blockOf, lineOf, readRows } from './rows.js'
 /** @typedef {{ index: number, time: number, user?: string, writes: Write[] }} Entry */
 
 const WRITES_MAX = 20 // of one entry
-const SEARCH = { fields: { 'Tidelock-Timeout': '60000' }, timeoutMs: 65000 }
+const SEARCH = { timeout: 60000 }
 
 /** @type {(id: string) => any} */
 const $ = id => document.getElementById(`row-${id}`)
@@ -46,7 +47,7 @@ function describeEntry({ index, time, user, writes }) {
  * @param {string} output of `tidelock why --json`; a search that reached a limit lacks the last line
  */
 function showSearch(row, output) {
-  const lines = output.split('\n').filter(line => line.startsWith('{')).map(line => JSON.parse(line))
+  const lines = output.split('\n').filter(line => line.startsWith('{')).map(line => JSON.parse(line, reviver))
   const entries = lines.filter(line => line.writes)
   const { searched, error } = lines.at(-1) ?? {}
   $('history').append(...entries.map(describeEntry))
@@ -63,8 +64,8 @@ async function searchHistory(older) {
   if (!row) return
   $('why').disabled = $('older').disabled = true
   setText($('note'), 'Replaying the log …')
-  const args = JSON.stringify([row.mount, row.map, row.key, ...older ? [row.before] : []])
-  const answer = await call('tidelock', 'why', args, SEARCH).catch(refusal => refusal)
+  const args = [row.mount, row.map, row.key, ...older ? [row.before] : []]
+  const answer = await db.request('tidelock.why', args, SEARCH).catch(refusal => refusal)
   if (row !== open) return
   if (!older && !answer.code) $('history').replaceChildren()
   setText($('note'), answer.code ? `${answer.code}: ${answer.message}` : showSearch(row, answer.value))

@@ -1,14 +1,12 @@
 // Reads rows, and turns their keys and values into text.
 import { textOf } from './answer.js'
-import { call } from './request.js'
+import { replacer } from './client.js'
+import { db, STALE } from './connection.js'
 
 /** @typedef {{ mount: string, map: string }} MapName */
 /** @typedef {{ key: unknown, by?: unknown, value?: unknown, packed?: unknown, expires?: number, older?: boolean }} Row */
 
 const LINE_MAX = 200 // characters
-
-// The page shows this node's own state, so it also works without a leader.
-export const STALE = { fields: { 'Tidelock-Read': 'stale' }, timeoutMs: 3000 }
 
 /**
  * @param {MapName} name
@@ -16,8 +14,8 @@ export const STALE = { fields: { 'Tidelock-Read': 'stale' }, timeoutMs: 3000 }
  * @returns {Promise<{ rows: Row[], after?: unknown, index: number }>}
  */
 export async function readRows({ mount, map }, options) {
-  const { value, index } = await call('tidelock', 'rows', JSON.stringify([mount, map, options]), STALE)
-  return { ...value, index: Number(index) }
+  const { value, index } = await db.request('tidelock.rows', [mount, map, options], STALE)
+  return { ...value, index }
 }
 
 /**
@@ -34,7 +32,7 @@ function escapeInvisible(json) {
  * @param {unknown} value
  */
 export function lineOf(value) {
-  const json = JSON.stringify(value)
+  const json = JSON.stringify(value, replacer)
   return escapeInvisible(json.length <= LINE_MAX ? json : `${json.slice(0, LINE_MAX)}… (${json.length.toLocaleString('en')} characters)`)
 }
 

@@ -1,7 +1,7 @@
 // Shows the services, each with a form for every command and query.
+import { db, STALE } from './connection.js'
 import { make, setText } from './dom.js'
 import { makeForm } from './form.js'
-import { call } from './request.js'
 import { readUsage } from './usage.js'
 
 const USAGE_EVERY = 5 // seconds
@@ -55,7 +55,7 @@ export async function showServices(status) {
   const code = JSON.stringify(status.service.mounts ?? {})
   try {
     if (code !== shown) {
-      showAll((await call('tidelock', 'commands', '[]', { fields: { 'Tidelock-Read': 'stale' } })).value)
+      showAll(await db.call('tidelock.commands', [], STALE))
       shown = code
     }
     if (turns++ % USAGE_EVERY === 0) await showUsage()

@@ -1,7 +1,9 @@
-// Asks for a token where the node wants one. The browser then sends it with each request, those for events included.
+// Asks for a token where the node wants one. A cookie keeps it, which the pages below /files/ can use too.
 import { make } from './dom.js'
 
 const COOKIE = 'tidelock_token'
+
+export const storedToken = () => document.cookie.match(`(?:^|; )${COOKIE}=([^;]+)`)?.[1]
 
 function remember(token) {
   const secure = location.protocol === 'https:' ? '; Secure' : ''

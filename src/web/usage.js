@@ -1,4 +1,5 @@
 // Reads from the node's metrics how often each command was called there, and how long it took.
+import { db, STALE } from './connection.js'
 
 const LINE = /^tidelock_(requests_total|request_duration_seconds_sum)\{command="([^"]+)"(?:,result="(\w+)")?\} (\S+)$/gm
 
@@ -13,9 +14,9 @@ function sentence({ ok, refused, unknown, seconds }) {
 
 // Returns a text for each MOUNT.NAME that was called.
 export async function readUsage() {
-  const response = await fetch('metrics', { signal: AbortSignal.timeout(3000) })
+  const metrics = await db.call('tidelock.metrics', [], STALE)
   const found = new Map()
-  for (const [, , name, result, value] of (await response.text()).matchAll(LINE)) {
+  for (const [, , name, result, value] of metrics.matchAll(LINE)) {
     if (!found.has(name)) found.set(name, { ok: 0, refused: 0, unknown: 0, seconds: 0 })
     found.get(name)[result ?? 'seconds'] = Number(value)
   }

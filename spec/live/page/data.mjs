@@ -98,4 +98,4 @@ await step('keeps the rows of a dead node and marks them', async () => {
 })
 
 await browser.close()
-assert.deepEqual(browser.said.filter(line => !line.startsWith('Failed to load resource')), [])
+assert.deepEqual(browser.said.filter(line => !/^(Failed to load resource|WebSocket connection to .* failed)/.test(line)), [])

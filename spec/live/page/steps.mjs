@@ -85,17 +85,16 @@ await step('follows events', async () => {
 const other = await browser.open(`http://127.0.0.1:${port}/`)
 await other.run(HELPERS)
 
-await browser.step('says what to stop before a fifth thing can be followed', async () => {
+await browser.step('follows more queries than a browser has HTTP connections', async () => {
   await run('follow("kv.count")')
   await until('answer("kv.count") === "2"')
   await other.until('form("kv.list")')
   await other.run('follow("kv.list")')
   await other.until('answer("kv.list")')
+  await other.run('follow("kv.count"); follow("guests.list"); follow("bank.total")')
   await run('follow("bank.total")')
-  await until('answer("bank.total")?.endsWith("Stop one of these first: kv.get, events of kv, kv.count, 1 in other windows")')
-  await run('follow("kv.count"); follow("bank.total")') // the first again, which stops it
-  await until('answer("bank.total") === "0"')
-  await run('follow("bank.total")')
+  for (const window of [page, other]) await window.until('answer("bank.total") === "0"')
+  await run('follow("bank.total")') // stops it
 }, page, other)
 
 await step('has new forms after a deploy and keeps the others', async () => {
@@ -120,8 +119,8 @@ await step('sees that the leader has died', async () => {
   await until('answer("kv.get") === "14"')
 })
 
-// Of refusals, of the dead node, and of those that choose a leader
-const expected = /^Failed to load resource: (the server responded with a status of (4|503|504)|net::ERR_(CONNECTION_|EMPTY_RESPONSE|SOCKET_))/
+// Of a missing icon, and of the dead node
+const expected = /^(Failed to load resource: the server responded with a status of 4|WebSocket connection to .* failed)/
 const unexpected = browser.said.filter(line => !expected.test(line))
 await browser.close()
 assert.deepEqual(unexpected, [])
