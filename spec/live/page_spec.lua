@@ -40,6 +40,7 @@ describe('the page', function()
       assert.same({ 200, TYPES[name:match('%.(%w+)$')], text }, { status, kind, body }, name)
       assert.truthy(policy, name)
     end
+    assert.equal(files['client.js'], select(4, get '/client.js'))
     for _, path in ipairs { '/page/', '/page/none.js', '/page/../main.js', '/page/../../lua/cli/main.lua', '/page/main.js/' } do
       assert.equal(404, (get(path, '--path-as-is')), path)
     end

@@ -101,6 +101,71 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal('0\n', p:read 'browser.status', p:read 'browser.said')
   end)
 
+  it('runs the client from another origin, with bytes, bursts and a sleeping tab', function()
+    local p = P.new(1)
+    finally(function() p:close() end)
+    p:start(1, 'n1', ('--machine examples/kv.lua --cluster %s --http-files %s --http-origin http://localhost:%d'):format(p.line,
+      p:write('tab.html', '<title>Tab</title>'), p.ports[1]))
+    p:ready()
+    local code, said = P.sh(('node spec/live/page/client.mjs %d 2>&1'):format(p.ports[1]))
+    assert.equal(0, code, said)
+  end)
+
+  for _, through_nginx in ipairs { false, true } do
+    it('counts exactly once in ten tabs while nodes are killed and paused' .. (through_nginx and ', behind nginx' or ''), function()
+      local p, port = P.new(3), closed_port()
+      local function signal(name, id) P.sh(('kill -%s %d'):format(name, p.pids[id].pid)) end
+      finally(function()
+        for id in pairs(p.pids) do signal('CONT', id) end
+        p:close()
+      end)
+      local flags = ('--cluster %s --http-files %s --machine %s'):format(p.line, p:write('tab.html', '<title>Tab</title>'),
+        p:write('tally.lua', [[return { name = 'tally', version = 1, state = { count = 'map' },
+          commands = { add = function(ctx) return ctx.db.count:add('all', 1) end },
+          queries = { plus = { args = 'n:int', run = function(ctx, n) return (ctx.db.count:get 'all' or 0) + n end } } }]]))
+      local url, key, token = 'http://127.0.0.1:' .. p.ports[1], '', ''
+      if through_nginx then
+        p:says('key new ' .. p:path 'key', 0)
+        p:write('cluster.crt', p:says('key cert ' .. p:path 'key', 0))
+        url, key = ('https://127.0.0.1:%d/db'):format(port), ' --cluster-key ' .. p:path 'key'
+        flags = ('%s --key %s --http-host db.example'):format(flags, p:path 'key')
+      end
+      local function ready() p:says('status --wait --timeout 60000' .. key, 0) end
+      local function phase(name)
+        p:write('phase', name)
+        p:wait(name, function() return p:read 'browser.said':find('ok ' .. name, 1, true) or io.open(p:path 'browser.status') end)
+        assert.matches('ok ' .. name, p:read 'browser.said', 1, true)
+      end
+      p.times = ''
+      for id = 1, 3 do p:start(id, 'n' .. id, flags) end
+      ready()
+      if through_nginx then
+        token = p:says('token add anna --role write --timeout 60000' .. key, 0):match '%S+'
+        proxy.start(p, 'nginx', port, proxy.of_manual(p, 'nginx', port))
+      end
+      p.binary = 'node'
+      p:background(('spec/live/page/tabs.mjs %s/files/tab.html %s %s'):format(url, p:write('phase', ''), token), 'browser')
+      p.binary = P.BIN
+      phase 'started'
+      for id = 1, 3 do
+        p:stop(id, 'KILL')
+        phase('killed ' .. id)
+        p:start(id, 'n' .. id, flags)
+        ready()
+      end
+      for id = 1, 3 do
+        signal('STOP', id)
+        phase('paused ' .. id)
+        signal('CONT', id)
+        ready()
+      end
+      phase 'end'
+      p:wait('the browser has closed', function() return io.open(p:path 'browser.status') and p:read 'browser.status' ~= '' end)
+      assert.equal('0\n', p:read 'browser.status', p:read 'browser.said')
+      print(p:read 'browser.said':match '{.*}')
+    end)
+  end
+
   it('warns against stopping a node that would lose a removed file', function()
     local p = P.new(1)
     finally(function() p:close() end)
