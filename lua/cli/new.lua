@@ -274,7 +274,8 @@ return {
     local files = {}
     for _, file in ipairs { { name .. '.lua', module }, { name .. '_spec.lua', spec }, { name .. '_scenario.lua', scenario },
       { name .. '_types.lua' }, { '.luarc.json', LUARC, shared = true },
-      { 'tidelock_types.lua', pages.file 'lua/tidelock/types.lua' .. SPEC_TYPES, shared = true }, options.web and { name .. '.html', PAGE } or nil } do
+      { 'tidelock_types.lua', pages.file 'lua/tidelock/types.lua' .. SPEC_TYPES, shared = true },
+      options.web and { name .. '.html', PAGE } or nil } do
       file.path = (options.dir and directory .. '/' or '') .. file[1]
       local there = exists(file.path)
       if there and not file.shared then cli.stop(6, file.path, ': there is such a file already') end

@@ -231,7 +231,9 @@ function client_types.python(services)
   local attributes, identifier = { [''] = { 'self._db = db' }, Async = { 'self._db = db' } }, new_scope(PYTHON_RESERVED)
   for mount, service in sorted_pairs(services) do
     local methods, attribute = python_methods(module, mount, service), identifier(mount)
-    if service.errors then add(('%s = T.Literal[%s]'):format(module.global(camel_case(mount) .. 'ErrorCode'), quote_all(service.errors, ', '))) end
+    if service.errors then
+      add(('%s = T.Literal[%s]'):format(module.global(camel_case(mount) .. 'ErrorCode'), quote_all(service.errors, ', ')))
+    end
     for _, prefix in ipairs { '', 'Async' } do
       local class = module.global(prefix .. camel_case(mount))
       local parts = { PYTHON_CLASS:format(class, prefix, 'self._db = db') }

@@ -73,7 +73,8 @@ describe('returns', function()
     { 'list of :any', {}, { a = 1 }, 'result must be a list' },
     { 'map of :int', { a = 1 }, {}, 'result must be a map; begin it with ctx.map(), because {} is a list' },
     { '[note]', { note = 'x' }, {}, 'result has an empty table of the wrong kind; {} is a list, and ctx.map() a map' },
-    { 'map of list of @rows or nil', { a = { { name = 'n', paid = true } } }, { a = {}, b = { { name = 'n' } } }, 'result.b[1].paid is missing' },
+    { 'map of list of @rows or nil', { a = { { name = 'n', paid = true } } }, { a = {}, b = { { name = 'n' } } },
+      'result.b[1].paid is missing' },
   } do
     it('checks ' .. case[1], function() assert.same({ nil, case[4] }, { mismatch(case[1], case[2]), (mismatch(case[1], case[3])) }) end)
   end
@@ -87,7 +88,8 @@ describe('a declaration', function()
       { module 'a:enum(x|x)', 'a word twice' }, { module('a:enum(' .. ('x'):rep(1025) .. ')'), 'at most 1024 bytes' },
       { module(nil, 'a:enum(x)=y'), 'the default must be one of x' }, { module 'a:enum(x)=y', 'the default is not' },
       { module 'a:int(1..)=0', 'the default is not' }, { module 'a:bool=1x', 'the default is not' }, { module 'a[]=x', 'has no default' },
-      { module(nil, nil, 'int'), 'begins with a colon' }, { module(nil, nil, 'a=1'), 'no defaults' }, { module(nil, nil, '@'), 'name of a map' },
+      { module(nil, nil, 'int'), 'begins with a colon' }, { module(nil, nil, 'a=1'), 'no defaults' },
+      { module(nil, nil, '@'), 'name of a map' },
       { module(nil, nil, '@plain'), "no map 'plain' that declares" }, { module(nil, nil, '@none'), "no map 'none'" },
       { module(nil, nil, 'a:float'), 'returns: "a:float"' }, { module(nil, nil, ('list of '):rep(5) .. 'a'), 'at most 4' },
     } do
