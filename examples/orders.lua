@@ -4,14 +4,14 @@
 --   tidelock call orders.place ada lamp 2 19.5
 --   tidelock call orders.pay 1
 --   tidelock query orders.of ada
-local orders = { name = 'orders', version = 2, commands = {}, queries = {}, state = {
-  orders = { row = 'customer item count:int(1..) price:number paid:bool=false [note]', index = { customer = 'customer' } },
+local orders = { name = 'orders', version = 3, commands = {}, queries = {}, state = {
+  orders = { row = 'customer item count:int(1..) price:number paid:bool [note]', index = { customer = 'customer' } },
 } }
 
 orders.commands.place = {
   args = 'customer item count:int(1..) price:number [note]', returns = ':int', help = 'place an order; its number',
   run = function(ctx, customer, item, count, price, note)
-    local order = { customer = customer, item = item, count = count, price = price, note = note }
+    local order = { customer = customer, item = item, count = count, price = price, paid = false, note = note }
     return ctx.db.orders:insert(ctx.id(), order)
   end,
 }

@@ -26,7 +26,7 @@ return {
   summary = 'generate types of services for editors, TypeScript or Python', part = 'Write services', pages = 'testing',
   usage = [=[
 tidelock types FILE.lua ...
-tidelock types --ts|--python [[MOUNT=]FILE.lua ...] [--to H:P,...] [--timeout MS]
+tidelock types --ts|--python [[MOUNT=]FILE.lua ...]
 
 The first form writes FILE_types.lua beside each service, for editors with lua-language-server. The file has a class for each map that
 declares its rows. To use it, write this line above a function of the service:
@@ -37,6 +37,7 @@ The second form prints the arguments, results and error codes of these services 
 
   --ts       a TypeScript file with the interface Services, for connect<Services>(...)
   --python   a module for Python 3.11 with the classes Services and AsyncServices, which wrap a client
+  --to H:P,...   --timeout MS (5000)
 
 Generate the types again when a declaration changes.]=],
   options = { ts = 'flag', python = 'flag', to = 'value', timeout = 'value' },

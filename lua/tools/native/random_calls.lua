@@ -106,10 +106,12 @@ end
 function methods:demands_session(name) return self.clients.demands_session(self.clients.context, native.slice(name)) end
 
 --- Keeps the arguments and the answer of a command that succeeded: later calls use them again.
-function methods:learn(name, args, answer)
+---@param unchecked? boolean another version may have answered, so `returns` does not apply
+function methods:learn(name, args, answer, unchecked)
   local clients = self.clients
   clients.begun(clients.context, 1, native.slice(name), native.slice(args), native.slice '', false)
-  clients.ended(clients.context, 1, 0, C.SWARM_OK, ffi.new('struct replica_world_reply', { index = 1, value = native.slice(answer) }))
+  local reply = ffi.new('struct replica_world_reply', { index = unchecked and 0 or 1, value = native.slice(answer) })
+  clients.ended(clients.context, 1, 0, C.SWARM_OK, reply)
 end
 
 --- Tells how a call ended. Returns a sentence if the service must not answer so: with SCRIPT_ERROR to a call as its author means it.

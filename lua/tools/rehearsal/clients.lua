@@ -67,7 +67,7 @@ local function finish(self, client, kind, value, index, definite)
   self[outcome] = self[outcome] + 1
   if outcome == 'refused' and unpacked(value).code == 'SESSION_EXPIRED' then client.session = nil end
   if outcome == 'unknown' then return nil end
-  if not version.judged then return outcome == 'ok' and not call.query and version.calls:learn(call.name, call.args, value) or nil end
+  if not version.judged then return outcome == 'ok' and not call.query and version.calls:learn(call.name, call.args, value, true) or nil end
   self.ok_new = self.ok_new + (outcome == 'ok' and 1 or 0)
   return version.calls:judge(client.id, call.name, call.args, call.query, outcome == 'ok', value, index)
 end

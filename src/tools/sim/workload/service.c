@@ -253,7 +253,8 @@ static void service_count_ended(struct service *service, const struct service_op
     struct slice name = name_of(service, op, &args);
     if (op->outcome == SWARM_OK) {
         call->count.ok++;
-        judge_answer(service, name, value);
+        if (op->index > 0)
+            judge_answer(service, name, value);
         if (!op->query)
             vm_known_add(&service->known, op->place, service->vm, name, value, args);
     } else if (op->outcome == SWARM_REFUSED) {
