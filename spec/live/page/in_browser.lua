@@ -29,6 +29,20 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal(0, code, said)
   end)
 
+  it('runs the page of tidelock new --web, and reloads it on save', function()
+    local p = P.new(0)
+    finally(function() p:close() end)
+    p:says('new stock --web --dir ' .. p.dir, 0)
+    p:background('dev ' .. p:path 'stock.lua', 'dev', ('TMPDIR=%s '):format(p.dir))
+    local url
+    p:wait('the address of the page', function()
+      url = p:read 'dev.said':match 'Your page: (%S+)\n'
+      return url
+    end)
+    local code, said = P.sh(('node spec/live/page/new_web.mjs %s %s %s 2>&1'):format(url, p:path 'stock.html', os.getenv('SHOTS') or ''))
+    assert.equal(0, code, said)
+  end)
+
   it('browses a million rows', function()
     local p = P.new(3)
     p.times = ''
