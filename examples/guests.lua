@@ -1,10 +1,10 @@
 -- guests.lua: who comes to the party. guests.html is its page. Everybody who has it open sees the list as it is.
 --
---   tidelock dev examples/guests.lua --http-files examples/guests.html
+--   tidelock dev examples/guests.lua
 local GUESTS_MAX = 500
 
 return {
-  name = 'guests', version = 1, state = { people = { row = ':int(1..9)' } }, -- by name
+  name = 'guests', version = 2, state = { people = { row = ':int(1..9)' } }, -- by name
   commands = {
     come = {
       args = 'name:chars(1..40) people:int(1..9)=1', help = 'put a name on the list, or change how many come with it',
@@ -16,7 +16,7 @@ return {
     cancel = { args = 'name', help = 'take a name off the list', run = function(ctx, name) ctx.db.people:del(name) end },
   },
   queries = {
-    list = { args = '', help = 'all names, and how many come with each', run = function(ctx)
+    list = { args = '', returns = 'list of name people:int', help = 'all names, and how many come with each', run = function(ctx)
       return ctx.db.people:list { row = function(name, people) return { name = name, people = people } end }
     end },
   },
