@@ -13,7 +13,8 @@ describe('the npm package', function()
     status, said = inside 'npm install --no-audit --no-fund --prefer-offline ./packed/tidelock-1.2.3.tgz ws@8 typescript@5'
     assert.equal(0, status, said)
     p:write('seats.lua', [[return { name = 'seats', version = 1,
-      commands = { hold = { args = 'seat:int', returns = 'seat:int holder', run = function(_, seat) return { seat = seat, holder = 'a' } end } },
+      commands = { hold = { args = 'seat:int', returns = 'seat:int holder',
+        run = function(_, seat) return { seat = seat, holder = 'a' } end } },
       queries = { plan = { args = '', returns = 'free:int', run = function() return { free = 1 } end } } }]])
     p:start(1, 'n1', ('--machine examples/kv.lua --machine %s --cluster %s'):format(p:path 'seats.lua', p.line))
     p:ready()

@@ -314,7 +314,7 @@ class Dialer {
     const token = this.options.token ?? host.process?.env?.TIDELOCK_TOKEN?.trim()
     if (token) await connection.ask('tidelock.auth', [token])
     const [pong, services] = await Promise.all([connection.ask('tidelock.ping'),
-      connection.ask('tidelock.commands', [], { read: 'stale' }).catch(() => ({}))])
+      connection.ask('tidelock.commands', [], { read: 'stale', timeout_ms: 1000 }).catch(() => ({}))]) // a starting node may not answer
     if (connection.closed) return
     this.denials = 0
     connection.services = services
