@@ -8,6 +8,7 @@ import os
 import signal
 import ssl
 import sys
+import traceback
 import warnings
 
 warnings.simplefilter('ignore', DeprecationWarning)  # only the legacy interface exists in both Debian 12 and 13
@@ -45,7 +46,8 @@ class Client:
         return self.responses.pop(id)
 
     async def call(self, name, *args, **options):
-        error, result, self.index = await self.response(await self.post(name, *args, **options))
+        error, result, *index = await self.response(await self.post(name, *args, **options))
+        self.index = index[0] if index else None
         return error['code'] if error else result
 
     async def until(self, method, count=1):
@@ -228,4 +230,13 @@ async def behind_proxy(port, certificate, token):
     same('through', (await c.until('tidelock.live'))[0][0]['value'])
 
 
-asyncio.run(asyncio.wait_for(globals()[sys.argv[1]](*sys.argv[2:]), 100))
+async def main():
+    try:
+        await asyncio.wait_for(globals()[sys.argv[1]](*sys.argv[2:]), 100)
+    except Exception:
+        traceback.print_exc()
+        os._exit(1)
+    os._exit(0)  # a normal exit waits 10 s for each socket that is still open
+
+
+asyncio.run(main())
