@@ -159,10 +159,23 @@ static bool parse_text(struct json *json, struct buffer *text)
     return true;
 }
 
+/* True if one of eight bytes is a control character, a quote or a backslash. Subtracting sets the top bit of a byte that is
+ * smaller than what is subtracted; ~word ignores bytes that had it before. */
+static bool has_special_byte(const uint8_t *at)
+{
+    const uint64_t ones = UINT64_C(0x0101010101010101);
+    uint64_t word;
+    memcpy(&word, at, sizeof word);
+    const uint64_t smaller = (word - ones * 0x20) | ((word ^ ones * '"') - ones) | ((word ^ ones * '\\') - ones);
+    return (smaller & ~word & ones * 0x80) != 0;
+}
+
 /* Takes a text without escapes, and the quote behind it. False: nothing was taken. */
 static bool take_plain(struct json *json, struct slice *text)
 {
     const uint8_t *at = json->at;
+    while (json->end - at >= 8 && !has_special_byte(at))
+        at += 8;
     while (at < json->end && *at >= 0x20 && *at != '"' && *at != '\\')
         at++;
     if (at == json->end || *at != '"')
@@ -347,9 +360,11 @@ static bool parse_number(struct json *json, struct buffer *out)
     bool good = true;
     at += at < end && *at == '-';
     const uint8_t *digits = at;
-    while (at < end && *at >= '0' && *at <= '9')
-        at++;
+    uint64_t whole = 0;
+    for (; at < end && *at >= '0' && *at <= '9'; at++)
+        whole = whole * 10 + (uint64_t)(*at - '0');
     good = at > digits && (*digits != '0' || at == digits + 1);
+    const uint8_t *whole_end = digits == from && at - digits <= 15 ? at : NULL; /* below 2^53 */
     if (at < end && *at == '.') {
         digits = ++at;
         while (at < end && *at >= '0' && *at <= '9')
@@ -369,6 +384,10 @@ static bool parse_number(struct json *json, struct buffer *out)
     struct pack_item item = {.type = PACK_STR, .bytes = slice_make(from, (size_t)(at - from))};
     if (!good)
         return wrong_at(json, from, JSON_NO_VALUE);
+    if (at == whole_end) {
+        pack_u64(out, whole);
+        return true;
+    }
     if (json->longest == NUMBER_LONG && item.bytes.size > NUMBER_LONG)
         return wrong_at(json, from, JSON_LONG_NUMBER);
     if (convert_number(&item, json->longest, &number) != NULL)

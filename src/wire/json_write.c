@@ -43,6 +43,11 @@ static void write_decimal(struct buffer *out, bool negative, uint64_t digits, in
     buffer_append(out, at, (size_t)(bytes + sizeof bytes - at));
 }
 
+void json_write_u64(struct buffer *out, uint64_t number)
+{
+    write_decimal(out, false, number, 0);
+}
+
 /* Does what write_number does, for a magnitude from 1e-4 to below 1e15. There %g writes no exponent, and 128 bits hold
  * the scaled number exactly. */
 static void write_ordinary_number(struct buffer *out, double number)

@@ -25,4 +25,6 @@ enum status json_write_timed(struct buffer *out, struct slice packed, size_t byt
 /* Like json_write_at_most, for a message that the node has packed around valid values. It may be deeper than a value may. */
 enum status json_write_message(struct buffer *out, struct slice packed, size_t bytes_max) MUST_USE;
 
+void json_write_u64(struct buffer *out, uint64_t number);
+
 #endif

@@ -20,18 +20,14 @@ static void begin(struct client *client)
     pack_walk_begin(&state->walk, true);
 }
 
-void rpc_pack_answer(struct buffer *out, const struct request *request, const struct client_answer *answer)
+static void send_packed(struct client *client, const struct request *request, const struct client_answer *answer)
 {
+    struct connection *connection = client_connection(client);
+    struct buffer *out = connection_output(connection);
     if (answer->ok)
         response_ok(out, request, answer->value, answer->index);
     else
         response_error(out, request, answer->value, answer->definite, answer->index);
-}
-
-static void send_packed(struct client *client, const struct request *request, const struct client_answer *answer)
-{
-    struct connection *connection = client_connection(client);
-    rpc_pack_answer(connection_output(connection), request, answer);
     connection_queued(connection);
 }
 

@@ -23,8 +23,6 @@ size_t rpc_take(struct client *client, struct slice bytes, struct pack_walk *wal
 void rpc_answer(struct client *client, const struct client_call *call, const struct client_answer *answer,
                 rpc_send *send);
 
-void rpc_pack_answer(struct buffer *out, const struct request *request, const struct client_answer *answer);
-
 /* Appends a notification, with `tail` in place of the notice's own. */
 void rpc_pack_notice(struct buffer *out, const struct client_notice *notice, struct slice tail);
 

@@ -72,14 +72,42 @@ static bool write_json_frame(struct buffer *out, unsigned first_byte, struct sli
     return true;
 }
 
+/* Writes the JSON of response_ok (wire/request.h) without packing and copying the result first. */
+static bool write_result_frame(struct buffer *out, const struct request *request,
+                               const struct client_answer *answer)
+{
+    const size_t start = websocket_frame_begin(out, WEBSOCKET_FINAL | WEBSOCKET_TEXT);
+    buffer_append_text(out, "[1,");
+    json_write_u64(out, request->id);
+    buffer_append_text(out, ",null,");
+    if (json_write_message(out, answer->value, clients_json_bytes_max()) != STATUS_OK) {
+        out->size = start;
+        return false;
+    }
+    if (request->has_options) {
+        buffer_append_byte(out, ',');
+        json_write_u64(out, answer->index);
+    }
+    buffer_append_byte(out, ']');
+    websocket_frame_end(out, start);
+    return true;
+}
+
+static bool write_error_frame(struct client *client, const struct request *request,
+                              const struct client_answer *answer)
+{
+    struct buffer *packed = client_output_scratch(client);
+    response_error(packed, request, answer->value, answer->definite, answer->index);
+    return write_json_frame(connection_output(client_connection(client)), WEBSOCKET_FINAL | WEBSOCKET_TEXT,
+                            buffer_slice(packed));
+}
+
 static void send_answer(struct client *client, const struct request *request, const struct client_answer *answer)
 {
     if (is_closed(client))
         return;
-    struct buffer *packed = client_output_scratch(client);
-    struct buffer *out = connection_output(client_connection(client));
-    rpc_pack_answer(packed, request, answer);
-    if (!write_json_frame(out, WEBSOCKET_FINAL | WEBSOCKET_TEXT, buffer_slice(packed))) {
+    if (answer->ok ? !write_result_frame(connection_output(client_connection(client)), request, answer)
+                   : !write_error_frame(client, request, answer)) {
         struct buffer error = {0};
         error_pack(&error, ERROR_TOO_LARGE, CLIENT_JSON_TOO_LARGE);
         /* It is not definite, because a command has had its effect. */
