@@ -31,6 +31,9 @@ bench-peers: all bench-peers-programs ## tidelock beside etcd, the C raft librar
 bench-failover: all bench-peers-programs ## tidelock beside etcd: how long no write is acknowledged, leaders killed and transferred
 	@BIN=$(CURDIR)/$(BUILD)/peers exec bash spec/bench/peers/failover.sh
 
+bench-dev: all ## the time from the start of `tidelock dev` to its first answer (RUNS=11)
+	@exec bash spec/bench/dev_start.sh $(BUILD)/tidelock
+
 # Settings by environment: ENTRIES=1000000 REPS=3, and those that spec/bench/peers/restart.sh names.
 bench-restart: all bench-peers-programs ## tidelock beside its peers: a restart with a million entries; memory and CPU at rest
 	@BIN=$(CURDIR)/$(BUILD)/peers exec bash spec/bench/peers/restart.sh

@@ -214,10 +214,10 @@ describe('faults', function()
       c:wait_equal()
       print(c:with { node = n }:query('kv.get', 'a'))
       for _, other in ipairs(c:nodes()) do if other ~= n then c:cut(n, other) end end
-      c:call('kv.set', 'a', 3)
+      c:with { node = new }:call('kv.set', 'a', 3)
       print((select(2, pcall(c.wait_equal, c, { within = 500 })):gsub(' %(digest %x+%)', '')))]],
-      'true\ttrue\ntrue\tnil\t6\n2\tnil\t6\nwaited 500 ms for all nodes equal: node 1 has applied entry 7 of 7; '
-        .. 'node 2 has applied entry 6 of 6; node 3 has applied entry 7 of 7\n')
+      'true\ttrue\ntrue\tnil\t6\n2\tnil\t6\nwaited 500 ms for all nodes equal: node 1 has applied entry 6 of 6; '
+        .. 'node 2 has applied entry 7 of 7; node 3 has applied entry 7 of 7\n')
   end)
 
   it('snapshot: a node takes one when it is asked, or says why not; what is kept behind it is what cluster{} says', function()

@@ -42,6 +42,7 @@ struct node_peer {
     bool plain;          /* the next connection is tried without TLS */
     bool silent;         /* a log line has reported that it does not answer */
     unsigned hung_up;    /* connections in a row that the peer has ended without an answer */
+    unsigned probes;     /* attempts without a pause that are left, after a link has broken */
     double wait_seconds; /* pause before the next attempt; doubles up to a bound */
 };
 
@@ -51,6 +52,7 @@ struct node_link {
     struct connection *connection;
     struct link *link;
     struct node_peer *peer; /* NULL: incoming */
+    double opened_at;       /* outgoing: by the clock of the loop */
     bool answered;          /* the peer accepts the link; incoming: this node does */
 };
 

@@ -2,6 +2,9 @@
  *
  * A link carries messages one way, from the node that dialled it. So every node dials every other. The replica supplies
  * the list of peers, and updates it when the members change.
+ *
+ * When a working link breaks, a few probes find out at once whether the peer's process has ended (raft/failover.c). One
+ * is not enough: while a process exits, its port may still accept a connection, or drop the SYN without an answer.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +20,7 @@ static const double RETRY_SECONDS_MAX = 1.0;
 static const double RETURN_SECONDS = 0.002; /* after a member has dialled this node */
 
 enum { HUNG_UP_MAX = 8 }; /* takes some 2 seconds: most nodes that just start answer by then */
+enum { PROBES = 4 };
 
 static void dial_peer(struct node_peer *peer);
 static struct node_peer *find(struct node *node, node_id id);
@@ -69,7 +73,7 @@ static void dial_back(struct node_link *link)
     const node_id id = link_member(link->link);
     struct node_peer *peer = id != 0 ? find(link->node, id) : NULL;
     link->answered = id != 0;
-    if (peer == NULL || !ev_is_active(&peer->retry))
+    if (peer == NULL || peer->dial != NULL || !ev_is_active(&peer->retry))
         return;
     peer->retry.repeat = RETURN_SECONDS;
     ev_timer_again(link->node->loop, &peer->retry);
@@ -96,14 +100,22 @@ static size_t on_received(void *owner, struct connection *connection, struct sli
     return used;
 }
 
-static void retry_later(struct node_peer *peer)
+static void start_retry_timer(struct node_peer *peer)
 {
-    if (peer->node->ending)
-        return;
     double jitter = peer->wait_seconds * 0.25 * (double)(rand() % 1000) / 1000.0;
     peer->retry.repeat = peer->wait_seconds + jitter;
     ev_timer_again(peer->node->loop, &peer->retry);
     peer->wait_seconds = peer->wait_seconds * 2 < RETRY_SECONDS_MAX ? peer->wait_seconds * 2 : RETRY_SECONDS_MAX;
+}
+
+static void retry(struct node_peer *peer)
+{
+    if (peer->node->ending)
+        return;
+    if (peer->probes > 0)
+        dial_peer(peer);
+    else
+        start_retry_timer(peer);
 }
 
 static void on_closed(void *owner, struct connection *connection, const char *why)
@@ -116,7 +128,10 @@ static void on_closed(void *owner, struct connection *connection, const char *wh
             say_refused(link->peer, connection_tls_problem(connection));
         link->peer->connection = NULL;
         link->peer->node_link = NULL;
-        retry_later(link->peer);
+        /* A peer that closes each link right after the handshake must not cause a busy loop. */
+        if (link->answered)
+            link->peer->probes = ev_now(link->node->loop) - link->opened_at >= RETRY_SECONDS_MIN ? PROBES : 0;
+        retry(link->peer);
     }
     link->node->door.links--;
     mem_free(link);
@@ -129,18 +144,24 @@ static void on_dialled(void *context, int fd, const char *why)
     struct node_peer *peer = context;
     struct node *node = peer->node;
     peer->dial = NULL;
+    ev_timer_stop(node->loop, &peer->retry);
+    if (fd == DIAL_REFUSED) {
+        peer->probes = 0;
+        link_refused(node->replica, peer->id, node_time());
+    }
     if (fd < 0) {
         peer->tls_error[0] = 0;
         if (!peer->silent)
             LOG(LOG_INFO, "net", "node %llu does not answer at %s%s%s; this node goes on trying",
                 (unsigned long long)peer->id, peer->address, why != NULL ? ": " : "", why != NULL ? why : "");
         peer->silent = true;
-        retry_later(peer);
+        retry(peer);
         return;
     }
     struct node_link *link = new_link(node, peer);
     give(link,
          connection_new(node->net, secure_dialled(node, peer, fd), &link_ops, link, memory_share(MEMORY_LINK)));
+    link->opened_at = ev_now(node->loop);
     peer->connection = link->connection;
     link->link = link_opened(node->replica, peer->id, false, link->connection, node_time());
     peer->node_link = link;
@@ -150,7 +171,13 @@ static void dial_peer(struct node_peer *peer)
 {
     CHECK(peer->connection == NULL);
     CHECK(peer->dial == NULL);
-    peer->dial = dial_start(peer->node->net, peer->address, peer->known, on_dialled, peer);
+    const bool probe = peer->probes > 0;
+    /* A probe goes where the link went, without waiting for a name server. */
+    peer->dial = dial_start(peer->node->net, probe ? peer->known : peer->address, peer->known, on_dialled, peer);
+    if (probe) {
+        peer->probes--;
+        start_retry_timer(peer); /* the kernel would repeat a dropped SYN only after a second */
+    }
 }
 
 static void on_bulk_dialled(void *context, int fd, const char *why)
@@ -171,8 +198,12 @@ static void on_bulk_dialled(void *context, int fd, const char *why)
 static void on_retry(struct ev_loop *loop, ev_timer *watcher, int events)
 {
     (void)events;
+    struct node_peer *peer = watcher->data;
     ev_timer_stop(loop, watcher);
-    dial_peer(watcher->data);
+    if (peer->dial != NULL)
+        dial_cancel(peer->dial);
+    peer->dial = NULL;
+    dial_peer(peer);
 }
 
 void peers_adopt(struct node *node, struct connection *connection)

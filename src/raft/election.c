@@ -238,6 +238,7 @@ void election_timeout(struct raft *raft)
     raft->votes_count = 0;
     count_vote(raft, raft->options.id);
     election_reset_deadline(raft);
+    failover_asked(raft);
     RAFT_TRACE(raft, "time-out -> pre-vote for term %llu", (unsigned long long)raft->current_term + 1);
     if (have_majority(raft))
         become_candidate(raft, false);
@@ -307,6 +308,8 @@ static const char *why_no_vote(const struct raft *raft, const struct raft_messag
     const struct log_tip tip = {.term = request->last_log_term, .index = request->last_log_index};
     if (request->pre_vote && longest_first_is_behind(raft, message->from, tip))
         return "log is behind that of another voter";
+    if (request->pre_vote && failover_prefers_another(raft, message))
+        return "another server goes first";
     return NULL;
 }
 
@@ -317,6 +320,8 @@ void election_recv_request_vote(struct raft *raft, const struct raft_message *me
     RAFT_TRACE(raft, "recv %s from %llu term %llu: %s", pre_vote ? "PreVote" : "RequestVote",
                (unsigned long long)message->from, (unsigned long long)message->term,
                why_not != NULL ? why_not : "grant");
+    if (pre_vote)
+        failover_answered(raft, message, why_not == NULL);
     if (why_not == NULL && !pre_vote) {
         if (raft->voted_for != message->from) {
             raft->voted_for = message->from;

@@ -378,6 +378,12 @@ static void take_rare_event(struct raft *raft, const struct raft_event *event)
     case RAFT_EVENT_PEER_DOWN:
         replication_peer(raft, event->peer.peer, event->type == RAFT_EVENT_PEER_UP);
         break;
+    case RAFT_EVENT_PEER_GONE:
+        failover_peer_gone(raft, event->peer.peer);
+        break;
+    case RAFT_EVENT_FORMED:
+        failover_begin(raft);
+        break;
     case RAFT_EVENT_PEER_LOG:
         election_peer_log(raft, event->peer_log.peer,
                           (struct log_tip){event->peer_log.term, event->peer_log.index});

@@ -440,6 +440,7 @@ void replication_accept_leader(struct raft *raft, node_id leader)
     raft->leader = leader;
     raft->led_term = raft->current_term;
     raft->leader_contact = raft->now;
+    raft->failover.attempts = 0;
     election_reset_deadline(raft);
 }
 

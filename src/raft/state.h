@@ -59,6 +59,16 @@ struct told_tip {
     struct log_tip tip;
 };
 
+/* An election on evidence that no leader exists (failover.c). */
+struct failover {
+    uint32_t attempts; /* early pre-votes that are left; 0: there is no evidence */
+    raft_term term;    /* the evidence holds only in this term */
+    node_id supported; /* the only server that gets this one's pre-vote before `supported_until` */
+    raft_time supported_until;
+    struct raft_message refused; /* the last pre-vote that was refused while a leader was known */
+    raft_time refused_at;
+};
+
 struct raft {
     struct raft_options options;
     struct prng prng;
@@ -104,6 +114,7 @@ struct raft {
     size_t votes_count;
     node_id promised_to; /* helps no other server to lead until then (leases) */
     raft_time promised_until;
+    struct failover failover;
 
     /* who campaigns first after a start (longest_first.c) */
     bool never_led;        /* options.longest_first is set, and no leader was known since the start */
@@ -231,6 +242,16 @@ void longest_first_unlinked(struct raft *raft, node_id id);
 bool longest_first_is_behind(const struct raft *raft, node_id candidate, struct log_tip tip);
 /* True if this server must not campaign yet: it is behind, or a voter may be about to say where its log ends. */
 bool longest_first_waits(const struct raft *raft);
+
+/* failover.c */
+void failover_begin(struct raft *raft);
+void failover_peer_gone(struct raft *raft, node_id id);
+/* This server has begun a pre-vote. */
+void failover_asked(struct raft *raft);
+/* True if a pre-vote must be refused, so that the votes do not split. */
+bool failover_prefers_another(const struct raft *raft, const struct raft_message *request);
+/* This server has answered a pre-vote. */
+void failover_answered(struct raft *raft, const struct raft_message *request, bool granted);
 
 /* election.c */
 void election_peer_log(struct raft *raft, node_id id, struct log_tip tip);

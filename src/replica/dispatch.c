@@ -35,6 +35,7 @@ static void written(struct replica *replica, const struct log_job *job)
     if (replica->log.formation_writing) {
         log_save_formed(replica);
         replica_begin_raft(replica);
+        replica_step(replica, &(struct raft_event){.type = RAFT_EVENT_FORMED});
     } else {
         if (job->publish != 0)
             replace_written(replica);

@@ -373,6 +373,8 @@ uint64_t replica_peers_version(const struct replica *replica);
 struct link *link_opened(struct replica *replica, node_id peer, bool bulk, void *context, struct replica_time now);
 /* The bulk link that env.dial_bulk asked for cannot be made now. */
 void link_not_opened(struct replica *replica, node_id peer, struct replica_time now);
+/* The address of `id` has refused a connection: no process listens there, or a firewall rejects. */
+void link_refused(struct replica *replica, node_id id, struct replica_time now);
 void *link_context(const struct link *link);
 /* The node at the other end, once both have said HELLO and agree; else 0. */
 node_id link_member(const struct link *link);

@@ -3,6 +3,7 @@
 --
 -- Each node listens on its own port, but the other nodes connect to a port of this process. A link begins with the byte C1 and a HELLO that
 -- names its sender (wire/message.h), and carries that node's messages one way. Any other connection is a client's, and is only forwarded.
+-- While a node's own port refuses connections, its port here does too, so that the others notice its end as they would without a proxy.
 -- Orders come as lines on the control port, and each gets a line as answer: "cut FROM TO on|off", "lose LOST DOUBLED OVERTAKEN" (fractions of
 -- the core's frames), "delay MS" (the maximum; 0: no delay).
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
@@ -10,7 +11,7 @@ local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 local proxy = {}
 
 local PENDING_MAX, IDLE_SECONDS, MARK = 4 * 1024 * 1024, 3600, '\193'
-local START_SECONDS = 30
+local START_SECONDS, REOPEN_SECONDS = 30, 0.02
 
 local cuts, loss, delay = {}, { lost = 0, doubled = 0, overtaken = 0 }, 0
 local pairs_open = {} -- connections, by the accepted socket
@@ -110,11 +111,23 @@ local function step(one)
   if not (send(one.there) and send(one.back) and ok) then close(one) end
 end
 
+-- Listens again if the node does.
+local function reopen(door)
+  local far = sys.connect('127.0.0.1', door.port, 1)
+  if not far then return end
+  far:close()
+  door.socket = sys.listen(door.listen)
+end
+
 local function accept(door)
   local near = door.socket:accept()
   if not near then return end
-  local far = sys.connect('127.0.0.1', door.port, 1)
+  local far, why = sys.connect('127.0.0.1', door.port, 1)
   if not far then
+    if why:find('refused') then
+      door.socket:close()
+      door.socket = nil
+    end
     near:close()
     return
   end
@@ -148,7 +161,9 @@ end
 -- Returns what to wait for: sockets with input, sockets that can take output, and a time.
 local function interests(doors, control)
   local reads, writes, due = { control.socket }, {}, sys.now() + IDLE_SECONDS
-  for _, door in ipairs(doors) do reads[#reads + 1] = door.socket end
+  for _, door in ipairs(doors) do
+    if door.socket then reads[#reads + 1] = door.socket else due = sys.now() + REOPEN_SECONDS end
+  end
   for _, one in pairs(pairs_open) do
     for _, way in ipairs { one.there, one.back } do
       if way.bytes < PENDING_MAX then reads[#reads + 1] = way.source end
@@ -172,7 +187,9 @@ function proxy.serve(control_port, doors)
   until control
   control = { socket = control, input = '' }
   while listen_to(control) do
-    for _, door in ipairs(doors) do accept(door) end
+    for _, door in ipairs(doors) do
+      if door.socket then accept(door) else reopen(door) end
+    end
     for _, one in pairs(pairs_open) do step(one) end
     sys.poll(interests(doors, control))
   end

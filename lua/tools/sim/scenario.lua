@@ -334,9 +334,10 @@ verbs['step-down'] = function(self, list)
 end
 
 function verbs.link(self, list)
-  if list[2] ~= 'up' and list[2] ~= 'down' then wrong('link wants a way and up or down: link 1->2 down') end
+  if list[2] ~= 'up' and list[2] ~= 'down' and list[2] ~= 'gone' then wrong('link wants a way and up, down or gone: link 1->2 down') end
   for _, way in ipairs(words.ways(list[1], self.count, 'link')) do
     if self.stepper:glance(way[1]).up then self.stepper:link(way[1], way[2], list[2] == 'up') end
+    if list[2] == 'gone' and self.stepper:glance(way[1]).up then self.stepper:gone(way[1], way[2]) end
     self:take()
   end
 end

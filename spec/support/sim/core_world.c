@@ -221,6 +221,8 @@ void core_world_cut(struct core_world *world, node_id from, node_id to, bool cut
         return;
     node->unlinked[to] = cut;
     stepper_link(world->stepper, from, to, !cut);
+    if (cut && is_up(world, from) && prng_chance(&world->prng, MILLION / 2))
+        stepper_gone(world->stepper, from, to); /* false evidence, unless that node happens to be down */
 }
 
 void core_world_heal(struct core_world *world)

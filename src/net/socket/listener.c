@@ -258,6 +258,7 @@ struct dial {
     unsigned port;
     double began;
     const char *why; /* the name's addresses are not known */
+    bool refused;    /* by the current address */
     ev_io watcher;
     ev_timer deadline; /* for the current address */
     ev_timer poll;
@@ -285,7 +286,7 @@ static void dial_end(struct dial *dial, bool good)
     void (*done)(void *context, int fd, const char *why) = dial->done;
     void *context = dial->context;
     const char *why = good ? NULL : dial->why;
-    int fd = good ? dial->fd : -1;
+    int fd = good ? dial->fd : dial->refused ? DIAL_REFUSED : -1;
     if (good)
         dial->fd = -1;
     dial_cancel(dial);
@@ -304,9 +305,11 @@ static void dial_next(struct dial *dial)
     while (dial->fd < 0 && dial->next != NULL) {
         const struct addrinfo *address = dial->next;
         dial->next = address->ai_next;
+        dial->refused = false;
         dial->fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
         if (dial->fd < 0 || connect(dial->fd, address->ai_addr, address->ai_addrlen) == 0 || errno == EINPROGRESS)
             continue;
+        dial->refused = errno == ECONNREFUSED;
         close(dial->fd);
         dial->fd = -1;
     }
@@ -325,8 +328,9 @@ static void on_connected(struct ev_loop *loop, ev_io *watcher, int events)
     struct dial *dial = watcher->data;
     int error = 0;
     socklen_t size = sizeof error;
-    if (getsockopt(dial->fd, SOL_SOCKET, SO_ERROR, &error, &size) == 0 && error == 0 &&
-        !socket_is_own_end(dial->fd))
+    const bool connected = getsockopt(dial->fd, SOL_SOCKET, SO_ERROR, &error, &size) == 0 && error == 0;
+    dial->refused = error == ECONNREFUSED;
+    if (connected && !socket_is_own_end(dial->fd))
         dial_end(dial, true);
     else
         dial_next(dial);

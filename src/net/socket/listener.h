@@ -14,6 +14,8 @@ enum {
     NET_HOST_MAX = 256 /* longest host name, in bytes, its zero included */
 };
 
+enum { DIAL_REFUSED = -2 }; /* in place of a socket: the last address that was tried refused the connection */
+
 /* Splits "HOST:PORT", "[V6]:PORT" or "HOST". `host` holds NET_HOST_MAX bytes. OK, INVALID. */
 enum status address_split(const char *address, char *host, unsigned *port) MUST_USE;
 
@@ -34,8 +36,9 @@ enum status listener_open(struct net *net, const char *address, bool (*accepted)
 /* Stops listening. */
 void listener_close(struct listener *listener);
 
-/* Begins to connect. Calls `done` once, with the connected non-blocking socket or -1, and never before dial_start
- * returns. The dial is freed then. The name is looked up each time, which does not block the loop. All its addresses are
+/* Begins to connect. Calls `done` once, with the connected non-blocking socket, DIAL_REFUSED or -1, and
+ * never before dial_start returns.
+ * The dial is freed then. The name is looked up each time, which does not block the loop. All its addresses are
  * tried in order, each for one second. If no address can be found for it, `known` is tried, "10.0.0.3:7301" or "": where
  * this name has led before. `why`: the name has no address, as a short sentence; NULL: it has. */
 struct dial *dial_start(struct net *net, const char *address, const char *known,

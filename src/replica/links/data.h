@@ -57,6 +57,7 @@ struct cluster_formation {
 struct peer_contact {
     struct link *out;    /* The link on which messages go to the peer, or NULL. */
     uint64_t heard_at;   /* The boot_ms of its last message, or when this node learned of the peer. */
+    bool refused;        /* Its port has refused a connection since its last HELLO. */
     char complaint[256]; /* The last refusal on a link with it, so that each is logged once. */
 };
 

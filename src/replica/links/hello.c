@@ -362,6 +362,7 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
         members_identify_founder(peer, hello->incarnation);
     hear_life(replica, link, hello, peer);
     peer->hello.heard = true;
+    peer->contact.refused = false;
     peer->contact.heard_at = replica->now.boot_ms;
     clock_heard(replica, hello->from, hello->wall_ms);
     if (peer->hello.fingerprint == 0)

@@ -351,6 +351,25 @@ static bool is_heard(const struct replica *replica, node_id id)
     return false;
 }
 
+/* A process has ended if its port refuses and its own link has closed. Neither is enough alone: a network can reset the
+ * connections of a running node, and a firewall can reject one direction. An open link may also hold unread entries. */
+static void report_if_gone(struct replica *replica, const struct peer *peer)
+{
+    struct raft_event event = {.type = RAFT_EVENT_PEER_GONE, .peer = {.peer = peer->member.id}};
+    if (peer->contact.refused && !is_heard(replica, peer->member.id))
+        replica_step(replica, &event);
+}
+
+void link_refused(struct replica *replica, node_id id, struct replica_time now)
+{
+    clock_advance(replica, now);
+    struct peer *peer = replica_peer(replica, id);
+    if (peer == NULL)
+        return;
+    peer->contact.refused = true;
+    report_if_gone(replica, peer);
+}
+
 void link_closed(struct replica *replica, struct link *link, struct replica_time now)
 {
     clock_advance(replica, now);
@@ -368,6 +387,7 @@ void link_closed(struct replica *replica, struct link *link, struct replica_time
         request_link_lost(replica, link->peer, is_heard(replica, link->peer));
     } else if (peer != NULL && !link->outgoing && link->agreed) {
         request_link_lost(replica, link->peer, false); /* its answers came on this one */
+        report_if_gone(replica, peer);
     }
     if (link->agreed)
         forget_unpinned(replica, link->peer);

@@ -12,7 +12,7 @@ local record = { CALLS_MAX = 100000 }
 
 -- The methods that change a stepper.
 local CHANGES = [[abort_change campaign change compact copy_disk crash cut deliver drop duplicate fail_disk fail_read hold_disk hold_entries
-  install link park pass persist propose read receive set_back set_disk start step_down transfer wipe]]
+  gone install link park pass persist propose read receive set_back set_disk start step_down transfer wipe]]
 
 local function json(value) return wire.pack_json(wire.pack(value)) end
 

@@ -216,9 +216,13 @@ static bool has_wire(const struct replica_world *world, uint32_t from, uint32_t 
 static void dial(struct world_node *node, uint32_t to, node_id id)
 {
     struct replica_world *world = node->world;
-    if (to >= world->options.nodes || world->cut[node->number][to] || world->nodes[to].replica == NULL ||
-        has_wire(world, node->number, to, id))
+    if (to >= world->options.nodes || has_wire(world, node->number, to, id))
         return;
+    if (world->cut[node->number][to] || world->nodes[to].replica == NULL) {
+        if (!world->cut[node->number][to] || world->rejects)
+            link_refused(node->replica, id, world_time(node));
+        return;
+    }
     struct world_wire *wire = new_wire(world, node->number, to);
     wire->to_id = id;
     wire->ends[1].last_at = world->now + delay(world);
@@ -448,6 +452,11 @@ void replica_world_cut(struct replica_world *world, uint32_t from, uint32_t to, 
     world->cut[from][to] = cut;
     if (cut)
         replica_world_break(world, from, to);
+}
+
+void replica_world_reject(struct replica_world *world, bool rejects)
+{
+    world->rejects = rejects;
 }
 
 void replica_world_room(struct replica_world *world, uint32_t from, uint32_t to, uint32_t bytes)

@@ -212,6 +212,8 @@ uint32_t replica_world_leader(const struct replica_world *world);
 void replica_world_cut(struct replica_world *world, uint32_t from, uint32_t to, bool cut);
 void replica_world_break(struct replica_world *world, uint32_t from, uint32_t to);
 void replica_world_stall(struct replica_world *world, uint32_t from, uint32_t to, bool stalled);
+/* Whether cuts refuse connections, as a firewall may: false evidence that a node has ended. At first they are silent. */
+void replica_world_reject(struct replica_world *world, bool rejects);
 /* The far end of the link from -> to is gone, and the near one keeps sending until the link breaks. */
 void replica_world_half_open(struct replica_world *world, uint32_t from, uint32_t to);
 /* The queue of the links from -> to is nearly full: it takes no frame larger than this. 0: it takes all. */

@@ -171,6 +171,7 @@ struct replica_world {
     struct world_wire *wires; /* youngest first */
     uint32_t wires_count;
     bool cut[REPLICA_WORLD_NODES_MAX][REPLICA_WORLD_NODES_MAX];
+    bool rejects; /* cuts refuse connections */
     bool stalled[REPLICA_WORLD_NODES_MAX][REPLICA_WORLD_NODES_MAX];
     uint32_t room[REPLICA_WORLD_NODES_MAX]
                  [REPLICA_WORLD_NODES_MAX]; /* bytes of the largest frame that a queue takes; 0: all */

@@ -404,6 +404,13 @@ void stepper_link(struct stepper *stepper, node_id id, node_id peer, bool up)
     stepper_settle(stepper, id);
 }
 
+void stepper_gone(struct stepper *stepper, node_id id, node_id peer)
+{
+    struct raft_event event = {.type = RAFT_EVENT_PEER_GONE, .peer = {.peer = peer}};
+    stepper_step(stepper, id, &event);
+    stepper_settle(stepper, id);
+}
+
 void stepper_step_down(struct stepper *stepper, node_id id, const char *why)
 {
     struct raft_event event = {.type = RAFT_EVENT_STEP_DOWN, .step_down = {.why = why}};

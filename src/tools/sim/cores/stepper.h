@@ -83,6 +83,9 @@ enum stepper_read stepper_read_state(const struct stepper *stepper, uint32_t rea
 /* The link to a peer broke, or is new (RAFT_EVENT_PEER_DOWN, PEER_UP). */
 void stepper_link(struct stepper *stepper, node_id id, node_id peer, bool up);
 
+/* The node gets evidence, true or false, that the peer's process has ended (RAFT_EVENT_PEER_GONE). */
+void stepper_gone(struct stepper *stepper, node_id id, node_id peer);
+
 void stepper_step_down(struct stepper *stepper, node_id id, const char *why);
 
 /* Feed RAFT_EVENT_CHANGE, ABORT_CHANGE, TRANSFER, CAMPAIGN, and return the result. */

@@ -341,6 +341,7 @@ static void set_partition(field_t *field, const struct strike *strike, bool on)
 
 static void strike_partition(field_t *field, const struct strike *strike)
 {
+    replica_world_reject(field->world, strike->lasts % 2 == 1);
     set_partition(field, strike, true);
 }
 
