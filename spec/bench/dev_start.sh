@@ -8,8 +8,8 @@ for _ in $(seq "${RUNS:-11}"); do
   : > "$log"
   began=$(date +%s%N)
   timeout 20 "$1" dev examples/kv.lua >> "$log" 2>&1 < /dev/null &
-  until address=$(grep -o -m1 '127\.0\.0\.1:[0-9]*' "$log"); do kill -0 $!; sleep 0.005; done
-  "$1" call kv.set colour teal --to "${address%%$'\n'*}" > /dev/null
+  until address=$(grep -oP -m1 'TIDELOCK_TO=\K[0-9.:,]+' "$log"); do kill -0 $!; sleep 0.005; done
+  "$1" call kv.set colour teal --to "$address" > /dev/null
   echo $((($(date +%s%N) - began) / 1000000))
   kill $!
   wait $! || true

@@ -216,7 +216,7 @@ describe('faults', function()
       for _, other in ipairs(c:nodes()) do if other ~= n then c:cut(n, other) end end
       c:with { node = new }:call('kv.set', 'a', 3)
       print((select(2, pcall(c.wait_equal, c, { within = 500 })):gsub(' %(digest %x+%)', '')))]],
-      'true\ttrue\ntrue\tnil\t6\n2\tnil\t6\nwaited 500 ms for all nodes equal: node 1 has applied entry 6 of 6; '
+      'true\ttrue\ntrue\tnil\t6\n2\tnil\t6\nwaited 500 ms for all nodes equal: node 1 has applied entry 6 of 7; '
         .. 'node 2 has applied entry 7 of 7; node 3 has applied entry 7 of 7\n')
   end)
 

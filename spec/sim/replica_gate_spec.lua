@@ -234,6 +234,7 @@ describe('a skip', function()
     local at, leader = tonumber(w:status(old).parked_at), w:leader()
     local third = 3 - old - leader
     w:until_true('the others have applied it', function() return w:status(third).applied >= at end)
+    w.C.replica_world_cut(w.world, third, leader, true) -- it gets no evidence of the crash
     w:crash(leader)
     w.C.replica_world_drift(w.world, third, -990000) -- it will not campaign for long, so the one that is parked leads
     w:until_true('it leads', function() return w:status(old).role == W.LEADER end, 200000)
@@ -241,6 +242,7 @@ describe('a skip', function()
     assert.equal('CONFLICT', skip.code)
     assert.matches('is not parked, so it has applied this entry', skip.message, 1, true)
     w.C.replica_world_drift(w.world, third, 0)
+    w.C.replica_world_cut(w.world, third, leader, false)
     w:crash(old)
     w.C.replica_world_memory(w.world, old, MORE)
     w:start_all()

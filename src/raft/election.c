@@ -246,6 +246,18 @@ void election_timeout(struct raft *raft)
         ask_for_votes(raft, true, false);
 }
 
+void election_on_evidence(struct raft *raft, node_id gone)
+{
+    if (raft->role != RAFT_FOLLOWER || raft->leader != gone)
+        return;
+    if (gone != 0)
+        RAFT_TRACE(raft, "leader %llu is gone", (unsigned long long)gone);
+    election_become_follower(raft, raft->current_term, 0);
+    const struct raft_message *refused = failover_begin(raft);
+    if (refused != NULL)
+        election_recv_request_vote(raft, refused);
+}
+
 /* By order, and not before its time: a leader that it hears may count on that (leases). */
 void election_campaign(struct raft *raft)
 {
@@ -320,8 +332,11 @@ void election_recv_request_vote(struct raft *raft, const struct raft_message *me
     RAFT_TRACE(raft, "recv %s from %llu term %llu: %s", pre_vote ? "PreVote" : "RequestVote",
                (unsigned long long)message->from, (unsigned long long)message->term,
                why_not != NULL ? why_not : "grant");
-    if (pre_vote)
-        failover_answered(raft, message, why_not == NULL);
+    if (pre_vote && failover_answered(raft, message, why_not == NULL)) {
+        election_become_follower(raft, raft->current_term, 0);
+        election_reset_deadline(raft);
+        failover_postpone(raft);
+    }
     if (why_not == NULL && !pre_vote) {
         if (raft->voted_for != message->from) {
             raft->voted_for = message->from;

@@ -3,8 +3,8 @@
  * The evidence is that the leader's process has ended (RAFT_EVENT_PEER_GONE), or that the cluster has just formed
  * (RAFT_EVENT_FORMED). It may be false: a firewall can close connections and refuse new ones.
  *
- * Safety does not depend on it. This file only makes a follower forget its leader, moves the time of its next pre-vote,
- * and refuses pre-votes. Terms, durable votes and the comparison of logs are unchanged, and they are safe under any
+ * Safety does not depend on it. The evidence only makes a follower forget its leader, move its next pre-vote,
+ * and refuse pre-votes. Terms, durable votes and the comparison of logs are unchanged, and they are safe under any
  * timing (§5.4). Lease reads do depend on time, so promises stay binding: election.c checks them before it votes for
  * another server, and `schedule` before this server can vote for itself.
  *
@@ -39,7 +39,7 @@ static raft_time own_turn(const struct raft *raft)
     uint64_t before = 0;
     for (size_t i = 0; i < members->voters_count; i++)
         before += members->voters[i] < raft->options.id && standing_is_linked(raft, members->voters[i]);
-    return turns(raft, before + TURNS_PER_HEARTBEAT * (uint64_t)membership_priorities_above(raft));
+    return turns(raft, before + TURNS_PER_HEARTBEAT * (uint64_t)raft->priorities_waited);
 }
 
 /* Brings the next pre-vote forward, to `delay` after the end of this server's promises. */
@@ -56,29 +56,15 @@ static void schedule(struct raft *raft, raft_time delay)
     raft->priorities_waited = 0; /* the new deadline includes no such timeouts */
 }
 
-void failover_begin(struct raft *raft)
+const struct raft_message *failover_begin(struct raft *raft)
 {
     struct failover *failover = &raft->failover;
-    if (raft->role != RAFT_FOLLOWER || raft->leader != 0)
-        return;
     failover->attempts = ATTEMPTS;
     failover->term = raft->current_term;
     schedule(raft, own_turn(raft));
     /* Another voter may have had the evidence a moment earlier. To answer it again is like a duplicated message. */
-    if (failover->refused.term == raft->current_term + 1 &&
-        raft->now - failover->refused_at < raft->options.heartbeat_ms) {
-        const struct raft_message request = failover->refused;
-        election_recv_request_vote(raft, &request);
-    }
-}
-
-void failover_peer_gone(struct raft *raft, node_id id)
-{
-    if (raft->role != RAFT_FOLLOWER || raft->leader != id)
-        return;
-    RAFT_TRACE(raft, "leader %llu is gone", (unsigned long long)id);
-    election_become_follower(raft, raft->current_term, 0);
-    failover_begin(raft);
+    const bool recent = raft->now - failover->refused_at < raft->options.heartbeat_ms;
+    return recent && failover->refused.term == raft->current_term + 1 ? &failover->refused : NULL;
 }
 
 void failover_asked(struct raft *raft)
@@ -97,7 +83,7 @@ bool failover_prefers_another(const struct raft *raft, const struct raft_message
     return request->from != raft->failover.supported && raft->now < raft->failover.supported_until;
 }
 
-void failover_answered(struct raft *raft, const struct raft_message *request, bool granted)
+bool failover_answered(struct raft *raft, const struct raft_message *request, bool granted)
 {
     struct failover *failover = &raft->failover;
     if (!granted && raft->leader != 0) {
@@ -105,11 +91,14 @@ void failover_answered(struct raft *raft, const struct raft_message *request, bo
         failover->refused_at = raft->now;
     }
     if (!granted || !is_active(raft))
-        return;
+        return false;
     failover->supported = request->from;
     failover->supported_until = raft->now + turns(raft, TURNS_PER_ATTEMPT);
-    /* The other server needs time to make its vote durable. This one tries again only if no request follows. */
-    election_become_follower(raft, raft->current_term, 0);
-    election_reset_deadline(raft);
+    return true;
+}
+
+/* The other server needs time to make its vote durable. This one tries again only if no request follows. */
+void failover_postpone(struct raft *raft)
+{
     schedule(raft, raft->options.heartbeat_ms + own_turn(raft));
 }

@@ -379,10 +379,10 @@ static void take_rare_event(struct raft *raft, const struct raft_event *event)
         replication_peer(raft, event->peer.peer, event->type == RAFT_EVENT_PEER_UP);
         break;
     case RAFT_EVENT_PEER_GONE:
-        failover_peer_gone(raft, event->peer.peer);
+        election_on_evidence(raft, event->peer.peer);
         break;
     case RAFT_EVENT_FORMED:
-        failover_begin(raft);
+        election_on_evidence(raft, 0);
         break;
     case RAFT_EVENT_PEER_LOG:
         election_peer_log(raft, event->peer_log.peer,

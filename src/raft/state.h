@@ -244,20 +244,23 @@ bool longest_first_is_behind(const struct raft *raft, node_id candidate, struct 
 bool longest_first_waits(const struct raft *raft);
 
 /* failover.c */
-void failover_begin(struct raft *raft);
-void failover_peer_gone(struct raft *raft, node_id id);
+/* Schedules this server's turn. Returns a refused pre-vote that it should answer again, or NULL. */
+const struct raft_message *failover_begin(struct raft *raft);
 /* This server has begun a pre-vote. */
 void failover_asked(struct raft *raft);
 /* True if a pre-vote must be refused, so that the votes do not split. */
 bool failover_prefers_another(const struct raft *raft, const struct raft_message *request);
-/* This server has answered a pre-vote. */
-void failover_answered(struct raft *raft, const struct raft_message *request, bool granted);
+/* This server has answered a pre-vote. True: it must give up its own attempt, and call failover_postpone. */
+bool failover_answered(struct raft *raft, const struct raft_message *request, bool granted);
+void failover_postpone(struct raft *raft);
 
 /* election.c */
 void election_peer_log(struct raft *raft, node_id id, struct log_tip tip);
 void election_reset_deadline(struct raft *raft);
 void election_link(struct raft *raft, node_id id, bool up);
 bool election_was_granted(const struct raft *raft, node_id voter);
+/* There is evidence that the leader `gone` has ended; 0: that the cluster has had no leader yet. */
+void election_on_evidence(struct raft *raft, node_id gone);
 void election_timeout(struct raft *raft);
 void election_campaign(struct raft *raft);
 void election_count_votes(struct raft *raft);
