@@ -162,7 +162,8 @@ class Connection {
   lastId = 0
   ready = false
   closed = false
-  healthy = false
+  current = false // as of the last ping
+  healthy = false // it also knows a leader
   openedAt = now()
   pingedAt = now()
   /** @type {{ since: number, ticks: number } | undefined} the silence since the handshake began, or since an unanswered ping */
@@ -318,9 +319,8 @@ class Dialer {
     if (connection.closed) return
     this.denials = 0
     connection.services = services
-    this.examine(connection, pong)
     connection.ready = true
-    this.engine.flush()
+    this.examine(connection, pong)
   }
 
   /** @type {(connection: Connection, error: TidelockError) => void} */
@@ -335,6 +335,7 @@ class Dialer {
   /** @type {(connection: Connection, pong: { leader: number, addresses: string[], current: boolean }) => void} */
   examine(connection, { leader, addresses, current }) {
     connection.silence = undefined
+    connection.current = current
     connection.healthy = current && Boolean(leader)
     if (this.discover && addresses.length > 0) this.urls = [...new Set([...this.seeds, ...addresses.map(one => socketUrl(one, this.tls))])]
     if (connection.healthy && now() - connection.openedAt >= SETTLED_MS) this.failures = this.timeouts = 0
@@ -342,6 +343,7 @@ class Dialer {
     if (connection.closed) return
     if (current) this.report('connected')
     else this.report('connecting', failure('NO_LEADER', `${connection.url}: the node is not up to date`))
+    this.engine.flush()
   }
 
   /**
@@ -633,6 +635,7 @@ class Engine {
       else this.send(item, connection)
     }
     for (const call of this.unnumbered) {
+      if (!connection.current) break // a command that was never sent fails with a definite error
       const { session } = this
       if (!session && !this.sessionRequested) this.openSession()
       if (!session || session.seq - doneBelow(session) >= WINDOW) break
