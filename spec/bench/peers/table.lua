@@ -11,6 +11,7 @@ local names = { etcd = 'etcd', libraft = 'C raft', redis = 'Redis, one node' }
 local variants = {
   { peer = 'tidelock-tls', of = 'tidelock', name = 'tidelock with TLS' }, { peer = 'etcd-tls', of = 'etcd', name = 'etcd with TLS' },
   { peer = 'resp', of = 'tidelock', name = 'tidelock by RESP' }, { peer = 'http', of = 'tidelock', name = 'tidelock by HTTP' },
+  { peer = 'baseline', of = 'tidelock', name = 'baseline' },
   { peer = 'websocket', of = 'tidelock', name = 'tidelock by WebSocket' },
 }
 local is_variant = {}
@@ -88,6 +89,22 @@ local function print_table()
   end
 end
 
+local function print_cpu()
+  local all = { 'tidelock', unpack(peers) }
+  local heads = { 'outstanding' }
+  for _, peer in ipairs(all) do heads[#heads + 1] = names[peer] or peer end
+  print('\nCPU time of all nodes for a command, in us.\n')
+  report.head(heads)
+  for _, outstanding in ipairs(rows) do
+    local cells = { thousands(outstanding) }
+    for _, peer in ipairs(all) do
+      local key = peer .. ' ' .. outstanding
+      cells[#cells + 1] = runs[key] and ('%.1f'):format(1e6 * middle(key, 'cpu')) or '-'
+    end
+    report.row(cells)
+  end
+end
+
 local function print_variants()
   local heads, shown = { 'outstanding' }, {}
   for _, variant in ipairs(variants) do
@@ -133,6 +150,7 @@ read(arg[1])
 print('Durable commands a second (p50, p99 in us), and tidelock / peer from runs right beside each other; above 1 tidelock is ahead.\n'
   .. '* beside a run of it something else used half a core or more.\n')
 print_table()
+print_cpu()
 print_variants()
 print_aim()
 report.machine()

@@ -3,7 +3,7 @@
 # DOOR: how the client calls them: rpc, resp, websocket or http. KEY=1: a cluster with a key, so all connections are encrypted, also between
 # the nodes, and the client shows a token.
 . "$(dirname "$0")/lib.sh"
-TIDELOCK=$BIN/../tidelock; TB=${TB:-17400}; HB=100; EL=1000; declare -A NODE
+TIDELOCK=${PROGRAM:-$BIN/../tidelock}; TB=${TB:-17400}; HB=100; EL=1000; declare -A NODE
 MACHINE=$HERE/../../../examples/kv.lua; [ "${PARTS:-serve}" = around ] && MACHINE=$HERE/tally.lua
 port() { echo $((TB + $1)); }
 at() { echo 127.0.0.1:$((TB + $1)); }

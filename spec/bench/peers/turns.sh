@@ -8,6 +8,7 @@ say() { echo "- $*" >> "$CONDITIONS"; }
 version() { case $1 in
   tidelock) echo "tidelock $("$BIN/../tidelock" version | awk 'NR==1{print $2}'), three nodes, Lua";;
   tidelock-tls) echo "with a key: all connections by TLS 1.3, and the client shows a token";;
+  baseline) echo "baseline: tidelock $("$BASELINE" version | awk 'NR==1{print $2}')";;
   resp) echo "by a Redis client: KV.SET";;
   websocket) echo "by WebSocket, as JSON";;
   http) echo "by HTTP/1.1: POST /v1/kv/set, a connection for each request";;
