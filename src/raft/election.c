@@ -253,7 +253,7 @@ void election_on_evidence(struct raft *raft, node_id gone)
     if (gone != 0)
         RAFT_TRACE(raft, "leader %llu is gone", (unsigned long long)gone);
     election_become_follower(raft, raft->current_term, 0);
-    const struct raft_message *refused = failover_begin(raft);
+    const struct raft_message *refused = failover_begin(raft, gone);
     if (refused != NULL)
         election_recv_request_vote(raft, refused);
 }

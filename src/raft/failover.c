@@ -38,7 +38,7 @@ static raft_time own_turn(const struct raft *raft)
     const struct raft_configuration *members = &raft->configuration;
     uint64_t before = 0;
     for (size_t i = 0; i < members->voters_count; i++)
-        before += members->voters[i] < raft->options.id && standing_is_linked(raft, members->voters[i]);
+        before += members->voters[i] < raft->options.id && members->voters[i] != raft->failover.gone;
     return turns(raft, before + TURNS_PER_HEARTBEAT * (uint64_t)raft->priorities_waited);
 }
 
@@ -56,10 +56,11 @@ static void schedule(struct raft *raft, raft_time delay)
     raft->priorities_waited = 0; /* the new deadline includes no such timeouts */
 }
 
-const struct raft_message *failover_begin(struct raft *raft)
+const struct raft_message *failover_begin(struct raft *raft, node_id gone)
 {
     struct failover *failover = &raft->failover;
     failover->attempts = ATTEMPTS;
+    failover->gone = gone;
     failover->term = raft->current_term;
     schedule(raft, own_turn(raft));
     /* Another voter may have had the evidence a moment earlier. To answer it again is like a duplicated message. */

@@ -63,6 +63,7 @@ struct told_tip {
 struct failover {
     uint32_t attempts; /* early pre-votes that are left; 0: there is no evidence */
     raft_term term;    /* the evidence holds only in this term */
+    node_id gone;      /* the leader that has ended, which takes no turn */
     node_id supported; /* the only server that gets this one's pre-vote before `supported_until` */
     raft_time supported_until;
     struct raft_message refused; /* the last pre-vote that was refused while a leader was known */
@@ -245,7 +246,7 @@ bool longest_first_waits(const struct raft *raft);
 
 /* failover.c */
 /* Schedules this server's turn. Returns a refused pre-vote that it should answer again, or NULL. */
-const struct raft_message *failover_begin(struct raft *raft);
+const struct raft_message *failover_begin(struct raft *raft, node_id gone);
 /* This server has begun a pre-vote. */
 void failover_asked(struct raft *raft);
 /* True if a pre-vote must be refused, so that the votes do not split. */

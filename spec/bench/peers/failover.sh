@@ -2,7 +2,6 @@
 # spec/bench/peers/failover.sh: how long a client that writes all the time waits when the leader dies, and when it hands over.
 #
 #   make bench-failover     RUNS=100 of each, MINUTES=8: fewer if that time is over, PEERS="tidelock etcd", TMPDIR: the disk, TB and BASE: the ports
-#                           KINDS="kill transfer"
 #
 # Three nodes of each, up all the time, with equal time-outs; the peers take turns, every second run backwards. loadgen/around.c
 # says what the client does and what is measured, `around` in lib.sh what one run is. The figures go to failover.jsonl beside
@@ -25,7 +24,7 @@ for p in $PEERS; do connect "$p"; done
 backwards=; for p in $PEERS; do backwards="$p $backwards"; done
 for run in $(seq 1 "$RUNS"); do
   order=$PEERS; [ $((run % 2)) = 0 ] && order=$backwards
-  for kind in ${KINDS:-kill transfer}; do for p in $order; do turn "$run" "$p" $kind; done; done
+  for kind in kill transfer; do for p in $order; do turn "$run" "$p" $kind; done; done
   others >> "$DATA/later"; [ -n "${MINUTES:-}" ] && [ $SECONDS -ge $((MINUTES * 60)) ] && break; done
 for p in $PEERS; do turn 0 "$p" end; done
 finish; report failover.lua
