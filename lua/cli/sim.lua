@@ -34,6 +34,12 @@ local function seeds_of(options, cli)
   return { first, last }
 end
 
+-- Returns how many processes run seeds.
+local function jobs_of(options, cli)
+  local from_environment = { jobs = (os.getenv 'TIDELOCK_JOBS' or ''):match '.+' }
+  return cli.number(options.jobs and options or from_environment, 'jobs', 1, 256) or sys.cores()
+end
+
 -- why: what the file is, or why it is not a service.
 local function not_for_this(options, names, cli, exit, why)
   for _, name in ipairs(names) do
@@ -62,7 +68,9 @@ local function run_script(file, why, options, cli)
   local script = { source = source, name = file, args = {}, seed = cli.number(options, 'seed', 0, 2^53 - 1),
     nodes = cli.number(options, 'nodes', 1, 7), trace = options.trace, html = options.html }
   local code, failed
-  if options.seeds then code, failed = sim_script.seeds(script, unpack(seeds_of(options, cli)))
+  if options.seeds then
+    local seeds = seeds_of(options, cli)
+    code, failed = sim_script.seeds(script, seeds[1], seeds[2], jobs_of(options, cli))
   else code, failed = sim_script.once(script) end
   if code == 'service' then cli.stop(78, cli.lines(why)) end
   if failed then cli.stop(loadstring(source) and code or 78, cli.lines(failed)) end -- without a sound syntax, nothing has run
@@ -197,12 +205,12 @@ local function print_result(file, sums, seconds, wrong, notes, report, line, sma
 end
 
 -- Returns a function that writes a progress line now and then: on a terminal, over the previous one. With nil, it removes the line.
-local function progress_line()
-  local tty, said = sys.isatty(2), os.clock()
+local function progress_line(clock)
+  local tty, said = sys.isatty(2), clock()
   return function(text)
     if not text then return tty and io.stderr:write('\r\27[K') end
-    if os.clock() - said < (tty and EACH_S or EACH_LINE_S) then return end
-    said = os.clock()
+    if clock() - said < (tty and EACH_S or EACH_LINE_S) then return end
+    said = clock()
     io.stderr:write(tty and '\r\27[K' or '', text, tty and '' or '\n')
   end
 end
@@ -214,7 +222,7 @@ local function run_orders(file, named, options, cli)
   local others, found = look(file, named)
   local files, wrong = { file, unpack(others) }, {}
   for _, one in ipairs(found) do wrong[#wrong + 1] = not one.doubt and lint_service.text(one) or nil end
-  return require 'cli.sim_orders'.run(files, options, wrong, progress_line(), function(make) return write_script(files, 'order', make, cli) end)
+  return require 'cli.sim_orders'.run(files, options, wrong, progress_line(os.clock), function(make) return write_script(files, 'order', make, cli) end)
 end
 
 -- Returns the example calls: those of --examples, or else those that succeed in the service's specs.
@@ -239,17 +247,20 @@ local function examples_option(file, report, options, has_workload, cli)
 end
 
 local function run_service(file, named, options, cli)
-  local began, progress = os.clock(), progress_line()
+  local jobs = jobs_of(options, cli)
+  local clock = jobs > 1 and sys.now or os.clock -- the CPU time of this process omits the workers
+  local began, progress = clock(), progress_line(clock)
   if options.trace and not options.seed then cli.stop(2, '--trace shows one seed: say --seed N') end
   local others, found = look(file, named)
   local how = { seeds = seeds_of(options, cli), faults = faults_of(options, cli), nodes = cli.number(options, 'nodes', 1, 7),
     others = others, trace = options.trace, examples = examples_of(file, options, cli) }
+  how.through = require 'cli.sim_workers'(how.seeds[1], how.seeds[2], jobs, function(report) return report and not report.failed end)
   function how.each(report, sums)
     progress(('seed %.0f, to %.0f: %s simulated seconds'):format(report.seed, how.seeds[2], thousands(sums.ms / 1000)))
   end
   local ok, sums, failed, report = pcall(sim.run, file, how)
   if not ok then cli.stop(78, cli.lines(sums)) end
-  local seconds, line, small, path = os.clock() - began, nil, nil, nil
+  local seconds, line, small, path = clock() - began, nil, nil, nil
   sums = sums or report.sums
   if failed then
     local has_workload = deploy.shape(assert(node.bundle('', file))).workload
@@ -308,6 +319,7 @@ A script drives a cluster (tidelock.cluster) on virtual time, as with `tidelock 
 script fails or the simulator finds a broken promise. A scenario prints its transcript; the exit code is 1 if another one was expected.
 
   --seed N, --seeds A..B   the seeds to run (default: 1..100 for a service; for a script, its own seed or 1); ends at the first that fails
+  --jobs N                 processes that run seeds (default: TIDELOCK_JOBS, or one for each core); the results are the same
   --nodes N                size of the cluster, 1 to 7 (default: the seed or the script decides)
   --trace                  print everything that happens in one run to stdout; a script then writes to stderr. "Recorded runs" on the page
                            of a node shows it (tidelock help http)
@@ -331,7 +343,7 @@ script fails or the simulator finds a broken promise. A scenario prints its tran
 exit codes: 0 all well, 1 a seed, an order, a script or a scenario failed, 2 usage, 4 --exhaustive was cut short, 78 the file is invalid]],
   options = { seed = 'value', seeds = 'value', faults = 'value', nodes = 'value', html = 'value', exhaustive = 'value', plan = 'value',
     once = 'value', ['max-faults'] = 'value', ['max-waits'] = 'value', ['max-seconds'] = 'value', ['max-states'] = 'value',
-    examples = 'value', trace = 'flag', shrink = 'flag', json = 'flag', strict = 'flag' },
+    jobs = 'value', examples = 'value', trace = 'flag', shrink = 'flag', json = 'flag', strict = 'flag' },
   run = function(options, files, cli)
     if #files == 0 then cli.stop(2, 'sim takes one file: tidelock sim FILE') end
     local file, named = files[1], { unpack(files, 2) }

@@ -28,10 +28,14 @@ function sim_script.once(script, quiet)
 end
 
 -- Runs the seeds in order until one fails. Runs that one again with its output. -> exit code, why
-function sim_script.seeds(script, from, to)
-  for seed = from, to do
+function sim_script.seeds(script, from, to, jobs)
+  local through = require 'cli.sim_workers'(from, to, jobs or 1, function(code) return code == 0 end)
+  local function run(seed)
     script.seed = seed
-    local code = sim_script.once(script, true)
+    return (sim_script.once(script, true))
+  end
+  for seed = from, to do
+    local code = through(run, seed)
     if code == 'service' then return code end
     if code ~= 0 then
       local why

@@ -61,10 +61,12 @@ local function bundles_of(files)
   return out
 end
 
+local function pass(run, seed) return run(seed) end
+
 -- Runs seeds of the service in `file`, until one fails. options: seed, or seeds = { first, last }; nodes; faults, the list of allowed faults;
 -- clients (8); commands, of all clients in a second (100); fault_ms, the length of the phase with faults (15000); others, files of services
 -- that it calls; examples, a list of tools.example; trace, writes the transcript to standard output; each(report,
--- sums), called after each seed. Returns the sums over all seeds:
+-- sums), called after each seed; through(run, seed), returns run(seed), perhaps from another process. Returns the sums over all seeds:
 -- `calls` has each command and query, `timers` the names of timers that ran. Or returns nil, the failure, and the report of the failed seed.
 -- Raises an error if the file is not a service.
 ---@return table|nil sums, string? failed, tidelock.sim.report? report
@@ -75,9 +77,12 @@ function sim.run(file, options)
     clients = options.clients, examples = options.examples,
     commands = options.commands, fault_ms = options.fault_ms, trace = options.trace or setting.trace }
   local sums = { seeds = 0, ms = 0, events = 0, ok = 0, refused = 0, unknown = 0, struck = {}, calls = {}, timers = {} }
-  for seed = seeds[1], seeds[2] do
+  local function run(seed)
     how.seed = seed
-    local report, why = swarm.run(how)
+    return swarm.run(how)
+  end
+  for seed = seeds[1], seeds[2] do
+    local report, why = (options.through or pass)(run, seed)
     if not report then error(file .. ': ' .. why, 0) end
     report.seed, report.clients, report.commands, report.fault_ms = seed, how.clients, how.commands, how.fault_ms or 15000
     for k, v in pairs(sums) do if type(v) == 'number' and report[k] then sums[k] = v + report[k] end end

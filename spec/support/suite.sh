@@ -102,6 +102,7 @@ run() { # run JOB NICENESS
   local kind=${1%%:*} what=${1#*:} dir=build/release preload= words
   export ASAN_OPTIONS=detect_leaks=0:quarantine_size_mb=64:malloc_context_size=2:allocator_release_to_os_interval_ms=-1
   export UBSAN_OPTIONS=print_stacktrace=1
+  export TIDELOCK_JOBS=1 # the suite already uses all cores
   case $kind in
     asan) export SEEDS_SHARE=0.05; dir=build/asan; preload=$($gcc -print-file-name=libasan.so) ;;
     release) export SEEDS_SHARE=0.1; [ -n "$full" ] || export LINT_CHANGES=1 ;;

@@ -144,10 +144,13 @@ static int sys_wait(lua_State *L)
     return 1;
 }
 
-/* In a forked process: calls the function at the top of the stack, and writes the text that it returns. */
+/* In a forked process: calls the function of sys_fork, and writes the text that it returns. */
 static bool run_forked(lua_State *L, pid_t parent, int fd)
 {
     size_t size = 0;
+    if (lua_toboolean(L, 2) && (dup2(fd, STDOUT_FILENO) < 0 || dup2(fd, STDERR_FILENO) < 0))
+        return false;
+    lua_settop(L, 1);
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent || lua_pcall(L, 0, 1, 0) != 0)
         return false;
     const char *text = lua_tolstring(L, -1, &size);
@@ -155,14 +158,15 @@ static bool run_forked(lua_State *L, pid_t parent, int fd)
     return text != NULL && out != NULL && fwrite(text, 1, size, out) == size && fclose(out) == 0;
 }
 
-/* fork(f) -> pid, pipe. A copy of this process calls f(), writes the text that it returns to the pipe, and ends with 0; else with 1. It also
- * ends when this process does. No other thread may run, and f must leave the open sockets alone. The caller drains and waits. */
+/* fork(f, captures) -> pid, pipe. A copy of this process calls f(), writes the text that it returns to the pipe, and ends with 0; else with 1. It also
+ * ends when this process does. No other thread may run, and f must leave the open sockets alone. The caller drains and waits.
+ * `captures`: its standard output and error also go to the pipe. */
 static int sys_fork(lua_State *L)
 {
     const pid_t parent = getpid();
     int ends[2];
     luaL_checktype(L, 1, LUA_TFUNCTION);
-    lua_settop(L, 1);
+    lua_settop(L, 2);
     if (pipe2(ends, O_CLOEXEC) != 0)
         return fail(L, "pipe");
     const pid_t pid = fork();
