@@ -45,6 +45,7 @@ struct progress {
     raft_time sent;          /* sent to last */
     raft_time offered;       /* a snapshot was offered last */
     raft_index commit_sent;  /* leader_commit that was sent last */
+    bool wants_commits;      /* as its last answer said */
     uint64_t round_acked;    /* ReadIndex round (thesis §6.4) */
     raft_time promise_until; /* it helps no other server to lead before (leases) */
     bool leaving;            /* no member any more: it is still told so */

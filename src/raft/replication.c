@@ -234,6 +234,10 @@ void replication_advance_commit(struct raft *raft)
         raft->commit_deadline = raft->now + (soon > 0 ? soon : 1);
     }
     read_commit_moved(raft);
+    /* The others wait for the deadline, because the next entries usually tell them without a message of its own. */
+    for (size_t i = 0; i < raft->peers_count; i++)
+        if (raft->peers[i].wants_commits && raft->peers[i].commit_sent < index)
+            replication_heartbeat(raft, &raft->peers[i]);
     membership_committed(raft);
 }
 
@@ -292,6 +296,7 @@ void replication_recv_response(struct raft *raft, const struct raft_message *mes
     const struct raft_append_response *response = &message->append_response;
     peer->contact = raft->now;
     peer->heard = true;
+    peer->wants_commits = response->wants_commits;
     read_round_answered(raft, peer, response);
     if (response->round > peer->round_acked && response->round <= raft->round) {
         peer->round_acked = response->round;

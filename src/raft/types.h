@@ -100,6 +100,7 @@ struct raft_append_response {
     uint32_t epoch;
     /* For so long after the request, the sender helps no other server to lead; 0: no promise */
     uint32_t vote_wait_ms;
+    bool wants_commits; /* the sender wants to hear of each commit at once; its caller sets this */
 };
 
 /* §7. The entries that this follower lacks end there at the earliest; the bytes go their own way. No answer of its own:

@@ -154,4 +154,10 @@ struct replica {
     struct peer_table peers; /* The fields of a peer have their own owners. */
 };
 
+/* True if clients follow live queries or watches at this node. */
+static inline bool replica_has_streams(const struct replica *replica)
+{
+    return replica->streams.watches > 0 || replica->live.followers > 0;
+}
+
 #endif

@@ -183,6 +183,8 @@ static uint32_t append_fields(const struct message *message)
 /* Counts the fields that follow the first ones of an answer to AppendEntries. */
 static uint32_t response_fields(const struct message *message)
 {
+    if (message->raft.append_response.wants_commits)
+        return DIGESTS_FIELDS + 3;
     const bool tells_disk = message->disk.snapshot != 0 || message->disk.full;
     return tells_disk ? DIGESTS_FIELDS + 2 : digest_history_fields(&message->digests);
 }
@@ -245,6 +247,8 @@ static void encode_raft(struct buffer *out, const struct message *message)
             pack_u64(out, message->disk.snapshot);
             pack_boolean(out, message->disk.full);
         }
+        if (raft->append_response.wants_commits)
+            pack_boolean(out, true);
         break;
     case RAFT_INSTALL_SNAPSHOT:
         encode_raft_head(out, 3 + SNAPSHOT_FIELDS, message);
@@ -497,6 +501,7 @@ static void decode_raft(struct fields *fields, struct message *message)
         decode_digests(fields, &message->digests);
         message->disk.snapshot = fields->left > 0 ? field_number(fields) : 0;
         message->disk.full = fields->left > 0 && field_boolean(fields);
+        raft->append_response.wants_commits = fields->left > 0 && field_boolean(fields);
         break;
     case RAFT_INSTALL_SNAPSHOT:
         decode_install(fields, message);

@@ -18,6 +18,8 @@ bool log_send_raft(struct replica *replica, struct message *message, const struc
         return false;
     digest_attach(replica, peer, message);
     disk_space_attach(replica, message);
+    if (message->raft.type == RAFT_APPEND_RESPONSE)
+        message->raft.append_response.wants_commits = replica_has_streams(replica);
     if (message->raft.type == RAFT_APPEND_ENTRIES)
         (void)log_find_chain(replica, append->prev_log_index, append->prev_log_term, &message->prev_chain);
     return link_send_message(replica, message->raft.to, message, records, count);

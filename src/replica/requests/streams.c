@@ -35,14 +35,9 @@ bool replica_is_current(const struct replica *replica)
            replica->now.boot_ms < replica->leadership.none_since + replica_stream_stale_ms(replica);
 }
 
-static bool has_streams(const struct replica *replica)
-{
-    return replica->streams.watches > 0 || replica->live.followers > 0;
-}
-
 void streams_begin(struct replica *replica)
 {
-    if (!has_streams(replica))
+    if (!replica_has_streams(replica))
         replica->streams.stale_at = replica->now.boot_ms + replica_stream_stale_ms(replica);
 }
 
@@ -76,7 +71,7 @@ bool streams_turn(struct replica *replica)
 {
     struct streams *streams = &replica->streams;
     const uint64_t now = replica->now.boot_ms;
-    if (!has_streams(replica))
+    if (!replica_has_streams(replica))
         return false;
     const bool ends = replica_is_parked(replica) || now >= streams->stale_at;
     if (ends) {
@@ -106,7 +101,7 @@ void streams_pack_end(const struct replica *replica, struct buffer *error)
 uint64_t streams_wake_at(const struct replica *replica)
 {
     const struct streams *streams = &replica->streams;
-    if (!has_streams(replica))
+    if (!replica_has_streams(replica))
         return UINT64_MAX;
     const uint64_t at = streams->probe_at < streams->stale_at ? streams->probe_at : streams->stale_at;
     return streams->timeout_at < at ? streams->timeout_at : at;
