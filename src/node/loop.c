@@ -53,7 +53,8 @@ static void on_wake(struct ev_loop *loop, ev_timer *watcher, int events)
 
 static void arm_wake(struct node *node)
 {
-    const bool more = node->watches.more || clients_can_resume(node->clients) || node->signals_pending;
+    const bool more =
+        node->watches.more || net_has_work(node->net) || clients_can_resume(node->clients) || node->signals_pending;
     uint64_t at = more ? 0 : replica_wake_at(node->replica);
     if (node->live_syncs.count > 0 && node->live_syncs.wake_at < at)
         at = node->live_syncs.wake_at;
@@ -167,6 +168,7 @@ static void work(struct node *node)
     if (run_brief_jobs(node))
         hand_out(node); /* a client gets the answers of all these jobs by one system call */
     worker_wake(node->machine_thread);
+    net_fan_out(node->net);
 }
 
 /* Sleeps until something happens, and calls the watchers. */

@@ -433,10 +433,12 @@ void client_tell(struct client *client, const struct client_notice *notice)
     CHECK(client->connection != NULL);
     if (connection_is_broken(client->connection))
         return;
+    connection_notifies(client->connection, true);
     if (notice->tail.size == 0 || client->protocol->tells_tail)
         client->protocol->tell(client, notice);
     else
         tell_shared(client, notice);
+    connection_notifies(client->connection, false);
     quiet_sent(client->clients->quiet, &client->stream);
 }
 
@@ -839,8 +841,11 @@ void client_streams(struct client *client)
 static void on_quiet(void *owner)
 {
     struct client *client = owner;
-    if (connection_unread(client->connection) == 0)
-        client->protocol->quiet(client);
+    if (connection_unread(client->connection) > 0)
+        return;
+    connection_notifies(client->connection, true);
+    client->protocol->quiet(client);
+    connection_notifies(client->connection, false);
 }
 
 size_t client_pending(const struct client *client)

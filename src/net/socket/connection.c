@@ -2,6 +2,7 @@
 #include "net/socket/connection.h"
 
 #include <errno.h>
+#include <sys/queue.h>
 
 #include <ev.h>
 
@@ -25,14 +26,18 @@ struct net_memory {
     ev_timer sweep;                              /* runs while something waits for memory */
 };
 
+TAILQ_HEAD(connection_list, connection);
+
 struct net {
     struct ev_loop *loop;
     uint8_t *scratch;
     struct net_memory memory;
     uint64_t progress; /* see net_progress */
     size_t connections;
-    size_t beginnings;        /* in this turn */
-    struct connection *dirty; /* connections with output to write, or that end at the next flush */
+    size_t beginnings;               /* in this turn */
+    struct connection_list dirty;    /* connections with output to write, or that end at the next flush */
+    struct connection_list notified; /* connections whose only new output is notifications, longest wait first */
+    size_t piled_up; /* notifications since net_fan_out for connections that were already in that list */
     struct connection *all;
     struct partings *partings; /* sockets whose connections have ended */
 };
@@ -65,25 +70,35 @@ struct connection {
     bool ended;     /* ends at the next flush */
     bool parts;     /* after its end, the socket goes to net->partings */
     bool receiving; /* inside ops->received */
-    bool is_dirty;
+    bool notifies;  /* see connection_notifies */
     const char *why;
-    struct connection *dirty_next;
+    struct connection_list *list; /* net->dirty, net->notified or NULL */
+    TAILQ_ENTRY(connection) listed;
     struct connection *next; /* in the list of all connections */
     struct connection *previous;
     char name[64];
 };
 
+static inline void unlist(struct connection *connection)
+{
+    if (connection->list != NULL)
+        TAILQ_REMOVE(connection->list, connection, listed);
+    connection->list = NULL;
+}
+
 /* Has the next net_flush look at the connection. */
 static inline void mark_dirty(struct connection *connection)
 {
-    if (connection->is_dirty)
+    if (connection->list == &connection->net->dirty)
         return;
-    connection->is_dirty = true;
-    connection->dirty_next = connection->net->dirty;
-    connection->net->dirty = connection;
+    unlist(connection);
+    connection->list = &connection->net->dirty;
+    TAILQ_INSERT_HEAD(connection->list, connection, listed);
 }
 
 enum {
+    FAN_OUT_SOCKETS = 64,  /* written in one turn: about a millisecond */
+    FAN_OUT_PILED_UP = 32, /* for so many notifications that piled up, one more socket is written */
     /* Of a shared block, encrypted at once. Each connection has its own copy of these bytes until the socket takes them. */
     SHARED_TLS_BYTES = 8 * 1024,
     BEGINNINGS_MAX = 8 /* new connections that are read in a turn of the loop: they may have to agree on keys */
@@ -381,6 +396,8 @@ struct net *net_new(struct ev_loop *loop)
     CHECK(loop != NULL);
     struct net *net = mem_zalloc(1, sizeof *net);
     net->loop = loop;
+    TAILQ_INIT(&net->dirty);
+    TAILQ_INIT(&net->notified);
     net->scratch = mem_alloc(NET_READ_BYTES);
     net->partings = partings_new(loop, net->scratch, NET_READ_BYTES);
     net_memory_open(net);
@@ -501,6 +518,7 @@ static void end_connection(struct connection *connection)
     else
         stream_close(&connection->stream);
     connection_uncount(connection);
+    unlist(connection);
     net->connections--;
     if (connection->previous != NULL)
         connection->previous->next = connection->next;
@@ -513,23 +531,11 @@ static void end_connection(struct connection *connection)
     mem_free(connection);
 }
 
-static void unlink_dirty(struct connection *connection)
-{
-    struct connection **at = &connection->net->dirty;
-    while (*at != NULL && *at != connection)
-        at = &(*at)->dirty_next;
-    if (*at != NULL)
-        *at = connection->dirty_next;
-    connection->is_dirty = false;
-}
-
 void connection_abort(struct connection *connection, const char *why)
 {
     CHECK(!connection->receiving);
     if (connection->why == NULL)
         connection->why = why;
-    if (connection->is_dirty)
-        unlink_dirty(connection);
     end_connection(connection);
 }
 
@@ -759,7 +765,21 @@ void connection_queued(struct connection *connection)
     if (connection->ended)
         output_close(&connection->output);
     connection_count_output(connection);
-    mark_dirty(connection);
+    if (!connection->notifies)
+        mark_dirty(connection);
+}
+
+void connection_notifies(struct connection *connection, bool notifies)
+{
+    struct net *net = connection->net;
+    connection->notifies = notifies;
+    if (!notifies)
+        return;
+    net->piled_up += connection->list == &net->notified;
+    if (connection->list == NULL) {
+        connection->list = &net->notified;
+        TAILQ_INSERT_TAIL(connection->list, connection, listed);
+    }
 }
 
 /* Writes the queued output as far as the stream takes it. */
@@ -852,20 +872,35 @@ bool connection_send(struct connection *connection, const struct slice *parts, s
     return true;
 }
 
+static void flush_first(struct connection_list *list)
+{
+    struct connection *connection = TAILQ_FIRST(list);
+    unlist(connection);
+    if (!connection->ended)
+        write_output(connection);
+    if (connection->ended)
+        end_connection(connection);
+}
+
 void net_flush(struct net *net)
 {
     net->beginnings = 0;
     /* Ending one connection may add others to the list, so loop until it is empty. */
-    while (net->dirty != NULL) {
-        struct connection *connection = net->dirty;
-        net->dirty = connection->dirty_next;
-        connection->is_dirty = false;
-        if (!connection->ended)
-            write_output(connection);
-        if (connection->ended) {
-            if (connection->is_dirty)
-                unlink_dirty(connection);
-            end_connection(connection);
-        }
-    }
+    while (!TAILQ_EMPTY(&net->dirty))
+        flush_first(&net->dirty);
+}
+
+/* With a fixed number of sockets, busy writers could produce notifications faster than they leave, until watches fall behind
+ * and end. The extra sockets slow such writers down instead. */
+void net_fan_out(struct net *net)
+{
+    size_t sockets = FAN_OUT_SOCKETS + net->piled_up / FAN_OUT_PILED_UP;
+    net->piled_up = 0;
+    for (; sockets > 0 && !TAILQ_EMPTY(&net->notified); sockets--)
+        flush_first(&net->notified);
+}
+
+bool net_has_work(const struct net *net)
+{
+    return !TAILQ_EMPTY(&net->notified) || !TAILQ_EMPTY(&net->dirty);
 }

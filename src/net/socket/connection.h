@@ -37,7 +37,7 @@ struct connection_owner {
     /* The rest of an unfinished frame has not come within NET_STALL_SECONDS. Returns true if the owner answers that, and
      * closes the connection. False, or no such function: it ends now. */
     bool (*late)(void *owner, struct connection *connection);
-    /* The connection has ended; its memory is freed after this call. Called once, and only from net_flush or
+    /* The connection has ended; its memory is freed after this call. Called once, and only from net_flush, net_fan_out or
      * connection_abort. `why` is a short sentence. */
     void (*closed)(void *owner, struct connection *connection, const char *why);
 };
@@ -51,6 +51,13 @@ struct ev_loop *net_loop(const struct net *net);
 
 /* Writes the output that was queued in this turn, and ends the connections that are to end. Call it once a turn. */
 void net_flush(struct net *net);
+
+/* Writes some of the connections that have only notifications to send (connection_notifies), in the order in which they began to
+ * wait. Call it last in each turn, so that members and answers never wait behind a notification to thousands of clients. */
+void net_fan_out(struct net *net);
+
+/* True if net_flush or net_fan_out has something left to do, so the loop must not sleep. */
+bool net_has_work(const struct net *net);
 
 /* Number of open connections. */
 size_t net_connections(const struct net *net);
@@ -108,6 +115,10 @@ bool connection_send(struct connection *connection, const struct slice *parts, s
 /* Returns the output buffer. Call connection_queued after appending to it. */
 struct buffer *connection_output(struct connection *connection);
 void connection_queued(struct connection *connection);
+
+/* Call it with true before queueing a notification, and with false after it. That output waits for net_fan_out, unless other
+ * output takes it along. */
+void connection_notifies(struct connection *connection, bool notifies);
 
 /* output_append_block and output_make_block (net/socket/output.h) for this connection. Call connection_queued afterwards. */
 bool connection_append_block(struct connection *connection, struct output_key key, uint32_t form);
