@@ -37,6 +37,7 @@ needs --join instead: it becomes a learner when an operator (tidelock members ad
   --past-bytes N|off (536870912, or four snapshots if that is more)   old log and snapshots that are kept for tidelock why and at;
                                      they hold deleted rows, and go first when the disk fills (tidelock help rewind)
   --scrub-rate BYTES/S|off (1048576)   speed at which memory and the log are checked for corruption; snapshot files at half of it
+  --max-clients N (10000)   client connections, up to 100000, as far as memory and `ulimit -Hn` allow (tidelock help limits)
   --log-level error|warn|info|debug|trace   --log-format text|json
   --record FILE          append role changes and other events as JSON lines; the recording of a scripted cluster reads them
   --resp MOUNT|off (kv)  the service that GET, SET and other commands of Redis clients mean; off refuses such clients (tidelock help redis)
@@ -54,7 +55,8 @@ needs --join instead: it becomes a learner when an operator (tidelock members ad
     ['snapshot-every'] = 'value', ['snapshot-keep'] = 'value', ['snapshot-chunk'] = 'value', ['snapshot-rate'] = 'value',
     ['snapshot-zstd'] = 'flag', ['scrub-rate'] = 'value', ['log-level'] = 'value', ['log-format'] = 'value', resp = 'value',
     insecure = 'flag', key = 'value', ['tls-cert'] = 'value', ['tls-key'] = 'value', ['tls-ca'] = 'value', ['allow-plain'] = 'flag',
-    ['http-host'] = 'many', ['http-origin'] = 'many', ['http-files'] = 'value', ['past-bytes'] = 'value', record = 'value' },
+    ['http-host'] = 'many', ['http-origin'] = 'many', ['http-files'] = 'value', ['past-bytes'] = 'value', record = 'value',
+    ['max-clients'] = 'value' },
 }
 
 -- Formats a remark about a service or a file in the style of the node's log.
@@ -298,7 +300,7 @@ function start.run(options, rest, cli)
     resp = options.resp ~= 'off' and (options.resp or 'kv') or nil,
     http_hosts = options['http-host'] and table.concat(options['http-host'], ','),
     http_origins = options['http-origin'] and table.concat(options['http-origin'], ','), http_files = shown,
-    lua_bytes_max = lua_bytes, memory_bytes = memory_bytes,
+    lua_bytes_max = lua_bytes, memory_bytes = memory_bytes, clients_max = cli.number(options, 'max-clients', 1, 100000),
     snapshot_bytes = threshold(options, 'snapshot-bytes', 4096, 64 * 1024 * 1024, cli),
     snapshot_entries = threshold(options, 'snapshot-entries', 1, 0, cli),
     snapshot_every = threshold(options, 'snapshot-every', 100, 0, cli),

@@ -40,6 +40,7 @@ static const struct {
 
 static struct memory_limit adopted;
 static uint64_t state_limit;
+static uint64_t clients_bytes; /* see memory_budget_allow_clients */
 static size_t ceiling = SIZE_MAX;
 
 /* --- finding the limit ------------------------------------------------------------------------------------------------ */
@@ -142,6 +143,12 @@ void memory_budget_adopt(struct memory_limit limit)
     mem_set_scarce(limit.bytes > 0 && (is_tight() || limit.bytes < SCARCE_BYTES));
 }
 
+void memory_budget_allow_clients(size_t bytes)
+{
+    clients_bytes = bytes;
+    memory_budget_adopt(adopted);
+}
+
 struct memory_limit memory_budget(void)
 {
     return adopted;
@@ -161,7 +168,9 @@ size_t memory_share(enum memory_share share)
     }
     if (bytes < shares[share].least)
         return shares[share].least;
-    return bytes < shares[share].most ? bytes : shares[share].most;
+    const uint64_t most =
+        share == MEMORY_CLIENTS && clients_bytes > shares[share].most ? clients_bytes : shares[share].most;
+    return bytes < most ? bytes : most;
 }
 
 uint64_t memory_state_limit(void)

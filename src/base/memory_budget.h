@@ -43,6 +43,10 @@ struct memory_limit memory_limit_find(const char *root);
 /* Makes `limit` the budget of this process. Call it before any thread starts. */
 void memory_budget_adopt(struct memory_limit limit);
 
+/* Raises the maximum of MEMORY_CLIENTS to `bytes`, at the expense of the state. The share still takes no more than its part of the
+ * memory. Call it before any thread starts. */
+void memory_budget_allow_clients(size_t bytes);
+
 /* Returns the adopted limit. Its `bytes` are 0 if there is none. */
 struct memory_limit memory_budget(void);
 

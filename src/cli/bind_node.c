@@ -287,6 +287,7 @@ static int node_start(lua_State *L)
     options.election_ms = (uint32_t)number_field(L, "election");
     options.memory_bytes = (uint64_t)number_field(L, "memory_bytes");
     options.lua_bytes_max = (size_t)number_field(L, "lua_bytes_max");
+    options.clients_max = (size_t)number_field(L, "clients_max");
     snapshot_fields(L, &options.snapshots);
     self_fields(L, &options.self);
     lua_getfield(L, 1, "joins");

@@ -35,10 +35,13 @@ enum {
 static const double SILENCE_SECONDS = 30;
 static const double SILENCE_FULL_SECONDS = 1; /* for the first bytes, when there is no room for clients */
 
-void door_open(struct door *door, bool encrypts)
+void door_open(struct door *door, const struct node_options *options)
 {
+    const bool encrypts = options->keys.cluster_key != NULL || options->keys.certificate != NULL;
+    const size_t client_bytes = encrypts ? CLIENT_TLS_BYTES : CLIENT_BYTES;
+    const size_t clients = options->clients_max > 0 ? options->clients_max : NODE_CLIENTS_MAX;
     struct rlimit limit = {0};
-    const rlim_t wanted = NODE_CLIENTS_MAX + UNKNOWN_MAX + OWN_FILES;
+    const rlim_t wanted = clients + UNKNOWN_MAX + OWN_FILES;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
         limit = (struct rlimit){.rlim_cur = 1024, .rlim_max = 1024};
     if (limit.rlim_cur < wanted && limit.rlim_cur < limit.rlim_max) {
@@ -49,16 +52,19 @@ void door_open(struct door *door, bool encrypts)
     }
     const size_t files = limit.rlim_cur < wanted ? (size_t)limit.rlim_cur : (size_t)wanted;
     const size_t own = OWN_FILES + UNKNOWN_MAX;
-    door->clients_max = files > 2 * own ? files - own : files / 3;
+    door->clients_max = files > 2 * own || files == wanted ? files - own : files / 3;
+    if (door->clients_max > clients)
+        door->clients_max = clients;
     door->unsent_max = memory_share(MEMORY_OUTPUT) / 2048;
     if (door->unsent_max < UNSENT_BYTES_LEAST)
         door->unsent_max = UNSENT_BYTES_LEAST;
-    const size_t by_memory = memory_share(MEMORY_CLIENTS) / (encrypts ? CLIENT_TLS_BYTES : CLIENT_BYTES);
+    memory_budget_allow_clients(door->clients_max * client_bytes);
+    const size_t by_memory = memory_share(MEMORY_CLIENTS) / client_bytes;
     if (by_memory < door->clients_max) {
         door->clients_max = by_memory;
         LOG(LOG_INFO, "net", "this node takes at most %zu clients at a time; give it more memory for more",
             by_memory);
-    } else if (door->clients_max < NODE_CLIENTS_MAX)
+    } else if (door->clients_max < clients)
         LOG(LOG_INFO, "net",
             "this node takes at most %zu clients at a time, because it may open only %zu files; raise the limit "
             "(ulimit -Hn) for more",

@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 struct node;
+struct node_options;
 
 struct door {
     size_t clients_max;
@@ -24,9 +25,8 @@ struct door {
     bool said;               /* a log line has said that clients are refused; reset when there is room again */
 };
 
-/* Raises the limit of open files as far as the node may use it, and computes how many clients files and memory allow.
- * `encrypts`: clients may use TLS. */
-void door_open(struct door *door, bool encrypts);
+/* Raises the limit of open files as far as the node may use it, and computes how many clients files and memory allow. */
+void door_open(struct door *door, const struct node_options *options);
 
 /* Once a turn, and after each job of the machine: ends the connections of clients whose token is no longer valid. `now_ms`: of the boot clock. */
 void door_turn(struct node *node, uint64_t now_ms);

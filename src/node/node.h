@@ -29,7 +29,7 @@ enum {
     NODE_DRAIN_MS = 5000,         /* at SIGTERM: time for requests in progress */
     /* if a member's machine acknowledges nothing for this long, its link is dialled again */
     NODE_LINK_MS = 3000,
-    NODE_CLIENTS_MAX = 10000, /* client connections; fewer if the limit of open files is low */
+    NODE_CLIENTS_MAX = 10000, /* client connections, by default */
 
     NODE_EXIT_OK = 0,
     NODE_EXIT_FAILED = 1, /* the log failed */
@@ -52,6 +52,7 @@ struct node_options {
     uint32_t election_ms;  /* 0: default */
     uint64_t memory_bytes; /* of the node; 0: its smallest limit (base/memory_budget.h) */
     size_t lua_bytes_max;  /* 0: default */
+    size_t clients_max;    /* 0: default. Memory and the limit of open files may allow fewer. */
     struct replica_snapshots snapshots;
     uint64_t scrub_rate;    /* bytes of the state checked per second; 0: off */
     const char *resp_mount; /* the service that GET and SET of Redis clients mean; NULL: such clients are refused */

@@ -9,8 +9,8 @@
 #include "wire/pack.h"
 
 enum {
-    WATCHES_MAX = 10000,
-    EVENTS_A_TURN = 256 /* for one watch; then the others get their turn */
+    WATCHES_MAX = 10000, /* or one for each client, if that is more */
+    EVENTS_A_TURN = 256  /* for one watch; then the others get their turn */
 };
 
 /* --- live queries --------------------------------------------------------------------------------------------- */
@@ -153,7 +153,7 @@ static void start(struct node *node, struct watch *watch, bool cancelled)
 
 void watch_begin(struct node *node, uint64_t call, const struct request *request)
 {
-    if (node->watches.count >= WATCHES_MAX ||
+    if ((node->watches.count >= WATCHES_MAX && node->watches.count >= node->door.clients_max) ||
         node->watches.count >= memory_share(MEMORY_STREAMS) / sizeof(struct watch)) {
         refuse(node, call, ERROR_BUSY, "this node has too many watches; try another node");
         return;

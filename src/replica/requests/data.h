@@ -100,9 +100,10 @@ struct live_queries {
 
     struct owners clients; /* Finds the followers of a client. */
     size_t followers;
-    size_t asking;   /* New followers that wait for their first answer. */
-    size_t behind;   /* Followers that had no space for their last answer. */
-    uint64_t ask_at; /* The boot_ms at which those are tried again. */
+    size_t followers_max; /* replica_options.live_max */
+    size_t asking;        /* New followers that wait for their first answer. */
+    size_t behind;        /* Followers that had no space for their last answer. */
+    uint64_t ask_at;      /* The boot_ms at which those are tried again. */
     /* The request table calls this in place of env.reply when a request for a live query ends. */
     void (*answered)(struct replica *replica, const struct pending *request, bool ok, uint64_t index,
                      struct slice value);

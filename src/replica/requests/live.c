@@ -581,7 +581,7 @@ void replica_live(struct replica *replica, uint64_t client, const struct request
     const size_t ended = live->ended.size / sizeof(uint32_t); /* the machine has not heard of their end */
     const size_t count = live->followers + live->asking + ended;
     const size_t bytes_max = memory_share(MEMORY_STREAMS);
-    if (count >= REPLICA_LIVE_MAX || count >= bytes_max / FOLLOWER_BYTES ||
+    if ((count >= REPLICA_LIVE_MAX && count >= live->followers_max) || count >= bytes_max / FOLLOWER_BYTES ||
         live->bytes + query.args.size > bytes_max) {
         refuse(replica, client, ERROR_BUSY, "too many live queries at this node; try another node");
         return;
@@ -599,8 +599,9 @@ void replica_live(struct replica *replica, uint64_t client, const struct request
     request_route(replica, token);
 }
 
-void live_start(struct replica *replica)
+void live_start(struct replica *replica, size_t followers_max)
 {
+    replica->live.followers_max = followers_max;
     replica->live.answered = answered;
 }
 

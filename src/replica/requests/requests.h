@@ -83,7 +83,7 @@ void ready_late(struct replica *replica, struct pending *request);
 
 /* --- live.c --- */
 
-void live_start(struct replica *replica);
+void live_start(struct replica *replica, size_t followers_max);
 void live_free_all(struct replica *replica);
 
 /* The machine has named the queries that were hit. */
