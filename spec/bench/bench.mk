@@ -14,6 +14,12 @@ build/.peers-deps:
 bench-live: all ## the same with and without 10,000 quiet live queries (ROUNDS=3)
 	@$(BUILD)/tidelock run spec/bench/live.lua $(or $(SECONDS_EACH),2) $(or $(ROUNDS),3)
 
+bench-fanout: all ## a write's wait during a fan-out, and a live answer's delay at a follower (CLIENTS=9990 ROUNDS=9)
+	@$(RUN_BENCH) spec/bench/fanout.lua $(or $(CLIENTS),9990) $(or $(ROUNDS),9)
+
+bench-call: all build/.trace-deps ## the CPU time of one `tidelock call`
+	@$(RUN_BENCH) spec/bench/call.lua
+
 bench-show: all ## run --show: the time from an event to a viewer, and a demo's rate with and without one (ROUNDS=5)
 	@$(RUN_BENCH) spec/bench/show.lua $(or $(SECONDS_EACH),2) $(or $(ROUNDS),5)
 

@@ -1,6 +1,37 @@
 -- How often real nodes write to their sockets (support/counted_sends.c).
 local P = require 'spec.support.processes'
 
+local WATCHERS = [[
+local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
+local function ask(name, ...)
+  local socket = assert(sys.connect('127.0.0.1', tonumber(arg[1]), 60))
+  assert(socket:send(wire.pack { 0, 1, name, { ... } }, 60))
+  return socket, assert(socket:receive(60))
+end
+local sockets = {}
+for i = 1, 200 do sockets[i] = ask('tidelock.watch', { mount = 'bell' }) end
+sockets.writer = ask 'bell.ring'
+for _, socket in ipairs(sockets) do
+  repeat until assert(socket:receive(60)):find 'tidelock.event'
+end
+print((select(2, ask 'bell.ring'):match 'has %d+ clients'))]]
+
+describe('a fan-out', function()
+  it('follows the answer to the write, and reaches as many clients as --max-clients allows', function()
+    local p = P.new(1)
+    finally(function() p:close() end)
+    assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/counted_sends.c'):format(p:path 'counted_sends.so'))))
+    p.binary = ('LD_PRELOAD=%s SENDS=%s %s'):format(p:path 'counted_sends.so', p:path 'sends', P.BIN)
+    local bell = p:write('bell.lua', "return { name = 'bell', version = 1, commands = { ring = function(ctx) ctx.emit('rang', 'a', 1) end } }")
+    p:start(1, 'n1', ('--max-clients 201 --machine %s --cluster %s'):format(bell, p.line))
+    p.binary = P.BIN
+    p:wait('the service answers', function() return p:run 'call bell.ring' == 0 end)
+    local status, said = P.sh(('%s run %s %d 2>&1'):format(P.BIN, p:write('watchers.lua', WATCHERS), p.ports[1]))
+    assert.same({ 0, 'has 201 clients\n' }, { status, said })
+    assert.equal(('e'):rep(200) .. 's', p:read('sends'):match 'e.*') -- only the refusal comes after the first event
+  end)
+end)
+
 describe('the messages of one turn', function()
   it('go to a member by one system call', function()
     local p = P.new(3)

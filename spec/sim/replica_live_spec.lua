@@ -335,3 +335,21 @@ return { name = 'shop', version = 1, commands = { put = function() end }, querie
     assert.equal('BAD_ARGS', refused('shop.get', { 'a' }, '12-x'))
   end)
 end)
+
+describe('a follower with a live query', function()
+  it('hears of a commit before the notice that other followers wait for', function()
+    local w = formed { delay_ms_max = 1, write_ms_max = 1, heartbeat_ms = 100, election_ms = 1000 }
+    local leader = w:leader()
+    local following, other = (leader + 1) % 3, (leader + 2) % 3
+    assert.is_true(w:wait(w:follow(following, {}, 'shop.get', 'a')).ok)
+    w:run(500)
+    local sooner = 0
+    for value = 2, 11 do
+      local index = w:call(leader, 'shop.put', 'a', value).index
+      w:run(4)
+      if w:report(following).commit >= index and w:report(other).commit < index then sooner = sooner + 1 end
+      w:run(130)
+    end
+    assert.is_true(sooner >= 7, sooner .. ' of 10')
+  end)
+end)

@@ -34,6 +34,16 @@ describe('the memory of a node', function()
       ['/sys/fs/cgroup/memory/memory.limit_in_bytes'] = 128 * MIB } })
   end)
 
+  it('gives more clients more memory, but only their part of it', function()
+    finally(function() C.memory_budget_allow_clients(0) end)
+    C.memory_budget_adopt { 32768 * MIB }
+    local state = share 'MEMORY_STATE'
+    C.memory_budget_allow_clients(600 * MIB)
+    assert.same({ 600, state - (600 - 256) }, { share 'MEMORY_CLIENTS', share 'MEMORY_STATE' })
+    C.memory_budget_adopt { 256 * MIB }
+    assert.is_true(share 'MEMORY_CLIENTS' < 13)
+  end)
+
   it('ignores a cgroup without a limit', function()
     assert.same({ limit_with {} }, { limit_with { ['/proc/self/cgroup'] = '4:memory:/',
       ['/sys/fs/cgroup/memory/memory.limit_in_bytes'] = '9223372036854771712' } })

@@ -274,6 +274,7 @@ describe('a peer frame', function()
     assert.is_true(raft(C.RAFT_REQUEST_VOTE, function(r) r.request_vote.transfer = true end).request_vote.transfer)
     assert.is_false(raft(C.RAFT_REQUEST_VOTE, function(r) r.request_vote.pre_vote = true end).request_vote.transfer)
     assert.equal(700, raft(C.RAFT_APPEND_RESPONSE, function(r) r.append_response.vote_wait_ms = 700 end).append_response.vote_wait_ms)
+    assert.is_true(raft(C.RAFT_APPEND_RESPONSE, function(r) r.append_response.wants_commits = true end).append_response.wants_commits)
   end)
 
   it('is refused when its head or body is changed', function()
