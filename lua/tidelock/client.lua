@@ -372,7 +372,8 @@ function client:raw(name, args, options, is_query)
     end
     unsure = unsure or not is_query and how ~= 'unsent' and last.definite == false
     self.at, tried = self.at % #self.list + 1, tried + 1
-    if how == 'answered' or how == 'unreached' then self.sleep(20) end
+    -- The first pauses are short, because the followers of a killed leader elect another within milliseconds.
+    if how == 'answered' or how == 'unreached' then self.sleep(math.min(20, tried)) end
   end
   return nil, unsure and of_all(last, options.session) or last
 end
