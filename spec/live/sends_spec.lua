@@ -9,7 +9,7 @@ local function ask(name, ...)
   return socket, assert(socket:receive(60))
 end
 local sockets = {}
-for i = 1, 200 do sockets[i] = ask('tidelock.watch', { mount = 'bell' }) end
+for i = 1, 200 do sockets[i] = ask('tidelock.watch', 'bell') end
 sockets.writer = ask 'bell.ring'
 for _, socket in ipairs(sockets) do
   repeat until assert(socket:receive(60)):find 'tidelock.event'
