@@ -42,7 +42,9 @@ local function receive(worker)
   if not pipe then return nil end
   local size = tonumber((pipe:read(HEAD_BYTES) or ''):match(HEAD_PATTERN) or '')
   local bytes = size and pipe:read(size)
-  if bytes and #bytes == size then return (wire.unpack(bytes)) end
+  if not bytes or #bytes < size then return nil end
+  local ok, result = wire.unpack(bytes)
+  return ok and result or nil
 end
 
 ---@param workers table<integer, cli.sim_worker>
