@@ -2,6 +2,7 @@
 local P = require 'spec.support.processes'
 
 describe('the npm package', function()
+  if P.sh 'command -v npm > /dev/null' ~= 0 then return it('can be installed', function() pending 'npm is not installed' end) end
   local p
   local function inside(command) return P.sh(('cd %s && %s 2>&1'):format(p.dir, command)) end
 
@@ -21,7 +22,7 @@ describe('the npm package', function()
   end)
   lazy_teardown(function() p:close() end)
 
-  it('runs the example of the manual #long', function()
+  it('runs the example of the manual', function()
     p:write('example.js', assert(io.open 'lua/help/clients.md'):read('*a'):match '```js\n(.-)```')
     local status, said = inside(('TIDELOCK_TO=127.0.0.1:%d timeout 60 node example.js'):format(p.ports[1]))
     assert.equal(0, status, said)
