@@ -225,7 +225,6 @@ describe('the manual', function()
     local not_run = {
       ['tidelock dev '] = 'takes the default ports, and runs until Ctrl-C: dev_spec.lua',
       ['tidelock lab'] = 'takes a default port, and runs until Ctrl-C: lab_spec.lua',
-      ['npx '] = 'asks the registry of npm',
       ['curl -fsS --cacert cluster.crt '] = 'needs a cluster with a key and a token: proxy_spec.lua',
       ['make rock'] = 'builds a package: lua_client_spec.lua',
       ['luarocks '] = 'installs it',

@@ -1,6 +1,7 @@
 """What is particular to Python. spec/live/conformance covers the behaviour under faults, which all clients share."""
 import asyncio
 import concurrent.futures
+import logging
 import os
 import pickle
 import signal
@@ -11,6 +12,9 @@ import unittest
 import unittest.mock
 
 import tidelock
+
+# unittest runs asyncio in debug mode, which reports every step that a busy machine delays.
+logging.getLogger('asyncio').addFilter(lambda record: not record.getMessage().startswith('Executing '))
 
 
 def program(source):
