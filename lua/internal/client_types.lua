@@ -178,6 +178,7 @@ local function python_type(module, field, class)
     end
     module.blocks[#module.blocks + 1] = ('%s = T.TypedDict(%s, {\n%s})'):format(name, quote(name), table.concat(lines))
   end
+  if field.list and not class and name == 'str' then return 'T.Union[T.List[str], T.Tuple[str, ...]]' end -- a str is a Sequence[str] too
   return field.list and (class and 'T.List[%s]' or 'T.Sequence[%s]'):format(name) or name
 end
 
