@@ -144,9 +144,11 @@ local PAGE = [[
 <ul></ul>
 
 <script type="module">
-  import { connect } from '/client.js'
+  import { connect } from '../client.js' // relative, so that it also works below a proxy's path
 
-  const db = connect() // it finds the other nodes, and runs each command once, even across a failover
+  // The client finds the other nodes, and runs each command once, even across a failover.
+  const token = document.cookie.match(/\btidelock_token=([^;]+)/)?.[1] // the one that you entered on the node's own page, if any
+  const db = connect(undefined, { token })
   const form = document.querySelector('form')
   const showError = error => { document.querySelector('#error').textContent = error?.message ?? '' }
 
