@@ -3,8 +3,8 @@
 // The arguments of the stepper's functions. L: 64 bits; n: a size or a flag; p: a place on a way, from 1; t: a text; s: a standing.
 const ARGUMENTS = {
   abort_change: 'L', campaign: 'L', compact: 'LLL', copy_disk: 'L', crash: 'Ln', cut: 'LLn', deliver: 'LLp', drop: 'LLp', duplicate: 'LLp',
-  fail_disk: 'L', fail_read: 'L', hold_disk: 'Ln', hold_entries: 'Ln', install: 'LL', link: 'LLn', park: 'Ls', pass: 'LL', persist: 'Ln',
-  propose: 'LL', read: 'Ln', set_back: 'L', start: 'LLn', step_down: 'Lt', transfer: 'LL', wipe: 'L',
+  fail_disk: 'L', fail_read: 'L', gone: 'LL', hold_disk: 'Ln', hold_entries: 'Ln', install: 'LL', link: 'LLn', park: 'Ls', pass: 'LL',
+  persist: 'Ln', propose: 'LL', read: 'Ln', set_back: 'L', start: 'LLn', step_down: 'Lt', transfer: 'LL', wipe: 'L',
 }
 const STANDINGS = ['able', 'last-choice', 'unable']
 const SIDE = 8 // of the table of ways: CORE_NODES_MAX + 1
