@@ -14,12 +14,13 @@ describe('a leader whose disk is nearly full', function()
     local w = world()
     local node = w:leader()
     w:equal()
-    for _ = 1, 3 do
+    for round = 1, 3 do
       small(w, node, disk_bytes(w, node) + 70000)
       assert.is_true(w:call(node, 'counter.add', 'x').ok) -- a node that writes nothing does not look for room
       w:until_true('another leads', function() return w:leader() ~= node and w:leader() ~= W.NOBODY end, 5000)
       w:equal()
-      assert.is_false(w:call(w:leader(), 'tidelock.transfer', node + 1).ok)
+      -- In the last round its log has a closed segment, so it may make room by itself.
+      if round < 3 then assert.is_false(w:call(w:leader(), 'tidelock.transfer', node + 1).ok) end
       small(w, node, 0)
       w:run(2000) -- it notices that
       assert.is_true(w:call(w:leader(), 'tidelock.transfer', node + 1).ok)

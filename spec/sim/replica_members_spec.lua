@@ -291,7 +291,7 @@ describe('an older copy of a disk', function()
     for i = 1, 5 do assert.equal(i, w:call(old, 'counter.add', 'a').value) end
     w:run(500)
     w:crash(node)
-    assert.is_true(w:call(old, 'tidelock.transfer').ok)
+    assert.is_true(w:call(old, 'tidelock.transfer', (old + 2) % 3 + 1).ok)
     local leader = not_led_by(w, old)
     w:isolate(leader)
     w.C.replica_world_damaged(w.world, node)
