@@ -44,6 +44,15 @@ describe('an incident repeats', function()
     seeds('kill', 13, 18)
   end)
 
+  it('with a winner whose log was longer than that of the first node to ask', function()
+    assert.truthy(seeds('lagging', 1, 2):find '\nsame +leaders +1, 3')
+  end)
+
+  it('with a command that was lost just before a quick election, whose winner has no record', function()
+    local said = seeds('forgotten', 5, 5)
+    assert.falsy(said:find 'hands over', said)
+  end)
+
   it('with a leader that stands still for a moment, and leads on', function()
     local said = seeds('stutter', 1, 2)
     assert.equal(10, select(2, said:gsub('stands still', '')), said)

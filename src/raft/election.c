@@ -267,6 +267,7 @@ void election_campaign(struct raft *raft)
         RAFT_TRACE(raft, "told to campaign: a leader is alive -> ignore");
         return;
     }
+    raft->failover.attempts = 0; /* the caller decides who goes first, not the turns of failover.c */
     election_timeout(raft);
 }
 

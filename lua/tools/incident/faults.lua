@@ -5,6 +5,7 @@
 --
 -- A step is { at, verb, ARGUMENT... }, a method of tidelock/incident.lua. A step that begins a fault has `ends`, the time of its end.
 -- A step of an election has `assumed` if no record has it, and the player needs it to get the recorded leader.
+-- The step `leads` has `began`, the time at which its election began.
 local faults = {}
 
 local NEVER = math.huge
@@ -29,6 +30,11 @@ local function longer(spans, ms)
   local list = {}
   for _, span in ipairs(spans) do if span.to - span.from >= ms then list[#list + 1] = span end end
   return list
+end
+
+local function is_within(spans, at)
+  for _, span in ipairs(spans or {}) do if span.from <= at and at < span.to then return true end end
+  return false
 end
 
 local function append(list, more)
@@ -137,6 +143,7 @@ local function add_elections(steps, records, ids, leaders, downs, from)
     if leader.at <= from then first = led_to(records, downs, leader) > from - SLACK_MS and leader or { at = -NEVER }
     else
       if old and led_to(records, downs, leaders[i - 1]) < leader.at - election then old = nil end -- nobody led, so nobody handed over
+      if old and not cause and is_within(downs[old], leader.at - 2) then old = nil end -- the others saw it end, and did not wait
       local handed = old and old ~= leader.node and (cause and not cause[2] or not cause and not was_missed(records, old, leader.at))
       local at = math.max(from, cause and math.min(cause[1], leader.at - 0.001) or leader.at - 2)
       if handed then steps[#steps + 1] = { at, 'transfer', old, leader.node, fault = true, assumed = not cause }
@@ -149,7 +156,7 @@ local function add_elections(steps, records, ids, leaders, downs, from)
           steps[#steps + 1] = { leader.at + 0.001, 'flow', old, leader.node, assumed = true }
         end
       end
-      steps[#steps + 1] = { leader.at, 'leads', leader.node }
+      steps[#steps + 1] = { leader.at, 'leads', leader.node, began = at }
     end
   end
   for _, step in ipairs(own) do

@@ -4,11 +4,10 @@
 -- its answer packed, and a deploy has its bundle. The step of a migration's entry is { at, 'migrate', node, 1 [, 'last'] }.
 local wire, node, values_of = require 'tidelock.wire', require 'tidelock.node', require 'tools.packed'.values
 
-local requests = {}
+local requests = { SCAN_MS = 60 } -- a node notices within this time that a request is overdue
 
 local ANSWER_BYTES = 64 -- longer answers are not compared
 local NEAR_MS = 5       -- the clocks of two nodes agree this well
-local SCAN_MS = 60      -- a node notices within this time that a request is overdue
 local TRY_MS = 30       -- a request that failed gets at least this time
 
 local function value_of(packed) return (select(2, wire.unpack(packed))) end
@@ -155,7 +154,7 @@ local function failed_step(kept, id)
   elseif kept.definite and kept.code ~= 'NO_LEADER' then
     how.timeout = TRY_MS
     return { kept.ended, kept.verb, how }
-  else how.timeout = math.max(TRY_MS, math.floor(kept.ended - kept.began) - SCAN_MS) end
+  else how.timeout = math.max(TRY_MS, math.floor(kept.ended - kept.began) - requests.SCAN_MS) end
   return { kept.began, kept.verb, how, ended = kept.ended }
 end
 

@@ -171,6 +171,18 @@ local function within_migration(request, edges)
   elseif began and at <= began[1] then request[1] = began[1] + TICK / 4 end
 end
 
+-- A request that is not in the log must not reach a new leader. Milliseconds decide whether a node forwards it to the old leader or holds it
+-- for the new one. So a request that could be open during an election stays at its node, and the winner gets it before that election.
+local function keep_from_new_leaders(request, steps)
+  local how = request[3]
+  for _, step in ipairs(steps) do
+    if step[2] == 'leads' and request[1] <= step[1] + EDGE_MS and request[1] + how.timeout + requests.SCAN_MS >= step.began then
+      how.forward = false
+      if how.node == step[3] and request[1] < step[1] then request[1] = math.min(request[1], step.began - TICK) end
+    end
+  end
+end
+
 local function order_failed(failed, steps, logged)
   local edges = {}
   for _, step in ipairs(logged) do if step.turns or step[2] == 'deploy' and step[3].paced then edges[#edges + 1] = step end end
@@ -179,6 +191,7 @@ local function order_failed(failed, steps, logged)
     if how.failed == 'BUSY' then within_migration(request, edges)
     elseif request.ended and how.failed == 'NO_LEADER' and how.forward ~= false then after_leader(request, steps)
     elseif request.ended then after_faults(request, steps) end
+    if request.ended then keep_from_new_leaders(request, steps) end
   end
 end
 

@@ -75,6 +75,16 @@ function kinds.kill(id)
   if math.random(2) == 1 then assert(w:start(id)) end
 end
 
+-- The follower whose turn is first lacks the killed leader's last entry, so it asks in vain. In the replay it has that entry.
+function kinds.lagging(id)
+  local behind = id == 1 and 2 or 1
+  w:cut(id, behind, true)
+  call(id, 'tally.add', { 1, 0 }, 400)
+  run(20)
+  w:crash(id)
+  w:cut(id, behind, false)
+end
+
 function kinds.pause(id)
   w:pause(id, 1e9)
   paused = id
