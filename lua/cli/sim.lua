@@ -222,7 +222,8 @@ local function run_orders(file, named, options, cli)
   local others, found = look(file, named)
   local files, wrong = { file, unpack(others) }, {}
   for _, one in ipairs(found) do wrong[#wrong + 1] = not one.doubt and lint_service.text(one) or nil end
-  return require 'cli.sim_orders'.run(files, options, wrong, progress_line(os.clock), function(make) return write_script(files, 'order', make, cli) end)
+  local function write(make) return write_script(files, 'order', make, cli) end
+  return require 'cli.sim_orders'.run(files, options, wrong, progress_line(os.clock), write)
 end
 
 -- Returns the example calls: those of --examples, or else those that succeed in the service's specs.

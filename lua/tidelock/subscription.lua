@@ -23,6 +23,12 @@ local function leave(self)
   self.client.at = self.client.at % #self.client.list + 1
 end
 
+-- Pauses after a failed attempt. The first pauses are short, because another node or a new leader is usually ready within milliseconds.
+local function back_off(self)
+  self.pause_ms = math.min(RETRY_MS, 2 * (self.pause_ms or 1))
+  self.client.sleep(self.pause_ms)
+end
+
 -- Decides about a node's error. -> the error, if it is for the caller; nil: another node may succeed
 local function judge(self, err)
   local final = self:is_final(err)
@@ -39,7 +45,7 @@ local function begin(self, deadline)
   local within = math.max(self.patience, math.min(deadline - began, math.max(self.answer_ms or 0, ANSWER_MS)))
   local how, err, value = self.client:subscribe(self.request, self:args(), began + within)
   if how == 'answered' and not err then
-    self.open, self.heard_at, self.patience = true, now(), PATIENCE_MS
+    self.open, self.heard_at, self.patience, self.pause_ms = true, now(), PATIENCE_MS, nil
     return true, self:began(value)
   end
   if now() - began >= self.patience then self.patience = math.min(2 * self.patience, math.max(self.client.timeout, PATIENCE_MS)) end
@@ -65,7 +71,7 @@ function subscription.new(kind, client, self)
       return self
     end
     if item then return nil, item end
-    own.sleep(RETRY_MS)
+    back_off(self)
     if own.now() >= deadline then
       local why = self.refusal and ': ' .. tostring(self.refusal.message) or ''
       local err = wire.error { code = 'NO_LEADER', message = 'no node could be watched' .. why, definite = true }
@@ -104,7 +110,7 @@ function subscription:next(ms)
       began, item = begin(self, deadline)
       if not began then
         item, err = nil, item
-        if not err and now() < deadline then self.client.sleep(RETRY_MS) end
+        if not err and now() < deadline then back_off(self) end
       end
     end
     if item or err then return item, err end
