@@ -68,7 +68,7 @@ XXHASH_CFLAGS  = $(call once,XXHASH_CFLAGS,pkg-config --cflags libxxhash)
 ZSTD_CFLAGS    = $(call once,ZSTD_CFLAGS,pkg-config --cflags libzstd)
 ZSTD_LIBS      = $(call once,ZSTD_LIBS,pkg-config --libs libzstd)
 CRYPTO_CFLAGS  = $(call once,CRYPTO_CFLAGS,pkg-config --cflags libssl libcrypto)
-CRYPTO_LIBS    = $(call once,CRYPTO_LIBS,pkg-config --libs libssl libcrypto)
+CRYPTO_LIBS    = $(call once,CRYPTO_LIBS,pkg-config --libs libcrypto libssl)
 
 # --- modes ------------------------------------------------------------------------------------------------------------
 # debug, checked and asan check the invariants after every step, and keep tree nodes small so that specs see deep trees. Reports of
@@ -110,7 +110,8 @@ WARN += $(if $(COMPILER),-Wno-enum-float-conversion)
 CFLAGS_ALL = -std=c11 -D_GNU_SOURCE -DTIDELOCK_VERSION='"$(VERSION)"' -fPIC -pthread -ffp-contract=off -ffunction-sections \
              -fdata-sections $(OPT_$(MODE)) $(WARN) -Isrc $(LUAJIT_CFLAGS) $(LUAJIT_LAYOUT) $(MSGPACK_CFLAGS) $(EV_CFLAGS) \
              $(XXHASH_CFLAGS) $(ZSTD_CFLAGS) $(CRYPTO_CFLAGS) $(LLHTTP_CFLAGS) $(CFLAGS)
-LIBS = $(LUAJIT_LIBS) $(EV_LIBS) $(AIO_LIBS) $(ZSTD_LIBS) $(CRYPTO_LIBS) $(LLHTTP_LIBS) $(WSLAY_LIBS) $(MPFR_LIBS) -lm -ldl
+# OpenSSL binds thousands of its own symbols at each start, and the loader searches the libraries in this order.
+LIBS = $(LUAJIT_LIBS) $(CRYPTO_LIBS) $(EV_LIBS) $(AIO_LIBS) $(ZSTD_LIBS) $(LLHTTP_LIBS) $(WSLAY_LIBS) $(MPFR_LIBS) -lm -ldl
 
 SRC      := $(filter-out src/cli/bytecode.c,$(sort $(shell find src -name '*.c')))
 CORE_SRC := $(filter-out src/tools/bench/load% src/net/% src/node/% src/cli/%,$(SRC)) src/net/client/ordered.c src/net/socket/output.c
