@@ -7,7 +7,7 @@
 
 #include "base/memory.h"
 
-enum { PREPARE_BYTES = 1024 * 1024 };
+enum { PREPARE_BYTES = 1024 * 1024, FIRST_SEGMENT_BYTES = 2 * PREPARE_BYTES };
 
 static const char spare_name[] = "log-spare";
 static const char free_prefix[] = "log-free-";
@@ -165,8 +165,11 @@ enum status tail_finish_spare(struct tail *tail, uint64_t need)
     bool more = true;
     enum status status = STATUS_OK;
     uint64_t bytes = need + 2 * DISK_BLOCK_BYTES; /* for the header and the next frame */
-    if (bytes < tail->segment_bytes)
-        bytes = tail->segment_bytes;
+    /* A new node waits for the zeros of its first segment, so that one is small. */
+    const bool small = tail->segment.number == 0 && tail->segment_bytes > FIRST_SEGMENT_BYTES;
+    const uint64_t least = small ? FIRST_SEGMENT_BYTES : tail->segment_bytes;
+    if (bytes < least)
+        bytes = least;
     while (more && status == STATUS_OK)
         status = tail_prepare(tail, bytes, &more);
     return status;

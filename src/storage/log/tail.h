@@ -16,7 +16,7 @@ enum { TAIL_FREE_MAX = 8, TAIL_FREE_FOUND_MAX = 16 };
 struct tail {
     struct disk *disk;
     struct prng prng;       /* for salts */
-    uint64_t segment_bytes; /* size of a new segment, unless a frame needs more */
+    uint64_t segment_bytes; /* size of a new segment, unless it is the first or a frame needs more */
     struct disk_file *file; /* the last segment; NULL: none yet */
     enum status unnamed;    /* not OK: it was removed, and this is why it is not back (storage/repair/removed.h) */
     struct segment segment;
