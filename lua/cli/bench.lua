@@ -38,7 +38,6 @@ and are written as for tidelock call.
   --seconds N       how long it measures (10)
   --warmup N        seconds before that, which do not count (1)
   --spread          deal the clients over all nodes. Without it, they go to the leader
-  --websocket       send JSON over WebSockets, as the JavaScript and Python clients do, instead of MessagePack-RPC
   --to H:P,...      the nodes (or TIDELOCK_TO; default 127.0.0.1:7301..7303)
   --local           start nodes for it, with the service kv, in a temporary directory (TMPDIR)
   --machine FILE    with --local: this service instead, [NAME=]FILE; several times for several
@@ -53,7 +52,7 @@ exit codes: 0 at least one request was answered well, though others may have fai
 7 the nodes refuse the token; 130 Ctrl-C. If all requests failed, the code is that of the first error, as for tidelock call]=],
   options = { clients = 'value', pipeline = 'value', rate = 'value', reads = 'value', read = 'value', size = 'value', keys = 'value',
     zipf = 'value', fill = 'flag', each = 'flag', seconds = 'value', warmup = 'value', spread = 'flag', to = 'value', ['local'] = 'flag',
-    machine = 'many', nodes = 'value', peers = 'flag', json = 'flag', websocket = 'flag' },
+    machine = 'many', nodes = 'value', peers = 'flag', json = 'flag' },
 }
 
 -- --- options -----------------------------------------------------------------------------------------------------------------------------
@@ -65,7 +64,7 @@ local function read_shape(options, cli)
     cli.stop(2, '--zipf ', options.zipf, ': wants a number above 0 and at most 10, like 1.5')
   end
   local shape = { connections = cli.number(options, 'clients', 1, 4096) or 16, rate = cli.number(options, 'rate', 1, 1e6) or 0,
-    numbers = cli.number(options, 'keys', 1, 1e12) or 100000, zipf = zipf or 0, each = options.each, websocket = options.websocket,
+    numbers = cli.number(options, 'keys', 1, 1e12) or 100000, zipf = zipf or 0, each = options.each,
     seconds = cli.number(options, 'seconds', 1, 86400) or 10, warm_seconds = cli.number(options, 'warmup', 0, 3600) or 1 }
   local size = cli.number(options, 'size', 0, VALUE_BYTES_MAX) or 64
   local most = math.min(OUT_MAX, OUT_BYTES_MAX / math.max(size, 1)) / shape.connections
@@ -183,9 +182,9 @@ local function run_load(shape, all, to, options, cli)
   for name, value in pairs(shape) do how[name] = value end
   for i, one in ipairs(all) do how.requests[i] = one.parts end
   local running, found = load.new(how), need_nodes(to, options, cli)
-  local done, why = nodes.connect(running, found, options, LOOK_MS)
+  local done, why = nodes.connect(running, found, options.spread, LOOK_MS)
   if not done then cli.stop(3, why) end
-  local tell, follow = teller(running, options, cli), nodes.follow(running, to, found[1], options)
+  local tell, follow = teller(running, options, cli), nodes.follow(running, to, found[1], options.spread)
   while running:go(SLICE_S) and not sys.interrupted() do
     tell()
     local trouble, denied = follow()

@@ -74,27 +74,13 @@ function nodes.find(to, ms)
   return found, led > 0, denial or why, denial and not found[1]
 end
 
--- Connects a client, and upgrades its socket to a WebSocket. -> true; nil, why
-local function open_websocket(c, seconds)
-  local name, token = c.list[1].name, c.token
-  c.token = nil -- it goes into a header instead
-  local connected, why = c:connect(seconds)
-  if not connected then return nil, why end
-  c.socket:send(('GET /v1/socket HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n'
-    .. 'Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n%s\r\n'):format(token and 'Authorization: Bearer ' .. token .. '\r\n' or ''), seconds)
-  local status = (c.socket:receive(seconds) or ''):match '^HTTP/1%.1 ([^\r]*)'
-  if status and status:find '^101' then return true end
-  c:close()
-  return nil, ('%s opens no WebSocket: %s'):format(name, status or 'no answer')
-end
-
--- Opens the connections that the load lacks: to the first address, or with `options.spread` to all in turn. -> true; nil, why
+-- Opens the connections that the load lacks: to the first address, or with `spread` to all in turn. -> true; nil, why
 local turn = 0
-function nodes.connect(load, found, options, ms)
+function nodes.connect(load, found, spread, ms)
   for _ = 1, load:missing() do
-    turn = options.spread and turn % #found + 1 or 1
+    turn = spread and turn % #found + 1 or 1
     local c = client.new(found[turn], { timeout = ms })
-    local connected, why = (options.websocket and open_websocket or c.connect)(c, ms / 1000)
+    local connected, why = c:connect(ms / 1000)
     if not connected then return nil, why end
     load:connect(c.socket)
     c.socket = nil
@@ -105,8 +91,7 @@ end
 -- Follows the leader as clients do: when a node ends, or answers nothing for long while another one leads.
 -- at: the address that the load is connected to -> a function to call often; it returns why, once no node can be reached for long;
 -- and why, true as soon as the nodes refuse the token
-function nodes.follow(load, to, at, options)
-  local spread = options.spread
+function nodes.follow(load, to, at, spread)
   local look_at, lost_at, heard, heard_at = 0, nil, 0, sys.now()
   return function()
     local now, all = sys.now(), load:counts().heard
@@ -122,7 +107,7 @@ function nodes.follow(load, to, at, options)
     end
     if lost_at and found[1] and (leads or spread or now > lost_at + LEADER_S) then
       at = found[1]
-      nodes.connect(load, found, options, AGAIN_MS)
+      nodes.connect(load, found, spread, AGAIN_MS)
     end
     local is_silent = not found[1] and now > heard_at + LOST_S
     if is_silent or load:missing() > 0 and now > lost_at + LOST_S then return why or 'no node answers at ' .. to end

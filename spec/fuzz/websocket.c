@@ -1,6 +1,6 @@
 /* websocket.c - WebSocket frames (wire/websocket.h), in pieces: how they arrive must not change what is read. */
 #include "fuzz.h"
-#include "tools/bench/client_frames.h"
+#include "../support/client_frames.h"
 #include "wire/json_read.h"
 #include "wire/request.h"
 #include "wire/websocket.h"

@@ -64,7 +64,7 @@ static void add_request(lua_State *L, struct load *load)
     load_add_request(load, has_options, parts, count);
 }
 
-/* new{ connections, depth, rate, numbers, zipf, each, websocket, warm_seconds, seconds, second_share, requests = { parts, ... } } -> a load.
+/* new{ connections, depth, rate, numbers, zipf, each, warm_seconds, seconds, second_share, requests = { parts, ... } } -> a load.
  * The fields are those of struct load_options, but second_share, which is from 0 to 1. */
 static int load_make(lua_State *L)
 {
@@ -81,8 +81,6 @@ static int load_make(lua_State *L)
     };
     lua_getfield(L, 1, "each");
     options.each = lua_toboolean(L, -1) != 0;
-    lua_getfield(L, 1, "websocket");
-    options.websocket = lua_toboolean(L, -1) != 0;
     struct load **box = lua_newuserdata(L, sizeof *box);
     *box = NULL;
     luaL_getmetatable(L, load_type);

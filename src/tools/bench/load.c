@@ -13,12 +13,8 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "net/socket/stream.h"
-#include "tools/bench/client_frames.h"
 #include "wire/error.h"
-#include "wire/json_read.h"
-#include "wire/json_write.h"
 #include "wire/pack.h"
-#include "wire/websocket.h"
 
 enum {
     INPUT = 64 * 1024, /* bytes that one read asks for */
@@ -212,7 +208,6 @@ struct load {
     uint64_t last_ns;                     /* when something came last */
     bool is_over;
     int epoll;
-    struct buffer packed, json; /* the message that is being converted for a WebSocket */
     struct load_counts counts;
 };
 
@@ -223,17 +218,6 @@ static uint64_t now_ns(void)
     return (uint64_t)t.tv_sec * second_ns + (uint64_t)t.tv_nsec;
 }
 
-/* Replaces the request at `start` by a WebSocket frame with its JSON. */
-static void convert_request(struct load *load, struct buffer *out, size_t start)
-{
-    buffer_clear(&load->json);
-    CHECK(json_write_message(&load->json, slice_make(out->data + start, out->size - start), SIZE_MAX / 2) ==
-          STATUS_OK);
-    out->size = start;
-    client_frame_write(out, WEBSOCKET_FINAL | WEBSOCKET_TEXT, buffer_slice(&load->json),
-                       (uint32_t)prng_next(&load->source.prng));
-}
-
 static void add_request(struct load *load, struct load_connection *connection, uint64_t due_ns)
 {
     const bool is_second = load->requests_count > 1 && prng_chance(&load->source.prng, load->options.second_share);
@@ -241,11 +225,8 @@ static void add_request(struct load *load, struct load_connection *connection, u
     connection->due_ns[id] = due_ns;
     load->made++;
     load->waiting++;
-    const size_t start = connection->out.size;
     load_request_pack(&load->requests[is_second ? 1 : 0], &load->source, id, load->options.each ? load->made : 0,
                       &connection->out);
-    if (load->options.websocket)
-        convert_request(load, &connection->out, start);
     if (!connection->is_listed) {
         connection->is_listed = true;
         load->unsent[load->unsent_count++] = connection;
@@ -328,24 +309,8 @@ static bool take_message(struct load *load, struct load_connection *connection, 
     return true;
 }
 
-static bool take_frames(struct load *load, struct load_connection *connection, uint64_t now)
-{
-    struct slice rest = buffer_slice(&connection->in);
-    struct slice text;
-    while (client_frame_read(&rest, &text)) {
-        buffer_clear(&load->packed);
-        if (text.size > 0 && (json_to_pack(text, JSON_NULL_ANYWHERE, NUMBER_LONG, &load->packed) != NULL ||
-                              !take_message(load, connection, buffer_slice(&load->packed), now)))
-            return false;
-    }
-    buffer_consume(&connection->in, connection->in.size - rest.size);
-    return true;
-}
-
 static bool take_messages(struct load *load, struct load_connection *connection, uint64_t now)
 {
-    if (load->options.websocket)
-        return take_frames(load, connection, now);
     struct pack_reader reader = pack_reader_make(buffer_slice(&connection->in));
     struct slice message;
     enum status status = STATUS_OK;
@@ -665,8 +630,6 @@ void load_free(struct load *load)
     }
     for (size_t i = 0; i < load->requests_count; i++)
         load_request_close(&load->requests[i]);
-    buffer_close(&load->packed);
-    buffer_close(&load->json);
     close(load->epoll);
     mem_free(load->connections);
     mem_free(load->unsent);

@@ -1,4 +1,4 @@
-/* tools/bench/load.h - puts a load of requests on nodes by MessagePack-RPC or WebSocket, from one thread. `tidelock bench` measures with it.
+/* tools/bench/load.h - puts a load of requests on nodes by MessagePack-RPC, from one thread. `tidelock bench` measures with it.
  *
  * In the closed loop, each connection keeps `depth` requests out, and a latency begins when its request is sent. With a
  * `rate`, requests are due at fixed times, whatever is answered, and a latency begins when its request was due: if a
@@ -64,7 +64,6 @@ struct load_options {
     uint64_t numbers;    /* numbers are drawn from 1 to this. Those of one request differ, if there are enough */
     double zipf;         /* > 0: by Zipf's law (tools/bench/zipf.h); 0: all alike */
     bool each;           /* one request for each number, in order, and no end by time */
-    bool websocket;      /* the connections are WebSockets, after their opening handshake */
     double warm_seconds; /* what is sent or answered before is not counted */
     double seconds;
     uint32_t second_share; /* of a million requests, so many are of the second kind */

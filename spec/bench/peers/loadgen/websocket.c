@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "loadgen.h"
-#include "tools/bench/client_frames.h"
+#include "../../../support/client_frames.h"
 #include "wire/websocket.h"
 
 static void hello(struct connection *connection)

@@ -1,9 +1,11 @@
-/* tools/bench/client_frames.c - see tools/bench/client_frames.h. */
-#include "tools/bench/client_frames.h"
+/* client_frames.h - the client's side of WebSocket framing, for the load generator and the fuzz target. */
+#ifndef SPEC_SUPPORT_CLIENT_FRAMES_H
+#define SPEC_SUPPORT_CLIENT_FRAMES_H
 
 #include "wire/websocket.h"
 
-void client_frame_write(struct buffer *out, unsigned first_byte, struct slice payload, uint32_t mask)
+/* Appends a frame with a masked payload. */
+static inline void client_frame_write(struct buffer *out, unsigned first_byte, struct slice payload, uint32_t mask)
 {
     const size_t start = websocket_frame_begin(out, first_byte);
     buffer_append(out, payload.data, payload.size);
@@ -22,7 +24,8 @@ void client_frame_write(struct buffer *out, unsigned first_byte, struct slice pa
         key[sizeof mask + at] = payload.data[at] ^ key[at % sizeof mask];
 }
 
-bool client_frame_read(struct slice *input, struct slice *text)
+/* Removes the frame at the front of `input`. Returns false if it is incomplete. `text` is empty unless it is a whole text message. */
+static inline bool client_frame_read(struct slice *input, struct slice *text)
 {
     if (input->size < 2)
         return false;
@@ -36,3 +39,5 @@ bool client_frame_read(struct slice *input, struct slice *text)
     *input = slice_make(input->data + header + size, input->size - header - size);
     return true;
 }
+
+#endif
