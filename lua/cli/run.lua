@@ -18,9 +18,9 @@ tidelock run [--mode ...] -e CODE
   --show[=PORT]      serve a page that follows the script, on 127.0.0.1 (7400, or any free port). The script begins when a browser connects
                      or you press Enter. It may also follow FILE, unless -- precedes it or the script has a string '--show'
 
-In mode sim, a script can use the libraries of a service, print, io.write, and require for files beside it, tidelock.cluster and
-tidelock.history. It has nothing else, because a seed must fix all that it does. If a script that was started without --mode calls
-cluster{ mode = 'sim' }, it starts again from its beginning, on virtual time.]=],
+In mode sim, a script can use the libraries of a service, print, io.write, and require for files beside it and the modules that
+tidelock help scripts lists. It has nothing else, because a seed must fix all that it does. If a script that was started without --mode
+calls cluster{ mode = 'sim' }, it starts again from its beginning, on virtual time.]=],
   raw = true,
 }
 
