@@ -121,7 +121,20 @@ async def large_results(port):
     live = (await c.call('tidelock.live', 'kv.zeros'))['live']
     await c.call('kv.set', 'count', 5000000)
     same(True, await c.call('tidelock.live_sync', c.index))
-    same('TOO_LARGE', c.results()[live]['error']['code'])
+    assert 'as JSON' in c.results()[live]['error']['message']
+    first = await c.call('tidelock.live', 'kv.zeros')
+    same('TOO_LARGE', first['error']['code'])
+    await c.call('kv.set', 'count', 5)
+    same(True, await c.call('tidelock.live_sync', c.index))
+    same('\0' * 5, c.results()[first['live']]['value'])
+
+
+async def large_event(port):
+    c = await Client.open(port)
+    await c.call('tidelock.limits', 'event_bytes', 2 ** 23)
+    await c.call('tidelock.watch', 'kv', 'zeros')
+    same(None, await c.call('kv.emit_zeros', 4200000))
+    same(['zeros', 'the key', '\0' * 4200000], (await c.until('tidelock.event'))[0][1:])
 
 
 async def origins(port):
@@ -180,6 +193,7 @@ async def cut_off(port, *other_pids):
     c = await Client.open(port)
     ping = await c.call('tidelock.ping')
     same((1, True, 3), (ping['node'], ping['current'], len(ping['addresses'])))
+    same((await c.call('tidelock.status'))['cluster'], ping['cluster'])
     assert ping['leader'] in (1, 2, 3) and f'127.0.0.1:{port}' in ping['addresses']
     await c.call('tidelock.watch', 'kv', None, None, None, None, True)
     watch, waiting = c.id, await c.post('tidelock.live_sync', 10 ** 9)

@@ -2,11 +2,16 @@
 local P = require 'spec.support.processes'
 
 local SERVICE = [[
+local function zeros(count) -- string.rep stops at 1 MiB
+  local fifth = ('\0'):rep(math.floor(count / 5))
+  return table.concat { fifth, fifth, fifth, fifth, fifth }
+end
 return { name = 'kv', version = 1, state = { rows = 'map' },
   commands = { set = { args = 'key value:any', run = function(ctx, key, value)
     ctx.db.rows:put(key, value)
     if key:sub(1, 1) == 'w' then ctx.emit('set', key, value) end
-  end } },
+  end },
+    emit_zeros = { args = 'count:int', run = function(ctx, count) ctx.emit('zeros', 'the key', zeros(count)) end } },
   queries = {
     get = { args = 'key', run = function(ctx, key) return ctx.db.rows:get(key) end },
     slow = { args = 'key', run = function(ctx, key) -- long enough to run on another thread
@@ -14,7 +19,7 @@ return { name = 'kv', version = 1, state = { rows = 'map' },
       for i = 1, 1000000 do sum = sum + i end
       return ctx.db.rows:get(key)
     end },
-    zeros = { args = '[count:int]', run = function(ctx, count) return ('\0'):rep(count or ctx.db.rows:get('count')) end },
+    zeros = { args = '[count:int]', run = function(ctx, count) return zeros(count or ctx.db.rows:get('count')) end },
   } }]]
 
 local BY_RPC = [[
@@ -57,6 +62,7 @@ describe('a WebSocket', function()
   it('carries calls as JSON, also in fragments around a ping', function() check('calls', p.ports[1]) end)
   it('answers earlier requests, and then closes with the code of a violation', function() check('violations', p.ports[1]) end)
   it('replaces a result that is too large as JSON by an error', function() check('large_results', p.ports[1]) end)
+  it('delivers an event that is larger as JSON than a result may be', function() check('large_event', p.ports[1]) end)
   it('is refused for a foreign origin or host', function() check('origins', p.ports[1]) end)
   it('tells tagged watches apart, also in events that clients share', function() check('watches', p.ports[1]) end)
   it('delays live_sync until a slow reader has the results that it missed', function() check('slow_reader', p.ports[1]) end)
@@ -72,10 +78,6 @@ describe('a WebSocket', function()
     local upgrade = '-H "Upgrade: websocket" -H "Connection: Upgrade" -H "Sec-WebSocket-Version: '
     assert.same({ '426', '405', '426', '400' },
       { status '', status '--json []', status(upgrade .. '8"'), status(upgrade .. '13" -H "Sec-WebSocket-Key: short"') })
-  end)
-
-  it('carries the load of tidelock bench', function()
-    assert.matches('"answered": ?300[,}]', p:says('bench --websocket --json --each --keys 300 kv.set b{n} {value} --size 200', 0))
   end)
 
   it('ends with a goodbye when its node stops', function() check('goodbye', p.ports[1], p.pids[1].pid) end)

@@ -1,6 +1,8 @@
 /* node/admin_requests.c - see node/admin_requests.h. */
 #include "node/admin_requests.h"
 
+#include <stdio.h>
+
 #include "base/check.h"
 #include "node/metrics.h"
 #include "node/node_private.h"
@@ -95,21 +97,25 @@ static void take_past(struct node *node, uint64_t call, const struct request *re
     replica_request_past(node->replica, call, request, node_time());
 }
 
-/* A starting node answers too, but knows no members yet. */
+/* A starting node answers too, but knows no cluster or members yet. */
 static void take_ping(struct node *node, uint64_t call, const struct request *request)
 {
     const struct replica *replica = node->replica;
     struct buffer value = {0};
     struct members members;
     bool pending = false;
+    const uint64_t cluster_id = replica != NULL ? replica_identity(replica)->cluster_id : 0;
+    char cluster[17];
     (void)request;
-    if (replica == NULL || !replica_members(replica, &members, &pending))
+    if (cluster_id == 0 || !replica_members(replica, &members, &pending))
         members.count = 0;
-    pack_map(&value, 4);
+    snprintf(cluster, sizeof cluster, "%016llx", (unsigned long long)cluster_id);
+    pack_map(&value, 5);
     pack_name(&value, "addresses");
     pack_array(&value, (uint32_t)members.count);
     for (size_t i = 0; i < members.count; i++)
         pack_text(&value, slice_text(members.list[i].address));
+    pack_field_text(&value, "cluster", slice_text(cluster));
     pack_field_boolean(&value, "current", replica != NULL && replica_is_current(replica));
     pack_field_u64(&value, "leader", replica != NULL ? replica_leader(replica) : 0);
     pack_field_u64(&value, "node", replica != NULL ? replica_identity(replica)->id : node->reading.id);

@@ -34,8 +34,9 @@ static void *begin(void *context, uint64_t call, struct replica_live *answer)
     struct buffer value = {0};
     struct client *client = clients_listen(node->clients, call, &answer->request);
     replica_live_pack(answer, &value);
-    clients_reply(node->clients, call,
-                  &(struct client_answer){.ok = true, .index = answer->index, .value = buffer_slice(&value)});
+    clients_reply(
+        node->clients, call,
+        &(struct client_answer){.ok = true, .live = true, .index = answer->index, .value = buffer_slice(&value)});
     buffer_close(&value);
     return client;
 }

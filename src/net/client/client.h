@@ -44,6 +44,7 @@ struct client_mark {
 struct client_answer {
     bool ok;
     bool definite; /* of an error: the request had no effect, and never will */
+    bool live;     /* `value` is the first result of a live query, which now continues */
     uint64_t index;
     struct slice value; /* the MessagePack value, or the error map */
 };

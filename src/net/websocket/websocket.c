@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include <openssl/sha.h>
 
@@ -61,10 +62,10 @@ static void send_frame(struct client *client, unsigned first_byte, struct slice 
 }
 
 /* Appends a frame with the JSON of a MessagePack value. Returns false, and appends nothing, if that is too large. */
-static bool write_json_frame(struct buffer *out, unsigned first_byte, struct slice packed)
+static bool write_json_frame(struct buffer *out, unsigned first_byte, struct slice packed, size_t bytes_max)
 {
     const size_t start = websocket_frame_begin(out, first_byte);
-    if (json_write_message(out, packed, clients_json_bytes_max()) != STATUS_OK) {
+    if (json_write_message(out, packed, bytes_max) != STATUS_OK) {
         out->size = start;
         return false;
     }
@@ -99,7 +100,26 @@ static bool write_error_frame(struct client *client, const struct request *reque
     struct buffer *packed = client_output_scratch(client);
     response_error(packed, request, answer->value, answer->definite, answer->index);
     return write_json_frame(connection_output(client_connection(client)), WEBSOCKET_FINAL | WEBSOCKET_TEXT,
-                            buffer_slice(packed));
+                            buffer_slice(packed), clients_json_bytes_max());
+}
+
+/* Appends the result of a live query that `reader` stands before, with TOO_LARGE in place of its value or error. The value
+ * comes last, and may be missing. */
+static void pack_too_large_result(struct buffer *out, struct pack_reader reader)
+{
+    uint32_t count = 0;
+    struct slice name, value;
+    CHECK(pack_read_map(&reader, &count) == STATUS_OK);
+    pack_map(out, count);
+    pack_name(out, "error");
+    error_pack(out, ERROR_TOO_LARGE, CLIENT_JSON_TOO_LARGE);
+    while (pack_read_text(&reader, &name) == STATUS_OK && !slice_equal(name, slice_text("value"))) {
+        CHECK(pack_skip(&reader, PACK_SKIP_DEPTH, &value) == STATUS_OK);
+        if (slice_equal(name, slice_text("error")))
+            continue;
+        pack_text(out, name);
+        buffer_append(out, value.data, value.size);
+    }
 }
 
 static void send_answer(struct client *client, const struct request *request, const struct client_answer *answer)
@@ -108,12 +128,16 @@ static void send_answer(struct client *client, const struct request *request, co
         return;
     if (answer->ok ? !write_result_frame(connection_output(client_connection(client)), request, answer)
                    : !write_error_frame(client, request, answer)) {
-        struct buffer error = {0};
-        error_pack(&error, ERROR_TOO_LARGE, CLIENT_JSON_TOO_LARGE);
-        /* It is not definite, because a command has had its effect. */
-        send_answer(client, request,
-                    &(struct client_answer){.index = answer->index, .value = buffer_slice(&error)});
-        buffer_close(&error);
+        struct buffer instead = {0};
+        if (answer->live)
+            pack_too_large_result(&instead, pack_reader_make(answer->value));
+        else
+            error_pack(&instead, ERROR_TOO_LARGE, CLIENT_JSON_TOO_LARGE);
+        /* The error is not definite, because a command has had its effect. */
+        send_answer(
+            client, request,
+            &(struct client_answer){.ok = answer->live, .index = answer->index, .value = buffer_slice(&instead)});
+        buffer_close(&instead);
     }
     connection_queued(client_connection(client));
 }
@@ -125,7 +149,7 @@ static void answer_call(struct client *client, const struct client_call *call, c
 
 /* Appends a large notification as three fragments, so that all its receivers can share the one with the tail. Returns false,
  * and appends nothing, if the tail is too large. */
-static bool write_fragments(struct client *client, const struct client_notice *notice)
+static bool write_fragments(struct client *client, const struct client_notice *notice, size_t bytes_max)
 {
     static const uint8_t nil = 0xc0;
     static const char placeholder[] = "null";
@@ -143,7 +167,7 @@ static bool write_fragments(struct client *client, const struct client_notice *n
     websocket_frame_end(out, start);
     const size_t block = out->size;
     bool fits = connection_append_block(connection, notice->key, CLIENT_FORM_WEBSOCKET);
-    if (!fits && write_json_frame(out, WEBSOCKET_CONTINUATION, notice->tail)) {
+    if (!fits && write_json_frame(out, WEBSOCKET_CONTINUATION, notice->tail, bytes_max)) {
         connection_make_block(connection, block, notice->key, CLIENT_FORM_WEBSOCKET);
         fits = true;
     }
@@ -156,23 +180,33 @@ static bool write_fragments(struct client *client, const struct client_notice *n
     return fits;
 }
 
+/* Returns false, and appends nothing, if the notification is too large. */
+static bool write_notice(struct client *client, const struct client_notice *notice, size_t bytes_max)
+{
+    if (notice->tail.size >= CLIENT_SHARED_BYTES)
+        return write_fragments(client, notice, bytes_max);
+    struct buffer *packed = client_output_scratch(client);
+    rpc_pack_notice(packed, notice, notice->tail);
+    return write_json_frame(connection_output(client_connection(client)), WEBSOCKET_FINAL | WEBSOCKET_TEXT,
+                            buffer_slice(packed), bytes_max);
+}
+
+/* As over HTTP, only results have a size limit. A watch must skip no event, and event_bytes bounds those. */
 static void tell(struct client *client, const struct client_notice *notice)
 {
-    static const char error_key[] = "error";
-    if (is_closed(client) || (notice->tail.size >= CLIENT_SHARED_BYTES && write_fragments(client, notice)))
+    if (is_closed(client))
         return;
-    struct buffer *packed = client_output_scratch(client);
-    if (notice->tail.size < CLIENT_SHARED_BYTES) {
-        rpc_pack_notice(packed, notice, notice->tail);
-    } else {
-        /* Only the result of a live query can be too large. Its key "value" comes last, and becomes "error". */
-        rpc_pack_notice(packed, notice, (struct slice){0});
-        memcpy(packed->data + packed->size - (sizeof error_key - 1), error_key, sizeof error_key - 1);
-        error_pack(packed, ERROR_TOO_LARGE, CLIENT_JSON_TOO_LARGE);
+    const bool is_result = strcmp(notice->method, "tidelock.live") == 0;
+    if (!write_notice(client, notice, is_result ? clients_json_bytes_max() : SIZE_MAX / 2)) {
+        struct pack_reader reader = pack_reader_make(notice->params);
+        struct buffer params = {0};
+        uint32_t count = 0;
+        CHECK(is_result && pack_read_array(&reader, &count) == STATUS_OK);
+        pack_array(&params, 1);
+        pack_too_large_result(&params, reader);
+        tell(client, &(struct client_notice){.method = notice->method, .params = buffer_slice(&params)});
+        buffer_close(&params);
     }
-    if (!write_json_frame(connection_output(client_connection(client)), WEBSOCKET_FINAL | WEBSOCKET_TEXT,
-                          buffer_slice(packed)))
-        client_end(client, "a notification is too large as JSON");
     connection_queued(client_connection(client));
 }
 
