@@ -113,7 +113,8 @@ function client.new(addresses, options)
   local dial, problem = transport.dialer(options)
   if not dial then return nil, problem end
   return setmetatable({ list = list, at = 1, id = 0, timeout = options.timeout or 5000, dial = dial, now = options.now,
-    seeds = options.discover and list or nil, sleep = options.sleep, token = options.token or client.token or client.given_token() }, client)
+    seeds = options.discover and list or nil, sleep = options.sleep,
+    token = options.token and options.token:gsub('%s+$', '') or client.token or client.given_token() }, client)
 end
 
 function client:close()
@@ -129,18 +130,28 @@ end
 local function is_goodbye(bytes) return bytes ~= '' and select(2, wire.response(bytes)) == 'tidelock.goodbye' end
 
 -- Replaces the addresses by the given ones and those of the members that the connected node lists. The list is new, because
--- subscriptions share the old one. A silent node is left to the checks that follow. -> true
+-- subscriptions share the old one. Behind a tunnel or a proxy, a member's address may lead to another cluster. -> true; nil, why
 local function discover(self, seconds)
-  local node = self.seeds and self:look(seconds * 1000)
-  if type(node) ~= 'table' or not node.members then return true end
+  if not self.seeds then return true end
+  local node, at = self:look(seconds * 1000), self.list[self.at]
+  local cluster = type(node) == 'table' and node.cluster
+  if at.cluster and at.cluster ~= cluster then
+    self:close()
+    return nil, at.name .. ' does not answer as a member of this cluster'
+  end
+  if not cluster or not cluster:find '[^0]' or not node.members then return true end -- a silent node is left to the checks that follow
   local list, position = {}, {}
   local function add(address)
     if address and not position[address.name] then list[#list + 1], position[address.name] = address, #list + 1 end
   end
   for _, address in ipairs(self.seeds) do add(address) end
-  for _, member in ipairs(node.members) do add((read_addresses(member.address) or {})[1]) end
-  add(self.list[self.at])
-  self.list, self.at = list, position[self.list[self.at].name]
+  for _, member in ipairs(node.members) do
+    local address = (read_addresses(member.address) or {})[1]
+    if address then address.cluster = cluster end
+    add(address)
+  end
+  add(at)
+  self.list, self.at = list, position[at.name]
   return true
 end
 

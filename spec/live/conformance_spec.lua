@@ -262,6 +262,46 @@ describe('every client', function()
     fails(calling 'c.add', function(err, driver) assert.same({ 'DENIED', true, '1' }, { err.code, err.definite, query('count', driver) }) end)
   end)
 
+  it('follows a deploy that turns a command into a query, or the reverse', function()
+    local function deploy(version, command, a_query)
+      p:says('deploy ' .. p:write('k.lua', ([[local function run() return 1 end
+        return { name = 'k', version = %d, commands = { %s = run }, queries = { %s = run, fixed = run } }]]):format(version, command, a_query)), 0)
+    end
+    local function succeeds(name)
+      ask(calling(name), function(reply, driver)
+        assert(reply.results[1].value == 1 or driver.name == 'lua') -- its driver opens a session for every call
+      end)
+    end
+    deploy(1, 'a', 'b')
+    for i, role in ipairs { 'read', 'write' } do
+      connect { token = p:says(('token add %s --role k=%s 2> /dev/null | cat'):format(role .. 'r', role), 0):match '%S+' }
+      succeeds 'k.fixed'
+      deploy(1 + i, i == 1 and 'b' or 'a', i == 1 and 'a' or 'b')
+      succeeds 'k.a'
+    end
+  end)
+
+  it('does not move to another cluster that answers at the address of a member, as behind a tunnel', function()
+    local own, other = P.new(1), P.new(1)
+    finally(function()
+      own:close()
+      other:close()
+    end)
+    other:start(1, 'n1', MACHINE .. ' --cluster ' .. other.line)
+    own:start(1, 'n1', ('%s --cluster %s --advertise 127.0.0.1:%d'):format(MACHINE, other.line, other.ports[1]))
+    other:ready()
+    own:ready()
+    connect { addresses = { '127.0.0.1:' .. own.ports[1] }, token = '', timeout = 2000 }
+    ask(calling 'c.add') -- this discovers the address
+    own:stop(1, 'KILL')
+    fails(calling 'c.add', function(_, driver) assert.equal('0\n', other:says('query c.count ' .. driver.key, 0)) end)
+  end)
+
+  it('ignores the newline after a token that was read from a file', function()
+    connect { token = token .. '\n' }
+    add(1)
+  end)
+
   it('fails over with TLS, and refuses a certificate that it does not trust', function()
     local secure = P.new(3)
     finally(function() secure:close() end)

@@ -29,6 +29,11 @@ describe('the npm package', function()
     assert.equal('now 1\nnow 2\n[ 3, 3 ]\nBAD_ARGS true\n', said)
   end)
 
+  it('explains that ca is not a path #long', function()
+    p:write('ca.js', "import { connect } from 'tidelock'\nawait connect(process.argv[2], { ca: 'cluster.crt' }).close()")
+    assert.matches('TypeError: ca must be the contents', (select(2, inside('timeout 60 node ca.js 127.0.0.1:' .. p.ports[1]))))
+  end)
+
   it('lets tsc reject misspelt fields, arguments and names #long', function()
     p:write('services.ts', p:says('types --ts', 0))
     p:write('main.ts', [[

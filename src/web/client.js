@@ -179,7 +179,8 @@ class Connection {
     this.url = url
     this.onClose = onClose
     socket.onmessage = (/** @type {MessageEvent} */ event) => this.receive(event.data)
-    socket.onerror = (/** @type {ErrorEvent} */ event) => this.close(event.message || 'the connection failed')
+    socket.onerror = (/** @type {ErrorEvent} */ event) => this.close((event.message || 'the connection failed')
+      + (/ 403$/.test(event.message) && url.startsWith('ws:') ? '; if the cluster has a key, connect with TLS (the option ca)' : ''))
     socket.onclose = () => this.close('the connection was closed')
   }
 
@@ -263,6 +264,7 @@ class Dialer {
   failures = 0 // connections since the last settled one
   timeouts = 0 // those that ended in silence
   denials = 0 // those that refused the token
+  cluster = '' // whose members were discovered
   /** @type {any} */
   timer
 
@@ -273,6 +275,8 @@ class Dialer {
    */
   constructor(addresses, options, engine) {
     if (addresses.length === 0) throw new TypeError('connect needs at least one address')
+    if (typeof options.ca === 'string' && options.ca && !options.ca.includes('-----BEGIN'))
+      throw new TypeError('ca must be the contents of a PEM file, not its path: pass readFileSync(path)')
     this.options = options
     this.engine = engine
     this.tls = Boolean(options.tls || options.ca || host.location?.protocol === 'https:' || addresses.some(one => /^(https|wss):/i.test(one)))
@@ -312,7 +316,7 @@ class Dialer {
 
   /** @param {Connection} connection */
   async greet(connection) {
-    const token = this.options.token ?? host.process?.env?.TIDELOCK_TOKEN?.trim()
+    const token = (this.options.token ?? host.process?.env?.TIDELOCK_TOKEN)?.trim()
     if (token) await connection.ask('tidelock.auth', [token])
     const [pong, services] = await Promise.all([connection.ask('tidelock.ping'),
       connection.ask('tidelock.commands', [], { read: 'stale', timeout_ms: 1000 }).catch(() => ({}))]) // a starting node may not answer
@@ -332,12 +336,17 @@ class Dialer {
     if (this.denials === this.urls.length && this.state !== 'closed') notify(this.options.onState, this.state, error)
   }
 
-  /** @type {(connection: Connection, pong: { leader: number, addresses: string[], current: boolean }) => void} */
-  examine(connection, { leader, addresses, current }) {
+  /** @type {(connection: Connection, pong: { cluster: string, leader: number, addresses: string[], current: boolean }) => void} */
+  examine(connection, { cluster, leader, addresses, current }) {
+    // Behind a tunnel or a proxy, a member's address may lead to another cluster.
+    if (cluster !== this.cluster && !this.seeds.includes(connection.url)) return connection.close('it is not a member of this cluster')
     connection.silence = undefined
     connection.current = current
     connection.healthy = current && Boolean(leader)
-    if (this.discover && addresses.length > 0) this.urls = [...new Set([...this.seeds, ...addresses.map(one => socketUrl(one, this.tls))])]
+    if (this.discover && addresses.length > 0) {
+      this.cluster = cluster
+      this.urls = [...new Set([...this.seeds, ...addresses.map(one => socketUrl(one, this.tls))])]
+    }
     if (connection.healthy && now() - connection.openedAt >= SETTLED_MS) this.failures = this.timeouts = 0
     if (!current && this.urls.length > 1 || !connection.healthy && this.engine.needsLeader()) this.leave('the node has no leader')
     if (connection.closed) return
@@ -493,7 +502,7 @@ class Stream {
  * @typedef {object} Call
  * @property {string} name
  * @property {string} args as JSON
- * @property {'query' | 'command' | 'admin' | 'session'} [kind] `admin` changes the cluster without a session, so it cannot be repeated
+ * @property {'query' | 'command' | 'admin' | 'session'} [kind] `admin` may change the cluster without a session, so it cannot be repeated
  * @property {string} [read]
  * @property {number} order
  * @property {number} timeout
@@ -503,6 +512,7 @@ class Stream {
  * @property {{ session: Session, seq: number }} [ticket]
  * @property {boolean} [sent] an attempt is unanswered
  * @property {boolean} [unknown] an earlier attempt may have had an effect
+ * @property {boolean} [described] its kind is from interfaces that were read for it
  * @property {TidelockError} [error] of the last attempt
  * @property {{ value: any, index: number }} [result] a command that has one only waits for the live queries
  * @property {(result: { value: any, index: number }) => void} resolve
@@ -565,7 +575,8 @@ class Engine {
     const opened = (/** @type {string} */ id) => { this.session = { id, seq: 0, pending: new Set(), usedAt: now() } }
     this.requestSession('tidelock.session_open', this.ttl, opened, error => {
       if (TEMPORARY.includes(error.code) && error.code !== 'PARKED') return // flush() asks again while commands wait
-      for (const call of this.unnumbered) this.finish(call, new TidelockError({ ...error, message: error.message, definite: true }))
+      const refusal = () => new TidelockError({ ...error, message: error.message, definite: true })
+      for (const call of this.unnumbered) if (!this.reclassify(call, error)) this.finish(call, refusal())
     })
   }
 
@@ -663,10 +674,27 @@ class Engine {
       if (!error) connection.services = services
       if (!this.calls.has(call)) return
       if (error) return this.failed(call, Object.assign(error, { definite: true }), connection)
+      call.described = true
       call.kind = kindOf(call, connection) ?? 'query'
       this.due.add(call)
       this.flush()
     })
+  }
+
+  /**
+   * Starts a call again if its refusal may mean that a deploy has turned a query into a command, or the reverse.
+   * @type {(call: Call, error: TidelockError) => boolean}
+   */
+  reclassify(call, { code, index }) {
+    const suspect = call.kind === 'query' ? code === 'BAD_REQUEST' : call.kind === 'command' && code === 'DENIED' && !index && !call.unknown
+    if (!suspect || call.described || call.name.startsWith('tidelock.')) return false
+    if (this.dialer.connection) this.dialer.connection.services = {}
+    this.release(call)
+    this.unnumbered.delete(call)
+    call.kind = undefined
+    call.described = true
+    this.due.add(call)
+    return true
   }
 
   /** @type {(call: Call, matters: (stream: Stream) => boolean) => boolean} */
@@ -710,11 +738,7 @@ class Engine {
   failed(call, error, connection) {
     if (call.kind === 'query') error.definite = true
     if (error.code === 'UNKNOWN_COMMAND') error.message = error.message.replace('no query', 'no command or query') // see describe()
-    if (call.kind === 'query' && error.code === 'BAD_REQUEST' && / (not a|no) query/.test(error.message)) {
-      call.kind = call.name.startsWith('tidelock.') ? 'admin' : 'command'
-      if (call.kind === 'command') connection.services = {} // a deploy has changed them
-      return void this.due.add(call)
-    }
+    if (this.reclassify(call, error)) return
     if (call.ticket && error.code === 'SESSION_EXPIRED') {
       this.expire(call.ticket.session)
       if (call.unknown) return this.finish(call, error)
@@ -803,13 +827,10 @@ const isLive = stream => stream.name === 'tidelock.live'
 /** @type {(session: Session) => number} */
 const doneBelow = session => session.pending.values().next().value ?? session.seq + 1
 
-/**
- * A built-in request is first sent as a query, which cannot have an effect. The node says if it is not one.
- * @type {(call: Call, connection: Connection) => Call['kind']}
- */
+/** @type {(call: Call, connection: Connection) => Call['kind']} */
 function kindOf({ name, read }, { services }) {
   const [mount, rest] = name.split(/\.(.*)/s), service = services[mount]
-  if (mount === 'tidelock') return rest === 'batch' ? 'command' : 'query'
+  if (mount === 'tidelock') return rest === 'batch' ? 'command' : read ? 'query' : 'admin'
   if (!service?.commands) return undefined
   if (Object.hasOwn(service.commands, rest)) return 'command'
   if (Object.hasOwn(service.queries, rest)) return 'query'

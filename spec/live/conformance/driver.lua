@@ -14,7 +14,7 @@ function ops.connect(request)
   for _, stream in pairs(streams or {}) do stream.source:close() end
   if client then client:close() end
   client = assert(clients.new(table.concat(request.addresses, ','),
-    { timeout = request.timeout, token = request.token, ca = request.ca, discover = true }))
+    { timeout = request.timeout, token = request.token:match '.+', ca = request.ca, discover = true }))
   session, ttl, streams = nil, request.ttl, {}
   return {}
 end

@@ -4,6 +4,7 @@ local box = { name = 'box', version = 1, state = { rows = {} }, commands = {}, q
 function box.commands.emit(ctx, first, count, bytes)
   for n = first, first + count - 1 do ctx.emit('item', tostring(n), ('x'):rep(bytes)) end
 end
+function box.commands.large(_, bytes) return ('x'):rep(bytes) end
 function box.commands.session(ctx) return ctx.session end
 function box.queries.echo(_, value) return value end
 box.queries.size = { args = 'text', returns = 'bytes:int', run = function(_, text) return { bytes = #text } end }

@@ -41,7 +41,8 @@ class Blocking(unittest.TestCase):
             with self.subTest(value=value):
                 self.refused('BAD_ARGS', self.db.kv.set, 'a', value)
         self.refused('TOO_LARGE', self.db.kv.set, 'a', 'é' * 2 ** 20)
-        self.refused('UNKNOWN_COMMAND', self.db.kv.nothing)
+        self.assertRaisesRegex(tidelock.Error, 'larger than 2 MiB as JSON', self.db.call, 'tidelock.deploy', {}, 'x' * 2 ** 21)
+        self.assertRaisesRegex(tidelock.Error, 'UNKNOWN_COMMAND: there is no command or query', self.db.kv.nothing)
         self.refused('UNKNOWN_COMMAND', self.db.nothing.get)
         self.refused('UNKNOWN_COMMAND', self.db.live, 'kv.nothing')
 
@@ -84,6 +85,16 @@ class Blocking(unittest.TestCase):
                         raise
         self.assertTrue(caught.exception.definite)
 
+    def test_a_missing_ca_is_explained(self):
+        with unittest.mock.patch.dict(os.environ, TIDELOCK_TLS_CA=''), tidelock.connect() as db:
+            def errors():
+                for _ in range(600):
+                    try:
+                        db.call('kv.get', 'a', timeout=0.1)
+                    except tidelock.Error as error:
+                        yield error.message
+            self.assertTrue(any('connect with TLS' in message for message in errors()))
+
     def test_the_proxy_of_the_environment_is_not_used(self):
         with socket.socket() as closed:
             closed.bind(('127.0.0.1', 0))
@@ -113,6 +124,10 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
 
     async def test_more_commands_at_once_than_a_session_stores(self):
         self.assertEqual(list(range(1, 1201)), sorted(await asyncio.gather(*(self.db.kv.incr('many') for _ in range(1200)))))
+
+    async def test_more_bytes_of_results_at_once_than_a_session_stores(self):
+        results = await asyncio.gather(*(self.db.call('box.large', 10 ** 6, timeout=30) for _ in range(12)))
+        self.assertEqual([10 ** 6] * 12, [len(result) for result in results])
 
     async def test_cancelling_at_any_step_harms_no_other_task(self):
         watch = await self.db.watch('box.item')

@@ -51,7 +51,7 @@ async def dial(url: str, tls: ssl.SSLContext | None, timeout: float) -> 'Connect
     # From version 15, the library would send all traffic, tokens included, through any proxy that the environment names.
     direct = {'proxy': None} if 'proxy' in inspect.signature(library.connect).parameters else {}
     return Connection(url, await library.connect(url, ssl=tls, open_timeout=timeout, close_timeout=0.01, ping_interval=None,
-                                                 compression=None, max_size=2 ** 25, **direct))
+                                                 compression=None, max_size=2 ** 26, **direct))
 
 
 class Connection:

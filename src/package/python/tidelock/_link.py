@@ -41,6 +41,7 @@ class Link:
         self._connection: Connection | None = None
         self._changed = Signal()
         self._patience = PATIENCE_SECONDS
+        self._cluster = ''  # whose members were discovered
         self._failures: dict[str, str] = {}
         self._denials: list[Error] = []
         self._task = asyncio.get_running_loop().create_task(self._maintain())
@@ -68,15 +69,19 @@ class Link:
             raise Error('DENIED', self._denials[-1].message)
         raise Error('NO_LEADER', '; '.join(['no node is reachable', *(f'{url}: {why}' for url, why in self._failures.items())]))
 
-    async def request(self, name: str, args: str, options: dict[str, Any], deadline: float, repeatable: bool = True) -> tuple[Any, int]:
-        """Tries until there is an answer or the deadline has passed. Only a repeatable request is sent after an unknown outcome."""
+    async def request(self, name: str, args: str, options: dict[str, Any], deadline: float, repeatable: bool = True,
+                      ticket: Callable[[bool], dict[str, Any]] | None = None) -> tuple[Any, int]:
+        """Tries until there is an answer or the deadline has passed. Only a repeatable request is sent after an unknown outcome.
+
+        `ticket` returns the options for an attempt in a session, given whether an earlier attempt may have run.
+        """
         unsure, failures = False, 0
         while True:
             try:
-                return await (await self.connected(deadline)).ask(name, args, options, deadline)
+                return await (await self.connected(deadline)).ask(name, args, ticket(unsure) if ticket else options, deadline)
             except Error as error:
                 # Queries have no effect. The session requests that this client repeats have none that the caller depends on.
-                error.definite |= repeatable and 'session' not in options
+                error.definite |= repeatable and not ticket
                 temporary = error.code in TEMPORARY and (error.definite or repeatable)
                 if temporary:
                     await back_off(failures, deadline)
@@ -140,6 +145,8 @@ class Link:
             if not isinstance(error, Exception):
                 raise
             self._failures[url] = str(error) or 'no answer'
+            if not self._tls and str(error).endswith(' 403'):
+                self._failures[url] += '; if the cluster has a key, connect with TLS (the option ca)'
             if isinstance(error, TimeoutError):
                 self._be_more_patient()
             if isinstance(error, Error) and error.code == 'DENIED':
@@ -162,6 +169,10 @@ class Link:
                 self._be_more_patient()
             raise
         self._patience = max(PATIENCE_SECONDS, self._patience * 0.9)
+        if node['cluster'] != self._cluster and connection.url not in self._given:  # as behind a tunnel or a proxy
+            connection.close()
+            raise Error('WRONG_CLUSTER', 'it is not a member of this cluster')
         if self._discover and node['addresses']:
+            self._cluster = node['cluster']
             self.urls = list(dict.fromkeys(self._given + [socket_url(address, bool(self._tls)) for address in node['addresses']]))
         return bool(node['current'] and node.get('leader'))

@@ -48,15 +48,15 @@ def _unescape(fields: dict[str, Any]) -> Any:
     return dict(fields['$map']) if len(fields) == 1 and '$map' in fields else fields
 
 
-def encode(value: Any, bytes_max: int = 2 ** 21) -> str:
+def encode(value: Any) -> str:
     """Refuses what the node would answer by closing the connection, which other requests share."""
     try:
         text = json.dumps(_escape(value), ensure_ascii=False, allow_nan=False, separators=(',', ':'))
         size = len(text.encode())
     except (TypeError, ValueError, RecursionError) as error:
         raise Error('BAD_ARGS', f'the arguments cannot be sent: {error}') from None
-    if size > bytes_max - 1024:  # the rest is for the request's other fields
-        raise Error('TOO_LARGE', f'the request is larger than {bytes_max >> 20} MiB as JSON')
+    if size > 2 ** 21 - 1024:  # the rest is for the request's other fields
+        raise Error('TOO_LARGE', 'the request is larger than 2 MiB as JSON')
     return text
 
 

@@ -114,7 +114,7 @@ class Client:
         if addresses is None:
             addresses = os.environ.get('TIDELOCK_TO', '').strip() or '127.0.0.1:7301,127.0.0.1:7302,127.0.0.1:7303'
         self._link = Link(addresses.replace(',', ' ').split() if isinstance(addresses, str) else addresses,
-                          os.environ.get('TIDELOCK_TOKEN', '').strip() if token is None else token,
+                          (os.environ.get('TIDELOCK_TOKEN', '') if token is None else token).strip(),
                           ca or os.environ.get('TIDELOCK_TLS_CA') or None, timeout, discover, on_state)
         self._session_ttl = session_ttl
         self._session: _Session | None = None
@@ -137,25 +137,23 @@ class Client:
         If the task is cancelled, the outcome of a command is unknown.
         """
         deadline = monotonic() + (self._link.timeout if timeout is None else timeout)
-        text = encode(args, 9 * 2 ** 20) if name == 'tidelock.deploy' else encode(args)
-        query = {'query': True, 'read': read or 'linearizable'}
-        if read:
-            return (await self._link.request(name, text, query, deadline))[0]
-        if name.startswith('tidelock.') and name != 'tidelock.batch':  # these take no session
+        text = encode(args)
+        if name.startswith('tidelock.') and name != 'tidelock.batch' and not read:  # these take no session
             return (await self._link.request(name, text, {}, deadline, repeatable=False))[0]
-        if name != 'tidelock.batch' and await self._is_query(name, deadline):
-            try:
-                return (await self._link.request(name, text, query, deadline))[0]
-            except Error as error:
-                if error.code != 'BAD_REQUEST':
-                    raise
-                self._interfaces.clear()  # a deploy may have turned the query into a command
-                if await self._is_query(name, deadline):
-                    raise
-        async with _holding(self._commands, deadline):
-            result, index = await self._command(name, text, deadline)
-        await self._sync(index, deadline)
-        return result
+        if read or name == 'tidelock.batch':
+            return await self._run(name, text, read, deadline)
+        is_query = await self._is_query(name, deadline)
+        try:
+            return await self._run(name, text, 'linearizable' if is_query else None, deadline)
+        except Error as error:
+            if error.code == 'UNKNOWN_COMMAND':  # see _is_query
+                raise Error(error.code, error.message.replace('no query', 'no command or query'), index=error.index) from None
+            if error.code != ('BAD_REQUEST' if is_query else 'DENIED') or not error.definite:
+                raise
+            self._interfaces.clear()  # a deploy may have turned a query into a command, or the reverse
+            if await self._is_query(name, deadline) == is_query:
+                raise
+        return await self._run(name, text, None if is_query else 'linearizable', deadline)
 
     async def batch(self, calls: Iterable[tuple[str, Sequence[Any]]], *, timeout: float | None = None) -> list[Any]:
         """Runs `(name, arguments)` pairs atomically, and returns their results."""
@@ -214,13 +212,29 @@ class Client:
                             raise
         return not is_command()
 
+    async def _run(self, name: str, args: str, read: Read | None, deadline: float) -> Any:
+        """Runs a query, or without `read` a command."""
+        if read:
+            return (await self._link.request(name, args, {'query': True, 'read': read}, deadline))[0]
+        async with _holding(self._commands, deadline):
+            result, index = await self._command(name, args, deadline)
+        await self._sync(index, deadline)
+        return result
+
     async def _command(self, name: str, args: str, deadline: float) -> tuple[Any, int]:
+        def ticket(may_have_run: bool) -> dict[str, Any]:
+            """A refused command takes a new number: its old one would keep the session from discarding later results."""
+            nonlocal seq
+            if not may_have_run:
+                session.waiting.discard(seq)
+                seq = session.seq = session.seq + 1
+                session.waiting.add(seq)
+            return {'session': session.id, 'seq': seq, 'done_below': min(session.waiting)}
+
         while True:
-            session = self._session or await self._open_session(deadline)
-            seq = session.seq = session.seq + 1
-            session.waiting.add(seq)
+            session, seq = self._session or await self._open_session(deadline), 0
             try:
-                return await self._link.request(name, args, {'session': session.id, 'seq': seq, 'done_below': min(session.waiting)}, deadline)
+                return await self._link.request(name, args, {}, deadline, ticket=ticket)
             except Error as error:
                 # This code means that no attempt has run. After an attempt that may have, the link reports LOST.
                 if error.code != 'SESSION_EXPIRED' or monotonic() >= deadline:
@@ -228,7 +242,7 @@ class Client:
                 if self._session is session:
                     self._session = None
             finally:
-                session.waiting.remove(seq)
+                session.waiting.discard(seq)
 
     async def _open_session(self, deadline: float) -> _Session:
         async with _holding(self._preparing, deadline):
