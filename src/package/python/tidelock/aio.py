@@ -222,6 +222,8 @@ class Client:
         return result
 
     async def _command(self, name: str, args: str, deadline: float) -> tuple[Any, int]:
+        seq = 0
+
         def ticket(may_have_run: bool) -> dict[str, Any]:
             """A refused command takes a new number: its old one would keep the session from discarding later results."""
             nonlocal seq
