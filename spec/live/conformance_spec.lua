@@ -265,7 +265,8 @@ describe('every client', function()
   it('follows a deploy that turns a command into a query, or the reverse', function()
     local function deploy(version, command, a_query)
       p:says('deploy ' .. p:write('k.lua', ([[local function run() return 1 end
-        return { name = 'k', version = %d, commands = { %s = run }, queries = { %s = run, fixed = run } }]]):format(version, command, a_query)), 0)
+        return { name = 'k', version = %d, commands = { %s = run }, queries = { %s = run, fixed = run } }]])
+        :format(version, command, a_query)), 0)
     end
     local function succeeds(name)
       ask(calling(name), function(reply, driver)
