@@ -71,6 +71,7 @@ void election_become_follower(struct raft *raft, raft_term term, node_id leader)
 {
     CHECK(term >= raft->current_term);
     bool was_leader = raft->role == RAFT_LEADER;
+    bool loses_turn = term > raft->current_term && failover_is_active(raft);
     raft->role = RAFT_FOLLOWER;
     raft->leader = leader;
     raft->votes_count = 0;
@@ -82,8 +83,9 @@ void election_become_follower(struct raft *raft, raft_term term, node_id leader)
         raft_write_vote(raft);
     }
     read_fail_all(raft);
-    /* Seeing a term is no reason to wait longer for a leader; having been one is. */
-    if (was_leader || leader != 0)
+    /* Seeing a term is no reason to wait longer for a leader; having been one is. A turn of a failover ends with its
+     * term: an early pre-vote in the new term could depose the server that is winning it. */
+    if (was_leader || leader != 0 || loses_turn)
         election_reset_deadline(raft);
 }
 

@@ -27,7 +27,7 @@ static raft_time turns(const struct raft *raft, uint64_t count)
     return count * (raft->options.heartbeat_ms / TURNS_PER_HEARTBEAT + 1);
 }
 
-static bool is_active(const struct raft *raft)
+bool failover_is_active(const struct raft *raft)
 {
     return raft->failover.attempts > 0 && raft->failover.term == raft->current_term;
 }
@@ -70,13 +70,13 @@ const struct raft_message *failover_begin(struct raft *raft, node_id gone)
 
 void failover_asked(struct raft *raft)
 {
-    if (is_active(raft) && --raft->failover.attempts > 0)
+    if (failover_is_active(raft) && --raft->failover.attempts > 0)
         schedule(raft, turns(raft, TURNS_PER_ATTEMPT));
 }
 
 bool failover_prefers_another(const struct raft *raft, const struct raft_message *request)
 {
-    if (!is_active(raft))
+    if (!failover_is_active(raft))
         return false;
     if (raft->role == RAFT_PRE_CANDIDATE) /* of two with equal logs, the lower id continues */
         return request->from > raft->options.id && request->request_vote.last_log_index == raft->trail.last &&
@@ -91,7 +91,7 @@ bool failover_answered(struct raft *raft, const struct raft_message *request, bo
         failover->refused = *request;
         failover->refused_at = raft->now;
     }
-    if (!granted || !is_active(raft))
+    if (!granted || !failover_is_active(raft))
         return false;
     failover->supported = request->from;
     failover->supported_until = raft->now + turns(raft, TURNS_PER_ATTEMPT);

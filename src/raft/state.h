@@ -245,6 +245,8 @@ bool longest_first_is_behind(const struct raft *raft, node_id candidate, struct 
 bool longest_first_waits(const struct raft *raft);
 
 /* failover.c */
+/* True if this server has evidence in this term, and attempts left. */
+bool failover_is_active(const struct raft *raft);
 /* Schedules this server's turn. Returns a refused pre-vote that it should answer again, or NULL. */
 const struct raft_message *failover_begin(struct raft *raft, node_id gone);
 /* This server has begun a pre-vote. */
