@@ -1,4 +1,4 @@
--- Failover on evidence. The election timeout is a minute, so an election in these cases never comes from a timeout.
+-- Failover on evidence. The election timeout of the real nodes is a minute, so their elections never come from a timeout.
 local P = require 'spec.support.processes'
 
 local p
@@ -22,6 +22,31 @@ local function survives_kills(nodes, with_key)
     p:says('query kv.get colour --timeout 20000' .. key, 0, 'teal' .. round)
   end
 end
+
+it('a follower does not count the last message of a killed leader as an answer to its election', function()
+  p = P.new(0)
+  p:says('run ' .. p:write('alone.lua', [[
+    local bundle = assert(require 'internal.deploy'.build('examples/kv.lua', nil, true)).bundle
+    local w = require 'tools.native.world'.new { seed = 1, nodes = 3, founders = 3, bundles = { bundle }, delay_ms = 1, write_ms = 1,
+      apply_ms = 0, snapshot_ms = 1, election_ms = 1000, heartbeat_ms = 100, snapshot_bytes = 0, snapshot_entries = 0, snapshot_every = 0,
+      snapshot_keep = 0 }
+    local function run(ms)
+      local ends = w:now() + ms
+      while w:now() < ends do assert(not w:run(ends - w:now())) end
+    end
+    for id = 1, 3 do assert(w:start(id)) end
+    run(1000)
+    assert(select(3, w:look(1)) == 'leader')
+    w:crash(2)
+    w:cut(3, 1, true) -- so that node 3 keeps dialling
+    run(50)
+    w:pause(3, 200) -- it gets the last heartbeat and the evidence in the same millisecond
+    run(150)
+    w:crash(1)
+    w:cut(3, 1, false)
+    run(5000)
+  ]]), 0, 'no majority to elect one')
+end)
 
 describe('without an election timeout', function()
   it('five nodes form a cluster and replace two killed leaders', function() survives_kills(5) end)

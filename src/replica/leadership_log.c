@@ -49,7 +49,7 @@ static bool majority_answers(const struct replica *replica, char *gone, size_t g
     for (size_t i = 0; i < replica->peers.count; i++) {
         const struct peer *peer = &replica->peers.list[i];
         heard[i] =
-            peer->member.id == replica->identity.id || peer->contact.heard_at >= replica->leadership.none_since;
+            peer->member.id == replica->identity.id || peer->contact.heard_at > replica->leadership.none_since;
         if (heard[i] || !members_votes(peer) || used >= gone_size)
             continue;
         used += (size_t)snprintf(gone + used, gone_size - used, "%snode %llu", used > 0 ? ", " : "",
