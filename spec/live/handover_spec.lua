@@ -51,7 +51,8 @@ describe('leadership', function()
   it('is handed over by a leader that ends: the next command need not wait for an election', function()
     local old = leader()
     local next_node = '127.0.0.1:' .. p.ports[old % 3 + 1]
-    p:says('call kv.set colour teal', 0)
+    p:says('limits lease_drift_ms 20', 0) -- without leases, the end of the process alone would start an election at once
+    p:wait('a lease', function() return select(2, p:run 'status --json'):find '"lease_ms":[1-9]' end)
     p:stop(old)
     p:says('call kv.set colour blue --timeout 2500 --to ' .. next_node, 0) -- an election would take 3 to 6 seconds
     assert.not_equal(old, leader(old))

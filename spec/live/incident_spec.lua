@@ -45,6 +45,7 @@ describe('tidelock incident', function()
     p.times = '--heartbeat 100 --election 1000'
     for id = 1, 3 do p:start(id, 'n' .. id, '--machine examples/kv.lua --cluster ' .. p.line) end
     p:ready()
+    p:transfer(1) -- otherwise an election could fall between the two kills
     p:says('run ' .. p:write('calls.lua', [[
       local client = require 'tidelock.client'.new(nil, { timeout = 60000 })
       local session = assert(client:session { ttl = 600000 })

@@ -226,6 +226,7 @@ describe('status --wait', function()
     p:start(3, 'n3', PATIENT)
     p:wait('the gate opens', function() return P.sh('test -s ' .. p:path('gate.status')) == 0 end)
     assert.equal('0\n', p:read('gate.status'), p:read('gate.said'))
+    p:transfer(2) -- the leader is killed last, or node 3 could win an election between the two kills
     p:stop(1, 'KILL')
     p:stop(2, 'KILL')
     p:wait('node 3 does not take itself for the leader', function() return not select(2, p:run 'status --json'):find '"role":"leader"' end)
