@@ -37,6 +37,9 @@ end
 -- Returns how many processes run seeds.
 local function jobs_of(options, cli)
   local from_environment = { jobs = (os.getenv 'TIDELOCK_JOBS' or ''):match '.+' }
+  if not options.jobs and from_environment.jobs and not from_environment.jobs:find '^[1-9]%d*$' then
+    cli.stop(2, 'TIDELOCK_JOBS is not a positive integer; correct or unset it')
+  end
   return cli.number(options.jobs and options or from_environment, 'jobs', 1, 256) or sys.cores()
 end
 
