@@ -90,7 +90,8 @@ function makePage(send, said) {
   // Waits until an expression is true, and returns its value.
   async function until(expression) {
     for (const end = Date.now() + WAIT_MS; Date.now() < end;) {
-      const value = await run(expression)
+      // A navigation that is in progress can end the evaluation; the next attempt runs in the new page.
+      const value = await run(expression).catch(error => { if (!/navigated or closed/.test(error.message)) throw error })
       if (value) return value
       await new Promise(resolve => setTimeout(resolve, 50))
     }
