@@ -87,6 +87,18 @@ local function prepare(_, storage, model)
 end
 
 describe('taking a snapshot', function()
+  it('survives a crash as soon as it is published', function()
+    for seed = 1, 20 do
+      local disk = C.sim_disk_new(seed)
+      assert(file.write(disk, 'snapshot.new', head(nothing), rows))
+      assert.equal(OK, tonumber(C.snapshot_publish(disk, 'snapshot.new', 20)))
+      C.sim_disk_crash(disk)
+      C.sim_disk_restart(disk, seed)
+      assert.same({ 20 }, file.list(disk))
+      disk.free(disk)
+    end
+  end)
+
   it('leaves a whole one that counts, or none, and then the log (bug 80)', function()
     each(prepare, function(disk, storage, model)
       local at = log.base_at(model, 20)
