@@ -96,7 +96,9 @@ class Connection:
             await answered.until(lambda: answers, deadline + 0.25)  # the node's own error at the deadline may be definite
         finally:
             sent = self.forget(request)
-        kind, contents = answers[0] if answers else ('error', Error('TIMEOUT', f'{self.url} did not answer in time', not sent))
+        if not answers:
+            raise Error('TIMEOUT', f'{self.url} did not answer in time', not sent)
+        kind, contents = answers[0]
         if kind == 'error':
             raise contents
         return contents[0], contents[1]
