@@ -83,7 +83,7 @@ return {
     seed = 1 },
   { name = 'built_machine_forgets_its_migration', fault = 'Loading a snapshot loses a migration in progress.',
     file = 'machine/code/migrate.c', find = 'if (migration_get(machine, "facts", &value)) {', replace = 'if (false) {',
-    spec = 'sim/deploys', case = 'come out as the model says, seeds' },
+    seed = 10 },
   { name = 'built_machine_forgets_its_sweep', fault = 'Loading a snapshot loses the list of old rows that are still to be deleted.',
     file = 'machine/snapshot/build.c', find = 'sweep_load(building->machine);', replace = '',
     spec = 'lua/sweep', case = 'goes in many entries when a service is taken away' },
