@@ -4,10 +4,10 @@ local sh = require 'spec.support.sh'
 
 local dir
 
--- Writes 40 rows of half a MiB and a small one, then ends the node with kill -9.
+-- Writes 40 rows of 128 KiB and a small one, then ends the node with kill -9.
 local MAKE = [[
 local cluster = require 'tidelock.cluster' { nodes = 1, machine = 'examples/kv.lua' }
-for i = 1, 40 do assert(select(2, cluster:call('kv.set', 'k' .. i % 4, ('x'):rep(524288))) == nil) end
+for i = 1, 40 do assert(select(2, cluster:call('kv.set', 'k' .. i % 4, ('x'):rep(131072))) == nil) end
 assert(select(2, cluster:call('kv.set', 'colour', 'teal')) == nil)
 local node = cluster:node(1)
 cluster:sleep(100)

@@ -66,10 +66,10 @@ describe('the manual', function()
     end
     local rate, etcd, redis = row '64'
     local most, most_etcd, most_redis = row '4,096'
-    local seconds, ms = measured:match '| leader killed | tidelock | [%d.]+ | (%d)(%d%d%d)'
+    local gap, seconds, ms = measured:match '| leader killed | tidelock | [%d.]+ | (%d+).-| etcd | [%d.]+ | (%d)(%d%d%d)'
     local figures = {}
     for figure in claims:gmatch '%f[%w-]%d[%d,.]*%d' do figures[#figures + 1] = figure end
-    assert.same({ rate, '64', etcd, redis, '4,096', most, most_etcd, most_redis, select(3, row '1'), seconds .. ',' .. ms }, figures)
+    assert.same({ rate, '64', etcd, redis, '4,096', most, most_etcd, most_redis, select(3, row '1'), gap, seconds .. ',' .. ms }, figures)
   end)
 
   it('prints every page', function()

@@ -267,6 +267,7 @@ describe('a skip at nodes with less memory than before', function()
       for i = 0, w.nodes - 1 do if w:status(i).up and not w:status(i).parked then return false end end
       return w:leader() ~= W.NOBODY
     end, 200000)
+    w:run(1000) -- until the leader has heard that they are parked
     return w:wait(w:ask(w:leader(), { timeout = 5000 }, 'tidelock.skip', tonumber(w:status(w:leader()).parked_at)))
   end
 
