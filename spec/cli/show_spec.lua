@@ -98,7 +98,7 @@ describe('a shown script', function()
           c:wait_leader { not_node = c:leader():kill() }
           c:note('%s %s', c:call('counter.add', 'votes'), math.random(1000))
           for _, n in ipairs(c:nodes()) do if not n:alive() then n:start() end end
-          c:sleep(round)
+          c:sleep(1500 + round) -- long enough for the controls below to arrive
         end
       end)]])
     start('run --mode sim --show=PORT ' .. file)
@@ -111,7 +111,8 @@ describe('a shown script', function()
     local held = #p:read 'events'
     control '{"do":"step"}'
     await('events', '"paused":true', held)
-    assert.truthy(p:read 'events':find('"state"', held, true))
+    local stepped = p:read 'events':sub(held) -- where the hold fell decides which kind of line ends the step
+    assert.truthy(stepped:find '"kind":"state"' or stepped:find '"kind":"script"' or stepped:find '"kind":"stopped"', stepped)
     control '{"do":"speed","speed":100}'
     control '{"do":"play"}'
     await('show.said', 'The final picture')
