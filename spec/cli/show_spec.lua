@@ -111,8 +111,10 @@ describe('a shown script', function()
     local held = #p:read 'events'
     control '{"do":"step"}'
     await('events', '"paused":true', held)
-    local stepped = p:read 'events':sub(held) -- where the hold fell decides which kind of line ends the step
-    assert.truthy(stepped:find '"kind":"state"' or stepped:find '"kind":"script"' or stepped:find '"kind":"stopped"', stepped)
+    local stepped, events = p:read 'events':sub(held), 0 -- where the hold fell decides which kind of line ends the step
+    local routine = { pace = true, request = true, reply = true, progress = true }
+    for kind in stepped:gmatch '"kind":"(%a+)"' do events = events + (routine[kind] and 0 or 1) end
+    assert.is_true(events > 0, stepped)
     control '{"do":"speed","speed":100}'
     control '{"do":"play"}'
     await('show.said', 'The final picture')
