@@ -686,7 +686,8 @@ class Engine {
    * @type {(call: Call, error: TidelockError) => boolean}
    */
   reclassify(call, { code, index }) {
-    const suspect = call.kind === 'query' ? code === 'BAD_REQUEST' : call.kind === 'command' && code === 'DENIED' && !index && !call.unknown
+    const suspect = call.kind === 'query' ? code === 'BAD_REQUEST' || code === 'UNKNOWN_COMMAND' // the latter if the deploy overtook it
+      : call.kind === 'command' && code === 'DENIED' && !index && !call.unknown
     if (!suspect || call.described || call.name.startsWith('tidelock.')) return false
     if (this.dialer.connection) this.dialer.connection.services = {}
     this.release(call)

@@ -146,12 +146,13 @@ class Client:
         try:
             return await self._run(name, text, 'linearizable' if is_query else None, deadline)
         except Error as error:
-            if error.code == 'UNKNOWN_COMMAND':  # see _is_query
-                raise Error(error.code, error.message.replace('no query', 'no command or query'), index=error.index) from None
-            if error.code != ('BAD_REQUEST' if is_query else 'DENIED') or not error.definite:
+            # A query gets UNKNOWN_COMMAND if the node applied the deploy after it had accepted the request.
+            if error.code not in (('BAD_REQUEST', 'UNKNOWN_COMMAND') if is_query else ('DENIED',)) or not error.definite:
                 raise
             self._interfaces.clear()  # a deploy may have turned a query into a command, or the reverse
             if await self._is_query(name, deadline) == is_query:
+                if error.code == 'UNKNOWN_COMMAND':  # see _is_query
+                    raise Error(error.code, error.message.replace('no query', 'no command or query'), index=error.index) from None
                 raise
         return await self._run(name, text, None if is_query else 'linearizable', deadline)
 
