@@ -1,0 +1,89 @@
+/* tools/sim/workload/service_private.h - what the files behind tools/sim/workload/service.h share. */
+#ifndef TOOLS_SIM_WORKLOAD_SERVICE_PRIVATE_H
+#define TOOLS_SIM_WORKLOAD_SERVICE_PRIVATE_H
+
+#include "tools/sim/workload/service.h"
+#include "tools/test/sim_hooks.h"
+#include "wire/request.h"
+
+/* One request. Bytes lie in service.bytes. */
+struct service_op {
+    uint32_t client;
+    bool query;
+    size_t place; /* among service.calls */
+    enum swarm_outcome outcome;
+    uint64_t index;         /* of the answer; 0: it came from outside the log */
+    uint64_t known;         /* the highest index that any client had been told of when it began */
+    size_t call, call_size; /* name, arguments and ticket: the contents of a command's entry */
+    bool ticketed;          /* its entry may be in the log several times, and is answered alike */
+    size_t value, value_size;
+};
+
+/* The results of the calls of a command or query. */
+struct service_call {
+    char name[VM_NAME_MAX];
+    struct service_count count;
+    char refusal[300];
+    uint32_t spins; /* calls that took a whole budget */
+    struct service_example *examples;
+    size_t examples_count;
+};
+
+/* A call that is known to succeed. */
+struct service_example {
+    struct buffer args, user;
+};
+
+struct service {
+    struct slice bundle;
+    char mount[64];
+    struct tree *tree; /* of the host below, which has to have one */
+    struct vm *vm;
+    char (*names)[VM_NAME_MAX]; /* commands, then queries, each sorted */
+    size_t commands, queries;
+    struct service_op *ops;
+    size_t count, capacity;
+    struct buffer bytes;
+    size_t current[SWARM_CLIENTS_MAX + 1]; /* of each client: its op, plus 1 */
+    uint64_t told;                         /* the highest index that any client has been told of */
+    struct service_call *calls;
+    size_t calls_count;
+    char (*timers)[VM_NAME_MAX]; /* that ran */
+    size_t timers_count;
+    struct vm_known known;
+    struct buffer user; /* of the request that was chosen last */
+    struct {
+        bool chosen;
+        struct buffer user;
+    } owners[SWARM_CLIENTS_MAX + 1]; /* of each client: the user of its generated calls in sessions */
+    bool judged;
+    char wrong[1600];
+};
+
+/* service.c */
+
+/* Records a finding. Only the first one is kept. */
+__attribute__((format(printf, 2, 3))) void service_wrong(struct service *service, const char *format, ...);
+
+/* Begins a call of a simulator's function in `vm`, at virtual time now_ms. */
+void service_begin_call(struct vm *vm, uint64_t now_ms, uint64_t seed, uint32_t client);
+
+/* call_counts.c */
+
+/* Returns the session and the user of a request. */
+struct request service_ticket_of(const struct service *service, const struct service_op *op);
+void service_count_all(struct service *service);
+void service_count_begun(struct service *service, struct service_op *op);
+void service_count_ended(struct service *service, const struct service_op *op);
+
+/* For machine_options.part_runs: notes that a timer, on_expire or on_session_end of any service runs. */
+void service_timer_runs(void *context, struct slice mount, struct slice timer);
+
+/* next_call.c: the `next` of struct workload. */
+bool service_next_call(void *context, uint32_t client, uint64_t now_ms, struct prng *prng, struct buffer *name,
+                       struct buffer *args, bool *query);
+
+/* log_replay.c: applies the log to a fresh machine, and compares its results with what clients were told. */
+void service_judge(struct service *service, struct replica_world *world, uint32_t node);
+
+#endif
