@@ -251,6 +251,33 @@ function utf8.offset(text, n, i) end
 ---@field index? table<string, tidelock.index>
 ---@field unique? string[] names of indexes, or fields
 
+--- Why a task ended without a result.
+---@class tidelock.task_error
+---@field code string
+---@field message string
+---@field data? tidelock.value
+---@field definite boolean no attempt had an effect
+
+--- Work that a worker does outside the cluster. Durations are ms, or strings like '10s'.
+---@class tidelock.task
+---@field tries? integer 5 by default
+---@field timeout? integer|string of one attempt; '1m' by default
+---@field lease? integer|string how long a silent worker keeps an attempt; '10s' by default
+---@field backoff? integer|string before the second attempt, and doubling from there; '1s' by default
+---@field done? fun(ctx: tidelock.ctx, input: any, result: any, err?: tidelock.task_error) takes effect exactly once
+---@field simulate? fun(ctx: tidelock.ctx, input: any): any the answer of a simulated worker; ctx is that of `workload`
+
+--- The first argument of a flow. Call its functions with a dot. Each of them is a step, whose result is saved.
+---@class tidelock.flow
+---@field id string
+---@field version integer of the service when the flow began
+---@field step fun(name: string, f: (fun(ctx: tidelock.ctx): any)): any runs f once, and returns its result
+---@field task fun(name: string, input?: tidelock.value): any, tidelock.task_error? orders a task, and returns its result, or nil and the error
+---@field sleep fun(duration: integer|string)
+---@field wait fun(signal: string, timeout?: integer|string): any returns the signal's value, or nil at the timeout
+
+---@alias tidelock.flow_function fun(flow: tidelock.flow, input: any): any
+
 ---@class tidelock.module
 ---@field name string
 ---@field version integer grows with each deploy
@@ -260,6 +287,8 @@ function utf8.offset(text, n, i) end
 ---@field queries? table<string, tidelock.function>
 ---@field timers? table<string, tidelock.call|tidelock.scheduled_timer>
 ---@field schedule? table<string, tidelock.schedule> by the name of a timer that is a function; it gets only ctx
+---@field tasks? table<string, tidelock.task>
+---@field flows? table<string, tidelock.flow_function|{ run: tidelock.flow_function, keep?: integer|string }>
 ---@field on_expire? fun(ctx: tidelock.ctx, map: string, key: tidelock.key, value: tidelock.value)
 ---@field on_session_end? fun(ctx: tidelock.ctx, session: string)
 ---@field apply? fun(ctx: tidelock.ctx, name: string, ...): any

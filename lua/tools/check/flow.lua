@@ -306,6 +306,17 @@ function walk:look_at_row(map, options)
   if row and is_followed(self.run, row) then self:adopt(flow.call(self.run, row, { any, self:copy_of(map) }, false, self.depth + 1)) end
 end
 
+-- Follows the function of a flow's step. It gets a command's ctx, and its result is stored.
+function walk:look_at_step(say, f)
+  if not f or not is_followed(self.run, f) then return end
+  self.run.called[f.key] = true
+  local step = f.kind == 'closure' and value.closure_of(f, 'step') or f
+  local result = flow.call(self.run, step, { value.host('ctx', 'ctx', 'command') }, false, self.depth + 1)
+  self:adopt(result)
+  local why = result.returns and parameters.look({}, 'answer', result.returns, 1)
+  if why then say('flow.step: ' .. why) end
+end
+
 -- Notes the field that `map:add` changes. It may have got options instead.
 function walk:note_added(at, map, field)
   if not field or value.type_of(field) == 'table' or value.is_nil(field) then return end
@@ -323,7 +334,9 @@ function walk:call_host(at, f, args, open, sure)
   local mistake = f.what == 'method' and f.name == 'patch' and patch.mistake(self.run.module, self.code.file, self.code.lines[at] or 0)
   if mistake then say(mistake) end
   if f.what == 'method' and f.name == 'add' then self:note_added(at, args[1], args[4]) end
-  if f.what == 'method' and f.name == 'update' then self:look_at_update(at, args[1], args[3]) else self:hand_over(args, 1) end
+  if f.what == 'method' and f.name == 'update' then self:look_at_update(at, args[1], args[3])
+  elseif f.what == 'flow_function' and f.name == 'step' then self:look_at_step(say, args[2])
+  else self:hand_over(args, 1) end
   if f.what == 'method' then self:look_at_where(args[1], args[#args]) end
   if f.what == 'method' and f.name == 'list' then self:look_at_row(args[1], args[2]) end
   if f.what == 'method' and gives_key[f.name] then return { any, self:copy_of(args[1]) }, true end

@@ -1,5 +1,6 @@
 -- tools/check/host.lua: the host's API for modules: the fields of ctx, the methods of maps, and the rules for calling them.
 local declared, parameters = require 'tools.check.args', require 'tools.check.parameters'
+local flow_object = require 'tools.check.flow_object'
 local schemas, value, words = require 'tools.check.rows', require 'tools.check.value', require 'tools.check.words'
 
 local host = {}
@@ -115,6 +116,7 @@ end
 ---@param module lint.module
 function host.field(module, say, object, name)
   if object.what == 'ctx' then return field_of_ctx(say, object.of, name) end
+  if object.what == 'flow' then return flow_object.field(say, object.of, name, fields 'command') end
   if object.what == 'db' then
     -- In migrate, the maps of the previous version exist too, except for version 1. So there only a name close to an existing one counts as
     -- mistyped.
@@ -130,7 +132,8 @@ function host.field(module, say, object, name)
     say(('ctx.%s is a number, and has no fields'):format(object.name))
     return value.any
   end
-  say(('ctx.%s is a function, and has no fields; call it: ctx.%s(...)'):format(object.name, object.name))
+  local what = (object.what == 'flow_function' and 'flow.' or 'ctx.') .. object.name
+  say(('%s is a function, and has no fields; call it: %s(...)'):format(what, what))
   return value.any
 end
 
@@ -253,16 +256,17 @@ function host.call(module, say, f, args, open)
     say(('ctx.%s is no function; write ctx.%s, without ()'):format(f.name, f.name))
     return value.any
   end
-  if f.what == 'function' then
-    local what = 'ctx.' .. f.name
-    if args[1] and args[1].what == 'ctx' then
+  if f.what == 'function' or f.what == 'flow_function' then
+    local owner = f.what == 'function' and 'ctx' or 'flow'
+    local what, rule = owner .. '.' .. f.name, (owner == 'ctx' and functions or flow_object.functions)[f.name]
+    if args[1] and args[1].what == owner then
       say(('%s: call it with a dot, %s(...), not with a colon'):format(what, what))
-    elseif check_count(say, what, functions[f.name], args, 1, open) then
-      check_kinds(module, say, what, functions[f.name], args, 1)
+    elseif check_count(say, what, rule, args, 1, open) then
+      check_kinds(module, say, what, rule, args, 1)
       if f.name == 'call' then check_call(module, say, args, open, f.of) end
     end
     if f.name == 'fail' then return nil end
-    return functions[f.name].gives or value.any
+    return rule.gives or value.any
   end
   if f.what ~= 'method' then
     say(('%s is no function%s'):format(parameters.describe(f),

@@ -14,6 +14,8 @@ local module = {}
 ---@field env table its global names
 ---@field maps table<string, true>
 ---@field timers table<string, any>
+---@field tasks table<string, table>
+---@field flows table<string, any>
 ---@field commands table<string, any>
 ---@field queries table<string, any>
 ---@field dispatches boolean it has apply
@@ -82,7 +84,7 @@ function module.load(bundle)
   return { mount = opened[3], kind = opened[2], version = is.version or 1, table = is, env = env, maps = set_of(is.state),
     timers = field 'timers', commands = field 'commands', queries = field 'queries', dispatches = is.apply ~= nil, others = {}, calls = {},
     wants = {}, bundle = bundle, sources = files, main = opened[4] .. '.lua', standard = standard, written = {},
-    third_party = find_third_party(files, opened[4] .. '.lua') }
+    tasks = field 'tasks', flows = field 'flows', third_party = find_third_party(files, opened[4] .. '.lua') }
 end
 
 -- True if a table of the module contains a table or function at any depth.

@@ -9,7 +9,7 @@ local parameters = {}
 local YEAR_1973_MS = 1e11 -- a lower time is probably a duration
 
 local texts = { string = 'text', number = 'a number', time = 'a time', boolean = 'true or false', table = 'a table',
-  ['function'] = 'a function', map = 'a map', db = 'ctx.db', ctx = 'ctx', ['nil'] = 'nil' }
+  ['function'] = 'a function', map = 'a map', db = 'ctx.db', ctx = 'ctx', flow = 'flow', ['nil'] = 'nil' }
 
 --- Describes a value; nil: unknown.
 ---@param one lint.value
@@ -65,7 +65,7 @@ local function key(one, what)
     name and ("a table with names; write a list, like { %s, ... }"):format(name) or parameters.describe(one))
 end
 
-local no_values = { map = true, db = true, ctx = true, ['function'] = true }
+local no_values = { map = true, db = true, ctx = true, flow = true, ['function'] = true }
 
 -- Checks a value that is stored, sent or answered.
 local function stored(one, what)
@@ -100,6 +100,9 @@ local function time(one, what)
   end
   return duration(value.type_of(one) == 'time' and value.number or one, what)
 end
+
+-- Checks a duration that may also be a string like '1h'.
+local function span(one, what) return value.type_of(one) ~= 'string' and duration(one, what) or nil end
 
 -- --- options ---------------------------------------------------------------------------------------------------------------------
 
@@ -193,6 +196,17 @@ local function timer(one, _, module)
     or ('write it: function timers.%s(ctx, ...)'):format(is))
 end
 
+-- Makes the kind for the name of a task or a flow.
+local function declared_in(field, noun, example)
+  return function(one, what, module)
+    local is = value.is(one)
+    if type(is) ~= 'string' then return is_text(one, what) end
+    if module[field][is] then return nil end
+    return ("there is no %s '%s'; %s"):format(noun, is, next(module[field]) and words.instead(is, module[field])
+      or 'declare it: ' .. example:format(is))
+  end
+end
+
 -- Checks the third argument of map:add: a field, or the options.
 local function add_field(one)
   if value.type_of(one) == 'table' then return checked_options 'put'(one) end
@@ -215,6 +229,9 @@ local kinds = {
   page_options = { checked_options 'page' }, list_options = { checked_options 'list' }, sum_options = { checked_options 'sum' },
   add_field = { add_field }, fields = { fields, 'the fields' }, patch_options = { checked_options 'patch' }, selector = { selector, 'the key' },
   code = { code }, topic = { topic }, event_key = { event_key }, timer = { timer },
+  task = { declared_in('tasks', 'task', 'tasks = { %s = {} }'), 'the task' }, span = { span, 'the duration' },
+  flow = { declared_in('flows', 'flow', 'function flows.%s(flow, input)'), 'the flow' },
+  step = { of_type('function', 'a function that gets ctx'), 'the step' },
 }
 
 -- nil may be intended; otherwise tools/check/host.lua reports a missing argument.

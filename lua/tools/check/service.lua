@@ -52,6 +52,14 @@ local function entries(is)
     end
   end
   for name, one in pairs(is.timers) do add('timers.' .. name, type(one) == 'table' and one.run or one, 'timer', nil, true) end
+  for name, task in pairs(is.tasks) do
+    add(('tasks.%s.done'):format(name), task.done, 'command', { any, any, any })
+    add(('tasks.%s.simulate'):format(name), task.simulate, 'workload', { any })
+  end
+  for name, one in pairs(is.flows) do
+    out[#out + 1] = { where = 'flows.' .. name, run = type(one) == 'table' and one.run or one, open = false, answers = true,
+      args = { value.host('flow', 'flow', 'flow'), any } }
+  end
   add('init', t.init, 'command')
   add('apply', t.apply, 'command', nil, true)
   add('query', t.query, 'query', nil, true)

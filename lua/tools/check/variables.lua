@@ -57,7 +57,9 @@ function variables.undefined(is, notes)
   if is.written[is.env] or getmetatable(is.env) then return out end -- any name may exist
   for _, read in ipairs(found.reads) do
     if is.env[read.name] == nil and not found.known[read.name] and not is.third_party[read.file] then
-      local text = ("there is no variable '%s'; %s"):format(read.name, words.likely(read.name, is.env) or 'define it, or correct the name')
+      local advice = read.name == 'ctx' and next(is.flows) and "a flow has ctx only in a step: flow.step('NAME', function(ctx) ... end)"
+      local text = ("there is no variable '%s'; %s"):format(read.name,
+        advice or words.likely(read.name, is.env) or 'define it, or correct the name')
       local key = ('%s:%d:%s'):format(read.file, read.line, text)
       local list = found.tested[read.file .. ' ' .. read.name] and notes or out
       if not seen[key] then seen[key], list[#list + 1] = true, { key = key, file = read.file, line = read.line, text = text } end
