@@ -11,9 +11,10 @@ tidelock token revoke NAME              it is refused from here on
 
   tidelock token add shop --role kv=write --role stock=read --days 90
   tidelock token add anna --role admin
+  tidelock token add mailer --role shop.mail=work  a worker for one task; shop=work: for all tasks of shop
   tidelock token add anonymous --role kv=read     what clients without a token may do; it replaces what they could do before
 
-  --role [MOUNT=]ROLE   read, write or deploy, in one service or in all; admin: everything. May be given more than once
+  --role [MOUNT=]ROLE   read, write, deploy or work, in one service or in all; admin: everything. May be given more than once
   --days N              how long the token is valid (no end)
   --to H:P,...          nodes to ask (or TIDELOCK_TO)
   --timeout MS          give up after this long (5000)
@@ -34,14 +35,20 @@ local function roles_of(words, cli)
   local roles = {}
   for _, word in ipairs(words or {}) do
     local mount, role = word:match('^([a-z][a-z0-9_]*)=(%l+)$')
+    if not mount then mount, role = word:match('^([a-z][a-z0-9_]*%.[%w_]+)=(work)$') end
     mount, role = mount or '*', role or word
-    if not ROLES[role] then cli.stop(2, '--role ', word, ': write read, write, deploy or admin, or MOUNT=read for one service') end
+    if not ROLES[role] and role ~= 'work' then
+      cli.stop(2, '--role ', word, ': write read, write, deploy or admin, or MOUNT=read for one service, or MOUNT.TASK=work for a worker')
+    end
     if role == 'admin' and mount ~= '*' then cli.stop(2, '--role ', word, ': an administrator is one of the whole cluster: --role admin') end
+    if roles[mount] and (roles[mount] == 'work') ~= (role == 'work') then -- a mount may have both, under two keys
+      roles[mount .. '.*'], role = 'work', role == 'work' and roles[mount] or role
+    end
     roles[mount] = role
   end
   if next(roles) == nil then cli.stop(2, 'token add needs --role: read, write, deploy or admin, or MOUNT=read for one service') end
   for mount, role in pairs(roles) do
-    if ROLES[role] < ROLES[roles['*'] or 'none'] then
+    if role ~= 'work' and ROLES[role] < (ROLES[roles['*']] or 0) then
       cli.say(('--role %s=%s has no effect: roles add up, and --role %s covers %s too'):format(mount, role, roles['*'], mount))
     end
   end
@@ -67,7 +74,8 @@ end
 -- A role may be given before its service is deployed, or for one that was mistyped.
 local function warn_of_strangers(options, roles, cli)
   local c = call.client(options, cli, LOOK_MS)
-  for mount in pairs(roles) do
+  for name in pairs(roles) do
+    local mount = name:match '^[^.]*'
     if mount ~= '*' and interface.of(c, mount) == false then
       cli.say('no service runs as ', mount, ': the role counts once one is deployed under this name')
     end

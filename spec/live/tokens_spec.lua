@@ -26,6 +26,7 @@ local REQUESTS = {
   { 'tidelock.session_keep', '[]', 'write' }, { 'tidelock.session_end', '[]', 'write' }, { 'tidelock.members_history', '[]', 'read' },
   { 'tidelock.metrics', '[]', 'read' }, { 'tidelock.openapi', '[]', 'read' }, { 'tidelock.join', '[]', 'admin' },
   { 'tidelock.recorded', '[1]', 'admin' }, { 'tidelock.auth', '[]', 'none' }, { 'tidelock.unwatch', '[]', 'none' },
+  { 'kv.a.b', '[]', 'write' }, { 'other.a.b', '[]', 'admin' },
   { 'tidelock.ping', '[]', 'read' }, { 'tidelock.live_sync', '[1]', 'read' },
 }
 -- spec/live/isolation_spec.lua tries these: they begin a stream, or change a node whatever their arguments are.

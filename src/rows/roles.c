@@ -5,24 +5,73 @@
 #include "rows/host_rows.h"
 #include "wire/pack.h"
 
-static const char *const words[ACCESS_ROLES] = {"none", "read", "write", "deploy", "admin"};
+static const char *const words[ACCESS_ROLES] = {"none", "work", "read", "write", "deploy", "admin"};
+
+static struct pack_reader open_roles(struct slice roles)
+{
+    struct pack_reader reader = pack_reader_make(roles);
+    uint32_t count = 0;
+    CHECK(pack_read_map(&reader, &count) == STATUS_OK);
+    return reader;
+}
+
+static bool next_role(struct pack_reader *reader, struct slice *name, enum access_role *role)
+{
+    struct slice word;
+    if (pack_rest(reader).size == 0)
+        return false;
+    CHECK(pack_read_text(reader, name) == STATUS_OK && pack_read_text(reader, &word) == STATUS_OK);
+    CHECK(access_role_read(word, role));
+    return true;
+}
+
+static bool covers(struct slice name, struct slice mount)
+{
+    return slice_equal(name, mount) || slice_equal(name, slice_text("*"));
+}
 
 enum access_role roles_find(struct slice roles, struct slice mount)
 {
-    struct pack_reader reader = pack_reader_make(roles);
     enum access_role best = ACCESS_NONE;
-    uint32_t count = 0;
-    CHECK(pack_read_map(&reader, &count) == STATUS_OK);
-    for (uint32_t i = 0; i < count; i++) {
-        enum access_role role = ACCESS_NONE;
-        struct slice name;
-        struct slice word;
-        CHECK(pack_read_text(&reader, &name) == STATUS_OK && pack_read_text(&reader, &word) == STATUS_OK);
-        CHECK(access_role_read(word, &role));
-        if (role > best && (mount.size == 0 || slice_equal(name, mount) || slice_equal(name, slice_text("*"))))
+    enum access_role role = ACCESS_NONE;
+    struct slice name;
+    for (struct pack_reader reader = open_roles(roles); next_role(&reader, &name, &role);)
+        if (role > best && (mount.size == 0 || covers(name, mount)))
             best = role;
-    }
     return best;
+}
+
+bool roles_may_work(struct slice roles, struct slice task)
+{
+    const struct slice mount = roles_mount_of(task);
+    enum access_role role = ACCESS_NONE;
+    struct slice name;
+    for (struct pack_reader reader = open_roles(roles); next_role(&reader, &name, &role);) {
+        if (role == ACCESS_WORK && name.size > 2 && memcmp(name.data + name.size - 2, ".*", 2) == 0)
+            name.size -= 2;
+        if (role == ACCESS_WORK ? covers(name, mount) || slice_equal(name, task)
+                                : role >= ACCESS_DEPLOY && covers(name, mount))
+            return true;
+    }
+    return false;
+}
+
+bool roles_have_work(struct slice roles)
+{
+    enum access_role role = ACCESS_NONE;
+    struct slice name;
+    for (struct pack_reader reader = open_roles(roles); next_role(&reader, &name, &role);)
+        if (role == ACCESS_WORK)
+            return true;
+    return false;
+}
+
+struct slice roles_task_of(struct slice name)
+{
+    for (size_t size = roles_mount_of(name).size + 1; size < name.size; size++)
+        if (name.data[size] == '.')
+            return slice_make(name.data, size);
+    return (struct slice){0};
 }
 
 bool roles_show(struct slice roles, struct slice mount)

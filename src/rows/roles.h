@@ -1,4 +1,5 @@
-/* rows/roles.h - roles as rows store them: a MessagePack map from a mount, or "*" for all, to the name of a role. */
+/* rows/roles.h - roles as rows store them: a MessagePack map from a mount, or "*" for all, to the name of a role.
+ * The role work may also be given for one task, as "MOUNT.TASK". Keys may end in ".*", so that a mount can have work and another role. */
 #ifndef ROWS_ROLES_H
 #define ROWS_ROLES_H
 
@@ -6,9 +7,10 @@
 
 #include "base/slice.h"
 
-/* Each includes those before it. */
+/* Each includes those before it, except for the right to work on a task, which roles_may_work decides. */
 enum access_role {
     ACCESS_NONE,
+    ACCESS_WORK,
     ACCESS_READ,
     ACCESS_WRITE,
     ACCESS_DEPLOY,
@@ -18,6 +20,15 @@ enum access_role {
 
 /* Returns the role that a valid map gives in a mount; for an empty name, the highest role that it gives anywhere. */
 enum access_role roles_find(struct slice roles, struct slice mount);
+
+/* Whether a valid map gives the role work for "MOUNT.TASK", or deploy for its mount. */
+bool roles_may_work(struct slice roles, struct slice task);
+
+/* Whether a valid map has the role work anywhere. */
+bool roles_have_work(struct slice roles);
+
+/* Returns "MOUNT.TASK" of "MOUNT.TASK.CALL"; empty if the name has fewer than two dots. */
+struct slice roles_task_of(struct slice name);
 
 /* Whether a client sees a mount in lists: it may read it. Here an empty slice stands for all roles. */
 bool roles_show(struct slice roles, struct slice mount);

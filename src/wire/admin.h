@@ -30,14 +30,14 @@
     NODE(batch, READ, EACH_CALL, 1_MIB, 0, POST("/v1/batch", JSON), "runs commands as one entry, all or none") \
     NODE(auth, NONE, ANY_MOUNT, 1_MIB, 0, NO_ROUTE, "sets the token of this connection") \
     NODE(live, READ, NAMED_MOUNT, 1_MIB, 0, NO_ROUTE, "follows the answer of a query") \
-    NODE(live_sync, READ, ANY_MOUNT, 1_MIB, 0, NO_ROUTE, "waits until the live queries of this connection have reached an index") \
+    NODE(live_sync, WORK, ANY_MOUNT, 1_MIB, 0, NO_ROUTE, "waits until the live queries of this connection have reached an index") \
     NODE(metrics, READ, ANY_MOUNT, 1_MIB, 0, GET("/metrics", TEXT), "the metrics of this node") \
     NODE(notable, READ, ALL_MOUNTS, 1_MIB, ADMIN_LOCAL, NO_ROUTE, "the latest failed or slow requests to any service") \
     NODE(past, ADMIN, ALL_MOUNTS, 1_MIB, ADMIN_LOCAL, NO_ROUTE, "which entries and snapshots this node has") \
     NODE(past_digest, ADMIN, ALL_MOUNTS, 1_MIB, ADMIN_LOCAL, NO_ROUTE, "the digest of the state at an index") \
     NODE(past_log, ADMIN, ALL_MOUNTS, 1_MIB, ADMIN_LOCAL, NO_ROUTE, "reads applied entries") \
     NODE(past_snapshot, ADMIN, ALL_MOUNTS, 1_MIB, ADMIN_LOCAL, NO_ROUTE, "reads a part of a current or archived snapshot") \
-    NODE(ping, READ, ANY_MOUNT, 1_MIB, 0, NO_ROUTE, "the leader and the members' addresses, as far as this node knows") \
+    NODE(ping, WORK, ANY_MOUNT, 1_MIB, 0, NO_ROUTE, "the leader and the members' addresses, as far as this node knows") \
     NODE(ready, NONE, ANY_MOUNT, 1_MIB, 0, GET("/readyz", TEXT), "succeeds once this node has applied every acknowledged write") \
     NODE(rebuild, ADMIN, ALL_MOUNTS, 1_MIB, ADMIN_CHANGES, NO_ROUTE, "replaces the state of this node with the leader's") \
     NODE(snapshot, ADMIN, ALL_MOUNTS, 1_MIB, ADMIN_CHANGES | ADMIN_LOCAL, NO_ROUTE, "takes a snapshot") \

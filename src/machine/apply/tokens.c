@@ -82,6 +82,12 @@ struct slice tokens_keep_anonymous(struct slice args)
     return revokes ? slice_make(without_roles, sizeof without_roles) : args;
 }
 
+bool tokens_give_work(struct slice args)
+{
+    struct token token;
+    return read_token(args, &token) && token.roles.size > 0 && roles_have_work(token.roles);
+}
+
 static int digit(uint8_t byte)
 {
     static const char digits[] = "0123456789abcdef";

@@ -17,6 +17,9 @@ enum { TOKENS_MAX = 1000, TOKEN_MOUNTS_MAX = 64 };
  * or [name]. Returns why it cannot, or NULL. */
 const char *tokens_encode(struct slice args, struct buffer *payload);
 
+/* Whether these arguments add a token with the role work. */
+bool tokens_give_work(struct slice args);
+
 /* If these arguments revoke "anonymous", returns static ones that leave it a row with the role none. Otherwise returns `args`. */
 struct slice tokens_keep_anonymous(struct slice args);
 

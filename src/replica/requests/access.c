@@ -21,33 +21,60 @@
 #include "wire/admin.h"
 #include "wire/pack.h"
 
-/* A request needs a role in a mount; of an empty mount, in any one; in "*": in all. */
+/* A request needs a role in a mount; of an empty mount, in any one; in "*": in all. The role work is needed for
+ * "MOUNT.TASK" in place of a mount. */
 struct need {
     enum access_role role;
     struct slice mount;
 };
 
-static struct need of_service(const struct replica *replica, const struct request *request, struct slice name)
+static bool has(const struct access_user *user, struct need need)
+{
+    if (user != NULL && need.role == ACCESS_WORK && need.mount.size > 0)
+        return roles_may_work(access_roles(user), need.mount);
+    return need.role == ACCESS_NONE || (user != NULL && access_role_in(user, need.mount) >= need.role);
+}
+
+/* Every path to a function of a service asks this. MOUNT.TASK.CALL is a worker's call and MOUNT.tasks.CALL an operator's, unless the
+ * mount dispatches names itself. If this node does not know the name, either role passes, and the node that knows it decides again. */
+static struct need of_service(const struct replica *replica, const struct access_user *user,
+                              const struct request *request, struct slice name)
 {
     const enum catalog_kind kind = catalog_find(replica->applier.catalog, name);
+    const struct slice mount = roles_mount_of(name);
+    const struct slice task = roles_task_of(name);
+    if (task.size > 0 && kind != CATALOG_RAW) {
+        const bool operates =
+            slice_equal(slice_make(task.data + mount.size, task.size - mount.size), slice_text(".tasks"));
+        const struct need need = operates ? (struct need){ACCESS_DEPLOY, mount} : (struct need){ACCESS_WORK, task};
+        if (kind == CATALOG_COMMAND || kind == CATALOG_QUERY || has(user, need))
+            return need;
+    }
     /* A name that this node does not know yet may be a command where the request is forwarded to. A dry run tries a
      * command, also if its client asks for a query. */
     const bool as_query = request->query_only && !request->dry_run;
     const bool reads = kind == CATALOG_QUERY || (kind != CATALOG_COMMAND && as_query);
-    return (struct need){reads ? ACCESS_READ : ACCESS_WRITE, roles_mount_of(name)};
+    return (struct need){reads ? ACCESS_READ : ACCESS_WRITE, mount};
 }
 
-/* Returns the mount that the first argument names; empty: that is no string. An empty mount, which stands for the snapshot
- * format, needs a role in all services. */
-static struct slice named_mount(struct slice args)
+/* Returns a NULL slice if that is no string. */
+static struct slice first_argument(struct slice args)
 {
     struct pack_reader reader = pack_reader_make(args);
     struct slice text = {0};
     uint32_t count = 0;
     if (pack_read_array(&reader, &count) != STATUS_OK || count == 0 || pack_read_text(&reader, &text) != STATUS_OK)
         return (struct slice){0};
-    text = roles_mount_of(text);
-    return text.size > 0 ? text : slice_text("*");
+    return text;
+}
+
+/* Returns the mount that the first argument names; empty: that is no string. An empty mount, which stands for the snapshot
+ * format, needs a role in all services. */
+static struct slice named_mount(struct slice args)
+{
+    const struct slice text = first_argument(args);
+    const struct slice mount = roles_mount_of(text);
+    return mount.size > 0 || text.data == NULL ? mount : slice_text("*");
 }
 
 /* A format or a policy is the whole cluster's. */
@@ -77,16 +104,13 @@ static struct need of_host(const struct request *request)
     return need;
 }
 
-static bool has(const struct access_user *user, struct need need)
-{
-    return need.role == ACCESS_NONE || (user != NULL && access_role_in(user, need.mount) >= need.role);
-}
-
 /* Writes what is missing. */
 static bool refuse(const struct access_user *user, struct need need, char *why, size_t size)
 {
     const struct slice name = user != NULL ? access_name(user) : (struct slice){0};
     char where[100] = "";
+    if (need.role == ACCESS_WORK && need.mount.size == 0)
+        need.role = ACCESS_READ; /* any role will do, so name the usual one */
     if (need.mount.size > 0 && !slice_equal(need.mount, slice_text("*")))
         (void)snprintf(where, sizeof where, " for %.*s", (int)(need.mount.size < 64 ? need.mount.size : 64),
                        (const char *)need.mount.data);
@@ -101,6 +125,15 @@ static bool refuse(const struct access_user *user, struct need need, char *why, 
     return false;
 }
 
+/* Reads the next [name, args] of a batch. */
+static bool next_call(struct pack_reader *reader, struct slice *name)
+{
+    uint32_t parts = 0;
+    struct slice args;
+    return pack_read_array(reader, &parts) == STATUS_OK && parts == 2 &&
+           pack_read_text(reader, name) == STATUS_OK && pack_skip(reader, PACK_DEPTH_MAX, &args) == STATUS_OK;
+}
+
 static bool may_all(const struct replica *replica, const struct access_user *user, const struct request *request,
                     char *why, size_t size)
 {
@@ -112,14 +145,9 @@ static bool may_all(const struct replica *replica, const struct access_user *use
     /* A batch of queries also uses up a seq, and returns what is stored for it. */
     if (request->session.size > 0 && !has(user, need))
         return refuse(user, need, why, size);
-    for (uint32_t i = 0; i < count; i++) {
-        uint32_t parts = 0;
-        struct slice name;
-        struct slice args;
-        if (pack_read_array(&reader, &parts) != STATUS_OK || parts != 2 ||
-            pack_read_text(&reader, &name) != STATUS_OK || pack_skip(&reader, PACK_DEPTH_MAX, &args) != STATUS_OK)
-            break;
-        need = of_service(replica, request, name);
+    struct slice name;
+    for (uint32_t i = 0; i < count && next_call(&reader, &name); i++) {
+        need = of_service(replica, user, request, name);
         if (!has(user, need))
             return refuse(user, need, why, size);
     }
@@ -137,7 +165,10 @@ static bool may(const struct replica *replica, const struct access_user *user, c
 {
     if (batch)
         return may_all(replica, user, request, why, size);
-    const struct need need = is_for_host(request) ? of_host(request) : of_service(replica, request, request->name);
+    struct need need = is_for_host(request) ? of_host(request) : of_service(replica, user, request, request->name);
+    if (slice_equal(request->name, admin_rows[ADMIN_live].name) &&
+        roles_task_of(first_argument(request->args)).size > 0)
+        need = of_service(replica, user, &(struct request){.query_only = true}, first_argument(request->args));
     return has(user, need) || refuse(user, need, why, size);
 }
 
@@ -444,6 +475,26 @@ static bool awaits_runtime(const struct replica *replica, const struct pending *
              replica->applier.applied < replica->proposals.last[ENTRY_RUNTIME].index));
 }
 
+static bool is_undeclared_task_call(const struct replica *replica, struct slice name)
+{
+    const enum catalog_kind kind = catalog_find(replica->applier.catalog, name);
+    return roles_task_of(name).size > 0 && kind != CATALOG_COMMAND && kind != CATALOG_QUERY;
+}
+
+/* True if the role write may suffice for the request now, and not after a deploy that declares tasks. */
+static bool may_become_task_call(const struct replica *replica, const struct pending *request)
+{
+    struct pack_reader reader = pack_reader_make(request_args(request));
+    struct slice name;
+    uint32_t count = 0;
+    if (!request->batch || pack_read_array(&reader, &count) != STATUS_OK)
+        return is_undeclared_task_call(replica, request_name(request));
+    while (next_call(&reader, &name))
+        if (is_undeclared_task_call(replica, name))
+            return true;
+    return false;
+}
+
 bool access_is_undecided(const struct replica *replica, const struct pending *request)
 {
     if (awaits_runtime(replica, request))
@@ -460,7 +511,7 @@ bool access_is_undecided(const struct replica *replica, const struct pending *re
         return true;
     /* New code may make a command of a query in a batch. All changes of the client wait, so they keep their order. */
     const struct access_user *user = user_of(replica, &asked);
-    return user != NULL && access_only_reads_some(user);
+    return user != NULL && (access_only_reads_some(user) || may_become_task_call(replica, request));
 }
 
 /* Whether the request of this token waits, and came before the other one. */
@@ -485,8 +536,9 @@ bool access_holds(struct replica *replica, struct pending *request)
     const bool undecided = access_is_undecided(replica, request);
     if (!undecided && !access_is_deferred(replica, request))
         return false;
-    uint64_t *oldest = undecided && !awaits_runtime(replica, request) ? &replica->access_control.undecided
-                                                                      : &replica->access_control.deferred;
+    const bool others_pass =
+        undecided && !awaits_runtime(replica, request) && !may_become_task_call(replica, request);
+    uint64_t *oldest = others_pass ? &replica->access_control.undecided : &replica->access_control.deferred;
     if (!waits_before(replica, *oldest, request))
         *oldest = request_token(replica, request);
     request_wait(replica, request);

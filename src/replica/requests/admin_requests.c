@@ -235,13 +235,17 @@ static const char *encode_members(struct slice args, struct buffer *payload)
     return good ? NULL : members_usage;
 }
 
-/* Nodes of version 0.1.0 do not know tokens. */
+/* Nodes of version 0.1.0 do not know tokens, and those of 0.2.0 do not know the role work. */
 static bool refuse_token(struct replica *replica, struct pending *request)
 {
-    if (replica->machine.runtime >= 2)
+    const bool gives_work = tokens_give_work(request_args(request));
+    if (replica->machine.runtime >= (gives_work ? 3 : 2))
         return false;
-    request_fail(replica, request, ERROR_CONFLICT,
-                 "tokens need runtime 2: the cluster switches to it when all members run a version that knows it");
+    request_fail(
+        replica, request, ERROR_CONFLICT,
+        gives_work
+            ? "the role work needs runtime 3: upgrade all members to version 0.3.0 or later"
+            : "tokens need runtime 2: the cluster switches to it when all members run a version that knows it");
     return true;
 }
 

@@ -64,7 +64,8 @@ struct live_query {
     struct buffer bytes; /* its name, its arguments, the user for whom it runs */
     uint32_t name_size;
     uint32_t user_size;
-    bool by_name; /* its only argument is a map of all by name (requests/names.c) */
+    bool by_name;  /* its only argument is a map of all by name (requests/names.c) */
+    bool of_tasks; /* at its last answer, it was a query that the host adds to a service with tasks */
     struct live_follower *followers;
     uint64_t late_at;     /* boot_ms by which it must have run, since it was hit; 0: it has run */
     uint64_t pause_until; /* boot_ms */

@@ -3,7 +3,7 @@
  * A client's request tidelock.live runs the query once as any client's query, so the first answer has all that was
  * acknowledged before. The machine notes what the query reads (machine/apply/live.h), and says which queries an entry has hit.
  * Those run again over this node's state, each at most once at a time, a few at once, and not again within
- * LIVE_PAUSE_MS. Those who follow are told if the answer is another. A change of the services' code or limits, and a
+ * LIVE_PAUSE_MS, except for MOUNT.TASK.ready. Those who follow are told if the answer is another. A change of the services' code or limits, and a
  * state that was replaced, hit all queries. A client that reads slowly misses answers in between, and costs no memory.
  *
  * An answer's index never decreases for a follower. A refusal by the service is an answer, too. If the query is gone, or
@@ -23,6 +23,7 @@
 #include "replica/shared/gate.h"
 #include "replica/shared/request_table.h"
 #include "replica/shared/shared.h"
+#include "rows/roles.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 
@@ -320,6 +321,31 @@ static void failed(struct replica *replica, uint32_t number, uint64_t index, str
         query_of(replica, number)->hit = true;
 }
 
+/* True for the queries that the host adds to a service with tasks. */
+static bool is_task_query(const struct replica *replica, const struct live_query *query)
+{
+    const struct slice name = slice_make(query->bytes.data, query->name_size);
+    return roles_task_of(name).size > 0 && catalog_find(replica->applier.catalog, name) == CATALOG_QUERY;
+}
+
+/* A deploy has changed which role the query needs, so its followers must subscribe again. */
+static void end_denied(struct replica *replica, uint32_t number)
+{
+    struct buffer error = {0};
+    error_pack(&error, ERROR_DENIED, "after a deploy this query needs another role; subscribe again");
+    end_followers(replica, number, buffer_slice(&error));
+    buffer_close(&error);
+}
+
+/* MOUNT.TASK.ready reads a few rows, and a pause would delay every task that follows another closely. */
+static bool is_urgent(const struct live_query *query)
+{
+    static const char ready[] = ".ready";
+    const size_t size = sizeof ready - 1;
+    return query->of_tasks && query->name_size > size &&
+           memcmp(query->bytes.data + query->name_size - size, ready, size) == 0;
+}
+
 static void answered(struct replica *replica, const struct pending *request, bool ok, uint64_t index,
                      struct slice value)
 {
@@ -334,6 +360,10 @@ static void answered(struct replica *replica, const struct pending *request, boo
         const uint64_t hash = hash_answer(ok, value);
         struct replica_live answer = {.index = index, .serial = ++replica->live.serial, .ok = ok, .value = value};
         snprintf(answer.id, sizeof answer.id, "%llu-%016llx", (unsigned long long)index, (unsigned long long)hash);
+        if (query->of_tasks != is_task_query(replica, query)) {
+            end_denied(replica, number);
+            query->of_tasks = !query->of_tasks;
+        }
         tell(replica, query, &answer, hash);
         if (first)
             begin_follower(replica, request, &answer, hash);
@@ -348,6 +378,11 @@ static void answered(struct replica *replica, const struct pending *request, boo
         replica->live.asking--;
         if (query->hit)
             hit(replica, number); /* while it had no followers */
+    } else if (ok && is_urgent(query)) {
+        replica->live.running--;
+        query->state = LIVE_QUIET;
+        if (query->hit)
+            hit(replica, number);
     } else {
         replica->live.running--;
         query->state = LIVE_PAUSING;

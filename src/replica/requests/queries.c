@@ -92,11 +92,12 @@ static bool became_command(const struct replica *replica, const struct pending *
            !request->dry_run && catalog_find(replica->applier.catalog, request_name(request)) == CATALOG_COMMAND;
 }
 
-/* The machine may have applied a deploy just before a dry run, which then tried a command in place of a query. False: the
- * request has ended with DENIED. */
+/* The machine may have applied a deploy just before a dry run, which then tried a command in place of a query; or just before
+ * a query that now belongs to tasks. False: the request has ended with DENIED. */
 static bool may_see_answer(struct replica *replica, struct pending *request)
 {
-    return !request->dry_run || access_admits_still(replica, request);
+    return (!request->dry_run && roles_task_of(request_name(request)).size == 0) ||
+           access_admits_still(replica, request);
 }
 
 static void answer_queries(struct replica *replica, const struct machine_job *job)
