@@ -112,3 +112,19 @@ groups:
           description: >-
             Soon it takes no more entries. Free some space on the volume of its data directory, or make it larger.
             If there is room, the node holds a removed file: do not stop it, and see `tidelock status`.
+
+      - alert: TidelockWorkFailed
+        expr: tidelock_tasks{state="failed"} > 0 or tidelock_flows{state="failed"} > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'tasks or flows of {{ $labels.mount }} have failed'
+          description: '`tidelock status` names them. Correct the cause, then deploy, or retry them with `tidelock tasks`.'
+
+      - alert: TidelockTasksHeld
+        expr: tidelock_tasks_held == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.mount }} holds its tasks since a restore'
+          description: 'Review them with `tidelock tasks {{ $labels.mount }}`, then release them with --release.'

@@ -9,8 +9,8 @@ local doctor = {
 tidelock doctor
 
 Asks every member, and looks at clocks, the speed of disks, room on them, files and memory, links in both directions, versions,
-states, snapshots, keys and certificates. Each finding says what to do. With --cluster-key FILE it also tells which nodes have other
-keys than FILE: ask it before tidelock key retire. If writes are not served, it says that first.
+states, snapshots, keys, certificates, tasks and flows. Each finding says what to do. With --cluster-key FILE it also tells which nodes
+have other keys than FILE: ask it before tidelock key retire. If writes are not served, it says that first.
 
   --to H:P,...    nodes to ask (or TIDELOCK_TO)
   --timeout MS    wait so long for each node (2000)
@@ -223,6 +223,9 @@ function doctor.run(options, rest, cli)
     if not node.down then said[node.id], node.metrics_error = ask(node, timeout) end
   end
   local findings = doctor.find(nodes, said, keys.own(), overview.of(nodes, more))
+  for _, one in ipairs(require 'cli.work_text'.troubles(nodes)) do
+    findings[#findings + 1] = { node = 0, what = one.what, todo = shell.complete(one.todo) }
+  end
   if options.json then
     io.stdout:write(wire.pack_json(wire.pack { nodes = #nodes, findings = findings }), '\n')
   else

@@ -71,7 +71,7 @@ function recover.run(options, rest, cli)
   if options.json then
     io.stdout:write(wire.pack_json(wire.pack {
       bytes = report.bytes, cluster = report.cluster, digest = report.digest, from_index = report.from, index = report.index,
-      replayed = report.replayed, rows = report.rows }), '\n')
+      replayed = report.replayed, rows = report.rows, holds_tasks = report.holds_tasks > 0 or nil }), '\n')
     return 0
   end
   if who.half then
@@ -85,6 +85,7 @@ function recover.run(options, rest, cli)
   if report.tokens > 0 then
     cli.say('a token whose revocation only other nodes had is valid again: check tidelock token list after the start')
   end
+  restore.tell_hold(report, cli)
   cli.say('start it as before, without --cluster; if it starts by --config, without the key cluster in that file. Leave out --join, too')
   return 0
 end

@@ -85,6 +85,13 @@ local function tell_tokens(found, cli)
   else cli.say('the file has no row anonymous: unless the nodes start with a key, clients without a token may do everything') end
 end
 
+-- Tells the operator if a restore or a recover has put tasks on hold.
+function restore.tell_hold(report, cli)
+  if report.holds_tasks == 0 then return end
+  cli.say('tasks are HELD, because the old cluster may have run them already. After the start, review each service with tidelock tasks MOUNT, '
+    .. 'cancel the tasks that must not run again, and let workers continue with --release')
+end
+
 function restore.run(options, rest, cli)
   local path = rest[1]
   if not path or rest[2] then cli.stop(2, 'restore which file, and where? like: tidelock restore FILE --data DIR') end
@@ -101,11 +108,12 @@ function restore.run(options, rest, cli)
     io.stdout:write(wire.pack_json(wire.pack {
       bytes = report.bytes, digest = report.digest, from_cluster = report.old_cluster, from_index = report.from,
       hash = report.hash, index = report.index, rows = report.rows, term = report.term, tokens = found.kept, dropped_tokens = found.dropped,
-      anonymous = found.anonymous }), '\n')
+      anonymous = found.anonymous, holds_tasks = report.holds_tasks > 0 or nil }), '\n')
   else
     io.stdout:write(('%s holds the state of cluster %s at entry %.0f: %.0f rows, %.0f bytes, digest %s\n'):format(
       options.data, report.old_cluster, report.from, report.rows, report.bytes, report.digest))
     tell_tokens(found, cli)
+    restore.tell_hold(report, cli)
     cli.say(('restore every directory of the new cluster from this file, then start each with --cluster; its first entry '
       .. 'will be %.0f'):format(report.index + 1))
   end

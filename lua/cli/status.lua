@@ -332,6 +332,7 @@ function status.run(options, rest, cli)
     print_json(list, sum)
   elseif not late then
     for _, line in ipairs(text.of(list, sum.says)) do io.stdout:write(line, '\n') end
+    for _, one in ipairs(require 'cli.work_text'.troubles(list)) do io.stdout:write(text.trouble(one), '\n') end
   end
   if late then cli.say('tidelock: not settled in time: ', late) end
   if odd then cli.say('tidelock: --up: ', odd) end

@@ -74,6 +74,9 @@ function text.failure(failure)
     failure.code, failure.message)
 end
 
+-- Formats an item of work_text.troubles.
+function text.trouble(one) return ('%s\n    %s'):format(clean(one.what), clean(shell.complete(one.todo))) end
+
 -- Adds what runs in the cluster, as one node reports it. Nodes before version 0.2.0 do not count the services' rows separately.
 local function add_service(lines, node)
   local service = node.service

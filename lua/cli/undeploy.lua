@@ -1,12 +1,21 @@
 -- cli/undeploy.lua: removes a service and its rows.
 local call, deploy, command = require 'cli.call', require 'internal.deploy', require 'cli.deploy'
 
+local function warn_of_work(c, mount, cli)
+  local counts = ((c:status() or {}).work or {})[mount]
+  if not counts then return end
+  local tasks, flows = require 'cli.work_text'.unfinished(counts)
+  if tasks + flows == 0 then return end
+  cli.say(('note: this discards %s and %s that have not ended; workers may still complete the attempts that they hold'):format(
+    cli.count(tasks, 'task'), cli.count(flows, 'flow')))
+end
+
 return {
   summary = 'remove a service, with all its rows', part = 'Write services', pages = 'deploy',
   usage = [[
 tidelock undeploy MOUNT
 
-Deletes the maps, the timers and the code of the mount. It does not check whether other services call this one.
+Deletes the maps, the timers, the tasks, the flows and the code of the mount. It does not check whether other services call this one.
 
   --abort            end a running migration of the mount instead, and undo its deploy
   --yes              do not ask for confirmation (without a terminal, undeploy never asks)
@@ -23,6 +32,7 @@ Deletes the maps, the timers and the code of the mount. It does not check whethe
         definite = true }, cli)
     end
     local question = options.abort and 'end the migration of ' .. mount .. '?' or 'remove ' .. mount .. ' and all its rows?'
+    if not options.abort and not options.json then warn_of_work(c, mount, cli) end
     if not command.agreed(options, cli, question) then return 1 end
     local ok, why, index = (options.abort and deploy.abort or deploy.remove)(c, mount, before.hash)
     if not ok then return call.refused(options, why, cli) end

@@ -20,13 +20,13 @@ local function set_of(words)
 end
 
 local CONNECTS = set_of [[at backup bench call code deploy doctor incident limits members query rebuild repl skip snapshot status token transfer
-  undeploy watch why]]
+  tasks undeploy watch why]]
 local LOCAL = set_of 'inspect --local --peers' -- with one of these, the command does not connect
 
 -- Arguments are recognized by their form, or by these lists. Options may stand anywhere in a command, so an argument that is not recognized
 -- only ends up after them.
 local KEYWORDS = set_of 'add remove promote demote replace address history list revoke quota budget last --abort'
-local TAKES_MOUNT, VERBS = set_of 'code undeploy watch', set_of 'lists says shows'
+local TAKES_MOUNT, VERBS = set_of 'code tasks undeploy watch', set_of 'lists says shows'
 
 local given = {}
 

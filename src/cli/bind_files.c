@@ -341,6 +341,7 @@ static int push_report(lua_State *L, const struct restore_report *report)
     bind_set_number(L, "bytes", report->bytes);
     bind_set_number(L, "replayed", report->replayed);
     bind_set_number(L, "tokens", report->tokens);
+    bind_set_number(L, "holds_tasks", report->holds_tasks);
     bind_set_number(L, "aside", report->aside);
     if (report->owes)
         bind_set_number(L, "owes_after", report->from);

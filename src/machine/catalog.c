@@ -11,6 +11,7 @@
 #include "base/checksum.h"
 #include "base/memory.h"
 #include "machine/apply/refused.h"
+#include "rows/roles.h"
 #include "wire/pack.h"
 
 struct name {
@@ -26,6 +27,7 @@ struct catalog {
     struct slice refused; /* in `bytes`: the last list */
     size_t capacity;
     size_t mounts;
+    bool has_work;
 };
 
 static struct name *find(const struct catalog *catalog, struct slice text)
@@ -61,6 +63,7 @@ struct catalog *catalog_new(struct slice packed)
         name.kind = (enum catalog_kind)(kind % CATALOG_KINDS);
         name.names_at = (int)(kind / CATALOG_KINDS) - 1;
         *find(catalog, name.text) = name;
+        catalog->has_work = catalog->has_work || roles_task_of(name.text).size > 0;
     }
     catalog->refused = pack_rest(&reader);
     return catalog;
@@ -137,4 +140,9 @@ enum catalog_kind catalog_find(const struct catalog *catalog, struct slice name)
 size_t catalog_mounts(const struct catalog *catalog)
 {
     return catalog->mounts;
+}
+
+bool catalog_has_work(const struct catalog *catalog)
+{
+    return catalog->has_work;
 }

@@ -41,4 +41,7 @@ void catalog_refused(const struct catalog *catalog, struct slice name, char *tex
  * not been applied. */
 size_t catalog_mounts(const struct catalog *catalog);
 
+/* Whether any service declares tasks or flows. */
+bool catalog_has_work(const struct catalog *catalog);
+
 #endif

@@ -102,31 +102,49 @@ static void filter_service(struct slice roles, struct slice service, struct buff
     }
 }
 
-void visible_filter_status(struct slice roles, struct buffer *status)
+static void filter_work(struct slice roles, struct slice work, struct buffer *out)
 {
-    if (roles.size == 0)
-        return;
-    const struct slice service = field_of(buffer_slice(status), "service");
-    const size_t before = (size_t)(service.data - status->data);
+    filter_items(roles, work, true, out);
+}
+
+static void filter_field(struct slice roles, struct buffer *status, const char *name,
+                         void (*filter)(struct slice roles, struct slice value, struct buffer *out))
+{
+    const struct slice value = field_of(buffer_slice(status), name);
+    const size_t before = (size_t)(value.data - status->data);
     struct buffer filtered = {0};
     buffer_append(&filtered, status->data, before);
-    filter_service(roles, service, &filtered);
-    buffer_append(&filtered, service.data + service.size, status->size - before - service.size);
+    filter(roles, value, &filtered);
+    buffer_append(&filtered, value.data + value.size, status->size - before - value.size);
     buffer_close(status);
     *status = filtered;
 }
 
-/* A line concerns a service if its label `command` is MOUNT.NAME. */
+void visible_filter_status(struct slice roles, struct buffer *status)
+{
+    if (roles.size == 0)
+        return;
+    filter_field(roles, status, "service", filter_service);
+    filter_field(roles, status, "work", filter_work);
+}
+
+/* Returns the value of the label that `start` begins; a NULL slice if the line has none. */
+static struct slice label_of(struct slice line, const char *start)
+{
+    const uint8_t *found = memmem(line.data, line.size, start, strlen(start));
+    if (found == NULL)
+        return (struct slice){0};
+    const uint8_t *value = found + strlen(start);
+    const uint8_t *end = memchr(value, '"', line.size - (size_t)(value - line.data));
+    return slice_make(value, end != NULL ? (size_t)(end - value) : 0);
+}
+
+/* A line concerns a service if it has the label `mount`, or if its label `command` is MOUNT.NAME. */
 static bool shows_line(struct slice roles, struct slice line)
 {
-    static const char label[] = "{command=\"";
-    const uint8_t *found = memmem(line.data, line.size, label, sizeof label - 1);
-    if (found == NULL)
-        return true;
-    const uint8_t *name = found + sizeof label - 1;
-    const uint8_t *end = memchr(name, '"', line.size - (size_t)(name - line.data));
-    const struct slice mount = roles_mount_of(slice_make(name, end != NULL ? (size_t)(end - name) : 0));
-    return name + mount.size == end || slice_equal(mount, slice_text("tidelock")) || roles_show(roles, mount);
+    const struct slice command = label_of(line, "{command=\"");
+    const struct slice mount = command.size > 0 ? roles_mount_of(command) : label_of(line, "{mount=\"");
+    return mount.size == command.size || slice_equal(mount, slice_text("tidelock")) || roles_show(roles, mount);
 }
 
 void visible_filter_metrics(struct slice roles, struct buffer *text)

@@ -182,6 +182,9 @@ static void done_aside(struct replica *replica, struct machine_job *job)
     case MACHINE_JOB_ROT:
         diverge_rotted(replica, job);
         break;
+    case MACHINE_JOB_WORK:
+        work_counts_done(replica, job);
+        break;
     case MACHINE_JOB_SWAP:
         replace_swapped(replica, job);
         break;

@@ -17,6 +17,7 @@
 #include "replica/repair/repair.h"
 #include "replica/replica.h"
 #include "replica/shared/log_cache.h"
+#include "machine/work_counts.h"
 #include "storage/names.h"
 #include "storage/repair/removed.h"
 
@@ -331,6 +332,9 @@ void machine_job_run(struct machine_job *job, struct machine *machine)
         break;
     case MACHINE_JOB_LIVE_READ:
         machine_live_read(machine, (uint32_t)job->number, &job->notes, job->index);
+        break;
+    case MACHINE_JOB_WORK:
+        machine_pack_work(machine, &job->bytes);
         break;
     case MACHINE_JOB_LIVE_END:
         end_live(job, machine);

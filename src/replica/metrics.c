@@ -4,7 +4,9 @@
 
 #include "replica/disk_space/disk_space.h"
 #include "replica/replica_private.h"
+#include "replica/state/state.h"
 #include "wire/metrics_write.h"
+#include "wire/pack.h"
 
 static struct raft_status raft_status(const struct replica *replica)
 {
@@ -127,6 +129,80 @@ static void write_snapshots(const struct replica *replica, struct buffer *out)
     metrics_gauge(out, "tidelock_snapshot_bytes", "Size of the newest snapshot's file.", (double)newest->bytes);
 }
 
+struct pair {
+    struct pack_reader rest;
+    struct slice key, value;
+};
+
+/* An empty Lua table is packed as a list, which has no pairs either. */
+static struct pair open_pairs(struct slice map)
+{
+    struct pack_reader reader = pack_reader_make(map);
+    uint32_t count = 0;
+    return (struct pair){.rest = pack_read_map(&reader, &count) == STATUS_OK ? reader
+                                                                             : pack_reader_make((struct slice){0})};
+}
+
+static bool next_pair(struct pair *pair)
+{
+    return pack_read_text(&pair->rest, &pair->key) == STATUS_OK &&
+           pack_skip(&pair->rest, PACK_DEPTH_MAX, &pair->value) == STATUS_OK;
+}
+
+/* Appends a sample for each number or boolean in nested maps. The keys on the way to it become labels, from labels[depth] on. */
+static void write_leaves(struct buffer *out, const char *name, struct slice value, struct metrics_label *labels,
+                         size_t depth, size_t count)
+{
+    struct pack_reader reader = pack_reader_make(value);
+    uint64_t number = 0;
+    bool flag = false;
+    if (depth < count) {
+        for (struct pair pair = open_pairs(value); next_pair(&pair);) {
+            labels[depth].value = pair.key;
+            write_leaves(out, name, pair.value, labels, depth + 1, count);
+        }
+        return;
+    }
+    if (pack_read_boolean(&reader, &flag) == STATUS_OK)
+        metrics_sample(out, name, labels, count, flag);
+    reader = pack_reader_make(value);
+    if (pack_read_u64(&reader, &number) == STATUS_OK)
+        metrics_sample(out, name, labels, count, (double)number);
+}
+
+/* Each metric shows one field of MOUNT.tasks.counts. */
+static void write_work(const struct replica *replica, struct buffer *out)
+{
+    struct {
+        const char *name, *help, *field;
+        size_t count;
+        struct metrics_label labels[3];
+    } rows[] = {{"tidelock_tasks",
+                 "Tasks that are open or have failed.",
+                 "tasks",
+                 3,
+                 {{.name = "mount"}, {.name = "task"}, {.name = "state"}}},
+                {"tidelock_flows",
+                 "Flows that are open or have failed.",
+                 "flows",
+                 2,
+                 {{.name = "mount"}, {.name = "state"}}},
+                {"tidelock_tasks_held",
+                 "1 if a restored service holds its tasks until an operator releases them.",
+                 "held",
+                 1,
+                 {{.name = "mount"}}}};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        metrics_head(out, rows[i].name, "gauge", rows[i].help);
+        for (struct pair mount = open_pairs(work_counts(replica)); next_pair(&mount);) {
+            rows[i].labels[0].value = mount.key;
+            for (struct pair field = open_pairs(mount.value); next_pair(&field);)
+                if (slice_equal(field.key, slice_text(rows[i].field)))
+                    write_leaves(out, rows[i].name, field.value, rows[i].labels, 1, rows[i].count);
+        }
+    }
+}
+
 void replica_write_metrics(const struct replica *replica, struct buffer *out)
 {
     const struct raft_status raft = raft_status(replica);
@@ -135,6 +211,7 @@ void replica_write_metrics(const struct replica *replica, struct buffer *out)
     write_state(replica, out);
     write_log(replica, out);
     write_snapshots(replica, out);
+    write_work(replica, out);
     metrics_gauge(out, "tidelock_requests_in_progress", "Requests that this node has yet to answer.",
                   (double)replica->requests.count);
     metrics_gauge(out, "tidelock_live_subscriptions", "Clients' subscriptions to live queries.",

@@ -246,7 +246,7 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     char text[REPAIR_TEXT_BYTES];
     if (replica->core.raft != NULL)
         raft_get_status(replica->core.raft, &raft);
-    pack_map(out, 44);
+    pack_map(out, 45);
     pack_name(out, "agreed");
     pack_agreement(replica, out);
     pack_field_u64(out, "applied", replica->applier.applied);
@@ -313,4 +313,6 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     pack_volume(replica, out);
     /* for the leader's runtime: it stores and votes, and has nothing to mend */
     pack_field_boolean(out, "waits", waits_for_runtime(replica));
+    pack_name(out, "work"); /* by mount, the counts of tasks and flows */
+    buffer_append(out, work_counts(replica).data, work_counts(replica).size);
 }

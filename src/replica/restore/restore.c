@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "machine/apply/tokens.h"
+#include "machine/work_counts.h"
 #include "replica/restore/restore_private.h"
 #include "wire/pack.h"
 
@@ -32,6 +33,7 @@ enum status restore_write(struct machine *machine, struct disk *disk, uint64_t s
     const struct snapshot_options options = {0};
     struct snapshot_seal seal = {0};
     machine_begin_anew(machine, step);
+    report->holds_tasks = machine_hold_work(machine);
     struct machine_frozen *frozen = machine_freeze(machine);
     const struct snapshot_head *head = machine_frozen_head(frozen);
     report->from = head->index - step;
@@ -149,7 +151,7 @@ static enum status restore(struct disk *source, const char *name, const struct m
     if (status == STATUS_OK) {
         report->old_cluster = head.cluster_id;
         status = restore_write(machine, target, step, progress, report, why);
-        if (status == STATUS_OK && report->rows == head.rows)
+        if (status == STATUS_OK && report->rows == head.rows && !report->holds_tasks)
             CHECK(report->digest.hi == head.digest.hi && report->digest.lo == head.digest.lo);
     }
     if (status == STATUS_OK)

@@ -37,12 +37,13 @@ struct restore_report {
     raft_term term;        /* of the old cluster */
     uint64_t old_cluster;  /* its id */
     uint64_t rows, bytes;  /* of the state */
-    struct hash128 digest; /* of the state: as the old head's, unless tokens were dropped */
+    struct hash128 digest; /* of the state: as the old head's, unless tokens were dropped or tasks are held */
     struct hash128 hash;   /* of the new file: the same for all directories that were restored from the same one */
     uint64_t tokens;       /* rows of tokens in the state */
     uint64_t replayed;     /* entries of the log behind the old snapshot */
     uint64_t aside;        /* files that were put aside */
     uint64_t cluster;      /* restore_alone: the new cluster's id */
+    bool holds_tasks;      /* services have tasks or flows, which wait for an operator's release */
     bool drops;            /* restore_alone: the log is damaged, and its entries after `from` are dropped */
     bool owes;             /* restore_alone: the log was mended by shortening it, and has not got the rest back */
     raft_index drops_to;   /* the last of those; 0: the end of the log is lost */

@@ -216,6 +216,7 @@ void applier_free(struct replica *replica)
     catalog_free(replica->applier.catalog);
     access_free(replica->applier.access);
     buffer_close(&replica->applier.info);
+    buffer_close(&replica->applier.work.packed);
     events_free(replica->applier.events);
 }
 

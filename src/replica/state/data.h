@@ -16,6 +16,14 @@ struct catching_up {
     uint64_t said;            /* The boot_ms of the last log line about it. */
 };
 
+/* The counts of tasks and flows, for status and metrics (work_counts.c). */
+struct work_counts {
+    struct buffer packed; /* The result of machine_pack_work. */
+    raft_index index;     /* The entry at which they were counted. */
+    uint64_t next_at;     /* The boot_ms before which they are not counted again. */
+    bool busy;            /* A WORK job is at the machine. */
+};
+
 /* Gives committed entries to the state machine, and keeps what the loop must know of the result (apply.c).
  *
  * The machine runs on another thread, so the loop never reads it. Each job brings back what has changed, and the loop
@@ -31,6 +39,7 @@ struct applier {
     size_t entries_max;    /* The most entries in one job. It is lower while entries have large results. */
     uint64_t behind_since; /* The boot_ms since which committed entries wait for a job, or 0. */
     struct catching_up catching_up;
+    struct work_counts work;
     OWNED_BY(state) struct catalog *catalog; /* The commands and queries of the deployed services. */
     OWNED_BY(state) struct access *access;   /* The tokens and their roles. */
     uint64_t access_version;                 /* Grows when `access` or `catalog` is replaced, or a token expires. */

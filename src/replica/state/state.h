@@ -158,6 +158,14 @@ void scrub_looked(struct replica *replica, struct view_job *job);
 void scrub_init(struct replica *replica, uint64_t rate);
 void scrub_free(struct replica *replica);
 
+/* --- work_counts.c --- */
+
+void work_counts_turn(struct replica *replica);
+void work_counts_done(struct replica *replica, const struct machine_job *job);
+
+/* Returns the latest result of machine_pack_work. */
+struct slice work_counts(const struct replica *replica);
+
 /* --- step_aside.c --- */
 
 /* Gives leadership up, campaigns only when no other node does, and ends requests that this node cannot answer any

@@ -1,0 +1,17 @@
+/* machine/work_counts.h - what status, metrics and a restore need to know about tasks and flows. */
+#ifndef MACHINE_WORK_COUNTS_H
+#define MACHINE_WORK_COUNTS_H
+
+#include "base/slice.h"
+
+struct machine;
+
+/* Counts a restore in the state that a new cluster begins with, so that services hold their tasks: the old cluster may have run them since.
+ * Returns false, and leaves the state and its digest alone, if no service declares tasks or flows. */
+bool machine_hold_work(struct machine *machine);
+
+/* Appends a map from each mount with tasks or flows to its answer to MOUNT.tasks.counts. A mount that refuses the query, as it does during a migration,
+ * is left out. */
+void machine_pack_work(struct machine *machine, struct buffer *out);
+
+#endif
