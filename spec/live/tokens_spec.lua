@@ -124,7 +124,7 @@ describe('a token', function()
       for at, one in ipairs(REQUESTS) do
         config[at] = ('url = "https://127.0.0.1:%d/v1/%s"\ncacert = "%s"\njson = "%s"\noutput = "/dev/null"\n'
           .. 'write-out = "%%{http_code} "\n%s')
-          :format(p.ports[at % 3 + 1], one[1] == 'tidelock.batch' and 'batch' or one[1]:gsub('%.', '/'), p:path 'crt',
+          :format(p.ports[at % 3 + 1], one[1] == 'tidelock.batch' and 'batch' or one[1]:gsub('%.', '/', 1), p:path 'crt',
             (one[2]:gsub('"', '\\"')),
             of(role) and ('header = "Authorization: Bearer %s"\n'):format(of(role)) or '')
       end
