@@ -123,7 +123,7 @@ CORE_OBJ := $(call objects,$(CORE_SRC)) $(BUILD)/embed.o $(FOREIGN)
 # Workloads of the simulator that only specs run.
 SPEC_OBJ := $(patsubst %.c,$(BUILD)/%.o,$(wildcard spec/support/sim/*.c))
 EXAMPLES := $(wildcard examples/*.lua examples/spec/*.lua examples/formats/*.lua examples/demos/*.lua examples/demos/*/*.lua)
-EMBED    := $(sort $(shell find lua src/web -type f ! -name '.*' 2>/dev/null) $(EXAMPLES))
+EMBED    := $(sort $(shell find lua src/web src/script/work -type f ! -name '.*' 2>/dev/null) $(EXAMPLES))
 BYTECODE := $(patsubst %.lua,build/%.luac,$(filter lua/cli/% lua/tools/% lua/internal/% lua/tidelock/%,$(EMBED)))
 Q        := $(if $(V),,@)
 

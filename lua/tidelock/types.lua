@@ -172,6 +172,14 @@ function map:one(index, keys) end
 ---@field user string?
 --- Returns a random UUID (version 4), the same on every replica. It is no secret.
 ---@field uuid fun(): string
+--- Orders one of the module's tasks, unless the command fails, and returns its id.
+---@field task fun(name: string, input?: tidelock.value): integer
+--- Starts one of the module's flows under an id that no other flow of the mount has.
+---@field start fun(name: string, id: string, input?: tidelock.value)
+--- Sends a signal to a flow, and returns whether the flow is open.
+---@field signal fun(id: string, name: string, value?: tidelock.value): boolean
+--- Returns { name, state, step, result, error } of a flow, or nil.
+---@field flow fun(id: string): table?
 --- Returns an empty map value; {} is a list.
 ---@field map fun(): table
 --- The maps that the module's `state` declares.

@@ -1,6 +1,6 @@
 /* base/embed.h - what is embedded in the binary: the Lua files, the manual, the page for browsers, the examples.
  *
- * The Makefile generates the table from all files under lua/ and src/web/, and the services in examples/ with their specs.
+ * The Makefile generates the table from all files under lua/, src/web/ and src/script/work/, and the services in examples/ with their specs.
  * Where it builds the lab, it adds its WebAssembly and lessons as if they were in src/web/.
  */
 #ifndef BASE_EMBED_H

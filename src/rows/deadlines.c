@@ -224,6 +224,25 @@ static void timer_key(struct buffer *key, uint64_t id)
     key_append_number(key, (double)id);
 }
 
+bool deadline_is_internal(struct slice what)
+{
+    struct pack_reader reader = pack_reader_make(what);
+    struct slice mount;
+    struct slice name;
+    return pack_read_text(&reader, &mount) == STATUS_OK && pack_read_text(&reader, &name) == STATUS_OK &&
+           name.size > 0 && name.data[0] == INTERNAL_MARK;
+}
+
+uint64_t deadline_count_own_timers(const struct tree *tree)
+{
+    uint8_t bytes[2][32];
+    struct buffer lo = {.data = bytes[0], .capacity = sizeof bytes[0]};
+    struct buffer hi = {.data = bytes[1], .capacity = sizeof bytes[1]};
+    timer_key(&lo, 0);
+    timer_key(&hi, DEADLINE_TIME_MAX);
+    return tree_count(tree, buffer_slice(&lo), buffer_slice(&hi));
+}
+
 uint64_t deadline_arm_timer(struct tree *tree, uint64_t deadline_ms, struct slice what)
 {
     const uint64_t id = next_id(tree);
@@ -235,6 +254,8 @@ void deadline_arm_timer_as(struct tree *tree, uint64_t id, uint64_t deadline_ms,
 {
     struct buffer key = {0};
     deadline_set(tree, &(struct deadline){.kind = DEADLINE_TIMER, .deadline_ms = deadline_ms, .id = id}, what);
+    if (deadline_is_internal(what))
+        return;
     timer_key(&key, id);
     put_number(tree, buffer_slice(&key), deadline_ms);
     buffer_close(&key);
@@ -253,10 +274,14 @@ bool deadline_find_timer(struct tree *tree, uint64_t id, struct deadline *due)
 void deadline_drop_timer(struct tree *tree, const struct deadline *due)
 {
     struct buffer key = {0};
-    timer_key(&key, due->id);
-    bool known = tree_del(tree, buffer_slice(&key));
-    bool waited = deadline_drop(tree, due);
-    CHECK(known && waited);
+    struct slice what;
+    due_key(&key, due);
+    bool known = tree_remove(tree, buffer_slice(&key), &what);
+    if (known && !deadline_is_internal(what)) {
+        timer_key(&key, due->id);
+        known = tree_del(tree, buffer_slice(&key));
+    }
+    CHECK(known);
     buffer_close(&key);
 }
 

@@ -7,7 +7,7 @@
  *                                                     a row: bin key; and its value, if the service has replaced it
  *                                                     a session: text
  *                                                     a schedule: machine/apply/schedule.c
- *     HOST_DUE_OF {id} -> deadline                 of timers, for ctx.cancel
+ *     HOST_DUE_OF {id} -> deadline                 of timers, for ctx.cancel; internal timers have no such row
  *     HOST_DUE_OF {key} -> id                      of rows with a ttl
  *
  * A map stores a value with a ttl as byte C1 (no MessagePack value begins with it), u64 deadline, big-endian, and the
@@ -70,6 +70,12 @@ void deadline_each(struct tree *tree, enum deadline_kind kind,
 uint64_t deadline_count(const struct tree *tree, enum deadline_kind kind);
 
 /* --- timers ----------------------------------------------------------------------------------------------------------- */
+
+/* Whether a timer belongs to tasks or flows. deadline_find_timer does not find those. */
+bool deadline_is_internal(struct slice what);
+
+/* Counts the timers that are not internal. */
+uint64_t deadline_count_own_timers(const struct tree *tree);
 
 uint64_t deadline_arm_timer(struct tree *tree, uint64_t deadline_ms, struct slice what);
 

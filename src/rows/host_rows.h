@@ -46,7 +46,8 @@ enum host_kind {
     HOST_KINDS
 };
 
-enum { INDEX_MARK = '@' }; /* in the name of an index's map */
+enum { INDEX_MARK = '@' };    /* in the name of an index's map */
+enum { INTERNAL_MARK = '_' }; /* begins the names of the maps and timers of tasks and flows (script/host/work.h) */
 
 enum {
     USER_MAPS_FIRST = 16, /* the first number of a service's map */

@@ -48,8 +48,8 @@ static enum vm_outcome call_schedule(struct vm *vm, const void *context, struct 
     return vm_fire_schedule(vm, firing->mount, firing->name, firing->due_ms, result);
 }
 
-static enum vm_outcome run_timer(struct machine *machine, const struct firing *firing,
-                                 enum vm_outcome (*call)(struct vm *vm, const void *context, struct buffer *result))
+static enum vm_outcome run_timer(struct machine *machine, const struct firing *firing, machine_part *call,
+                                 struct buffer *error)
 {
     char text[160];
     if (machine->part_runs != NULL)
@@ -58,9 +58,34 @@ static enum vm_outcome run_timer(struct machine *machine, const struct firing *f
              (int)firing->name.size, (const char *)firing->name.data);
     if (machine->changes != NULL)
         machine->change_hooks->note_args(machine, firing->args);
-    const enum vm_outcome outcome = machine_run_part(machine, text, call, firing);
+    const enum vm_outcome outcome = machine_try_part(machine, text, call, firing, error);
     if (machine->changes != NULL)
         machine->change_hooks->note_args(machine, (struct slice){0});
+    return outcome;
+}
+
+/* A failed internal timer is not dropped: the library gets its name, error and arguments, and keeps the work. */
+static enum vm_outcome fire_internal(struct machine *machine, const struct firing *firing, bool skipped)
+{
+    struct buffer error = {0};
+    struct buffer args = {0};
+    struct slice code, message, data;
+    enum vm_outcome outcome = skipped ? VM_OK : run_timer(machine, firing, call_timer, &error);
+    if (skipped)
+        error_pack(&error, ERROR_SKIPPED, "an operator had this entry skipped");
+    if (error.size == 0)
+        return outcome;
+    CHECK(error_unpack(buffer_slice(&error), &code, &message, &data) == STATUS_OK);
+    pack_array(&args, 3);
+    pack_text(&args, slice_make(firing->name.data + 1, firing->name.size - 1));
+    pack_map(&args, 2); /* without its data, which could be too large to pass or keep */
+    pack_field_text(&args, "code", code);
+    pack_field_text(&args, "message", message);
+    buffer_append(&args, firing->args.data, firing->args.size);
+    const struct firing hook = {.mount = firing->mount, .name = slice_text("_failed"), .args = buffer_slice(&args)};
+    outcome = run_timer(machine, &hook, call_timer, NULL);
+    buffer_close(&error);
+    buffer_close(&args);
     return outcome;
 }
 
@@ -75,7 +100,9 @@ static enum vm_outcome fire_timer(struct machine *machine, const struct deadline
     const uint64_t footprint = tree_footprint(machine->tree);
     deadline_drop_timer(machine->tree, due);
     firing.freed = footprint - tree_footprint(machine->tree);
-    return skipped ? VM_OK : run_timer(machine, &firing, call_timer);
+    if (deadline_is_internal(what))
+        return fire_internal(machine, &firing, skipped);
+    return skipped ? VM_OK : run_timer(machine, &firing, call_timer, NULL);
 }
 
 /* The next one is armed, whatever becomes of this one. */
@@ -85,7 +112,7 @@ static enum vm_outcome fire_schedule(struct machine *machine, const struct deadl
     struct schedule_run run;
     const bool runs = schedule_next(machine, due, what, &run);
     const struct firing firing = {.mount = run.mount, .name = run.timer, .due_ms = run.due_ms};
-    return skipped || !runs ? VM_OK : run_timer(machine, &firing, call_schedule);
+    return skipped || !runs ? VM_OK : run_timer(machine, &firing, call_schedule, NULL);
 }
 
 static enum vm_outcome expire_row(struct machine *machine, const struct deadline *due, struct slice what,

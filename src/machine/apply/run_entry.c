@@ -166,10 +166,18 @@ static void tell_failure(struct machine *machine, const char *what, struct slice
 
 enum vm_outcome machine_run_part(struct machine *machine, const char *what, machine_part *call, const void *context)
 {
+    return machine_try_part(machine, what, call, context, NULL);
+}
+
+enum vm_outcome machine_try_part(struct machine *machine, const char *what, machine_part *call, const void *context,
+                                 struct buffer *error)
+{
     struct buffer result = {0};
     machine->parts++;
     if (skip_has_part(machine, machine->parts)) {
         LOG(LOG_WARN, "machine", "%s is skipped at entry %llu", what, (unsigned long long)machine->entry->index);
+        if (error != NULL)
+            error_pack(error, ERROR_SKIPPED, "an operator had this entry skipped");
         return VM_OK;
     }
     const tree_mark from = tree_savepoint(machine->tree);
@@ -182,6 +190,8 @@ enum vm_outcome machine_run_part(struct machine *machine, const char *what, mach
         machine_hash_answer(machine, outcome, buffer_slice(&result));
     if (outcome == VM_REFUSED) {
         tell_failure(machine, what, buffer_slice(&result));
+        if (error != NULL)
+            buffer_append(error, result.data, result.size);
         outcome = VM_OK;
     } else if (outcome == VM_OK) {
         failures_end(machine, what);

@@ -36,6 +36,10 @@ typedef enum vm_outcome machine_part(struct vm *vm, const void *context, struct 
 enum vm_outcome machine_run_part(struct machine *machine, const char *what, machine_part *call,
                                  const void *context);
 
+/* Like machine_run_part. If the part fails or is skipped, appends the error to `error`. */
+enum vm_outcome machine_try_part(struct machine *machine, const char *what, machine_part *call, const void *context,
+                                 struct buffer *error);
+
 /* Counts an answer, or what came of a part of an entry, in the hash that is in the digest. */
 static inline void machine_hash_answer(struct machine *machine, enum vm_outcome outcome, struct slice answer)
 {

@@ -336,7 +336,7 @@ static bool waits_agree(struct tree *tree, uint64_t expiring)
         struct slice row;
         struct slice value;
         good = read_due(key, &due) && due.id <= last_id;
-        if (good && due.kind == DEADLINE_TIMER) {
+        if (good && due.kind == DEADLINE_TIMER && !deadline_is_internal(what)) {
             timers++;
             good = deadline_find_timer(tree, due.id, &timer) && timer.deadline_ms == due.deadline_ms;
         } else if (good && due.kind == DEADLINE_ROW && take_row(what, &row, &value) && value.data == NULL) {

@@ -113,6 +113,19 @@ int ctx_random(lua_State *L)
     return 1;
 }
 
+void ctx_push_uuid(lua_State *L, struct hash128 bits)
+{
+    const uint64_t halves[2] = {(bits.hi & ~(uint64_t)0xF000) | 0x4000,
+                                (bits.lo & ~((uint64_t)3 << 62)) | (uint64_t)1 << 63};
+    char text[36];
+    for (unsigned digit = 0, at = 0; digit < 32; digit++) {
+        if (at == 8 || at == 13 || at == 18 || at == 23)
+            text[at++] = '-';
+        text[at++] = "0123456789abcdef"[halves[digit / 16] >> (60 - digit % 16 * 4) & 15];
+    }
+    lua_pushlstring(L, text, sizeof text);
+}
+
 /* A UUID of version 4 (RFC 9562). The entry's index goes into it, because two of very many entries may begin with the
  * same random numbers. */
 int ctx_uuid(lua_State *L)
@@ -125,14 +138,8 @@ int ctx_uuid(lua_State *L)
     uint64_t parts[3] = {0, 0, vm->entry.index};
     parts[0] = vm_random_bits(L); /* C leaves the order within an initializer open */
     parts[1] = vm_random_bits(L);
-    const struct hash128 hash = hash128(parts, sizeof parts, 0);
-    const uint64_t hi = (hash.hi & ~(uint64_t)0xF000) | 0x4000;
-    const uint64_t lo = (hash.lo & ~((uint64_t)3 << 62)) | (uint64_t)1 << 63;
-    char text[40];
-    snprintf(text, sizeof text, "%08x-%04x-%04x-%04x-%012llx", (unsigned)(hi >> 32), (unsigned)(hi >> 16 & 0xFFFF),
-             (unsigned)(hi & 0xFFFF), (unsigned)(lo >> 48), (unsigned long long)(lo & 0xFFFFFFFFFFFF));
     budget_charge(L, CHARGE_UUID);
-    lua_pushstring(L, text);
+    ctx_push_uuid(L, hash128(parts, sizeof parts, 0));
     return 1;
 }
 
@@ -231,7 +238,7 @@ int ctx_call(lua_State *L)
     struct vm_function *function = vm_function_find(vm, name);
     if (runtime_version(L) >= 3)
         ctx_check_reach(L, name, function);
-    if (function == NULL)
+    if (function == NULL || function->internal)
         return luaL_error(L, "ctx.call: there is no %s", lua_tostring(L, 1));
     if (vm->migrating)
         return luaL_error(L, "ctx.call: migrate changes the maps of its own mount alone: others go on meanwhile");

@@ -83,7 +83,7 @@ static int arm(lua_State *L, const char *function, double deadline_ms)
         lua_pushnumber(L, deadline_ms); /* as if its schedule had armed it */
     pack_what(L, vm, function, name);
     budget_charge(L, CHARGE_ARM + vm->value.size / CHARGE_BYTES);
-    if (deadline_count(vm->tree, DEADLINE_TIMER) >= vm->limits.timers)
+    if (deadline_count_own_timers(vm->tree) >= vm->limits.timers)
         return fail(L, "QUOTA", "ctx.%s: %.0f timers wait, and the limit is as many%s", function,
                     (double)vm->limits.timers, fail_limit(L, "timers", 0));
     const struct slice what = buffer_slice(&vm->value);

@@ -1,7 +1,8 @@
 /* script/host/hooks.c - calls what a module has beside commands and queries: init, timers, on_session_end. See
  * script/host/vm.h. */
 #include "base/check.h"
-#include "script/host/vm_private.h"
+#include "rows/host_rows.h"
+#include "script/host/work.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 
@@ -13,10 +14,22 @@ enum vm_outcome vm_init(struct vm *vm, struct slice name, struct buffer *result)
     return vm_run_hook(vm, mount, mount->init_ref, slice_make(no_args, 1), result);
 }
 
+/* A timer that has outlived its task's declaration has nothing left to do. */
+static enum vm_outcome fire_internal(struct vm *vm, struct vm_mount *mount, struct slice name, struct slice args,
+                                     struct buffer *result)
+{
+    const struct vm_timer *timer = work_find(mount, name);
+    if (vm->limits.quota > 0 && vm->limits.quota < tree_user_bytes(vm->tree))
+        vm->limits.quota = tree_user_bytes(vm->tree); /* `done` may use the space that its task frees */
+    return vm_run_hook(vm, mount, timer != NULL ? timer->ref : LUA_NOREF, args, result);
+}
+
 enum vm_outcome vm_fire(struct vm *vm, struct slice mount_name, struct slice name, struct slice args,
                         struct buffer *result)
 {
     struct vm_mount *mount = vm_mount_find(vm, mount_name);
+    if (mount != NULL && name.size > 0 && name.data[0] == INTERNAL_MARK)
+        return fire_internal(vm, mount, name, args, result);
     const struct vm_timer *timer = mount != NULL ? vm_timer_find(mount, name) : NULL;
     if (timer == NULL) {
         error_pack(result, ERROR_SCRIPT_ERROR, "the module has no such timer any more");

@@ -56,7 +56,7 @@ void map_pack_value(lua_State *L, const struct use *use, int at, uint64_t deadli
     buffer_clear(&vm->value);
     if (deadline_ms != DEADLINE_NEVER)
         deadline_append_prefix(&vm->value, deadline_ms);
-    if (upgrade_is_on(vm))
+    if (upgrade_is_on(vm) && use->map->name[0] != INTERNAL_MARK)
         upgrade_append_mark(vm, &vm->value);
     size_t start = vm->value.size;
     if (vm->test_hooks != NULL)
@@ -112,7 +112,8 @@ __attribute__((flatten)) void map_put_value(lua_State *L, const struct use *use,
     struct vm *vm = use->vm;
     struct slice key = buffer_slice(&vm->key);
     struct slice old;
-    map_pack_value(L, use, at, deadline_ms, vm->limits.row_bytes);
+    const bool limited = use->map->name[0] != INTERNAL_MARK; /* open tasks and flows must be able to end */
+    map_pack_value(L, use, at, deadline_ms, limited ? vm->limits.row_bytes : ROW_BYTES_MAX);
     if (use->map->row != NULL)
         row_check(L, use, at);
     vm_charge_more(L, vm, MAP_CHARGE_WRITE);
@@ -124,12 +125,13 @@ __attribute__((flatten)) void map_put_value(lua_State *L, const struct use *use,
     if (use->map->indexed != NULL)
         index_put(L, use, had ? &old : NULL);
     uint64_t after = tree_user_bytes(vm->tree);
-    if (vm->limits.quota > 0 && after > vm->limits.quota && after > before) {
+    if (vm->limits.quota > 0 && after > vm->limits.quota && after > before && limited) {
         tree_rollback(vm->tree, mark);
         fail(L, "QUOTA", "%s:%s: the state has %.0f bytes, and with this row it would have %.0f; the quota is %.0f",
              use->map->name, use->method, (double)before, (double)after, (double)vm->limits.quota);
     }
-    state_limit_check(L, vm);
+    if (limited)
+        state_limit_check(L, vm);
     const uint64_t old_ms = had ? deadline_of(old) : DEADLINE_NEVER;
     if (in_place && old_ms == deadline_ms)
         return;

@@ -9,6 +9,7 @@
 #include "rows/host_rows.h"
 #include "script/module/bundle.h"
 #include "script/host/index.h"
+#include "script/host/work.h"
 #include "script/module/error_codes.h"
 #include "script/module/pristine.h"
 #include "script/module/result_schema.h"
@@ -252,7 +253,7 @@ static void push_maps(lua_State *L, struct mounting *mounting, int module)
         }
     }
     struct vm_mount *mount = mounting->mount;
-    mount->maps = mem_zalloc(count + 1, sizeof *mount->maps);
+    mount->maps = mem_zalloc(count + WORK_MAPS_MAX, sizeof *mount->maps);
     lua_newtable(L);
     for (size_t i = 0; i < count; i++) {
         uint32_t number = mounting->map_number(mounting->context, slice_text(mount->name), slice_text(names[i]));
@@ -309,6 +310,7 @@ static int mount_protected(lua_State *L)
     add_timers(L, mount, module);
     add_table(L, mounting, module, "commands", VM_COMMAND);
     add_table(L, mounting, module, "queries", VM_QUERY);
+    work_load(L, mount, module, mounting->map_number, mounting->context);
     vm_take_pristine(L, mount);
     return 0;
 }

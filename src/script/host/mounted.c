@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "rows/host_rows.h"
 #include "script/host/index.h"
 #include "script/language/heavy.h"
 #include "script/module/pristine.h"
@@ -142,7 +143,7 @@ bool vm_has_map(const struct vm *vm, struct slice name, struct slice map)
 {
     const struct vm_mount *mount = vm_mount_find(vm, name);
     char index[INDEX_MAP_BYTES];
-    for (size_t i = 0; mount != NULL && i < mount->maps_count; i++) {
+    for (size_t i = 0; mount != NULL && i < mount->maps_count + mount->work_maps_count; i++) {
         const struct vm_map *one = &mount->maps[i];
         if (slice_equal(slice_text(one->name), map))
             return true;
@@ -166,7 +167,8 @@ struct vm_timer *vm_timer_find(const struct vm_mount *mount, struct slice name)
 bool vm_has_timer(const struct vm *vm, struct slice name, struct slice timer)
 {
     const struct vm_mount *mount = vm_mount_find(vm, name);
-    return mount != NULL && vm_timer_find(mount, timer) != NULL;
+    return mount != NULL &&
+           (vm_timer_find(mount, timer) != NULL || (timer.size > 0 && timer.data[0] == INTERNAL_MARK));
 }
 
 const struct schedule *vm_schedule(const struct vm *vm, struct slice name, size_t at, const char **timer)
@@ -232,6 +234,7 @@ void vm_mount_free(struct vm_mount *mount)
     }
     buffer_close(&mount->error_codes);
     mem_free(mount->timers);
+    mem_free(mount->work);
     mem_free(mount->maps);
     mem_free(mount);
 }
@@ -251,7 +254,8 @@ static void pack_functions(const struct vm *vm, const struct vm_mount *mount, en
     const struct vm_function **list = mem_alloc((vm->functions_count + 1) * sizeof *list);
     uint32_t count = 0;
     for (size_t i = 0; i < vm->functions_capacity; i++)
-        if (vm->functions[i] != NULL && vm->functions[i]->mount == mount && vm->functions[i]->kind == kind)
+        if (vm->functions[i] != NULL && vm->functions[i]->mount == mount && vm->functions[i]->kind == kind &&
+            !vm->functions[i]->internal)
             list[count++] = vm->functions[i];
     qsort(list, count, sizeof *list, by_name);
     pack_map(out, count);

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "rows/host_rows.h"
 #include "script/host/index.h"
 #include "script/module/pristine.h"
 #include "wire/pack.h"
@@ -83,6 +84,8 @@ static void drop_refs(lua_State *L, const struct vm_mount *mount)
         luaL_unref(L, LUA_REGISTRYINDEX, refs[i]);
     for (size_t i = 0; i < mount->timers_count; i++)
         luaL_unref(L, LUA_REGISTRYINDEX, mount->timers[i].ref);
+    for (size_t i = 0; i < mount->work_count; i++)
+        luaL_unref(L, LUA_REGISTRYINDEX, mount->work[i].ref);
     for (size_t i = 0; i < mount->maps_count; i++)
         for (size_t k = 0; k < mount->maps[i].indexes_count; k++)
             luaL_unref(L, LUA_REGISTRYINDEX, mount->maps[i].indexes[k].ref);
@@ -153,6 +156,8 @@ static int make_ctx(lua_State *L)
         lua_setfield(L, -2, making->mount->maps[i].name);
     }
     for (size_t i = 0; i < making->old_count; i++) {
+        if (making->old[i].name[0] == INTERNAL_MARK)
+            continue;
         map_push(L, making->old[i].number, making->old[i].name);
         lua_setfield(L, -2, making->old[i].name);
     }

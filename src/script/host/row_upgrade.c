@@ -35,7 +35,7 @@ bool upgrade_take_mark(const struct vm_mount *mount, struct slice *value)
 const struct vm_map *vm_map_of_row(const struct vm_mount *mount, struct slice key)
 {
     const uint32_t number = row_number(key);
-    for (size_t i = 0; i < mount->maps_count; i++)
+    for (size_t i = 0; i < mount->maps_count + mount->work_maps_count; i++)
         if (mount->maps[i].number == number)
             return &mount->maps[i];
     return NULL;
@@ -56,11 +56,11 @@ void upgrade_push_marked(lua_State *L, struct vm *vm, struct slice key, struct s
 {
     struct vm_mount *const mount = vm->rows_of;
     uint64_t version = take_mark(mount, &value);
-    if (version >= (uint64_t)mount->version) {
+    const struct vm_map *const declared = version < (uint64_t)mount->version ? vm_map_of_row(mount, key) : NULL;
+    if (version >= (uint64_t)mount->version || (declared != NULL && declared->name[0] == INTERNAL_MARK)) {
         value_push_row(L, value);
         return;
     }
-    const struct vm_map *const declared = vm_map_of_row(mount, key);
     const char *const map = map_name(vm, key, declared);
     luaL_checkstack(L, 12, "too deep");
     lua_pushlstring(L, (const char *)key.data, key.size); /* it may be in the scratch, which upgrade_row may use */

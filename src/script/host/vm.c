@@ -25,6 +25,7 @@
 #include "script/language/value_simple.h"
 #include "rows/host_rows.h"
 #include "script/host/vm_private.h"
+#include "script/host/work.h"
 #include "script/module/pristine.h"
 #include "state/tree.h"
 #include "wire/error.h"
@@ -344,7 +345,10 @@ static int call_protected(lua_State *L)
     if (calling->name.size > 0)
         lua_pushlstring(L, (const char *)calling->name.data, calling->name.size);
     const struct args *args = calling->function != NULL ? calling->function->args : NULL;
-    if (row_check_push_args(L, calling->mount, args, calling->args, calling->bad_args) < 0) {
+    const int pushed = args != NULL && calling->function->internal
+                           ? work_push_args(L, args, calling->args, calling->bad_args)
+                           : row_check_push_args(L, calling->mount, args, calling->args, calling->bad_args);
+    if (pushed < 0) {
         lua_pushnil(L);
         return lua_error(L);
     }
@@ -585,7 +589,7 @@ void vm_forget_row(struct vm *vm, struct slice key, struct slice value)
 static enum vm_outcome call_expire(struct vm *vm, struct vm_mount *mount, const char *map, struct slice key,
                                    struct slice value, struct buffer *result)
 {
-    if (mount->on_expire_ref == LUA_NOREF) {
+    if (mount->on_expire_ref == LUA_NOREF || map[0] == INTERNAL_MARK) {
         pack_nil(result);
         return VM_OK;
     }

@@ -73,7 +73,8 @@ bool vm_describe(const struct vm *vm, struct slice mount, const char **module, d
  * such mount. */
 bool vm_interface(const struct vm *vm, struct slice mount, struct buffer *out);
 
-/* Whether the mount's module has a map (or an index, "items@tag"), a timer, a function migrate. */
+/* Whether the mount's module has a map (or an index, "items@tag"), a timer, a function migrate. Every mount can
+ * fire every internal timer. */
 bool vm_has_map(const struct vm *vm, struct slice mount, struct slice map);
 bool vm_has_timer(const struct vm *vm, struct slice mount, struct slice timer);
 bool vm_has_migrate(const struct vm *vm, struct slice mount);

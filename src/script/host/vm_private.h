@@ -22,6 +22,7 @@ struct vm_function {
     struct result_schema *returns; /* NULL: not declared */
     struct buffer help;
     bool demands_session;
+    bool internal; /* of tasks and flows: only clients can call it, and no interface lists it */
     struct vm_mount *mount;
 };
 
@@ -84,6 +85,9 @@ struct vm_mount {
     size_t timers_count;
     struct vm_map *maps;
     size_t maps_count;
+    size_t work_maps_count; /* internal maps, which follow the module's own in `maps` (script/host/work.h) */
+    struct vm_timer *work;  /* internal timers and hooks; NULL: the module has neither tasks nor flows */
+    size_t work_count;
     struct buffer error_codes; /* error_codes_pack */
     struct vm_mount *next;
 };
@@ -203,6 +207,9 @@ const char *ctx_copy_from_limited(lua_State *L, const struct vm_mount *from);
 /* Collects all garbage, also outside of any pcall. The collector takes memory to make its table of texts smaller, so the
  * bound does not hold for it: an error there would end the process. */
 void vm_collect(struct vm *vm);
+
+/* Pushes a version 4 UUID made of these bits [-0, +1]. */
+void ctx_push_uuid(lua_State *L, struct hash128 bits);
 
 /* The sandbox's pcall, xpcall and print. */
 int ctx_pcall(lua_State *L);

@@ -90,6 +90,7 @@ struct vm {
     struct vm_mount *callers[VM_CALLS_MAX]; /* at n, the mount that made the open ctx.call of nesting n + 1 */
     struct vm_mount *rows_of;               /* the mount whose rows a map's method is at: map_mount */
     bool querying;                          /* it must not write */
+    bool replaying;                         /* a flow's function runs: it has no time or random numbers */
     bool migrating;                         /* it is the module's migrate, or a call from there */
     struct map_loop *filter;                /* the loop whose `where` looks for a row; NULL: none */
     const char *index_runs;                 /* the name of the index whose function runs; NULL: none does */

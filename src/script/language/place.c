@@ -19,7 +19,7 @@ void place_push(lua_State *L, int level)
     lua_Debug frame;
     for (; lua_getstack(L, level, &frame) != 0; level++) {
         lua_getinfo(L, "Sl", &frame);
-        if (frame.currentline > 0) {
+        if (frame.currentline > 0 && strcmp(frame.source, "=" PLACE_INTERNAL) != 0) {
             lua_pushfstring(L, "%s:%d: ", frame.short_src, frame.currentline);
             return;
         }
@@ -31,5 +31,6 @@ void place_push(lua_State *L, int level)
     }
     lua_rawgeti(L, LUA_REGISTRYINDEX, vm->entered_ref);
     lua_getinfo(L, ">S", &frame);
-    lua_pushfstring(L, "%s:%d: ", frame.short_src, frame.linedefined);
+    lua_pushfstring(L, strcmp(frame.source, "=" PLACE_INTERNAL) != 0 ? "%s:%d: " : "", frame.short_src,
+                    frame.linedefined);
 }

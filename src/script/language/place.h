@@ -10,6 +10,9 @@
 
 struct lua_State;
 
+/* The chunk name of the library for tasks and flows. Its lines are no places: they mean nothing to a service's author. */
+#define PLACE_INTERNAL "(tidelock)"
+
 /* Pushes the place of the nearest line of a service's code, from frame `level` on. Outside a call "" [-0, +1]. */
 void place_push(struct lua_State *L, int level);
 

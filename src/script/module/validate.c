@@ -37,6 +37,11 @@ static const char *const module_fields[] = {
 static const char *const newer_fields[] = {
     "name",     "version",   "state",          "init",    "commands",    "queries",  "apply",     "query", "timers",
     "schedule", "on_expire", "on_session_end", "migrate", "upgrade_row", "workload", "invariant", NULL};
+/* And these from runtime 3 on. The library in script/work/ checks tasks and flows. */
+static const char *const newest_fields[] = {
+    "name",    "version",     "state",    "init",      "commands", "queries",   "apply",
+    "query",   "timers",      "schedule", "tasks",     "flows",    "on_expire", "on_session_end",
+    "migrate", "upgrade_row", "workload", "invariant", NULL};
 static const char *const format_fields[] = {"name", "version", "write", "read", NULL};
 static const char *const policy_fields[] = {"name",    "version", "every", "state",
                                             "observe", "review",  "admit", NULL};
@@ -517,7 +522,9 @@ enum status validate_service(lua_State *L, int module, const char *file, struct 
             "--policy");
         return STATUS_INVALID;
     }
-    if (!check_table(&shape, runtime_declares(L) < 2 ? module_fields : newer_fields))
+    if (!check_table(&shape, runtime_declares(L) < 2   ? module_fields
+                             : runtime_declares(L) < 3 ? newer_fields
+                                                       : newest_fields))
         return STATUS_INVALID;
     check_name(&shape);
     check_version(&shape);

@@ -37,7 +37,7 @@ static void add_name(void *context, const char *name, enum vm_kind kind)
     const struct listing *listing = context;
     struct service *service = listing->service;
     size_t count = service->commands + service->queries;
-    if (kind != listing->wanted)
+    if (kind != listing->wanted || strchr(name, '.') != strrchr(name, '.')) /* of tasks and flows */
         return;
     service->names = mem_realloc(service->names, (count + 1) * sizeof *service->names);
     snprintf(service->names[count], sizeof *service->names, "%s", name);

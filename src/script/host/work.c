@@ -1,0 +1,354 @@
+/* script/host/work.c - see script/host/work.h. Only the library gets the functions of `host`, so they trust its arguments. */
+#include "script/host/work.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/embed.h"
+#include "base/memory.h"
+#include "script/host/ctx.h"
+#include "script/host/map.h"
+#include "script/host/state_limit.h"
+#include "script/language/environment.h"
+#include "script/language/errors.h"
+#include "script/language/place.h"
+#include "script/language/value.h"
+#include "script/language/value_simple.h"
+#include "script/module/pristine.h"
+#include "script/module/require.h"
+
+enum {
+    PAYLOAD_BYTES = 256 * 1024,
+    PAYLOAD_DEPTH = VALUE_DEPTH_MAX - 4, /* it must still be a value inside the answers of take and list */
+    CHARGE_TIMER = 100,
+    CHARGE_KEY = 20
+};
+
+static struct slice check_string(lua_State *L, int at)
+{
+    struct slice string;
+    string.data = (const uint8_t *)luaL_checklstring(L, at, &string.size);
+    return string;
+}
+
+static int push_number(lua_State *L, uint64_t number)
+{
+    lua_pushnumber(L, (double)number);
+    return 1;
+}
+
+/* --- while the module loads ------------------------------------------------------------------------------------------- */
+
+struct loading {
+    struct vm_mount *mount;
+    uint32_t (*map_number)(void *context, struct slice mount, struct slice map);
+    void *context;
+};
+
+static const struct loading *loading_of(lua_State *L)
+{
+    CHECK(vm_of(L)->calls_open == 0);
+    return lua_touserdata(L, lua_upvalueindex(1));
+}
+
+/* host.map(name) -> the internal map */
+static int host_map(lua_State *L)
+{
+    const struct loading *loading = loading_of(L);
+    struct vm_mount *mount = loading->mount;
+    CHECK(mount->work_maps_count < WORK_MAPS_MAX);
+    struct vm_map *map = &mount->maps[mount->maps_count + mount->work_maps_count++];
+    snprintf(map->name, sizeof map->name, "%c%s", INTERNAL_MARK, luaL_checkstring(L, 1));
+    map->number = loading->map_number(loading->context, slice_text(mount->name), slice_text(map->name));
+    map_push_declared(L, mount, map);
+    return 1;
+}
+
+/* host.on(name, f): registers an internal timer, or a function that C calls. */
+static int host_on(lua_State *L)
+{
+    struct vm_mount *mount = loading_of(L)->mount;
+    struct vm_timer hook = {0};
+    snprintf(hook.name, sizeof hook.name, "%c%s", INTERNAL_MARK, luaL_checkstring(L, 1));
+    hook.ref = luaL_ref(L, LUA_REGISTRYINDEX);
+    mount->work = mem_realloc(mount->work, (mount->work_count + 1) * sizeof *mount->work);
+    mount->work[mount->work_count++] = hook;
+    return 0;
+}
+
+static int add_function(lua_State *L, enum vm_kind kind)
+{
+    struct vm_mount *mount = loading_of(L)->mount;
+    struct vm_function function = {.kind = kind, .mount = mount, .internal = true};
+    struct buffer why = {0};
+    function.name_size =
+        (size_t)snprintf(function.name, sizeof function.name, "%s.%s", mount->name, luaL_checkstring(L, 1));
+    function.ref = luaL_ref(L, LUA_REGISTRYINDEX);
+    CHECK(args_parse(check_string(L, 2), RUNTIME_NEWEST, &function.args, &why) == STATUS_OK);
+    vm_function_add(vm_of(L), memcpy(mem_alloc(sizeof function), &function, sizeof function));
+    return 0;
+}
+
+/* host.command(name, args, f) */
+static int host_command(lua_State *L)
+{
+    return add_function(L, VM_COMMAND);
+}
+
+/* host.query(name, args, f) */
+static int host_query(lua_State *L)
+{
+    return add_function(L, VM_QUERY);
+}
+
+/* host.keep(f): the library will call this function of the service, so its writes to the module must be undone. */
+static int host_keep(lua_State *L)
+{
+    lua_settop(L, 1);
+    luaL_unref(L, LUA_REGISTRYINDEX, pristine_ref(L));
+    return 0;
+}
+
+/* --- during a call ---------------------------------------------------------------------------------------------------- */
+
+/* host.at(time, name, ...) -> the id of the internal timer */
+static int host_at(lua_State *L)
+{
+    struct vm *vm = vm_of(L);
+    const uint64_t deadline_ms = (uint64_t)luaL_checknumber(L, 1);
+    const struct slice name = check_string(L, 2);
+    char marked[sizeof vm->current->work->name] = {INTERNAL_MARK};
+    CHECK(name.size < sizeof marked);
+    memcpy(marked + 1, name.data, name.size);
+    buffer_clear(&vm->value);
+    pack_text(&vm->value, slice_text(vm->current->name));
+    pack_text(&vm->value, slice_make(marked, name.size + 1));
+    pack_array(&vm->value, (uint32_t)lua_gettop(L) - 2);
+    for (int at = 3; at <= lua_gettop(L); at++)
+        if (value_pack(L, at, &vm->value) != NULL)
+            return lua_error(L);
+    if (deadline_ms >= DEADLINE_TIME_MAX)
+        fail(L, "SCRIPT_ERROR", "the duration is too long");
+    budget_charge(L, CHARGE_TIMER + vm->value.size / MAP_CHARGE_BYTES);
+    const struct slice what = buffer_slice(&vm->value);
+    return push_number(L, vm->arm_timer != NULL ? vm->arm_timer(vm->arm_context, deadline_ms, what)
+                                                : deadline_arm_timer(vm->tree, deadline_ms, what));
+}
+
+/* host.cancel(time, id) */
+static int host_cancel(lua_State *L)
+{
+    const struct deadline due = {DEADLINE_TIMER, (uint64_t)luaL_checknumber(L, 1),
+                                 (uint64_t)luaL_checknumber(L, 2)};
+    budget_charge(L, CHARGE_TIMER);
+    (void)deadline_drop(vm_of(L)->tree, &due);
+    return 0;
+}
+
+static int host_now(lua_State *L)
+{
+    return push_number(L, vm_now_ms(L));
+}
+
+/* host.fail(code, message): raises the error at the service's line. */
+static int host_fail(lua_State *L)
+{
+    return fail(L, luaL_checkstring(L, 1), "%s", luaL_checkstring(L, 2));
+}
+
+/* host.admit(): refuses new work if the state is full. Internal maps do not check this, so that open work can end. */
+static int host_admit(lua_State *L)
+{
+    struct vm *vm = vm_of(L);
+    if (vm->limits.quota > 0 && tree_user_bytes(vm->tree) > vm->limits.quota)
+        fail(L, "QUOTA", "with this work the state would have %.0f bytes; the quota is %.0f",
+             (double)tree_user_bytes(vm->tree), (double)vm->limits.quota);
+    state_limit_check(L, vm);
+    return 0;
+}
+
+/* host.pack(value, what) -> its MessagePack. `what` names the value in errors. */
+static int host_pack(lua_State *L)
+{
+    struct vm *vm = vm_of(L);
+    const char *what = luaL_checkstring(L, 2);
+    size_t size = 0;
+    if (vm->test_hooks != NULL)
+        vm->test_hooks->note_use(L, 1);
+    buffer_clear(&vm->value);
+    const char *why = value_pack_quickly(L, vm, 1, &vm->value, PAYLOAD_BYTES, &size);
+    if (why != NULL)
+        fail(L, "SCRIPT_ERROR", "%s: %s", what, why);
+    if (size > PAYLOAD_BYTES)
+        fail(L, "TOO_LARGE", "%s has %zu bytes, and the limit is %d; store it elsewhere and pass its key", what,
+             size, PAYLOAD_BYTES);
+    struct pack_reader reader = pack_reader_make(buffer_slice(&vm->value));
+    if (size > PAYLOAD_DEPTH && pack_skip(&reader, PAYLOAD_DEPTH, NULL) != STATUS_OK)
+        fail(L, "TOO_LARGE", "%s is nested deeper than %d levels", what, PAYLOAD_DEPTH);
+    vm_charge(L, vm, size / MAP_CHARGE_BYTES);
+    lua_pushlstring(L, (const char *)vm->value.data, size);
+    return 1;
+}
+
+static int host_unpack(lua_State *L)
+{
+    const struct slice packed = check_string(L, 1);
+    budget_charge(L, packed.size / MAP_CHARGE_BYTES);
+    value_push_row(L, packed);
+    return 1;
+}
+
+/* host.key(salt) -> a UUID. The seed stands for the cluster and the entry. The time separates a cluster from a copy of its files. */
+static int host_key_of(lua_State *L)
+{
+    const struct vm *vm = vm_of(L);
+    struct slice salt = {0};
+    const uint64_t number = lua_type(L, 1) == LUA_TNUMBER ? (uint64_t)lua_tonumber(L, 1) : 0;
+    if (number == 0)
+        salt = check_string(L, 1);
+    const uint64_t parts[] = {vm->entry.seed, vm->entry.index, vm->entry.now_ms,
+                              hash64(vm->current->name, strlen(vm->current->name)),
+                              number > 0 ? number : hash64(salt.data, salt.size)};
+    budget_charge(L, CHARGE_KEY);
+    ctx_push_uuid(L, hash128(parts, sizeof parts, 0));
+    return 1;
+}
+
+/* host.restores() -> how often this state was restored from a backup. A query reads it from its view. */
+static int host_restores(lua_State *L)
+{
+    struct vm *vm = vm_of(L);
+    struct slice value;
+    uint64_t deadline_ms = 0;
+    host_key(&vm->key, HOST_COUNTERS, slice_text("restores"), (struct slice){0});
+    map_charge(L, vm, 0);
+    if (!rows_get(&vm->rows, buffer_slice(&vm->key), &value, &deadline_ms))
+        return push_number(L, 0);
+    value_push_row(L, value);
+    return 1;
+}
+
+/* host.limits() -> the limits answer_bytes and budget, by which the library sizes its portions. */
+static int host_limits(lua_State *L)
+{
+    return push_number(L, vm_of(L)->limits.answer_bytes) + push_number(L, vm_of(L)->limits.budget);
+}
+
+/* --- loading ---------------------------------------------------------------------------------------------------------- */
+
+static const luaL_Reg host_functions[] = {{"map", host_map},         {"on", host_on},
+                                          {"command", host_command}, {"query", host_query},
+                                          {"keep", host_keep},       {"at", host_at},
+                                          {"cancel", host_cancel},   {"now", host_now},
+                                          {"fail", host_fail},       {"admit", host_admit},
+                                          {"pack", host_pack},       {"unpack", host_unpack},
+                                          {"key", host_key_of},      {"restores", host_restores},
+                                          {"limits", host_limits},   {NULL, NULL}};
+
+static bool declares(lua_State *L, int module, const char *field)
+{
+    lua_pushstring(L, field);
+    lua_rawget(L, module);
+    const bool there = !lua_isnil(L, -1);
+    lua_pop(L, 1);
+    return there;
+}
+
+static void push_file(lua_State *L, int env, const char *path)
+{
+    const struct embed_file *file = embed_files;
+    while (file->path != NULL && strcmp(file->path, path) != 0)
+        file++;
+    CHECK(file->path != NULL);
+    require_compile(L, env, slice_make(file->data, file->size), PLACE_INTERNAL);
+}
+
+void work_load(lua_State *L, struct vm_mount *mount, int module,
+               uint32_t (*map_number)(void *context, struct slice mount, struct slice map), void *context)
+{
+    struct loading loading = {mount, map_number, context};
+    if (!declares(L, module, "tasks") && !declares(L, module, "flows"))
+        return;
+    if (!runtime_ordinary(L))
+        luaL_error(L, "tasks and flows need runtime 3");
+    const int env = lua_gettop(L) + 1;
+    const int host = env + 1;
+    environment_push(L); /* its own globals, which the service cannot change */
+    lua_newtable(L);
+    lua_pushlightuserdata(L, &loading);
+    luaL_setfuncs(L, host_functions, 1);
+    lua_pushnumber(L, mount->version);
+    lua_setfield(L, host, "version");
+    environment_get(L, module - 1, ENVIRONMENT_MAIN);
+    lua_setfield(L, host, "main");
+    push_file(L, env, "src/script/work/flows.lua");
+    lua_pushvalue(L, host);
+    lua_pushvalue(L, module);
+    push_file(L, env, "src/script/work/tasks.lua");
+    lua_pushvalue(L, host);
+    lua_pushvalue(L, module);
+    lua_call(L, 2, 1);
+    lua_call(L, 3, 0);
+    lua_settop(L, env - 1);
+}
+
+/* --- calling the library ---------------------------------------------------------------------------------------------- */
+
+const struct vm_timer *work_find(const struct vm_mount *mount, struct slice name)
+{
+    for (size_t i = 0; i < mount->work_count; i++)
+        if (slice_equal(slice_text(mount->work[i].name), name))
+            return &mount->work[i];
+    return NULL;
+}
+
+static bool is_any_field(lua_State *L, struct slice name)
+{
+    (void)L;
+    (void)name;
+    return true;
+}
+
+int work_push_args(lua_State *L, const struct args *args, struct slice list, char *why)
+{
+    vm_of(L)->is_optional_field = is_any_field;
+    return args_push(L, args, list, why);
+}
+
+/* Calls the library's function `name` with ctx and the arguments on the stack. `field`: what the module must declare. */
+static int forward(lua_State *L, const char *name, const char *field, bool writes)
+{
+    struct vm *vm = vm_of(L);
+    const struct vm_timer *hook = work_find(vm->current, slice_text(name));
+    if (hook == NULL)
+        return luaL_error(L, "ctx.%s: the module declares no %s (tidelock help %s)", name + 1, field, field);
+    if (writes && vm->querying)
+        return luaL_error(L, "ctx.%s: a query changes nothing; make it a command", name + 1);
+    vm_push_ref(L, vm, hook->ref);
+    lua_insert(L, 1);
+    ctx_push(L, vm->current, vm->querying);
+    lua_insert(L, 2);
+    lua_call(L, lua_gettop(L) - 1, 1);
+    return 1;
+}
+
+int ctx_task(lua_State *L)
+{
+    return forward(L, "_task", "tasks", true);
+}
+
+int ctx_start(lua_State *L)
+{
+    return forward(L, "_start", "flows", true);
+}
+
+int ctx_signal(lua_State *L)
+{
+    return forward(L, "_signal", "flows", true);
+}
+
+int ctx_flow(lua_State *L)
+{
+    return forward(L, "_flow", "flows", false);
+}

@@ -1,0 +1,23 @@
+/* script/host/work.h - the host's side of tasks and flows, whose logic is the Lua in script/work/.
+ *
+ * That library adds internal maps, timers, commands and queries to a mount. The names of its maps and timers begin with
+ * INTERNAL_MARK (rows/host_rows.h), which no name of a service does. Private to script/.
+ */
+#ifndef SCRIPT_HOST_WORK_H
+#define SCRIPT_HOST_WORK_H
+
+#include "script/host/vm_private.h"
+
+enum { WORK_MAPS_MAX = 12 };
+
+/* Applies the library to the module at `module`, if that declares tasks or flows. Raises if it refuses the module [-0, +0]. */
+void work_load(lua_State *L, struct vm_mount *mount, int module,
+               uint32_t (*map_number)(void *context, struct slice mount, struct slice map), void *context);
+
+/* Finds a function that the library has registered with host.on, such as "_task". NULL: there is none. */
+const struct vm_timer *work_find(const struct vm_mount *mount, struct slice name);
+
+/* Like args_push, for a command or query of the library: null fields of maps are omitted. */
+int work_push_args(lua_State *L, const struct args *args, struct slice list, char *why);
+
+#endif
