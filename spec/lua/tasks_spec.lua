@@ -70,7 +70,10 @@ local function deploy(text)
   local ok, value = m:entry(8, machine.pack { kind = 'machine', mount = 'shop', expect = m:code_hash('shop') } .. machine.bundle('shop', text))
   assert(ok, value.message)
 end
-local function set_limit(name, value) assert(m:entry(10, machine.pack { name, value, name == 'state_bytes' or nil })) end
+local function set_limit(name, value)
+  if name == 'quota' then return must(m:limit(name, value)) end
+  assert(m:entry(14, machine.pack(3) .. machine.pack(value))) -- only the leader's entry RUNTIME sets state_bytes
+end
 local function version_2(addition)
   return (SHOP:gsub('version = 1', 'version = 2'):gsub("input == 'bug'", 'false'):gsub('return shop\n', (addition or '') .. ' return shop'))
 end
@@ -85,7 +88,8 @@ describe('tasks', function()
       assert.is_number(m:query('shop.charge.ready'))
       local answer = must(m:call('shop.charge.take', 'a', 10))
       local task = answer.tasks[1]
-      assert.same({ lease_ms = 10000, timeout_ms = 60000, tasks = { { id = id, key = task.key, attempt = 1, input = { cents = 995 } } } }, answer)
+      assert.same({ id = id, key = task.key, attempt = 1, input = { cents = 995 } }, task)
+      assert.same({ lease_ms = 10000, timeout_ms = 60000, tasks = { task } }, answer)
       assert.is_false(m:query('shop.charge.ready'))
       assert.same({ running = 1 }, counts('charge'))
       assert.is_true(report('charge', task, false))
@@ -289,7 +293,8 @@ describe('tasks', function()
     it('refuse a malformed report as a whole', function()
       order('charge')
       local task = take('charge')[1]
-      for _, bad in ipairs { 1, { id = 1 }, item(task, nil, 'text'), item(task, nil, { code = 1 }), item(task, nil, { code = 'A', message = 1 }) } do
+      for _, bad in ipairs { 1, { id = 1 }, item(task, nil, 'text'), item(task, nil, { code = 1 }),
+        item(task, nil, { code = 'A', message = 1 }) } do
         assert.matches('^BAD_ARGS: [^(]*$', refusal(m:call('shop.charge.report', { item(task), bad })))
       end
       assert.matches('^TOO_LARGE', refusal(m:call('shop.charge.report', { item(task, ('x'):rep(262144)) })))

@@ -23,6 +23,7 @@
 #include "script/host/row_check.h"
 #include "script/host/ctx.h"
 #include "script/host/vm_private.h"
+#include "script/host/work.h"
 #include "script/module/pristine.h"
 #include "state/key.h"
 #include "wire/error.h"
@@ -294,6 +295,45 @@ int ctx_call(lua_State *L)
                                  : runtime_version(L) >= 2 && callee->holds != HOLDS_NOTHING)
         module_copy_tables(L); /* what lives as long as the module is not the caller's to change */
     return 1;
+}
+
+/* --- tasks and flows: script/host/work.h --------------------------------------------------------------------------------- */
+
+/* Calls the library's function `name` with ctx and the arguments on the stack. `field`: what the module must declare. */
+static int forward(lua_State *L, const char *name, const char *field, bool writes)
+{
+    struct vm *vm = vm_of(L);
+    const struct vm_timer *hook = work_find(vm->current, slice_text(name));
+    if (hook == NULL)
+        return luaL_error(L, "ctx.%s: the module declares no %s (tidelock help %s)", name + 1, field, field);
+    if (writes && vm->querying)
+        return luaL_error(L, "ctx.%s: a query changes nothing; make it a command", name + 1);
+    vm_push_ref(L, vm, hook->ref);
+    lua_insert(L, 1);
+    ctx_push(L, vm->current, vm->querying);
+    lua_insert(L, 2);
+    lua_call(L, lua_gettop(L) - 1, 1);
+    return 1;
+}
+
+int ctx_task(lua_State *L)
+{
+    return forward(L, "_task", "tasks", true);
+}
+
+int ctx_start(lua_State *L)
+{
+    return forward(L, "_start", "flows", true);
+}
+
+int ctx_signal(lua_State *L)
+{
+    return forward(L, "_signal", "flows", true);
+}
+
+int ctx_flow(lua_State *L)
+{
+    return forward(L, "_flow", "flows", false);
 }
 
 /* --- pcall: a savepoint ---------------------------------------------------------------------------------------------------- */

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "rows/host_rows.h"
 #include "script/host/index.h"
+#include "script/host/work.h"
 #include "script/language/heavy.h"
 #include "script/module/pristine.h"
 #include "script/host/vm_private.h"
@@ -161,6 +162,14 @@ struct vm_timer *vm_timer_find(const struct vm_mount *mount, struct slice name)
     for (size_t i = 0; i < mount->timers_count; i++)
         if (slice_equal(slice_text(mount->timers[i].name), name))
             return &mount->timers[i];
+    return NULL;
+}
+
+const struct vm_timer *work_find(const struct vm_mount *mount, struct slice name)
+{
+    for (size_t i = 0; i < mount->work_count; i++)
+        if (slice_equal(slice_text(mount->work[i].name), name))
+            return &mount->work[i];
     return NULL;
 }
 

@@ -141,3 +141,16 @@ int row_check_push_args(lua_State *L, const struct vm_mount *receiver, const str
     vm->is_optional_field = is_optional_field;
     return args_push(L, args, list, why);
 }
+
+static bool is_any_field(lua_State *L, struct slice name)
+{
+    (void)L;
+    (void)name;
+    return true;
+}
+
+int row_check_push_work_args(lua_State *L, const struct args *args, struct slice list, char *why)
+{
+    vm_of(L)->is_optional_field = is_any_field;
+    return args_push(L, args, list, why);
+}

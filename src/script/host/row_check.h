@@ -19,4 +19,7 @@ void row_check_upgraded(lua_State *L, const struct vm_map *map);
 int row_check_push_args(lua_State *L, const struct vm_mount *receiver, const struct args *args, struct slice list,
                         char *why);
 
+/* Likewise for a command or query of tasks and flows: all null fields of maps are omitted. */
+int row_check_push_work_args(lua_State *L, const struct args *args, struct slice list, char *why);
+
 #endif

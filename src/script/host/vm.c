@@ -25,7 +25,6 @@
 #include "script/language/value_simple.h"
 #include "rows/host_rows.h"
 #include "script/host/vm_private.h"
-#include "script/host/work.h"
 #include "script/module/pristine.h"
 #include "state/tree.h"
 #include "wire/error.h"
@@ -346,7 +345,7 @@ static int call_protected(lua_State *L)
         lua_pushlstring(L, (const char *)calling->name.data, calling->name.size);
     const struct args *args = calling->function != NULL ? calling->function->args : NULL;
     const int pushed = args != NULL && calling->function->internal
-                           ? work_push_args(L, args, calling->args, calling->bad_args)
+                           ? row_check_push_work_args(L, args, calling->args, calling->bad_args)
                            : row_check_push_args(L, calling->mount, args, calling->args, calling->bad_args);
     if (pushed < 0) {
         lua_pushnil(L);

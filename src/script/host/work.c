@@ -7,7 +7,6 @@
 #include "base/check.h"
 #include "base/embed.h"
 #include "base/memory.h"
-#include "script/host/ctx.h"
 #include "script/host/map.h"
 #include "script/host/state_limit.h"
 #include "script/language/environment.h"
@@ -291,64 +290,4 @@ void work_load(lua_State *L, struct vm_mount *mount, int module,
     lua_call(L, 2, 1);
     lua_call(L, 3, 0);
     lua_settop(L, env - 1);
-}
-
-/* --- calling the library ---------------------------------------------------------------------------------------------- */
-
-const struct vm_timer *work_find(const struct vm_mount *mount, struct slice name)
-{
-    for (size_t i = 0; i < mount->work_count; i++)
-        if (slice_equal(slice_text(mount->work[i].name), name))
-            return &mount->work[i];
-    return NULL;
-}
-
-static bool is_any_field(lua_State *L, struct slice name)
-{
-    (void)L;
-    (void)name;
-    return true;
-}
-
-int work_push_args(lua_State *L, const struct args *args, struct slice list, char *why)
-{
-    vm_of(L)->is_optional_field = is_any_field;
-    return args_push(L, args, list, why);
-}
-
-/* Calls the library's function `name` with ctx and the arguments on the stack. `field`: what the module must declare. */
-static int forward(lua_State *L, const char *name, const char *field, bool writes)
-{
-    struct vm *vm = vm_of(L);
-    const struct vm_timer *hook = work_find(vm->current, slice_text(name));
-    if (hook == NULL)
-        return luaL_error(L, "ctx.%s: the module declares no %s (tidelock help %s)", name + 1, field, field);
-    if (writes && vm->querying)
-        return luaL_error(L, "ctx.%s: a query changes nothing; make it a command", name + 1);
-    vm_push_ref(L, vm, hook->ref);
-    lua_insert(L, 1);
-    ctx_push(L, vm->current, vm->querying);
-    lua_insert(L, 2);
-    lua_call(L, lua_gettop(L) - 1, 1);
-    return 1;
-}
-
-int ctx_task(lua_State *L)
-{
-    return forward(L, "_task", "tasks", true);
-}
-
-int ctx_start(lua_State *L)
-{
-    return forward(L, "_start", "flows", true);
-}
-
-int ctx_signal(lua_State *L)
-{
-    return forward(L, "_signal", "flows", true);
-}
-
-int ctx_flow(lua_State *L)
-{
-    return forward(L, "_flow", "flows", false);
 }

@@ -14,10 +14,7 @@ enum { WORK_MAPS_MAX = 12 };
 void work_load(lua_State *L, struct vm_mount *mount, int module,
                uint32_t (*map_number)(void *context, struct slice mount, struct slice map), void *context);
 
-/* Finds a function that the library has registered with host.on, such as "_task". NULL: there is none. */
+/* mounted.c: finds a function that the library has registered with host.on, such as "_task". NULL: there is none. */
 const struct vm_timer *work_find(const struct vm_mount *mount, struct slice name);
-
-/* Like args_push, for a command or query of the library: null fields of maps are omitted. */
-int work_push_args(lua_State *L, const struct args *args, struct slice list, char *why);
 
 #endif

@@ -185,7 +185,7 @@ local function end_attempt(ctx, name, id, row, err, definite, retry)
   err.definite = definite
   note(row, 'error', err)
   if task.backoff == 0 then return make_ready(name, id, row) end
-  local delay = min(task.backoff * math.ipow(2, min(used - 1, 22)), HOUR)
+  local delay = min(task.backoff * 2 ^ min(used - 1, 22), HOUR)
   put(name, 'delayed', id, row)
   at(now() + delay - floor(delay * ctx.random() / 4), 'wake', name, id, row[ATTEMPTS])
 end
