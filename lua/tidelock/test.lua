@@ -347,34 +347,131 @@ function host:due()
   self:look 'what was due'
 end
 
+local function advance(self, ms, options)
+  if type(ms) ~= 'number' or ms < 0 or ms ~= math.floor(ms) then error('advance: wants whole ms from 0', 0) end
+  local goal, before = self.clock + ms, self.machine:status()
+  for entries = 0, DUE_MAX do
+    local next_due = self.machine:status().next_due
+    if not next_due or next_due > goal or (options or {}).due == false then break end
+    if entries == DUE_MAX then
+      error(('advance: after %d entries something is still due: does a timer arm itself for now?'):format(DUE_MAX), 0)
+    end
+    self.clock = math.max(self.clock, next_due)
+    self:due()
+  end
+  self.clock = goal
+  local failed = self.machine:status().timers_failed - before.timers_failed
+  if failed > 0 and not (options or {}).may_fail then
+    local first = before.timers_failed == 0 and self.machine:timer_failure()
+    error(('%d of what was due failed, and left nothing behind: %s'):format(failed, first or 'standard error says why'), 0)
+  end
+end
+
 -- Lets `ms` pass. Timers, rows with a ttl and sessions that become due are processed, each at its time. A failed timer raises an error, unless
 -- options has may_fail = true. With due = false, nothing is processed yet, as if the leader had not got to it.
 ---@param ms integer
 ---@param options? { may_fail?: boolean, due?: boolean }
-function host:advance(ms, options)
-  return from_spec(function()
-    if type(ms) ~= 'number' or ms < 0 or ms ~= math.floor(ms) then error('advance: wants whole ms from 0', 0) end
-    local goal, before = self.clock + ms, self.machine:status()
-    for entries = 0, DUE_MAX do
-      local next_due = self.machine:status().next_due
-      if not next_due or next_due > goal or (options or {}).due == false then break end
-      if entries == DUE_MAX then
-        error(('advance: after %d entries something is still due: does a timer arm itself for now?'):format(DUE_MAX), 0)
-      end
-      self.clock = math.max(self.clock, next_due)
-      self:due()
-    end
-    self.clock = goal
-    local failed = self.machine:status().timers_failed - before.timers_failed
-    if failed > 0 and not (options or {}).may_fail then
-      local first = before.timers_failed == 0 and self.machine:timer_failure()
-      error(('%d of what was due failed, and left nothing behind: %s'):format(failed, first or 'standard error says why'), 0)
-    end
-  end)
-end
+function host:advance(ms, options) return from_spec(function() return advance(self, ms, options) end) end
 
 -- Returns the cluster time, in ms.
 function host:now() return self.clock end
+
+-- --- tasks and flows -----------------------------------------------------------------------------------------------------------
+
+-- Returns the mount and the short name of a task or flow.
+local function split_name(self, name)
+  local mount, short = full(self, name):match '^([^.]*)%.(.*)$'
+  if not mount then error(("the host has several services; write 'MOUNT.%s'"):format(name), 0) end
+  return mount, short
+end
+
+-- Makes a call of the workers' or operators' protocol, after running what is due. A refusal is a mistake of the spec.
+local function work_call(self, op, name, ...)
+  advance(self, 0)
+  local value, err = self:run({ op = op, name = name, args = test.pack_list(select('#', ...), { ... }) }, name)
+  if err then error(tostring(err), 0) end
+  return value
+end
+
+local function list_work(self, name, flows)
+  local mount, short, rows, page = self.mount, nil, {}, nil
+  if name then mount, short = split_name(self, name) end
+  if not mount then error("the host has several services; name a task or flow, as in h:tasks 'shop.charge'", 0) end
+  repeat
+    local listed = work_call(self, 'query', mount .. '.tasks.list', flows, nil, short, page)
+    for _, row in ipairs(listed.rows) do rows[#rows + 1] = row end
+    page = listed.next
+  until not page
+  return rows
+end
+
+-- Lists the open and failed tasks, or those of one name: { id, name, state, key, attempts, since, input, error, flow }.
+---@param name? string
+---@return table[]
+function host:tasks(name) return from_spec(function() return list_work(self, name, false) end) end
+
+-- Lists the flows, or those of one name: { id, name, state, since, step, error, result }.
+---@param name? string
+---@return table[]
+function host:flows(name) return from_spec(function() return list_work(self, name, true) end) end
+
+---@class tidelock.test.attempt
+---@field id integer
+---@field key string
+---@field attempt integer
+---@field input any
+local attempt = {}
+attempt.__index = attempt
+local origins = setmetatable({}, { __mode = 'k' }) -- by attempt: { host, name, expires }
+
+-- Takes the oldest ready task of this name, as a worker does. Returns nil if none is ready.
+---@param name string
+---@return tidelock.test.attempt?
+function host:take(name)
+  return from_spec(function()
+    name = table.concat({ split_name(self, name) }, '.')
+    local taken = work_call(self, 'call', name .. '.take', ('spec %d'):format(self.index), 1)
+    local task = taken.tasks[1]
+    if not task then return nil end
+    origins[task] = { host = self, name = name, expires = self.clock + math.min(taken.lease_ms, taken.timeout_ms) }
+    return setmetatable(task, attempt)
+  end)
+end
+
+-- Reports an attempt, and runs `done` and the flow. Returns whether the report counted.
+local function report(self, result, err)
+  local origin = origins[self]
+  local item = { id = self.id, key = self.key, attempt = self.attempt, result = result, error = err }
+  local counted = work_call(origin.host, 'call', origin.name .. '.report', { item })[1]
+  advance(origin.host, 0)
+  return counted
+end
+
+---@param result? any
+---@return boolean counted
+function attempt:succeed(result) return from_spec(function() return report(self, result) end) end
+
+-- Reports a failure. By default its outcome is unknown, and the task is tried again after its backoff.
+---@param err? { code?: string, message?: string, data?: any, definite?: boolean, retry?: boolean }
+---@return boolean counted
+function attempt:fail(err)
+  return from_spec(function()
+    if err ~= nil and type(err) ~= 'table' then error("fail: the error must be a table like { code = 'DOWN', definite = true }", 0) end
+    local sent = { code = 'FAILED' }
+    for field, value in pairs(err or {}) do sent[field] = value end
+    return report(self, nil, sent)
+  end)
+end
+
+-- Reports that the attempt had no effect, and that the task must not be tried again.
+---@return boolean counted
+function attempt:refuse(code, message, data) return self:fail { code = code, message = message, data = data, definite = true, retry = false } end
+
+-- Plays a dead worker: advances the clock until the lease has expired.
+function attempt:abandon()
+  local h = origins[self].host
+  return h:advance(math.max(0, origins[self].expires - h.clock))
+end
 
 -- --- sessions ------------------------------------------------------------------------------------------------------------------
 

@@ -165,6 +165,7 @@ function swarm.run(options)
   local bundles = { unpack(options.others or {}) }
   bundles[#bundles + 1] = bundle -- the other services exist when this one begins
   bundles = native.pack_texts(bundles)
+  C.service_add_workers(service, native.slice(bundles), how.seed)
   how.bundles, how.workload = native.slice(bundles), C.service_workload(service)
   how.requests, how.requests_count = requests, requests_count or 0
   local ran, report = ffi.gc(C.swarm_new(how), C.swarm_free), ffi.new('struct swarm_report')

@@ -28,7 +28,7 @@ enum status bundle_check(struct slice bundle, struct buffer *why) MUST_USE;
 /* Like bundle_check, by the rules of a cluster that is on this runtime (script/language/runtime.h). */
 enum status bundle_check_runtime(struct slice bundle, uint64_t runtime, struct buffer *why) MUST_USE;
 
-/* Appends a MessagePack map that describes the module: name, version; commands, queries, timers, state (names; of
+/* Appends a MessagePack map that describes the module: name, version; commands, queries, timers, state, tasks, flows (names; of
  * commands and queries with their declared arguments, else false); whether it has each of the module's own functions.
  * Loads it in a sandbox of its own. OK; INVALID with `why`. */
 enum status bundle_describe(struct slice bundle, struct buffer *out, struct buffer *why) MUST_USE;

@@ -21,8 +21,8 @@ struct describing {
     enum status status;
 };
 
-/* Sets result[as] to the names in module[field]: with this detail of a table, which is text or a number, else false
- * [-0, +0]. */
+/* Sets result[as] to the names in module[field]: with this detail of a table, which is text or a number, else whether it
+ * is a function [-0, +0]. */
 static void describe_names(lua_State *L, int module, int result, const char *field, const char *detail,
                            const char *as)
 {
@@ -37,8 +37,8 @@ static void describe_names(lua_State *L, int module, int result, const char *fie
             else
                 lua_pushnil(L);
             if (!lua_isstring(L, -1)) {
-                lua_pop(L, 1);
-                lua_pushboolean(L, 0);
+                lua_pushboolean(L, lua_isfunction(L, -1));
+                lua_remove(L, -2);
             }
             lua_rawset(L, value - 3);
         }
@@ -120,6 +120,9 @@ static int describe(lua_State *L)
         describe_names(L, module, result, tables[i], "args", tables[i]);
     describe_names(L, module, result, "state", "row", "state");
     describe_indexes(L, module, result);
+    describe_names(L, module, result, "tasks", "tries", "tasks");
+    describe_names(L, module, result, "tasks", "done", "done_of_tasks");
+    describe_names(L, module, result, "flows", "keep", "flows");
     lua_newtable(L);
     lua_setfield(L, result, "schedule");
     describe_schedule(L, module, result, "schedule");

@@ -55,13 +55,14 @@ enum ctx_place {
       "Works like math.random, with the same result on every replica.") \
     X(user, FIELD, 2, CTX_SERVICE, "string?", "", "The name of the calling client's token.") \
     X(uuid, FUNCTION, 2, CTX_COMMAND, "fun(): string", "", "Returns a random UUID (version 4), the same on every replica. It is no secret.") \
-    X(task, FUNCTION, 3, CTX_COMMAND, "fun(name: string, input?: tidelock.value): integer", "", \
+    X(task, FUNCTION, 3, CTX_COMMAND, "fun(name: string, input?: tidelock.value): integer", "task value", \
       "Orders one of the module's tasks, unless the command fails, and returns its id.") \
-    X(start, FUNCTION, 3, CTX_COMMAND, "fun(name: string, id: string, input?: tidelock.value)", "", \
+    X(start, FUNCTION, 3, CTX_COMMAND, "fun(name: string, id: string, input?: tidelock.value)", "flow flow_id value", \
       "Starts one of the module's flows under an id that no other flow of the mount has.") \
-    X(signal, FUNCTION, 3, CTX_COMMAND, "fun(id: string, name: string, value?: tidelock.value): boolean", "", \
+    X(signal, FUNCTION, 3, CTX_COMMAND, "fun(id: string, name: string, value?: tidelock.value): boolean", "flow_id name value", \
       "Sends a signal to a flow, and returns whether the flow is open.") \
-    X(flow, FUNCTION, 3, CTX_SERVICE, "fun(id: string): table?", "", "Returns { name, state, step, result, error } of a flow, or nil.") \
+    X(flow, FUNCTION, 3, CTX_SERVICE, "fun(id: string): table?", "flow_id", \
+      "Returns { name, state, step, result, error } of a flow, or nil.") \
     X(map, FUNCTION, 1, CTX_SERVICE | CTX_WORKLOAD, "fun(): table", "", "Returns an empty map value; {} is a list.") \
     X(db, TABLE, 1, CTX_SERVICE | CTX_POLICY, "table<string, tidelock.map>", "", "The maps that the module's `state` declares.") \
     X(client, FIELD, 1, CTX_WORKLOAD, "integer?", "", "The number of the simulated client.")

@@ -402,6 +402,12 @@ for _, name in ipairs(names) do
   host.command(name .. '.report', 'reports:any', function(ctx, items) return report(ctx, name, items) end)
 end
 
+-- Only the simulator calls this, for the result of a simulated worker.
+host.on('simulate', function(ctx, name, input)
+  local simulate = declared[name].simulate
+  return simulate and simulate(ctx, input)
+end)
+
 -- Operators --------------------------------------------------------------------------------------------------------------------------
 
 ---@param packed string|integer a packed value, or its size

@@ -8,6 +8,7 @@
 #include "script/host/vm_private.h"
 #include "script/module/result_schema.h"
 #include "wire/error.h"
+#include "wire/pack.h"
 
 /* Calls the invariant of the mount in progress: the value that it returns after false becomes an error; after nil too,
  * for that is how commands refuse. Stack: ctx [-1, +0] */
@@ -111,4 +112,17 @@ enum vm_outcome vm_workload(struct vm *vm, struct slice name, struct buffer *res
     CHECK(mount->workload_ref != LUA_NOREF);
     CHECK(vm->entry.client > 0);
     return vm_run(vm, mount, mount->workload_ref, result);
+}
+
+enum vm_outcome vm_simulate(struct vm *vm, struct slice mount, const char *task, struct slice input,
+                            struct buffer *result)
+{
+    struct buffer args = {0};
+    CHECK(vm->entry.client > 0);
+    pack_array(&args, input.size > 0 ? 2 : 1);
+    pack_name(&args, task);
+    buffer_append(&args, input.data, input.size);
+    const enum vm_outcome outcome = vm_fire(vm, mount, slice_text("_simulate"), buffer_slice(&args), result);
+    buffer_close(&args);
+    return outcome;
 }

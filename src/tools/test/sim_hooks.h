@@ -1,4 +1,4 @@
-/* tools/test/sim_hooks.h - what a module brings for the simulator: workload(ctx), invariant(ctx); and calls made up
+/* tools/test/sim_hooks.h - what a module brings for the simulator: workload, invariant and simulate; and calls made up
  * from what its commands and queries declare. No node uses any of it. */
 #ifndef TOOLS_TEST_SIM_HOOKS_H
 #define TOOLS_TEST_SIM_HOOKS_H
@@ -16,6 +16,10 @@ bool vm_has_workload(const struct vm *vm, struct slice mount);
 /* Asks the mount's workload for the next call of a client (vm_entry.client): VM_OK, and `result` gets its return values
  * as MessagePack; else the error map. Call it between vm_begin and vm_end, on a host whose state is not needed. */
 enum vm_outcome vm_workload(struct vm *vm, struct slice mount, struct buffer *result);
+
+/* Asks a task's `simulate` for a worker's result, as vm_workload asks the workload. `input` is a MessagePack value, or empty for nil. */
+enum vm_outcome vm_simulate(struct vm *vm, struct slice mount, const char *task, struct slice input,
+                            struct buffer *result);
 
 /* The arguments and answers of commands that succeeded: ids, tokens and keys that a service knows. Holds the latest few
  * of each command. */

@@ -19,6 +19,8 @@ enum {
     LIVENESS_BYTES = 100000,
     LIVENESS_JOINERS = 4, /* with churn that many may fetch one, one after the other (seed 3305) */
     LIVENESS_VIEWS = 4,   /* and so many jobs of readers: their views come back before a machine is exchanged */
+    WORK_STEP_MS = 10,
+    WORK_MS = 600000, /* workers end the open tasks within this, when nothing is broken */
     OFTEN_MS = 1500,
     VIEW_MS_MAX = 1000,
     SEGMENTS_LEAST = 6, /* of the log, that a small disk has room for, */
@@ -449,7 +451,20 @@ static uint64_t next_time(const struct swarm *swarm, uint64_t until)
         at = swarm->clients[i].next_at < at ? swarm->clients[i].next_at : at;
     if (swarm->options.churn != 0 && swarm->churn.next_at < at)
         at = swarm->churn.next_at;
+    if (swarm->options.workload.work != NULL && swarm->work_at < at)
+        at = swarm->work_at;
     return at;
+}
+
+/* Returns false when the workers have nothing left to do. */
+static bool step_workers(struct swarm *swarm, bool healed)
+{
+    const struct workload *workload = &swarm->options.workload;
+    const bool more = workload->work(workload->context, swarm->world, swarm->field.nodes, healed);
+    swarm->work_at = swarm_now(swarm) + WORK_STEP_MS;
+    if (workload->wrong(workload->context) != NULL)
+        swarm_broke(swarm, workload->wrong(workload->context));
+    return more;
 }
 
 void swarm_step_clients(struct swarm *swarm, bool may_begin)
@@ -473,6 +488,8 @@ static void fault_phase(struct swarm *swarm)
             if (swarm->script_began + swarm->active[i - 1].at + swarm->active[i - 1].lasts <= now)
                 mend_at(swarm, i - 1);
         swarm_step_clients(swarm, true);
+        if (swarm->options.workload.work != NULL && swarm->work_at <= now)
+            (void)step_workers(swarm, false);
         if (swarm->options.churn != 0 && swarm->churn.next_at <= now)
             swarm_members_step(swarm);
         if (swarm->watch_at <= now) {
@@ -565,6 +582,19 @@ static void liveness_phase(struct swarm *swarm)
         swarm_run_to(swarm, swarm_now(swarm) + 5);
         wake_clients(swarm);
         swarm_step_clients(swarm, !fresh);
+        if (swarm->watch_at <= swarm_now(swarm))
+            watch(swarm, 1);
+    }
+}
+
+/* The workers rest in the liveness phases, so that the nodes can settle. */
+static void work_phase(struct swarm *swarm)
+{
+    const uint64_t until = swarm_now(swarm) + WORK_MS;
+    while (swarm->report->broken == NULL && step_workers(swarm, true)) {
+        if (swarm_now(swarm) >= until)
+            say_unsettled(swarm, "the workers get no further after the faults ended");
+        swarm_run_to(swarm, swarm->work_at);
         if (swarm->watch_at <= swarm_now(swarm))
             watch(swarm, 1);
     }
@@ -665,6 +695,11 @@ static void run_phases(struct swarm *swarm, struct swarm_report *report)
         enter_phase(swarm, "leaving");
         swarm_leave(swarm);
         enter_phase(swarm, "recovery");
+        liveness_phase(swarm);
+    }
+    if (swarm->options.workload.work != NULL && report->broken == NULL) {
+        enter_phase(swarm, "tasks");
+        work_phase(swarm);
         liveness_phase(swarm);
     }
     enter_phase(swarm, "verdict");

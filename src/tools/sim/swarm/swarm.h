@@ -54,6 +54,9 @@ struct workload {
     const char *(*wrong)(void *context);
     /* NULL: the service has one version; or an operator asks the node to deploy another, `amount` (any) says which. */
     void (*deploy)(void *context, struct replica_world *world, uint32_t node, uint32_t amount);
+    /* NULL; or lets workers act, every few ms during the faults. Once the cluster has recovered, it is called with `healed` until
+     * it returns false. */
+    bool (*work)(void *context, struct replica_world *world, uint32_t nodes, bool healed);
     /* After the liveness phase. NULL, or what is wrong, valid as long as the context. */
     const char *(*verdict)(void *context, struct replica_world *world, uint32_t node);
 };

@@ -113,6 +113,7 @@ struct swarm {
     uint64_t began;
     uint64_t script_began;
     uint64_t watch_at;
+    uint64_t work_at; /* when workers act next */
     struct client clients[SWARM_CLIENTS_MAX];
     struct buffer name, args;
     uint64_t answers; /* of the service: ok, or what counts as such */

@@ -2,10 +2,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/memory.h"
 #include "tools/sim/workload/service_private.h"
+#include "tools/sim/workload/workers.h"
 #include "wire/error.h"
 #include "wire/json_write.h"
 #include "wire/pack.h"
@@ -136,12 +138,34 @@ static void ask_again(struct judging *judging, const struct service_op *op)
     judging->results.bytes.size = start;
 }
 
+/* Only the workers call a name with two dots, such as shop.charge.take. */
+static bool is_worker_call(const struct entry *entry)
+{
+    struct pack_reader reader = pack_reader_make(entry->payload);
+    struct slice name;
+    return entry->kind == ENTRY_COMMAND && pack_read_text(&reader, &name) == STATUS_OK &&
+           memchr(name.data, '.', name.size) != memrchr(name.data, '.', name.size);
+}
+
+/* Shows an entry to the ledger, unless a failed timer, which is a finding anyway, has changed the course of tasks. */
+static void follow_tasks(struct judging *judging, const struct entry *entry)
+{
+    struct given *given = &judging->given[entry->index];
+    const bool of_worker = is_worker_call(entry);
+    const bool counts = of_worker && given->ok;
+    given->answers = given->answers && !of_worker;
+    if (machine_timer_failure(judging->machine) == NULL && (of_worker || entry->kind == ENTRY_DUE))
+        task_ledger_follow(workers_ledger(judging->service->workers), judging->machine,
+                           counts ? given->call : (struct slice){0},
+                           slice_make(judging->results.bytes.data + given->value, given->value_size));
+}
+
 static void apply_entry(struct judging *judging, struct slice record, const struct entry *entry)
 {
     struct given *given = &judging->given[entry->index];
     judging->results.count = 0;
     CHECK_EQ(machine_apply(judging->machine, record, true, &judging->results), entry->index);
-    if (judging->results.count > 0 && entry->kind != ENTRY_SESSION) {
+    if (judging->results.count > 0 && (entry->kind == ENTRY_COMMAND || entry->kind == ENTRY_BATCH)) {
         const struct machine_result *result = &judging->results.list[0];
         *given = (struct given){.answers = true,
                                 .ok = result->ok,
@@ -149,6 +173,8 @@ static void apply_entry(struct judging *judging, struct slice record, const stru
                                 .value_size = result->size,
                                 .call = entry->payload};
     }
+    if (judging->service->workers != NULL)
+        follow_tasks(judging, entry);
     for (; judging->queries_done < judging->queries_count; judging->queries_done++) {
         const struct service_op *op = &judging->service->ops[judging->queries[judging->queries_done]];
         if (op->index != entry->index)
@@ -324,6 +350,8 @@ void service_judge(struct service *service, struct replica_world *world, uint32_
     if (machine_timer_failure(judging.machine) != NULL)
         service_wrong(service, "%s; correct it: what it changed was undone, and it does not run again",
                       machine_timer_failure(judging.machine));
+    if (service->workers != NULL)
+        task_ledger_close(workers_ledger(service->workers), judging.machine, WORKERS_STUCK_MS);
     machine_free(judging.machine);
     buffer_close(&judging.results.bytes);
     mem_free(judging.results.list);

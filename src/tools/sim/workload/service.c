@@ -12,6 +12,7 @@
 #include "script/language/runtime.h"
 #include "script/module/bundle.h"
 #include "tools/sim/workload/service_private.h"
+#include "tools/sim/workload/workers.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 
@@ -24,8 +25,6 @@ void service_wrong(struct service *service, const char *format, ...)
     vsnprintf(service->wrong, sizeof service->wrong, format, list);
     va_end(list);
 }
-
-static const uint64_t clock_start_ms = 1700000000000u; /* of virtual time 0 */
 
 struct listing {
     struct service *service;
@@ -67,7 +66,7 @@ static void list_names(struct service *service)
 void service_begin_call(struct vm *vm, uint64_t now_ms, uint64_t seed, uint32_t client)
 {
     const struct vm_entry facts = {
-        .index = 1, .term = 1, .now_ms = clock_start_ms + now_ms, .seed = seed, .client = client};
+        .index = 1, .term = 1, .now_ms = SERVICE_CLOCK_START_MS + now_ms, .seed = seed, .client = client};
     struct vm_limits limits;
     limits_standard(&limits);
     limits.runtime = RUNTIME_NEWEST;
@@ -123,6 +122,8 @@ struct service *service_new(struct slice bundle, struct buffer *why)
 
 void service_free(struct service *service)
 {
+    if (service->workers != NULL)
+        workers_free(service->workers);
     vm_free(service->vm);
     tree_free(service->tree);
     mem_free(service->names);
@@ -208,6 +209,16 @@ static const char *verdict(void *context, struct replica_world *world, uint32_t 
     return wrong(service);
 }
 
+void service_add_workers(struct service *service, struct slice bundles, uint64_t seed)
+{
+    service->workers = workers_new(service, bundles, seed);
+}
+
+static bool work(void *context, struct replica_world *world, uint32_t nodes, bool healed)
+{
+    return workers_step(((struct service *)context)->workers, world, nodes, healed);
+}
+
 struct workload service_workload(struct service *service)
 {
     return (struct workload){.context = service,
@@ -218,5 +229,6 @@ struct workload service_workload(struct service *service)
                              .begun = begun,
                              .demands_session = demands_session,
                              .wrong = wrong,
+                             .work = service->workers != NULL ? work : NULL,
                              .verdict = verdict};
 }

@@ -57,6 +57,10 @@ bool service_count(const struct service *service, size_t at, struct service_coun
  * NULL: there are no more. Valid as long as the service. */
 const char *service_timer(const struct service *service, size_t at);
 
+/* Supplies workers (tools/sim/workload/workers.h) if any of the seed's bundles, a MessagePack list, declares tasks or flows. Call it
+ * before service_workload. */
+void service_add_workers(struct service *service, struct slice bundles, uint64_t seed);
+
 /* For struct swarm_options; valid as long as the service, for one run. */
 struct workload service_workload(struct service *service);
 

@@ -6,6 +6,9 @@
 #include "tools/test/sim_hooks.h"
 #include "wire/request.h"
 
+/* The wall clock at virtual time 0. */
+#define SERVICE_CLOCK_START_MS UINT64_C(1700000000000)
+
 /* One request. Bytes lie in service.bytes. */
 struct service_op {
     uint32_t client;
@@ -56,6 +59,7 @@ struct service {
         bool chosen;
         struct buffer user;
     } owners[SWARM_CLIENTS_MAX + 1]; /* of each client: the user of its generated calls in sessions */
+    struct workers *workers;         /* NULL: no service of the seed has tasks or flows */
     bool judged;
     char wrong[1600];
 };

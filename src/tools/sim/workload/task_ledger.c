@@ -1,0 +1,238 @@
+/* tools/sim/workload/task_ledger.c - see tools/sim/workload/task_ledger.h. */
+#include "tools/sim/workload/task_ledger.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/memory.h"
+#include "tools/sim/workload/service_private.h"
+
+struct slice packed_next(struct pack_reader *reader)
+{
+    struct slice value;
+    CHECK(pack_skip(reader, PACK_SKIP_DEPTH, &value) == STATUS_OK);
+    return value;
+}
+
+uint32_t packed_list(struct slice list, struct pack_reader *reader)
+{
+    uint32_t count = 0;
+    *reader = pack_reader_make(list);
+    return pack_read_array(reader, &count) == STATUS_OK ? count : 0;
+}
+
+struct slice packed_field(struct slice map, const char *name)
+{
+    struct pack_reader reader = pack_reader_make(map);
+    struct slice key;
+    uint32_t count = 0;
+    if (map.size == 0 || pack_read_map(&reader, &count) != STATUS_OK)
+        return (struct slice){0};
+    for (; count > 0 && pack_read_text(&reader, &key) == STATUS_OK; count--) {
+        const struct slice value = packed_next(&reader);
+        if (slice_equal(key, slice_text(name)))
+            return value;
+    }
+    return (struct slice){0};
+}
+
+uint64_t packed_field_u64(struct slice map, const char *name)
+{
+    const struct slice field = packed_field(map, name);
+    uint64_t value = 0;
+    if (field.size == 0)
+        return 0;
+    struct pack_reader reader = pack_reader_make(field);
+    return pack_read_u64(&reader, &value) == STATUS_OK ? value : 0;
+}
+
+bool packed_is_true(struct slice value)
+{
+    struct pack_reader reader = pack_reader_make(value);
+    bool truth = false;
+    return value.size > 0 && pack_read_boolean(&reader, &truth) == STATUS_OK && truth;
+}
+
+/* What the log has shown of a task. */
+struct task_record {
+    uint64_t identity[2]; /* the place of its kind, and its id */
+    uint64_t key_hash, lease_hash;
+    uint64_t attempts;
+    uint64_t finishing_at; /* the last entry after which it waited for `done`; 0: none */
+    bool has_result;
+};
+
+static void blame(const struct task_ledger *ledger, const struct task_record *record, const char *what)
+{
+    const struct task_kind *kind = &ledger->kinds[record->identity[0]];
+    service_wrong(ledger->service, "task %" PRIu64 " of %s.%s %s", record->identity[1], kind->mount, kind->name,
+                  what);
+}
+
+static void save(struct task_ledger *ledger, const struct task_record *record)
+{
+    (void)tree_put(ledger->tasks, slice_make(record->identity, sizeof record->identity),
+                   slice_make(record, sizeof *record));
+}
+
+/* Returns the record of a task, which is a map with `id` and `key`, and checks the key. */
+static struct task_record load(struct task_ledger *ledger, size_t kind, struct slice task)
+{
+    const struct slice key = packed_field(task, "key");
+    const uint64_t key_hash = hash64(key.data, key.size);
+    struct task_record record = {.identity = {kind, packed_field_u64(task, "id")}, .key_hash = key_hash};
+    struct slice found;
+    if (tree_get(ledger->tasks, slice_make(record.identity, sizeof record.identity), &found))
+        memcpy(&record, found.data, sizeof record);
+    const struct slice identity = slice_make(record.identity, sizeof record.identity);
+    if (record.key_hash != key_hash)
+        blame(ledger, &record, "has had two keys");
+    if (!tree_get(ledger->owners, key, &found))
+        (void)tree_put(ledger->owners, key, identity);
+    else if (!slice_equal(found, identity))
+        blame(ledger, &record, "has the key of another task");
+    return record;
+}
+
+/* True if `done` ran before the entry that the ledger is following. */
+static bool was_done(const struct task_ledger *ledger, const struct task_record *record)
+{
+    return record->finishing_at != 0 && record->finishing_at + 1 < ledger->entries;
+}
+
+/* Calls `each` for the tasks of a kind that MOUNT.tasks.list has in this state. */
+static void each_listed(struct task_ledger *ledger, struct machine *machine, size_t kind, const char *state,
+                        void (*each)(struct task_ledger *ledger, size_t kind, struct slice row,
+                                     const void *context),
+                        const void *context)
+{
+    const struct task_kind *of = &ledger->kinds[kind];
+    struct machine_results results = {0};
+    struct buffer args = {0};
+    struct slice page = {0};
+    char name[VM_NAME_MAX];
+    snprintf(name, sizeof name, "%s.tasks.list", of->mount);
+    machine_ask_for(machine, (struct slice){0});
+    do {
+        struct pack_reader rows;
+        buffer_clear(&args);
+        pack_array(&args, page.size > 0 ? 4 : 3);
+        pack_boolean(&args, false);
+        pack_name(&args, state);
+        pack_name(&args, of->name);
+        buffer_append(&args, page.data, page.size);
+        results.count = results.bytes.size = 0;
+        machine_query(machine, slice_text(name), buffer_slice(&args), 0, &results);
+        const struct slice answer = buffer_slice(&results.bytes);
+        for (uint32_t i = results.list[0].ok ? packed_list(packed_field(answer, "rows"), &rows) : 0; i > 0; i--)
+            each(ledger, kind, packed_next(&rows), context);
+        page = packed_field(answer, "next");
+    } while (page.size > 0);
+    buffer_close(&args);
+    buffer_close(&results.bytes);
+    mem_free(results.list);
+}
+
+static void follow_take(struct task_ledger *ledger, size_t kind, struct slice lease, struct slice answer)
+{
+    const uint64_t lease_hash = hash64(lease.data, lease.size);
+    struct pack_reader tasks;
+    for (uint32_t i = packed_list(packed_field(answer, "tasks"), &tasks); i > 0; i--) {
+        const struct slice task = packed_next(&tasks);
+        struct task_record record = load(ledger, kind, task);
+        if (record.lease_hash != lease_hash || record.attempts != packed_field_u64(task, "attempt"))
+            record.attempts++;
+        record.lease_hash = lease_hash;
+        if (record.attempts > ledger->kinds[kind].tries)
+            blame(ledger, &record, "has had more attempts than `tries` allows");
+        if (record.has_result || record.finishing_at != 0)
+            blame(ledger, &record, "was given to a worker after its end");
+        save(ledger, &record);
+    }
+}
+
+static void follow_report(struct task_ledger *ledger, size_t kind, struct slice list, struct slice answer)
+{
+    struct pack_reader items, answers;
+    const uint32_t count = packed_list(list, &items);
+    CHECK_EQ(packed_list(answer, &answers), count);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct slice item = packed_next(&items);
+        const bool counted = packed_is_true(packed_next(&answers));
+        if (packed_field(item, "error").size > 0)
+            continue;
+        struct task_record record = load(ledger, kind, item);
+        if (counted == (record.has_result || was_done(ledger, &record)))
+            blame(ledger, &record, counted ? "accepted a result after its end" : "dropped its first result");
+        if (counted && ledger->kinds[kind].has_done && record.finishing_at != ledger->entries)
+            blame(ledger, &record, "has a result, but does not run its `done`");
+        record.has_result = record.has_result || counted;
+        save(ledger, &record);
+    }
+}
+
+static void check_definite(struct task_ledger *ledger, size_t kind, struct slice row, const void *context)
+{
+    const struct task_record record = load(ledger, kind, row);
+    struct slice result;
+    (void)context;
+    if (packed_is_true(packed_field(packed_field(row, "error"), "definite")) &&
+        tree_get(ledger->effects, packed_field(row, "key"), &result))
+        blame(ledger, &record, "ended in a definite error, but an attempt had an effect");
+}
+
+static void note_finishing(struct task_ledger *ledger, size_t kind, struct slice row, const void *context)
+{
+    struct task_record record = load(ledger, kind, row);
+    check_definite(ledger, kind, row, context);
+    if (was_done(ledger, &record))
+        blame(ledger, &record, "runs its `done` a second time");
+    record.finishing_at = ledger->entries;
+    save(ledger, &record);
+}
+
+const char *task_call_name(const struct task_kind *kind, const char *verb, char name[VM_NAME_MAX])
+{
+    snprintf(name, VM_NAME_MAX, "%s.%s.%s", kind->mount, kind->name, verb);
+    return name;
+}
+
+void task_ledger_follow(struct task_ledger *ledger, struct machine *machine, struct slice call, struct slice answer)
+{
+    struct pack_reader reader = pack_reader_make(call);
+    struct pack_reader args = {0};
+    struct slice name = {0};
+    char whole[VM_NAME_MAX];
+    if (call.size > 0 && pack_read_text(&reader, &name) == STATUS_OK)
+        (void)packed_list(packed_next(&reader), &args);
+    ledger->entries++;
+    for (size_t kind = 0; kind < ledger->kinds_count; kind++) {
+        each_listed(ledger, machine, kind, "finishing", note_finishing, NULL);
+        if (slice_equal(name, slice_text(task_call_name(&ledger->kinds[kind], "take", whole))))
+            follow_take(ledger, kind, packed_next(&args), answer);
+        else if (slice_equal(name, slice_text(task_call_name(&ledger->kinds[kind], "report", whole))))
+            follow_report(ledger, kind, packed_next(&args), answer);
+    }
+}
+
+static void check_moved(struct task_ledger *ledger, size_t kind, struct slice row, const void *since_ms)
+{
+    const struct task_record record = load(ledger, kind, row);
+    if (packed_field_u64(row, "since") < *(const uint64_t *)since_ms)
+        blame(ledger, &record, "is still open, long after the faults have ended");
+}
+
+void task_ledger_close(struct task_ledger *ledger, struct machine *machine, uint64_t stuck_ms)
+{
+    static const char *const open[] = {"ready", "delayed", "running", "finishing"};
+    struct machine_status status;
+    machine_get_status(machine, &status);
+    const uint64_t since_ms = status.now_ms - stuck_ms;
+    for (size_t kind = 0; kind < ledger->kinds_count; kind++) {
+        each_listed(ledger, machine, kind, "failed", check_definite, NULL);
+        for (size_t i = 0; i < sizeof open / sizeof *open; i++)
+            each_listed(ledger, machine, kind, open[i], check_moved, &since_ms);
+    }
+}

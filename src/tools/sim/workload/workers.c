@@ -1,0 +1,454 @@
+/* tools/sim/workload/workers.c - see tools/sim/workload/workers.h. */
+#include "tools/sim/workload/workers.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/check.h"
+#include "base/memory.h"
+#include "script/extension/bundle_build.h"
+#include "script/module/bundle.h"
+#include "tools/sim/cluster/followers.h"
+#include "tools/sim/workload/service_private.h"
+#include "wire/error.h"
+
+enum {
+    TIMEOUT_MS = 1000,
+    TRIES_DEFAULT = 5, /* as the manual promises */
+    ROUNDS = 21,
+    FAULTY_ROUNDS = 10,
+    ROUND_MS_LEAST = 1000, /* the leader hears of the other clocks in this time */
+    ROUND_MS_MOST = 5000,
+    CLOCK_LAG_MS = 500 /* cluster time has jumped once it is this close to the clocks */
+};
+
+/* A request that may be on its way. */
+struct call {
+    bool sent;
+    uint32_t request;
+};
+
+/* The tasks of one lease, in the hands of one worker process. */
+struct batch {
+    size_t kind;
+    enum { TAKING, RUNNING, REPORTING, GONE } phase;
+    struct buffer args;  /* of its take, and later of its report */
+    struct buffer tasks; /* the answer to the take */
+    char lease[24];
+    struct call call;
+    uint64_t act_at;   /* when its handlers end, or it reports */
+    uint64_t renew_at; /* UINT64_MAX: it does not renew */
+    bool dies, repeats;
+};
+
+/* The live query of a kind of task. */
+struct listener {
+    struct call call;
+    uint32_t answers;
+    bool wants; /* tasks may be ready */
+    bool taking;
+};
+
+struct workers {
+    struct task_ledger ledger;
+    struct tree *tree; /* of the host that runs `simulate` */
+    struct vm *vm;
+    struct buffer mounts; /* of the services with tasks or flows, as packed strings */
+    struct prng prng;
+    struct listener *listeners; /* by kind */
+    struct batch *batches;
+    size_t batches_count, batches_capacity;
+    struct replica_world *world;
+    uint32_t nodes;
+    uint64_t now;    /* virtual ms, with the jumps */
+    uint64_t jumped; /* their sum */
+    uint32_t round;
+    uint64_t round_at; /* when it began; 0: the faults have not ended */
+    struct call sync;
+};
+
+/* --- the services' declarations ------------------------------------------------------------------------------- */
+
+/* Sets `reader` to the first name in a part of bundle_describe's map, and returns the number of names. */
+static uint32_t read_names(struct slice shape, const char *part, struct pack_reader *reader)
+{
+    uint32_t count = 0;
+    *reader = pack_reader_make(packed_field(shape, part));
+    return pack_read_map(reader, &count) == STATUS_OK ? count : 0;
+}
+
+static void add_service(struct workers *workers, struct slice bundle, struct slice shape, struct buffer *why)
+{
+    struct task_ledger *ledger = &workers->ledger;
+    struct pack_reader flows, tasks;
+    struct slice mount, name;
+    uint32_t count = read_names(shape, "tasks", &tasks);
+    if (count + read_names(shape, "flows", &flows) == 0 || vm_mount_scratch(workers->vm, bundle, why) != STATUS_OK)
+        return;
+    CHECK(bundle_mount(bundle, &mount) == STATUS_OK);
+    pack_text(&workers->mounts, mount);
+    for (; count > 0 && pack_read_text(&tasks, &name) == STATUS_OK; count--) {
+        ledger->kinds = mem_realloc(ledger->kinds, (ledger->kinds_count + 1) * sizeof *ledger->kinds);
+        struct task_kind *kind = &ledger->kinds[ledger->kinds_count++];
+        struct pack_reader tries = pack_reader_make(packed_next(&tasks));
+        snprintf(kind->mount, sizeof kind->mount, "%.*s", (int)mount.size, (const char *)mount.data);
+        snprintf(kind->name, sizeof kind->name, "%.*s", (int)name.size, (const char *)name.data);
+        if (pack_read_u64(&tries, &kind->tries) != STATUS_OK)
+            kind->tries = TRIES_DEFAULT;
+        kind->has_done = packed_is_true(packed_field(packed_field(shape, "done_of_tasks"), kind->name));
+    }
+}
+
+struct workers *workers_new(struct service *service, struct slice bundles, uint64_t seed)
+{
+    struct workers *workers = mem_zalloc(1, sizeof *workers);
+    struct pack_reader reader;
+    workers->ledger =
+        (struct task_ledger){.service = service, .effects = tree_new(), .owners = tree_new(), .tasks = tree_new()};
+    workers->tree = tree_new();
+    workers->vm = vm_new(workers->tree, SWARM_LUA_BYTES_MAX);
+    prng_seed(&workers->prng, seed ^ UINT64_C(0x776f726b)); /* "work" */
+    for (uint32_t i = packed_list(bundles, &reader); i > 0; i--) {
+        struct buffer shape = {0}, why = {0};
+        struct slice bundle;
+        CHECK(pack_read_text(&reader, &bundle) == STATUS_OK);
+        if (bundle_describe(bundle, &shape, &why) == STATUS_OK)
+            add_service(workers, bundle, buffer_slice(&shape), &why);
+        buffer_close(&shape);
+        buffer_close(&why);
+    }
+    workers->listeners = mem_zalloc(workers->ledger.kinds_count + 1, sizeof *workers->listeners);
+    if (workers->mounts.size > 0)
+        return workers;
+    workers_free(workers);
+    return NULL;
+}
+
+void workers_free(struct workers *workers)
+{
+    for (size_t i = 0; i < workers->batches_count; i++) {
+        buffer_close(&workers->batches[i].args);
+        buffer_close(&workers->batches[i].tasks);
+    }
+    vm_free(workers->vm);
+    tree_free(workers->tree);
+    tree_free(workers->ledger.effects);
+    tree_free(workers->ledger.owners);
+    tree_free(workers->ledger.tasks);
+    buffer_close(&workers->mounts);
+    mem_free(workers->ledger.kinds);
+    mem_free(workers->listeners);
+    mem_free(workers->batches);
+    mem_free(workers);
+}
+
+struct task_ledger *workers_ledger(struct workers *workers)
+{
+    return &workers->ledger;
+}
+
+/* --- requests ------------------------------------------------------------------------------------------------- */
+
+/* Sends a request to any node, unless that one does not run. */
+static struct call send(struct workers *workers, const char *name, struct slice args)
+{
+    const uint32_t node = (uint32_t)prng_below(&workers->prng, workers->nodes);
+    const struct replica_world_look look = replica_world_look(workers->world, node);
+    const struct request request = {
+        .name = slice_text(name), .args = args, .timeout_ms = TIMEOUT_MS, .forward = true};
+    if (!look.up || look.paused)
+        return (struct call){0};
+    return (struct call){.sent = true, .request = replica_world_ask(workers->world, node, &request)};
+}
+
+static bool is_waiting(const struct workers *workers, struct call call)
+{
+    return call.sent && !replica_world_settled(workers->world, call.request);
+}
+
+/* Repeats a batch's command until it has succeeded. Returns its answer then, and otherwise an empty slice. */
+static struct slice insist(struct workers *workers, struct batch *batch, const char *verb)
+{
+    char name[VM_NAME_MAX];
+    if (is_waiting(workers, batch->call))
+        return (struct slice){0};
+    if (batch->call.sent && replica_world_reply(workers->world, batch->call.request).ok) {
+        batch->call.sent = false;
+        return replica_world_reply(workers->world, batch->call.request).value;
+    }
+    batch->call =
+        send(workers, task_call_name(&workers->ledger.kinds[batch->kind], verb, name), buffer_slice(&batch->args));
+    return (struct slice){0};
+}
+
+/* --- attempts ------------------------------------------------------------------------------------------------- */
+
+static bool misbehaves(struct workers *workers, uint64_t percent)
+{
+    return workers->round < FAULTY_ROUNDS && prng_below(&workers->prng, 100) < percent;
+}
+
+static void pack_error(struct buffer *out, struct slice code, struct slice message, struct slice data,
+                       bool definite, bool retry)
+{
+    pack_name(out, "error");
+    pack_map(out, data.size > 0 ? 5 : 4);
+    pack_field_text(out, "code", code);
+    pack_field_text(out, "message", message);
+    pack_field_boolean(out, "definite", definite);
+    pack_field_boolean(out, "retry", retry);
+    if (data.size > 0)
+        pack_name(out, "data");
+    buffer_append(out, data.data, data.size);
+}
+
+/* Asks the outside world, which answers a repeated key with its first result. False: `answer` is its refusal. */
+static bool perform(struct workers *workers, const struct task_kind *kind, struct slice task, struct buffer *answer)
+{
+    const struct slice key = packed_field(task, "key");
+    struct slice earlier, code, message, data;
+    if (tree_get(workers->ledger.effects, key, &earlier)) {
+        buffer_append(answer, earlier.data, earlier.size);
+        return true;
+    }
+    service_begin_call(workers->vm, workers->now, prng_next(&workers->prng), 1);
+    const enum vm_outcome outcome =
+        vm_simulate(workers->vm, slice_text(kind->mount), kind->name, packed_field(task, "input"), answer);
+    vm_end(workers->vm);
+    if (outcome == VM_OK) {
+        (void)tree_put(workers->ledger.effects, key, buffer_slice(answer));
+        return true;
+    }
+    if (outcome == VM_PARK)
+        error_pack(answer, ERROR_SCRIPT_ERROR, vm_why(workers->vm));
+    CHECK(error_unpack(buffer_slice(answer), &code, &message, &data) == STATUS_OK);
+    if (service_refusal_weight(code, message) >= 2)
+        service_wrong(workers->ledger.service, "simulate of %s.%s: %.*s", kind->mount, kind->name,
+                      (int)message.size, (const char *)message.data);
+    return false;
+}
+
+/* Runs one attempt, and appends its report. */
+static void attempt(struct workers *workers, const struct task_kind *kind, struct slice task, struct buffer *out)
+{
+    static const char *const copied[] = {"id", "key", "attempt"};
+    const struct slice key = packed_field(task, "key");
+    const uint64_t percent = hash64(key.data, key.size) % 8 == 0 ? 80 : 15; /* some tasks use up their tries */
+    struct buffer answer = {0};
+    struct slice code, message, data;
+    pack_map(out, 4);
+    for (size_t i = 0; i < sizeof copied / sizeof *copied; i++) {
+        const struct slice value = packed_field(task, copied[i]);
+        pack_name(out, copied[i]);
+        buffer_append(out, value.data, value.size);
+    }
+    if (misbehaves(workers, percent)) {
+        pack_error(out, slice_text("UNAVAILABLE"), slice_text("a simulated worker failed without an effect"),
+                   (struct slice){0}, prng_below(&workers->prng, 4) > 0, true);
+    } else if (!perform(workers, kind, task, &answer)) {
+        CHECK(error_unpack(buffer_slice(&answer), &code, &message, &data) == STATUS_OK);
+        pack_error(out, code, message, data, true, false);
+    } else if (misbehaves(workers, percent)) {
+        pack_error(out, slice_text("FAILED"), slice_text("a simulated worker failed after its effect"),
+                   (struct slice){0}, false, true);
+    } else {
+        pack_name(out, "result");
+        buffer_append(out, answer.data, answer.size);
+    }
+    buffer_close(&answer);
+}
+
+/* --- batches -------------------------------------------------------------------------------------------------- */
+
+/* Draws what becomes of the tasks that a take has returned. */
+static void begin_running(struct workers *workers, struct batch *batch, struct slice answer)
+{
+    const uint64_t lease_ms = packed_field_u64(answer, "lease_ms");
+    const uint64_t slow_ms = 2 * (misbehaves(workers, 30) ? packed_field_u64(answer, "timeout_ms") : lease_ms);
+    buffer_append(&batch->tasks, answer.data, answer.size);
+    batch->phase = RUNNING;
+    batch->act_at = workers->now + prng_below(&workers->prng, misbehaves(workers, 15) ? slow_ms : 100);
+    batch->dies = misbehaves(workers, 10);
+    batch->repeats = misbehaves(workers, 15);
+    batch->renew_at = misbehaves(workers, 30) ? UINT64_MAX : workers->now + lease_ms / 3;
+}
+
+static void run_attempts(struct workers *workers, struct batch *batch)
+{
+    struct pack_reader tasks;
+    const uint32_t count = packed_list(packed_field(buffer_slice(&batch->tasks), "tasks"), &tasks);
+    buffer_clear(&batch->args);
+    pack_array(&batch->args, 1);
+    pack_array(&batch->args, count);
+    for (uint32_t i = 0; i < count && !(batch->dies && prng_below(&workers->prng, 2) == 0); i++)
+        attempt(workers, &workers->ledger.kinds[batch->kind], packed_next(&tasks), &batch->args);
+    batch->phase = batch->dies ? GONE : REPORTING;
+}
+
+static void renew(struct workers *workers, struct batch *batch)
+{
+    char name[VM_NAME_MAX];
+    buffer_clear(&batch->args);
+    pack_array(&batch->args, 1);
+    pack_array(&batch->args, 1);
+    pack_name(&batch->args, batch->lease);
+    (void)send(workers, task_call_name(&workers->ledger.kinds[batch->kind], "renew", name),
+               buffer_slice(&batch->args));
+    batch->renew_at = workers->now + packed_field_u64(buffer_slice(&batch->tasks), "lease_ms") / 3;
+}
+
+static void step_batch(struct workers *workers, struct batch *batch)
+{
+    const bool is_due = workers->now >= batch->act_at || workers->round >= FAULTY_ROUNDS;
+    struct pack_reader tasks;
+    if (batch->phase == TAKING) {
+        const struct slice answer = insist(workers, batch, "take");
+        if (answer.size == 0)
+            return;
+        workers->listeners[batch->kind].taking = false;
+        batch->phase = GONE;
+        if (packed_list(packed_field(answer, "tasks"), &tasks) > 0) {
+            workers->listeners[batch->kind].wants = true;
+            begin_running(workers, batch, answer);
+        }
+    } else if (batch->phase == RUNNING && is_due) {
+        run_attempts(workers, batch);
+    } else if (batch->phase == RUNNING && workers->now >= batch->renew_at) {
+        renew(workers, batch);
+    } else if (batch->phase == REPORTING && is_due && insist(workers, batch, "report").size > 0) {
+        batch->phase = batch->repeats ? REPORTING : GONE;
+        batch->repeats = false;
+        batch->act_at = workers->now + prng_below(&workers->prng, (uint64_t)1 << prng_below(&workers->prng, 14));
+    }
+}
+
+static void begin_take(struct workers *workers, size_t kind)
+{
+    MEM_RESERVE(workers->batches, workers->batches_capacity, workers->batches_count + 1);
+    struct batch *batch = &workers->batches[workers->batches_count++];
+    *batch = (struct batch){.kind = kind, .phase = TAKING};
+    snprintf(batch->lease, sizeof batch->lease, "%" PRIx64, prng_next(&workers->prng));
+    pack_array(&batch->args, 2);
+    pack_name(&batch->args, batch->lease);
+    pack_u64(&batch->args, prng_between(&workers->prng, 1, workers->round_at == 0 ? 8 : 200));
+    workers->listeners[kind].taking = true;
+    workers->listeners[kind].wants = false;
+}
+
+/* Follows `ready`. Only its answers and takes that found tasks cause a take, so a missed wakeup leaves a task open. */
+static void step_listener(struct workers *workers, size_t kind)
+{
+    struct listener *listener = &workers->listeners[kind];
+    struct replica_world_follower seen;
+    if (listener->wants && !listener->taking)
+        begin_take(workers, kind);
+    if (is_waiting(workers, listener->call))
+        return;
+    if (listener->call.sent && replica_world_follower(workers->world, listener->call.request, &seen) &&
+        !seen.gone && !seen.ended) {
+        struct pack_reader reader = pack_reader_make(seen.value);
+        uint64_t serial = 0;
+        if (seen.answers != listener->answers)
+            listener->wants = seen.ok && pack_read_u64(&reader, &serial) == STATUS_OK;
+        listener->answers = seen.answers;
+        return;
+    }
+    struct buffer args = {0};
+    char name[VM_NAME_MAX];
+    pack_array(&args, 2);
+    pack_name(&args, task_call_name(&workers->ledger.kinds[kind], "ready", name));
+    pack_array(&args, 0);
+    listener->call = send(workers, "tidelock.live", buffer_slice(&args));
+    listener->answers = 0;
+    buffer_close(&args);
+}
+
+/* --- the rounds after the faults ------------------------------------------------------------------------------ */
+
+static const uint8_t no_args[] = {0x90};
+
+static bool has_open_work(const struct workers *workers, uint32_t node)
+{
+    static const char *const open[] = {"ready", "delayed", "running", "finishing"};
+    struct pack_reader mounts = pack_reader_make(buffer_slice(&workers->mounts));
+    struct slice mount;
+    uint64_t count = 0;
+    while (pack_read_text(&mounts, &mount) == STATUS_OK) {
+        struct buffer counts = {0};
+        char name[VM_NAME_MAX];
+        snprintf(name, sizeof name, "%.*s.tasks.counts", (int)mount.size, (const char *)mount.data);
+        count += !replica_world_peek(workers->world, node, slice_text(name), slice_make(no_args, 1), &counts);
+        count += packed_field_u64(packed_field(buffer_slice(&counts), "flows"), "open");
+        for (size_t i = 0; i < workers->ledger.kinds_count; i++) {
+            const struct slice states =
+                packed_field(packed_field(buffer_slice(&counts), "tasks"), workers->ledger.kinds[i].name);
+            for (size_t k = 0; k < sizeof open / sizeof *open; k++)
+                count += packed_field_u64(states, open[k]);
+        }
+        buffer_close(&counts);
+    }
+    return count > 0;
+}
+
+static bool lags_behind_clocks(const struct workers *workers, uint32_t leader)
+{
+    struct buffer status = {0};
+    struct pack_item offset;
+    replica_world_pack_status(workers->world, leader, &status);
+    struct pack_reader reader = pack_reader_make(packed_field(buffer_slice(&status), "clock_offset_ms"));
+    CHECK(pack_read(&reader, &offset) == STATUS_OK);
+    buffer_close(&status);
+    return offset.integer < -CLOCK_LAG_MS;
+}
+
+/* Returns false after the last round. sync_time is sent only if it moves cluster time forward, which services may rely on. */
+static bool step_round(struct workers *workers, bool busy)
+{
+    const uint32_t leader = replica_world_leader(workers->world);
+    struct replica_world_status status;
+    if (workers->round_at == 0)
+        workers->round_at = workers->now;
+    if (leader == REPLICA_WORLD_NOBODY || is_waiting(workers, workers->sync) ||
+        workers->now < workers->round_at + (busy ? ROUND_MS_MOST : ROUND_MS_LEAST))
+        return true;
+    if (workers->round > 0 && lags_behind_clocks(workers, leader)) {
+        workers->sync = send(workers, "tidelock.sync_time", slice_make(no_args, 1));
+        workers->round_at = workers->now;
+        return true;
+    }
+    if (workers->round == ROUNDS || !has_open_work(workers, leader))
+        return false;
+    const uint64_t jump_ms = UINT64_C(1000) << workers->round++;
+    replica_world_status(workers->world, leader, &status);
+    for (uint32_t i = 0; i < workers->nodes; i++)
+        replica_world_skew(
+            workers->world, i,
+            (int64_t)(status.stamp_ms + jump_ms - SERVICE_CLOCK_START_MS - replica_world_now(workers->world)));
+    workers->jumped += jump_ms;
+    workers->round_at = workers->now + jump_ms;
+    return true;
+}
+
+bool workers_step(struct workers *workers, struct replica_world *world, uint32_t nodes, bool healed)
+{
+    size_t kept = 0;
+    bool busy = false;
+    workers->world = world;
+    workers->nodes = nodes;
+    workers->now = replica_world_now(world) + workers->jumped;
+    for (size_t kind = 0; kind < workers->ledger.kinds_count; kind++)
+        step_listener(workers, kind);
+    for (size_t i = 0; i < workers->batches_count; i++) {
+        struct batch *batch = &workers->batches[i];
+        step_batch(workers, batch);
+        busy = busy || batch->call.sent;
+        if (batch->phase != GONE) {
+            workers->batches[kept++] = *batch;
+            continue;
+        }
+        buffer_close(&batch->args);
+        buffer_close(&batch->tasks);
+    }
+    workers->batches_count = kept;
+    return !healed || step_round(workers, busy);
+}
