@@ -1,7 +1,7 @@
 -- cli/dev.lua: runs a cluster on this machine, in a temporary directory, until Ctrl-C.
 local sys, client, deploy = require 'tidelock.sys', require 'tidelock.client', require 'internal.deploy'
 local check, status_text, text_file = require 'cli.check', require 'cli.status_text', require 'tidelock.text_file'
-local dev_trials, http_files = require 'cli.dev_trials', require 'cli.http_files'
+local dev_trials, dev_workers, http_files = require 'cli.dev_trials', require 'cli.dev_workers', require 'cli.http_files'
 local audience, dev_script, setting = require 'cli.audience', require 'cli.dev_script', require 'tools.cluster.script_options'
 local quote, source_names = require 'internal.shell'.quote, require 'internal.source_names'
 
@@ -99,8 +99,8 @@ local function page_beside(words)
   end
 end
 
--- Watches for timers that fail, whom no client hears of. -> a function to call from time to time
-local function failure_watcher(cluster, cli)
+-- Watches for timers that fail, whom no client hears of, and passes the counts of tasks to on_work. -> a function to call from time to time
+local function status_watcher(cluster, on_work, cli)
   local c, told, next_at = cluster.back:client(nil, 500), {}, 0
   return function()
     if sys.now() < next_at then return end
@@ -109,6 +109,7 @@ local function failure_watcher(cluster, cli)
       if told[failure.what] ~= failure.entry then cli.say(status_text.failure(failure)) end
       told[failure.what] = failure.entry
     end
+    if status then on_work(status.work or {}) end
     next_at = sys.now() + 1
   end
 end
@@ -202,9 +203,9 @@ local function say_how(c, files, pages, found, url)
 end
 
 return {
-  summary = 'run a temporary cluster on this machine, to try a service', part = 'Start', pages = 'running deploy demos',
+  summary = 'run a temporary cluster on this machine, to try a service', part = 'Start', pages = 'running deploy demos tasks',
   usage = [[
-tidelock dev [NAME=]FILE... [--nodes 3] [--http-files PATH] [--show PORT]
+tidelock dev [NAME=]FILE... [--nodes 3] [--http-files PATH] [--show PORT] [--work TASK=COMMAND]...
 
   tidelock dev examples/kv.lua
   tidelock dev examples/guests.lua
@@ -219,14 +220,15 @@ dev also serves a live picture of the nodes. There you can kill, pause and resta
   --nodes N            how many nodes run, 1 to 9 (3)
   --show PORT          the port of the picture on 127.0.0.1 (7400, or any free port)
   --http-files PATH    a page of your own, or a folder with its files. The nodes show it to browsers below /files/, as you saved it last.
-                       The default is NAME.html beside a service NAME.lua]],
-  options = { nodes = 'value', ['http-files'] = 'value', show = 'value' },
+                       The default is NAME.html beside a service NAME.lua
+  --work TASK=COMMAND  run a worker for TASK or MOUNT.TASK, as tidelock work --concurrency 4 does. COMMAND is split at spaces]],
+  options = { nodes = 'value', ['http-files'] = 'value', show = 'value', work = 'many' },
   begin = begin,
   run = function(options, files, cli)
     if #files == 0 then cli.stop(2, 'dev which file? like: tidelock dev examples/kv.lua') end
     local nodes = cli.number(options, 'nodes', 1, 9) or 3
     require('cli.start').bundle(files, cli, 1, cli.say) -- if the file is bad, this ends the command with the reason
-    local machines = {}
+    local machines, commands = {}, dev_workers.parse(options.work, cli)
     for i, word in ipairs(files) do machines[i] = word end
     options['http-files'] = options['http-files'] or page_beside(files)
     local path, pages = options['http-files'], http_files.of(options, cli)
@@ -255,12 +257,12 @@ dev also serves a live picture of the nodes. There you can kill, pause and resta
     end
     say_how(c, files, pages, found, watchers.url)
     for _, word in ipairs(files) do trials:begin(word) end
-    local tell_failures, watch_pages = failure_watcher(c, cli), page_watcher(c, path, pages, cli)
+    local watch_status, watch_pages = status_watcher(c, dev_workers.new(c, commands, cli), cli), page_watcher(c, path, pages, cli)
     while not sys.interrupted() do
       c:sleep(200)
       watch()
       watch_pages()
-      tell_failures()
+      watch_status()
       for _, n in ipairs(c:nodes()) do
         if n.pid and not n:alive() then cli.say('node ', tostring(n.id), ' ended with ', tostring(n.exit), '; see ', n.log) end
       end

@@ -12,6 +12,7 @@ local START = { title = 'Start',
   'installing  from source, as a package, or in containers' }
 local WRITE = { title = 'Write services',
   'services    how to write a service: maps, indexes, timers, events',
+  'tasks       work outside the cluster, and its workers',
   'deploy      new versions, migrations, rolling back',
   'snapshots   backup and restore; snapshots and their formats',
   'policies    modules that manage the membership',

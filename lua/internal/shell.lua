@@ -20,7 +20,7 @@ local function set_of(words)
 end
 
 local CONNECTS = set_of [[at backup bench call code deploy doctor incident limits members query rebuild repl skip snapshot status token transfer
-  tasks undeploy watch why]]
+  tasks undeploy watch why work]]
 local LOCAL = set_of 'inspect --local --peers' -- with one of these, the command does not connect
 
 -- Arguments are recognized by their form, or by these lists. Options may stand anywhere in a command, so an argument that is not recognized

@@ -129,11 +129,23 @@ end
 -- True if the next message in these bytes is the server's goodbye: it has shut down, and accepts no more requests.
 local function is_goodbye(bytes) return bytes ~= '' and select(2, wire.response(bytes)) == 'tidelock.goodbye' end
 
+-- Asks the connected node for its cluster and members in a way that every token may, also one that only works on tasks.
+-- -> these fields of its status; nil: no answer
+local function ping(self, ms)
+  local id, sent = self:post('tidelock.ping', wire.pack {}, { timeout_ms = math.max(1, math.ceil(ms)) }, ms)
+  local got, err, value = self:receive(id, self.now() + (sent and ms or 0))
+  if not got or err then return nil end
+  local pong, members = select(2, wire.unpack(value)), {}
+  for i, address in ipairs(pong.addresses) do members[i] = { address = address } end
+  return { cluster = pong.cluster, members = members }
+end
+
 -- Replaces the addresses by the given ones and those of the members that the connected node lists. The list is new, because
 -- subscriptions share the old one. Behind a tunnel or a proxy, a member's address may lead to another cluster. -> true; nil, why
 local function discover(self, seconds)
   if not self.seeds then return true end
   local node, at = self:look(seconds * 1000), self.list[self.at]
+  if node == true then node = ping(self, seconds * 1000) end
   local cluster = type(node) == 'table' and node.cluster
   if at.cluster and at.cluster ~= cluster then
     self:close()
@@ -453,6 +465,12 @@ function client:live(name, ...)
   if not args then return nil, failure('BAD_ARGS', why, true) end
   return require 'tidelock.live'.new(self, name, args)
 end
+
+--- Runs a handler for each task of this name, until options.stop returns true (tidelock/worker.lua).
+---@param name string 'shop.charge'
+---@param handler tidelock.handler
+---@param options? tidelock.work_options
+function client:work(name, handler, options) require 'tidelock.worker'.new(self, name, handler, options):run() end
 
 --- Runs a query.
 ---@param name string 'kv.get'

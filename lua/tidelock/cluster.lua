@@ -342,6 +342,9 @@ end
 
 function cluster:live(name, ...) return self:with({}):live(name, ...) end
 
+-- Starts a worker for a task: c:work('shop.charge', { './charge.sh' }), or with a Lua handler. -> tools/cluster/workers.lua
+function cluster:work(name, handler, options) return require 'tools.cluster.workers'.new(self, name, handler, options) end
+
 -- Checks that the results of clients' calls are linearizable: tools/cluster/call_history.lua. Raises an error with the reason if they are
 -- not.
 function cluster:check_history(mapping, options)

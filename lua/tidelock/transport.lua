@@ -13,6 +13,9 @@ local transport = {}
 function transport.now() return sys.now() end
 function transport.sleep(seconds) sys.sleep(seconds) end
 
+-- Waits for input on one of these sockets. -> whether there is some
+function transport.poll(sockets, seconds) return sys.poll(sockets, seconds) end
+
 -- The files of clients that name none, instead of those of the environment: { key = FILE, ca = FILE, cert = FILE, cert_key = FILE }
 transport.files = nil
 

@@ -97,3 +97,29 @@ describe('dev', function()
     assert.equal('22\n', run 'query price.fresh')
   end)
 end)
+
+describe('dev --work', function()
+  local p
+  before_each(function() p = P.new(0) end)
+  after_each(function() p:close() end)
+
+  it('runs a worker until dev ends, and names a task without one and a worker without a task', function()
+    local service = p:write('m.lua', [[return { name = 'm', version = 1, commands = {}, tasks = { served = {}, orphan = {} },
+      init = function(ctx) ctx.task('served', 'hello') ctx.task('orphan', 1) end }]])
+    local script = p:write('work.sh', ('cd %s; cat /proc/$PPID/stat - > new; mv new input'):format(p.dir))
+    p:background(("dev %s --nodes 1 --work 'served=sh %s' --work typo=true"):format(service, script), 'dev', 'TMPDIR=' .. p.dir .. ' ')
+    for _, line in ipairs { 'm.orphan has tasks but no worker', 'no service declares the task typo' } do
+      p:wait(line, function() return p:read 'dev.said':find(line, 1, true) end)
+    end
+    p:wait('the input', function() return sh('grep -qs hello ' .. p:path 'input') == 0 end)
+    assert.falsy(p:read 'dev.said':find 'm.served has')
+    sh('kill -TERM ' .. tonumber(p:read 'dev.group'))
+    p:wait('the end of dev', function() return sh('test -s ' .. p:path 'dev.status') == 0 end)
+    assert.is_nil(io.open('/proc/' .. p:read 'input':match '%) %a (%d+)' .. '/stat'))
+  end)
+
+  it('refuses a wrong value before it starts nodes', function()
+    p:says('dev examples/counter.lua --work charge', 2, 'name a task and a command')
+    p:says('dev examples/counter.lua --work charge=./absent.sh', 78, 'No such file')
+  end)
+end)

@@ -24,6 +24,9 @@ void bind_sockets(struct lua_State *L);
 /* Returns the socket at `at`, which is open. Raises an error for anything else. Lua owns it. */
 struct stream *bind_check_socket(struct lua_State *L, int at);
 
+/* Pushes a socket that owns this non-blocking descriptor [-0, +1]. tidelock.sys must have been loaded. */
+void bind_push_socket(struct lua_State *L, int fd);
+
 /* Key files of clusters. */
 int bind_cluster_key(struct lua_State *L);
 

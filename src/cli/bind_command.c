@@ -1,5 +1,8 @@
 /* cli/bind_command.c - tidelock.command: runs a user's program with arguments, variables and input. See cli/bind.h. */
 #include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdbool.h>
@@ -8,6 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -16,7 +23,8 @@
 
 #include "cli/bind.h"
 
-enum { WORDS_MAX = 1024, VARIABLES_MAX = 16, EXIT_CANNOT = 126, EXIT_NOT_FOUND = 127 };
+enum { WORDS_MAX = 1024, VARIABLES_MAX = 16, EXIT_CANNOT = 126, EXIT_NOT_FOUND = 127, EXIT_SIGNAL = 128 };
+enum { OUTPUT_BYTES_MAX = 1024 * 1024 }; /* JSON with indentation is larger than the result that it holds */
 
 extern char **environ;
 
@@ -54,7 +62,8 @@ static void texts_of(lua_State *L, int at, char **texts, size_t most)
     texts[count] = NULL;
 }
 
-/* Returns this process's variables, followed by the list of NAME=VALUE at `at`. Lua owns the memory [-0, +1]. */
+/* Returns this process's variables, followed by the list of NAME=VALUE at `at`. A NAME alone removes that variable.
+ * Lua owns the memory [-0, +1]. */
 static char **environment(lua_State *L, int at)
 {
     char *more[VARIABLES_MAX];
@@ -66,13 +75,16 @@ static char **environment(lua_State *L, int at)
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
         bool again = false;
-        for (size_t k = 0; more[k] != NULL; k++)
-            again = again || strncmp(environ[i], more[k], strcspn(more[k], "=") + 1) == 0;
+        for (size_t k = 0; more[k] != NULL; k++) {
+            const size_t size = strcspn(more[k], "=");
+            again = again || (strncmp(environ[i], more[k], size) == 0 && environ[i][size] == '=');
+        }
         if (!again)
             all[kept++] = environ[i];
     }
     for (size_t k = 0; more[k] != NULL; k++)
-        all[kept++] = more[k];
+        if (strchr(more[k], '=') != NULL)
+            all[kept++] = more[k];
     all[kept] = NULL;
     return all;
 }
@@ -112,6 +124,11 @@ static int run(char **words, char **variables, int input)
     return error == 0 ? status : -1;
 }
 
+static int exit_status(int status)
+{
+    return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_SIGNAL + WTERMSIG(status);
+}
+
 /* run({ program, args... }, { "NAME=VALUE", ... }, input) -> its exit status, or 128 + signal; 127 and why: there is no
  * such program; 126 and why: it cannot be run. The program reads `input`, and writes to this process's output. */
 static int command_run(lua_State *L)
@@ -130,7 +147,7 @@ static int command_run(lua_State *L)
     if (input >= 0)
         close(input);
     if (status >= 0) {
-        lua_pushinteger(L, WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
+        lua_pushinteger(L, exit_status(status));
         return 1;
     }
     lua_pushinteger(L, error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT);
@@ -138,10 +155,141 @@ static int command_run(lua_State *L)
     return 2;
 }
 
+/* --- programs in the background --------------------------------------------------------------------------------------
+ *
+ * Each has a supervisor: a forked process that is connected to this one by a socket. The end of that socket's input
+ * makes the supervisor kill the program's process group. So the group also ends if this process is killed. The
+ * supervisor enforces the timeout too, because this process may be waiting for a cluster. */
+
+/* The supervisor's standard output is its socket. */
+enum { OWNER_FD = STDOUT_FILENO };
+
+/* Starts the program in a process group of its own, with no signal blocked. */
+static pid_t start_program(char **words, char **variables, int output)
+{
+    const pid_t supervisor = getpid();
+    const pid_t pid = fork();
+    if (pid != 0) {
+        if (pid > 0)
+            (void)setpgid(pid, pid); /* both sides do, so the group exists whichever runs first */
+        return pid;
+    }
+    sigset_t none;
+    sigemptyset(&none);
+    if (setpgid(0, 0) == 0 && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == supervisor &&
+        dup2(output, STDOUT_FILENO) >= 0 && sigprocmask(SIG_SETMASK, &none, NULL) == 0)
+        execvpe(words[0], words, variables);
+    const int error = errno;
+    dprintf(STDERR_FILENO, "tidelock: %s: %s\n", words[0], strerror(error));
+    _exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT);
+}
+
+/* Collects the program's output until it exits or must be stopped. `exits` is a signalfd. Returns the size, which
+ * exceeds OUTPUT_BYTES_MAX by one if there is too much. */
+static size_t collect_output(char *output, int pipe_end, int exits, double deadline)
+{
+    struct pollfd list[] = {{pipe_end, POLLIN, 0}, {exits, POLLIN, 0}, {OWNER_FD, POLLIN, 0}};
+    size_t size = 0;
+    while (size <= OUTPUT_BYTES_MAX) {
+        const double ms = (deadline - bind_seconds()) * 1000 + 1;
+        if (ms < 1 || (poll(list, 3, ms < INT_MAX ? (int)ms : INT_MAX) < 0 && errno != EINTR))
+            break;
+        /* The pipe is read after the poll, so a program that has exited has nothing left in it. */
+        const ssize_t got = read(pipe_end, output + size, OUTPUT_BYTES_MAX + 1 - size);
+        if (got > 0)
+            size += (size_t)got;
+        else if (list[1].revents != 0 || list[2].revents != 0)
+            break;
+        else if (got == 0)
+            list[0].fd = -1;
+    }
+    return size;
+}
+
+/* Runs in the supervisor. Sends the program's output to `owner`, and returns its exit status. */
+static int supervise(char **words, char **variables, int input, int owner, double deadline)
+{
+    const struct sigaction only_exits = {.sa_handler = SIG_DFL, .sa_flags = SA_NOCLDSTOP};
+    sigset_t signals;
+    int ends[2];
+    int status = 0;
+    sigfillset(&signals);
+    sigprocmask(SIG_SETMASK, &signals, NULL);
+    sigaction(SIGCHLD, &only_exits, NULL);
+    (void)setsid(); /* a signal to the owner's group, such as Ctrl-C, must not reach the program */
+    if (dup2(input, STDIN_FILENO) < 0 || dup2(owner, OWNER_FD) < 0)
+        return EXIT_CANNOT;
+    closefrom(STDERR_FILENO + 1); /* copies of the owner's sockets would keep them open */
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGCHLD);
+    const int exits = signalfd(-1, &signals, SFD_CLOEXEC);
+    char *output = mmap(NULL, OUTPUT_BYTES_MAX + 1, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (exits < 0 || output == MAP_FAILED || pipe2(ends, O_CLOEXEC) != 0 ||
+        fcntl(ends[0], F_SETFL, O_NONBLOCK) != 0)
+        return EXIT_CANNOT;
+    const pid_t pid = start_program(words, variables, ends[1]);
+    if (pid < 0)
+        return EXIT_CANNOT;
+    close(ends[1]);
+    const size_t size = collect_output(output, ends[0], exits, deadline);
+    (void)kill(-pid, SIGKILL); /* before the wait, which frees the group's id */
+    (void)kill(pid, SIGKILL);  /* it may have left the group */
+    if (waitpid(pid, &status, 0) != pid || send(OWNER_FD, output, size, MSG_NOSIGNAL) != (ssize_t)size)
+        return EXIT_SIGNAL + SIGKILL;
+    return exit_status(status);
+}
+
+/* start({ program, args... }, { "NAME=VALUE", ... }, input, timeout in ms) -> a socket, a process id; or nil, why.
+ * When the program has ended, the socket delivers its output, and sys.wait gives its exit status. socket:finish() kills
+ * it, as does output beyond `output_bytes_max`. Its standard error is this process's. */
+static int command_start(lua_State *L)
+{
+    char *words[WORDS_MAX];
+    size_t size = 0;
+    int ends[2] = {-1, -1};
+    luaL_checktype(L, 1, LUA_TTABLE);
+    luaL_checktype(L, 2, LUA_TTABLE);
+    const char *text = luaL_checklstring(L, 3, &size);
+    const double deadline = bind_seconds() + luaL_checknumber(L, 4) / 1000;
+    texts_of(L, 1, words, WORDS_MAX);
+    luaL_argcheck(L, words[0] != NULL, 1, "a program");
+    char **variables = environment(L, 2);
+    const int input = file_of(text, size);
+    const bool connected = input >= 0 && socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == 0 &&
+                           fcntl(ends[0], F_SETFL, O_NONBLOCK) == 0;
+    const pid_t pid = connected ? fork() : -1;
+    if (pid == 0)
+        _exit(supervise(words, variables, input, ends[1], deadline));
+    const int error = errno;
+    const int unused[] = {input, ends[1], pid < 0 ? ends[0] : -1};
+    for (size_t i = 0; i < sizeof unused / sizeof *unused; i++)
+        if (unused[i] >= 0)
+            close(unused[i]);
+    if (pid < 0) {
+        lua_pushnil(L);
+        lua_pushfstring(L, "%s: %s", words[0], strerror(error));
+        return 2;
+    }
+    bind_push_socket(L, ends[0]);
+    lua_pushinteger(L, pid);
+    return 2;
+}
+
+/* is_program(path) -> true if it is a file that this process may execute */
+static int command_is_program(lua_State *L)
+{
+    struct stat file;
+    const char *path = luaL_checkstring(L, 1);
+    lua_pushboolean(L, stat(path, &file) == 0 && S_ISREG(file.st_mode) && access(path, X_OK) == 0);
+    return 1;
+}
+
 int bind_command(lua_State *L)
 {
-    static const luaL_Reg functions[] = {{"run", command_run}, {NULL, NULL}};
+    static const luaL_Reg functions[] = {
+        {"run", command_run}, {"start", command_start}, {"is_program", command_is_program}, {NULL, NULL}};
     lua_newtable(L);
     luaL_register(L, NULL, functions);
+    bind_set_number(L, "output_bytes_max", OUTPUT_BYTES_MAX);
     return 1;
 }

@@ -51,6 +51,11 @@ static struct stream *new_socket(lua_State *L, int fd)
     return stream;
 }
 
+void bind_push_socket(lua_State *L, int fd)
+{
+    (void)new_socket(L, fd);
+}
+
 static int wait_for(int fd, short what, double seconds)
 {
     struct pollfd poll_fd = {.fd = fd, .events = what};
@@ -290,7 +295,7 @@ static nfds_t add_polled(lua_State *L, int at, short events, struct pollfd *list
 }
 
 /* poll({ socket, ... }, seconds, { socket, ... }): waits until a socket of the first list has input or a connection, or
- * one of the second can send; checks at most 1024 sockets */
+ * one of the second can send; checks at most 1024 sockets. -> whether one is ready */
 static int sys_poll(lua_State *L)
 {
     enum { SOCKETS_MAX = 1024 };
@@ -301,8 +306,8 @@ static int sys_poll(lua_State *L)
     nfds_t count = add_polled(L, 1, POLLIN, list, 0, SOCKETS_MAX, &ready);
     count = add_polled(L, 3, POLLOUT, list, count, SOCKETS_MAX, &ready);
     int ms = seconds < 0 || ready ? 0 : seconds > 3600 ? 3600000 : (int)(seconds * 1000) + 1;
-    (void)poll(list, count, ms);
-    return 0;
+    lua_pushboolean(L, poll(list, count, ms) > 0 || ready);
+    return 1;
 }
 
 /* listen(port) -> a socket that listens on the loopback */

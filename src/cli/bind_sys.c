@@ -107,14 +107,14 @@ static int sys_spawn(lua_State *L)
     return 1;
 }
 
-/* end_with_parent(): if spawn started this process, it gets TERM when its parent ends, for whatever reason. -> true; false if the
- * parent has ended, or spawn did not start this process */
+/* end_with_parent([kill]): if spawn started this process, it gets TERM, or KILL, when its parent ends, for whatever reason. -> true;
+ * false if the parent has ended, or spawn did not start this process */
 static int sys_end_with_parent(lua_State *L)
 {
     const char *parent = getenv(parent_variable);
     const long number = parent == NULL ? 0 : strtol(parent, NULL, 10);
     if (number == (long)getppid())
-        (void)prctl(PR_SET_PDEATHSIG, SIGTERM);
+        (void)prctl(PR_SET_PDEATHSIG, lua_toboolean(L, 1) ? SIGKILL : SIGTERM);
     lua_pushboolean(L, number == (long)getppid()); /* it may have ended before the signal was asked for */
     return 1;
 }
@@ -465,6 +465,13 @@ static void on_interrupt(int number)
     interrupted = number;
 }
 
+static void on_first_interrupt(int number)
+{
+    if (interrupted != 0)
+        _exit(128 + number);
+    interrupted = number;
+}
+
 static void handle(const struct sigaction *action)
 {
     sigaction(SIGINT, action, NULL);
@@ -475,11 +482,11 @@ static void handle(const struct sigaction *action)
     sigaction(SIGQUIT, action, NULL);
 }
 
-/* on_interrupt(): from now on, INT, TERM, QUIT and HUP only set the flag that interrupted() returns */
+/* on_interrupt([once]): from now on, INT, TERM, QUIT and HUP only set the flag that interrupted() returns. With `once`, a
+ * second signal ends the process. */
 static int sys_on_interrupt(lua_State *L)
 {
-    (void)L;
-    const struct sigaction action = {.sa_handler = on_interrupt};
+    const struct sigaction action = {.sa_handler = lua_toboolean(L, 1) ? on_first_interrupt : on_interrupt};
     handle(&action);
     return 0;
 }

@@ -13,6 +13,7 @@ local modules = {
   ['tidelock.types'] = 'lua/tidelock/types.lua', -- for editors
   ['tidelock.watch'] = 'lua/tidelock/watch.lua',
   ['tidelock.wire'] = 'src/package/client/tidelock/wire.lua',
+  ['tidelock.worker'] = 'lua/tidelock/worker.lua',
 }
 
 rockspec_format = '3.0'

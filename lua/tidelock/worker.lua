@@ -1,0 +1,294 @@
+-- tidelock/worker.lua: takes a service's tasks, runs a handler for each, and reports the outcomes (tidelock help tasks).
+--
+--   client:work('shop.charge', function(input, task) return result end, { concurrency = 4 })
+--
+-- One loop makes all requests, and each attempt is a coroutine that yields to it. The requests are idempotent, so they need no session:
+-- after a failure, a later turn of the loop sends them again.
+local transport, wire = require 'tidelock.transport', require 'tidelock.wire'
+
+local CONCURRENCY_MAX, MESSAGE_BYTES_MAX = 1000, 1000
+local TURN_MS, RETRY_MS = 1000, 100
+local REFUSED = { BAD_ARGS = true, BAD_REQUEST = true, TOO_LARGE = true, BUDGET = true } -- the same report would be refused again
+local WAITING, task_error = {}, {} -- the first value that task.sleep yields; the metatable of what task.fail raises
+
+---@class tidelock.task
+---@field id integer
+---@field key string the same in every attempt; pass it to the other side as an idempotency key
+---@field attempt integer from 1
+---@field sleep fun(ms: number) lets other attempts run and leases be renewed; raises an error if this attempt was stopped
+---@field renew fun(): boolean renews the leases if that is due; false if this attempt was stopped
+---@field fail fun(code: string, message?: string, options?: { definite?: boolean, retry?: boolean, data?: tidelock.value }) does not return
+
+---@alias tidelock.handler fun(input: any, task: tidelock.task): tidelock.value?, any
+
+---@class tidelock.work_options
+---@field concurrency? integer how many attempts run at once (1)
+---@field on_error? fun(err: table, task?: tidelock.task) is called for each failed attempt or request; the default writes to standard error
+---@field stop? fun(): any is called at least once a second; after it returns true, the worker finishes its attempts and returns
+
+---@class tidelock.worker
+---@field package [string] any
+local worker = {}
+worker.__index = worker
+
+-- Returns a string that no other worker has. math.random does not suffice, because Lua 5.1 gives every process the same numbers.
+---@return string
+local function unique_name()
+  local file = io.open('/dev/urandom', 'rb')
+  if not file then return ('%s-%s-%s'):format(os.time(), os.clock(), tostring {}) end
+  file:setvbuf 'no'
+  local bytes = file:read(12)
+  file:close()
+  return (bytes:gsub('.', function(byte) return ('%02x'):format(byte:byte()) end))
+end
+
+---@param client tidelock.client
+---@param name string 'MOUNT.TASK'
+---@param handler tidelock.handler
+---@param options? tidelock.work_options
+---@param unique? string the prefix of its leases, for simulations
+---@return tidelock.worker
+function worker.new(client, name, handler, options, unique)
+  options = options or {}
+  local slots = options.concurrency or 1
+  if type(name) ~= 'string' or not name:find '^[^.]+%.[^.]+$' then error("work: name a task, like 'shop.charge'", 2) end
+  if type(handler) ~= 'function' then error('work: the handler must be a function', 2) end
+  if type(slots) ~= 'number' or slots % 1 ~= 0 or slots < 1 or slots > CONCURRENCY_MAX then
+    error(('work: concurrency must be a whole number from 1 to %d'):format(CONCURRENCY_MAX), 2)
+  end
+  return setmetatable({ client = client, now = client.now, name = name, handler = handler, slots = slots, should_stop = options.stop,
+    on_error = options.on_error or function(err) io.stderr:write(name, ': ', tostring(err), '\n') end,
+    unique = unique or unique_name(), takes = 0, attempts = {}, retry_at = 0, renew_at = math.huge }, worker)
+end
+
+--- Makes the worker take no more tasks. It ends once it has reported those that it has.
+function worker:stop() self.stopping = true end
+
+-- Closes the connection that follows the query `ready`.
+function worker:unfollow()
+  if self.live then self.live:close() end
+  self.live = nil
+end
+
+-- Handles a failed request. An outage is reported once, and not at each repetition.
+---@param err table
+local function request_failed(self, err)
+  local repeated = err.code == self.last_failure
+  self.pause_ms = repeated and math.min(2 * self.pause_ms, TURN_MS) or RETRY_MS
+  self.last_failure, self.retry_at = err.code, self.now() + self.pause_ms
+  if not repeated then self.on_error(err) end
+end
+
+---@param verb 'take'|'renew'|'report'
+---@return any answer
+---@return table? error
+local function request(self, verb, ...)
+  local answer, err = self.client:call(self.name .. '.' .. verb, ...)
+  if not err then self.last_failure = nil end
+  return answer, err
+end
+
+-- Renews all leases if that is due, and marks the attempts that they no longer hold.
+local function renew(self)
+  local began, leases, seen, held = self.now(), {}, {}, {}
+  if began < self.renew_at or not self.attempts[1] then return end
+  for _, attempt in ipairs(self.attempts) do
+    if not seen[attempt.lease] then seen[attempt.lease], leases[#leases + 1] = true, attempt.lease end
+  end
+  local ids, err = request(self, 'renew', leases)
+  self.renew_at = err and self.now() + RETRY_MS or began + self.lease_ms / 3
+  if err then return request_failed(self, err) end
+  for _, id in ipairs(ids) do held[id] = true end
+  for _, attempt in ipairs(self.attempts) do attempt.lost = attempt.lost or not held[attempt.task.id] end
+end
+
+---@param attempt table
+---@return table? error why the attempt must stop
+local function stop_reason(self, attempt)
+  if self.now() >= attempt.deadline then return { code = 'TIMED_OUT', message = 'the attempt exceeded its timeout' } end
+  return attempt.lost and { code = 'LEASE_EXPIRED', message = 'the attempt lost its lease' } or nil
+end
+
+---@param taken { id: integer, key: string, attempt: integer, input: any }
+---@param lease string
+---@param timeout_ms number
+---@return table attempt
+local function new_attempt(self, taken, lease, timeout_ms)
+  local task = { id = taken.id, key = taken.key, attempt = taken.attempt, timeout_ms = timeout_ms }
+  local attempt = { task = task, lease = lease, deadline = self.now() + timeout_ms, wake_at = 0 }
+  -- With a socket, which only `tidelock work` passes, it returns early when the socket may have input.
+  function task.sleep(ms, socket)
+    attempt.wake_at, attempt.socket = math.min(self.now() + ms, attempt.deadline), socket
+    coroutine.yield(WAITING)
+    local reason = stop_reason(self, attempt)
+    if reason then error(setmetatable(reason, task_error)) end
+  end
+  function task.renew()
+    renew(self)
+    return not stop_reason(self, attempt)
+  end
+  function task.fail(code, message, options)
+    options = options or {}
+    error(setmetatable({ code = code, message = message or code, data = options.data, definite = options.definite, retry = options.retry },
+      task_error))
+  end
+  attempt.thread = coroutine.create(function()
+    local reason = stop_reason(self, attempt) -- a handler that blocks may have delayed this one
+    if reason then task.fail(reason.code, reason.message .. ' before it began', { definite = true }) end
+    return self.handler(taken.input, task)
+  end)
+  return attempt
+end
+
+---@return boolean
+local function can_take(self) return self.lease ~= nil or self.ready and not self.stopping and #self.attempts < self.slots end
+
+-- A take whose answer was lost is repeated with the same lease, and so returns the same tasks.
+local function take(self)
+  local repeated = self.lease ~= nil
+  if not repeated then
+    self.takes = self.takes + 1
+    self.lease, self.asked_at = ('%s-%d'):format(self.unique, self.takes), self.now()
+  end
+  local lease = self.lease
+  local answer, err = request(self, 'take', lease, self.slots - #self.attempts)
+  if err then request_failed(self, err) end
+  if not err or self.stopping then self.lease = nil end
+  if err then return end
+  if not answer.tasks[1] then
+    self.ready = repeated and self.ready -- the tasks of the first answer may have expired, while others are ready
+    return
+  end
+  self.lease_ms = answer.lease_ms
+  self.renew_at = math.min(self.attempts[1] and self.renew_at or math.huge, self.asked_at + answer.lease_ms / 3)
+  for _, taken in ipairs(answer.tasks) do
+    for _, earlier in ipairs(self.attempts) do earlier.lost = earlier.lost or earlier.task.id == taken.id end
+    self.attempts[#self.attempts + 1] = new_attempt(self, taken, lease, answer.timeout_ms)
+  end
+end
+
+---@param attempt table
+---@param result any
+---@param err? table
+local function finish(self, attempt, result, err)
+  local task = attempt.task
+  attempt.outcome = { id = task.id, key = task.key, attempt = task.attempt, result = result, error = err }
+  if err then self.on_error(wire.error { code = err.code, message = err.message, data = err.data, definite = err.definite == true }, task) end
+end
+
+-- Handles what an attempt's coroutine yielded, returned or raised.
+---@param attempt table
+---@param ok boolean
+local function resumed(self, attempt, ok, ...)
+  local result, err = ...
+  if coroutine.status(attempt.thread) ~= 'dead' then
+    if result == WAITING then return end
+    return resumed(self, attempt, coroutine.resume(attempt.thread, coroutine.yield(...))) -- the handler waits in an outer scheduler
+  end
+  if ok and (result or err == nil) then return finish(self, attempt, result == nil or result) end
+  if not ok then err = result end
+  if getmetatable(err) == task_error then return finish(self, attempt, nil, setmetatable(err, nil)) end
+  -- Another error may call itself definite, but it knows nothing of what the handler did before.
+  finish(self, attempt, nil, { code = 'WORKER_ERROR', message = tostring(err):sub(1, MESSAGE_BYTES_MAX) })
+end
+
+-- Reports these attempts, and marks those that need no further report.
+---@param list table[]
+---@return boolean answered
+local function report(self, list)
+  local outcomes = {}
+  for i, attempt in ipairs(list) do outcomes[i] = attempt.outcome end
+  local _, err = request(self, 'report', outcomes)
+  local refused = err and REFUSED[err.code]
+  if refused and list[2] then
+    for _, attempt in ipairs(list) do if not report(self, { attempt }) then return false end end
+    return true
+  elseif err and refused and not list[1].replaced then
+    list[1].replaced = true
+    finish(self, list[1], nil, { code = 'BAD_RESULT', message = err.message, retry = false })
+    return report(self, list)
+  end
+  if err then request_failed(self, err) end
+  for _, attempt in ipairs(list) do attempt.reported = not err or refused or err.code == 'UNKNOWN_COMMAND' end
+  return not err
+end
+
+-- Runs the attempts that are due, and reports those that have ended. An attempt keeps its slot and its lease until it is reported.
+local function advance(self)
+  local ended, kept = {}, {}
+  for _, attempt in ipairs(self.attempts) do
+    renew(self)
+    if not attempt.outcome and (attempt.socket or attempt.lost or self.now() >= attempt.wake_at) then
+      resumed(self, attempt, coroutine.resume(attempt.thread))
+    end
+    if attempt.outcome then ended[#ended + 1] = attempt end
+  end
+  if not ended[1] or self.now() < self.retry_at then return end
+  report(self, ended)
+  for _, attempt in ipairs(self.attempts) do if not attempt.reported then kept[#kept + 1] = attempt end end
+  self.attempts = kept
+end
+
+---@param ms number
+---@return number ms until the loop has something to do, at most `ms`
+---@return table[] sockets for which attempts wait
+local function idle_time(self, ms)
+  local at, sockets = can_take(self) and self.retry_at or math.huge, {}
+  for _, attempt in ipairs(self.attempts) do
+    at = math.min(at, self.renew_at, attempt.outcome and self.retry_at or attempt.lost and 0 or attempt.wake_at)
+    if not attempt.outcome then sockets[#sockets + 1] = attempt.socket end
+  end
+  return math.min(ms, at - self.now()), sockets
+end
+
+-- Waits until the query `ready` changes, one of the sockets has input, or `ms` have passed.
+---@param ms number
+---@param sockets table[]
+local function listen(self, ms, sockets)
+  local live = self.live
+  if not live then return self.client.sleep(math.max(ms, 0)) end
+  if sockets[1] and live.open and not live.client.heard[1] then
+    sockets[#sockets + 1] = live.client.socket
+    transport.poll(sockets, ms / 1000)
+    ms = transport.poll({ live.client.socket }, -1) and 1 or 0
+  elseif ms > 0 or not can_take(self) then
+    ms = math.max(1, sockets[1] and math.min(ms, RETRY_MS) or ms)
+  end
+  local answer, err = live:next(ms)
+  while answer do
+    self.ready = answer.value and true or false
+    if answer.error then request_failed(self, answer.error) end
+    answer, err = live:next(0)
+  end
+  if err.code == 'TIMEOUT' then return end
+  self:unfollow()
+  request_failed(self, err)
+end
+
+--- Runs one turn of the loop, which waits for at most `ms` if there is nothing to do.
+---@param ms number
+---@return boolean running false once the worker has ended
+function worker:step(ms)
+  if self.should_stop and self.should_stop() then self:stop() end
+  if self.stopping and not self.attempts[1] and not self.lease then
+    self:unfollow()
+    return false
+  end
+  if not self.live and not self.stopping and self.now() >= self.retry_at then
+    local err
+    self.live, err = self.client:live(self.name .. '.ready')
+    if err then request_failed(self, err) else self.last_failure, ms = nil, 0 end
+  end
+  listen(self, idle_time(self, self.live and ms or math.min(ms, RETRY_MS)))
+  if self.should_stop and self.should_stop() then self:stop() end
+  if can_take(self) and self.now() >= self.retry_at then take(self) end
+  advance(self)
+  return true
+end
+
+--- Works until the worker is stopped. It outlasts outages, and waits for a service that is not deployed yet.
+function worker:run()
+  repeat until not self:step(TURN_MS)
+end
+
+return worker
