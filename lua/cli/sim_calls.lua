@@ -61,19 +61,21 @@ function calls.judge(list, found)
   return wrong, notes
 end
 
---- Reports timers, on_expire and on_session_end that no seed has run.
+--- Reports timers, flows, `done`, on_expire and on_session_end that no seed has run.
 ---@param shape table what the service declares (tidelock.deploy)
 ---@param sums table of all seeds
 ---@return string[] notes
 function calls.idle_timers(shape, sums)
   local notes = {}
-  local function look(name, text)
-    if sums.timers[shape.name .. '.' .. name] then return end
+  local function look(name, text, prefix)
+    if sums.timers[shape.name .. '.' .. (prefix or '') .. name] then return end
     notes[#notes + 1] = ('%s in %d seed%s of some %d simulated seconds; a spec can let more time pass '
       .. '(tidelock help testing)'):format(text:format(name), sums.seeds, sums.seeds == 1 and '' or 's', sums.ms / 1000 / sums.seeds)
   end
   for timer in pairs(shape.timers or {}) do look(timer, 'timer %s never fired') end
   for _, name in ipairs { 'on_expire', 'on_session_end' } do if shape[name] then look(name, '%s never ran') end end
+  for task, has_done in pairs(shape.done_of_tasks) do if has_done then look(task, 'done of the task %s never ran', '_done.') end end
+  for flow in pairs(shape.flows) do look(flow, 'the flow %s never ran', '_flow.') end
   table.sort(notes)
   return notes
 end

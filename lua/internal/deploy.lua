@@ -280,7 +280,7 @@ local function sources(opened_bundle, main)
 end
 
 local kinds = { { 'commands', 'command' }, { 'queries', 'query' }, { 'timers', 'timer' }, { 'schedule', 'schedule' }, { 'state', 'map' },
-  { 'indexes', 'index' } }
+  { 'indexes', 'index' }, { 'tasks', 'task' }, { 'flows', 'flow' } }
 
 --- Warns about a possible mistake: an old text with a new version number would find rows that a later version has changed.
 ---@param before table what is in force, as deploy.look gives it

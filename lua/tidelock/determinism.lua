@@ -185,7 +185,8 @@ function determinism.told(runs)
       local step, ok = runs[i].steps[j], result[2] == 'true'
       local ticket = step.ticket and step.ticket[1] ~= '' and wire.pack { step.ticket[1], step.ticket[2] }
       if not ok then refused = refused + 1 end
-      if step.name and (step.op == 'call' or step.op == 'query') and not (ticket and answered[ticket]) then
+      local of_service = step.name and not step.name:find '%..*%.' -- workers call MOUNT.TASK.take
+      if of_service and (step.op == 'call' or step.op == 'query') and not (ticket and answered[ticket]) then
         local call = calls[step.name]
         if not call then
           call = { name = step.name, query = step.op == 'query', begun = 0, ok = 0, refused = 0, unknown = 0, weight = -1 }

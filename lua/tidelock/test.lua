@@ -465,7 +465,9 @@ end
 
 -- Reports that the attempt had no effect, and that the task must not be tried again.
 ---@return boolean counted
-function attempt:refuse(code, message, data) return self:fail { code = code, message = message, data = data, definite = true, retry = false } end
+function attempt:refuse(code, message, data)
+  return self:fail { code = code, message = message, data = data, definite = true, retry = false }
+end
 
 -- Plays a dead worker: advances the clock until the lease has expired.
 function attempt:abandon()

@@ -230,7 +230,8 @@ local kinds = {
   add_field = { add_field }, fields = { fields, 'the fields' }, patch_options = { checked_options 'patch' }, selector = { selector, 'the key' },
   code = { code }, topic = { topic }, event_key = { event_key }, timer = { timer },
   task = { declared_in('tasks', 'task', 'tasks = { %s = {} }'), 'the task' }, span = { span, 'the duration' },
-  flow = { declared_in('flows', 'flow', 'function flows.%s(flow, input)'), 'the flow' }, flow_id = { of_type('string', 'text', 'text'), 'the id' },
+  flow = { declared_in('flows', 'flow', 'function flows.%s(flow, input)'), 'the flow' },
+  flow_id = { of_type('string', 'text', 'text'), 'the id' },
   step = { of_type('function', 'a function that gets ctx'), 'the step' },
 }
 

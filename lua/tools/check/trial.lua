@@ -168,7 +168,8 @@ local function take_remark(is, h, remarks, step, rows)
   local one = remarks[file .. ':' .. line] or { file = file, line = tonumber(line), text = text, doubt = true }
   remarks[file .. ':' .. line] = one
   -- A call that wrote nothing may have given up on purpose, before the line that stores its copy.
-  one.doubt = one.doubt and h.machine:rows() == rows and may_store(step.name and declaration_of(is, step.name) or is.timers, {})
+  one.doubt = one.doubt and h.machine:rows() == rows and may_store(step.name and declaration_of(is, step.name)
+    or { is.timers, is.tasks, is.flows }, {})
 end
 
 -- Advances the clock until every schedule has run. Returns the errors of the timers that never recovered, by 'MOUNT.TIMER'.
@@ -191,6 +192,20 @@ local function run_schedules(h, apply)
   return failed
 end
 
+-- Adds a note to `remarks` for each line at which a `done` or a flow has crashed. Generated calls may have given it any input.
+local function note_failed_work(is, h, remarks)
+  for _, flows in ipairs((next(is.tasks) or next(is.flows)) and { false, true } or {}) do
+    for _, row in ipairs(h:query(is.mount .. '.tasks.list', flows, 'failed').rows) do
+      if CRASHES[row.error.code] then
+        local file, line, why = locate(is, flows and is.flows[row.name] or is.tasks[row.name].done, row.error.message)
+        remarks[file .. ':' .. line] = { file = file, line = line, doubt = true,
+          text = ('%s %s failed here after generated calls: %s: %s'):format(flows and 'the flow' or 'done of the task', row.name,
+            row.error.code, why) }
+      end
+    end
+  end
+end
+
 -- Repeats a run on a host that watches copies of rows, and then runs the schedules. Returns the timers that failed.
 local function watch(is, bundles, run, remarks)
   local h = test.host_of(bundles, { seed = run.seed, copies = true })
@@ -205,6 +220,7 @@ local function watch(is, bundles, run, remarks)
     if not (step.err and step.err.code == 'BUDGET') then apply(step) end
   end
   local failed = run_schedules(h, apply)
+  note_failed_work(is, h, remarks)
   h:close()
   return failed
 end

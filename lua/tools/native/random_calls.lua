@@ -102,6 +102,16 @@ function methods:make_up()
   if C.service_make_up(self.service, self.prng, name, args, query) then return chosen(self, name, args, query) end
 end
 
+--- Returns what a task's `simulate` answers: its result, or nil and the error.
+---@param task string without its mount
+function methods:simulate(task, input, now_ms)
+  local bytes, out = input ~= nil and wire.pack(input) or '', native.buffer()
+  local ok = C.service_simulate(self.service, task, native.slice(bytes), now_ms, C.prng_next(self.prng), out)
+  local _, value = wire.unpack(native.text(out))
+  if ok then return value end
+  return nil, value
+end
+
 --- Returns whether a command can only be called in a session.
 function methods:demands_session(name) return self.clients.demands_session(self.clients.context, native.slice(name)) end
 

@@ -2,7 +2,9 @@
 --
 -- The calls are those of a simulated cluster's clients (tools/native/random_calls.lua): by the module's workload or its declared args, with
 -- what earlier calls took and answered. Here time passes between them, sessions come and go, and now and then an argument is an edge case.
+-- Workers answer the tasks, so that `done` and flows run too.
 local clients, test, wire = require 'tools.native.random_calls', require 'tidelock.test', require 'tidelock.wire'
+local node, words = require 'tidelock.node', require 'tools.check.words'
 
 local made_up = { SPINS_MAX = 4 }
 
@@ -37,6 +39,7 @@ local function makers_of(bundles, prng, examples)
   for _, mount in ipairs(mounts) do
     local maker, wrong = clients.new(bundles[mount], prng, examples)
     makers[#makers + 1], why = maker, why or wrong
+    if maker then maker.mount, maker.tasks = mount, words.sorted(select(2, wire.unpack(node.describe(bundles[mount]))).tasks) end
   end
   if #makers == 0 then error(why, 0) end
   return makers
@@ -71,6 +74,26 @@ local function pass_time(draw, h, pauses)
     if not due or due > h.clock then return end
     h:step { op = 'due' }
   end
+end
+
+local function call(h, name, ...)
+  local list = { n = select('#', ...), ... }
+  local ok, answer = h:step { op = 'call', name = name, args = test.pack_list(list.n, list), list = list }
+  return ok and select(2, wire.unpack(answer))
+end
+
+-- Takes a few tasks of one name. Most get the answer of `simulate`; the others fail for good, or lose their worker.
+local function work(draw, h, maker, now_ms)
+  local task, reports = pick(draw, maker.tasks), {}
+  local name = maker.mount .. '.' .. task
+  local taken = call(h, name .. '.take', 'lease ' .. h.index, 4)
+  for _, one in ipairs(taken and taken.tasks or {}) do
+    local fate, result, err = draw(8), maker:simulate(task, one.input, now_ms)
+    if err then err.definite, err.retry = true, false end
+    if fate <= 2 then result, err = nil, { code = 'FAILED', definite = fate == 1, retry = false } end
+    if fate < 8 then reports[#reports + 1] = { id = one.id, key = one.key, attempt = one.attempt, result = result, error = err } end
+  end
+  if reports[1] then call(h, name .. '.report', reports) end
 end
 
 -- Gives some commands the ticket of a session, and all that can only be called in one. session: { id, seq, user }, or {} at first.
@@ -110,6 +133,7 @@ function made_up.steps(bundles, seed, count, how)
   for _ = 1, count do
     if draw(4) == 1 then pass_time(draw, h, how.pauses) end
     local maker = pick(draw, makers)
+    if maker.tasks[1] and draw(3) == 1 then work(draw, h, maker, h.clock - began) end
     local step = next_call(draw, maker, h.clock - began)
     if step and (spins[step.name] or 0) < made_up.SPINS_MAX then
       local repeats = step.op == 'call' and add_ticket(draw, h, session, step, maker:demands_session(step.name))

@@ -18,6 +18,7 @@
 
 #include "base/checksum.h"
 #include "base/memory.h"
+#include "rows/host_rows.h"
 #include "script/language/dump.h"
 #include "script/module/bytecode.h"
 #include "tools/test/instrument.h"
@@ -170,7 +171,8 @@ static void add_parts(lua_State *L, struct row_copies *row_copies, int tables, i
 void row_copies_watch(lua_State *L, struct slice key, const char *map)
 {
     struct row_copies *row_copies = vm_of(L)->row_copies;
-    if (!row_copies->watching || row_copies->count == COPIES_MAX || !lua_checkstack(L, 8))
+    if (!row_copies->watching || map[0] == INTERNAL_MARK || row_copies->count == COPIES_MAX ||
+        !lua_checkstack(L, 8))
         return;
     struct copy *copy = &row_copies->copies[row_copies->count++];
     memset(copy, 0, sizeof *copy);

@@ -105,6 +105,17 @@ bool service_make_up(struct service *service, struct prng *prng, struct buffer *
     return true;
 }
 
+bool service_simulate(struct service *service, const char *task, struct slice input, uint64_t now_ms, uint64_t seed,
+                      struct buffer *result)
+{
+    service_begin_call(service->vm, now_ms, seed, 1);
+    const enum vm_outcome outcome = vm_simulate(service->vm, slice_text(service->mount), task, input, result);
+    vm_end(service->vm);
+    if (outcome == VM_PARK)
+        error_pack(result, ERROR_SCRIPT_ERROR, vm_why(service->vm));
+    return outcome == VM_OK;
+}
+
 /* Takes the user from a workload's result { call = { ... }, user = 'name' }, and returns the call. Returns any other result
  * as it is. */
 static struct slice read_user(struct service *service, struct slice result)

@@ -64,6 +64,10 @@ void service_add_workers(struct service *service, struct slice bundles, uint64_t
 /* For struct swarm_options; valid as long as the service, for one run. */
 struct workload service_workload(struct service *service);
 
+/* Asks a task's `simulate` for a result, and appends it. False: it appends the error map. `input`: MessagePack, or empty for nil. */
+bool service_simulate(struct service *service, const char *task, struct slice input, uint64_t now_ms, uint64_t seed,
+                      struct buffer *result);
+
 /* Makes up a call from declared arguments and from what commands answered so far, whether or not there is a workload:
  * appends a name and a MessagePack list. The workload's `user` then returns its user. False: nothing declares a
  * command. */
