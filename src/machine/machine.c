@@ -466,7 +466,7 @@ void machine_get_status(const struct machine *machine, struct machine_status *st
     status->next_due_ms =
         !status->migrating && deadline_first_of_all(machine->tree, &due) ? due.deadline_ms : DEADLINE_NEVER;
     status->sessions = session_count(machine->tree);
-    status->timers = deadline_count(machine->tree, DEADLINE_TIMER);
+    status->timers = deadline_count_own_timers(machine->tree);
     status->timers_failed = host_counter(machine->tree, "failed");
     status->lua_bytes = vm_lua_bytes(machine->vm);
     const struct vm_work work = vm_work(machine->vm);

@@ -10,6 +10,12 @@
 
 enum { KEY_BYTES = 4 + 3 * 9, KEY_BEGIN = 4 };
 
+/* A buffer on the stack for a key of numbers, since every timer needs several. It cannot grow, and must not be closed. */
+#define SHORT_KEY                                                                                                  \
+    {                                                                                                              \
+        .data = (uint8_t[2 * KEY_BYTES]){0}, .capacity = 2 * KEY_BYTES                                             \
+    }
+
 /* --- keys ------------------------------------------------------------------------------------------------------------- */
 
 static void begin_key(struct buffer *key, uint32_t number)
@@ -70,10 +76,9 @@ static bool get_number(const struct tree *tree, struct slice key, uint64_t *numb
 
 static void put_number(struct tree *tree, struct slice key, uint64_t number)
 {
-    struct buffer value = {0};
+    struct buffer value = SHORT_KEY;
     pack_u64(&value, number);
     (void)tree_put(tree, key, buffer_slice(&value));
-    buffer_close(&value);
 }
 
 /* --- all kinds
@@ -81,31 +86,28 @@ static void put_number(struct tree *tree, struct slice key, uint64_t number)
 
 uint64_t deadline_last_id(const struct tree *tree)
 {
-    struct buffer key = {0};
+    struct buffer key = SHORT_KEY;
     uint64_t id = 0;
     counter_key(&key);
     (void)get_number(tree, buffer_slice(&key), &id);
-    buffer_close(&key);
     return id;
 }
 
 static uint64_t next_id(struct tree *tree)
 {
-    struct buffer key = {0};
+    struct buffer key = SHORT_KEY;
     uint64_t id = deadline_last_id(tree) + 1;
     counter_key(&key);
     put_number(tree, buffer_slice(&key), id);
-    buffer_close(&key);
     return id;
 }
 
 void deadline_set(struct tree *tree, const struct deadline *due, struct slice what)
 {
-    struct buffer key = {0};
+    struct buffer key = SHORT_KEY;
     CHECK(due->deadline_ms <= DEADLINE_TIME_MAX);
     due_key(&key, due);
     (void)tree_put(tree, buffer_slice(&key), what);
-    buffer_close(&key);
 }
 
 uint64_t deadline_arm(struct tree *tree, enum deadline_kind kind, uint64_t deadline_ms, struct slice what)
@@ -117,32 +119,28 @@ uint64_t deadline_arm(struct tree *tree, enum deadline_kind kind, uint64_t deadl
 
 bool deadline_get(const struct tree *tree, const struct deadline *due, struct slice *what)
 {
-    struct buffer key = {0};
+    struct buffer key = SHORT_KEY;
     due_key(&key, due);
     bool found = tree_get(tree, buffer_slice(&key), what);
-    buffer_close(&key);
     return found;
 }
 
 bool deadline_drop(struct tree *tree, const struct deadline *due)
 {
-    struct buffer key = {0};
+    struct buffer key = SHORT_KEY;
     due_key(&key, due);
     bool found = tree_del(tree, buffer_slice(&key));
-    buffer_close(&key);
     return found;
 }
 
 struct tree_cursor *deadline_cursor(struct tree *tree, enum deadline_kind kind, uint64_t from_ms, bool reverse)
 {
-    struct buffer lo = {0};
-    struct buffer hi = {0};
+    struct buffer lo = SHORT_KEY;
+    struct buffer hi = SHORT_KEY;
     due_bounds(&lo, &hi, kind, DEADLINE_NEVER);
     if (from_ms > 0)
         key_append_number(&lo, (double)from_ms);
     struct tree_cursor *cursor = tree_cursor_open(tree, buffer_slice(&lo), buffer_slice(&hi), reverse);
-    buffer_close(&lo); /* the cursor has copied its bounds */
-    buffer_close(&hi);
     return cursor;
 }
 
@@ -185,10 +183,8 @@ bool deadline_first_of_all(struct tree *tree, struct deadline *due)
 
 uint64_t deadline_count(const struct tree *tree, enum deadline_kind kind)
 {
-    /* Each job of the machine asks, so the bounds are not allocated. They must fit: these buffers cannot grow. */
-    uint8_t bytes[2][32];
-    struct buffer lo = {.data = bytes[0], .capacity = sizeof bytes[0]};
-    struct buffer hi = {.data = bytes[1], .capacity = sizeof bytes[1]};
+    struct buffer lo = SHORT_KEY;
+    struct buffer hi = SHORT_KEY;
     due_bounds(&lo, &hi, kind, DEADLINE_NEVER);
     return tree_count(tree, buffer_slice(&lo), buffer_slice(&hi));
 }
@@ -235,9 +231,8 @@ bool deadline_is_internal(struct slice what)
 
 uint64_t deadline_count_own_timers(const struct tree *tree)
 {
-    uint8_t bytes[2][32];
-    struct buffer lo = {.data = bytes[0], .capacity = sizeof bytes[0]};
-    struct buffer hi = {.data = bytes[1], .capacity = sizeof bytes[1]};
+    struct buffer lo = SHORT_KEY;
+    struct buffer hi = SHORT_KEY;
     timer_key(&lo, 0);
     timer_key(&hi, DEADLINE_TIME_MAX);
     return tree_count(tree, buffer_slice(&lo), buffer_slice(&hi));
@@ -252,28 +247,26 @@ uint64_t deadline_arm_timer(struct tree *tree, uint64_t deadline_ms, struct slic
 
 void deadline_arm_timer_as(struct tree *tree, uint64_t id, uint64_t deadline_ms, struct slice what)
 {
-    struct buffer key = {0};
+    struct buffer key = SHORT_KEY;
     deadline_set(tree, &(struct deadline){.kind = DEADLINE_TIMER, .deadline_ms = deadline_ms, .id = id}, what);
     if (deadline_is_internal(what))
         return;
     timer_key(&key, id);
     put_number(tree, buffer_slice(&key), deadline_ms);
-    buffer_close(&key);
 }
 
 bool deadline_find_timer(struct tree *tree, uint64_t id, struct deadline *due)
 {
-    struct buffer key = {0};
+    struct buffer key = SHORT_KEY;
     *due = (struct deadline){.kind = DEADLINE_TIMER, .id = id};
     timer_key(&key, id);
     bool found = get_number(tree, buffer_slice(&key), &due->deadline_ms);
-    buffer_close(&key);
     return found;
 }
 
 void deadline_drop_timer(struct tree *tree, const struct deadline *due)
 {
-    struct buffer key = {0};
+    struct buffer key = SHORT_KEY;
     struct slice what;
     due_key(&key, due);
     bool known = tree_remove(tree, buffer_slice(&key), &what);
@@ -282,7 +275,6 @@ void deadline_drop_timer(struct tree *tree, const struct deadline *due)
         known = tree_del(tree, buffer_slice(&key));
     }
     CHECK(known);
-    buffer_close(&key);
 }
 
 struct each_timer {

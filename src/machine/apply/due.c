@@ -174,18 +174,30 @@ static bool is_armed_since(const struct machine *machine, const struct deadline 
     return due->id > last_id;
 }
 
+/* A timer cannot make anything else due, so if this holds when an entry begins, it holds until its end. */
+static bool only_timers_are_due(const struct machine *machine)
+{
+    struct deadline due;
+    for (int kind = DEADLINE_TIMER + 1; kind <= DEADLINE_KINDS; kind++)
+        if (deadline_first(machine->tree, (enum deadline_kind)kind, &due) && due.deadline_ms <= machine->now_ms)
+            return false;
+    return true;
+}
+
 /* A timer that is armed meanwhile comes after all that were due: its deadline is later, or the same with a greater
  * id. */
 enum vm_outcome machine_apply_due(struct machine *machine, bool skipped)
 {
     const uint64_t last_id = deadline_last_id(machine->tree);
     const uint64_t spent = vm_spent(machine->vm);
+    const bool only_timers = only_timers_are_due(machine);
     struct deadline due;
     enum vm_outcome outcome = VM_OK;
     for (int i = 0; i < TIMER_DUE_MAX && outcome == VM_OK; i++) {
         struct vm_mark made = vm_savepoint(machine->vm);
-        if (!deadline_first_of_all(machine->tree, &due) || due.deadline_ms > machine->now_ms ||
-            is_armed_since(machine, &due, last_id))
+        const bool found = only_timers ? deadline_first(machine->tree, DEADLINE_TIMER, &due)
+                                       : deadline_first_of_all(machine->tree, &due);
+        if (!found || due.deadline_ms > machine->now_ms || is_armed_since(machine, &due, last_id))
             break;
         if (made.events > machine->limits.events || made.events_bytes >= machine->limits.event_bytes)
             break; /* the rest waits: an entry's events are bounded */

@@ -118,11 +118,14 @@ void ctx_push_uuid(lua_State *L, struct hash128 bits)
 {
     const uint64_t halves[2] = {(bits.hi & ~(uint64_t)0xF000) | 0x4000,
                                 (bits.lo & ~((uint64_t)3 << 62)) | (uint64_t)1 << 63};
+    static const uint8_t places[16] = {0,  2,  4,  6,  9,  11, 14, 16,
+                                       19, 21, 24, 26, 28, 30, 32, 34}; /* of each byte */
     char text[36];
-    for (unsigned digit = 0, at = 0; digit < 32; digit++) {
-        if (at == 8 || at == 13 || at == 18 || at == 23)
-            text[at++] = '-';
-        text[at++] = "0123456789abcdef"[halves[digit / 16] >> (60 - digit % 16 * 4) & 15];
+    memset(text, '-', sizeof text);
+    for (unsigned i = 0; i < 16; i++) {
+        const uint8_t byte = (uint8_t)(halves[i / 8] >> (56 - i % 8 * 8));
+        text[places[i]] = "0123456789abcdef"[byte >> 4];
+        text[places[i] + 1] = "0123456789abcdef"[byte & 15];
     }
     lua_pushlstring(L, text, sizeof text);
 }

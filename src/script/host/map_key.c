@@ -93,7 +93,7 @@ __attribute__((flatten)) struct slice map_key(lua_State *L, const struct use *us
     struct vm *vm = use->vm;
     begin_key(&vm->key, use->map);
     (void)map_append_key(L, use, what, at, &vm->key, false);
-    if (vm->key.size - use->map->head_size > vm->limits.key_bytes)
+    if (vm->key.size - use->map->head_size > vm->limits.key_bytes && use->map->name[0] != INTERNAL_MARK)
         fail(L, "TOO_LARGE", "%s:%s: %s of more than %d bytes%s", use->map->name, use->method, what,
              (int)vm->limits.key_bytes, fail_limit(L, "key_bytes", 0));
     return buffer_slice(&vm->key);

@@ -277,6 +277,7 @@ void work_load(lua_State *L, struct vm_mount *mount, int module,
     lua_newtable(L);
     lua_pushlightuserdata(L, &loading);
     luaL_setfuncs(L, host_functions, 1);
+    luaL_setfuncs(L, task_row_functions, 0);
     lua_pushnumber(L, mount->version);
     lua_setfield(L, host, "version");
     environment_get(L, module - 1, ENVIRONMENT_MAIN);

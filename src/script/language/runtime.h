@@ -24,6 +24,7 @@
  *       ordinary Lua: private globals (script/language/environment.h); writes to a module are undone after each call
  *       (script/module/pristine.h)
  *       slow operations are charged by time (budget_charge_slow); string.rep takes a separator; 1,000 results
+ *       tasks and flows (script/host/work.h)
  *       declarations: `returns`, enums, defaults in rows
  *       `^`, exp, log and the trigonometric functions (script/language/real.h)
  *

@@ -6,6 +6,7 @@
 local host, module = ...
 local ipairs, type, min, max, floor = ipairs, type, math.min, math.max, math.floor
 local at, now, fail = host.at, host.now, host.fail
+local get_row, take_row, put_row = host.get_row, host.take_row, host.put_row
 
 local OPEN_MAX, NAMES_MAX = 1000000, 200
 local INLINE_BYTES, PREVIEW_BYTES, MESSAGE_BYTES, ERROR_DATA_BYTES = 256, 1024, 1024, 4096
@@ -121,20 +122,20 @@ end
 
 local function put(name, state, id, row)
   row[SINCE] = now()
-  tasks:put({ name, state, id }, row)
+  put_row(tasks, name, state, id, row)
 end
 
 ---Returns the state and row of a task, or nil.
 local function find(name, id)
   for _, state in ipairs(STATES) do
-    local row = tasks:get({ name, state, id })
+    local row = get_row(tasks, name, state, id)
     if row then return state, row end
   end
 end
 
 ---Returns the row of a task if this attempt of it still runs.
 local function running(name, id, attempt)
-  local row = tasks:get({ name, 'running', id })
+  local row = get_row(tasks, name, 'running', id)
   return row and row[ATTEMPTS] == attempt and row
 end
 
@@ -205,7 +206,7 @@ function work.order(name, input, flow, key, unsure)
     fail('QUOTA', 'the service has 1,000,000 open tasks, which is the limit; start workers, or cancel tasks (tidelock tasks)')
   end
   local notes = flow and { flow = flow, unsure = unsure or nil }
-  tasks:put({ name, 'ready', id }, { key or host.key(id), store(id, INPUT, packed), now(), 0, false, notes })
+  put_row(tasks, name, 'ready', id, { key or host.key(id), store(id, INPUT, packed), now(), 0, false, notes })
   host.admit()
   return id
 end
@@ -216,15 +217,12 @@ host.on('task', function(_, name, input, extra)
 end)
 
 host.on('wake', function(_, name, id, attempts)
-  local key = { name, 'delayed', id }
-  local row = tasks:get(key)
-  if not row or row[ATTEMPTS] ~= attempts then return end
-  tasks:del(key)
-  make_ready(name, id, row)
+  local row = get_row(tasks, name, 'delayed', id)
+  if row and row[ATTEMPTS] == attempts then make_ready(name, id, take_row(tasks, name, 'delayed', id)) end
 end)
 
 local function run_done(ctx, name, id)
-  local row = tasks:take({ name, 'finishing', id })
+  local row = take_row(tasks, name, 'finishing', id)
   if not row then return end
   local done, notes = declared[name].done, row[NOTES] or NO_NOTES
   local input, result, err = fetch(id, row, INPUT), fetch(id, row, RESULT), nil
@@ -239,7 +237,7 @@ local function run_done(ctx, name, id)
 end
 
 local function keep_failed(name, id, err)
-  local row = tasks:take({ name, 'finishing', id })
+  local row = take_row(tasks, name, 'finishing', id)
   if not row then return end
   note(row, 'failure', { code = err.code, message = err.message })
   put(name, 'failed', id, row)
@@ -287,19 +285,22 @@ local function take(ctx, name, lease, most)
     extend(ctx, name, lease, grant)
     return answer
   end
-  local ids, attempts, count, time = {}, {}, 0, now()
+  local ids, attempts, count = {}, {}, 0
   local limit, bytes = portion()
-  for key, row in tasks:pairs({ name, 'ready' }, { limit = min(most, limit) }) do
-    local id, input = key[3], row[INPUT]
+  for _, id in ipairs(host.list_ids(tasks, name, 'ready', min(most, limit))) do
+    local row = take_row(tasks, name, 'ready', id)
+    local input = row[INPUT]
     bytes = bytes - 100 - (type(input) == 'number' and input or #input)
-    if bytes < 0 and count > 0 then break end
-    tasks:del(key)
-    count, key[2], row[SINCE], row[ATTEMPTS] = count + 1, 'running', time, row[ATTEMPTS] + 1
-    tasks:put(key, row)
+    if bytes < 0 and count > 0 then
+      put_row(tasks, name, 'ready', id, row)
+      break
+    end
+    count, row[ATTEMPTS] = count + 1, row[ATTEMPTS] + 1
+    put(name, 'running', id, row)
     ids[count], attempts[count], given[count] = id, row[ATTEMPTS], hand_out(id, row)
   end
   if count == 0 then return answer end
-  grant = { ids = ids, attempts = attempts, ms = task.lease, ends = time + task.timeout }
+  grant = { ids = ids, attempts = attempts, ms = task.lease, ends = now() + task.timeout }
   extend(ctx, name, lease, grant)
   at(grant.expires, 'lease', name, lease)
   return answer
@@ -337,18 +338,23 @@ host.on('lease', function(ctx, name, lease)
   for _, id in ipairs(lost) do
     local err = grant.expires < grant.ends and { code = 'LEASE_EXPIRED', message = 'the worker stopped renewing its lease' }
       or { code = 'TIMED_OUT', message = 'the attempt took longer than its timeout' }
-    end_attempt(ctx, name, id, tasks:take({ name, 'running', id }), err, false, true)
+    end_attempt(ctx, name, id, take_row(tasks, name, 'running', id), err, false, true)
   end
 end)
 
 local function report_result(name, id, item)
-  local key = { name, 'running', id }
-  local row = tasks:get(key)
-  if not row then key[2], row = find(name, id) end -- a late result
-  if not row or row[KEY] ~= item.key or row[RESULT] then return false end
+  local state, row = 'running', take_row(tasks, name, 'running', id)
+  if not row then -- a late result
+    state = find(name, id)
+    if not state then return false end
+    row = take_row(tasks, name, state, id)
+  end
+  if row[KEY] ~= item.key or row[RESULT] then
+    put_row(tasks, name, state, id, row)
+    return false
+  end
   local result = item.result
   if result == nil then result = true end
-  tasks:del(key)
   row[RESULT] = store(id, RESULT, host.pack(result, 'the result'))
   if type(row[RESULT]) == 'number' then host.admit() end
   if row[NOTES] then row[NOTES].failure, row[NOTES].error = nil, nil end
