@@ -13,6 +13,7 @@
 #include "machine/apply/sweep.h"
 #include "machine/code/deploy_private.h"
 #include "machine/code/indexes.h"
+#include "machine/code/open_work.h"
 #include "machine/code/waiting.h"
 #include "machine/membership/membership_private.h"
 #include "rows/deadlines.h"
@@ -182,6 +183,8 @@ static enum vm_outcome take_over(struct machine *machine, const struct entry *en
     enum vm_outcome outcome = check_version(deploy, old_name, old_version, name, version, result);
     if (outcome == VM_OK)
         outcome = check_timers(machine, deploy->mount, result);
+    if (outcome == VM_OK)
+        outcome = open_work_check_dropped(machine, deploy->mount, result);
     if (outcome != VM_OK)
         return outcome;
     machine_put_bundle(machine, deploy->mount, deploy->bundle);
@@ -202,13 +205,15 @@ static enum vm_outcome take_over(struct machine *machine, const struct entry *en
     }
     if (outcome != VM_OK || *waits)
         return outcome;
-    if (old_name[0] != 0 && !migrates) {
+    if (old_name[0] != 0 && !migrates && open_work_is_declared(machine, deploy->mount)) {
+        open_work_check_only(machine);
+    } else if (old_name[0] != 0 && !migrates) {
         migration_drop_maps(machine, deploy->mount, true);
         if (machine->limits.runtime >= 2)
             sweep_step(machine);
         return VM_OK;
     }
-    if (migrates)
+    if (old_name[0] != 0)
         return migration_begin(machine, entry, deploy->mount, (uint64_t)old_version,
                                deploy->budget > 0 ? deploy->budget : machine->limits.migrate_budget, mark, result);
     machine_begin(machine, entry, 0, NULL);
@@ -564,7 +569,7 @@ static enum vm_outcome take_mount(struct machine *machine, const struct entry *e
     CHECK(deploy_read(buffer_slice(&payload), &deploy) == NULL);
     waiting_forget(machine);
     outcome = deploy_put_machine(machine, entry, &deploy, &answer);
-    if (outcome == VM_OK)
+    if (outcome == VM_OK && machine->migration.mount[0] == 0)
         journal_note_end(machine, deploy.mount, slice_make(NULL, 0));
     if (outcome == VM_REFUSED) {
         buffer_append(result, answer.data, answer.size);
@@ -591,7 +596,7 @@ static enum vm_outcome build_indexes(struct machine *machine, const struct entry
         waiting_end(machine, true, buffer_slice(&why));
         buffer_append(result, why.data, why.size);
     } else if (outcome == VM_OK) {
-        pack_boolean(result, machine->waiting.mount[0] != 0);
+        pack_boolean(result, machine->waiting.mount[0] != 0 || machine->migration.mount[0] != 0);
     }
     buffer_close(&why);
     return outcome;

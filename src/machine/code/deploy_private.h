@@ -51,6 +51,9 @@ enum vm_outcome machine_apply_bundle(struct machine *machine, const struct entry
 bool machine_find_bundle(const struct machine *machine, struct slice mount, struct slice *bundle);
 void machine_put_bundle(struct machine *machine, struct slice mount, struct slice bundle);
 
+/* Returns the number of a mount's map, or 0 if it has none. */
+uint32_t machine_find_map(const struct machine *machine, struct slice mount, struct slice map);
+
 /* The number of a mount's map, for vm_mount: the one that it has, or a new one. No number comes twice. */
 uint32_t machine_number_map(void *machine, struct slice mount, struct slice map);
 

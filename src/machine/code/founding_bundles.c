@@ -17,6 +17,20 @@
 #include "wire/error.h"
 #include "wire/pack.h"
 
+uint32_t machine_find_map(const struct machine *machine, struct slice mount, struct slice map)
+{
+    struct buffer key = {0};
+    struct slice value;
+    uint64_t number = 0;
+    host_key(&key, HOST_MAPS, mount, map);
+    if (tree_get(machine->tree, buffer_slice(&key), &value)) {
+        struct pack_reader reader = pack_reader_make(value);
+        CHECK(pack_read_u64(&reader, &number) == STATUS_OK);
+    }
+    buffer_close(&key);
+    return (uint32_t)number;
+}
+
 uint32_t machine_number_map(void *context, struct slice mount, struct slice map)
 {
     struct machine *machine = context;

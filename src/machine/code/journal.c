@@ -15,6 +15,8 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "machine/code/deploy_private.h"
+#include "machine/code/indexes.h"
+#include "machine/code/open_work.h"
 #include "rows/host_rows.h"
 #include "machine/apply/sweep.h"
 #include "state/key.h"
@@ -132,7 +134,8 @@ static void trim_ended(struct tree *tree)
 void journal_begin(struct machine *machine, raft_index index)
 {
     struct buffer value = {0};
-    if (machine->limits.runtime < 2)
+    struct slice begun; /* by the DEPLOY, if this version has waited for its indexes */
+    if (machine->limits.runtime < 2 || migration_get(machine, "begun", &begun))
         return;
     pack_u64(&value, index);
     migration_put(machine, "begun", &value);
@@ -260,6 +263,10 @@ static enum vm_outcome take_some_back(struct machine *machine, bool note, struct
     migration_del(machine, "facts");
     migration_del(machine, "back");
     migration_del(machine, "indexed");
+    if (open_work_is_checking(
+            machine)) /* the journal may have restored indexes that were built while the version waited */
+        indexes_abandon(machine, slice_text(machine->migration.mount));
+    migration_del(machine, "check");
     if (note)
         journal_note_failed(machine, machine->migration.mount, machine->migration.steps, error);
     if (machine->limits.runtime >= 2)

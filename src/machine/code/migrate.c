@@ -13,6 +13,7 @@
 #include "machine/apply/run_entry.h"
 #include "machine/code/deploy_private.h"
 #include "machine/code/indexes.h"
+#include "machine/code/open_work.h"
 #include "rows/host_rows.h"
 #include "machine/apply/schedule.h"
 #include "machine/apply/sweep.h"
@@ -225,20 +226,24 @@ static enum vm_outcome run_step(struct machine *machine, const struct entry *ent
     return VM_REFUSED;
 }
 
-/* The next step: of migrate, or when that has ended, of the indexes that lack rows. */
+/* The next step: of migrate, or when that has ended, of the indexes that lack rows, and last of the check of
+ * open tasks and flows. */
 static enum vm_outcome go_on(struct machine *machine, const struct entry *entry, bool *more, struct buffer *result)
 {
     const struct slice mount = slice_text(machine->migration.mount);
     struct buffer position = {0};
     enum vm_outcome outcome = VM_OK;
+    const bool checking = open_work_is_checking(machine);
     indexes_load_position(machine, &position);
     *more = false;
-    if (position.size > 0)
+    if (position.size > 0 || checking)
         machine->migration.steps++;
     else if (vm_has_migrate(machine->vm, mount))
         outcome = run_step(machine, entry, more, result);
-    if (outcome == VM_OK && !*more)
+    if (outcome == VM_OK && !*more && !checking)
         outcome = indexes_build(machine, entry, mount, more, result);
+    if (outcome == VM_OK && !*more && open_work_is_declared(machine, mount))
+        outcome = open_work_check(machine, entry, more, result);
     buffer_close(&position);
     return outcome;
 }

@@ -95,17 +95,7 @@ void waiting_pack(const struct machine *machine, struct buffer *out)
 /* A map that is new with this version has no rows, so it needs no number yet. */
 static uint32_t known_number(void *context, struct slice mount, struct slice map)
 {
-    struct machine *machine = context;
-    struct buffer key = {0};
-    struct slice value;
-    uint64_t number = 0;
-    host_key(&key, HOST_MAPS, mount, map);
-    if (tree_get(machine->tree, buffer_slice(&key), &value)) {
-        struct pack_reader reader = pack_reader_make(value);
-        CHECK(pack_read_u64(&reader, &number) == STATUS_OK);
-    }
-    buffer_close(&key);
-    return (uint32_t)number;
+    return machine_find_map(context, mount, map);
 }
 
 /* The version before which rows have no mark, as it will be once the module has the mount. */

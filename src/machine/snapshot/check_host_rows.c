@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "rows/host_rows.h"
+#include "machine/code/open_work.h"
 #include "machine/code/waiting.h"
 #include "machine/membership/membership_private.h"
 #include "machine/apply/schedule.h"
@@ -55,6 +56,7 @@ static const struct form forms[] = {
     {HOST_MIGRATION, "failed", "t", "v"},
     {HOST_MIGRATION, "back", "t", "be"},
     {HOST_MIGRATION, "begun", "t", "u"},
+    {HOST_MIGRATION, "check", "t", "t"},
     {HOST_MIGRATION, "deploy", "t", "*"}, /* waiting_is_sound */
     {HOST_MIGRATION, "ended", "tn", "tv"},
     {HOST_MIGRATION, "indexed", "t", "t"},
@@ -399,7 +401,7 @@ static bool may_migrate(const struct machine *machine)
     if (tree_get(machine->tree, buffer_slice(&key), &value)) {
         struct pack_reader reader = pack_reader_make(value);
         good = pack_read_array(&reader, &count) == STATUS_OK && pack_read_text(&reader, &mount) == STATUS_OK &&
-               vm_has_migrate(machine->vm, mount);
+               (vm_has_migrate(machine->vm, mount) || open_work_is_checking(machine));
         for (size_t i = 0; i < 4; i++)
             good = good && pack_read_u64(&reader, &facts[i]) == STATUS_OK;
     }

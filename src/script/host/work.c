@@ -16,6 +16,7 @@
 #include "script/language/value_simple.h"
 #include "script/module/pristine.h"
 #include "script/module/require.h"
+#include "wire/error.h"
 
 enum {
     PAYLOAD_BYTES = 256 * 1024,
@@ -234,16 +235,77 @@ static int host_limits(lua_State *L)
     return push_number(L, vm_of(L)->limits.answer_bytes) + push_number(L, vm_of(L)->limits.budget);
 }
 
+/* --- flows ------------------------------------------------------------------------------------------------------------ */
+
+/* host.replay(f, ...) -> what pcall returns, or nothing if f was suspended. f has no time or random numbers. */
+static int host_replay(lua_State *L)
+{
+    struct vm *vm = vm_of(L);
+    lua_pushcfunction(L, ctx_pcall);
+    lua_insert(L, 1);
+    vm->replaying = true;
+    const int status = lua_pcall(L, lua_gettop(L) - 1, LUA_MULTRET, 0);
+    vm->replaying = false;
+    if (vm->budget.fault == BUDGET_STOPPED) {
+        vm->budget.fault = BUDGET_OK;
+        return 0;
+    }
+    if (status == LUA_ERRMEM)
+        budget_out_of_memory(L);
+    return status == 0 ? lua_gettop(L) : lua_error(L);
+}
+
+/* host.suspend(): unwinds to host.replay. The service's pcall and xpcall pass on every fault of the budget, so they
+ * cannot catch it. budget_stop would also reset the count hook, which the rest of the call needs. */
+static int host_suspend(lua_State *L)
+{
+    struct vm *vm = vm_of(L);
+    CHECK(vm->replaying);
+    if (vm->budget.fault == BUDGET_OK)
+        vm->budget.fault = BUDGET_STOPPED;
+    budget_rethrow(L);
+    UNREACHABLE();
+}
+
+/* host.is_refusal(code) -> whether a service may refuse with this code, unlike one for a bug or a lack of resources */
+static int host_is_refusal(lua_State *L)
+{
+    const struct slice code = check_string(L, 1);
+    lua_pushboolean(L, error_code_of_service((const char *)code.data, code.size));
+    return 1;
+}
+
+/* host.derive_key(string) -> a UUID that depends on the string alone */
+static int host_derive_key(lua_State *L)
+{
+    const struct slice string = check_string(L, 1);
+    budget_charge(L, CHARGE_KEY);
+    ctx_push_uuid(L, hash128(string.data, string.size, 0));
+    return 1;
+}
+
 /* --- loading ---------------------------------------------------------------------------------------------------------- */
 
-static const luaL_Reg host_functions[] = {{"map", host_map},         {"on", host_on},
-                                          {"command", host_command}, {"query", host_query},
-                                          {"keep", host_keep},       {"at", host_at},
-                                          {"cancel", host_cancel},   {"now", host_now},
-                                          {"fail", host_fail},       {"admit", host_admit},
-                                          {"pack", host_pack},       {"unpack", host_unpack},
-                                          {"key", host_key_of},      {"restores", host_restores},
-                                          {"limits", host_limits},   {NULL, NULL}};
+static const luaL_Reg host_functions[] = {{"map", host_map},
+                                          {"on", host_on},
+                                          {"command", host_command},
+                                          {"query", host_query},
+                                          {"keep", host_keep},
+                                          {"at", host_at},
+                                          {"cancel", host_cancel},
+                                          {"now", host_now},
+                                          {"fail", host_fail},
+                                          {"admit", host_admit},
+                                          {"pack", host_pack},
+                                          {"unpack", host_unpack},
+                                          {"key", host_key_of},
+                                          {"restores", host_restores},
+                                          {"limits", host_limits},
+                                          {"replay", host_replay},
+                                          {"suspend", host_suspend},
+                                          {"is_refusal", host_is_refusal},
+                                          {"derive_key", host_derive_key},
+                                          {NULL, NULL}};
 
 static bool declares(lua_State *L, int module, const char *field)
 {

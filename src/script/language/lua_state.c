@@ -21,9 +21,11 @@ bool runtime_ordinary(lua_State *L)
     return vm_of(L)->load_rules >= 3;
 }
 
-/* The keys that an index's function gives must follow from the row alone. */
-static void refuse_in_index(lua_State *L, const struct vm *vm, const char *what)
+/* An index's function and a flow must compute the same whenever they run. */
+static void refuse_if_repeated(lua_State *L, const struct vm *vm, const char *what)
 {
+    if (vm->replaying)
+        luaL_error(L, "a flow has no %s, because it is replayed; use flow.step, whose result is saved", what);
     if (vm->index_runs != NULL)
         luaL_error(L, "the function of an index has no %s: its keys follow from the row alone", what);
 }
@@ -31,7 +33,7 @@ static void refuse_in_index(lua_State *L, const struct vm *vm, const char *what)
 uint64_t vm_now_ms(lua_State *L)
 {
     struct vm *vm = vm_of(L);
-    refuse_in_index(L, vm, "time");
+    refuse_if_repeated(L, vm, "time");
     vm->read_clock = true;
     return vm->entry.now_ms;
 }
@@ -39,7 +41,7 @@ uint64_t vm_now_ms(lua_State *L)
 uint64_t vm_random_bits(lua_State *L)
 {
     struct vm *vm = vm_of(L);
-    refuse_in_index(L, vm, "random numbers");
+    refuse_if_repeated(L, vm, "random numbers");
     if (!vm->prng_seeded) {
         prng_seed(&vm->prng, vm->entry.seed);
         vm->prng_seeded = true;

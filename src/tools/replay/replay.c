@@ -19,9 +19,10 @@ static enum vm_outcome end_migration(struct machine *machine, const struct entry
     struct buffer said = {0};
     struct entry step = *entry;
     enum vm_outcome outcome = VM_OK;
-    pack_text(&payload, slice_text(machine->migration.mount));
-    step.payload = buffer_slice(&payload);
     while (outcome != VM_PARK && (machine->migration.mount[0] != 0 || machine->waiting.mount[0] != 0)) {
+        buffer_clear(&payload); /* a migration may follow the building of indexes */
+        pack_text(&payload, slice_text(machine->migration.mount));
+        step.payload = buffer_slice(&payload);
         buffer_clear(&said);
         const enum vm_outcome one = deploy_go_on(machine, &step, false, &said);
         if (one == VM_REFUSED) {

@@ -1,0 +1,31 @@
+/* machine/code/open_work.h - checks a new version of a service against its open tasks and flows.
+ *
+ * The check is the last phase of a migration, so it holds when the new code takes over: the service is busy, no timer
+ * fires, and a refusal undoes the deploy. Each entry replays a portion of the flows (script/work/flows.lua).
+ *
+ *     HOST_MIGRATION {"check"} -> the id of the next flow to check; empty: the check begins
+ *
+ * Private to machine/.
+ */
+#ifndef MACHINE_CODE_OPEN_WORK_H
+#define MACHINE_CODE_OPEN_WORK_H
+
+#include "machine/code/deploy_private.h"
+
+/* Whether the mount's module declares tasks or flows. */
+bool open_work_is_declared(const struct machine *machine, struct slice mount);
+
+/* Refuses a module without tasks and flows if the mount has open or failed ones. */
+enum vm_outcome open_work_check_dropped(const struct machine *machine, struct slice mount, struct buffer *result);
+
+/* Makes the migration that begins next consist of the check alone. */
+void open_work_check_only(struct machine *machine);
+
+/* Whether the migration has reached the check. */
+bool open_work_is_checking(const struct machine *machine);
+
+/* Checks the next portion. `more`: flows are left. After the last one, failed work is set to run again. */
+enum vm_outcome open_work_check(struct machine *machine, const struct entry *entry, bool *more,
+                                struct buffer *result);
+
+#endif
