@@ -1,5 +1,9 @@
 -- Tasks through the machine alone: ctx.task, the protocols of workers and operators, and the host's internal maps and timers.
+local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
+local seeds = require 'spec.support.seeds'
+local snapshot = require 'spec.support.snapshot'
+local C = core.load('machine/work_counts.h')
 
 local SHOP = [[
 local calls = 0
@@ -386,6 +390,99 @@ describe('tasks', function()
     end)
   end)
 
+  describe('after a restore', function()
+    local function refuse_all()
+      for _, task in ipairs(take('charge')) do report('charge', task, nil, { code = 'NO', definite = true, retry = false }) end
+    end
+
+    it('are held until they are released, and only later ones fail definitely', function()
+      order('charge', 'before')
+      C.machine_hold_work(m.m)
+      order('charge', 'held')
+      assert.same({ true, false, {} }, { m:query('shop.tasks.counts').held, m:query('shop.charge.ready'), take('charge') })
+      assert.same({ true, false }, { m:call('shop.tasks.release'), (m:call('shop.tasks.release')) })
+      order('charge', 'after')
+      refuse_all()
+      assert.same({ false, false, true }, { ended()[1].err.definite, ended()[2].err.definite, ended()[3].err.definite })
+    end)
+
+    it('are not cancelled definitely while they are held', function()
+      order('charge')
+      C.machine_hold_work(m.m)
+      m:call('shop.tasks.cancel', 1)
+      assert.is_false(ended()[1].err.definite)
+    end)
+
+    it('are not held in a service that had never had any', function()
+      C.machine_hold_work(m.m)
+      order('charge')
+      refuse_all()
+      assert.is_true(ended()[1].err.definite)
+    end)
+  end)
+
+  describe('in a snapshot', function()
+    local function copy(format)
+      return snapshot.with_disk(function(disk)
+        local status, why = snapshot.take(m, disk, 'a', { format = format })
+        assert.equal('OK', status, why)
+        return (assert(snapshot.build(disk, 'a')))
+      end)
+    end
+
+    for _, name in ipairs { 'jsonl', 'sorted_text', 'csv_orders' } do
+      it('survive the format ' .. name, function()
+        m:limit('row_bytes', 300)
+        m:limit('key_bytes', 16)
+        for _, input in ipairs { 'bug', { 1.5, '\255\0\n' }, ('\200'):rep(999), false } do order('charge', input) end
+        local tasks = take('charge', 3)
+        report('charge', tasks[1], ('y'):rep(999))
+        report('charge', tasks[2], nil, { code = 'DOWN', data = { a = {} } })
+        advance(0)
+        local file = assert(io.open('examples/formats/' .. name .. '.lua'))
+        local format = assert(machine.format(file:read '*a'))
+        file:close()
+        assert.equal(m:digest(), copy(format):digest())
+      end)
+    end
+
+    it('continue with the same results and costs as where they never stopped', function()
+      for seed = 1, seeds.some(20) do
+        math.randomseed(seed)
+        m = machine.new { shop = SHOP }
+        local other, taken = copy(), {}
+        local function both(method, ...)
+          other.now, other.term = m.now, m.term
+          local spent, other_spent = m:status().spent, other:status().spent
+          local value = m[method](m, ...)
+          other[method](other, ...)
+          assert.equal(m:digest(), other:digest())
+          assert.is_true(m:status().spent - spent == other:status().spent - other_spent)
+          return value
+        end
+        for step = 1, 200 do
+          local task = taken[math.random(math.max(#taken, 1))] or { id = 1, key = '', attempt = 1 }
+          both('call', 'shop.order', 'quick', ({ 1, 'bug', ('x'):rep(300) })[math.random(3)])
+          for _, new in ipairs(both('call', 'shop.quick.take', 'l' .. step, math.random(2)).tasks) do taken[#taken + 1] = new end
+          both('call', 'shop.quick.report', { item(task, nil, math.random(2) == 1 and { code = 'NO' } or nil) })
+          both('call', math.random(2) == 1 and 'shop.tasks.retry' or 'shop.tasks.cancel', math.random(step))
+          m.now, m.term = m.now + math.random(300), 1 + math.floor(step / 50)
+          both('due')
+          list()
+          if step % 70 == 0 then other = copy() end
+        end
+        assert.is_true(#ended() > 20)
+      end
+    end)
+  end)
+
+  it('are bounded at 1,000,000 #long', function()
+    for _ = 1, 100 do order('mail', nil, 10000) end
+    assert.matches('^QUOTA: module.lua:12: the service has 1,000,000 open tasks', refusal(m:call('shop.order', 'charge')))
+    report('mail', take('mail', 1)[1])
+    order('charge')
+  end)
+
   describe('in a full state', function()
     for _, limit in ipairs { 'quota', 'state_bytes' } do
       it('are refused, but the open ones end (' .. limit .. ')', function()
@@ -425,6 +522,21 @@ describe('tasks', function()
       must(m:call('shop.run', 'after', 'tick'))
       assert.matches('^QUOTA', refusal(m:call('shop.run', 'after', 'tick')))
       assert.equal(1, #take('charge', 1))
+    end)
+
+    it('out of the interface', function()
+      local interface = must(m:query('tidelock.code', 'shop', 'interface'))
+      assert.is_table(interface.commands.order)
+      assert.is_nil(machine.pack(interface):find('take') or machine.pack(interface):find('_leases'))
+    end)
+
+    it('away from the migrate of a version without tasks', function()
+      order('mail')
+      report('mail', take('mail')[1])
+      deploy [[return { name = 'shop', version = 2, state = { rows = 'map' }, queries = { seen = function(ctx) return ctx.db.rows:get(1) end },
+        migrate = function(ctx) ctx.db.rows:put(1, (pcall(function() return ctx.db._leases end))) end }]]
+      advance(10000)
+      assert.same({ false, 0 }, { m:query('shop.seen'), tonumber(m:status().timers_failed) })
     end)
 
     it('away from upgrade_row', function()

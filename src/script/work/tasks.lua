@@ -464,6 +464,7 @@ end
 local function retry(id)
   local name, state, row = locate(id)
   if not name then return nil end
+  if state == 'finishing' then at(now(), declared[name].timer, id) end -- in case both its timer and the failure hook were skipped
   if state ~= 'failed' and state ~= 'delayed' then return false end
   tasks:del({ name, state, id })
   if row[NOTES].failure then
