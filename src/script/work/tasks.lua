@@ -12,6 +12,7 @@ local OPEN_MAX, NAMES_MAX = 1000000, 200
 local INLINE_BYTES, PREVIEW_BYTES, MESSAGE_BYTES, ERROR_DATA_BYTES = 256, 1024, 1024, 4096
 local SECOND, HOUR, DAY = 1000, 3600000, 86400000
 local STATES = { 'ready', 'delayed', 'running', 'finishing', 'failed' }
+for _, state in ipairs(STATES) do STATES[state] = true end
 
 -- { name, state, id } -> a row. The state is in the key, so that queues, counts and lists are ranges of one map.
 local tasks = host.map('tasks')
@@ -113,6 +114,11 @@ end
 local function discard(id, row)
   if type(row[INPUT]) == 'number' then payloads:del({ id, INPUT }) end
   if type(row[RESULT]) == 'number' then payloads:del({ id, RESULT }) end
+end
+
+local function unpack_or_nil(packed)
+  if packed then return host.unpack(packed) end
+  return nil
 end
 
 local function note(row, field, value)
@@ -228,12 +234,8 @@ local function run_done(ctx, name, id)
   local input, result, err = fetch(id, row, INPUT), fetch(id, row, RESULT), nil
   discard(id, row) -- first, so that `done` can use the space in a full state
   if not result then err = notes.error end
-  if notes.flow then -- before `done`, which may change `err`
-    work.flows.task_ended(ctx, notes.flow, id, result and host.unpack(result) or nil, err)
-  end
-  if not done then return end
-  if result then return done(ctx, host.unpack(input), host.unpack(result)) end
-  return done(ctx, host.unpack(input), nil, err)
+  if notes.flow then work.flows.task_ended(ctx, notes.flow, id, unpack_or_nil(result), err) end -- before `done` can change `err`
+  if done then return done(ctx, host.unpack(input), unpack_or_nil(result), err) end
 end
 
 local function keep_failed(name, id, err)
@@ -453,7 +455,7 @@ function work.cancel(id)
   if state == 'failed' then
     local result = fetch(id, row, RESULT)
     discard(id, row)
-    if notes.flow then work.flows.task_ended(nil, notes.flow, id, result and host.unpack(result) or nil, notes.error) end
+    if notes.flow then work.flows.task_ended(nil, notes.flow, id, unpack_or_nil(result), notes.error) end
     return true
   end
   if state == 'running' then note(row, 'unsure', true) end
@@ -523,9 +525,7 @@ local function list(state, name, page, limit)
     after = { last_name, last_state, tonumber(id) }
   end
   if name and not declared[name] then fail('NOT_FOUND', ("there is no task '%s'"):format(name)) end
-  if state and not (' ready delayed running finishing failed '):find(' ' .. state .. ' ', 1, true) then
-    fail('BAD_ARGS', 'state must be one of ready delayed running finishing failed')
-  end
+  if state and not STATES[state] then fail('BAD_ARGS', 'state must be one of ' .. table.concat(STATES, ' ')) end
   for _, one in ipairs(name and { name } or names) do
     for key, row in tasks:pairs({ one, state }, { after = after, limit = limit + 1 }) do
       local last = rows[limit]
