@@ -37,7 +37,7 @@ describe('the npm package', function()
   it('lets tsc reject misspelt fields, arguments and names #long', function()
     p:write('services.ts', p:says('types --ts', 0))
     p:write('main.ts', [[
-import { connect, TidelockError } from 'tidelock'
+import { connect, TaskError, TidelockError } from 'tidelock'
 import type { Services } from './services.js'
 const db = connect<Services>('db:7301')
 const seat: number = (await db.seats.hold({ seat: 7 })).seat + (await db.seats.hold(7)).seat
@@ -50,10 +50,12 @@ db.seats.hold({ set: 7 })
 db.seats.hold.live({}, () => {})
 db.kv.get.live({ kee: 'a' }, () => {})
 db.seets
+await db.work('a.b', (input, task) => { throw new TaskError(input.code, task.key, { retry: task.signal.aborted }) }).stop()
+db.work('a.b', (_, task) => task.kee)
 ]])
     local _, said = inside 'node_modules/.bin/tsc --noEmit --strict --target es2022 --module nodenext main.ts'
     local places = {}
     for file, line in said:gmatch '(%S+)%((%d+),%d+%): error' do places[#places + 1] = file .. ':' .. line end
-    assert.equal('main.ts:8 main.ts:9 main.ts:10 main.ts:11 main.ts:12 main.ts:13', table.concat(places, ' '), said)
+    assert.equal('main.ts:8 main.ts:9 main.ts:10 main.ts:11 main.ts:12 main.ts:13 main.ts:15', table.concat(places, ' '), said)
   end)
 end)

@@ -20,7 +20,7 @@ describe('the wheel', function()
     succeeds(('make -s wheel WHEEL=@/wheel && cd @ && %s -m venv --without-pip --system-site-packages venv && '
       .. 'venv/bin/python -m pip install -q --no-index wheel/*.whl'):gsub('@', p.dir):format(os.getenv 'PYTHON' or '/usr/bin/python3'))
     p:says('status --wait --timeout 60000 --cluster-key ' .. p:path 'key', 0)
-    local token = succeeds(('%s token add app --role write --to 127.0.0.1:%d --cluster-key %s 2> /dev/null')
+    local token = succeeds(('%s token add app --role write --role box=deploy --to 127.0.0.1:%d --cluster-key %s 2> /dev/null')
       :format(p.binary, p.ports[1], p:path 'key')):match '%S+'
     python = ('cd %s && TIDELOCK_TO=127.0.0.1:%d TIDELOCK_TLS_CA=cluster.crt TIDELOCK_TOKEN=%s timeout 300 venv/bin/python -W error ')
       :format(p.dir, p.ports[1], token)

@@ -1,7 +1,7 @@
 // The tidelock client for browsers and Node. `tidelock help clients` describes it.
 //
 // It is one file because nodes serve it as /client.js. A Connection is one WebSocket; the Dialer keeps one open to a healthy node; the
-// Engine sends calls and streams over it, and sends them again when it is replaced.
+// Engine sends calls and streams over it, and sends them again when it is replaced. A TaskWorker runs tasks through the Engine.
 
 /** @typedef {'connecting' | 'connected' | 'closed'} State */
 /**
@@ -22,12 +22,27 @@
 /** @typedef {(error: TidelockError) => void} OnError */
 /** @typedef {{ from?: string, prefix?: string | Uint8Array, onStart?: (from: string) => void, onError?: OnError }} WatchOptions */
 /**
+ * @typedef {object} Task
+ * @property {number} id
+ * @property {string} key the same in every attempt, so that the other side can drop duplicates
+ * @property {number} attempt from 1
+ * @property {AbortSignal} signal aborts when the attempt has timed out, was cancelled or has lost its lease, or the client is closed
+ */
+/** @typedef {(input: any, task: Task) => unknown} Handler */
+/**
+ * @typedef {object} WorkOptions
+ * @property {number} [concurrency] tasks at once, from 1 (the default) to 1,000
+ * @property {(error: any, task?: Task) => void} [onError] gets the handler's exceptions, and errors after which the worker tries again
+ */
+/** @typedef {{ stop: () => Promise<void> }} Worker `stop` takes no more tasks, and waits until the running ones are reported */
+/**
  * @typedef {object} Client
  * @property {(name: string, args?: Args, options?: CallOptions) => Promise<any>} call runs a command or a query
  * @property {(name: string, args?: Args, options?: CallOptions) => Promise<{ value: any, index: number }>} request also gives the log index
  * @property {(calls: readonly (readonly [string, Args?])[], options?: CallOptions) => Promise<any[]>} batch runs all commands or none
  * @property {(name: string, args: Args, onValue: (value: any, index: number) => void, onError?: OnError) => () => void} live
  * @property {(what: string, onEvent: (event: WatchEvent) => void, options?: WatchOptions) => () => void} watch `MOUNT` or `MOUNT.TOPIC`
+ * @property {(name: string, handler: Handler, options?: WorkOptions) => Worker} work runs the tasks `MOUNT.TASK`
  * @property {State} state
  * @property {() => Promise<void>} close
  */
@@ -59,7 +74,10 @@ const GRACE_MS = 250 // after a call's timeout, for the node's own and more prec
 const CALLS_MAX = 10_000
 const WINDOW = 500 // commands above `done_below`; a session keeps 1,000 results by default
 const MESSAGE_BYTES_MAX = 2 * 1024 * 1024 - 1024 // a node closes the connection at 2 MiB
+const REPORT_LENGTH = 256 * 1024 // characters in a batch of outcomes; the arguments of a call may have 1 MiB
+const DELAY_MAX_MS = 2 ** 31 - 1 // a longer timer fires at once
 const TEMPORARY = ['NO_LEADER', 'PARKED', 'BUSY', 'TIMEOUT', 'LOST']
+const UNACCEPTABLE = ['BAD_ARGS', 'BAD_REQUEST', 'TOO_LARGE', 'BUDGET'] // a report would be refused again because of its contents
 
 /** @type {any} */
 const host = globalThis
@@ -79,6 +97,23 @@ export class TidelockError extends Error {
     this.command = command
     /** True if the error has ended a live query or a watch. */
     this.ended = false
+  }
+}
+
+/** Thrown by a task's handler. Any other exception is an unknown outcome, and the task is tried again. */
+export class TaskError extends Error {
+  /**
+   * @param {string} code in capitals
+   * @param {string} [message]
+   * @param {{ definite?: boolean, retry?: boolean, data?: unknown }} [options] `definite`: this attempt had no effect
+   */
+  constructor(code, message = code, { definite = false, retry = true, data } = {}) {
+    super(message)
+    this.name = 'TaskError'
+    this.code = code
+    this.definite = definite
+    this.retry = retry
+    this.data = data
   }
 }
 
@@ -502,7 +537,8 @@ class Stream {
  * @typedef {object} Call
  * @property {string} name
  * @property {string} args as JSON
- * @property {'query' | 'command' | 'admin' | 'session'} [kind] `admin` may change the cluster without a session, so it cannot be repeated
+ * @property {'query' | 'command' | 'admin' | 'session' | 'work'} [kind] `admin` may change the cluster without a session, so it cannot be
+ *   repeated; `work` is idempotent, and its caller encodes the arguments
  * @property {string} [read]
  * @property {number} order
  * @property {number} timeout
@@ -532,6 +568,8 @@ class Engine {
   unnumbered = new Set()
   /** @type {Set<Call>} successful commands that wait for live queries to open */
   unsynced = new Set()
+  /** @type {Set<TaskWorker>} */
+  workers = new Set()
   /** @type {Session | undefined} */
   session
   sessionRequested = false
@@ -593,15 +631,16 @@ class Engine {
     if (session && connection?.ready) await connection.ask('tidelock.session_end', [session.id]).catch(() => {})
   }
 
-  /** @type {(name: string, args?: Args, options?: CallOptions, kind?: Call['kind']) => Promise<{ value: any, index: number }>} */
+  /** @type {(name: string, args?: any, options?: CallOptions, kind?: Call['kind']) => Promise<{ value: any, index: number }>} */
   request(name, args, { timeout = this.options.timeout ?? 10_000, read } = {}, kind = undefined) {
     return new Promise((resolve, reject) => {
       if (this.dialer.state === 'closed') throw this.dialer.error
       if (typeof name !== 'string' || name.length > 256) throw failure('BAD_REQUEST', 'the name must be a string such as kv.set')
       if (!(timeout > 0 && timeout <= 600_000)) throw failure('BAD_REQUEST', 'the timeout must be from 1 to 600,000 ms')
       if (this.calls.size >= CALLS_MAX && !kind) throw failure('BUSY', `${CALLS_MAX} calls are in progress; wait for some to end`)
+      const json = kind === 'work' ? args : encode(listOf(args))
       /** @type {Call} */
-      const call = { name, args: encode(listOf(args)), kind, read, order: ++this.order, timeout, deadline: 0, attempts: 0, resolve, reject }
+      const call = { name, args: json, kind, read, order: ++this.order, timeout, deadline: 0, attempts: 0, resolve, reject }
       this.startClock(call)
       this.calls.add(call)
       this.due.add(call)
@@ -814,6 +853,7 @@ class Engine {
     this.listeners.abort()
     if (!error) for (const stream of this.streams) stream.stop()
     this.failAll(dialer.error)
+    for (const worker of this.workers) worker.close()
     const hangUp = () => dialer.connection?.close('the client is closed')
     const timer = setTimeout(hangUp, PATIENCE_MS)
     await this.endSession()
@@ -835,8 +875,230 @@ function kindOf({ name, read }, { services }) {
   if (!service?.commands) return undefined
   if (Object.hasOwn(service.commands, rest)) return 'command'
   if (Object.hasOwn(service.queries, rest)) return 'query'
-  return service.open ? read ? 'query' : 'command' : undefined
+  if (service.open) return read ? 'query' : 'command'
+  return /^tasks\./.test(rest) ? /\.(counts|list)$/.test(rest) ? 'query' : 'command' : undefined // interfaces leave out the operators' calls
 }
+
+/** @typedef {{ task: Task, lease: string, controller: AbortController, outcome: string, rejected?: boolean }} Attempt `outcome` is JSON */
+
+// Takes tasks while it has free slots, and reports their outcomes. An attempt keeps its slot until its report is answered, which bounds the
+// memory. At most one take and one report are in progress, so whatever accumulates meanwhile forms the next batch.
+class TaskWorker {
+  /** @type {Map<number, Attempt>} the attempts whose leases are renewed, by task id */
+  held = new Map()
+  /** @type {Attempt[]} those that wait for the next report */
+  finished = []
+  busy = 0 // slots
+  updates = 0 // of the live query
+  ready = 0 // the update that announced tasks, or 0 if there are none
+  taking = false
+  reporting = false
+  stopping = false
+  leaseMs = 0
+  /** @type {any} */
+  renewer
+  lastCode = '' // an error that persists is passed to onError only once
+  unfollow = () => {}
+  onStopped = () => {}
+  /** @type {Promise<void>} */
+  stopped = new Promise(resolve => { this.onStopped = resolve })
+
+  /**
+   * @param {Engine} engine
+   * @param {string} name
+   * @param {Handler} handler
+   * @param {WorkOptions} options
+   */
+  constructor(engine, name, handler, { concurrency = 1, onError }) {
+    if (typeof name !== 'string' || !/^[^.]+\.[^.]+$/.test(name)) throw new TypeError('the name must be MOUNT.TASK, such as shop.charge')
+    if (typeof handler !== 'function') throw new TypeError('a worker needs a handler')
+    if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > 1000) throw new RangeError('concurrency must be from 1 to 1,000')
+    this.engine = engine
+    this.name = name
+    this.handler = handler
+    this.concurrency = concurrency
+    this.onError = onError ?? (error => console.error('worker of %s:', name, error))
+    this.follow(0)
+    engine.workers.add(this)
+  }
+
+  /** @param {number} failures in a row, as while the service is not deployed */
+  follow(failures) {
+    const onValue = (/** @type {unknown} */ value) => {
+      failures = 0
+      this.lastCode = ''
+      this.ready = value ? ++this.updates : 0
+      this.advance()
+    }
+    const onError = (/** @type {TidelockError} */ error) => {
+      this.ready = 0
+      if (error.ended) {
+        const timer = setTimeout(() => this.follow(failures + 1), backoff(failures))
+        this.unfollow = () => clearTimeout(timer)
+      }
+      this.warn(error)
+    }
+    const args = (/** @type {string | undefined} */ id) => encode([`${this.name}.ready`, [], id ?? null])
+    this.unfollow = this.engine.follow(new Stream(this.engine, 'tidelock.live', args, onValue, { onError }))
+  }
+
+  advance() {
+    if (!this.reporting && this.finished.length > 0) this.reportFinished()
+    if (this.taking) return
+    if (!this.stopping && this.ready && this.busy < this.concurrency) this.take()
+    if (!this.stopping || this.busy > 0) return
+    clearInterval(this.renewer)
+    this.engine.workers.delete(this)
+    this.onStopped()
+  }
+
+  async take() {
+    this.taking = true
+    const { ready } = this, lease = Array.from({ length: 3 }, () => Math.random().toString(36).slice(2)).join('')
+    // After a lost answer, the tasks are no longer ready, and only the same lease gets them.
+    const answer = await this.repeat('take', encode([lease, this.concurrency - this.busy]),
+      code => this.stopping || !this.ready && !TEMPORARY.includes(code)).catch(() => undefined)
+    if (answer?.tasks.length > 0 && this.engine.workers.has(this)) {
+      this.renewEvery(answer.lease_ms)
+      for (const taken of answer.tasks) this.run(taken, lease, answer.timeout_ms)
+    } else if (this.ready === ready) {
+      this.ready = 0
+    }
+    this.taking = false
+    this.advance()
+  }
+
+  /** @type {(taken: { id: number, key: string, attempt: number, input: unknown }, lease: string, timeout: number) => Promise<void>} */
+  async run({ id, key, attempt: number, input }, lease, timeout) {
+    const controller = new AbortController(), task = { id, key, attempt: number, signal: controller.signal }
+    const attempt = { task, lease, controller, outcome: '' }
+    this.abort(this.held.get(id), 'LOST', 'the task has a newer attempt')
+    this.held.set(id, attempt)
+    this.busy++
+    const timer = setTimeout(() => this.abort(attempt, 'TIMEOUT', 'the attempt has timed out'), Math.min(timeout, DELAY_MAX_MS))
+    timer.unref?.()
+    let outcome
+    try {
+      outcome = { result: await this.handler.call(undefined, input, task) }
+    } catch (error) {
+      if (!(error instanceof TaskError)) notify(this.onError, error, task)
+      const { code, data, definite, retry } = error instanceof TaskError ? error : new TaskError('WORKER_ERROR')
+      outcome = { error: { code, message: messageOf(error), data, definite, retry } }
+    }
+    clearTimeout(timer)
+    try {
+      attempt.outcome = encode({ id, key, attempt: number, ...outcome })
+    } catch (error) {
+      this.reject(attempt, error)
+    }
+    this.finished.push(attempt)
+    queueMicrotask(() => this.advance()) // attempts that end together share a report
+  }
+
+  /** @type {(attempt: Attempt | undefined, code: string, message: string) => void} */
+  abort(attempt, code, message) {
+    if (!attempt || this.held.get(attempt.task.id) !== attempt) return
+    this.held.delete(attempt.task.id)
+    if (!attempt.outcome) attempt.controller.abort(new TaskError(code, message))
+  }
+
+  /**
+   * Replaces an outcome that cannot be sent or stored. Another attempt would repeat the effect and fail in the same way.
+   * @type {(attempt: Attempt, cause: unknown) => void}
+   */
+  reject(attempt, cause) {
+    const { id, key, attempt: number } = attempt.task, error = { code: 'BAD_RESULT', message: messageOf(cause), retry: false }
+    attempt.outcome = encode({ id, key, attempt: number, error })
+    attempt.rejected = true
+    notify(this.onError, new TaskError(error.code, error.message, error), attempt.task)
+  }
+
+  async reportFinished() {
+    this.reporting = true
+    let length = 0
+    const batch = this.finished.splice(0, this.finished.filter((one, i) => (length += one.outcome.length) <= REPORT_LENGTH || i === 0).length)
+    await this.report(batch)
+    for (const attempt of batch) if (this.held.get(attempt.task.id) === attempt) this.held.delete(attempt.task.id)
+    this.busy -= batch.length
+    this.reporting = false
+    this.advance()
+  }
+
+  /** @type {(batch: Attempt[]) => Promise<void>} */
+  async report(batch) {
+    try {
+      await this.repeat('report', `[[${batch.map(one => one.outcome)}]]`,
+        code => UNACCEPTABLE.includes(code) || this.stopping && (code === 'DENIED' || code === 'UNKNOWN_COMMAND'))
+    } catch (/** @type {any} */ error) {
+      if (!UNACCEPTABLE.includes(error.code) || batch.length === 1 && batch[0].rejected) {
+        for (const { task } of batch) notify(this.onError, failure(error.code, `the outcome was not reported: ${error.message}`), task)
+        return
+      }
+      if (batch.length === 1) this.reject(batch[0], error)
+      await Promise.all(batch.map(one => this.report([one])))
+    }
+  }
+
+  /** @param {number} leaseMs a deploy may change it */
+  renewEvery(leaseMs) {
+    if (leaseMs === this.leaseMs) return
+    this.leaseMs = leaseMs
+    clearInterval(this.renewer)
+    const interval = Math.min(leaseMs / 3, 60_000)
+    this.renewer = setInterval(async () => {
+      const attempts = [...this.held.values()]
+      if (attempts.length === 0) return
+      try {
+        const leases = encode([[...new Set(attempts.map(one => one.lease))]])
+        const ids = new Set((await this.engine.request(`${this.name}.renew`, leases, { timeout: Math.max(interval, 1000) }, 'work')).value)
+        for (const one of attempts) if (!ids.has(one.task.id)) this.abort(one, 'LOST', 'the task was cancelled, or its lease ran out')
+      } catch (/** @type {any} */ error) {
+        this.warn(error)
+      }
+    }, interval)
+  }
+
+  /** @type {(action: string, args: string, isFinal: (code: string) => boolean) => Promise<any>} */
+  async repeat(action, args, isFinal) {
+    for (let failures = 0; ; failures++) {
+      try {
+        return (await this.engine.request(`${this.name}.${action}`, args, {}, 'work')).value
+      } catch (/** @type {any} */ error) {
+        if (this.engine.dialer.state === 'closed' || isFinal(error.code)) throw error
+        this.warn(error)
+        await new Promise(resolve => setTimeout(resolve, backoff(failures)))
+      }
+    }
+  }
+
+  /** @param {TidelockError} error */
+  warn(error) {
+    if (error.code !== this.lastCode && error.code !== 'CLOSED') notify(this.onError, error)
+    this.lastCode = error.code
+  }
+
+  stop() {
+    this.stopping = true
+    this.unfollow()
+    this.advance()
+    return this.stopped
+  }
+
+  // The client is closed, so no outcome can be reported.
+  close() {
+    this.stop()
+    clearInterval(this.renewer)
+    this.engine.workers.delete(this)
+    for (const attempt of this.held.values()) this.abort(attempt, 'CLOSED', 'the client is closed')
+  }
+}
+
+/**
+ * Describes any thrown value in a string that a node accepts: short, and without unpaired surrogates.
+ * @type {(error: any) => string}
+ */
+const messageOf = error => (typeof error === 'object' && error ? `${error.message ?? 'an object was thrown'}` : String(error))
+  .slice(0, 1024).replace(/\p{Cs}/gu, '\ufffd')
 
 /**
  * Gives an object a property for every other name. `await` and JSON.stringify must not mistake one for their hooks.
@@ -873,6 +1135,10 @@ export function connect(addresses = defaultAddresses(), options = {}) {
     watch(what, onEvent, options = {}) {
       const [mount, topic] = what.split(/\.(.+)/s), filter = encode([mount, topic, options.prefix]).slice(1, -1)
       return engine.follow(new Stream(engine, 'tidelock.watch', id => `[${filter},${encode(id ?? null)},true,true]`, onEvent, options))
+    },
+    work(name, handler, options = {}) {
+      const worker = new TaskWorker(engine, name, handler, options)
+      return { stop: () => worker.stop() }
     },
     get state() { return engine.dialer.state },
     close: () => engine.close(),

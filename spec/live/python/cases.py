@@ -1,6 +1,7 @@
 """What is particular to Python. spec/live/conformance covers the behaviour under faults, which all clients share."""
 import asyncio
 import concurrent.futures
+import gc
 import logging
 import os
 import pickle
@@ -45,6 +46,20 @@ class Blocking(unittest.TestCase):
         self.assertRaisesRegex(tidelock.Error, 'UNKNOWN_COMMAND: there is no command or query', self.db.kv.nothing)
         self.refused('UNKNOWN_COMMAND', self.db.nothing.get)
         self.refused('UNKNOWN_COMMAND', self.db.live, 'kv.nothing')
+
+    def test_a_worker_keeps_its_client_and_survives_any_exception_or_result(self):
+        def handle(name, task):
+            if name == 'exit':
+                sys.exit()
+            return next(iter(())) if name == 'stop' else {'huge': 2 ** 64, 'surrogate': '\ud800'}.get(name, 'fine')
+
+        wanted = {'exit': 'WORKER_ERROR', 'stop': 'WORKER_ERROR', 'huge': 'BAD_RESULT', 'surrogate': 'BAD_RESULT', 'last': 'fine'}
+        with self.db.watch('box.done') as done, tidelock.connect().work('box.job', handle) as worker, self.assertLogs('tidelock'):
+            gc.collect()
+            for name in wanted:
+                self.db.box.order('job', name)
+            self.assertEqual(wanted, dict(done.next(60)[2:] for _ in wanted))
+        worker.wait()
 
     def test_a_service_with_its_own_dispatch_gets_commands(self):
         self.assertEqual(('command', 'query'), (self.db.open.any(), self.db.call('open.any', read='linearizable')))
@@ -158,6 +173,26 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
             self.assertEqual(await self.db.kv.incr('own'), seen[-1])
         await self.db.close()
         await consumer
+
+    async def test_a_handler_is_cancelled_at_its_timeout_and_when_the_client_closes(self):
+        started = asyncio.Queue()
+
+        async def handle(name, task):
+            started.put_nowait(task)
+            try:
+                await asyncio.Future()
+            except asyncio.CancelledError:
+                return task.signal.is_set()
+
+        async with self.db.watch('box.done') as done, self.db.work('box.brief', handle):
+            await self.db.box.order('brief', 'late')
+            self.assertEqual(('late', True), (await done.next(60))[2:])
+        worker = self.db.work('box.job', handle)
+        await self.db.box.order('job', 'abandoned')
+        _, task = await started.get(), await started.get()
+        await self.db.close()
+        await worker.wait()
+        self.assertTrue(task.signal.is_set())
 
     async def test_leaving_a_loop_ends_its_stream(self):
         async for _ in self.db.live('box.echo', 1):

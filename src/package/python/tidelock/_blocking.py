@@ -3,6 +3,7 @@ import asyncio
 import concurrent.futures
 import contextlib
 import functools
+import inspect
 import math
 import os
 import socket
@@ -14,8 +15,24 @@ from typing import Any, Awaitable, Callable, Iterable, Sequence, TypeVar, cast
 from . import aio
 from ._link import Authority, State
 from ._streams import Event
+from ._worker import OnError, Task
 
 T = TypeVar('T')
+
+
+async def _in_thread(function: Callable[[], T]) -> T:
+    """An executor would refuse work once the main thread has ended, and delay the exit while a function hangs."""
+    ended: concurrent.futures.Future[T] = concurrent.futures.Future()
+    ended.set_running_or_notify_cancel()
+
+    def run() -> None:
+        try:
+            ended.set_result(function())
+        except BaseException as error:  # SystemExit would end the event loop, and asyncio cannot pass on StopIteration
+            ended.set_exception(error if isinstance(error, Exception) and not isinstance(error, StopIteration) else RuntimeError(repr(error)))
+
+    threading.Thread(target=run, daemon=True).start()
+    return await asyncio.wrap_future(ended)
 
 
 class _Loop(asyncio.SelectorEventLoop):
@@ -25,22 +42,11 @@ class _Loop(asyncio.SelectorEventLoop):
         self.thread.start()
 
     async def getaddrinfo(self, *args: Any, **options: Any) -> Any:
-        """The default executor refuses work once the main thread has ended, and delays the exit while a lookup hangs."""
-        found: concurrent.futures.Future[Any] = concurrent.futures.Future()
-        found.set_running_or_notify_cancel()
-
-        def look_up() -> None:
-            try:
-                found.set_result(socket.getaddrinfo(*args, **options))
-            except Exception as error:
-                found.set_exception(error)
-
-        threading.Thread(target=look_up, daemon=True).start()
-        return await asyncio.wrap_future(found)
+        return await _in_thread(lambda: socket.getaddrinfo(*args, **options))
 
     def run(self, start: Callable[[], Awaitable[T]]) -> T:
         if self.pid != os.getpid() or threading.current_thread() is self.thread:
-            raise RuntimeError('a blocking client cannot be used in on_state, or after a fork: connect again in the new process')
+            raise RuntimeError('a blocking client cannot be used in a callback, or after a fork: connect again in the new process')
 
         async def work() -> T:
             return await start()
@@ -99,8 +105,29 @@ class Stream(aio._Stream[T]):
             raise StopIteration from None
 
 
+class Worker:
+    """Runs the tasks of one name until it is stopped. Leaving `with` stops it."""
+
+    def __init__(self, loop: _Loop, worker: aio.Worker):
+        self._loop, self._worker = loop, worker
+
+    def stop(self) -> None:
+        """Takes no more tasks, and waits until the running ones are reported."""
+        self._loop.run(self._worker.stop)
+
+    def wait(self) -> None:
+        """Waits until the worker has stopped, or its client is closed."""
+        self._loop.run(self._worker.wait)
+
+    def __enter__(self) -> 'Worker':
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.stop()
+
+
 class Client:
-    """Has the options and methods of `tidelock.aio.Client`. `on_state` runs on the background thread, and must not block."""
+    """Has the options and methods of `tidelock.aio.Client`. `on_state` and `on_error` run on the background thread, and must not block."""
 
     def __init__(self, addresses: str | Sequence[str] | None = None, *, token: str | None = None, ca: Authority | None = None,
                  timeout: float = 10, discover: bool = True, session_ttl: float = 30, on_state: Callable[[State], object] | None = None):
@@ -129,6 +156,19 @@ class Client:
 
     def watch(self, what: str, *, prefix: str | bytes | None = None, after: str | None = None) -> Stream[Event]:
         return Stream(self, self._loop.run(lambda: self._client.watch(what, prefix=prefix, after=after)))
+
+    def work(self, name: str, handler: Callable[[Any, Task], object], *, concurrency: int = 1, on_error: OnError | None = None) -> Worker:
+        """Runs `handler(input, task)` on a thread for each attempt. A long handler should end when `task.signal` is set."""
+        if not callable(handler) or inspect.iscoroutinefunction(handler):
+            raise TypeError('the handler must be a plain function; use tidelock.aio for an async one')
+
+        def run(input: Any, task: Task, client: Client = self) -> Awaitable[object]:  # the client must not be collected while it works
+            return _in_thread(lambda: handler(input, task))
+
+        async def start() -> aio.Worker:
+            return self._client._start_worker(name, run, concurrency, on_error, cancels=False)
+
+        return Worker(self._loop, self._loop.run(start))
 
     def close(self) -> None:
         self._loop.run(self._client.close)

@@ -1,6 +1,7 @@
 """The client for asyncio. It belongs to the event loop in which it was created."""
 import asyncio
 import contextlib
+import inspect
 import math
 import os
 import weakref
@@ -11,8 +12,9 @@ from ._connection import back_off
 from ._link import Authority, Link, State
 from ._streams import Event, Live, Subscription, Watch
 from ._values import TEMPORARY, Error, encode
+from ._worker import Handler, OnError, Task, TaskError, Worker
 
-__all__ = ['Client', 'Error', 'Event', 'Stream', 'connect']
+__all__ = ['Client', 'Error', 'Event', 'Stream', 'Task', 'TaskError', 'Worker', 'connect']
 
 T = TypeVar('T')
 Read = Literal['linearizable', 'lease', 'stale']
@@ -121,6 +123,7 @@ class Client:
         self._keeper: asyncio.Task[None] | None = None
         self._interfaces: dict[str, dict[str, Any]] = {}
         self._subscriptions: set[Subscription] = set()
+        self._workers: set[asyncio.Task[None]] = set()
         self._preparing, self._commands = asyncio.Lock(), asyncio.Semaphore(COMMANDS_MAX)
 
     @property
@@ -168,8 +171,21 @@ class Client:
         """Follows the events of 'MOUNT' or 'MOUNT.TOPIC' whose keys have the prefix, from now on or after an event's id."""
         return self._stream(Watch(self._link, what, prefix, after))
 
+    def work(self, name: str, handler: Handler, *, concurrency: int = 1, on_error: OnError | None = None) -> Worker:
+        """Runs `await handler(input, task)` for the tasks 'MOUNT.TASK'. The handler is cancelled when `task.signal` is set.
+
+        `on_error(error, task)` gets the handler's exceptions, and errors after which the worker tries again. By default they are logged.
+        """
+        async def run(input: Any, task: Task) -> Any:
+            result = handler(input, task)
+            return await result if inspect.isawaitable(result) else result  # an error here would repeat the handler's effect
+
+        return self._start_worker(name, run, concurrency, on_error, cancels=True)
+
     async def close(self) -> None:
-        """Ends the streams and the session. Calls in progress fail."""
+        """Ends the streams and the session. Calls in progress fail, and workers abandon their attempts."""
+        for worker in self._workers:
+            worker.cancel()
         for subscription in self._subscriptions:
             subscription.close()
         session, self._session = self._session, None
@@ -188,6 +204,12 @@ class Client:
     async def __aexit__(self, *error: object) -> None:
         await self.close()
 
+    def _start_worker(self, name: str, handler: Handler, concurrency: int, on_error: OnError | None, cancels: bool) -> Worker:
+        worker = Worker(self._link, name, handler, concurrency, on_error, cancels)
+        self._workers.add(worker._main)
+        worker._main.add_done_callback(self._workers.discard)
+        return worker
+
     def _stream(self, subscription: Subscription) -> Stream[Any]:
         self._subscriptions.add(subscription)
         subscription.task.add_done_callback(lambda _: self._subscriptions.discard(subscription))
@@ -201,6 +223,8 @@ class Client:
             return short in (self._interfaces.get(mount, {}).get(kind) or ())
 
         def is_command() -> bool:
+            if short in ('tasks.retry', 'tasks.cancel', 'tasks.release'):  # interfaces leave out the operators' calls
+                return True
             return declares('commands') or self._interfaces.get(mount, {}).get('open', False) and not declares('queries')
 
         if not declares('queries') and not is_command():

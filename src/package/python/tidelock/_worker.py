@@ -1,0 +1,255 @@
+"""Takes tasks while there are free slots, and reports their outcomes.
+
+An attempt keeps its slot until its report is answered, which bounds the memory. At most one take and one report are in progress, so
+whatever accumulates meanwhile forms the next batch. The calls are idempotent, so they need no session.
+"""
+import asyncio
+import contextlib
+import dataclasses
+import itertools
+import logging
+import math
+import secrets
+import threading
+from time import monotonic
+from typing import Any, Awaitable, Callable, NamedTuple
+
+from ._connection import Signal, back_off
+from ._link import Link
+from ._streams import Live
+from ._values import TEMPORARY, Error, encode
+
+REPORT_LENGTH = 256 * 1024  # characters in a batch of outcomes; the arguments of a call may have 1 MiB
+UNACCEPTABLE = {'BAD_ARGS', 'BAD_REQUEST', 'TOO_LARGE', 'BUDGET'}  # a report would be refused again because of its contents
+
+
+class Task(NamedTuple):
+    """An attempt, from 1. `key` is the same in every attempt, so that the other side can drop duplicates.
+
+    `signal` is set when the attempt has timed out, was cancelled or has lost its lease, or the client is closed.
+    """
+    id: int
+    key: str
+    attempt: int
+    signal: threading.Event
+
+
+class TaskError(Exception):
+    """Raised by a task's handler. `definite`: this attempt had no effect. Any other exception is an unknown outcome, and is retried."""
+
+    def __init__(self, code: str, message: str = '', *, definite: bool = False, retry: bool = True, data: Any = None):
+        super().__init__(code, message)
+        self.code, self.message, self.definite, self.retry, self.data = code, message or code, definite, retry, data
+
+    def __str__(self) -> str:
+        return f'{self.code}: {self.message}'
+
+
+Handler = Callable[[Any, Task], Awaitable[Any]]
+OnError = Callable[[BaseException, Task | None], object]
+
+
+@dataclasses.dataclass
+class _Attempt:
+    task: Task
+    lease: str
+    runner: asyncio.Task[None] | None = None  # while the handler runs, if it can be cancelled
+    outcome: str = ''  # as JSON
+    rejected: bool = False
+
+    def end(self, **outcome: Any) -> None:
+        self.outcome = encode({'id': self.task.id, 'key': self.task.key, 'attempt': self.task.attempt, **outcome})
+
+
+class Worker:
+    """Runs the tasks of one name until it is stopped. Leaving `async with` stops it."""
+
+    def __init__(self, link: Link, name: str, handler: Handler, concurrency: int, on_error: OnError | None, cancels: bool):
+        if name.count('.') != 1:
+            raise ValueError('the name must be MOUNT.TASK, such as shop.charge')
+        if not isinstance(concurrency, int) or not 1 <= concurrency <= 1000:
+            raise ValueError('concurrency must be from 1 to 1,000')
+        if link.state == 'closed':
+            raise Error('CLOSED', 'the client is closed')
+        self._link, self._name, self._handler, self._concurrency = link, name, handler, concurrency
+        self._on_error, self._cancels = on_error or self._log, cancels
+        self._held: dict[int, _Attempt] = {}  # the attempts whose leases are renewed, by task id
+        self._finished: list[_Attempt] = []
+        self._runners: set[asyncio.Task[None]] = set()  # the event loop keeps only weak references
+        self._busy, self._stopping, self._changed = 0, False, Signal()
+        self._ready: object = None  # a new object for each announcement of tasks
+        self._renew_seconds = math.inf
+        self._last_code = ''  # an error that persists is passed to on_error only once
+        self._main = asyncio.get_running_loop().create_task(self._work())
+
+    async def stop(self) -> None:
+        """Takes no more tasks, and waits until the running ones are reported."""
+        self._stopping = True
+        self._changed.notify()
+        await self.wait()
+
+    async def wait(self) -> None:
+        """Waits until the worker has stopped, or its client is closed."""
+        await asyncio.wait([self._main])
+        if not self._main.cancelled():
+            self._main.result()
+
+    async def __aenter__(self) -> 'Worker':
+        return self
+
+    async def __aexit__(self, *error: object) -> None:
+        await self.stop()
+
+    async def _work(self) -> None:
+        try:
+            async with asyncio.TaskGroup() as group:
+                loops = [group.create_task(loop()) for loop in (self._follow, self._renew, self._report_finished)]
+                while await self._changed.until(lambda: self._stopping or self._ready and self._busy < self._concurrency):
+                    if self._stopping:
+                        break
+                    await self._take()
+                await self._changed.until(lambda: not self._busy)
+                for loop in loops:
+                    loop.cancel()
+        finally:
+            for attempt in list(self._held.values()):
+                self._abort(attempt)
+
+    async def _follow(self) -> None:
+        failures = 0
+        while True:
+            live = Live(self._link, f'{self._name}.ready', ())
+            try:
+                while True:
+                    await live.wait(math.inf)
+                    self._ready, self._last_code, failures = object() if live.take()[0] else None, '', 0
+                    self._changed.notify()
+            except Error as error:  # as while the service is not deployed
+                self._ready, failures = None, failures + 1
+                self._warn(error)
+            finally:
+                live.close()
+            await back_off(failures)
+
+    async def _take(self) -> None:
+        ready, lease, answer = self._ready, secrets.token_urlsafe(16), {}
+        with contextlib.suppress(Error):  # after a lost answer, the tasks are no longer ready, and only the same lease gets them
+            answer = await self._repeat('take', encode([lease, self._concurrency - self._busy]),
+                                        lambda code: self._stopping or not self._ready and code not in TEMPORARY)
+        if not answer.get('tasks'):
+            self._ready = None if self._ready is ready else self._ready
+            return
+        self._renew_seconds = min(answer['lease_ms'] / 3000, 60)
+        for taken in answer['tasks']:
+            if older := self._held.get(taken['id']):
+                self._abort(older)
+            attempt = self._held[taken['id']] = _Attempt(Task(taken['id'], taken['key'], taken['attempt'], threading.Event()), lease)
+            runner = asyncio.create_task(self._run(attempt, taken.get('input'), answer['timeout_ms'] / 1000))
+            self._runners.add(runner)
+            runner.add_done_callback(self._runners.discard)
+            self._busy += 1
+        self._changed.notify()
+
+    async def _run(self, attempt: _Attempt, input: Any, timeout: float) -> None:
+        timer = asyncio.get_running_loop().call_later(timeout, self._abort, attempt)
+        attempt.runner = asyncio.current_task() if self._cancels else None
+        try:
+            outcome = {'result': await self._handler(input, attempt.task)}
+        except TaskError as error:
+            outcome = {'error': {'code': error.code, 'message': _message_of(error), 'data': error.data, 'definite': error.definite,
+                                 'retry': error.retry}}
+        except (Exception, asyncio.CancelledError) as error:
+            self._notify(error, attempt.task)
+            outcome = {'error': {'code': 'WORKER_ERROR', 'message': _message_of(error)}}
+        timer.cancel()
+        attempt.runner = None
+        try:
+            attempt.end(**outcome)
+        except Error as error:
+            self._reject(attempt, error)
+        self._finished.append(attempt)
+        self._changed.notify()
+
+    def _abort(self, attempt: _Attempt) -> None:
+        if self._held.get(attempt.task.id) is attempt:
+            del self._held[attempt.task.id]
+            if not attempt.outcome:
+                attempt.task.signal.set()
+            if attempt.runner:
+                attempt.runner.cancel('the attempt has timed out, was cancelled or has lost its lease')
+
+    def _reject(self, attempt: _Attempt, cause: Error) -> None:
+        """Replaces an outcome that cannot be sent or stored. Another attempt would repeat the effect and fail in the same way."""
+        attempt.end(error={'code': 'BAD_RESULT', 'message': cause.message, 'retry': False})
+        attempt.rejected = True
+        self._notify(TaskError('BAD_RESULT', cause.message, retry=False), attempt.task)
+
+    async def _report_finished(self) -> None:
+        while await self._changed.until(lambda: self._finished):
+            count = max(1, sum(length <= REPORT_LENGTH for length in itertools.accumulate(len(one.outcome) for one in self._finished)))
+            batch, self._finished = self._finished[:count], self._finished[count:]
+            await self._report(batch)
+            for attempt in batch:
+                self._abort(attempt)  # its handler has ended, so this only ends the renewals
+            self._busy -= count
+            self._changed.notify()
+
+    async def _report(self, batch: list[_Attempt]) -> None:
+        try:
+            await self._repeat('report', f'[[{",".join(one.outcome for one in batch)}]]',
+                               lambda code: code in UNACCEPTABLE or self._stopping and code in ('DENIED', 'UNKNOWN_COMMAND'))
+        except Error as error:
+            if error.code not in UNACCEPTABLE or len(batch) == 1 and batch[0].rejected:
+                for attempt in batch:
+                    self._notify(Error(error.code, f'the outcome was not reported: {error.message}'), attempt.task)
+                return
+            if len(batch) == 1:
+                self._reject(batch[0], error)
+            await asyncio.gather(*(self._report([one]) for one in batch))
+
+    async def _renew(self) -> None:
+        began = monotonic()
+        while await self._changed.until(lambda: self._held):
+            interval = self._renew_seconds
+            await self._changed.until(lambda: self._renew_seconds != interval, began + interval)  # a deploy may change it
+            began, attempts = monotonic(), list(self._held.values())
+            if not attempts:
+                continue
+            try:
+                leases = encode([list({one.lease for one in attempts})])
+                ids = set((await self._link.request(f'{self._name}.renew', leases, {}, began + max(interval, 1)))[0])
+            except Error as error:
+                self._warn(error)
+                continue
+            for attempt in attempts:
+                if attempt.task.id not in ids:
+                    self._abort(attempt)
+
+    async def _repeat(self, action: str, args: str, is_final: Callable[[str], bool]) -> Any:
+        failures = 0
+        while True:
+            try:
+                return (await self._link.request(f'{self._name}.{action}', args, {}, monotonic() + self._link.timeout))[0]
+            except Error as error:
+                if is_final(error.code):
+                    raise
+                self._warn(error)
+            failures += 1
+            await back_off(failures)
+
+    def _warn(self, error: Error) -> None:
+        if error.code != self._last_code:
+            self._last_code = error.code
+            self._notify(error, None)
+
+    def _notify(self, error: BaseException, task: Task | None) -> None:
+        asyncio.get_running_loop().call_soon(self._on_error, error, task)  # its exception must not end the worker
+
+    def _log(self, error: BaseException, task: Task | None) -> None:
+        logging.getLogger('tidelock').warning('worker of %s: %s', self._name, error, exc_info=error if task else None)
+
+
+def _message_of(error: BaseException) -> str:
+    """Describes an exception in a string that a node accepts: short, and without unpaired surrogates."""
+    message = error.message if isinstance(error, TaskError) else f'{type(error).__name__}: {error}'
+    return str(message).encode(errors='replace')[:1024].decode(errors='ignore')
