@@ -54,7 +54,14 @@ describe('every client', function()
 
   local function start(id) p:start(id, 'n' .. id, ('%s --cluster %s --advertise %s'):format(MACHINE, p.line, addresses[id])) end
   local function signal(id, name) assert(P.sh(('kill -%s %d'):format(name, p.pids[id].pid)) == 0) end
-  local function new_token(nodes, name) return nodes:says(('token add %s --role c=write 2> /dev/null | cat'):format(name), 0):match '%S+' end
+
+  -- A follower denies a token of which it has not heard yet, so this waits until all nodes have applied it.
+  local function new_token(nodes, name, role)
+    local secret = nodes:says(('token add %s --role %s --timeout 60000'):format(name, role or 'c=write'), 0):match 'tidelock_%w+'
+    nodes:ready()
+    return secret
+  end
+
   local function query(name, driver) return (p:says(('query c.%s %s --timeout 60000'):format(name, driver.key), 0):match '%S+') end
 
   -- Sends each driver the request that `make` returns for it, runs `meanwhile`, and passes each reply to `check`.
@@ -245,8 +252,10 @@ describe('every client', function()
     end, function()
       for _, driver in ipairs(drivers) do
         p:wait('the command runs', function() return query('count', driver) ~= '0' end)
-        local status, said = p:run('call tidelock.session_end --timeout 60000 ' .. query('session', driver), 'TIDELOCK_TOKEN=' .. token .. ' ')
-        assert(status == 0, said)
+        p:wait('the session ends', function() -- an election leaves the outcome of one request unknown
+          local session = query('session', driver)
+          return session == 'false' or p:run('call tidelock.session_end --timeout 60000 ' .. session, 'TIDELOCK_TOKEN=' .. token .. ' ') == 0
+        end)
       end
     end)
     add(1)
@@ -255,7 +264,8 @@ describe('every client', function()
   it('ends its streams and refuses commands when its token is revoked', function()
     connect { follow = true, token = new_token(p, 'revoked') }
     add(1)
-    p:says('token revoke revoked', 0)
+    p:says('token revoke revoked --timeout 60000', 0)
+    p:ready() -- a client may move to a node that has not heard of it yet
     ask(function() return { op = 'collect', last = -1, timeout = 30000 } end, function(reply)
       assert.same({ 'DENIED', 'DENIED' }, { reply.live.error.code, reply.watch.error.code })
     end)
@@ -264,7 +274,7 @@ describe('every client', function()
 
   it('follows a deploy that turns a command into a query, or the reverse', function()
     local function deploy(version, command, a_query)
-      p:says('deploy ' .. p:write('k.lua', ([[local function run() return 1 end
+      p:says('deploy --timeout 60000 ' .. p:write('k.lua', ([[local function run() return 1 end
         return { name = 'k', version = %d, commands = { %s = run }, queries = { %s = run, fixed = run } }]])
         :format(version, command, a_query)), 0)
     end
@@ -275,7 +285,7 @@ describe('every client', function()
     end
     deploy(1, 'a', 'b')
     for i, role in ipairs { 'read', 'write' } do
-      connect { token = p:says(('token add %s --role k=%s 2> /dev/null | cat'):format(role .. 'r', role), 0):match '%S+' }
+      connect { token = new_token(p, role .. 'r', 'k=' .. role) }
       succeeds 'k.fixed'
       deploy(1 + i, i == 1 and 'b' or 'a', i == 1 and 'a' or 'b')
       succeeds 'k.a'
@@ -295,7 +305,7 @@ describe('every client', function()
     connect { addresses = { '127.0.0.1:' .. own.ports[1] }, token = '', timeout = 2000 }
     ask(calling 'c.add') -- this discovers the address
     own:stop(1, 'KILL')
-    fails(calling 'c.add', function(_, driver) assert.equal('0\n', other:says('query c.count ' .. driver.key, 0)) end)
+    fails(calling 'c.add', function(_, driver) assert.equal('0\n', other:says('query c.count --timeout 60000 ' .. driver.key, 0)) end)
   end)
 
   it('ignores the newline after a token that was read from a file', function()
@@ -319,6 +329,123 @@ describe('every client', function()
     fails(calling 'c.add', function(err) assert.is_true(err.definite) end)
     connect { addresses = first, token = secret, ca = secure:path 'key.crt', follow = true }
     survives(function() secure:stop(1, 'KILL') end)
+  end)
+
+  describe('as a worker', function()
+    local mount, work_token, session
+
+    local function run(words, ...) return json.decode(p:says(words:format(mount, ...) .. ' --json --timeout 60000', 0)).ok end
+    local function order(inputs) return run("call %s.order '%s' --session %s", json.encode(inputs), session) end
+
+    local function progress(request)
+      request.op = 'progress'
+      ask(function() return request end)
+    end
+
+    local function deploy(options)
+      local source = select(2, P.sh('cat ' .. HERE .. 'tasks.lua')):gsub('MOUNT', mount):gsub('%-%-%[%[OPTIONS%]%]', options)
+      p:says('deploy --timeout 60000 ' .. p:write(mount .. '.lua', source), 0)
+    end
+
+    before_each(function()
+      work_token = work_token or new_token(p, 'worker', 'work')
+      p:wait('a session opens', function() -- with it, the commands of the spec survive an election
+        session = session or select(2, p:run 'call tidelock.session_open 600000 --json'):match '"ok":"(.-)"'
+        return session
+      end)
+    end)
+
+    -- Each case has a service of its own. Without options, it is not deployed yet.
+    local function work(concurrency, options, timeout)
+      connect { token = work_token, addresses = addresses, timeout = timeout }
+      mount = 'w' .. case
+      if options then deploy(options) end
+      ask(function(driver) return { op = 'work', name = mount .. '.' .. driver.name, concurrency = concurrency } end)
+    end
+
+    -- Stops the workers, and expects that the tasks end with these outcomes.
+    local function stop(outcomes, check, meanwhile)
+      ask(function() return { op = 'stop' } end, function(reply, driver)
+        assert.equal(0, reply.running)
+        local ended
+        p:wait('the tasks end', function()
+          ended = run('query %s.ended %s', driver.name)
+          return #ended >= #outcomes
+        end)
+        assert.same(outcomes, ended)
+        if check then check(reply, driver) end
+      end, meanwhile)
+    end
+
+    it('waits for the deploy, and reports results, errors, and results that cannot be stored', function()
+      local bad, large = { code = 'BAD_RESULT', definite = false }, { bytes = 250000 }
+      work(16)
+      progress { errors = 1 }
+      deploy "tries = 2, backoff = 1, lease = '1m'"
+      order { { result = { a = { 1, 'é' } } }, { nothing = true }, { result = false }, { raise = true }, { fail = { code = 'LATER', definite = true } },
+        { fail = { code = 'DECLINED', definite = true, retry = false, data = { 7 } } }, { unencodable = true }, { bytes = 300000 },
+        { bytes = 3000000 }, { nested = 40 }, large, large, large, large, large }
+      progress { attempts = 17 }
+      large = { result = large.bytes }
+      stop({ { result = { a = { 1, 'é' } } }, { result = true }, { result = false }, { code = 'WORKER_ERROR', definite = false },
+        { code = 'LATER', definite = true }, { code = 'DECLINED', definite = true, data = { 7 } }, bad, bad, bad, bad,
+        large, large, large, large, large }, function(reply)
+        local keys, retried = {}, {}
+        for _, one in ipairs(reply.attempts) do
+          assert.equal(one.attempt == 2 and one.key or nil, keys[one.n])
+          keys[one.n], retried[one.n] = one.key, one.attempt == 2 or nil
+        end
+        assert.same({ [4] = true, [5] = true }, retried)
+      end)
+    end)
+
+    it('fills its slots although the answer to a take is lost, and at a stop finishes only what it has', function()
+      work(3, "tries = 1, lease = '1m'")
+      local task, outcome = { wait = 'open', result = 1 }, { result = 1 }
+      order { { wait = 'open', result = 1, lose = true }, task, task, task, task }
+      progress { attempts = 3 }
+      stop({ outcome, outcome, outcome }, function(reply, driver)
+        assert.same({ 3, 3, 2 }, { reply.peak, #reply.attempts, run('query %s.tasks.counts').tasks[driver.name].ready })
+      end)
+    end)
+
+    it('keeps a result through an outage that outlasts its timeout, and continues at another node', function()
+      p:transfer(1)
+      work(1, "tries = 1, lease = '1m'", 500)
+      order { { wait = 'open', result = 1 }, { result = 2 } }
+      progress { attempts = 1 }
+      set_faults { refuse = true }
+      p:stop(1, 'KILL')
+      progress { open = true, errors = 1 }
+      set_faults {}
+      progress { attempts = 2 }
+      stop { { result = 1 }, { result = 2 } }
+    end)
+
+    it('renews its leases while it stops, and ends only the attempt whose task was cancelled', function()
+      work(2, "tries = 1, lease = '6s'")
+      local first = order { { wait = 'aborted' }, { wait = 'aborted', result = 'kept' } }
+      progress { attempts = 2 }
+      stop({ { code = 'CANCELLED', definite = false }, { result = 'kept' } }, function(reply)
+        assert.equal('aborted', reply.aborted)
+      end, function()
+        for _, driver in ipairs(drivers) do run('call %s.tasks.cancel %d --session %s', first[driver.name], session) end
+      end)
+    end)
+
+    it('ends an attempt at its timeout, reports its late result, and does not poll meanwhile', function()
+      work(4, "timeout = 500, lease = '1m', backoff = '1h'")
+      order { { wait = 'aborted' } }
+      progress { attempts = 1 }
+      progress { aborted = true }
+      stop({ { result = 'aborted' } }, function(_, driver)
+        local takes, pattern = 0, ('requests_total{command="%s.%s.take",result="ok"} (%%d+)'):format(mount, driver.name)
+        for _, port in ipairs(p.ports) do
+          takes = takes + (select(2, P.sh(('curl -sS -m 60 http://127.0.0.1:%d/metrics'):format(port))):match(pattern) or 0)
+        end
+        assert(takes >= 1 and takes <= 4, takes .. ' takes') -- one or two, unless an election made it repeat some
+      end)
+    end)
   end)
 
   it('was tested', function()

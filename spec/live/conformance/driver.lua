@@ -1,6 +1,6 @@
 -- Drives the Lua client; see README.md. tidelock run driver.lua
 local clients, json = require 'tidelock.client', require 'tidelock.json'
-local client, session, ttl, streams
+local client, session, ttl, streams, worker, seen
 local ops = {}
 
 local function described(err) return { code = err.code, definite = err.definite, data = err.data } end
@@ -51,6 +51,46 @@ function ops.collect(request)
     reply[name] = { items = stream.items, error = stream.error }
   end
   return reply
+end
+
+local function handle(input, task)
+  seen.attempts[#seen.attempts + 1] = { n = input.n, key = task.key, attempt = task.attempt }
+  seen.running = seen.running + 1
+  seen.peak = math.max(seen.peak, seen.running)
+  local held, ends = true, client.now() + 30000
+  while held and input.wait and not seen[input.wait] and client.now() < ends do held = pcall(task.sleep, 5) end
+  seen.running = seen.running - 1
+  if not held then
+    seen.aborted = 'aborted'
+    return 'aborted'
+  end
+  if input.fail then task.fail(input.fail.code, 'no', input.fail) end
+  if input.raise then error { code = 'DENIED', message = 'it broke', definite = true } end
+  if input.nested then return assert(loadstring('return ' .. ('{'):rep(input.nested) .. '1' .. ('}'):rep(input.nested)))() end
+  return input.unencodable and print or input.bytes and ('x'):rep(input.bytes) or input.result
+end
+
+function ops.work(request)
+  seen = { attempts = {}, errors = 0, running = 0, peak = 0 }
+  worker = require 'tidelock.worker'.new(client, request.name, handle,
+    { concurrency = request.concurrency, on_error = function() seen.errors = seen.errors + 1 end })
+  return {}
+end
+
+function ops.progress(request)
+  local ends = client.now() + 30000
+  seen.open = seen.open or request.open
+  while #seen.attempts < (request.attempts or 0) or seen.errors < (request.errors or 0) or request.aborted and not seen.aborted do
+    if client.now() > ends or not worker:step(20) then break end
+  end
+  return {}
+end
+
+function ops.stop()
+  worker:stop()
+  seen.open = true
+  worker:run()
+  return seen
 end
 
 for line in io.lines() do

@@ -1,10 +1,26 @@
 // Drives the JavaScript client; see README.md. node driver.mjs CLIENT_MODULE
 import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
-const { connect } = await import(process.argv[2])
-let db, streams, changed = () => {}
+const { connect, TaskError } = await import(process.argv[2])
+let db, streams, changed = () => {}, worker, seen
 
 const described = ({ code, definite, data }) => ({ code, definite, data })
+
+async function until(condition) {
+  for (const end = Date.now() + 30000; !condition() && Date.now() < end;) await new Promise(resolve => setTimeout(resolve, 5))
+}
+
+async function handle(input, { key, attempt, signal }) {
+  seen.attempts.push({ n: input.n, key, attempt })
+  seen.peak = Math.max(seen.peak, ++seen.running)
+  if (input.wait) await until(() => signal.aborted || seen[input.wait])
+  seen.running--
+  if (signal.aborted) return seen.aborted = 'aborted'
+  if (input.fail) throw new TaskError(input.fail.code, 'no'.repeat(2e6), input.fail)
+  if (input.raise) throw Object.assign(new Error('it broke'), { code: 'DENIED', definite: true })
+  if (input.nested) return Array.from({ length: input.nested }).reduce(inner => [inner], 1)
+  return input.unencodable ? new Set() : input.bytes ? 'x'.repeat(input.bytes) : input.result
+}
 
 const ops = {
   async connect({ addresses, token, ca, ttl, timeout }) {
@@ -34,6 +50,20 @@ const ops = {
       changed()
     })
     return streams
+  },
+  work({ name, concurrency }) {
+    seen = { attempts: [], errors: 0, running: 0, peak: 0 }
+    worker = db.work(name, handle, { concurrency, onError: () => seen.errors++ })
+  },
+  async progress({ attempts = 0, errors = 0, open, aborted }) {
+    seen.open ||= open
+    await until(() => seen.attempts.length >= attempts && seen.errors >= errors && (!aborted || seen.aborted))
+  },
+  async stop() {
+    const stopped = worker.stop()
+    seen.open = true
+    await stopped
+    return seen
   },
 }
 

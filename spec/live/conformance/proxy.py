@@ -2,12 +2,15 @@
 
 A JSON line on stdin sets the faults, and is answered with {}: `isolated` is a node that loses its links to the other members, and
 `refuse` disconnects all clients. An answer that contains lose-always, or a lose-once-WORD not seen before, closes its connection.
+LAG_MS in the environment delays what the other members send to node 1.
 """
 import asyncio
 import json
+import os
 import re
 import sys
 
+LAG = int(os.environ.get('LAG_MS', 0)) / 1000
 faults, connections, lost = {}, {}, set()
 
 
@@ -21,9 +24,10 @@ def is_lost(data):
     return markers or b'lose-always' in data
 
 
-async def pump(reader, writer, loses):
+async def pump(reader, writer, loses, lag=0):
     try:
         while (data := await reader.read(65536)) and not (loses and is_lost(data)):
+            await asyncio.sleep(lag)
             writer.write(data)
     except OSError:
         pass
@@ -44,7 +48,8 @@ async def forward(node, port, reader, writer):
         writer.close()
     else:
         node_writer.write(start)
-    await asyncio.gather(pump(reader, node_writer, False), pump(node_reader, writer, not sender))
+    await asyncio.gather(pump(reader, node_writer, False, LAG if sender and node == 1 else 0),
+                         pump(node_reader, writer, not sender, LAG if sender == 1 else 0))
     del connections[writer]
 
 

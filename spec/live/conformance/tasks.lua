@@ -1,0 +1,31 @@
+-- One task for each driver. The spec replaces MOUNT and OPTIONS. `ended` lists how the tasks of a driver ended, by their numbers.
+local tasks = {}
+for _, name in ipairs { 'javascript', 'lua', 'python' } do
+  tasks[name] = { --[[OPTIONS]] }
+  tasks[name].done = function(ctx, input, result, err)
+    if type(result) == 'string' and #result > 100 then result = #result end
+    ctx.db.ended:insert({ name, input.n }, err and { code = err.code, definite = err.definite, data = err.data } or { result = result })
+  end
+end
+
+return { name = 'MOUNT', version = 1, state = { ended = 'map' }, tasks = tasks,
+  commands = {
+    order = { args = 'inputs:any', run = function(ctx, inputs)
+      local ids = {}
+      for name in pairs(tasks) do
+        for n, input in ipairs(inputs) do
+          input.n, input.marker = n, input.lose and ('lose-once-MOUNT_%s_%d;'):format(name, n)
+          local id = ctx.task(name, input)
+          ids[name] = ids[name] or id
+        end
+      end
+      return ids
+    end },
+  },
+  queries = {
+    ended = { args = 'name', run = function(ctx, name)
+      local list = {}
+      for _, outcome in ctx.db.ended:pairs { name } do list[#list + 1] = outcome end
+      return list
+    end },
+  } }
