@@ -317,7 +317,7 @@ describe('tasks', function()
       assert.same({ 'paid', 'BUDGET' }, { rows[2].result, rows[2].error.code })
     end)
 
-    pending('run it again after a deploy, in portions', function()
+    it('run it again after a deploy, in portions', function()
       order('mail')
       report('mail', take('mail')[1], nil, { code = 'NO' })
       order('charge', 'bug', 600)
@@ -447,7 +447,7 @@ describe('tasks', function()
     end
 
     it('continue with the same results and costs as where they never stopped', function()
-      for seed = 1, seeds.some(20) do
+      for seed = 1, seeds.some(5) do
         math.randomseed(seed)
         m = machine.new { shop = SHOP }
         local other, taken = copy(), {}

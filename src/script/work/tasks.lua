@@ -543,15 +543,15 @@ host.query('tasks.list', '[flows:bool] [state:text(1..16)] [name:text(1..48)] [p
 
 -- Each portion is a timer. `after` only grows, so a `done` that fails again is not repeated.
 host.on('rerun', function(_, name, after)
-  local left = portion()
-  for key, row in tasks:pairs({ name, 'failed' }, { after = { name, 'failed', after }, limit = min(left, 500) }) do
-    after, left = key[3], nil
+  local limit, before = min((portion()), 500), after
+  for key, row in tasks:pairs({ name, 'failed' }, { after = { name, 'failed', after }, limit = limit }) do
+    after = key[3]
     if row[NOTES].failure then
       tasks:del(key)
       rerun_done(name, after, row)
     end
   end
-  if not left then at(now(), 'rerun', name, after) end
+  if after > before then at(now(), 'rerun', name, after) end
 end)
 
 host.on('deployed', function(ctx)
