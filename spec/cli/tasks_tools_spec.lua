@@ -1,0 +1,74 @@
+-- `tidelock test`, `check` and `sim` on a service with tasks and flows.
+local checker = require 'spec.support.checker'
+
+local SOURCE = checker.read 'spec/cli/tester/checkout.lua'
+
+teardown(checker.close)
+
+local function run(words) return checker.sh(('timeout 600 %s %s 2>&1'):format(checker.BIN, words)) end
+
+-- Writes the service with one change. -> its path, the line of the change
+local function changed(from, to)
+  local text, line = checker.change(SOURCE, from, to)
+  return checker.write('m.lua', text), line
+end
+
+local function expect(wanted_status, text, status, said)
+  assert.equal(wanted_status, status, said)
+  assert.truthy(said:find(text, 1, true), said)
+end
+
+describe('tidelock test', function()
+  it('lets specs answer tasks', function() expect(0, '7 passed, 0 failed', run 'test spec/cli/tester/tasks.lua') end)
+end)
+
+describe('tidelock check', function()
+  it('accepts a correct service', function() assert.same({ 0, '' }, { checker.check 'spec/cli/tester/checkout.lua' }) end)
+
+  for _, case in ipairs {
+    { "ctx.task('charge'", "ctx.task('charg'", "ctx.task: there is no task 'charg'; did you mean charge?" },
+    { "ctx.start('deliver'", "ctx.start('delivery'", "ctx.start: there is no flow 'delivery'; did you mean deliver?" },
+    { "flow.task('ship'", "flow.task('mail'", "flow.task: there is no task 'mail'; there are charge ship" },
+    { "flow.sleep '1h'", "flow.slep '1h'", "flow has no field 'slep'; did you mean sleep?" },
+    { "flow.sleep '1h'", "flow:sleep '1h'", 'flow.sleep: call it with a dot' },
+    { "flow.sleep '1h'", "flow.db.orders:del(order)", 'a flow gets `flow` instead of ctx; use ctx.db in a step' },
+    { "flow.sleep '1h'", "ctx.db.orders:del(order)", "there is no variable 'ctx'; a flow has ctx only in a step" },
+    { "ctx.db.orders:put(order,", "ctx.db.order:put(order,", "there is no map 'order'" },
+    { "ctx.db.orders:put(order, 'bought')", 'flow.sleep(5)', 'flow.sleep: a step cannot contain another step' },
+    { "ctx.db.orders:put(order, 'bought')", 'return ctx', 'flow.step: the answer is ctx' },
+    { 'ctx.db.orders:put(input', 'ctx.db._tasks:put(input', "there is no map '_tasks'; there is orders" },
+    { 'function() return { receipt = 1 }', 'function(ctx) return ctx.uuid()', "ctx of a workload has no field 'uuid'" },
+  } do
+    it('finds ' .. case[2], function()
+      local path, line = changed(case[1], case[2])
+      expect(1, ('m.lua:%d: %s'):format(line, case[3]), checker.check(path))
+    end)
+  end
+
+  it('runs done and flows with the results of simulate', function()
+    expect(0, 'note: m.lua:5: done of the task charge failed here', checker.check((changed('{ receipt = 1 }', '{}'))))
+    expect(0, 'note: m.lua:12: the flow deliver failed here', checker.check((changed("{ parcel = 'p' }", '{}'))))
+  end)
+end)
+
+describe('tidelock sim', function()
+  local function sim(from, to) return run(('sim %s --seed 1 --nodes 1 --faults none'):format((changed(from, to)))) end
+
+  it('finds a done that expects only results', function()
+    expect(1, 'done of the task checkout.charge failed', sim('err and err.code', 'false and err.code'))
+  end)
+
+  it('finds a flow that fails after a long sleep', function()
+    expect(1, 'm.lua:14: attempt to', sim('return parcel', 'return parcel + sent'))
+  end)
+
+  it('finds a simulate that fails', function()
+    expect(1, 'simulate of checkout.charge: m.lua:3: ', sim('function() return { receipt = 1 }', 'function(_, input) return input.a.b'))
+  end)
+
+  it('notes a done that never ran, and lists no call of the workers', function()
+    local status, said = sim("return ctx.task('charge', { order = order })", 'return ctx.now, order')
+    expect(0, 'done of the task charge never ran', status, said)
+    assert.is_nil(said:find 'the flow deliver never' or said:find '%.take', said)
+  end)
+end)

@@ -1,0 +1,63 @@
+-- Specs that answer tasks. spec/cli/tasks_tools_spec.lua runs them with `tidelock test`.
+local test = require 'tidelock.test'
+
+describe('a spec', function()
+  local h
+  before_each(function() h = test.host 'checkout.lua' end)
+
+  it('sees a task, and answers it with a result', function()
+    local id = h:call('pay', 'a')
+    assert.same({ id, 'ready', { order = 'a' } }, { h:tasks()[1].id, h:tasks('charge')[1].state, h:tasks()[1].input })
+    local attempt = h:take 'charge'
+    assert.same({ id, 1, { order = 'a' } }, { attempt.id, attempt.attempt, attempt.input })
+    assert.is_nil(h:take 'charge')
+    assert.is_true(attempt:succeed { receipt = 7 })
+    assert.is_false(attempt:succeed { receipt = 8 })
+    assert.holds(h, 'orders', { a = 'paid 7' })
+    assert.same({ checkout = { orders = { a = 'paid 7' } } }, h:state())
+    assert.same({}, h:tasks())
+  end)
+
+  it('refuses a task', function()
+    h:call('pay', 'a')
+    h:take('charge'):refuse('DECLINED', 'no funds')
+    assert.holds(h, 'orders', { a = 'DECLINED true' })
+  end)
+
+  it('fails an attempt, after which no error is definite', function()
+    h:call('pay', 'a')
+    h:take('charge'):fail()
+    assert.is_nil(h:take 'charge')
+    h:advance(1000)
+    h:take('charge'):refuse 'DECLINED'
+    assert.holds(h, 'orders', { a = 'DECLINED false' })
+  end)
+
+  it('loses a worker, whose late result counts', function()
+    h:call('pay', 'a')
+    local attempt = h:take 'charge'
+    attempt:abandon()
+    assert.equal('LEASE_EXPIRED', h:tasks()[1].error.code)
+    assert.is_true(attempt:succeed { receipt = 1 })
+    assert.holds(h, 'orders', { a = 'paid 1' })
+  end)
+
+  it('drives a flow', function()
+    h:call('buy', 'a')
+    h:take('ship'):succeed { parcel = 'p1' }
+    h:advance(3600000)
+    assert.same({ 'ended', 'P1' }, { h:flows()[1].state, h:flows('deliver')[1].result })
+  end)
+
+  it('fails with the line of a done or flow that fails', function()
+    h:call('pay', 'a')
+    h:call('buy', 'b')
+    local charge, ship = h:take 'charge', h:take 'ship'
+    assert.matches('tasks.lua:%d+: .*done of the task checkout.charge .*checkout.lua:5: ', select(2, pcall(function() charge:succeed() end)))
+    assert.matches('the flow checkout.deliver .*checkout.lua:12: ', select(2, pcall(function() ship:succeed() end)))
+  end)
+
+  it('is told of a task that does not exist', function()
+    assert.matches("there is no task 'charg'", select(2, pcall(h.take, h, 'charg')))
+  end)
+end)
