@@ -12,6 +12,9 @@ local function unpacked(bytes) return (select(2, wire.unpack(wire.rough(bytes)))
 --- Returns the code of a side's error; nil: it has not failed.
 function findings.code(side) return side and side.failed and unpacked(side.value).code or nil end
 
+--- True if a finding is about a row in which tidelock keeps tasks or flows.
+function findings.is_internal(finding) return finding.map ~= nil and finding.map:find '%._' ~= nil end
+
 local absent = { row = 'no row', timer = 'no such timer', events = 'no events', failure = 'no failure', code = 'no code' }
 
 local function side_text(finding, side)
@@ -28,7 +31,7 @@ local function heading(finding)
   if finding.what == 'id' then return 'the last ctx.id of ' .. finding.mount end
   if finding.what == 'code' then return 'the code of ' .. finding.mount end
   if finding.what ~= 'row' then return finding.what end
-  return ('row %s %s%s'):format(finding.map, log.cut(wire.pack_json(finding.key)),
+  return ('%s %s %s%s'):format(findings.is_internal(finding) and 'internal row' or 'row', finding.map, log.cut(wire.pack_json(finding.key)),
     finding.since and (', since entry %.0f'):format(finding.since) or '')
 end
 

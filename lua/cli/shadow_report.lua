@@ -1,5 +1,6 @@
 -- cli/shadow_report.lua: groups the differences of a shadow, judges its costs, and prints both.
 local escape, findings, log, wire = require 'internal.escape', require 'cli.findings', require 'cli.log', require 'tidelock.wire'
+local timer_title = require 'internal.timer_title'
 
 local report = {}
 report.__index = report
@@ -38,7 +39,7 @@ local function how(difference)
   for _, finding in ipairs(difference.findings) do
     if not first or rank[finding.what] < rank[first.what] then first = finding end
   end
-  if first.what == 'row' then return 'other rows in ' .. first.map end
+  if first.what == 'row' then return findings.is_internal(first) and 'other tasks or flows' or 'other rows in ' .. first.map end
   if words[first.what] then return words[first.what] end
   local was, with = findings.code(first.was), findings.code(first.with)
   if was == with then return was and ('%s with another message or data'):format(was) or 'another answer' end
@@ -48,7 +49,7 @@ end
 --- Counts a difference of tools/native/pair.lua in its group: of one command or timer, and one way to differ.
 ---@return table? group if it is the first of that
 function report:add(difference)
-  local name = difference.kind == 'batch' and batch_name(difference.payload) or difference.name
+  local name = difference.kind == 'batch' and batch_name(difference.payload) or timer_title(difference.name) or difference.name
   local way = difference.consequence and '' or how(difference)
   local key, total = name .. '\0' .. way, difference.consequence and 'consequences' or 'differences'
   local group = self.by_key[key]
@@ -90,7 +91,7 @@ end
 
 local function describe(difference)
   local what = log.describe(difference.kind, difference.payload)
-  return (difference.kind == 'command' or difference.kind == 'batch') and what or difference.name
+  return (difference.kind == 'command' or difference.kind == 'batch') and what or timer_title(difference.name) or difference.name
 end
 
 local function example_text(difference)

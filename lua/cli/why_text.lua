@@ -32,8 +32,8 @@ end
 local function cause_of(entry, parts, write)
   if write.expired then return 'expiry' end
   if write.part then
-    local timer = write.part:match '^the timer (.*)$'
-    if timer then return 'timer', timer, write.part_args end
+    local cause, name = write.part:match '^.-the (%l+) (%S+)$' -- a timer, a flow, or done of a task
+    if cause then return cause, name, write.part_args end
     return write.part:match '^(%S+) of (.*)$'
   end
   if entry.kind == 'command' then return 'command', value_of(parts[1]), parts[2] end
@@ -82,7 +82,8 @@ local function cut(text)
   return text:sub(1, VALUE_BYTES + 1):gsub('[^\128-\191][\128-\191]*$', '') .. ('... (%d bytes)'):format(#text)
 end
 
-local sentences = { command = '%s', timer = 'the timer %s', expiry = 'its time ran out', init = 'init of %s', deploy = 'a deploy of %s',
+local sentences = { command = '%s', timer = 'the timer %s', task = 'done of the task %s', flow = 'the flow %s',
+  expiry = 'its time ran out', init = 'init of %s', deploy = 'a deploy of %s',
   migration = 'a step of the migration of %s', undeploy = '%s was undeployed', map_dropped = 'a deploy of %s dropped the map',
   migration_undone = 'the migration of %s was taken back', on_expire = 'on_expire of %s', on_session_end = 'on_session_end of %s' }
 

@@ -363,6 +363,9 @@ local function advance(self, ms, options)
   local failed = self.machine:status().timers_failed - before.timers_failed
   if failed > 0 and not (options or {}).may_fail then
     local first = before.timers_failed == 0 and self.machine:timer_failure()
+    for _, one in ipairs(first and {} or unpack_value(self.machine:info()).failures) do
+      first = one.entry > before.applied and ('%s failed at entry %d: %s: %s'):format(one.what, one.entry, one.code, one.message) or first
+    end
     error(('%d of what was due failed, and left nothing behind: %s'):format(failed, first or 'standard error says why'), 0)
   end
 end
@@ -429,7 +432,9 @@ local origins = setmetatable({}, { __mode = 'k' }) -- by attempt: { host, name, 
 ---@return tidelock.test.attempt?
 function host:take(name)
   return from_spec(function()
-    name = table.concat({ split_name(self, name) }, '.')
+    local mount, short = split_name(self, name)
+    work_call(self, 'query', mount .. '.tasks.list', false, nil, short, nil, 1) -- refuses an unknown name
+    name = mount .. '.' .. short
     local taken = work_call(self, 'call', name .. '.take', ('spec %d'):format(self.index), 1)
     local task = taken.tasks[1]
     if not task then return nil end

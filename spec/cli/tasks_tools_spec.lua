@@ -58,7 +58,7 @@ describe('tidelock sim', function()
     expect(1, 'done of the task checkout.charge failed', sim('err and err.code', 'false and err.code'))
   end)
 
-  it('finds a flow that fails after a long sleep', function()
+  it('finds a flow that fails after a long sleep #long', function()
     expect(1, 'm.lua:14: attempt to', sim('return parcel', 'return parcel + sent'))
   end)
 
@@ -66,7 +66,7 @@ describe('tidelock sim', function()
     expect(1, 'simulate of checkout.charge: m.lua:3: ', sim('function() return { receipt = 1 }', 'function(_, input) return input.a.b'))
   end)
 
-  it('notes a done that never ran, and lists no call of the workers', function()
+  it('notes a done that never ran, and lists no call of the workers #long', function()
     local status, said = sim("return ctx.task('charge', { order = order })", 'return ctx.now, order')
     expect(0, 'done of the task charge never ran', status, said)
     assert.is_nil(said:find 'the flow deliver never' or said:find '%.take', said)

@@ -23,7 +23,8 @@ local function with_deploys(work, deploys)
     local now, leader = tonumber(C.replica_world_now(world)), C.replica_world_leader(world)
     if not healed and now >= next_ms and leader ~= C.REPLICA_WORLD_NOBODY and not C.replica_world_look(world, leader).paused then
       local renames = #deploys % 2 == 1
-      local args = machine.pack { { kind = 'machine', mount = 'shop' }, variant(#deploys + 2, renames and 'renamed' or 'close') }
+      local facts = { kind = 'machine', mount = 'shop', expect = (peek(world, 'tidelock.code')[1] or {}).hash }
+      local args = machine.pack { facts, variant(#deploys + 2, renames and 'renamed' or 'close') }
       next_ms = now + DEPLOY_EVERY_MS
       deploys[#deploys + 1] = { renames = renames,
         request = C.replica_world_request(world, leader, core.slice 'tidelock.deploy', core.slice(args), 3000, false, true, false) }

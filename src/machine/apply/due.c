@@ -2,6 +2,7 @@
 #include "machine/apply/due.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "machine/apply/run_entry.h"
@@ -48,14 +49,29 @@ static enum vm_outcome call_schedule(struct vm *vm, const void *context, struct 
     return vm_fire_schedule(vm, firing->mount, firing->name, firing->due_ms, result);
 }
 
+/* Names a timer for people. An internal one is named by the service's function that it runs. The last word begins with the mount. */
+static void name_timer(const struct firing *firing, char *text, size_t size)
+{
+    const int mount_size = (int)firing->mount.size;
+    const char *mount = (const char *)firing->mount.data;
+    const char *name = (const char *)firing->name.data;
+    const char *dot = memchr(name, '.', firing->name.size);
+    if (firing->name.size == 0 || name[0] != INTERNAL_MARK)
+        snprintf(text, size, "the timer %.*s.%.*s", mount_size, mount, (int)firing->name.size, name);
+    else if (dot == NULL)
+        snprintf(text, size, "the tasks and flows of %.*s", mount_size, mount);
+    else /* _done.TASK or _flow.FLOW */
+        snprintf(text, size, "%s %.*s%.*s", name[1] == 'd' ? "done of the task" : "the flow", mount_size, mount,
+                 (int)(name + firing->name.size - dot), dot);
+}
+
 static enum vm_outcome run_timer(struct machine *machine, const struct firing *firing, machine_part *call,
                                  struct buffer *error)
 {
     char text[160];
     if (machine->part_runs != NULL)
         machine->part_runs(machine->part_context, firing->mount, firing->name);
-    snprintf(text, sizeof text, "the timer %.*s.%.*s", (int)firing->mount.size, (const char *)firing->mount.data,
-             (int)firing->name.size, (const char *)firing->name.data);
+    name_timer(firing, text, sizeof text);
     if (machine->changes != NULL)
         machine->change_hooks->note_args(machine, firing->args);
     const enum vm_outcome outcome = machine_try_part(machine, text, call, firing, error);

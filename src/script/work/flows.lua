@@ -49,7 +49,7 @@ local function declare(name, given)
     end
   end
   host.keep(run)
-  declared[name], names[#names + 1] = { run = run, keep = keep }, name
+  declared[name], names[#names + 1] = { run = run, keep = keep, timer = 'flow.' .. name }, name
 end
 
 local declarations = rawget(module, 'flows')
@@ -141,7 +141,7 @@ local function store(id, row, ms)
   row.since = now()
   if ms then
     row.due = row.since + ms
-    row.timer = at(row.due, 'advance', id)
+    row.timer = at(row.due, declared[row.name].timer, id)
   end
   flows:put({ 'open', id }, row)
 end
@@ -219,7 +219,7 @@ function begin.wait(_, id, row, timeout)
   complete(id, row, 'wait', value)
 end
 
-host.on('advance', function(ctx, id)
+local function advance(ctx, id)
   local row = flows:get({ 'open', id })
   row.timer, row.due, row.awaits = nil, nil, nil
   local step, ok, result, err = replay(id, row)
@@ -234,12 +234,18 @@ host.on('advance', function(ctx, id)
   row.steps, row.step = row.steps + 1, step.name
   steps:put({ id, row.steps }, { kind = step.kind, name = step.name })
   begin[step.kind](ctx, id, row, step.argument)
-end)
+end
 
-function work.failed.advance(_, err, id)
+local function keep_failed(_, err, id)
   local row = flows:take({ 'open', id })
   row.timer, row.due, row.awaits, row.since, row.error = nil, nil, nil, now(), pack(err, 'the error')
   flows:put({ 'failed', id }, row)
+end
+
+-- Each flow has a timer of its own name, so that failures and `tidelock why` name the flow.
+for _, name in ipairs(names) do
+  host.on(declared[name].timer, advance)
+  work.failed[declared[name].timer] = keep_failed
 end
 
 local function reopen(id, row)

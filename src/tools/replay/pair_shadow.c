@@ -245,7 +245,8 @@ void pair_share_maps(struct pair *pair, struct slice mount)
         struct named_map *twin = map->is_index ? NULL : named_maps_find(&pair->sides[OTHER].maps, map);
         if (twin == NULL || twin->number != map->number)
             continue;
-        const bool may_differ = migrated && slice_equal(slice_text(map->mount), mount);
+        const bool may_differ =
+            migrated && map->name[0] != INTERNAL_MARK && slice_equal(slice_text(map->mount), mount);
         map->shared = twin->shared = !may_differ || is_left_alone(pair, map->number);
     }
     for (int side = REAL; side < SIDES; side++) {
@@ -267,7 +268,10 @@ void pair_pack_own_maps(const struct pair *pair, struct buffer *out)
             char name[2 * HOST_TEXT_BYTES];
             if (map->shared || map->is_index || (side == OTHER && named_maps_find(&pair->sides[REAL].maps, map)))
                 continue;
-            snprintf(name, sizeof name, "%s.%s", map->mount, map->name);
+            const bool internal = map->name[0] == INTERNAL_MARK; /* MOUNT.tasks stands for all of these */
+            if (internal && strcmp(map->name + 1, "tasks") != 0)
+                continue;
+            snprintf(name, sizeof name, "%s.%s", map->mount, map->name + internal);
             pack_name(&names, name);
             count++;
         }

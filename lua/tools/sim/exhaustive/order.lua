@@ -1,6 +1,7 @@
 -- tools/sim/exhaustive/order.lua: one order of steps (tools/sim/exhaustive/search.lua): plays it, tells it in words, and writes it as a script.
 local escape, packed, wire = require 'internal.escape', require 'tools.packed', require 'tidelock.wire'
 local spaces, world = require 'tools.sim.exhaustive.space', require 'tools.sim.exhaustive.world'
+local timer_title = require 'internal.timer_title'
 
 local order = {}
 
@@ -41,6 +42,7 @@ local function ran(w)
   for name in (w.ran or ''):gmatch '[^\n]+' do
     local mount, part = name:match '^([^.]*)%.(.*)$'
     names[#names + 1] = part == 'on_expire' and 'a row of ' .. mount .. ' expires'
+      or timer_title(name) and timer_title(name) .. ' runs'
       or part ~= 'on_session_end' and 'the timer ' .. name .. ' fires' or nil
   end
   w.ran = nil

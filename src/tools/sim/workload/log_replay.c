@@ -347,9 +347,12 @@ void service_judge(struct service *service, struct replica_world *world, uint32_
     count(&judging);
     judge_counts(&judging);
     judge_state(&judging, world, node);
-    if (machine_timer_failure(judging.machine) != NULL)
-        service_wrong(service, "%s; correct it: what it changed was undone, and it does not run again",
-                      machine_timer_failure(judging.machine));
+    const char *failure = machine_timer_failure(judging.machine);
+    if (failure != NULL)
+        service_wrong(service, "%s; correct it: what it changed was undone, and it does not run again%s", failure,
+                      strstr(failure, "done of") == failure || strstr(failure, "the flow") == failure
+                          ? " before a deploy or a retry"
+                          : "");
     if (service->workers != NULL)
         task_ledger_close(workers_ledger(service->workers), judging.machine, WORKERS_STUCK_MS);
     machine_free(judging.machine);
