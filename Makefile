@@ -122,12 +122,12 @@ OBJ      := $(call objects,$(SRC)) $(BUILD)/embed.o $(FOREIGN)
 CORE_OBJ := $(call objects,$(CORE_SRC)) $(BUILD)/embed.o $(FOREIGN)
 # Workloads of the simulator that only specs run.
 SPEC_OBJ := $(patsubst %.c,$(BUILD)/%.o,$(wildcard spec/support/sim/*.c))
-EXAMPLES := $(wildcard examples/*.lua examples/spec/*.lua examples/formats/*.lua examples/demos/*.lua examples/demos/*/*.lua)
+EXAMPLES := $(wildcard examples/*.lua examples/*.sh examples/spec/*.lua examples/formats/*.lua examples/demos/*.lua examples/demos/*/*.lua)
 EMBED    := $(sort $(shell find lua src/web src/script/work -type f ! -name '.*' 2>/dev/null) $(EXAMPLES))
 BYTECODE := $(patsubst %.lua,build/%.luac,$(filter lua/cli/% lua/tools/% lua/internal/% lua/tidelock/%,$(EMBED)))
 Q        := $(if $(V),,@)
 
-.PHONY: all core demo demo-grow test spec tidy tidy-c tidy-lua fmt golden sim bugs soak storm overload damage install uninstall clean help FORCE
+.PHONY: all core demo demo-grow test spec tidy tidy-c tidy-lua fmt golden sim bugs soak storm orders overload damage install uninstall clean help FORCE
 .PHONY: types released unicode picture test-page manual lab
 .PHONY: deps test-deps install-deps
 .DELETE_ON_ERROR:
@@ -234,7 +234,7 @@ define need
 endef
 
 # Who is to test is told of everything at once; and never two apt-get at the same time, whatever -j says.
-TESTING := $(filter test spec golden types sim bugs soak storm tidy tidy-lua tidy-c fmt test-deps install-deps,$(MAKECMDGOALS))
+TESTING := $(filter test spec golden types sim bugs soak storm orders tidy tidy-lua tidy-c fmt test-deps install-deps,$(MAKECMDGOALS))
 
 build/.build-deps: Makefile
 	$(call need,$(BUILD_NEEDS) $(if $(TESTING),$(TEST_NEEDS)))
@@ -371,6 +371,9 @@ run-mutants: $(OBJ) $(SPEC_OBJ) $(BUILD)/native.exports
 
 soak: test-deps all ## kill -9 of all nodes under load, LOOPS=50 times
 	@$(BUILD)/tidelock run spec/live/kill_loop.lua $(or $(LOOPS),50)
+
+orders: test-deps all ## ORDERS=10000 checkouts against a mock bank, with kill -9 of leaders and workers
+	@$(BUILD)/tidelock run spec/live/orders.lua $(or $(ORDERS),10000)
 
 damage: test-deps all ## DAMAGES=500 flips, zeroed blocks, cut and missing files in the logs of three nodes under load
 	@$(BUILD)/tidelock run spec/live/damage_loop.lua $(or $(DAMAGES),500)

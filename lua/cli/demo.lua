@@ -41,7 +41,7 @@ function demo.about(name) return pages.file(FOLDER .. name .. '.lua'):match '^[^
 ---@return string? why
 local function extract(script, dir)
   local paths = { script }
-  for path in pages.file(script):gmatch "(examples/[%w_/]+%.lua)'" do paths[#paths + 1] = path end
+  for path in pages.file(script):gmatch "(examples/[%w_/]+%.%l+)'" do paths[#paths + 1] = path end
   for _, path in ipairs(paths) do
     local file = io.open(dir .. '/' .. path, 'rb')
     local differs = file and file:read '*a' ~= pages.file(path)

@@ -2,7 +2,8 @@
 local P, pty = require 'spec.support.processes', require 'spec.support.pty'
 
 local BIN = select(2, P.sh('realpath ' .. P.BIN)):gsub('%s', '')
-local VERDICTS = { deploy = 'are in the new format; 0 calls failed', failover = 'found on every node (all)', grow = '0 missing',
+local VERDICTS = { checkout = 'and charged each card once', deploy = 'are in the new format; 0 calls failed',
+  failover = 'found on every node (all)', grow = '0 missing',
   lock = "Bob's write is intact", partition = 'are linearizable', snapshot = 'restored all 200 rows' }
 
 local p
@@ -25,8 +26,8 @@ local function passes(name, options)
 end
 
 describe('tidelock demo', function()
-  it('lists, completes and prints six demos of under 60 lines', function()
-    local names = 'deploy failover grow lock partition snapshot '
+  it('lists, completes and prints seven demos of under 60 lines', function()
+    local names = 'checkout deploy failover grow lock partition snapshot '
     assert.equal(names, (select(2, P.sh(BIN .. ' demo 2> /dev/null')):gsub(' [^\n]*\n', ' ')))
     assert.equal(names, (select(2, tidelock '--complete demo ""'):gsub('\t[^\n]*\n', ' ')))
     for name in names:gmatch '%S+' do
@@ -37,7 +38,7 @@ describe('tidelock demo', function()
   end)
 
   it('refuses wrong words', function()
-    for words, text in pairs { ['lok'] = 'choose from: deploy', ['services/fenced_file'] = 'no demo', ['--show'] = 'name one demo',
+    for words, text in pairs { ['lok'] = 'choose from: checkout', ['services/fenced_file'] = 'no demo', ['--show'] = 'name one demo',
       ['lock grow'] = 'name one demo', ['lock --mode fast'] = 'live and sim', ['lock --copy ""'] = 'needs a directory' } do
       local status, said = tidelock('demo ' .. words)
       assert.equal(2, status, said)
@@ -66,6 +67,8 @@ describe('a demo fails', function()
   -- The demo, the file to change, the change, and the demo's complaint.
   for title, case in pairs {
     ['if a write is lost'] = { 'failover.lua 20', 'kv.lua', LOSE_SEVEN, 'lost write 7' },
+    ['if a repeated payment has a new key'] = { 'checkout.lua', 'demos/checkout.lua', 's/task.key/task.key .. task.attempt/',
+      'charged twice' },
     ['if an old token is accepted'] = { 'lock.lua', 'demos/services/fenced_file.lua', 's/token < newest/false/', 'accepted an old token' },
     ['if the migration loses a value #long'] = { 'deploy.lua', 'kv_v2.lua', 's/value, revision = 1/0, revision = 1/', 'is lost' },
     ['if the format loses rows #long'] = { 'snapshot.lua', 'formats/jsonl.lua', '/:put(key/d', 'snapshot.lua:' },

@@ -1,0 +1,13 @@
+#!/bin/sh
+# charge.sh: the worker of shop.charge in examples/checkout.lua. It pays at examples/mock_bank.lua, whose address is BANK or TIDELOCK_TO.
+#
+#   tidelock work shop.charge -- examples/charge.sh
+#
+# The key is the same in every attempt, so the bank charges once however often this runs.
+tidelock call ${BANK:+--to "$BANK"} bank.charge "$TIDELOCK_TASK_KEY" "$(cat)"
+status=$?
+if [ $status = 1 ]; then # the bank has refused
+  echo '{"code": "DECLINED", "message": "the card was declined"}'
+  exit 65
+fi
+exit $status
