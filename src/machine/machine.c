@@ -465,6 +465,8 @@ void machine_get_status(const struct machine *machine, struct machine_status *st
     status->clearing = machine->sweep.lines > 0;
     status->next_due_ms =
         !status->migrating && deadline_first_of_all(machine->tree, &due) ? due.deadline_ms : DEADLINE_NEVER;
+    if (status->next_due_ms <= machine->now_ms)
+        status->due_entries = deadline_count_due(machine->tree, DEADLINE_TIMER, machine->now_ms) / TIMER_DUE_MAX;
     status->sessions = session_count(machine->tree);
     status->timers = deadline_count_own_timers(machine->tree);
     status->timers_failed = host_counter(machine->tree, "failed");

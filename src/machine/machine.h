@@ -68,6 +68,7 @@ struct machine_status {
     struct hash128 digest; /* of the state and of all results, at `applied` */
     uint64_t now_ms;       /* cluster time: the last stamp */
     uint64_t next_due_ms;  /* cluster time from which an entry DUE has something to do; UINT64_MAX: nothing waits */
+    uint64_t due_entries;  /* how many entries DUE the timers that are due at now_ms would fill */
     bool migrating;        /* an entry MIGRATE with this mount's name for its payload has something to do: */
     char migrating_mount[64];
     struct hash128 migrating_hash; /* of the bundle that it is migrated to */

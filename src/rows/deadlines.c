@@ -183,9 +183,14 @@ bool deadline_first_of_all(struct tree *tree, struct deadline *due)
 
 uint64_t deadline_count(const struct tree *tree, enum deadline_kind kind)
 {
+    return deadline_count_due(tree, kind, DEADLINE_NEVER);
+}
+
+uint64_t deadline_count_due(const struct tree *tree, enum deadline_kind kind, uint64_t now_ms)
+{
     struct buffer lo = SHORT_KEY;
     struct buffer hi = SHORT_KEY;
-    due_bounds(&lo, &hi, kind, DEADLINE_NEVER);
+    due_bounds(&lo, &hi, kind, now_ms);
     return tree_count(tree, buffer_slice(&lo), buffer_slice(&hi));
 }
 

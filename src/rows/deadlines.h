@@ -69,6 +69,9 @@ void deadline_each(struct tree *tree, enum deadline_kind kind,
 /* Counts the rows of a kind that wait. */
 uint64_t deadline_count(const struct tree *tree, enum deadline_kind kind);
 
+/* Counts only those that are due by now_ms. */
+uint64_t deadline_count_due(const struct tree *tree, enum deadline_kind kind, uint64_t now_ms);
+
 /* --- timers ----------------------------------------------------------------------------------------------------------- */
 
 /* Whether a timer belongs to tasks or flows. deadline_find_timer does not find those. */

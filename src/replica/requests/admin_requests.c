@@ -318,7 +318,16 @@ static void propose_step(struct replica *replica)
     buffer_close(&payload);
 }
 
-/* If timers are due, the leader proposes that they fire, one entry at a time, once it has applied the entries before
+/* Each finished task and each step of a flow is a timer, so one entry per round trip would limit their rate. Clusters without tasks keep
+ * that pace, which leaves more time to commands. */
+static uint64_t due_entries_at_once(const struct replica *replica)
+{
+    enum { AT_ONCE_MAX = 16 };
+    const uint64_t wanted = catalog_has_work(replica->applier.catalog) ? replica->machine.due_entries + 1 : 1;
+    return wanted < AT_ONCE_MAX ? wanted : AT_ONCE_MAX;
+}
+
+/* If timers are due, the leader proposes that they fire, one proposal at a time, once it has applied the entries before
  * its term. It also proposes such an entry when a token expires. The entry moves cluster time past the expiry, so the token
  * stays expired on a node whose clock is behind or is set back. */
 static void propose_due(struct replica *replica)
@@ -336,10 +345,12 @@ static void propose_due(struct replica *replica)
         replica->applier.applied < replica->proposals.last[ENTRY_DUE].index)
         return; /* it is on its way, and tells when it is applied what is due next */
     uint64_t stamp = clock_look(replica);
-    if (stamp >= due)
-        requests_propose_own(replica, ENTRY_DUE, slice_make(NULL, 0));
-    else
+    if (stamp < due) {
         clock_wake_by(replica, reaches(replica, stamp, due));
+        return;
+    }
+    for (uint64_t left = due_entries_at_once(replica); left > 0; left--)
+        requests_propose_own(replica, ENTRY_DUE, slice_make(NULL, 0));
 }
 
 void admin_requests_turn(struct replica *replica)
