@@ -54,6 +54,10 @@ bench-growth: all $(BUILD)/peers/loadgen ## what kv.set costs as rows, values, n
 bench-reads: all $(BUILD)/peers/loadgen ## linearizable reads a second, at the leader and at each follower
 	@$(RUN_BENCH) spec/bench/reads.lua $(BUILD)/peers/loadgen
 
+# Settings by environment: those that spec/bench/tasks.lua names.
+bench-tasks: all $(BUILD)/peers/loadgen ## tasks a second from order to done, the delay until a worker has one, and sleeping flows
+	@$(RUN_BENCH) spec/bench/tasks.lua $(BUILD)/peers/loadgen $(BUILD)/tidelock
+
 build/.valgrind-deps:
 	$(call need,valgrind:valgrind)
 
