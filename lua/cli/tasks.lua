@@ -30,6 +30,13 @@ With a MOUNT, the command needs the role deploy for it.
 
 local PAGE_ROWS = 100
 
+-- What to say if an action has changed something, and if it has not.
+local OUTCOMES = {
+  retry = { 'runs again', 'has not failed and waits for no backoff; nothing was changed' },
+  cancel = { 'is cancelled', 'has ended already; nothing was changed' },
+  release = { 'hands out its tasks again', 'was not held; nothing was changed' },
+}
+
 ---@param lines string[]
 local function print_lines(lines)
   for _, line in ipairs(lines) do io.stdout:write(escape.line(line), '\n') end
@@ -88,7 +95,7 @@ local function show_mount(c, mount, options, cli)
   local counts, err, index = c:raw(mount .. '.tasks.counts', wire.pack {}, {}, true)
   local found ---@type table?
   if counts then found, err = read_rows(c, mount, { flows = options.flows, state = options.state }, limit) end
-  if not found then return call.refused(options, explain(err, mount), cli, true) end
+  if not found then return call.refused(options, explain(assert(err), mount), cli, true) end
   found.counts = select(2, wire.unpack(counts))
   if options.json then call.print_answer(options, wire.pack(found), index) return 0 end
   print_lines(work.counts { [mount] = found.counts })
@@ -108,10 +115,10 @@ local function change(c, mount, action, options, cli)
   local task = word and not options.flows and word:find '^%d+$' and tonumber(word) or nil
   if task and task >= 2^53 then cli.stop(2, 'there is no task ', word, '; for a flow, add --flows') end
   local value, err, index = c:raw(('%s.tasks.%s'):format(mount, action), wire.pack { task or word }, {})
-  if not value then return call.refused(options, explain(err, mount), cli) end
-  if options.json then call.print_answer(options, value, index)
-  elseif not word then cli.say('workers may take the tasks of ', mount)
-  else cli.say_verbatim(task and 'task ' or 'flow ', escape.line(word), action == 'retry' and ' runs again' or ' is cancelled') end
+  if not value then return call.refused(options, explain(assert(err), mount), cli) end
+  if options.json then call.print_answer(options, value, index) return 0 end
+  local subject = word and (task and 'task ' or 'flow ') .. escape.line(word) or mount
+  cli.say_verbatim(subject, ' ', OUTCOMES[action][value == wire.pack(false) and 2 or 1])
   return 0
 end
 

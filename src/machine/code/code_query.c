@@ -49,7 +49,7 @@ static void tell_rows(struct telling *telling, const char *mount)
         struct pack_reader reader = pack_reader_make(value);
         uint64_t number = 0;
         CHECK(host_texts(key, owner, map) && pack_read_u64(&reader, &number) == STATUS_OK);
-        if (strchr(map, INDEX_MARK) != NULL || sweep_is_old(map))
+        if (strchr(map, INDEX_MARK) != NULL || sweep_is_old(map) || map[0] == INTERNAL_MARK)
             continue;
         pack_field_u64(&maps, map, row_count(telling->machine->tree, (uint32_t)number, (struct slice){0}));
         count++;
