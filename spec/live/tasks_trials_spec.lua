@@ -10,12 +10,13 @@ local function version_2(from, to)
   return p:write('checkout.lua', (SOURCE:gsub('version = 1', 'version = 2'):gsub(from or '^', to or '')))
 end
 
--- Answers the ready tasks of one name as a worker, and waits until the order has a row.
+-- Answers a ready task of one name as a worker, and waits until `done` has run.
 local function work(task, result, order)
-  p:says('run ' .. p:write('work.lua', ([[
+  local script = [[
     local c = require 'tidelock.client'.new()
     local one = assert(c:call('checkout.%s.take', 'lease of %s', 1)).tasks[1]
-    assert(c:call('checkout.%s.report', { { id = one.id, key = one.key, attempt = 1, result = %s } })[1])]]):format(task, order, task, result)), 0)
+    assert(c:call('checkout.%s.report', { { id = one.id, key = one.key, attempt = 1, result = %s } })[1])]]
+  p:says('run ' .. p:write('work.lua', script:format(task, order, task, result)), 0)
   p:wait('done', function() return not p:says('call checkout.tasks.list', 0):find 'finishing' end)
 end
 

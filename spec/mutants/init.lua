@@ -3,7 +3,7 @@
 ---@class Mutant
 ---@field name string
 ---@field fault string what the mutated code does wrong
----@field file string a .c file, as a path from src/
+---@field file string a .c file or an embedded .lua file, as a path from src/
 ---@field find string occurs exactly once in the file; any run of white space matches any other
 ---@field replace string takes the place of `find`
 ---@field scenario? string finder: spec/scenario/NAME.txt
@@ -16,7 +16,7 @@ local mutants = {}
 ---@return Mutant[]
 function mutants.all()
   local all = {}
-  for _, subject in ipairs { 'consensus', 'durability', 'exactly_once', 'determinism' } do
+  for _, subject in ipairs { 'consensus', 'durability', 'exactly_once', 'determinism', 'tasks' } do
     for _, mutant in ipairs(require('spec.mutants.' .. subject)) do all[#all + 1] = mutant end
   end
   return all

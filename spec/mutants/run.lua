@@ -94,11 +94,16 @@ end
 local function prepare(mutant)
   local folder = WORK .. '/' .. mutant.name
   local source, why = mutants.apply(mutant)
-  write(folder .. '/mutant.c', source or ('#error %s\n'):format(why))
-  local object = (' %s/%so '):format(setting 'OBJECTS', mutant.file:sub(1, -2)):gsub('%p', '%%%0')
+  local is_lua = mutant.file:find '%.lua$' and source
+  write(folder .. (is_lua and '/mutant.lua' or '/mutant.c'), source or ('#error %s\n'):format(why))
+  local object = (' %s/%s.o '):format(setting 'OBJECTS', is_lua and 'embed' or mutant.file:sub(1, -3)):gsub('%p', '%%%0')
   local linking = link(mutant.scenario ~= nil, folder):gsub(object, (' %s/mutant.o '):format(folder))
   local compiling = ('%s -O0 -Wno-error -Werror=implicit-function-declaration -c -o %s/mutant.o %s/mutant.c')
     :format(setting 'COMPILE', folder, folder)
+  if is_lua then -- it is part of the table of embedded files
+    compiling = ("sed '/incbin/s|src/%s|%s/mutant.lua|' %s/embed.S | %s -x assembler -c -o %s/mutant.o -")
+      :format(mutant.file, folder, setting 'OBJECTS', setting('COMPILE'):match '^(.-) %-', folder)
+  end
   write_job(mutant.name, folder, compiling .. ' && ' .. linking, mutant)
 end
 

@@ -4,7 +4,7 @@ local core, machine, seeds = require 'spec.support.core', require 'spec.support.
 local ffi, C = core.ffi, core.load('base/trace.h', 'tools/sim/workload/service.h')
 
 local SOURCE = assert(io.open 'spec/sim/tasks/shop.lua'):read '*a'
-local DEPLOY_EVERY_MS, SEEDS = 1500, 20
+local DEPLOY_EVERY_MS, SEEDS = 1500, 30
 
 local function variant(version, waits_for)
   return machine.bundle('shop', (SOURCE:gsub("= 1, 'close'", ("= %d, '%s'"):format(version, waits_for), 1)))
@@ -80,7 +80,9 @@ describe('tasks and flows in the simulator', function()
     local first, last = seeds.range(SEEDS)
     local seen = {}
     for seed = first, last do run(seed, seen) end
-    local wanted = 'paid declined unclear flow_paid flow_declined cancelled deployed refused'
-    for name in (last - first + 1 < SEEDS and wanted or wanted .. ' flow_unclear installed'):gmatch '%S+' do assert(seen[name], name) end
+    if last - first + 1 < SEEDS / 2 then return end -- a few seeds need not show everything
+    for name in ('paid declined unclear flow_paid flow_declined flow_unclear cancelled deployed refused installed'):gmatch '%S+' do
+      assert(seen[name], 'no seed has shown: ' .. name)
+    end
   end)
 end)

@@ -232,8 +232,8 @@ static bool perform(struct workers *workers, const struct task_kind *kind, struc
 static void attempt(struct workers *workers, const struct task_kind *kind, struct slice task, struct buffer *out)
 {
     static const char *const copied[] = {"id", "key", "attempt"};
-    const struct slice key = packed_field(task, "key");
-    const uint64_t percent = hash64(key.data, key.size) % 8 == 0 ? 80 : 15; /* some tasks use up their tries */
+    const uint64_t percent =
+        packed_field_u64(task, "attempt") > 1 ? 50 : 15; /* so that some tasks use up their tries */
     struct buffer answer = {0};
     struct slice code, message, data;
     pack_map(out, 4);
@@ -244,7 +244,7 @@ static void attempt(struct workers *workers, const struct task_kind *kind, struc
     }
     if (misbehaves(workers, percent)) {
         pack_error(out, slice_text("UNAVAILABLE"), slice_text("a simulated worker failed without an effect"),
-                   (struct slice){0}, prng_below(&workers->prng, 4) > 0, true);
+                   (struct slice){0}, true, prng_below(&workers->prng, 4) > 0);
     } else if (!perform(workers, kind, task, &answer)) {
         CHECK(error_unpack(buffer_slice(&answer), &code, &message, &data) == STATUS_OK);
         pack_error(out, code, message, data, true, false);
@@ -268,21 +268,25 @@ static void begin_running(struct workers *workers, struct batch *batch, struct s
     buffer_append(&batch->tasks, answer.data, answer.size);
     batch->phase = RUNNING;
     batch->act_at = workers->now + prng_below(&workers->prng, misbehaves(workers, 15) ? slow_ms : 100);
-    batch->dies = misbehaves(workers, 10);
+    batch->dies = misbehaves(workers, 20);
     batch->repeats = misbehaves(workers, 15);
     batch->renew_at = misbehaves(workers, 30) ? UINT64_MAX : workers->now + lease_ms / 3;
 }
 
 static void run_attempts(struct workers *workers, struct batch *batch)
 {
+    const struct task_kind *kind = &workers->ledger.kinds[batch->kind];
+    char name[VM_NAME_MAX];
     struct pack_reader tasks;
     const uint32_t count = packed_list(packed_field(buffer_slice(&batch->tasks), "tasks"), &tasks);
     buffer_clear(&batch->args);
     pack_array(&batch->args, 1);
     pack_array(&batch->args, count);
     for (uint32_t i = 0; i < count && !(batch->dies && prng_below(&workers->prng, 2) == 0); i++)
-        attempt(workers, &workers->ledger.kinds[batch->kind], packed_next(&tasks), &batch->args);
+        attempt(workers, kind, packed_next(&tasks), &batch->args);
     batch->phase = batch->dies ? GONE : REPORTING;
+    if (!batch->dies && misbehaves(workers, 15)) /* a copy that arrives before `done` has run */
+        (void)send(workers, task_call_name(kind, "report", name), buffer_slice(&batch->args));
 }
 
 static void renew(struct workers *workers, struct batch *batch)
