@@ -21,7 +21,8 @@ must be higher than the deployed one. Its migrate runs at that entry; if it fail
 time, one of you gets a CONFLICT. A policy keeps the memory that it still declares.
 
   --dry-run          print what would change; exit 1 if the file would be refused, 6 if only its version is wrong. Errors that depend on
-                     rows and timers show at the deploy alone: those of migrate, and timers whose function is gone
+                     rows and timers show at the deploy alone: those of migrate, timers whose function is gone, and open flows that do not
+                     fit. tidelock rehearse finds them in a backup
   --shadow TIME      run both versions in this process for that long (30s, 10m, 2h) or until Ctrl-C, on the commands that the cluster
                      commits. Then list the answers, errors, rows and costs that differ. Exit 1 if more than costs differ; else 6 if
                      somebody deployed the mount meanwhile, or 3 if some commands or maps were not compared

@@ -119,6 +119,7 @@ describe('a flow', function()
     call(m, 'signal', 'a', 'go')
     assert.equal('EXISTS', code(m:call('m.start', 'a')))
     assert.equal('SCRIPT_ERROR', code(m:call('m.start', 7)))
+    for _, id in ipairs { '', '\255', ('x'):rep(201) } do assert.equal('BAD_ARGS', code(m:call('m.start', id))) end
     assert.matches("there is no flow 'g'", select(2, m:call('m.start', 'b', 1, 'g')).message)
   end)
 
@@ -191,6 +192,7 @@ describe('a flow', function()
     { "error { code = 'lower' }", 'SCRIPT_ERROR', 'an error must have a code' },
     { "flow.sleep('soon')", 'SCRIPT_ERROR', ':3: flow.sleep: ' },
     { "flow:wait('x')", 'SCRIPT_ERROR', ':3: flow.wait: ' },
+    { "flow.wait('')", 'SCRIPT_ERROR', ':3: flow.wait: ' },
     { "flow.step('x')", 'SCRIPT_ERROR', ':3: flow.step: ' },
     { "flow.task('jbo')", 'SCRIPT_ERROR', "no task 'jbo'" },
     { "flow.step('x', function() flow.sleep(1) end)", 'SCRIPT_ERROR', 'inside a step' },
@@ -205,7 +207,8 @@ describe('a flow', function()
       assert.same({ 'failed', case[2] }, { flow(m).state, flow(m).error.code })
       assert.matches(case[3], flow(m).error.message, 1, true)
       assert.is_true(call(m, 'signal', 'a', 'go', 5))
-      assert.is_nil(deploy(m, module("return flow.step('count', count) + flow.wait('go') + flow.step('time', function(ctx) os.time() return count(ctx) end)", 2)))
+      assert.is_nil(deploy(m, module([[return flow.step('count', count) + flow.wait('go')
+        + flow.step('time', function(ctx) return os.time() and math.random() and count(ctx) end)]], 2)))
       assert.same({ name = 'f', state = 'ended', step = 'time', result = 8 }, flow(m))
     end)
   end
@@ -233,10 +236,22 @@ describe('a flow', function()
     assert.equal(before, rows(m))
   end)
 
+  it('gives each of its tasks another key', function()
+    local m = started "flow.task('job') flow.task('job')"
+    call(m, 'start', 'b')
+    local keys = {}
+    for _ = 1, 4 do
+      local task = take(m)[1]
+      assert.is_nil(keys[task.key])
+      keys[task.key] = report(m, task, true)
+    end
+  end)
+
   it('is declared as a function, or as run and keep', function()
     for text, message in pairs { ['7'] = 'flows', ['{ f = 7 }'] = 'flows.f', ['{ f = {} }'] = 'run', ["{ ['a b'] = print }"] = 'a name',
       ["{ f = { run = print, keep = 'long' } }"] = 'keep', ["{ f = { run = print, kepe = '1d' } }"] = 'kepe' } do
-      assert.matches(message, machine.refusal(("return { name = 't', version = 1, commands = { c = print }, flows = %s }"):format(text)), 1, true)
+      local source = ("return { name = 't', version = 1, commands = { c = print }, flows = %s }"):format(text)
+      assert.matches(message, machine.refusal(source), 1, true)
     end
   end)
 
@@ -371,11 +386,13 @@ describe('a deploy under open flows', function()
   it('continues more failed flows than one entry can', function()
     local m = machine.new { m = module "error('bug')" }
     call(m, 'many', 1, 450)
+    assert(m:limit('budget', 100000))
     assert.is_nil(deploy(m, module("assert(input % 3 == 0)", 2)))
     assert.same({ open = 0, failed = 300 }, m:query('m.tasks.counts').flows)
   end)
 
-  for _, case in ipairs { { 'm.flows.f = nil', "flow 'f'" }, { 'm.tasks = nil', "task 'job'" }, { 'm.tasks, m.flows = nil', 'tasks and flows' } } do
+  for _, case in ipairs { { 'm.flows.f = nil', "flow 'f'" }, { 'm.tasks = nil', "task 'job'" },
+    { 'm.tasks, m.flows = nil', 'tasks and flows' } } do
     it('is refused for ' .. case[1] .. ' until the work has ended', function()
       local m = started "flow.task('job', 1)"
       local text = module("flow.task('job', 1)", 2, case[1])
@@ -418,18 +435,37 @@ describe('a deploy under open flows', function()
     end)
   end
 
-  it('checks the flows that began while its indexes were built', function()
+  it('is undone by an abort between two portions', function()
     C.machine_sweep_rows = 5
-    local fill = 'function m.init(ctx) for i = 1, 20 do ctx.db.rows:put(i, { v = i }) end end '
-    local m = machine.new { m = module("flow.wait('go')", 1, fill) }
-    local function text(body) return module(body, 2, "m.state.rows = { index = { v = 'v' } }") end
+    local m = machine.new { m = module(OLD) }
+    call(m, 'many', 1, 23)
+    assert.is_true(send(m, module(OLD:gsub('old', 'new'), 2)).migrating)
+    assert.is_true(m:entry(8, machine.pack { kind = 'machine', mount = 'm', expect = m:code_hash 'm', undeploy = false, abort = true }))
+    m = finish(m, through_snapshot)
+    call(m, 'signal', '000001', 'go')
+    assert.equal('old', flow(m, '000001').result)
+    assert.is_nil(deploy(m, module(OLD, 2, MIGRATE)))
+    assert.equal(3, m:query('m.row', 'migrated'))
+  end)
+
+  it('checks the flows that began while its indexes were built, and discards those if it is refused', function()
+    C.machine_sweep_rows = 5
+    local m = machine.new { m = module("flow.wait('go')", 1,
+      'function m.commands.fill(ctx, v) for i = 1, 20 do ctx.db.rows:put(i, { v = v }) end end') }
+    local function text(body)
+      return module(body, 2, "m.state.rows = { index = { v = 'v' } } function m.queries.with(ctx, v) return ctx.db.rows:count('v', v) end")
+    end
+    call(m, 'fill', 1)
     assert.is_true(send(m, text "if input < 12 then flow.wait('go') end").migrating)
+    local entry = m.index
     call(m, 'many', 1, 12)
-    assert.matches("'000012'", select(2, finish(m)).message)
-    assert.equal(1, version(m))
-    assert.is_not_nil(m:info().migrations[1].failed)
+    local err
+    m, err = finish(m, through_snapshot)
+    assert.matches("'000012'", err.message)
+    assert.same({ { entry = entry, mount = 'm', failed = err } }, m:info().migrations)
+    call(m, 'fill', 2)
     assert.is_nil(deploy(m, text "flow.wait('go')"))
-    assert.equal(2, version(m))
+    assert.same({ 0, 20 }, { m:query('m.with', 1), (m:query('m.with', 2)) })
   end)
 
   it('checks 100,000 sleeping flows, for which nothing is due #long', function()

@@ -57,10 +57,12 @@ if declarations ~= nil and type(declarations) ~= 'table' then work.refuse('flows
 for name, given in next, declarations or {} do declare(name, given) end
 
 ---Raises an error unless `value` is a UTF-8 string of 1 to `most` bytes.
-local function check_string(value, most, what)
+---@param code string BAD_ARGS for what a client may have sent; SCRIPT_ERROR inside a flow, which a refusal would end
+local function check_string(value, most, what, code)
   if type(value) ~= 'string' then fail('SCRIPT_ERROR', ('%s must be a string, got %s'):format(what, type(value))) end
-  if #value > most then fail('TOO_LARGE', ('%s has %d bytes, and the limit is %d'):format(what, #value, most)) end
-  if value == '' or not utf8.len(value) then fail('BAD_ARGS', what .. ' must be UTF-8, and not empty') end
+  if value == '' or #value > most or not utf8.len(value) then -- luacheck: read globals utf8
+    fail(code, ('%s must be 1 to %d bytes of UTF-8'):format(what, most))
+  end
 end
 
 local function check_duration(value, what)
@@ -80,19 +82,19 @@ local function make_handle(id, version, reach)
     id = id,
     version = version,
     step = function(name, f)
-      check_string(name, NAME_BYTES, 'flow.step: the name')
+      check_string(name, NAME_BYTES, 'flow.step: the name', 'SCRIPT_ERROR')
       if type(f) ~= 'function' then fail('SCRIPT_ERROR', 'flow.step: takes a name and a function') end
       local result, err = reach('step', name, f)
       if err then error(err) end
       return result
     end,
     task = function(name, input)
-      check_string(name, NAME_BYTES, 'flow.task: the name')
+      check_string(name, NAME_BYTES, 'flow.task: the name', 'SCRIPT_ERROR')
       return reach('task', name, input)
     end,
     sleep = function(duration) reach('sleep', 'sleep', check_duration(duration, 'flow.sleep: the duration')) end,
     wait = function(name, timeout)
-      check_string(name, NAME_BYTES, 'flow.wait: the signal')
+      check_string(name, NAME_BYTES, 'flow.wait: the signal', 'SCRIPT_ERROR')
       return (reach('wait', name, timeout ~= nil and check_duration(timeout, 'flow.wait: the timeout')))
     end,
   }
@@ -261,7 +263,7 @@ host.on('start', function(_, name, id, input)
     fail('SCRIPT_ERROR', ("ctx.start: there is no flow '%s'; the module declares %s"):format(tostring(name):sub(1, 64),
       names[1] and table.concat(names, ' ') or 'none'))
   end
-  check_string(id, ID_BYTES, 'ctx.start: the id')
+  check_string(id, ID_BYTES, 'ctx.start: the id', 'BAD_ARGS')
   if find(id) or flows:has({ 'ended', id }) then fail('EXISTS', ("ctx.start: a flow with the id '%s' exists"):format(id)) end
   if flows:len({ 'open' }) + flows:len({ 'failed' }) >= OPEN_MAX then
     fail('QUOTA', 'the service has 1,000,000 open flows, which is the limit; wait until some end, or cancel them (tidelock tasks)')
@@ -273,8 +275,8 @@ host.on('start', function(_, name, id, input)
 end)
 
 host.on('signal', function(_, id, name, value)
-  check_string(id, ID_BYTES, 'ctx.signal: the id')
-  check_string(name, NAME_BYTES, 'ctx.signal: the name')
+  check_string(id, ID_BYTES, 'ctx.signal: the id', 'BAD_ARGS')
+  check_string(name, NAME_BYTES, 'ctx.signal: the name', 'BAD_ARGS')
   local packed, row = pack(value == nil or value, 'ctx.signal: the value'), find(id)
   if not row then return false end
   if row.awaits == name then
@@ -292,7 +294,7 @@ host.on('signal', function(_, id, name, value)
 end)
 
 host.on('flow', function(_, id)
-  check_string(id, ID_BYTES, 'ctx.flow: the id')
+  check_string(id, ID_BYTES, 'ctx.flow: the id', 'BAD_ARGS')
   local row, state = find(id)
   if not row then row, state = flows:get({ 'ended', id }), 'ended' end
   return row and { name = row.name, state = state, step = row.step, result = row.result and unpack(row.result),
