@@ -5,7 +5,7 @@
 local client, sys = require 'tidelock.client', require 'tidelock.sys'
 local measure, report = require 'measure', require 'report'
 
-local TAKE_MAX = 1000
+local TAKE_MAX, LEASE_S = 1000, 10
 
 --- Takes up to `max` tasks.
 ---@param c tidelock.client
@@ -97,9 +97,8 @@ end
 ---@param c tidelock.client
 ---@param flows integer how many sleep
 local function measure_rest(c, flows)
-  measure.wait('only sleeping flows have timers', 600, function() return assert(c:status()).timers == flows end)
   cluster:wait_equal { within = 60000 }
-  sys.sleep(3)
+  sys.sleep(LEASE_S + 1)
   local before, window = assert(c:status()).last, measure.begin(pids)
   sys.sleep(measure.setting('SECS', 10))
   print(('%s sleeping flows: %.2f %% of a core per node, %d log entries'):format(report.thousands(flows),

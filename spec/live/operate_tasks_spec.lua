@@ -95,7 +95,9 @@ describe('a service with tasks', function()
     assert.equal('hello', task.input)
     assert.matches('DENIED', succeed('mail', task, tokens[5]))
     assert.same({ true }, json.decode(succeed('mail', task, tokens[1])))
-    local function redis(secret) return select(2, sh(('redis-cli --no-auth-warning -p %d -a %s shop.mail.take x 1'):format(p.ports[1], secret))) end
+    local function redis(secret)
+      return select(2, sh(('redis-cli --no-auth-warning -p %d -a %s shop.mail.take x 1'):format(p.ports[1], secret)))
+    end
     assert.matches('role work', redis(tokens[5]))
     assert.matches('lease_ms', redis(tokens[1]))
 
@@ -149,8 +151,8 @@ describe('a service with tasks', function()
     p:says('tasks --release', 2, 'name the mount')
     assert.matches('no service with tasks or flows runs as other', (select(2, p:run 'tasks other')))
 
-    local next_version = p:write('next.lua', (SHOP:gsub('VERSION', 2):gsub('mail = {}', 'mail = {}, ship = {}'):gsub('flows.broken', 'flows.new')))
-    assert.not_matches(' map _', p:says('deploy --dry-run ' .. next_version, 0, '+ task ship', '+ flow new', '- flow broken'))
+    local changed = p:write('next.lua', (SHOP:gsub('VERSION', 2):gsub('mail = {}', 'mail = {}, ship = {}'):gsub('flows.broken', 'flows.new')))
+    assert.not_matches(' map _', p:says('deploy --dry-run ' .. changed, 0, '+ task ship', '+ flow new', '- flow broken'))
     p:says('deploy ' .. source(2), 0)
     await('query shop.done', '1')
     p:wait('status names no failure', function() return not p:says('status', 0):find 'FAILED' end)

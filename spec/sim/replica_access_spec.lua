@@ -342,6 +342,11 @@ describe('a session', function()
     assert.equal(2, ask(w, KEY, keys, 'counter.add', 'x').value)
   end)
 
+  it('of runtime 2 meets no token with the role work, which is refused', function()
+    local w = world(2)
+    assert.equal('CONFLICT', w:call(w:leader(), 'tidelock.tokens', 'anonymous', '', { counter = 'read', ['shop.mail'] = 'work' }, 0).code)
+  end)
+
   it('of runtime 2 gives a reader no stored answer for a batch of queries', function()
     local w = world(2)
     assert.is_true(w:call(w:leader(), 'tidelock.tokens', 'anonymous', '', { counter = 'read' }, 0).ok)
