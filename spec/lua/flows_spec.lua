@@ -200,6 +200,8 @@ describe('a flow', function()
     { "flow.step('x', function() return print end)", 'SCRIPT_ERROR', 'function' },
     { "flow.step('x', function() return ('x'):rep(300000) end)", 'TOO_LARGE', 'result' },
     { "return ('x'):rep(300000)", 'TOO_LARGE', 'result' },
+    { 'local function down() return 1 + down() end pcall(down)', 'DEPTH', ':3: ' },
+    { 'error()', 'SCRIPT_ERROR', 'an error must be text or a table' },
     { 'pcall(function() while true do end end)', 'BUDGET', 'budget' },
   } do
     it('fails at ' .. case[1] .. ', and continues after a deploy', function()

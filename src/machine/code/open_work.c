@@ -10,8 +10,8 @@
 #include "wire/error.h"
 #include "wire/pack.h"
 
-/* An entry begins no further replay once it has spent this many units. A short flow takes about 500. */
-enum { PORTION_UNITS = 2 * 1000 * 1000 };
+/* An entry begins no further replay once it has spent this many units. A flow with two steps takes about 330. */
+enum { PORTION_UNITS = 500 * 1000 };
 
 bool open_work_is_declared(const struct machine *machine, struct slice mount)
 {

@@ -237,22 +237,28 @@ static int host_limits(lua_State *L)
 
 /* --- flows ------------------------------------------------------------------------------------------------------------ */
 
-/* host.replay(f, ...) -> what pcall returns, or nothing if f was suspended. f has no time or random numbers. */
+/* host.replay(f, ...) -> true and the results of f, false and its error, or nothing if it was suspended. f has no time or
+ * random numbers. It has no ctx either, so there are no changes to undo. */
 static int host_replay(lua_State *L)
 {
     struct vm *vm = vm_of(L);
-    lua_pushcfunction(L, ctx_pcall);
+    vm_push_ref(L, vm, vm->pcall_handler_ref);
     lua_insert(L, 1);
     vm->replaying = true;
-    const int status = lua_pcall(L, lua_gettop(L) - 1, LUA_MULTRET, 0);
+    const int status = lua_pcall(L, lua_gettop(L) - 2, LUA_MULTRET, 1);
     vm->replaying = false;
     if (vm->budget.fault == BUDGET_STOPPED) {
         vm->budget.fault = BUDGET_OK;
         return 0;
     }
+    if (status == LUA_ERRERR)
+        budget_end_stack(L);
     if (status == LUA_ERRMEM)
         budget_out_of_memory(L);
-    return status == 0 ? lua_gettop(L) : lua_error(L);
+    budget_rethrow(L);
+    lua_pushboolean(L, status == 0);
+    lua_replace(L, 1);
+    return lua_gettop(L);
 }
 
 /* host.suspend(): unwinds to host.replay. The service's pcall and xpcall pass on every fault of the budget, so they
@@ -261,10 +267,10 @@ static int host_suspend(lua_State *L)
 {
     struct vm *vm = vm_of(L);
     CHECK(vm->replaying);
-    if (vm->budget.fault == BUDGET_OK)
-        vm->budget.fault = BUDGET_STOPPED;
     budget_rethrow(L);
-    UNREACHABLE();
+    vm->budget.fault = BUDGET_STOPPED;
+    lua_pushnil(L);
+    return lua_error(L);
 }
 
 /* host.is_refusal(code) -> whether a service may refuse with this code, unlike one for a bug or a lack of resources */

@@ -102,7 +102,10 @@ end
 
 ---Runs a flow's function from its top, and raises SCRIPT_ERROR if that does not repeat the saved steps.
 ---@param checking? boolean stop at the last saved step
----@return table? step the first new one, { kind, name, argument }; if there is none, the results of pcall follow
+---@return table? step the first new one, { kind, name, argument }
+---@return boolean? ok if there is no new step: whether the function returned
+---@return any result its first result, or its error
+---@return any err its second result
 local function replay(id, row, checking)
   local position, stop, mismatch, over = 0, nil, nil, false
   local function reach(kind, name, argument)
@@ -179,7 +182,7 @@ end
 ---Packs a refusal, or the error of a task. Raises any other error again, which makes the flow fail.
 local function pack_refusal(err)
   local code = type(err) == 'table' and err.code
-  if type(code) ~= 'string' or not (host.is_refusal(code) or type(err.definite) == 'boolean') then error(err) end
+  if type(code) ~= 'string' or not (host.is_refusal(code) or type(err.definite) == 'boolean') then error(err, 0) end
   local message = err.message and tostring(err.message):sub(1, MESSAGE_BYTES)
   return pack({ code = code, message = message, data = err.data, definite = err.definite }, 'the error')
 end
@@ -335,7 +338,7 @@ function work.flows.list(state, name, page, limit)
     if #page > ID_BYTES + 10 or state and state ~= page_state then page_state = nil end
     first, after = index_of(page_state, 'page must be the `next` of an earlier answer'), { page_state, id }
   end
-  local rows, units, last = {}, select(2, host.limits()) / 2, nil
+  local rows, units, last = {}, select(2, host.limits()) / 2, {}
   for i = first, state and first or #STATES do
     for key, row in flows:pairs({ STATES[i] }, { after = i == first and after or nil }) do
       if #rows == limit or units < 0 then return { rows = rows, next = last[1] .. '.' .. last[2] } end
