@@ -57,14 +57,8 @@ local function run(seed, seen)
     assert.is_false(deploy.renames and reply.ok, 'seed ' .. seed)
     seen.refused = seen.refused or said:find 'lifetime' and said:find 'renamed'
   end
-  -- The calls with which the seed ends may have begun new work.
-  local counts = peek(world, 'shop.tasks.counts')
-  local charge = counts.tasks.charge
-  assert.equal(totals.charging or 0, charge.ready + charge.delayed + charge.running + charge.finishing, 'seed ' .. seed)
-  assert.equal((totals.starting or 0) + (totals.reserved or 0) + 1, counts.flows.open, 'seed ' .. seed)
-  for _, flow in ipairs(peek(world, 'shop.tasks.list', true, 'open').rows) do
-    assert.is_true(flow.id == 'lifetime' or flow.step ~= 'cancel', 'seed ' .. seed)
-  end
+  local unfinished = (totals.charging or 0) + (totals.starting or 0) + (totals.reserved or 0)
+  assert.same({ 0, { open = 1, failed = 0 } }, { unfinished, peek(world, 'shop.tasks.counts').flows }, 'seed ' .. seed)
   for name, count in pairs(totals) do seen[name] = seen[name] or count ~= 0 end
   seen.deployed, seen.installed = seen.deployed or totals.version > 1, seen.installed or report.installed > 0
   C.swarm_free(ffi.gc(swarm, nil))

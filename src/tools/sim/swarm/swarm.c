@@ -559,15 +559,15 @@ static bool needs_rescue(struct swarm *swarm)
     return swarm_now(swarm) >= until;
 }
 
-/* Clients keep asking until one has a fresh answer, then stop; everything must come to rest. */
-static void liveness_phase(struct swarm *swarm)
+/* With `asks`, clients keep asking until one has a fresh answer, then stop. Everything must come to rest. */
+static void settle(struct swarm *swarm, bool asks)
 {
     const uint64_t patience_ms =
         LIVENESS_MS + (uint64_t)LIVENESS_ELECTIONS * swarm->election_ms + swarm->snapshot_ms;
     uint64_t until = swarm_now(swarm) + patience_ms;
     uint64_t before = swarm->answers;
     while (swarm->report->broken == NULL) {
-        bool fresh = swarm->answers > before || swarm->options.requests != NULL;
+        bool fresh = !asks || swarm->answers > before || swarm->options.requests != NULL;
         if (fresh && !swarm_clients_busy(swarm) && is_settled(swarm))
             return;
         if (swarm_now(swarm) >= until && needs_rescue(swarm)) {
@@ -587,7 +587,12 @@ static void liveness_phase(struct swarm *swarm)
     }
 }
 
-/* The workers rest in the liveness phases, so that the nodes can settle. */
+static void liveness_phase(struct swarm *swarm)
+{
+    settle(swarm, true);
+}
+
+/* The workers rest while the nodes settle, before this phase and at its end. Clients order no further work. */
 static void work_phase(struct swarm *swarm)
 {
     const uint64_t until = swarm_now(swarm) + WORK_MS;
@@ -598,6 +603,7 @@ static void work_phase(struct swarm *swarm)
         if (swarm->watch_at <= swarm_now(swarm))
             watch(swarm, 1);
     }
+    settle(swarm, false);
 }
 
 /* Waits until a client has an answer: the cluster has formed, and applies. */
@@ -700,7 +706,6 @@ static void run_phases(struct swarm *swarm, struct swarm_report *report)
     if (swarm->options.workload.work != NULL && report->broken == NULL) {
         enter_phase(swarm, "tasks");
         work_phase(swarm);
-        liveness_phase(swarm);
     }
     enter_phase(swarm, "verdict");
     verdicts(swarm); /* first: while the streams settle, a node may find old damage, and restart */
