@@ -80,6 +80,6 @@ assert(counts.flows.open + counts.flows.failed == 0, 'flows are left')
 assert(totals.charges == states.shipped + unclear_paid, 'the bank has charges for no order')
 assert(kills.leader > 0 and totals.requests > totals.charges, 'no payment was repeated')
 c:wait_equal()
-print(('%d orders in %.0f s: %d shipped, %d declined, %d unclear (%d of them paid); %d requests made %d charges; killed %d leaders and %d workers')
-  :format(ORDERS, seconds, states.shipped, states.declined, states.unclear, unclear_paid, totals.requests, totals.charges, kills.leader,
-    kills.worker))
+print(('%d orders in %.0f s: %d shipped, %d declined, %d unclear (%d of them paid)'):format(ORDERS, seconds, states.shipped, states.declined,
+  states.unclear, unclear_paid))
+print(('%d requests made %d charges; killed %d leaders and %d workers'):format(totals.requests, totals.charges, kills.leader, kills.worker))
