@@ -3,7 +3,7 @@ local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local seeds = require 'spec.support.seeds'
 local snapshot = require 'spec.support.snapshot'
-local C = machine.C
+local C = core.load 'machine/work_counts.h'
 
 local DAY = 24 * 3600 * 1000
 
@@ -247,6 +247,44 @@ describe('a flow', function()
       assert.is_nil(keys[task.key])
       keys[task.key] = report(m, task, true)
     end
+  end)
+
+  it('has the same key for the same task after a restore, and no definite errors', function()
+    local old = started("return flow.task(flow.wait('go'))", nil, 'm.tasks.other = {}')
+    local same, other = through_snapshot(old), through_snapshot(old)
+    for _, restored in ipairs { same, other } do
+      C.machine_hold_work(restored.m)
+      assert.is_true(call(restored, 'tasks.release'))
+    end
+    call(old, 'signal', 'a', 'go', 'job')
+    call(same, 'signal', 'a', 'go', 'job')
+    call(other, 'signal', 'a', 'go', 'other')
+    local key, task = take(old)[1].key, take(same)[1]
+    assert.equal(key, task.key)
+    assert.not_equal(key, call(other, 'other.take', 'lease', 1).tasks[1].key)
+    report(same, task, nil, { code = 'DECLINED', definite = true, retry = false })
+    assert.is_false(flow(same).error.definite)
+  end)
+
+  it('fails if its entry is skipped, and keeps the signal that woke it', function()
+    local m = started "return flow.wait('go')"
+    assert.is_true(m:call('m.signal', 'a', 'go', 7))
+    C.machine_skip(m.m, m.index + 1)
+    settle(m)
+    assert.same({ 'failed', 'SKIPPED' }, { flow(m).state, flow(m).error.code })
+    call(m, 'tasks.retry', 'a')
+    assert.equal(7, flow(m).result)
+  end)
+
+  it('can end in a full state, but neither start nor save large values', function()
+    local m = started("flow.wait('go') return #flow.step('x', function() return ('x'):rep(input) end)", 10)
+    call(m, 'start', 'b', 1000)
+    assert(m:limit('quota', 1))
+    assert.equal('QUOTA', code(m:call('m.start', 'c')))
+    assert.equal('QUOTA', code(m:call('m.signal', 'a', 'early')))
+    call(m, 'signal', 'a', 'go')
+    call(m, 'signal', 'b', 'go')
+    assert.same({ 10, 'failed', 'QUOTA' }, { flow(m).result, flow(m, 'b').state, flow(m, 'b').error.code })
   end)
 
   it('is declared as a function, or as run and keep', function()
