@@ -2,7 +2,7 @@
 // an entry, so its cost does not depend on the size of a map, and it needs none of the browser's few streams.
 import { reviver } from './client.js'
 import { db, STALE } from './connection.js'
-import { make, setText } from './dom.js'
+import { make, setChildren, setText } from './dom.js'
 import { openRow, refreshRow } from './row.js'
 import { lineOf, readRows } from './rows.js'
 import { askForToken } from './token.js'
@@ -74,17 +74,6 @@ function elementOf(map, row, live) {
     if (live) element.animate({ backgroundColor: ['var(--changed)', 'transparent'] }, 1500)
   }
   return [id, element]
-}
-
-/**
- * @param {HTMLElement} parent
- * @param {HTMLElement[]} children
- */
-function setChildren(parent, children) {
-  const focused = /** @type {HTMLElement} */ (document.activeElement)
-  if (children.length === parent.children.length && children.every((child, i) => child === parent.children[i])) return
-  parent.replaceChildren(...children)
-  if (parent.contains(focused)) focused.focus({ preventScroll: true })
 }
 
 /**

@@ -24,3 +24,15 @@ function fill(element, properties, children) {
 export function setText(element, text) {
   if (element.textContent !== text) element.textContent = text
 }
+
+/**
+ * Replaces the children if they differ, and keeps the focus.
+ * @param {HTMLElement} parent
+ * @param {HTMLElement[]} children
+ */
+export function setChildren(parent, children) {
+  const focused = /** @type {HTMLElement} */ (document.activeElement)
+  if (children.length === parent.children.length && children.every((child, i) => child === parent.children[i])) return
+  parent.replaceChildren(...children)
+  if (parent.contains(focused)) focused.focus({ preventScroll: true })
+}

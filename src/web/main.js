@@ -6,6 +6,7 @@ import { showDeployError } from './deploy_error.js'
 import { startEvents, offerMounts } from './events.js'
 import { showNotable } from './notable.js'
 import { showServices } from './services.js'
+import { showTasks } from './tasks.js'
 import { askForToken } from './token.js'
 
 startEvents(document.getElementById('events'))
@@ -20,6 +21,7 @@ async function show(status, members) {
   offerMounts(Object.keys(status.service.mounts ?? {}))
   await showServices(status)
   await showData(status)
+  await showTasks(status)
   await showNotable()
 }
 

@@ -1,0 +1,74 @@
+// The tasks and flows of a restored cluster.
+import assert from 'node:assert/strict'
+import { openBrowser } from './browser.mjs'
+
+const [port, reader, operator, folder] = process.argv.slice(2)
+const browser = await openBrowser(folder)
+const page = await browser.open(`http://127.0.0.1:${port}/`)
+await page.send('Emulation.setDeviceMetricsOverride', { width: 1400, height: 1000, deviceScaleFactor: 1, mobile: false })
+
+const shows = pattern => page.until(`${pattern}.test(document.getElementById("tasks-section")?.innerText.replace(/\\s+/g, " "))`)
+const click = label => page.until(`(button => button && !button.click())([...document.querySelectorAll("#tasks-section button")]
+  .find(one => !one.disabled && (one.ariaLabel ?? one.textContent).startsWith(${JSON.stringify(label)})))`)
+
+async function work(action, ...args) {
+  const response = await fetch(`http://127.0.0.1:${port}/v1/shop/charge.${action}`,
+    { method: 'POST', body: JSON.stringify(args), headers: { 'Content-Type': 'application/json' } })
+  assert.ok(response.ok)
+  return response.json()
+}
+
+await browser.step('a reader sees the counts, the hold, and which role it lacks', async () => {
+  await page.run(`document.cookie = "tidelock_token=${reader}"; location.reload()`)
+  await shows(/Held after a restore.*all tasks 12 .*open flows 1 failed flows 1 .*need the role deploy/)
+  assert.doesNotMatch(await page.run('document.body.textContent'), /example.com/)
+})
+
+await browser.step('an operator pages through held tasks, whose inputs stay text', async () => {
+  await click('Use another token')
+  await page.type(operator)
+  await page.press('Enter')
+  await shows(/Release.* charge ready .*"cents":995.*<img src=x>7@.*Page 1/)
+  await click('Next')
+  await shows(/<img src=x>9@.*Page 2/)
+  assert.equal(await page.run('document.querySelector("#tasks-section img")'), null)
+}, page)
+
+let failed, running
+
+await browser.step('after the release, it shows running and failed tasks', async () => {
+  await page.run('window.confirm = () => true')
+  await click('Release')
+  await shows(/^(?!.*Held)/)
+  const answer = await work('take', 'lease', 2);
+  [failed, running] = (answer.ok ?? answer).tasks
+  await work('report', [{ ...failed, input: undefined, error: { code: 'DECLINED', message: 'the card has expired' } }])
+  await click('Previous')
+  await shows(/running tasks 1 .*failed tasks 1 .*charge failed .*DECLINED: "the card has expired".*charge running/)
+}, page)
+
+await browser.step('it retries and cancels tasks, but only after a confirmation', async () => {
+  await page.run('window.confirm = () => false')
+  await click(`Cancel task ${failed.id}`)
+  await page.run('window.confirm = () => true')
+  await click(`Retry task ${failed.id}`)
+  await shows(/ready tasks 11 .*failed tasks 0 /)
+  await click(`Cancel task ${running.id}`)
+  await click('failed tasks')
+  await shows(/running tasks 0 .*Actions \d+ charge failed .*CANCELLED(?!.*ready)/)
+}, page)
+
+await browser.step('it lists open and failed flows', async () => {
+  await click('open flows')
+  await shows(/"order-7" checkout open .*paid/)
+  await click('failed flows')
+  await shows(/"8" checkout failed .*there is no <b>item/)
+}, page)
+
+await browser.step('it cancels a flow whose id looks like the id of a task', async () => {
+  await click('Cancel flow "8"')
+  await shows(/all tasks 12 .*failed flows 0 .*No flows to show/)
+  assert.deepEqual(browser.said, [])
+})
+
+await browser.close()

@@ -1,0 +1,136 @@
+// Shows the tasks and flows of one service at a time, with retry, cancel and release. Like the data browser, it reads one page again
+// whenever the node has applied an entry.
+import { db, STALE } from './connection.js'
+import { make, setChildren, setText } from './dom.js'
+import { lineOf } from './rows.js'
+import { askForToken } from './token.js'
+
+/** @typedef {{ id: number | string, name: string, state: string, since: number, [detail: string]: any }} Row a flow's id is a string */
+/** @typedef {{ held: boolean, tasks: Record<string, Record<string, number>>, flows: Record<string, number> }} Counts */
+
+const PAGE_ROWS = 10
+const TASK_STATES = ['ready', 'delayed', 'running', 'finishing', 'failed'], FLOW_STATES = ['open', 'failed']
+
+/** @type {(id: string) => any} */
+const $ = id => document.getElementById(`tasks-${id}`)
+
+/** @type {Record<string, Counts>} by mount */
+let counts = {}
+/** @type {{ flows?: boolean, state?: string }} */
+let filter = {}
+/** @type {unknown[]} The `next` of each page before the current one. */
+let cursors = []
+/** @type {unknown} */
+let next
+/** @type {Map<string, HTMLElement>} The table's rows by their contents, so that an update keeps the focus. */
+let shown = new Map()
+let current = '' // the node and entry that the section shows
+let requests = 0 // only the answer to the latest request is shown
+
+const filters = [undefined, ...TASK_STATES, ...FLOW_STATES].map((state, i) => {
+  const own = { state, flows: i > TASK_STATES.length || undefined }
+  const click = () => { filter = own; turnTo([]) }
+  return { ...own, button: make('button', { type: 'button', click }, `${state ?? 'all'} ${own.flows ? 'flows' : 'tasks'} `, make('small')) }
+})
+
+/**
+ * Runs an operator's command after a confirmation, because each can repeat or drop an effect outside the cluster.
+ * @param {string} mount
+ * @param {string} action
+ * @param {string} question
+ * @param {unknown[]} args
+ */
+async function act(mount, action, question, ...args) {
+  if (!confirm(question)) return
+  setText($('outcome'), await db.call(`${mount}.tasks.${action}`, args).then(() => '', ({ code, message, definite }) =>
+    `The ${action} ${definite ? 'was refused' : 'has an unknown outcome'}: ${code}: ${message}`))
+  await load()
+}
+
+/** @type {(mount: string, row: Row) => HTMLElement} */
+function makeRow(mount, row) {
+  const what = `${typeof row.id === 'string' ? 'flow' : 'task'} ${lineOf(row.id)}`
+  /** @type {(action: string, label: string) => HTMLElement} */
+  const button = (action, label) => make('button', { type: 'button', 'aria-label': `${label} ${what}`,
+    click: () => act(mount, action, `${label} the ${what} (${row.name}) of ${mount}?`, row.id) }, label)
+  const details = ['step', 'attempts', 'flow', 'input', 'result', 'key'].filter(name => row[name] !== undefined)
+    .map(name => make('span', {}, make('small', {}, name), ' ', make('code', {}, lineOf(row[name])), ' '))
+  return make('tr', { class: row.state },
+    make('th', { scope: 'row' }, make('code', {}, lineOf(row.id))), make('td', {}, row.name),
+    make('td', {}, make('b', {}, row.state), make('small', {}, new Date(row.since).toLocaleString())),
+    make('td', {}, row.error && make('p', {}, `${row.error.code}: `, make('code', {}, lineOf(row.error.message ?? ''))), ...details),
+    make('td', {}, ['failed', 'delayed'].includes(row.state) ? button('retry', 'Retry') : undefined, ' ',
+      ['finishing', 'ended'].includes(row.state) ? undefined : button('cancel', 'Cancel')))
+}
+
+function showCounts() {
+  const { held, tasks, flows } = counts[$('mount').value]
+  for (const { state, flows: ofFlows, button } of filters) {
+    const numbers = ofFlows ? [flows[state ?? ''] ?? 0]
+      : Object.values(tasks).flatMap(one => TASK_STATES.filter(each => each === (state ?? each)).map(each => one[each] ?? 0))
+    setText(button.lastChild, numbers.reduce((sum, n) => sum + n, 0).toLocaleString('en'))
+    button.setAttribute('aria-pressed', `${state === filter.state && ofFlows === filter.flows}`)
+  }
+  $('held').hidden = !held
+}
+
+async function load() {
+  const mount = $('mount').value, request = ++requests
+  try {
+    const page = await db.call(`${mount}.tasks.list`, { ...filter, page: cursors.at(-1), limit: PAGE_ROWS }, STALE)
+    if (request !== requests) return
+    next = page.next || undefined
+    shown = new Map(page.rows.map((/** @type {Row} */ row) => {
+      const contents = JSON.stringify([mount, row])
+      return [contents, shown.get(contents) ?? makeRow(mount, row)]
+    }))
+    setChildren($('rows'), [...shown.values()])
+    setText($('note'), shown.size > 0 || next ? `Page ${cursors.length + 1}` : `No ${filter.flows ? 'flows' : 'tasks'} to show.`)
+    $('previous').disabled = cursors.length === 0
+    $('next').disabled = next === undefined
+    $('browser').hidden = false
+  } catch (/** @type {any} */ refusal) {
+    if (request !== requests) return
+    if (refusal.code === 'DENIED') $('browser').hidden = true
+    else current = ''
+    setText($('note'), `Not up to date: ${refusal.code}: ${refusal.message}`)
+  }
+  $('denied').hidden = !$('browser').hidden
+  $('release').hidden = $('browser').hidden
+}
+
+/** @param {unknown[]} wanted the new `cursors` */
+function turnTo(wanted) {
+  cursors = wanted
+  showCounts()
+  $('next').disabled = true
+  setText($('outcome'), '')
+  return load()
+}
+
+/**
+ * Call it once a second.
+ * @param {{ id: number, applied: number, work?: Record<string, Counts> }} status
+ */
+export async function showTasks({ id, applied, work }) {
+  counts = work ?? {}
+  const mounts = Object.keys(counts).sort(), chosen = $('mount').value
+  $('section').hidden = mounts.length === 0
+  if (mounts.join() !== [...$('mount').options].map(option => option.value).join()) {
+    $('mount').replaceChildren(...mounts.map(mount => make('option', { selected: mount === chosen }, mount)))
+    if (mounts.length > 0 && !mounts.includes(chosen)) return turnTo([])
+  }
+  if (mounts.length === 0) return
+  showCounts()
+  // A refused token is not tried again, because each refusal would be listed among the refused requests.
+  if ($('browser').hidden || current === `${id} ${applied}`) return
+  current = `${id} ${applied}`
+  await load()
+}
+
+$('filters').append(...filters.map(one => one.button))
+$('mount').addEventListener('change', () => turnTo([]))
+$('previous').addEventListener('click', () => turnTo(cursors.slice(0, -1)))
+$('next').addEventListener('click', () => turnTo([...cursors, next]))
+$('token').addEventListener('click', () => askForToken({ message: `Enter a token with the role deploy for ${$('mount').value}.` }))
+$('release').addEventListener('click', () => act($('mount').value, 'release', `Hand the tasks of ${$('mount').value} to workers again?`))
