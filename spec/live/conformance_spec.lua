@@ -382,9 +382,9 @@ describe('every client', function()
       work(16)
       progress { errors = 1 }
       deploy "tries = 2, backoff = 1, lease = '1m'"
-      order { { result = { a = { 1, 'é' } } }, { nothing = true }, { result = false }, { raise = true }, { fail = { code = 'LATER', definite = true } },
-        { fail = { code = 'DECLINED', definite = true, retry = false, data = { 7 } } }, { unencodable = true }, { bytes = 300000 },
-        { bytes = 3000000 }, { nested = 40 }, large, large, large, large, large }
+      order { { result = { a = { 1, 'é' } } }, { nothing = true }, { result = false }, { raise = true },
+        { fail = { code = 'LATER', definite = true } }, { fail = { code = 'DECLINED', definite = true, retry = false, data = { 7 } } },
+        { unencodable = true }, { bytes = 300000 }, { bytes = 3000000 }, { nested = 40 }, large, large, large, large, large }
       progress { attempts = 17 }
       large = { result = large.bytes }
       stop({ { result = { a = { 1, 'é' } } }, { result = true }, { result = false }, { code = 'WORKER_ERROR', definite = false },
