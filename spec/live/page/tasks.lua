@@ -6,7 +6,7 @@ return { name = 'shop', version = 1, tasks = { charge = { tries = 1, lease = '1h
   end },
   commands = { fill = function(ctx)
     for order = 1, 3 do ctx.task('charge', { order = order, cents = 995 }) end
-    for n = 1, 9 do ctx.task('mail', { to = ('<img src=x>%d@example.com'):format(n), text = ('Thank you. '):rep(n * 3) }) end
+    for n = 1, 9 do ctx.task('mail', { to = ('<img src=x>%d@example.com'):format(n), text = ('Thank you. '):rep(n) }) end
     ctx.start('checkout', 'order-7', { item = 'tea' })
     ctx.start('checkout', '8', {})
   end } }

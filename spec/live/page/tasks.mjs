@@ -21,7 +21,7 @@ async function work(action, ...args) {
 await browser.step('a reader sees the counts, the hold, and which role it lacks', async () => {
   await page.run(`document.cookie = "tidelock_token=${reader}"; location.reload()`)
   await shows(/Held after a restore.*all tasks 12 .*open flows 1 failed flows 1 .*need the role deploy/)
-  assert.doesNotMatch(await page.run('document.body.textContent'), /example.com/)
+  assert.doesNotMatch(await page.run('document.body.textContent'), /example.com|shop._tasks/)
 })
 
 await browser.step('an operator pages through held tasks, whose inputs stay text', async () => {
@@ -41,7 +41,7 @@ await browser.step('after the release, it shows running and failed tasks', async
   await click('Release')
   await shows(/^(?!.*Held)/)
   const answer = await work('take', 'lease', 2);
-  [failed, running] = (answer.ok ?? answer).tasks
+  [failed, running] = answer.tasks
   await work('report', [{ ...failed, input: undefined, error: { code: 'DECLINED', message: 'the card has expired' } }])
   await click('Previous')
   await shows(/running tasks 1 .*failed tasks 1 .*charge failed .*DECLINED: "the card has expired".*charge running/)
