@@ -8,6 +8,7 @@ local npm = require 'spec.support.npm'
 local HERE = 'spec/live/conformance/'
 local MACHINE = '--machine ' .. HERE .. 'service.lua'
 local TIMES = '--heartbeat 50 --election 300'
+local LAGS = os.getenv 'LAG_MS'
 
 -- Each returns the command of its driver, or nil if this machine cannot run it.
 local DRIVERS = {
@@ -145,6 +146,8 @@ describe('every client', function()
       addresses[id], members[id], routes[id] = '127.0.0.1:' .. port, id .. '=127.0.0.1:' .. port, port .. '=' .. p.ports[id]
     end
     p.line = table.concat(members, ',')
+    -- A node answers a change only after it has applied it, so changes must not go through the node that is meant to lag.
+    if LAGS then p.binary = ('env TIDELOCK_TO=127.0.0.1:%d,127.0.0.1:%d %s'):format(p.ports[3], p.ports[2], P.BIN) end
     proxy = spawn('proxy', '/usr/bin/python3 ' .. HERE .. 'proxy.py ' .. table.concat(routes, ' '))
     for name, command_of in pairs(DRIVERS) do
       if (os.getenv 'DRIVERS' or name):find(name, 1, true) then
@@ -160,6 +163,7 @@ describe('every client', function()
       if p.pids[id] then signal(id, 'CONT') else start(id) end
     end
     p:ready()
+    if LAGS then p:transfer(2) end
     token = token or new_token(p, 'app')
   end)
 
