@@ -193,6 +193,9 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
         await self.db.close()
         await worker.wait()
         self.assertTrue(task.signal.is_set())
+        async with tidelock.aio.connect(timeout=60) as db, db.watch('box.done') as done:
+            await db.box.tasks.cancel(task.id)
+            self.assertEqual(('abandoned', 'CANCELLED'), (await done.next(60))[2:])
 
     async def test_leaving_a_loop_ends_its_stream(self):
         async for _ in self.db.live('box.echo', 1):
