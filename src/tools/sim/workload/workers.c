@@ -166,15 +166,29 @@ static bool is_waiting(const struct workers *workers, struct call call)
     return call.sent && !replica_world_settled(workers->world, call.request);
 }
 
-/* Repeats a batch's command until it has succeeded. Returns its answer then, and otherwise an empty slice. */
+static bool is_invalid(const struct replica_world_reply *reply)
+{
+    struct slice code, message, data;
+    return reply->replies > 0 && !reply->ok && error_unpack(reply->value, &code, &message, &data) == STATUS_OK &&
+           (slice_equal(code, slice_text("BAD_ARGS")) || slice_equal(code, slice_text("TOO_LARGE")));
+}
+
+/* Repeats a batch's command until it has succeeded. Returns its answer then, and otherwise an empty slice. A worker whose results
+ * the service cannot accept gives up, and its lease expires. */
 static struct slice insist(struct workers *workers, struct batch *batch, const char *verb)
 {
     char name[VM_NAME_MAX];
     if (is_waiting(workers, batch->call))
         return (struct slice){0};
-    if (batch->call.sent && replica_world_reply(workers->world, batch->call.request).ok) {
+    if (batch->call.sent) {
+        const struct replica_world_reply reply = replica_world_reply(workers->world, batch->call.request);
         batch->call.sent = false;
-        return replica_world_reply(workers->world, batch->call.request).value;
+        if (reply.ok)
+            return reply.value;
+        if (batch->phase == REPORTING && is_invalid(&reply)) {
+            batch->phase = GONE;
+            return (struct slice){0};
+        }
     }
     batch->call =
         send(workers, task_call_name(&workers->ledger.kinds[batch->kind], verb, name), buffer_slice(&batch->args));
