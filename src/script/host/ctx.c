@@ -625,6 +625,12 @@ static bool is_fixed(const struct ctx_member *member)
     return member->kind != CTX_FIELD && member->runtime == RUNTIME_FIRST;
 }
 
+/* A module is loaded again when the runtime rises to 3, so the functions of that runtime can be stored, too. */
+static bool is_of_load(lua_State *L, const struct ctx_member *member)
+{
+    return member->runtime == 3 && runtime_ordinary(L);
+}
+
 static bool exists(lua_State *L, const struct ctx_member *member, enum ctx_place place)
 {
     return (member->places & place) != 0 &&
@@ -740,7 +746,8 @@ void ctx_make(lua_State *L, struct vm_ctx *ctx, bool query)
     ctx_db(L);
     lua_newtable(L); /* the fixed table */
     for (const struct ctx_member *member = ctx_members; member->name != NULL; member++)
-        if (member->kind == CTX_FUNCTION && is_fixed(member) && (member->places & place) != 0) {
+        if (member->kind == CTX_FUNCTION && (is_fixed(member) || is_of_load(L, member)) &&
+            (member->places & place) != 0) {
             lua_pushcfunction(L, member->function);
             lua_setfield(L, -2, member->name);
         }
