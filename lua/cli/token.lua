@@ -35,7 +35,7 @@ local function roles_of(words, cli)
   local roles = {}
   for _, word in ipairs(words or {}) do
     local mount, role = word:match('^([a-z][a-z0-9_]*)=(%l+)$')
-    if not mount then mount, role = word:match('^([a-z][a-z0-9_]*%.[%w_]+)=(work)$') end
+    if not mount then mount, role = word:match('^([a-z][a-z0-9_]*%.[%w_*]+)=(work)$') end
     mount, role = mount or '*', role or word
     if not ROLES[role] and role ~= 'work' then
       cli.stop(2, '--role ', word, ': write read, write, deploy or admin, or MOUNT=read for one service, or MOUNT.TASK=work for a worker')
