@@ -16,14 +16,22 @@ local function peek(world, name, ...)
   return machine.unpack(core.buffer_text(out))
 end
 
+-- True once the flow `lifetime` waits. Before its first step, any code fits it.
+local function has_begun(world)
+  local out, args = core.buffer(), machine.pack { true, 'open', 'lifetime' }
+  return C.replica_world_peek(world, C.replica_world_leader(world), core.slice 'shop.tasks.list', core.slice(args), out)
+    and machine.unpack(core.buffer_text(out)).rows[1].step ~= nil
+end
+
 -- Returns a `work` that also sends deploys during the faults. Every other one renames the step at which a flow waits.
 local function with_deploys(work, deploys)
   local next_ms = 0
   return ffi.cast('bool (*)(void *, struct replica_world *, uint32_t, bool)', function(context, world, nodes, healed)
     local now, leader = tonumber(C.replica_world_now(world)), C.replica_world_leader(world)
-    if not healed and now >= next_ms and leader ~= C.REPLICA_WORLD_NOBODY and not C.replica_world_look(world, leader).paused then
+    if not healed and now >= next_ms and leader ~= C.REPLICA_WORLD_NOBODY and not C.replica_world_look(world, leader).paused
+      and has_begun(world) then
       local renames = #deploys % 2 == 1
-      local facts = { kind = 'machine', mount = 'shop', expect = (peek(world, 'tidelock.code')[1] or {}).hash }
+      local facts = { kind = 'machine', mount = 'shop', expect = peek(world, 'tidelock.code')[1].hash }
       local args = machine.pack { facts, variant(#deploys + 2, renames and 'renamed' or 'close') }
       next_ms = now + DEPLOY_EVERY_MS
       deploys[#deploys + 1] = { renames = renames,
