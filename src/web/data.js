@@ -181,7 +181,6 @@ export async function showData({ id, applied }) {
   const code = await db.call('tidelock.code', [], STALE).catch(showDataSilence)
   if (!code) return
   await showMaps(code.flatMap(({ mount, hash, rows }) => Object.entries(rows ?? {}).map(([map, count]) => ({ mount, map, count, hash })))
-    .filter(({ map }) => !map.startsWith('_')) // the internal maps of tasks and flows, which have their own section
     .sort((a, b) => a.mount.localeCompare(b.mount)))
   await refreshRow()
 }

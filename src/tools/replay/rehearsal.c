@@ -39,7 +39,7 @@ static void pack_row(const struct named_map *map, struct slice key, struct slice
 
 static bool is_map_of(const struct named_map *map, struct slice mount)
 {
-    return !map->is_index && slice_equal(slice_text(map->mount), mount);
+    return !map->is_index && map->name[0] != INTERNAL_MARK && slice_equal(slice_text(map->mount), mount);
 }
 
 /* Returns how many rows of the map fail. `first`, while it is empty, gets one of them. */
