@@ -36,13 +36,9 @@ uint32_t machine_number_map(void *context, struct slice mount, struct slice map)
     struct machine *machine = context;
     struct buffer key = {0};
     struct buffer value = {0};
-    struct slice known;
-    uint64_t number = 0;
-    host_key(&key, HOST_MAPS, mount, map);
-    if (tree_get(machine->tree, buffer_slice(&key), &known)) {
-        struct pack_reader reader = pack_reader_make(known);
-        CHECK(pack_read_u64(&reader, &number) == STATUS_OK);
-    } else {
+    uint64_t number = machine_find_map(machine, mount, map);
+    if (number == 0) {
+        host_key(&key, HOST_MAPS, mount, map);
         number = host_counter(machine->tree, "maps");
         if (number == 0)
             number = USER_MAPS_FIRST;
