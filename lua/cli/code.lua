@@ -32,7 +32,7 @@ local function tell_next(c)
   local migration = status and status.service.migration
   if not (migration and migration.mount) then return end
   local text = migration.version and '%s: version %.0f follows when its indexes are built; tidelock status shows how far they are\n'
-    or '%s is being migrated from version %.0f\n'
+    or migration.checking and '%s: the open flows of version %.0f are being checked\n' or '%s is being migrated from version %.0f\n'
   io.stdout:write(text:format(migration.mount, migration.version or migration.from))
 end
 

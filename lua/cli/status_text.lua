@@ -111,6 +111,8 @@ local function add_service(lines, node)
   if migration and migration.version then -- not of the one in force
     lines[#lines + 1] = ('mount %s: version %.0f waits until its indexes are built: %d %% so far; version %.0f serves until then'):format(
       migration.mount, migration.version, 100 * migration.indexed / math.max(1, migration.rows), migration.from)
+  elseif migration and migration.checking then
+    lines[#lines + 1] = ('mount %s: its open flows are being checked against the new version; BUSY until then'):format(migration.mount)
   elseif migration and migration.mount then
     lines[#lines + 1] = ('mount %s: is being migrated from version %d, %d steps so far; BUSY until then'):format(migration.mount,
       migration.from, migration.steps)

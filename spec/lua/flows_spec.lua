@@ -215,6 +215,45 @@ describe('a flow', function()
     end)
   end
 
+  for body, step in pairs {
+    ["flow.step('x', function() error('bug') end)"] = 'x',
+    ["flow.sleep(0) flow.step('x', function() while true do end end)"] = 'x',
+    ["flow.sleep(0) flow.task('jbo')"] = 'jbo',
+    ["flow.step('count', count) error('bug')"] = 'count',
+  } do
+    it('shows the step in or after which it failed: ' .. body, function()
+      local m = started(body)
+      assert.same({ 'failed', step }, { flow(m).state, flow(m).step })
+    end)
+  end
+
+  it('does not show the step of another flow when its entry is skipped', function()
+    local m = started("flow.wait('go') flow.sleep(10)")
+    call(m, 'start', 'b')
+    call(m, 'signal', 'b', 'go')
+    assert(m:call('m.signal', 'a', 'go'))
+    C.machine_skip(m.m, m.index + 1)
+    settle(m)
+    assert.same({ 'failed', 'go' }, { flow(m).state, flow(m).step })
+  end)
+
+  it('gets every error that a worker may report', function()
+    local m = started "return flow.task('job')"
+    local task, data = take(m)[1], 1
+    for _ = 1, 40 do data = { data } end
+    while not m:call('m.job.report', { { id = task.id, key = task.key, attempt = 1, error = { code = 'NO', data = data, retry = false } } }) do
+      data = data[1]
+    end
+    settle(m)
+    assert.same({ 'ended', data }, { flow(m).state, (flow(m).error or {}).data })
+    assert.equal('NO', m:query('m.tasks.list', { flows = true }).rows[1].error.code)
+  end)
+
+  it('shortens the message of a refusal between characters', function()
+    local m = started "flow.step('x', function(ctx) ctx.fail('NO', 'x' .. ('\\195\\169'):rep(1000)) end)"
+    assert.matches('\169$', flow(m).error.message)
+  end)
+
   it('may have 1,000 steps, and no more #long', function()
     local m = started("local n for i = 1, input do n = flow.step('count', count) end return n", 1000)
     assert.equal(1000, flow(m).result)
@@ -462,6 +501,7 @@ describe('a deploy under open flows', function()
       call(m, 'many', 1, 23)
       assert.is_true(send(m, module("if input == 23 then return end " .. OLD, case[2], case[3]), true).migrating)
       assert.equal('BUSY', code(m:call('m.signal', '000001', 'go')))
+      assert.equal(not case[4] or nil, m:info().migration.checking)
       local err
       m, err = finish(m, through_snapshot)
       assert.matches("'000023'", err.message)

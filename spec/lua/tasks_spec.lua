@@ -268,6 +268,22 @@ describe('tasks', function()
       assert.same({ ready = 1 }, counts('quick'))
     end)
 
+    for outcome, ending in pairs { succeeds = '', fails = "error('bug')" } do
+      it('get one more lease after a migration that ' .. outcome .. ', during which workers got BUSY', function()
+        order('quick')
+        take('quick', 1, 'a')
+        deploy(version_2("function shop.migrate(ctx) if ctx.db.rows:add('steps', 1) < 2 then return 'more' end " .. ending .. ' end'))
+        assert.matches('^BUSY', refusal(m:call('shop.quick.renew', { 'a' })))
+        m.now = m.now + 60000
+        while m:status().migrating do m:entry(9, machine.pack 'shop') end
+        advance(0)
+        advance(999)
+        assert.same({ running = 1 }, counts('quick'))
+        advance(1)
+        assert.same({ ready = 1 }, counts('quick'))
+      end)
+    end
+
     it('count a late result, but neither a late error nor another key', function()
       order('quick', 1)
       local first = take('quick')[1]
@@ -413,11 +429,22 @@ describe('tasks', function()
       assert.is_false(ended()[1].err.definite)
     end)
 
-    it('are not held in a service that had never had any', function()
+    it('are held if a timer orders the first one, which the old cluster has run too', function()
+      deploy(version_2 "function shop.timers.tick(ctx) ctx.task('charge') end")
+      must(m:call('shop.run', 'after', 'tick'))
       C.machine_hold_work(m.m)
-      order('charge')
-      refuse_all()
-      assert.is_true(ended()[1].err.definite)
+      advance(1000000)
+      assert.same({ { ready = 1 }, {} }, { counts('charge'), take('charge') })
+    end)
+
+    it('are held by each restore, but not in a service that is deployed later', function()
+      C.machine_hold_work(m.m)
+      assert.is_true(m:call('shop.tasks.release'))
+      C.machine_hold_work(m.m)
+      assert(m:entry(8, machine.pack { kind = 'machine', mount = 'late', expect = '' } .. machine.bundle('late', SHOP)))
+      assert.same({ true, false }, { m:query('shop.tasks.counts').held, m:query('late.tasks.counts').held })
+      C.machine_hold_work(m.m)
+      assert.is_true(m:query('late.tasks.counts').held)
     end)
   end)
 

@@ -33,7 +33,9 @@ bool machine_hold_work(struct machine *machine)
     buffer_close(&listing.names);
     if (listing.count == 0)
         return false;
-    host_counter_set(machine->tree, "restores", host_counter(machine->tree, "restores") + 1);
+    const uint64_t number = host_counter(machine->tree, "maps");
+    host_counter_set(machine->tree, "maps", number + 1);
+    host_counter_set(machine->tree, "restored", number);
     tree_commit(machine->tree);
     return true;
 }

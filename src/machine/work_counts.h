@@ -6,7 +6,8 @@
 
 struct machine;
 
-/* Counts a restore in the state that a new cluster begins with, so that services hold their tasks: the old cluster may have run them since.
+/* Records a restore in the state that a new cluster begins with, so that services hold their tasks: the old cluster may have run them since.
+ * The restore takes the next number for a map, so it differs from earlier ones, and a service can tell whether its maps are older.
  * Returns false, and leaves the state and its digest alone, if no service declares tasks or flows. */
 bool machine_hold_work(struct machine *machine);
 

@@ -75,7 +75,10 @@ void migration_pack(const struct machine *machine, struct buffer *out)
     const struct machine_migration *migration = &machine->migration;
     struct slice value;
     if (migration->mount[0] != 0) {
-        pack_map(out, 3);
+        const bool checking = open_work_is_checking(machine);
+        pack_map(out, 3 + checking);
+        if (checking)
+            pack_field_boolean(out, "checking", true);
         pack_field_u64(out, "from", migration->from_version);
         pack_field_text(out, "mount", slice_text(migration->mount));
         pack_field_u64(out, "steps", migration->steps);
@@ -288,6 +291,8 @@ enum vm_outcome migration_begin(struct machine *machine, const struct entry *ent
         end_step(machine, more, mark);
     else
         *migration = (struct machine_migration){0};
+    if (outcome == VM_OK && more)
+        open_work_note_busy(machine, mount);
     return outcome;
 }
 

@@ -7,6 +7,7 @@
 #include "machine/apply/run_entry.h"
 #include "machine/apply/sweep.h"
 #include "rows/host_rows.h"
+#include "state/key.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 
@@ -32,6 +33,22 @@ enum vm_outcome open_work_check_dropped(const struct machine *machine, struct sl
     return machine_refuse(result, ERROR_CONFLICT,
                           "this version has no tasks and flows, but the service has open or failed ones; keep them "
                           "until they have ended, or cancel them (tidelock tasks)");
+}
+
+void open_work_note_busy(struct machine *machine, struct slice mount)
+{
+    uint8_t head[ROW_NUMBER_BYTES];
+    struct buffer key = {0};
+    struct buffer value = {0};
+    if (!has_rows(machine, mount, "_leases"))
+        return;
+    row_number_write(head, machine_find_map(machine, mount, slice_text("_work")));
+    buffer_append(&key, head, sizeof head);
+    key_append_text(&key, slice_text("busy"));
+    pack_u64(&value, machine->now_ms);
+    (void)tree_put(machine->tree, buffer_slice(&key), buffer_slice(&value));
+    buffer_close(&key);
+    buffer_close(&value);
 }
 
 static void save_position(struct machine *machine, struct slice id)

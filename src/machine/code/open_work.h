@@ -18,6 +18,10 @@ bool open_work_is_declared(const struct machine *machine, struct slice mount);
 /* Refuses a module without tasks and flows if the mount has open or failed ones. */
 enum vm_outcome open_work_check_dropped(const struct machine *machine, struct slice mount, struct buffer *result);
 
+/* Tells the library that the mount answers BUSY from now on, so that the present leases are extended once afterwards. The row must stay
+ * out of the journal, because that holds for a migration that is undone, too. */
+void open_work_note_busy(struct machine *machine, struct slice mount);
+
 /* Makes the migration that begins next consist of the check alone. */
 void open_work_check_only(struct machine *machine);
 

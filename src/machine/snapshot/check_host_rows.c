@@ -51,7 +51,7 @@ static const struct form forms[] = {
     {HOST_COUNTERS, "grant", "t", "u"},
     {HOST_COUNTERS, "maps", "t", "u"},
     {HOST_COUNTERS, "bundles", "t", "u"},
-    {HOST_COUNTERS, "restores", "t", "u"},
+    {HOST_COUNTERS, "restored", "t", "u"},
     {HOST_MIGRATION, "facts", "t", "5mUUUU"},
     {HOST_MIGRATION, "failed", "t", "v"},
     {HOST_MIGRATION, "back", "t", "be"},

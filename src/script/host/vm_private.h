@@ -88,6 +88,8 @@ struct vm_mount {
     size_t work_maps_count; /* internal maps, which follow the module's own in `maps` (script/host/work.h) */
     struct vm_timer *work;  /* internal timers and hooks; NULL: the module has neither tasks nor flows */
     size_t work_count;
+    char work_step
+        [104]; /* host.step: the step that the last internal timer has begun, for the hook that follows its failure */
     struct buffer error_codes; /* error_codes_pack */
     struct vm_mount *next;
 };

@@ -215,18 +215,19 @@ static int host_key_of(lua_State *L)
     return 1;
 }
 
-/* host.restores() -> how often this state was restored from a backup. A query reads it from its view. */
-static int host_restores(lua_State *L)
+/* host.restored() -> a number that identifies the last restore, or nil if there was none since the service has had tasks or flows
+ * (machine_hold_work). A query reads it from its view. */
+static int host_restored(lua_State *L)
 {
     struct vm *vm = vm_of(L);
     struct slice value;
     uint64_t deadline_ms = 0;
-    host_key(&vm->key, HOST_COUNTERS, slice_text("restores"), (struct slice){0});
+    host_key(&vm->key, HOST_COUNTERS, slice_text("restored"), (struct slice){0});
     map_charge(L, vm, 0);
     if (!rows_get(&vm->rows, buffer_slice(&vm->key), &value, &deadline_ms))
-        return push_number(L, 0);
+        return 0;
     value_push_row(L, value);
-    return 1;
+    return lua_tonumber(L, -1) > vm->current->maps[vm->current->maps_count].number;
 }
 
 /* host.limits() -> the limits answer_bytes and budget, by which the library sizes its portions. */
@@ -273,6 +274,16 @@ static int host_suspend(lua_State *L)
     return lua_error(L);
 }
 
+/* host.step([name]) -> the name that this timer, or the one whose failure is handled, has last passed, or nil. No rollback undoes it. */
+static int host_step(lua_State *L)
+{
+    struct vm_mount *mount = vm_of(L)->current;
+    if (lua_gettop(L) > 0)
+        snprintf(mount->work_step, sizeof mount->work_step, "%s", luaL_checkstring(L, 1));
+    lua_pushstring(L, mount->work_step[0] != 0 ? mount->work_step : NULL);
+    return 1;
+}
+
 /* host.is_refusal(code) -> whether a service may refuse with this code, unlike one for a bug or a lack of resources */
 static int host_is_refusal(lua_State *L)
 {
@@ -305,10 +316,11 @@ static const luaL_Reg host_functions[] = {{"map", host_map},
                                           {"pack", host_pack},
                                           {"unpack", host_unpack},
                                           {"key", host_key_of},
-                                          {"restores", host_restores},
+                                          {"restored", host_restored},
                                           {"limits", host_limits},
                                           {"replay", host_replay},
                                           {"suspend", host_suspend},
+                                          {"step", host_step},
                                           {"is_refusal", host_is_refusal},
                                           {"derive_key", host_derive_key},
                                           {NULL, NULL}};

@@ -8,12 +8,12 @@ local host, module, work = ...
 local at, now, fail, pack, unpack = host.at, host.now, host.fail, host.pack, host.unpack
 
 local OPEN_MAX, STEPS_MAX, SIGNALS_MAX = 1000000, 1000, 100
-local ID_BYTES, NAME_BYTES, SMALL_BYTES, MESSAGE_BYTES = 200, 100, 256, 1024
+local ID_BYTES, NAME_BYTES, SMALL_BYTES = 200, 100, 256
 local PORTION, DAY = 100, 86400000
 local STATES = { 'failed', 'open', 'ended' }
 
 -- { state, id } -> { name, since, step }, and further fields by state:
---   open, failed  version, key (random), restores, steps (their number)
+--   open, failed  version, key (random), restored, steps (their number)
 --   open          timer and due, task, awaits (the name of a signal)
 --   failed        error (packed)
 --   ended         result or error (packed)
@@ -32,10 +32,7 @@ local declared, names = {}, {}
 ---@param name any
 ---@param given any
 local function declare(name, given)
-  if type(name) ~= 'string' or #name > 48 or not name:find('^%l[%l%d_]*$') then
-    work.refuse('flows: a name is made of at most 48 of a-z, 0-9 and _, and begins with a letter')
-  end
-  local function refuse(message) work.refuse(('flows.%s: %s'):format(name, message)) end
+  local refuse = work.check_name('flows', name)
   if type(given) == 'function' then given = { run = given } end
   local run = type(given) == 'table' and rawget(given, 'run')
   if type(run) ~= 'function' then refuse("it must be a function, or a table like { run = function(flow, input) end, keep = '7d' }") end
@@ -183,7 +180,7 @@ end
 local function pack_refusal(err)
   local code = type(err) == 'table' and err.code
   if type(code) ~= 'string' or not (host.is_refusal(code) or type(err.definite) == 'boolean') then error(err, 0) end
-  local message = err.message and tostring(err.message):sub(1, MESSAGE_BYTES)
+  local message = err.message and work.shorten(tostring(err.message))
   return pack({ code = code, message = message, data = err.data, definite = err.definite }, 'the error')
 end
 
@@ -208,7 +205,7 @@ end
 -- A cluster that is restored from a backup derives the same key. It may take another branch, so the key includes the task's name.
 function begin.task(_, id, row, input)
   local key = host.derive_key(('%s %d %s'):format(row.key, row.steps, row.step))
-  row.task = work.order(row.step, input, id, key, row.restores ~= host.restores())
+  row.task = work.order(row.step, input, id, key, row.restored ~= host.restored())
   store(id, row, false)
 end
 
@@ -236,6 +233,7 @@ local function advance(ctx, id)
   if row.steps >= STEPS_MAX then
     fail('QUOTA', 'the flow has 1,000 steps, which is the limit; let a step start a new flow that continues the work')
   end
+  host.step(step.name)
   row.steps, row.step = row.steps + 1, step.name
   steps:put({ id, row.steps }, { kind = step.kind, name = step.name })
   begin[step.kind](ctx, id, row, step.argument)
@@ -244,6 +242,7 @@ end
 local function keep_failed(_, err, id)
   local row = flows:take({ 'open', id })
   row.timer, row.due, row.awaits, row.since, row.error = nil, nil, nil, now(), pack(err, 'the error')
+  if err.code ~= 'SKIPPED' then row.step = host.step() or row.step end -- a skipped timer has not reset host.step
   flows:put({ 'failed', id }, row)
 end
 
@@ -273,7 +272,7 @@ host.on('start', function(_, name, id, input)
   end
   steps:put({ id, 0 }, pack(input, 'ctx.start: the input'))
   unfinished:add(name, 1)
-  store(id, { name = name, version = host.version, key = host.key(id), restores = work.record(), steps = 0 }, 0)
+  store(id, { name = name, version = host.version, key = host.key(id), restored = work.restored(), steps = 0 }, 0)
   host.admit()
 end)
 

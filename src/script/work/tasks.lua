@@ -18,10 +18,10 @@ for _, state in ipairs(STATES) do STATES[state] = true end
 local tasks = host.map('tasks')
 -- { id, INPUT or RESULT } -> a packed value that is too large to be copied with each change of state.
 local payloads = host.map('payloads')
--- { name, lease } -> { ids, attempts, term, ms, expires, ends }. It stays until it expires, so a report need not find it.
+-- { name, lease } -> { ids, attempts, term, renewed, ms, expires, ends }. It stays until it expires, so a report need not find it.
 local leases = host.map('leases')
--- 'serial': grows whenever a task becomes ready, and supplies the ids. 'restores': host.restores() as the service knows it.
--- 'released': the serial at the last release.
+-- 'serial': grows whenever a task becomes ready, and supplies the ids. 'released': the serial at the last release.
+-- 'restored': host.restored() at that release. 'busy': when the last migration began that made the service answer BUSY (open_work.c).
 local counters = host.map('work')
 
 -- The fields of a row, which is a list because that packs fastest. INPUT and RESULT are packed values, or their sizes if they are in
@@ -40,6 +40,17 @@ local work = { tasks = declared, failed = {} }
 ---Refuses the module.
 ---@param message string
 function work.refuse(message) error(host.main:sub(2) .. ': ' .. message, 0) end
+
+---Refuses the module unless `name` can be that of a task or flow.
+---@param kind 'tasks'|'flows'
+---@param name any
+---@return fun(message: string) refuse for further faults of this declaration
+function work.check_name(kind, name)
+  if type(name) ~= 'string' or #name > 48 or not name:find('^%l[%l%d_]*$') then
+    work.refuse(kind .. ': a name is made of at most 48 of a-z, 0-9 and _, and begins with a letter')
+  end
+  return function(message) work.refuse(('%s.%s: %s'):format(kind, name, message)) end
+end
 
 local UNITS = { [''] = 1, ms = 1, s = SECOND, m = 60 * SECOND, h = HOUR, d = DAY }
 
@@ -63,10 +74,7 @@ local OPTIONS = {
 ---@param name any
 ---@param given any
 local function declare(name, given)
-  if type(name) ~= 'string' or #name > 48 or not name:find('^%l[%l%d_]*$') then
-    work.refuse('tasks: a name is made of at most 48 of a-z, 0-9 and _, and begins with a letter')
-  end
-  local function refuse(message) work.refuse(('tasks.%s: %s'):format(name, message)) end
+  local refuse = work.check_name('tasks', name)
   if name == 'tasks' then refuse('this name is reserved for operators; choose another') end
   if type(given) ~= 'table' then refuse('it must be a table like { tries = 5, done = function(ctx, input, result, err) end }') end
   local task = { timer = 'done.' .. name, input = 'ctx.task: the input of ' .. name }
@@ -145,18 +153,10 @@ local function running(name, id, attempt)
   return row and row[ATTEMPTS] == attempt and row
 end
 
-local function is_held()
-  local known = counters:get('restores')
-  return known ~= nil and known ~= host.restores()
-end
+---@return integer? restored the last restore after which an operator has released the service
+function work.restored() return counters:get('restored') end
 
----Records the number of restores with the service's first work, so that only a later restore holds it.
----@return integer restores as recorded
-function work.record()
-  local known = counters:get('restores')
-  if not known then counters:put('restores', host.restores()) end
-  return known or host.restores()
-end
+local function is_held() return counters:get('restored') ~= host.restored() end
 
 -- The life of a task. These functions take a row that the caller has removed from its old state. --------------------------------------
 
@@ -207,7 +207,6 @@ function work.order(name, input, flow, key, unsure)
   end
   local packed = host.pack(input, task.input)
   local id = counters:add('serial', 1)
-  if id == 1 then work.record() end
   if id > OPEN_MAX and tasks:len() >= OPEN_MAX then
     fail('QUOTA', 'the service has 1,000,000 open tasks, which is the limit; start workers, or cancel tasks (tidelock tasks)')
   end
@@ -266,7 +265,7 @@ local function portion()
 end
 
 local function extend(ctx, name, lease, grant)
-  grant.term, grant.expires = ctx.term, min(now() + grant.ms, grant.ends)
+  grant.term, grant.renewed, grant.expires = ctx.term, now(), min(now() + grant.ms, grant.ends)
   leases:put({ name, lease }, grant)
 end
 
@@ -328,9 +327,9 @@ host.on('lease', function(ctx, name, lease)
   for i, id in ipairs(grant.ids) do
     if running(name, id, grant.attempts[i]) then lost[#lost + 1] = id end
   end
-  if lost[1] and (grant.expires > now() or grant.term ~= ctx.term) then
-    if grant.expires <= now() then -- the worker may have found no leader to renew or report to
-      grant.term, grant.expires = ctx.term, now() + grant.ms
+  if lost[1] and (grant.expires > now() or grant.term ~= ctx.term or grant.renewed <= (counters:get('busy') or -1)) then
+    if grant.expires <= now() then -- the worker may have been unable to renew or report
+      grant.term, grant.renewed, grant.expires = ctx.term, now(), now() + grant.ms
       grant.ends = max(grant.ends, grant.expires)
     end
     leases:put({ name, lease }, grant)
@@ -364,18 +363,23 @@ local function report_result(name, id, item)
   return true
 end
 
+---@param message string
+---@return string shortened to a bounded length, between characters
+function work.shorten(message)
+  return #message <= MESSAGE_BYTES and message or (message:sub(1, MESSAGE_BYTES):gsub('[\192-\255][\128-\191]*$', ''))
+end
+
 local function report_error(ctx, name, id, item)
   local given = item.error
   if type(given) ~= 'table' or type(given.code) ~= 'string' or #given.code > 64 or type(given.message or '') ~= 'string' then
     fail('BAD_ARGS', 'the error of a report is { code, message, data, definite, retry }, with a code of at most 64 bytes')
   end
-  if #host.pack(given.data, 'the data of the error') > ERROR_DATA_BYTES then
+  if #host.pack({ given.data }, 'the error') - 1 > ERROR_DATA_BYTES then -- as deep as a flow will store it
     fail('TOO_LARGE', ('the data of the error has more than %d bytes'):format(ERROR_DATA_BYTES))
   end
   local row = running(name, id, item.attempt)
   if not row or row[KEY] ~= item.key then return false end
-  local message = given.message or ''
-  if #message > MESSAGE_BYTES then message = message:sub(1, MESSAGE_BYTES):gsub('[\192-\255][\128-\191]*$', '') end
+  local message = work.shorten(given.message or '')
   tasks:del({ name, 'running', id })
   end_attempt(ctx, name, id, row, { code = given.code, message = message, data = given.data }, given.definite == true, given.retry ~= false)
   return true
@@ -490,7 +494,7 @@ end
 
 host.command('tasks.release', '', function()
   if not is_held() then return false end
-  counters:put('restores', host.restores())
+  counters:put('restored', host.restored())
   counters:put('released', counters:add('serial', 1))
   return true
 end)
