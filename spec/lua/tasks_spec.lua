@@ -268,6 +268,23 @@ describe('tasks', function()
       assert.same({ ready = 1 }, counts('quick'))
     end)
 
+    it('get that lease also if a renewal overtakes the expiry', function()
+      order('quick')
+      take('quick', 1, 'a')
+      m.term, m.now = 2, m.now + 60000
+      must(m:call('shop.quick.renew', { 'a' }))
+      advance(0)
+      assert.same({ running = 1 }, counts('quick'))
+    end)
+
+    it('keep their error if a deploy removes done before it has run', function()
+      order('charge')
+      report('charge', take('charge')[1], nil, { code = 'NO', retry = false })
+      deploy(version_2 'shop.tasks.charge.done = nil')
+      advance(0)
+      assert.same({ failed = 1 }, counts('charge'))
+    end)
+
     for outcome, ending in pairs { succeeds = '', fails = "error('bug')" } do
       it('get one more lease after a migration that ' .. outcome .. ', during which workers got BUSY', function()
         order('quick')

@@ -21,7 +21,7 @@ local payloads = host.map('payloads')
 -- { name, lease } -> { ids, attempts, term, renewed, ms, expires, ends }. It stays until it expires, so a report need not find it.
 local leases = host.map('leases')
 -- 'serial': grows whenever a task becomes ready, and supplies the ids. 'released': the serial at the last release.
--- 'restored': host.restored() at that release. 'busy': when the last migration began that made the service answer BUSY (open_work.c).
+-- 'restored': host.restored() at that release. 'busy': when the last migration began that made the service answer BUSY; the host writes it.
 local counters = host.map('work')
 
 -- The fields of a row, which is a list because that packs fastest. INPUT and RESULT are packed values, or their sizes if they are in
@@ -230,6 +230,7 @@ local function run_done(ctx, name, id)
   local row = take_row(tasks, name, 'finishing', id)
   if not row then return end
   local done, notes = declared[name].done, row[NOTES] or NO_NOTES
+  if not (done or notes.flow) then return finish(name, id, row) end -- a deploy has removed `done`
   local input, result, err = fetch(id, row, INPUT), fetch(id, row, RESULT), nil
   discard(id, row) -- first, so that `done` can use the space in a full state
   if not result then err = notes.error end
@@ -265,6 +266,7 @@ local function portion()
 end
 
 local function extend(ctx, name, lease, grant)
+  if now() >= grant.ends then return end -- the timer decides, and must still see an outage
   grant.term, grant.renewed, grant.expires = ctx.term, now(), min(now() + grant.ms, grant.ends)
   leases:put({ name, lease }, grant)
 end
