@@ -150,9 +150,9 @@ end
 -- long as it makes progress. -> exit code, the entry of the deploy
 local function see_through(options, c, built, answer, index, ends, cli)
   local ok, err, entry = deploy.wait(c, built, answer, index, function(migration)
-    if migration.checking then return cli.say(built.mount, ': its open flows are being checked against the new version') end
+    local doing = migration.checking and '%s: its open flows are being checked' or '%s is being migrated'
     cli.say(migration.version and ('%s: its indexes have %.0f of %.0f rows; version %.0f serves until they are built'):format(built.mount,
-      migration.indexed, migration.rows, migration.from) or ('%s is being migrated: %.0f steps so far'):format(built.mount, migration.steps))
+      migration.indexed, migration.rows, migration.from) or (doing .. ': %.0f steps so far'):format(built.mount, migration.steps))
   end, ends)
   if ok then return 0, entry or index end
   call.print_error(options, err, cli)
