@@ -350,6 +350,18 @@ describe('tasks', function()
       assert.same({ 'paid', 'BUDGET' }, { rows[2].result, rows[2].error.code })
     end)
 
+    it('do not affect the others of their report, which continue in later entries', function()
+      local items = {}
+      for i = 1, 40 do order('charge', ({ [3] = 'bug', [5] = 'endless' })[i] or i) end
+      for i, task in ipairs(take('charge')) do items[i] = item(task, 'paid') end
+      must(m:call('shop.charge.report', items))
+      assert(m:due())
+      assert.same({ failed = 2, finishing = 35 }, counts('charge')) -- the endless one has spent the budget of the entry
+      local rows = ended()
+      assert.same({ 38, { failed = 2 } }, { #rows, counts('charge') })
+      assert.same({ input = 40, result = 'paid', calls = 1 }, rows[38])
+    end)
+
     it('run it again after a deploy, in portions', function()
       order('mail')
       report('mail', take('mail')[1], nil, { code = 'NO' })

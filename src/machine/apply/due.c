@@ -26,6 +26,7 @@ struct firing {
     struct slice key; /* of a row */
     struct slice value;
     const char *old_map; /* which `mount` had; NULL: the row's map is there */
+    char text[160];      /* what name_timer wrote */
 };
 
 static enum vm_outcome call_timer(struct vm *vm, const void *context, struct buffer *result)
@@ -50,8 +51,10 @@ static enum vm_outcome call_schedule(struct vm *vm, const void *context, struct 
 }
 
 /* Names a timer for people. An internal one is named by the service's function that it runs. The last word begins with the mount. */
-static void name_timer(const struct firing *firing, char *text, size_t size)
+static void name_timer(struct firing *firing)
 {
+    char *text = firing->text;
+    const size_t size = sizeof firing->text;
     const int mount_size = (int)firing->mount.size;
     const char *mount = (const char *)firing->mount.data;
     const char *name = (const char *)firing->name.data;
@@ -68,13 +71,11 @@ static void name_timer(const struct firing *firing, char *text, size_t size)
 static enum vm_outcome run_timer(struct machine *machine, const struct firing *firing, machine_part *call,
                                  struct buffer *error)
 {
-    char text[160];
     if (machine->part_runs != NULL)
         machine->part_runs(machine->part_context, firing->mount, firing->name);
-    name_timer(firing, text, sizeof text);
     if (machine->changes != NULL)
         machine->change_hooks->note_args(machine, firing->args);
-    const enum vm_outcome outcome = machine_try_part(machine, text, call, firing, error);
+    const enum vm_outcome outcome = machine_try_part(machine, firing->text, call, firing, error);
     if (machine->changes != NULL)
         machine->change_hooks->note_args(machine, (struct slice){0});
     return outcome;
@@ -98,15 +99,54 @@ static enum vm_outcome fire_internal(struct machine *machine, const struct firin
     pack_field_text(&args, "code", code);
     pack_field_text(&args, "message", message);
     buffer_append(&args, firing->args.data, firing->args.size);
-    const struct firing hook = {.mount = firing->mount, .name = slice_text("_failed"), .args = buffer_slice(&args)};
+    struct firing hook = {.mount = firing->mount, .name = slice_text("_failed"), .args = buffer_slice(&args)};
+    name_timer(&hook);
     outcome = run_timer(machine, &hook, call_timer, NULL);
     buffer_close(&error);
     buffer_close(&args);
     return outcome;
 }
 
+/* An entry's events and instructions are bounded. So are its writes, so that a timer is not refused for those of others.
+ * `spent`: vm_spent when the entry began. */
+static bool entry_is_full(const struct machine *machine, uint64_t spent)
+{
+    const struct vm_mark made = vm_savepoint(machine->vm);
+    return made.events > machine->limits.events || made.events_bytes >= machine->limits.event_bytes ||
+           (machine->limits.runtime >= 2 && vm_spent(machine->vm) - spent >= machine->limits.budget) ||
+           (machine->limits.state_bytes > 0 && tree_written(machine->tree) > machine->limits.state_bytes / 16);
+}
+
+/* The arguments of a timer _done.TASK are ids, and each gets a call of its own. Those that do not fit into the entry keep the timer. */
+static enum vm_outcome fire_each(struct machine *machine, const struct deadline *due, struct firing *firing,
+                                 bool skipped, uint64_t spent)
+{
+    struct pack_reader ids = pack_reader_make(firing->args);
+    struct buffer packed = {0};
+    enum vm_outcome outcome = VM_OK;
+    uint32_t left = 0;
+    left = pack_read_array(&ids, &left) == STATUS_OK ? left : 0; /* a snapshot may hold any value here */
+    for (uint64_t id = 0; left > 0 && outcome == VM_OK && (id == 0 || !entry_is_full(machine, spent)); left--) {
+        pack_array(&packed, 1);
+        pack_u64(&packed, pack_read_u64(&ids, &id) == STATUS_OK ? id : 0);
+        firing->args = buffer_slice(&packed);
+        outcome = fire_internal(machine, firing, skipped);
+        firing->freed = 0;
+        buffer_clear(&packed);
+    }
+    if (left > 0) {
+        pack_text(&packed, firing->mount);
+        pack_text(&packed, firing->name);
+        pack_array(&packed, left);
+        buffer_append(&packed, ids.at, pack_rest(&ids).size);
+        deadline_set(machine->tree, due, buffer_slice(&packed));
+    }
+    buffer_close(&packed);
+    return outcome;
+}
+
 static enum vm_outcome fire_timer(struct machine *machine, const struct deadline *due, struct slice what,
-                                  bool skipped)
+                                  bool skipped, uint64_t spent)
 {
     struct pack_reader reader = pack_reader_make(what);
     struct firing firing;
@@ -116,6 +156,9 @@ static enum vm_outcome fire_timer(struct machine *machine, const struct deadline
     const uint64_t footprint = tree_footprint(machine->tree);
     deadline_drop_timer(machine->tree, due);
     firing.freed = footprint - tree_footprint(machine->tree);
+    name_timer(&firing);
+    if (firing.name.size > 6 && memcmp(firing.name.data, "_done.", 6) == 0)
+        return fire_each(machine, due, &firing, skipped, spent);
     if (deadline_is_internal(what))
         return fire_internal(machine, &firing, skipped);
     return skipped ? VM_OK : run_timer(machine, &firing, call_timer, NULL);
@@ -127,8 +170,11 @@ static enum vm_outcome fire_schedule(struct machine *machine, const struct deadl
 {
     struct schedule_run run;
     const bool runs = schedule_next(machine, due, what, &run);
-    const struct firing firing = {.mount = run.mount, .name = run.timer, .due_ms = run.due_ms};
-    return skipped || !runs ? VM_OK : run_timer(machine, &firing, call_schedule, NULL);
+    if (skipped || !runs)
+        return VM_OK;
+    struct firing firing = {.mount = run.mount, .name = run.timer, .due_ms = run.due_ms};
+    name_timer(&firing);
+    return run_timer(machine, &firing, call_schedule, NULL);
 }
 
 static enum vm_outcome expire_row(struct machine *machine, const struct deadline *due, struct slice what,
@@ -157,7 +203,7 @@ static enum vm_outcome expire_row(struct machine *machine, const struct deadline
     return outcome;
 }
 
-static enum vm_outcome happen(struct machine *machine, const struct deadline *due, bool skipped)
+static enum vm_outcome happen(struct machine *machine, const struct deadline *due, bool skipped, uint64_t spent)
 {
     struct buffer copy = {0};
     struct slice what;
@@ -167,7 +213,7 @@ static enum vm_outcome happen(struct machine *machine, const struct deadline *du
     buffer_append(&copy, what.data, what.size);
     switch (due->kind) {
     case DEADLINE_TIMER:
-        outcome = fire_timer(machine, due, buffer_slice(&copy), skipped);
+        outcome = fire_timer(machine, due, buffer_slice(&copy), skipped, spent);
         break;
     case DEADLINE_ROW:
         outcome = expire_row(machine, due, buffer_slice(&copy), skipped);
@@ -210,18 +256,13 @@ enum vm_outcome machine_apply_due(struct machine *machine, bool skipped)
     struct deadline due;
     enum vm_outcome outcome = VM_OK;
     for (int i = 0; i < TIMER_DUE_MAX && outcome == VM_OK; i++) {
-        struct vm_mark made = vm_savepoint(machine->vm);
         const bool found = only_timers ? deadline_first(machine->tree, DEADLINE_TIMER, &due)
                                        : deadline_first_of_all(machine->tree, &due);
         if (!found || due.deadline_ms > machine->now_ms || is_armed_since(machine, &due, last_id))
             break;
-        if (made.events > machine->limits.events || made.events_bytes >= machine->limits.event_bytes)
-            break; /* the rest waits: an entry's events are bounded */
-        if (machine->limits.runtime >= 2 && vm_spent(machine->vm) - spent >= machine->limits.budget)
-            break; /* and so are its instructions */
-        if (machine->limits.state_bytes > 0 && tree_written(machine->tree) > machine->limits.state_bytes / 16)
-            break; /* and its writes, so that a timer is not refused for those of others */
-        outcome = happen(machine, &due, skipped);
+        if (entry_is_full(machine, spent))
+            break;
+        outcome = happen(machine, &due, skipped, spent);
     }
     if (machine->sweep.maps > 0 && outcome == VM_OK)
         sweep_forget(machine);

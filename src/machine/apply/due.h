@@ -4,7 +4,7 @@
  * machine_status.next_due_ms has come. The entry takes what is due at its stamp, ordered by deadline, then by creation,
  * and at most TIMER_DUE_MAX of it. Each function runs with a budget, an undo and random numbers of its own. A timer
  * that it arms waits for the next entry. If a function fails, the node logs it, the state counts it, and it is not run
- * again. Private to machine/.
+ * again. Tasks that were reported together share a timer, which counts once. Private to machine/.
  */
 #ifndef MACHINE_APPLY_DUE_H
 #define MACHINE_APPLY_DUE_H

@@ -1,7 +1,7 @@
 /* script/host/task_rows.c - reads and writes the rows of tasks for script/work/tasks.lua. See script/host/work.h.
  *
- * These functions do what the methods of a map do for the key { name, state, id }. They need no table for the key and no checks of the
- * row, which makes each step in the life of a task about twice as fast.
+ * Each function takes the map, and the parts of the key { name, state, id } without a table. The steps that every task goes through work
+ * on its packed row, because Lua tables and strings would be most of their cost. Queries cannot use these functions.
  */
 #include "base/check.h"
 #include "script/host/map.h"
@@ -10,87 +10,130 @@
 #include "script/language/value_simple.h"
 #include "state/key.h"
 
-enum { MAP = 1, NAME, STATE, ID, ROW }; /* the arguments */
-enum { ROW_FIELDS = 6 };                /* the last one may be nil */
+enum { MAP = 1, NAME, STATE, ID, MORE };             /* the arguments */
+enum { KEY, INPUT, SINCE, ATTEMPTS, RESULT, NOTES }; /* the fields of a row, as in tasks.lua */
 
-static void begin_key(lua_State *L, struct buffer *key)
+struct task {
+    struct pack_item fields[NOTES];
+    struct slice head;  /* the row up to SINCE */
+    struct slice notes; /* empty if there are none */
+};
+
+static struct slice text_at(lua_State *L, int at)
 {
-    const struct map *map = lua_touserdata(L, MAP);
-    buffer_clear(key);
-    buffer_append(key, map->head, ROW_NUMBER_BYTES);
-    for (int at = NAME; at <= STATE; at++) {
-        size_t size = 0;
-        const char *text = lua_tolstring(L, at, &size);
-        key_append_text(key, slice_make(text, size));
-    }
+    struct slice text;
+    text.data = (const uint8_t *)lua_tolstring(L, at, &text.size);
+    return text;
 }
 
-static struct slice make_key(lua_State *L, struct vm *vm)
+static void begin_key(lua_State *L, struct buffer *key, struct slice state)
 {
-    begin_key(L, &vm->key);
+    const struct map *map = lua_touserdata(L, MAP);
+    CHECK(!vm_of(L)->querying);
+    buffer_clear(key);
+    buffer_append(key, map->head, ROW_NUMBER_BYTES);
+    key_append_text(key, text_at(L, NAME));
+    key_append_text(key, state);
+}
+
+static struct slice make_key(lua_State *L, struct vm *vm, struct slice state)
+{
+    begin_key(L, &vm->key, state);
     key_append_number(&vm->key, lua_tonumber(L, ID));
     return buffer_slice(&vm->key);
 }
 
-static int push_row(lua_State *L, struct vm *vm, bool found, const struct slice *value)
+static bool parse(struct slice row, struct task *task)
 {
-    map_charge(L, vm, found ? value->size : 0);
-    vm_charge(L, vm, MAP_CHARGE_WRITE);
-    if (found)
-        value_push_row(L, *value);
-    else
-        lua_pushnil(L);
-    return 1;
+    struct pack_reader reader = pack_reader_make(row);
+    uint32_t count = 0;
+    bool good = pack_read_array(&reader, &count) == STATUS_OK;
+    for (int i = KEY; i < NOTES; i++) {
+        if (i == SINCE)
+            task->head = slice_make(row.data, (size_t)(reader.at - row.data));
+        task->fields[i] = (struct pack_item){0};
+        good = good && pack_read(&reader, &task->fields[i]) == STATUS_OK;
+    }
+    task->notes = pack_rest(&reader);
+    return good;
 }
 
-/* get(map, name, state, id) -> the row, or nil */
-static int get_row(lua_State *L)
+/* `task` is borrowed until the entry ends. */
+static bool read_task(lua_State *L, struct vm *vm, struct task *task)
 {
-    struct vm *vm = vm_of(L);
-    struct slice value;
-    uint64_t deadline_ms = 0;
-    return push_row(L, vm, rows_get(&vm->rows, make_key(L, vm), &value, &deadline_ms), &value);
+    struct slice row = {0};
+    const bool found = tree_get(vm->tree, make_key(L, vm, text_at(L, STATE)), &row);
+    map_charge(L, vm, row.size);
+    return found && parse(row, task);
+}
+
+/* Moves the task that was just read to another state. `result` is empty if it has none. */
+static void move_task(lua_State *L, struct vm *vm, const struct task *task, const char *state, struct slice result)
+{
+    buffer_clear(&vm->value);
+    buffer_append(&vm->value, task->head.data, task->head.size);
+    pack_u64(&vm->value, vm_now_ms(L));
+    pack_i64(&vm->value, task->fields[ATTEMPTS].integer);
+    result.size > 0 ? pack_text(&vm->value, result) : pack_boolean(&vm->value, false);
+    buffer_append(&vm->value, task->notes.data, task->notes.size);
+    vm_charge(L, vm, MAP_CHARGE_WRITE + MAP_CHARGE_WRITE + vm->value.size / MAP_CHARGE_BYTES);
+    (void)tree_del(vm->tree, buffer_slice(&vm->key));
+    (void)tree_put(vm->tree, make_key(L, vm, slice_text(state)), buffer_slice(&vm->value));
 }
 
 /* take(map, name, state, id) -> the row that it has removed, or nil */
 static int take_row(lua_State *L)
 {
     struct vm *vm = vm_of(L);
-    struct slice value;
-    CHECK(!vm->querying);
-    return push_row(L, vm, tree_remove(vm->tree, make_key(L, vm), &value), &value);
+    struct slice row = {0};
+    const bool found = tree_remove(vm->tree, make_key(L, vm, text_at(L, STATE)), &row);
+    map_charge(L, vm, row.size);
+    vm_charge(L, vm, MAP_CHARGE_WRITE);
+    found ? value_push_row(L, row) : lua_pushnil(L);
+    return 1;
 }
 
-/* put(map, name, state, id, row) */
+/* put(map, name, state, id, ...): the further arguments are the fields, of which the last may be nil. */
 static int put_row(lua_State *L)
 {
     struct vm *vm = vm_of(L);
-    CHECK(!vm->querying);
-    for (int i = 1; i <= ROW_FIELDS; i++)
-        lua_rawgeti(L, ROW, i);
-    const int count = ROW_FIELDS - lua_isnil(L, -1);
+    const int count = lua_gettop(L) - ID - lua_isnil(L, -1);
+    size_t size = 0;
     buffer_clear(&vm->value);
     pack_array(&vm->value, (uint32_t)count);
-    for (int i = 1; i <= count; i++) {
-        size_t size = 0;
-        if (value_pack_quickly(L, vm, ROW + i, &vm->value, ROW_BYTES_MAX, &size) != NULL)
+    for (int i = 0; i < count; i++)
+        if (value_pack_quickly(L, vm, MORE + i, &vm->value, ROW_BYTES_MAX, &size) != NULL)
             return lua_error(L);
-    }
     map_charge(L, vm, vm->value.size);
     vm_charge(L, vm, MAP_CHARGE_WRITE);
-    (void)tree_put(vm->tree, make_key(L, vm), buffer_slice(&vm->value));
+    (void)tree_put(vm->tree, make_key(L, vm, text_at(L, STATE)), buffer_slice(&vm->value));
     return 0;
 }
 
-/* ids(map, name, state, limit) -> a list of the lowest ids. Only commands may use it. */
-static int list_ids(lua_State *L)
+/* finish(map, name, 'running', id, key, result) -> whether a task with this key and without notes got the packed result */
+static int finish_row(lua_State *L)
 {
     struct vm *vm = vm_of(L);
+    struct task task;
+    const bool fits =
+        read_task(L, vm, &task) && task.notes.size == 0 && slice_equal(task.fields[KEY].bytes, text_at(L, MORE));
+    if (fits)
+        move_task(L, vm, &task, "finishing", text_at(L, MORE + 1));
+    lua_pushboolean(L, fits);
+    return 1;
+}
+
+/* ids(map, name, state, limit, bytes) -> a list of the lowest ids. Beyond the first, their tasks fit into an answer of `bytes`. */
+static int list_ids(lua_State *L)
+{
+    enum { TASK_BYTES = 100 }; /* without its input */
+    struct vm *vm = vm_of(L);
     const int limit = (int)lua_tonumber(L, ID);
-    struct slice key;
-    struct slice value;
-    begin_key(L, &vm->key);
-    begin_key(L, &vm->value);
+    double bytes = lua_tonumber(L, MORE);
+    struct slice key, value;
+    struct task task;
+    begin_key(L, &vm->key, text_at(L, STATE));
+    begin_key(L, &vm->value, text_at(L, STATE));
     key_after_elements(&vm->value);
     const uint64_t there = tree_count(vm->tree, buffer_slice(&vm->key), buffer_slice(&vm->value));
     const int count = there < (uint64_t)limit ? (int)there : limit;
@@ -98,7 +141,10 @@ static int list_ids(lua_State *L)
     lua_createtable(L, count, 0); /* so that nothing can raise while the cursor is open */
     struct tree_cursor *cursor =
         tree_cursor_open(vm->tree, buffer_slice(&vm->key), buffer_slice(&vm->value), false);
-    for (int i = 1; i <= count && tree_cursor_next(cursor, &key, &value); i++) {
+    for (int i = 1; i <= count && tree_cursor_next(cursor, &key, &value) && parse(value, &task); i++) {
+        bytes -= TASK_BYTES + (double)task.fields[INPUT].integer + (double)task.fields[INPUT].bytes.size;
+        if (bytes < 0 && i > 1)
+            break;
         struct key_reader reader = {.rest = slice_make(key.data + vm->key.size, key.size - vm->key.size)};
         struct key_element id;
         lua_pushnumber(L, key_read(&reader, &id) == STATUS_OK && id.type == KEY_NUMBER ? id.number : 0);
@@ -109,5 +155,53 @@ static int list_ids(lua_State *L)
     return 1;
 }
 
-const luaL_Reg task_row_functions[] = {
-    {"get_row", get_row}, {"take_row", take_row}, {"put_row", put_row}, {"list_ids", list_ids}, {NULL, NULL}};
+/* hand_out(map, name, state, 0, ids, lease_ms, timeout_ms, fetch) -> the packed answer of take, and a list of the attempts. Tasks that
+ * are ready begin an attempt. fetch(id) returns an input that is not in its row. */
+static int hand_out(lua_State *L)
+{
+    enum { IDS = MORE, LEASE, TIMEOUT, FETCH, LIST };
+    struct vm *vm = vm_of(L);
+    struct buffer *out = &vm->scratch.packed;
+    const int count = (int)lua_objlen(L, IDS);
+    const bool begins = slice_equal(text_at(L, STATE), slice_text("ready"));
+    struct task task;
+    lua_createtable(L, count, 0);
+    buffer_clear(out);
+    pack_map(out, 3);
+    pack_field_u64(out, "lease_ms", (uint64_t)lua_tonumber(L, LEASE));
+    pack_name(out, "tasks");
+    pack_array(out, (uint32_t)count);
+    for (int i = 1; i <= count; i++, lua_settop(L, LIST)) {
+        lua_rawgeti(L, IDS, i);
+        lua_replace(L, ID);
+        if (!read_task(L, vm, &task))
+            return luaL_error(L, "the row of a task is damaged");
+        lua_pushnumber(L, (double)(task.fields[ATTEMPTS].integer += begins));
+        lua_rawseti(L, LIST, i);
+        if (begins)
+            move_task(L, vm, &task, "running", (struct slice){0});
+        struct slice input = task.fields[INPUT].bytes;
+        if (input.size == 0) {
+            lua_pushvalue(L, FETCH);
+            lua_pushvalue(L, ID);
+            lua_call(L, 1, 1);
+            input = text_at(L, -1);
+        }
+        const bool has_input = input.size > 0 && input.data[0] != 0xC0; /* nil */
+        pack_map(out, has_input ? 4 : 3);
+        pack_field_u64(out, "attempt", (uint64_t)task.fields[ATTEMPTS].integer);
+        pack_field_u64(out, "id", (uint64_t)lua_tonumber(L, ID));
+        if (has_input) {
+            pack_name(out, "input");
+            buffer_append(out, input.data, input.size);
+        }
+        pack_field_text(out, "key", task.fields[KEY].bytes);
+    }
+    pack_field_u64(out, "timeout_ms", (uint64_t)lua_tonumber(L, TIMEOUT));
+    lua_pushlstring(L, (const char *)out->data, out->size);
+    lua_insert(L, LIST);
+    return 2;
+}
+
+const luaL_Reg task_row_functions[] = {{"take_row", take_row}, {"put_row", put_row},   {"finish_row", finish_row},
+                                       {"list_ids", list_ids}, {"hand_out", hand_out}, {NULL, NULL}};

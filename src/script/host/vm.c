@@ -367,7 +367,13 @@ static int call_protected(lua_State *L)
     size_t size = 0;
     vm->calls_open = 1; /* the place of what is raised here: where the function begins */
     vm->entered_ref = calling->ref;
-    const char *why = value_pack_quickly(L, vm, -1, calling->result, vm->limits.answer_bytes, &size);
+    const char *why = NULL;
+    if (args != NULL && calling->function->internal && lua_type(L, -1) == LUA_TSTRING) { /* already packed */
+        const char *packed = lua_tolstring(L, -1, &size);
+        buffer_append(calling->result, packed, size);
+    } else {
+        why = value_pack_quickly(L, vm, -1, calling->result, vm->limits.answer_bytes, &size);
+    }
     if (why != NULL)
         return luaL_error(L, "the answer: %s", why);
     if (size > vm->limits.answer_bytes)

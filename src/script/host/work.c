@@ -90,7 +90,7 @@ static int add_function(lua_State *L, enum vm_kind kind)
     return 0;
 }
 
-/* host.command(name, args, f) */
+/* host.command(name, args, f). If f returns a string, that is its packed answer. */
 static int host_command(lua_State *L)
 {
     return add_function(L, VM_COMMAND);

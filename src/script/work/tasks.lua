@@ -6,10 +6,11 @@
 local host, module = ...
 local ipairs, type, min, max, floor = ipairs, type, math.min, math.max, math.floor
 local at, now, fail = host.at, host.now, host.fail
-local get_row, take_row, put_row = host.get_row, host.take_row, host.put_row
+local take_row, put_row, finish_row = host.take_row, host.put_row, host.finish_row
 
 local OPEN_MAX, NAMES_MAX = 1000000, 200
 local INLINE_BYTES, PREVIEW_BYTES, MESSAGE_BYTES, ERROR_DATA_BYTES = 256, 1024, 1024, 4096
+local DONE_BATCH = 16 -- tasks that share a timer. machine/apply/due.c makes a separate call for each.
 local SECOND, HOUR, DAY = 1000, 3600000, 86400000
 local STATES = { 'ready', 'delayed', 'running', 'finishing', 'failed' }
 for _, state in ipairs(STATES) do STATES[state] = true end
@@ -24,7 +25,7 @@ local leases = host.map('leases')
 -- 'restored': host.restored() at that release. 'busy': when the last migration began that made the service answer BUSY; the host writes it.
 local counters = host.map('work')
 
--- The fields of a row, which is a list because that packs fastest. INPUT and RESULT are packed values, or their sizes if they are in
+-- The fields of a row, which script/host/task_rows.c reads, too. INPUT and RESULT are packed values, or their sizes if they are in
 -- `payloads`; RESULT is false until there is one. NOTES is a map that the common case does not need:
 --   flow     what flows.lua passed to `order`           error    of the last attempt
 --   unsure   an attempt may have had an effect          spent    attempts before the last retry by an operator
@@ -136,20 +137,20 @@ end
 
 local function put(name, state, id, row)
   row[SINCE] = now()
-  put_row(tasks, name, state, id, row)
+  put_row(tasks, name, state, id, unpack(row, KEY, NOTES))
 end
 
 ---Returns the state and row of a task, or nil.
 local function find(name, id)
   for _, state in ipairs(STATES) do
-    local row = get_row(tasks, name, state, id)
+    local row = tasks:get({ name, state, id })
     if row then return state, row end
   end
 end
 
 ---Returns the row of a task if this attempt of it still runs.
 local function running(name, id, attempt)
-  local row = get_row(tasks, name, 'running', id)
+  local row = tasks:get({ name, 'running', id })
   return row and row[ATTEMPTS] == attempt and row
 end
 
@@ -211,7 +212,7 @@ function work.order(name, input, flow, key, unsure)
     fail('QUOTA', 'the service has 1,000,000 open tasks, which is the limit; start workers, or cancel tasks (tidelock tasks)')
   end
   local notes = flow and { flow = flow, unsure = unsure or nil }
-  put_row(tasks, name, 'ready', id, { key or host.key(id), store(id, INPUT, packed), now(), 0, false, notes })
+  put_row(tasks, name, 'ready', id, key or host.key(id), store(id, INPUT, packed), now(), 0, false, notes)
   host.admit()
   return id
 end
@@ -222,7 +223,7 @@ host.on('task', function(_, name, input, extra)
 end)
 
 host.on('wake', function(_, name, id, attempts)
-  local row = get_row(tasks, name, 'delayed', id)
+  local row = tasks:get({ name, 'delayed', id })
   if row and row[ATTEMPTS] == attempts then make_ready(name, id, take_row(tasks, name, 'delayed', id)) end
 end)
 
@@ -271,38 +272,32 @@ local function extend(ctx, name, lease, grant)
   leases:put({ name, lease }, grant)
 end
 
-local function hand_out(id, row)
-  return { id = id, key = row[KEY], attempt = row[ATTEMPTS], input = host.unpack(fetch(id, row, INPUT)) }
+local function large_input(id) return payloads:get({ id, INPUT }) end
+
+local function hand_out(name, state, ids)
+  return host.hand_out(tasks, name, state, 0, ids, declared[name].lease, declared[name].timeout, large_input)
+end
+
+---Returns the tasks whose attempts under this lease still run.
+local function still_held(name, grant)
+  local ids, lowest = {}, host.list_ids(tasks, name, 'running', 1, 0)[1]
+  for i, id in ipairs(lowest and grant.ids or {}) do
+    if id >= lowest and running(name, id, grant.attempts[i]) then ids[#ids + 1] = id end
+  end
+  return ids
 end
 
 local function take(ctx, name, lease, most)
-  local task, given = declared[name], {}
-  local answer = { lease_ms = task.lease, timeout_ms = task.timeout, tasks = given }
-  if is_held() then return answer end
+  if is_held() then return (hand_out(name, 'ready', {})) end
   local grant = leases:get({ name, lease })
   if grant then -- the answer was lost
-    for i, id in ipairs(grant.ids) do
-      local row = running(name, id, grant.attempts[i])
-      if row then given[#given + 1] = hand_out(id, row) end
-    end
     extend(ctx, name, lease, grant)
-    return answer
+    return (hand_out(name, 'running', still_held(name, grant)))
   end
-  local ids, attempts, count = {}, {}, 0
-  local limit, bytes = portion()
-  for _, id in ipairs(host.list_ids(tasks, name, 'ready', min(most, limit))) do
-    local row = take_row(tasks, name, 'ready', id)
-    local input = row[INPUT]
-    bytes = bytes - 100 - (type(input) == 'number' and input or #input)
-    if bytes < 0 and count > 0 then
-      put_row(tasks, name, 'ready', id, row)
-      break
-    end
-    count, row[ATTEMPTS] = count + 1, row[ATTEMPTS] + 1
-    put(name, 'running', id, row)
-    ids[count], attempts[count], given[count] = id, row[ATTEMPTS], hand_out(id, row)
-  end
-  if count == 0 then return answer end
+  local task, limit, bytes = declared[name], portion()
+  local ids = host.list_ids(tasks, name, 'ready', min(most, limit), bytes)
+  local answer, attempts = hand_out(name, 'ready', ids)
+  if not ids[1] then return answer end
   grant = { ids = ids, attempts = attempts, ms = task.lease, ends = now() + task.timeout }
   extend(ctx, name, lease, grant)
   at(grant.expires, 'lease', name, lease)
@@ -310,13 +305,11 @@ local function take(ctx, name, lease, most)
 end
 
 local function renew(ctx, name, list)
-  local held, count = {}, 0
+  local held = {}
   for _, lease in ipairs(list) do
-    local grant, before = leases:get({ name, lease }), count
-    for i, id in ipairs(grant and grant.ids or {}) do
-      if running(name, id, grant.attempts[i]) then count, held[count + 1] = count + 1, id end
-    end
-    if count > before then extend(ctx, name, lease, grant) end
+    local grant, before = leases:get({ name, lease }), #held
+    for i, id in ipairs(grant and still_held(name, grant) or {}) do held[before + i] = id end
+    if #held > before then extend(ctx, name, lease, grant) end
   end
   return held
 end
@@ -325,10 +318,7 @@ end
 host.on('lease', function(ctx, name, lease)
   local grant = leases:take({ name, lease })
   if not grant then return end
-  local lost = {}
-  for i, id in ipairs(grant.ids) do
-    if running(name, id, grant.attempts[i]) then lost[#lost + 1] = id end
-  end
+  local lost = still_held(name, grant)
   if lost[1] and (grant.expires > now() or grant.term ~= ctx.term or grant.renewed <= (counters:get('busy') or -1)) then
     if grant.expires <= now() then -- the worker may have been unable to renew or report
       grant.term, grant.renewed, grant.expires = ctx.term, now(), now() + grant.ms
@@ -345,7 +335,13 @@ host.on('lease', function(ctx, name, lease)
   end
 end)
 
-local function report_result(name, id, item)
+---@param ended integer[] gets the id if the caller must arm the timer of `done`
+local function report_result(name, id, item, ended)
+  local packed = host.pack(item.result == nil or item.result, 'the result')
+  if declared[name].done and #packed <= INLINE_BYTES and finish_row(tasks, name, 'running', id, item.key, packed) then
+    ended[#ended + 1] = id
+    return true
+  end
   local state, row = 'running', take_row(tasks, name, 'running', id)
   if not row then -- a late result
     state = find(name, id)
@@ -353,12 +349,10 @@ local function report_result(name, id, item)
     row = take_row(tasks, name, state, id)
   end
   if row[KEY] ~= item.key or row[RESULT] then
-    put_row(tasks, name, state, id, row)
+    put_row(tasks, name, state, id, unpack(row, KEY, NOTES))
     return false
   end
-  local result = item.result
-  if result == nil then result = true end
-  row[RESULT] = store(id, RESULT, host.pack(result, 'the result'))
+  row[RESULT] = store(id, RESULT, packed)
   if type(row[RESULT]) == 'number' then host.admit() end
   if row[NOTES] then row[NOTES].failure, row[NOTES].error = nil, nil end
   finish(name, id, row)
@@ -388,7 +382,7 @@ local function report_error(ctx, name, id, item)
 end
 
 local function report(ctx, name, items)
-  local counted = {}
+  local counted, ended = {}, {}
   if type(items) ~= 'table' or items[1] == nil and next(items) then fail('BAD_ARGS', 'reports must be a list') end
   if items[portion() + 1] ~= nil then fail('TOO_LARGE', 'too many reports for one call; send fewer at a time') end
   for i, item in ipairs(items) do
@@ -396,11 +390,12 @@ local function report(ctx, name, items)
       fail('BAD_ARGS', 'a report is { id, key, attempt, result } or { id, key, attempt, error }')
     end
     if item.error == nil then
-      counted[i] = report_result(name, item.id, item)
+      counted[i] = report_result(name, item.id, item, ended)
     else
       counted[i] = report_error(ctx, name, item.id, item)
     end
   end
+  for i = 1, #ended, DONE_BATCH do at(now(), declared[name].timer, unpack(ended, i, min(i + DONE_BATCH - 1, #ended))) end
   return counted
 end
 
