@@ -26,7 +26,7 @@ struct firing {
     struct slice key; /* of a row */
     struct slice value;
     const char *old_map; /* which `mount` had; NULL: the row's map is there */
-    char text[160];      /* what name_timer wrote */
+    char text[160];      /* name_timer's result, once it has run */
 };
 
 static enum vm_outcome call_timer(struct vm *vm, const void *context, struct buffer *result)
@@ -51,10 +51,8 @@ static enum vm_outcome call_schedule(struct vm *vm, const void *context, struct 
 }
 
 /* Names a timer for people. An internal one is named by the service's function that it runs. The last word begins with the mount. */
-static void name_timer(struct firing *firing)
+static void name_timer(const struct firing *firing, char *text, size_t size)
 {
-    char *text = firing->text;
-    const size_t size = sizeof firing->text;
     const int mount_size = (int)firing->mount.size;
     const char *mount = (const char *)firing->mount.data;
     const char *name = (const char *)firing->name.data;
@@ -68,11 +66,13 @@ static void name_timer(struct firing *firing)
                  (int)(name + firing->name.size - dot), dot);
 }
 
-static enum vm_outcome run_timer(struct machine *machine, const struct firing *firing, machine_part *call,
+static enum vm_outcome run_timer(struct machine *machine, struct firing *firing, machine_part *call,
                                  struct buffer *error)
 {
     if (machine->part_runs != NULL)
         machine->part_runs(machine->part_context, firing->mount, firing->name);
+    if (firing->text[0] == 0)
+        name_timer(firing, firing->text, sizeof firing->text);
     if (machine->changes != NULL)
         machine->change_hooks->note_args(machine, firing->args);
     const enum vm_outcome outcome = machine_try_part(machine, firing->text, call, firing, error);
@@ -82,7 +82,7 @@ static enum vm_outcome run_timer(struct machine *machine, const struct firing *f
 }
 
 /* A failed internal timer is not dropped: the library gets its name, error and arguments, and keeps the work. */
-static enum vm_outcome fire_internal(struct machine *machine, const struct firing *firing, bool skipped)
+static enum vm_outcome fire_internal(struct machine *machine, struct firing *firing, bool skipped)
 {
     struct buffer error = {0};
     struct buffer args = {0};
@@ -100,7 +100,6 @@ static enum vm_outcome fire_internal(struct machine *machine, const struct firin
     pack_field_text(&args, "message", message);
     buffer_append(&args, firing->args.data, firing->args.size);
     struct firing hook = {.mount = firing->mount, .name = slice_text("_failed"), .args = buffer_slice(&args)};
-    name_timer(&hook);
     outcome = run_timer(machine, &hook, call_timer, NULL);
     buffer_close(&error);
     buffer_close(&args);
@@ -149,14 +148,13 @@ static enum vm_outcome fire_timer(struct machine *machine, const struct deadline
                                   bool skipped, uint64_t spent)
 {
     struct pack_reader reader = pack_reader_make(what);
-    struct firing firing;
+    struct firing firing = {0};
     CHECK(pack_read_text(&reader, &firing.mount) == STATUS_OK);
     CHECK(pack_read_text(&reader, &firing.name) == STATUS_OK);
     firing.args = pack_rest(&reader);
     const uint64_t footprint = tree_footprint(machine->tree);
     deadline_drop_timer(machine->tree, due);
     firing.freed = footprint - tree_footprint(machine->tree);
-    name_timer(&firing);
     if (firing.name.size > 6 && memcmp(firing.name.data, "_done.", 6) == 0)
         return fire_each(machine, due, &firing, skipped, spent);
     if (deadline_is_internal(what))
@@ -170,11 +168,8 @@ static enum vm_outcome fire_schedule(struct machine *machine, const struct deadl
 {
     struct schedule_run run;
     const bool runs = schedule_next(machine, due, what, &run);
-    if (skipped || !runs)
-        return VM_OK;
     struct firing firing = {.mount = run.mount, .name = run.timer, .due_ms = run.due_ms};
-    name_timer(&firing);
-    return run_timer(machine, &firing, call_schedule, NULL);
+    return skipped || !runs ? VM_OK : run_timer(machine, &firing, call_schedule, NULL);
 }
 
 static enum vm_outcome expire_row(struct machine *machine, const struct deadline *due, struct slice what,

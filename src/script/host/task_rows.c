@@ -12,6 +12,7 @@
 
 enum { MAP = 1, NAME, STATE, ID, MORE };             /* the arguments */
 enum { KEY, INPUT, SINCE, ATTEMPTS, RESULT, NOTES }; /* the fields of a row, as in tasks.lua */
+enum { CHARGE_WRITE = MAP_CHARGE_ROW + MAP_CHARGE_WRITE, TASK_BYTES = 100 /* in an answer, without its input */ };
 
 struct task {
     struct pack_item fields[NOTES];
@@ -19,20 +20,13 @@ struct task {
     struct slice notes; /* empty if there are none */
 };
 
-static struct slice text_at(lua_State *L, int at)
-{
-    struct slice text;
-    text.data = (const uint8_t *)lua_tolstring(L, at, &text.size);
-    return text;
-}
-
 static void begin_key(lua_State *L, struct buffer *key, struct slice state)
 {
     const struct map *map = lua_touserdata(L, MAP);
     CHECK(!vm_of(L)->querying);
     buffer_clear(key);
     buffer_append(key, map->head, ROW_NUMBER_BYTES);
-    key_append_text(key, text_at(L, NAME));
+    key_append_text(key, work_string(L, NAME));
     key_append_text(key, state);
 }
 
@@ -62,7 +56,7 @@ static bool parse(struct slice row, struct task *task)
 static bool read_task(lua_State *L, struct vm *vm, struct task *task)
 {
     struct slice row = {0};
-    const bool found = tree_get(vm->tree, make_key(L, vm, text_at(L, STATE)), &row);
+    const bool found = tree_get(vm->tree, make_key(L, vm, work_string(L, STATE)), &row);
     map_charge(L, vm, row.size);
     return found && parse(row, task);
 }
@@ -76,7 +70,7 @@ static void move_task(lua_State *L, struct vm *vm, const struct task *task, cons
     pack_i64(&vm->value, task->fields[ATTEMPTS].integer);
     result.size > 0 ? pack_text(&vm->value, result) : pack_boolean(&vm->value, false);
     buffer_append(&vm->value, task->notes.data, task->notes.size);
-    vm_charge(L, vm, MAP_CHARGE_WRITE + MAP_CHARGE_WRITE + vm->value.size / MAP_CHARGE_BYTES);
+    vm_charge(L, vm, MAP_CHARGE_WRITE + CHARGE_WRITE + vm->value.size / MAP_CHARGE_BYTES);
     (void)tree_del(vm->tree, buffer_slice(&vm->key));
     (void)tree_put(vm->tree, make_key(L, vm, slice_text(state)), buffer_slice(&vm->value));
 }
@@ -86,9 +80,8 @@ static int take_row(lua_State *L)
 {
     struct vm *vm = vm_of(L);
     struct slice row = {0};
-    const bool found = tree_remove(vm->tree, make_key(L, vm, text_at(L, STATE)), &row);
-    map_charge(L, vm, row.size);
-    vm_charge(L, vm, MAP_CHARGE_WRITE);
+    const bool found = tree_remove(vm->tree, make_key(L, vm, work_string(L, STATE)), &row);
+    vm_charge(L, vm, CHARGE_WRITE + row.size / MAP_CHARGE_BYTES);
     found ? value_push_row(L, row) : lua_pushnil(L);
     return 1;
 }
@@ -104,9 +97,8 @@ static int put_row(lua_State *L)
     for (int i = 0; i < count; i++)
         if (value_pack_quickly(L, vm, MORE + i, &vm->value, ROW_BYTES_MAX, &size) != NULL)
             return lua_error(L);
-    map_charge(L, vm, vm->value.size);
-    vm_charge(L, vm, MAP_CHARGE_WRITE);
-    (void)tree_put(vm->tree, make_key(L, vm, text_at(L, STATE)), buffer_slice(&vm->value));
+    vm_charge(L, vm, CHARGE_WRITE + vm->value.size / MAP_CHARGE_BYTES);
+    (void)tree_put(vm->tree, make_key(L, vm, work_string(L, STATE)), buffer_slice(&vm->value));
     return 0;
 }
 
@@ -115,10 +107,10 @@ static int finish_row(lua_State *L)
 {
     struct vm *vm = vm_of(L);
     struct task task;
-    const bool fits =
-        read_task(L, vm, &task) && task.notes.size == 0 && slice_equal(task.fields[KEY].bytes, text_at(L, MORE));
+    const bool fits = read_task(L, vm, &task) && task.notes.size == 0 &&
+                      slice_equal(task.fields[KEY].bytes, work_string(L, MORE));
     if (fits)
-        move_task(L, vm, &task, "finishing", text_at(L, MORE + 1));
+        move_task(L, vm, &task, "finishing", work_string(L, MORE + 1));
     lua_pushboolean(L, fits);
     return 1;
 }
@@ -126,22 +118,18 @@ static int finish_row(lua_State *L)
 /* ids(map, name, state, limit, bytes) -> a list of the lowest ids. Beyond the first, their tasks fit into an answer of `bytes`. */
 static int list_ids(lua_State *L)
 {
-    enum { TASK_BYTES = 100 }; /* without its input */
     struct vm *vm = vm_of(L);
     const int limit = (int)lua_tonumber(L, ID);
     double bytes = lua_tonumber(L, MORE);
     struct slice key, value;
     struct task task;
-    begin_key(L, &vm->key, text_at(L, STATE));
-    begin_key(L, &vm->value, text_at(L, STATE));
+    begin_key(L, &vm->key, work_string(L, STATE));
+    begin_key(L, &vm->value, work_string(L, STATE));
     key_after_elements(&vm->value);
-    const uint64_t there = tree_count(vm->tree, buffer_slice(&vm->key), buffer_slice(&vm->value));
-    const int count = there < (uint64_t)limit ? (int)there : limit;
-    vm_charge(L, vm, MAP_CHARGE_SEEK + (uint64_t)count * MAP_CHARGE_ROW);
-    lua_createtable(L, count, 0); /* so that nothing can raise while the cursor is open */
+    lua_createtable(L, limit, 0); /* so that nothing can raise while the cursor is open */
     struct tree_cursor *cursor =
         tree_cursor_open(vm->tree, buffer_slice(&vm->key), buffer_slice(&vm->value), false);
-    for (int i = 1; i <= count && tree_cursor_next(cursor, &key, &value) && parse(value, &task); i++) {
+    for (int i = 1; i <= limit && tree_cursor_next(cursor, &key, &value) && parse(value, &task); i++) {
         bytes -= TASK_BYTES + (double)task.fields[INPUT].integer + (double)task.fields[INPUT].bytes.size;
         if (bytes < 0 && i > 1)
             break;
@@ -152,6 +140,7 @@ static int list_ids(lua_State *L)
         buffer_close(&reader.scratch);
     }
     tree_cursor_close(cursor);
+    vm_charge(L, vm, MAP_CHARGE_SEEK + (uint64_t)limit / MAP_CHARGE_BYTES + lua_objlen(L, -1) * MAP_CHARGE_ROW);
     return 1;
 }
 
@@ -163,7 +152,7 @@ static int hand_out(lua_State *L)
     struct vm *vm = vm_of(L);
     struct buffer *out = &vm->scratch.packed;
     const int count = (int)lua_objlen(L, IDS);
-    const bool begins = slice_equal(text_at(L, STATE), slice_text("ready"));
+    const bool begins = slice_equal(work_string(L, STATE), slice_text("ready"));
     struct task task;
     lua_createtable(L, count, 0);
     buffer_clear(out);
@@ -185,7 +174,7 @@ static int hand_out(lua_State *L)
             lua_pushvalue(L, FETCH);
             lua_pushvalue(L, ID);
             lua_call(L, 1, 1);
-            input = text_at(L, -1);
+            input = work_string(L, -1);
         }
         const bool has_input = input.size > 0 && input.data[0] != 0xC0; /* nil */
         pack_map(out, has_input ? 4 : 3);

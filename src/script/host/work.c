@@ -25,7 +25,7 @@ enum {
     CHARGE_KEY = 20
 };
 
-static struct slice check_string(lua_State *L, int at)
+struct slice work_string(lua_State *L, int at)
 {
     struct slice string;
     string.data = (const uint8_t *)luaL_checklstring(L, at, &string.size);
@@ -85,7 +85,7 @@ static int add_function(lua_State *L, enum vm_kind kind)
     function.name_size =
         (size_t)snprintf(function.name, sizeof function.name, "%s.%s", mount->name, luaL_checkstring(L, 1));
     function.ref = luaL_ref(L, LUA_REGISTRYINDEX);
-    CHECK(args_parse(check_string(L, 2), RUNTIME_NEWEST, &function.args, &why) == STATUS_OK);
+    CHECK(args_parse(work_string(L, 2), RUNTIME_NEWEST, &function.args, &why) == STATUS_OK);
     vm_function_add(vm_of(L), memcpy(mem_alloc(sizeof function), &function, sizeof function));
     return 0;
 }
@@ -117,7 +117,7 @@ static int host_at(lua_State *L)
 {
     struct vm *vm = vm_of(L);
     const uint64_t deadline_ms = (uint64_t)luaL_checknumber(L, 1);
-    const struct slice name = check_string(L, 2);
+    const struct slice name = work_string(L, 2);
     char marked[sizeof vm->current->work->name] = {INTERNAL_MARK};
     CHECK(name.size < sizeof marked);
     memcpy(marked + 1, name.data, name.size);
@@ -193,7 +193,7 @@ static int host_pack(lua_State *L)
 
 static int host_unpack(lua_State *L)
 {
-    const struct slice packed = check_string(L, 1);
+    const struct slice packed = work_string(L, 1);
     budget_charge(L, packed.size / MAP_CHARGE_BYTES);
     value_push_row(L, packed);
     return 1;
@@ -206,7 +206,7 @@ static int host_key_of(lua_State *L)
     struct slice salt = {0};
     const uint64_t number = lua_type(L, 1) == LUA_TNUMBER ? (uint64_t)lua_tonumber(L, 1) : 0;
     if (number == 0)
-        salt = check_string(L, 1);
+        salt = work_string(L, 1);
     const uint64_t parts[] = {vm->entry.seed, vm->entry.index, vm->entry.now_ms,
                               hash64(vm->current->name, strlen(vm->current->name)),
                               number > 0 ? number : hash64(salt.data, salt.size)};
@@ -287,7 +287,7 @@ static int host_step(lua_State *L)
 /* host.is_refusal(code) -> whether a service may refuse with this code, unlike one for a bug or a lack of resources */
 static int host_is_refusal(lua_State *L)
 {
-    const struct slice code = check_string(L, 1);
+    const struct slice code = work_string(L, 1);
     lua_pushboolean(L, error_code_of_service((const char *)code.data, code.size));
     return 1;
 }
@@ -295,7 +295,7 @@ static int host_is_refusal(lua_State *L)
 /* host.derive_key(string) -> a UUID that depends on the string alone */
 static int host_derive_key(lua_State *L)
 {
-    const struct slice string = check_string(L, 1);
+    const struct slice string = work_string(L, 1);
     budget_charge(L, CHARGE_KEY);
     ctx_push_uuid(L, hash128(string.data, string.size, 0));
     return 1;

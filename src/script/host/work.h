@@ -17,6 +17,9 @@ void work_load(lua_State *L, struct vm_mount *mount, int module,
 /* mounted.c: finds a function that the library has registered with host.on, such as "_task". NULL: there is none. */
 const struct vm_timer *work_find(const struct vm_mount *mount, struct slice name);
 
+/* Returns the argument at `at`. Raises unless it is a string. */
+struct slice work_string(lua_State *L, int at);
+
 /* task_rows.c: further functions of the library's table `host`. */
 extern const luaL_Reg task_row_functions[];
 

@@ -272,9 +272,8 @@ local function extend(ctx, name, lease, grant)
   leases:put({ name, lease }, grant)
 end
 
-local function large_input(id) return payloads:get({ id, INPUT }) end
-
 local function hand_out(name, state, ids)
+  local function large_input(id) return payloads:get({ id, INPUT }) end
   return host.hand_out(tasks, name, state, 0, ids, declared[name].lease, declared[name].timeout, large_input)
 end
 
@@ -342,16 +341,10 @@ local function report_result(name, id, item, ended)
     ended[#ended + 1] = id
     return true
   end
-  local state, row = 'running', take_row(tasks, name, 'running', id)
-  if not row then -- a late result
-    state = find(name, id)
-    if not state then return false end
-    row = take_row(tasks, name, state, id)
-  end
-  if row[KEY] ~= item.key or row[RESULT] then
-    put_row(tasks, name, state, id, unpack(row, KEY, NOTES))
-    return false
-  end
+  local state, row = 'running', tasks:get({ name, 'running', id })
+  if not row then state, row = find(name, id) end -- a late result
+  if not row or row[KEY] ~= item.key or row[RESULT] then return false end
+  tasks:del({ name, state, id })
   row[RESULT] = store(id, RESULT, packed)
   if type(row[RESULT]) == 'number' then host.admit() end
   if row[NOTES] then row[NOTES].failure, row[NOTES].error = nil, nil end
