@@ -445,7 +445,7 @@ end
 
 -- Reports an attempt, and runs `done` and the flow. Returns whether the report counted.
 local function report(self, result, err)
-  local origin = origins[self]
+  local origin = origins[self] or error('call the methods of an attempt with a colon, as in attempt:succeed()', 0)
   local item = { id = self.id, key = self.key, attempt = self.attempt, result = result, error = err }
   local counted = work_call(origin.host, 'call', origin.name .. '.report', { item })[1]
   advance(origin.host, 0)

@@ -30,6 +30,7 @@ describe('tidelock check', function()
     { "ctx.start('deliver'", "ctx.start('delivery'", "ctx.start: there is no flow 'delivery'; did you mean deliver?" },
     { "flow.task('ship'", "flow.task('mail'", "flow.task: there is no task 'mail'; there are charge ship" },
     { "flow.sleep '1h'", "flow.slep '1h'", "flow has no field 'slep'; did you mean sleep?" },
+    { "flow.sleep '1h'", "flow.sleep '1 hour'", "flow.sleep: the duration must be a number of milliseconds, or a string like '5s'" },
     { "flow.sleep '1h'", "flow:sleep '1h'", 'flow.sleep: call it with a dot' },
     { "flow.sleep '1h'", "flow.db.orders:del(order)", 'a flow gets `flow` instead of ctx; use ctx.db in a step' },
     { "flow.sleep '1h'", "ctx.db.orders:del(order)", "there is no variable 'ctx'; a flow has ctx only in a step" },

@@ -381,6 +381,13 @@ describe('every client', function()
       end, meanwhile)
     end
 
+    it('reports that it reaches no node', function()
+      connect { timeout = 200, addresses = { '127.0.0.1:' .. closed_port() } }
+      ask(function() return { op = 'work', name = 'w.unreachable', concurrency = 1 } end)
+      progress { errors = 1 }
+      ask(function() return { op = 'stop' } end, function(reply) assert.equal(0, #reply.attempts) end)
+    end)
+
     it('waits for the deploy, and reports results, errors, and results that cannot be stored', function()
       local bad, large = { code = 'BAD_RESULT', definite = false }, { bytes = 250000 }
       work(16)

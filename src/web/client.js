@@ -347,6 +347,10 @@ class Dialer {
     this.timer = setTimeout(() => this.dial(), backoff(Math.floor(this.failures++ / this.urls.length)))
     this.engine.disconnected()
     this.report('connecting', error)
+    if (this.failures !== 3 * this.urls.length) return
+    // This is no ordinary failover. A client that has never connected, or a worker without calls, would otherwise say nothing.
+    notify(this.options.onState, this.state, error)
+    for (const worker of this.engine.workers) worker.warn(error)
   }
 
   /** @param {Connection} connection */

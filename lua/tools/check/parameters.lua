@@ -102,7 +102,13 @@ local function time(one, what)
 end
 
 -- Checks a duration that may also be a string like '1h'.
-local function span(one, what) return value.type_of(one) ~= 'string' and duration(one, what) or nil end
+local function span(one, what)
+  if value.type_of(one) ~= 'string' then return duration(one, what) end
+  local literal = value.is(one)
+  if literal and not (literal:find '^%d+[smhd]?$' or literal:find '^%d+ms$') then
+    return what .. " must be a number of milliseconds, or a string like '5s', '2m', '1h' or '1d'"
+  end
+end
 
 -- --- options ---------------------------------------------------------------------------------------------------------------------
 
