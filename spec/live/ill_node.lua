@@ -37,8 +37,9 @@ local function write(name, text)
 end
 
 write('note.lua', [[
-return { name = 'note', version = 1, state = { rows = 'map' },
-  commands = { put = { args = 'key text', run = function(ctx, key, text) ctx.db.rows:put(key, text) ctx.emit('put', key, text) end } },
+return { name = 'note', version = 1, state = { rows = 'map' }, tasks = { send = {} },
+  commands = { mail = function(ctx) return ctx.task('send') end,
+    put = { args = 'key text', run = function(ctx, key, text) ctx.db.rows:put(key, text) ctx.emit('put', key, text) end } },
   queries = { get = { args = 'key', run = function(ctx, key) return ctx.db.rows:get(key) end } } }
 ]])
 write('note2.lua', (read 'note.lua'):gsub('version = 1', 'version = 2'))
@@ -54,6 +55,9 @@ local typed = {
   { 'call note.put a red' },
   { 'query note.get a' },
   { "watch note --from 1 -- sh -c 'exit 9'", 9 },
+  { 'call note.mail' },
+  { 'tasks note' },
+  { [[work note.send -- sh -c 'kill $(cut -d" " -f4 /proc/$PPID/stat)']] }, -- stops the worker, which is the parent of its supervisor
   { 'run script.lua' },
   { "repl -e 'row note.rows a'" },
   { 'why note.rows a' },
