@@ -18,7 +18,8 @@ local below = {
   replica = 'base raft state wire storage rows script machine', net = 'base raft wire',
   node = 'base raft state wire storage rows script machine replica net',
   tools = 'base raft state wire storage rows script machine replica net',
-  cli = 'base raft state wire storage rows script machine replica net node tools',
+  library = 'base raft state wire storage rows script machine replica net node',
+  cli = 'base raft state wire storage rows script machine replica net node library tools',
 }
 
 -- The folders of a directory, lowest first. A file includes and calls only its own folder and lower ones. Files outside the folders rank
@@ -37,7 +38,7 @@ local cycles = { raft = 9, script = 2, machine = 2, node = 2, tools = 6, cli = 2
 
 -- The directories that may include each header of a library, or of net/. The simulator must not reach real sockets.
 local includers = {
-  ['^ev%.h'] = 'net node tools/bench', ['^net/'] = 'net node cli tools/bench', ['^p?threads?%.h'] = 'node', ['^libaio%.h'] = 'node',
+  ['^ev%.h'] = 'net node tools/bench', ['^net/'] = 'net node cli tools/bench', ['^p?threads?%.h'] = 'node library', ['^libaio%.h'] = 'node',
   ['^lua%l*%.h'] = 'script cli tools/test tools/replay', ['^lauxlib%.h'] = 'script cli tools/test tools/replay', ['^histedit%.h'] = 'cli',
   ['^xxhash%.h'] = 'base', ['^openssl/'] = 'base net', ['^zstd'] = 'storage', ['^llhttp%.h'] = 'wire', ['^msgpack'] = 'wire',
   ['^mpfr%.h'] = 'script', ['^wslay/'] = 'wire',
