@@ -81,6 +81,7 @@ describe('a load', function()
   end)
 
   it('takes many MiB of large rows', function()
+    C.mem_own_allocator()
     C.mem_keep_freed()
     local both, value = pair(), ('v'):rep(100000)
     for i = 1, 400 do both.put(key_of(2, i), value) end

@@ -25,7 +25,7 @@ enum { SCARCE_MAPPED_BYTES = 256 * 1024, SCARCE_KEPT_BYTES = 2 * 1024 * 1024 };
 
 extern inline void *mem_reserve(void *list, size_t *capacity, size_t count, size_t size);
 
-static bool scarce;
+static _Thread_local bool scarce;
 
 bool memory_is_scarce(void)
 {
@@ -172,8 +172,17 @@ void mem_claim_keep(struct mem_claim *claim, size_t bytes)
     claim->bytes = kept;
 }
 
+static bool owns_allocator;
+
+void mem_own_allocator(void)
+{
+    owns_allocator = true;
+}
+
 void mem_keep_freed(void)
 {
+    if (!owns_allocator)
+        return;
     if (scarce)
         (void)mallopt(M_ARENA_MAX, 1);
     (void)mallopt(M_MMAP_THRESHOLD, scarce ? SCARCE_MAPPED_BYTES : MAPPED_BYTES);
@@ -190,6 +199,8 @@ void mem_give_back_own(void)
 {
     /* malloc shortens a thread's heap only while it frees a block of 64 KiB or more there. */
     static atomic_int threads;
+    if (!owns_allocator)
+        return;
     void *volatile block = mem_alloc(64 * 1024);
     atomic_fetch_add(&threads, 1);
     (void)mallopt(M_TRIM_THRESHOLD, 0);
@@ -200,6 +211,7 @@ void mem_give_back_own(void)
 
 void mem_give_back_all(void)
 {
-    (void)malloc_trim(0);
+    if (owns_allocator)
+        (void)malloc_trim(0);
 }
 #endif

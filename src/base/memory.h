@@ -83,6 +83,10 @@ struct mem_claim mem_claim(size_t bytes, const _Atomic bool *cancel);
 /* Releases pages until at most `bytes` are held; 0: all. */
 void mem_claim_keep(struct mem_claim *claim, size_t bytes);
 
+/* Allows the functions below to tune and trim malloc, which belongs to the whole process. Only a main program may call it, before it
+ * starts threads. */
+void mem_own_allocator(void);
+
 /* Has the allocator keep freed memory for the next large block. By itself it gives more than 128 KiB back to the system,
  * and a service that builds a long text spends a third of its time on fresh pages. Of the whole process: calling it again
  * changes nothing. */

@@ -38,10 +38,7 @@ static const struct {
     [MEMORY_STATE] = {0, 4 * MIB, SIZE_MAX, 0},
 };
 
-static struct memory_limit adopted;
-static uint64_t state_limit;
-static uint64_t clients_bytes; /* see memory_budget_allow_clients */
-static size_t ceiling = SIZE_MAX;
+static _Thread_local struct memory_plan plan = {.ceiling = SIZE_MAX};
 
 /* --- finding the limit ------------------------------------------------------------------------------------------------ */
 
@@ -121,7 +118,7 @@ static bool is_tight(void)
 
 static uint64_t usable_bytes(void)
 {
-    return adopted.bytes > 2 * RESERVED_BYTES ? adopted.bytes - RESERVED_BYTES : adopted.bytes / 2;
+    return plan.limit.bytes > 2 * RESERVED_BYTES ? plan.limit.bytes - RESERVED_BYTES : plan.limit.bytes / 2;
 }
 
 /* Up to half of the memory is left to the state alone. A small node cannot spare that, and on a large one most shares have
@@ -137,26 +134,39 @@ static uint64_t shared_bytes(void)
 
 void memory_budget_adopt(struct memory_limit limit)
 {
-    adopted = limit;
-    ceiling = limit.bytes > 0 ? (usable_bytes() * 3 + memory_share(MEMORY_STATE)) / 4 : SIZE_MAX;
-    state_limit = limit.bytes > 0 ? memory_share(MEMORY_STATE) / MIB * MIB : 0;
+    plan.limit = limit;
+    plan.ceiling = limit.bytes > 0 ? (usable_bytes() * 3 + memory_share(MEMORY_STATE)) / 4 : SIZE_MAX;
+    plan.state_limit = limit.bytes > 0 ? memory_share(MEMORY_STATE) / MIB * MIB : 0;
     mem_set_scarce(limit.bytes > 0 && (is_tight() || limit.bytes < SCARCE_BYTES));
 }
 
 void memory_budget_allow_clients(size_t bytes)
 {
-    clients_bytes = bytes;
-    memory_budget_adopt(adopted);
+    plan.clients_bytes = bytes;
+    memory_budget_adopt(plan.limit);
+}
+
+struct memory_plan memory_plan_get(void)
+{
+    plan.scarce = memory_is_scarce();
+    return plan;
+}
+
+void memory_plan_set(struct memory_plan inherited)
+{
+    plan = inherited;
+    if (plan.scarce)
+        mem_set_scarce(true);
 }
 
 struct memory_limit memory_budget(void)
 {
-    return adopted;
+    return plan.limit;
 }
 
 size_t memory_share(enum memory_share share)
 {
-    if (adopted.bytes == 0)
+    if (plan.limit.bytes == 0)
         return shares[share].most;
     const uint64_t usable = usable_bytes();
     uint64_t bytes = shared_bytes() / 1000 * shares[share].permille;
@@ -168,14 +178,14 @@ size_t memory_share(enum memory_share share)
     }
     if (bytes < shares[share].least)
         return shares[share].least;
-    const uint64_t most =
-        share == MEMORY_CLIENTS && clients_bytes > shares[share].most ? clients_bytes : shares[share].most;
+    const uint64_t most = share == MEMORY_CLIENTS && plan.clients_bytes > shares[share].most ? plan.clients_bytes
+                                                                                             : shares[share].most;
     return bytes < most ? bytes : most;
 }
 
 uint64_t memory_state_limit(void)
 {
-    return state_limit;
+    return plan.state_limit;
 }
 
 bool memory_is_reduced_lua(size_t bytes)
@@ -186,12 +196,12 @@ bool memory_is_reduced_lua(size_t bytes)
 
 size_t memory_usable(void)
 {
-    return adopted.bytes > 0 ? usable_bytes() : SIZE_MAX;
+    return plan.limit.bytes > 0 ? usable_bytes() : SIZE_MAX;
 }
 
 size_t memory_ceiling(void)
 {
-    return ceiling;
+    return plan.ceiling;
 }
 
 size_t memory_stack_bytes(void)

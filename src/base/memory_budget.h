@@ -40,12 +40,23 @@ struct memory_limit {
  * except in specs. */
 struct memory_limit memory_limit_find(const char *root);
 
-/* Makes `limit` the budget of this process. Call it before any thread starts. */
+/* Makes `limit` the budget of the calling thread. A node calls it before it starts its other threads, which inherit it. */
 void memory_budget_adopt(struct memory_limit limit);
 
 /* Raises the maximum of MEMORY_CLIENTS to `bytes`, at the expense of the state. The share still takes no more than its part of the
- * memory. Call it before any thread starts. */
+ * memory. Call it before the node starts its other threads. */
 void memory_budget_allow_clients(size_t bytes);
+
+/* All that a thread knows of its budget, for a new thread to inherit. */
+struct memory_plan {
+    struct memory_limit limit;
+    uint64_t state_limit, clients_bytes;
+    size_t ceiling;
+    bool scarce;
+};
+
+struct memory_plan memory_plan_get(void);
+void memory_plan_set(struct memory_plan inherited);
 
 /* Returns the adopted limit. Its `bytes` are 0 if there is none. */
 struct memory_limit memory_budget(void);

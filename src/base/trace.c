@@ -13,8 +13,9 @@
 
 enum { LINE_MAX_BYTES = 2048 };
 
-enum log_level log_level_now = LOG_INFO;
+static _Thread_local struct log_sink redirection;
 
+static _Atomic enum log_level log_level_now = LOG_INFO;
 static enum log_format format_now = LOG_TEXT;
 static uint64_t node_now;
 static bool is_journal; /* systemd's journal reads stderr */
@@ -34,6 +35,21 @@ static bool find_journal(void)
         return false;
     snprintf(own, sizeof own, "%llu:%llu", (unsigned long long)status.st_dev, (unsigned long long)status.st_ino);
     return strcmp(stream, own) == 0;
+}
+
+void log_redirect(struct log_sink sink)
+{
+    redirection = sink;
+}
+
+struct log_sink log_redirection(void)
+{
+    return redirection;
+}
+
+bool log_is_on(enum log_level level)
+{
+    return redirection.used ? redirection.write != NULL && level <= redirection.level : level <= log_level_now;
 }
 
 void log_setup(enum log_level level, enum log_format format)
@@ -97,6 +113,11 @@ void log_write(enum log_level level, const char *component, const char *format, 
     va_start(arguments, format);
     vsnprintf(message, sizeof message, format, arguments);
     va_end(arguments);
+    if (redirection.used) {
+        if (redirection.write != NULL)
+            redirection.write(redirection.context, level, component, message);
+        return;
+    }
 
     struct timespec now;
     struct tm parts;

@@ -29,8 +29,21 @@ struct trace_sink {
     void *context;
 };
 
-/* The run-time level; read it through LOG only. */
-extern enum log_level log_level_now;
+/* Where a thread's LOG lines go in place of stderr, so that each node of a process has its own log. */
+struct log_sink {
+    bool used; /* false: the thread uses the log of the process */
+    enum log_level level;
+    void (*write)(void *context, enum log_level level, const char *component,
+                  const char *message); /* NULL: silence */
+    void *context;
+};
+
+/* Set and return the sink of the calling thread. */
+void log_redirect(struct log_sink sink);
+struct log_sink log_redirection(void);
+
+/* True if the calling thread's log takes lines of this level. */
+bool log_is_on(enum log_level level);
 
 /* Sets the run-time level and the form of lines. If systemd's journal reads stderr, each line begins with its level as <N>, which
  * the journal takes off. */
@@ -59,7 +72,7 @@ __attribute__((format(printf, 2, 3))) void trace_write(const struct trace_sink *
 
 #define LOG(level, component, ...)                                                                                 \
     do {                                                                                                           \
-        if ((int)(level) <= LOG_LEVEL_MAX && (level) <= log_level_now)                                             \
+        if ((int)(level) <= LOG_LEVEL_MAX && log_is_on(level))                                                     \
             log_write((level), (component), __VA_ARGS__);                                                          \
     } while (0)
 

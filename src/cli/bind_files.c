@@ -12,7 +12,7 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "cli/bind.h"
-#include "node/progress_printer.h"
+#include "cli/progress_printer.h"
 #include "replica/restore/restore.h"
 
 enum { PATH_BYTES = 4096 };

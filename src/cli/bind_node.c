@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "cli/bind.h"
 #include "cli/paths.h"
+#include "cli/serve.h"
 #include "machine/code/deploy.h"
 #include "node/node.h"
 #include "script/extension/bundle_build.h"
@@ -273,7 +274,7 @@ static void forget_start(lua_State *L)
 }
 
 /* run{ id, data, listen, cluster, bundles = { bytes... }, ... } -> exit code, sentence */
-static int node_start(lua_State *L)
+static int run_node(lua_State *L)
 {
     struct slice bundles[MOUNTS_MAX];
     struct node_options options = {0};
@@ -298,7 +299,7 @@ static int node_start(lua_State *L)
     if (level != NULL && !log_level_parse(level, &options.log_level))
         return luaL_error(L, "log level");
     const char *format = text_field(L, "log_format");
-    options.log_format = format != NULL && strcmp(format, "json") == 0 ? LOG_JSON : LOG_TEXT;
+    const enum log_format log_format = format != NULL && strcmp(format, "json") == 0 ? LOG_JSON : LOG_TEXT;
     options.record = text_field(L, "record");
     options.resp_mount = text_field(L, "resp");
     options.http_hosts = text_field(L, "http_hosts");
@@ -323,7 +324,7 @@ static int node_start(lua_State *L)
     options.reload_context = &started;
     struct buffer why = {0};
     forget_start(L);
-    int exit_code = node_run(&options, &why);
+    int exit_code = serve_node(&options, log_format, &why);
     lua_pushinteger(L, exit_code);
     lua_pushlstring(L, (const char *)why.data, why.size);
     buffer_close(&why);
@@ -432,7 +433,7 @@ int bind_node(lua_State *L)
                                          {"refusal", node_refusal},
                                          {"hash", node_hash},
                                          {"plain", node_plain},
-                                         {"run", node_start},
+                                         {"run", run_node},
                                          {"join_begin", node_begin_join},
                                          {"join_end", node_end_join},
                                          {"ctx_members", node_ctx_members},

@@ -10,8 +10,9 @@
 #include <lualib.h>
 
 #include "base/embed.h"
+#include "base/memory.h"
 #include "cli/bind.h"
-#include "node/exit_signal.h"
+#include "cli/exit_signal.h"
 
 enum { EXIT_BUG = 70 };
 
@@ -104,6 +105,7 @@ int main(int count, char **words)
         exit_signal_install_for_node(EXIT_SUCCESS);
     else if (getpid() == 1)
         exit_signal_install(EXIT_SIGNAL_AS_SHELL);
+    mem_own_allocator();
     lua_State *L = luaL_newstate();
     if (L == NULL) {
         fputs("tidelock: out of memory\n", stderr);

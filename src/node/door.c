@@ -44,7 +44,7 @@ void door_open(struct door *door, const struct node_options *options)
     const rlim_t wanted = clients + UNKNOWN_MAX + OWN_FILES;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
         limit = (struct rlimit){.rlim_cur = 1024, .rlim_max = 1024};
-    if (limit.rlim_cur < wanted && limit.rlim_cur < limit.rlim_max) {
+    if (options->owns_process && limit.rlim_cur < wanted && limit.rlim_cur < limit.rlim_max) {
         const struct rlimit raised = {.rlim_cur = limit.rlim_max < wanted ? limit.rlim_max : wanted,
                                       .rlim_max = limit.rlim_max};
         if (setrlimit(RLIMIT_NOFILE, &raised) == 0)
@@ -74,7 +74,7 @@ void door_open(struct door *door, const struct node_options *options)
 /* Counts the connections that are not links of members: clients, and silent connections. */
 static size_t strangers(const struct node *node)
 {
-    return net_connections(node->net) - node->door.links;
+    return net_connections(node->net) - node->door.links - net_trusted(node->net);
 }
 
 static void refuse(void *context, uint64_t call, const struct connection *connection)
@@ -294,6 +294,16 @@ static bool adopt(void *context, struct connection *connection, enum sniff_proto
         connection_bound_unsent(connection, node->door.unsent_max);
         clients_adopt(node->clients, connection, protocol_of(protocol), admission);
     }
+    return true;
+}
+
+bool door_add_local(void *context, int fd)
+{
+    static const struct connection_owner nobody = {0};
+    struct node *node = context;
+    const struct stream stream = {.fd = fd, .trusted = true};
+    clients_adopt(node->clients, connection_new(node->net, stream, &nobody, NULL, 0), &rpc_protocol,
+                  CLIENT_ADMITTED);
     return true;
 }
 

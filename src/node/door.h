@@ -25,7 +25,7 @@ struct door {
     bool said;               /* a log line has said that clients are refused; reset when there is room again */
 };
 
-/* Raises the limit of open files as far as the node may use it, and computes how many clients files and memory allow. */
+/* Raises the limit of open files if the node owns the process, and computes how many clients files and memory allow. */
 void door_open(struct door *door, const struct node_options *options);
 
 /* Once a turn, and after each job of the machine: ends the connections of clients whose token is no longer valid. `now_ms`: of the boot clock. */
@@ -33,6 +33,9 @@ void door_turn(struct node *node, uint64_t now_ms);
 
 /* Takes an accepted socket; `context`: the node. Returns false if the node is full. */
 bool door_accepted(void *context, int fd);
+
+/* Takes the socket of a local client (node_add_client). Returns true. */
+bool door_add_local(void *context, int fd);
 
 /* Makes node->clients, whose requests go to admin_requests_take. */
 void door_take_clients(struct node *node);

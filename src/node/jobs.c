@@ -86,16 +86,40 @@ static void view_job_done(void *owner, void *job)
     replica_view_done(((struct node *)owner)->replica, job, node_time());
 }
 
+static void drop_log_job(void *job)
+{
+    log_job_free(job);
+}
+
+static void drop_machine_job(void *job)
+{
+    machine_job_free(job);
+}
+
+static void drop_snapshot_job(void *job)
+{
+    snapshot_job_free(job);
+}
+
+static void drop_view_job(void *job)
+{
+    view_job_free(job);
+}
+
 const struct worker_ops node_reader_ops = {
-    .name = "tidelock-read", .nice = 10, .run = run_view_job, .done = view_job_done};
-const struct worker_ops node_snapshot_ops = {
-    .name = "tidelock-snap", .nice = 19, .run = run_snapshot_job, .done = snapshot_job_done};
+    .name = "tidelock-read", .nice = 10, .run = run_view_job, .done = view_job_done, .drop = drop_view_job};
+const struct worker_ops node_snapshot_ops = {.name = "tidelock-snap",
+                                             .nice = 19,
+                                             .run = run_snapshot_job,
+                                             .done = snapshot_job_done,
+                                             .drop = drop_snapshot_job};
 const struct worker_ops node_transfer_ops = {
-    .name = "tidelock-file", .run = run_transfer_job, .done = snapshot_job_done};
+    .name = "tidelock-file", .run = run_transfer_job, .done = snapshot_job_done, .drop = drop_snapshot_job};
 const struct worker_ops node_log_ops = {
-    .name = "tidelock-log", .run = run_log_job, .idle = idle_log, .done = log_job_done};
+    .name = "tidelock-log", .run = run_log_job, .idle = idle_log, .done = log_job_done, .drop = drop_log_job};
 const struct worker_ops node_machine_ops = {.name = "tidelock-lua",
                                             .run = run_machine_job,
                                             .run_briefly = run_machine_job_briefly,
                                             .idle = idle_machine,
-                                            .done = machine_job_done};
+                                            .done = machine_job_done,
+                                            .drop = drop_machine_job};

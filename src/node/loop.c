@@ -1,6 +1,4 @@
 /* node/loop.c - the loop of a node that serves: its threads, and the order of a turn. */
-#include <signal.h>
-
 #include "base/check.h"
 #include "machine/brief.h"
 #include "node/log_appends.h"
@@ -15,29 +13,9 @@ enum { LOOK_SECONDS = 3, LOOK_LATE_SECONDS = 1 };
 /* The relief thread takes the loop over after this part of a heartbeat, but within these bounds. */
 enum { RELIEF_HEARTBEAT_PARTS = 20, RELIEF_US_LEAST = 500, RELIEF_US_MAX = 5000 };
 
-void node_hold_signals(bool hold)
-{
-    sigset_t signals;
-    sigemptyset(&signals);
-    sigaddset(&signals, SIGTERM);
-    sigaddset(&signals, SIGINT);
-    sigaddset(&signals, SIGHUP);
-    pthread_sigmask(hold ? SIG_BLOCK : SIG_UNBLOCK, &signals, NULL);
-}
-
-/* Holds the signals back if the node is to start again. The loop turns once more then, for those that came before. */
-static void hold_signals_if_again(struct node *node)
-{
-    if (node->holds_signals == node->again)
-        return;
-    node->holds_signals = node->signals_pending = node->again;
-    node_hold_signals(node->again);
-}
-
 static void end_if_drained(struct node *node)
 {
-    hold_signals_if_again(node);
-    if (!node->draining || node->ending || node->signals_pending || !replica_stopped(node->replica))
+    if (!node->draining || node->ending || !replica_stopped(node->replica))
         return;
     node->ending = true;
     replica_end(node->replica, node_time());
@@ -53,8 +31,7 @@ static void on_wake(struct ev_loop *loop, ev_timer *watcher, int events)
 
 static void arm_wake(struct node *node)
 {
-    const bool more =
-        node->watches.more || net_has_work(node->net) || clients_can_resume(node->clients) || node->signals_pending;
+    const bool more = node->watches.more || net_has_work(node->net) || clients_can_resume(node->clients);
     uint64_t at = more ? 0 : replica_wake_at(node->replica);
     if (node->live_syncs.count > 0 && node->live_syncs.wake_at < at)
         at = node->live_syncs.wake_at;
@@ -92,6 +69,8 @@ static void look(struct node *node)
 {
     struct worker *threads[THREADS];
     ev_timer_again(node->loop, &node->look);
+    if (node->halted)
+        return;
     replica_look_at_room(node->replica);
     list_threads(node, threads);
     rest_look(&node->rest, node->replica, LOOK_SECONDS, threads, THREADS);
@@ -111,6 +90,8 @@ static void take_turn(struct node *node)
     list_threads(node, threads);
     for (size_t i = 0; i < THREADS; i++)
         worker_collect(threads[i]);
+    if (node->halted)
+        return;
     metrics_time_passes(node->metrics);
     clients_resume(node->clients);
     live_sync_turn(node);
@@ -118,6 +99,8 @@ static void take_turn(struct node *node)
     service_manager_turn(&node->service_manager, node->replica, now);
     first_token_turn(&node->first_token, node->replica, node->address, now);
     replica_turn(node->replica, now);
+    if (node->halted)
+        return;
     door_turn(node, now.boot_ms); /* before events are sent: a token may have expired in this turn */
     peers_follow(node);
     watch_turn(node);
@@ -175,21 +158,19 @@ static void work(struct node *node)
 static void take_events(struct node *node)
 {
     metrics_time_passes(node->metrics);
-    arm_wake(node);
+    if (!node->halted)
+        arm_wake(node);
     ev_run(node->loop, EVRUN_ONCE);
     if (ev_timer_remaining(node->loop, &node->look) <= LOOK_LATE_SECONDS)
         look(node);
 }
 
 /* One turn on the relief thread. Only the loop's own thread ends the node, so the turns go on after `ending`: they close the
- * clients' connections, and take a second signal. */
+ * clients' connections. */
 static void relieve(void *context)
 {
     struct node *node = context;
     work(node);
-    /* The kernel gives a signal to the loop's own thread, which cannot take it. So let in those that wait. */
-    node_hold_signals(false);
-    node_hold_signals(true);
     take_events(node);
 }
 
@@ -223,9 +204,18 @@ void loop_run(struct node *node)
         end_if_drained(node);
         if (!node->ending)
             take_events(node);
-        node->signals_pending = false;
     }
-    hold_signals_if_again(node);
+}
+
+void loop_halt(struct node *node)
+{
+    struct worker *threads[THREADS];
+    node->halted = node->ending = true;
+    node->again = false;
+    list_threads(node, threads);
+    for (size_t i = 0; i < THREADS; i++)
+        worker_halt(threads[i]);
+    net_break_all(node->net, "this node has failed");
 }
 
 void loop_stop(struct node *node)

@@ -26,9 +26,10 @@ enum {
     NODE_PAST_ENTRIES = 200 * 1000,               /* after which a small state is worth a snapshot */
     NODE_SNAPSHOT_BYTES = 64 * 1024 * 1024,       /* of log after which one is taken by default */
     NODE_SNAPSHOT_REST_MS = 2000, /* without a new entry, after which a shorter log is worth a snapshot */
-    NODE_DRAIN_MS = 5000,         /* at SIGTERM: time for requests in progress */
+    NODE_DRAIN_MS = 5000,         /* after node_stop: time for requests in progress */
     /* if a member's machine acknowledges nothing for this long, its link is dialled again */
     NODE_LINK_MS = 3000,
+    NODE_LOCAL_WAIT_SECONDS = 5,
     NODE_CLIENTS_MAX = 10000, /* client connections, by default */
 
     NODE_EXIT_OK = 0,
@@ -42,7 +43,7 @@ enum {
 struct node_options {
     node_id id;
     const char *data;            /* directory */
-    const char *listen;          /* HOST:PORT */
+    const char *listen;          /* HOST:PORT; NULL: no port */
     const char *advertise;       /* HOST:PORT that forwards to `listen`; NULL: not given */
     struct replica_self self;    /* zone, tags and priority, if given */
     const char *cluster;         /* "1=H:P,2=H:P,...", for the first start; NULL: not given */
@@ -64,19 +65,50 @@ struct node_options {
     struct operator_files http_files; /* what browsers get below "/files/" */
     const char *record;               /* the file for the events of this node (node/event_file.h); NULL: none */
     enum log_level log_level;
-    enum log_format log_format;
-    /* Called at SIGHUP: reads the configuration and `http_files` again. Returns false if that cannot be done. */
+    /* Called for node_reload: reads the configuration and `http_files` again. Returns false if that cannot be done. */
     bool (*reload)(void *context, enum log_level *level);
     void *reload_context;
+    const char *program; /* the tidelock binary, which tidelock.why runs; NULL: that request is refused */
+    /* Gets the log lines up to `log_level`, from any of the node's threads, and from several at once. NULL: silence. */
+    void (*log)(void *context, enum log_level level, const char *component, const char *message);
+    /* Called once, on the node's thread, when its sockets, its other threads and its lock are gone. If `exit_code` is not 0,
+     * `sentence` has the reason and what to do. May be NULL. */
+    void (*stopped)(void *context, int exit_code, const char *sentence);
+    void *context; /* of `log` and `stopped` */
+    /* The process exists only for this node. The node then uses the process's log in place of `log`, raises the limit of open
+     * files, notifies systemd, prints a first token at the terminal, and exits the process where it would otherwise halt. */
+    bool owns_process;
 };
 
-/* Runs a node until a signal (SIGTERM, SIGINT) or an error ends it. Everything in `options` is borrowed for the call.
- * Returns the exit code. If it is not 0, `why` gets a sentence with the reason, and what to do. */
-int node_run(const struct node_options *options, struct buffer *why);
+/* A running node. Any thread may call the functions below, until node_free. */
+struct node_handle;
 
-/* For `start --join`, before node_run. node_join_begin makes the identity of a joining node, if there is none.
+/* Starts a node on threads of its own. Everything in `options` is borrowed until node_free. Returns once the data directory is
+ * locked and the port is open; the node reads its log afterwards. If the returned exit code is not 0, `why` has the reason, there
+ * is no handle, and `stopped` is not called. With `owns_process` it returns 0 at once, and `stopped` gets every failure. */
+int node_start(const struct node_options *options, struct node_handle **started, struct buffer *why);
+
+/* Asks the node to hand over its leadership, answer its requests, and stop. `signal` is for the log; 0: none. */
+void node_stop(struct node_handle *handle, int signal);
+
+/* Asks the node to read its keys again, and to call `reload`. */
+void node_reload(struct node_handle *handle, int signal);
+
+/* Adds a local client on a connected socket. It speaks MessagePack-RPC without TLS, has the rights of the key's holder, and does
+ * not count against `clients_max`. Its requests wait while the node starts, and after NODE_LOCAL_WAIT_SECONDS they are refused like
+ * those of other clients. If the node restarts in place, it closes the connection. Returns false if the node has stopped. The node
+ * closes `fd` in either case. */
+bool node_add_client(struct node_handle *handle, int fd);
+
+/* Works like node_add_client, but treats the socket as if the node's port had accepted it. */
+bool node_accept(struct node_handle *handle, int fd);
+
+/* Stops the node, waits for its threads, and frees it. The node's callbacks must not call this. */
+void node_free(struct node_handle *handle);
+
+/* For `start --join`, before node_start. node_join_begin makes the identity of a joining node, if there is none.
  * identity->cluster_id is 0, or the cluster that accepted the node before. Then the caller asks the cluster
- * (tidelock.join), and passes its id to the second function. Both return an exit code and a sentence, like node_run. */
+ * (tidelock.join), and passes its id to the second function. Both return an exit code and a sentence, like node_start. */
 int node_join_begin(const struct node_options *options, struct identity *identity, struct buffer *why);
 int node_join_end(const struct node_options *options, uint64_t cluster_id, struct buffer *why);
 

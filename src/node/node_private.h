@@ -8,6 +8,7 @@
 #include "net/socket/connection.h"
 #include "net/socket/listener.h"
 #include "net/sniff.h"
+#include "node/control.h"
 #include "node/door.h"
 #include "node/first_token.h"
 #include "node/node.h"
@@ -105,27 +106,24 @@ struct node {
     uint64_t wake_at; /* boot_ms for which `wake` is set, while it is active */
     ev_timer look;    /* at the room on the disk, and whether the node rests */
     struct rest rest;
-    ev_signal terminate;
-    ev_signal interrupt;
-    ev_signal hangup;
+    struct node_handle *handle;
     ev_timer drain;
-    int signals;   /* signals to end, so far */
-    bool terminal; /* started at a terminal: if that closes, the node ends */
+    bool admits_local; /* see control_admit_clients */
+    bool stopping;     /* node_stop has been taken */
     bool draining;
-    bool again;           /* it ends only to start again, in this process */
-    bool holds_signals;   /* then: the loop's thread holds them back */
-    bool signals_pending; /* then: the loop has yet to take the signals that came before they were held back */
+    bool again; /* it ends only to start again, in this process */
     bool ending;
+    bool halted; /* it ends as in a crash: see loop_halt */
     int exit_code;
     char last_line[256]; /* for a removed node: why it ends; otherwise empty */
     const struct node_options *options;
     struct buffer *why;
 };
 
-/* Counts the connections that take the places of clients: all but links of members, and visitors. */
+/* Counts the connections that take the places of clients: all but links of members, visitors and local clients. */
 static inline size_t node_places_taken(const struct node *node)
 {
-    return net_connections(node->net) - node->door.links - clients_visitors(node->clients);
+    return net_connections(node->net) - node->door.links - clients_visitors(node->clients) - net_trusted(node->net);
 }
 
 /* Reads the machine's clocks. */
@@ -141,9 +139,14 @@ void loop_start(struct node *node);
 void loop_run(struct node *node);
 void loop_stop(struct node *node);
 
-/* Holds back the signals that end or reload a node, for the calling thread, or lets them in. Between two lives in one process
- * no loop takes them, so they wait. */
-void node_hold_signals(bool hold);
+/* Cuts the replica off from the world: all connections break, no job begins, finished jobs are dropped, and no turn follows. It
+ * frees nothing that a caller may be using, so it is safe inside any call of the replica. loop_run then returns. */
+void loop_halt(struct node *node);
+
+/* node/node.c: node_run runs a node on the calling thread, and returns its exit code. The others run on the loop. */
+int node_run(const struct node_options *options, struct node_handle *handle, struct buffer *why);
+void node_begin_stop(struct node *node, int signal);
+void node_begin_reload(struct node *node, int signal);
 
 /* node/open.c: node_refuse stores the sentence and returns exit_code; node_random returns true randomness;
  * node_first_start_needs is the text about a first start. */

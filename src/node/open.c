@@ -71,6 +71,8 @@ int node_check_address(struct node *node, const struct node_options *options)
 {
     char host[NET_HOST_MAX];
     unsigned port = 0;
+    if (options->listen == NULL)
+        return NODE_EXIT_OK;
     if (address_split(options->listen, host, &port) != STATUS_OK)
         return node_refuse(node, NODE_EXIT_USAGE,
                            "--listen: write HOST:PORT, or [IPV6]:PORT, with a port up to 65535");
@@ -98,13 +100,13 @@ const char *node_own_address(const struct identity *identity)
 }
 
 /* True if connections to `address` reach a node that listens at `listen`: both are equal, or `listen` means every
- * address of this machine, at the same port. */
+ * address of this machine, at the same port. A node without a port or an advertised address is reached in ways that it cannot check. */
 static bool node_leads_here(const char *listen, const char *address)
 {
     char host[NET_HOST_MAX];
     unsigned port = 0;
     unsigned wanted = 0;
-    if (strcmp(listen, address) == 0)
+    if (listen == NULL || strcmp(listen, address) == 0)
         return true;
     if (address_split(listen, host, &port) != STATUS_OK ||
         (strcmp(host, "0.0.0.0") != 0 && strcmp(host, "::") != 0))
@@ -165,7 +167,9 @@ int node_check_place(struct node *node, const struct node_options *options, cons
     char why[1200];
     find_address(node, identity, address);
     follow_address(node, address);
-    const char *here = options->advertise != NULL ? options->advertise : options->listen;
+    const char *here = options->advertise != NULL ? options->advertise
+                       : options->listen != NULL  ? options->listen
+                                                  : address;
     const bool moved = replica_moved(node->replica, node->disk, here, options->cluster);
     if (options->joins || node_leads_here(here, address) || moved) {
         note_place(node, identity, here);
@@ -183,7 +187,8 @@ int node_check_place(struct node *node, const struct node_options *options, cons
         "the first address forwards to the second, add --advertise %s; if the node has moved, add --join "
         "HOST:PORT; if all nodes have moved, start each with --cluster and the new addresses of all; else this "
         "directory is a copy, which must not run (tidelock help members)",
-        (unsigned long long)identity->id, address, options->listen, quoted, quoted);
+        (unsigned long long)identity->id, address, options->listen != NULL ? options->listen : here, quoted,
+        quoted);
     return node_refuse(node, NODE_EXIT_CONFIG, why);
 }
 
@@ -246,7 +251,8 @@ static bool is_in_place(struct node *node, const struct node_options *options, c
     snprintf(why, sizeof why,
              "--cluster has node %llu at %s, but --listen is %s: give both the same address, or, if the first "
              "forwards to the second, add --advertise %s",
-             (unsigned long long)identity->id, address, options->listen,
+             (unsigned long long)identity->id, address,
+             options->listen != NULL ? options->listen : options->advertise,
              escape_shell(quoted, sizeof quoted, address));
     (void)node_refuse(node, NODE_EXIT_CONFIG, why);
     return false;
@@ -461,7 +467,7 @@ static void note_address(struct node *node, const struct node_options *options, 
 static int listen_here(struct node *node, const struct node_options *options)
 {
     const int exit_code = secure_open(node);
-    if (exit_code != NODE_EXIT_OK)
+    if (exit_code != NODE_EXIT_OK || options->listen == NULL)
         return exit_code;
     enum status status = listener_open(node->net, options->listen, door_accepted, node, &node->listener, node->why);
     if (status == STATUS_LOCKED)
@@ -488,8 +494,10 @@ int node_open(struct node *node, const struct node_options *options, struct iden
         return exit_code;
     node->reading.id = identity->id;
     node->reading.cluster_id = identity->cluster_id;
-    LOG(LOG_INFO, "node", "this node listens on %s; its data is in %s", options->listen, options->data);
-    if (options->insecure && !secure_is_closed(options))
+    control_opened(node);
+    LOG(LOG_INFO, "node", "this node listens on %s; its data is in %s",
+        options->listen != NULL ? options->listen : "no port", options->data);
+    if (options->listen != NULL && options->insecure && !secure_is_closed(options))
         LOG(LOG_WARN, "net", "--insecure: anybody who reaches %s may do everything, and can read what is sent",
             options->listen);
     return starting_run(node, open_state, &opening);

@@ -7,7 +7,6 @@
  * is not enough: while a process exits, its port may still accept a connection, or drop the SYN without an answer.
  */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -102,7 +101,7 @@ static size_t on_received(void *owner, struct connection *connection, struct sli
 
 static void start_retry_timer(struct node_peer *peer)
 {
-    double jitter = peer->wait_seconds * 0.25 * (double)(rand() % 1000) / 1000.0;
+    double jitter = peer->wait_seconds * 0.25 * (double)(node_random() % 1000) / 1000.0;
     peer->retry.repeat = peer->wait_seconds + jitter;
     ev_timer_again(peer->node->loop, &peer->retry);
     peer->wait_seconds = peer->wait_seconds * 2 < RETRY_SECONDS_MAX ? peer->wait_seconds * 2 : RETRY_SECONDS_MAX;

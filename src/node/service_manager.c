@@ -81,14 +81,14 @@ static double watchdog_seconds(void)
     return (double)strtoull(allowed, NULL, 10) / 1e6;
 }
 
-void service_manager_open(struct service_manager *manager, struct ev_loop *loop)
+void service_manager_open(struct service_manager *manager, struct ev_loop *loop, bool enabled)
 {
     *manager = (struct service_manager){.loop = loop, .socket = -1};
     const double allowed = watchdog_seconds();
     ev_timer_init(&manager->ask, on_ask, ASK_SECONDS, ASK_SECONDS);
     ev_timer_init(&manager->beat, on_beat, 0., allowed / 2);
     manager->ask.data = manager->beat.data = manager;
-    if (!find_socket(manager))
+    if (!enabled || !find_socket(manager))
         return;
     ev_timer_start(loop, &manager->ask);
     if (allowed > 0)

@@ -39,8 +39,8 @@ struct service_manager {
     char status[200];
 };
 
-/* Reads the environment. Call service_manager_close at the end. */
-void service_manager_open(struct service_manager *manager, struct ev_loop *loop);
+/* Reads the environment if `enabled`; otherwise all functions do nothing. Call service_manager_close at the end. */
+void service_manager_open(struct service_manager *manager, struct ev_loop *loop, bool enabled);
 void service_manager_close(struct service_manager *manager);
 
 /* Tells a new line for people; at most 199 bytes. Does nothing if it is the same as before. */

@@ -98,6 +98,8 @@ static void on_tell(struct ev_loop *loop, ev_timer *watcher, int events)
     service_manager_status(&node->service_manager, how_far);
     if (starting->seconds++ % LOG_SECONDS == 0)
         LOG(LOG_INFO, "node", "this node is starting: it %s", how_far);
+    if (starting->seconds == NODE_LOCAL_WAIT_SECONDS)
+        control_admit_clients(node);
 }
 
 static void *thread_main(void *argument)

@@ -1,25 +1,36 @@
 /* node/thread.c - see node/thread.h. */
 #include "node/thread.h"
 
+#include <fenv.h>
+#include <locale.h>
 #include <signal.h>
 #include <time.h>
 
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
+#include "base/trace.h"
 #include "script/language/real.h"
 
 struct start {
     void *(*run)(void *argument);
     void *argument;
+    struct log_sink log;
+    struct memory_plan memory;
 };
 
 static void *run_and_clean_up(void *argument)
 {
     const struct start start = *(struct start *)argument;
     mem_free(argument);
+    const locale_t c_locale = newlocale(LC_ALL_MASK, "C", (locale_t)0);
+    CHECK(c_locale != (locale_t)0 && fesetenv(FE_DFL_ENV) == 0);
+    (void)uselocale(c_locale);
+    log_redirect(start.log);
+    memory_plan_set(start.memory);
     void *result = start.run(start.argument);
     real_end_thread();
+    freelocale(uselocale(LC_GLOBAL_LOCALE));
     return result;
 }
 
@@ -30,7 +41,7 @@ pthread_t thread_start(const char *name, void *(*run)(void *argument), void *arg
     sigset_t all;
     sigset_t old;
     struct start *start = mem_alloc(sizeof *start);
-    *start = (struct start){run, argument};
+    *start = (struct start){run, argument, log_redirection(), memory_plan_get()};
     CHECK_EQ(pthread_attr_init(&attributes), 0);
     CHECK_EQ(pthread_attr_setstacksize(&attributes, memory_stack_bytes()), 0);
     sigfillset(&all);

@@ -66,8 +66,8 @@ static int spawn(const struct node *node, const struct question *question, int o
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
     posix_spawn_file_actions_adddup2(&actions, output, STDERR_FILENO);
-    /* This path leads to the running version even after an upgrade has replaced its file. */
-    const int error = posix_spawn(child, "/proc/self/exe", &actions, NULL, (char **)(uintptr_t)words, environ);
+    const int error =
+        posix_spawn(child, node->options->program, &actions, NULL, (char **)(uintptr_t)words, environ);
     posix_spawn_file_actions_destroy(&actions);
     return error;
 }
@@ -165,7 +165,11 @@ void why_begin(struct node *node, uint64_t call, const struct request *request)
     struct buffer error = {0};
     const uint64_t state = replica_state_footprint(node->replica);
     const uint64_t share = memory_share(MEMORY_STATE);
-    if (!read_question(request, replica_applied(node->replica), &question))
+    if (node->options->program == NULL)
+        error_pack(&error, ERROR_BAD_REQUEST,
+                   "this node runs inside another program, whose options name no tidelock binary; ask another "
+                   "node, or run tidelock why");
+    else if (!read_question(request, replica_applied(node->replica), &question))
         error_pack(&error, ERROR_BAD_ARGS,
                    "tidelock.why takes a mount, a map, a key, and optionally the index to search before");
     else if (node->why_search.child != 0)

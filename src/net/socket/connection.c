@@ -34,6 +34,7 @@ struct net {
     struct net_memory memory;
     uint64_t progress; /* see net_progress */
     size_t connections;
+    size_t trusted;                  /* of those */
     size_t beginnings;               /* in this turn */
     struct connection_list dirty;    /* connections with output to write, or that end at the next flush */
     struct connection_list notified; /* connections whose only new output is notifications, longest wait first */
@@ -423,6 +424,11 @@ size_t net_connections(const struct net *net)
     return net->connections;
 }
 
+size_t net_trusted(const struct net *net)
+{
+    return net->trusted;
+}
+
 uint64_t net_progress(const struct net *net)
 {
     return net->progress;
@@ -462,6 +468,7 @@ struct connection *connection_new(struct net *net, struct stream stream, const s
         connection->next->previous = connection;
     net->all = connection;
     net->connections++;
+    net->trusted += stream.trusted;
     return connection;
 }
 
@@ -486,12 +493,12 @@ const char *connection_name(const struct connection *connection)
 
 bool connection_is_encrypted(const struct connection *connection)
 {
-    return connection->stream.tls != NULL;
+    return connection->stream.trusted || connection->stream.tls != NULL;
 }
 
 bool connection_is_proven(const struct connection *connection)
 {
-    return connection->stream.tls != NULL && tls_is_proven(connection->stream.tls);
+    return connection->stream.trusted || (connection->stream.tls != NULL && tls_is_proven(connection->stream.tls));
 }
 
 const char *connection_tls_problem(const struct connection *connection)
@@ -520,6 +527,7 @@ static void end_connection(struct connection *connection)
     connection_uncount(connection);
     unlist(connection);
     net->connections--;
+    net->trusted -= connection->stream.trusted;
     if (connection->previous != NULL)
         connection->previous->next = connection->next;
     else
@@ -537,6 +545,13 @@ void connection_abort(struct connection *connection, const char *why)
     if (connection->why == NULL)
         connection->why = why;
     end_connection(connection);
+}
+
+void net_break_all(struct net *net, const char *why)
+{
+    for (struct connection *at = net->all; at != NULL; at = at->next)
+        connection_break(at, why);
+    partings_close(net->partings);
 }
 
 void net_close_all(struct net *net, const char *why)

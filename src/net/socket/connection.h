@@ -59,8 +59,9 @@ void net_fan_out(struct net *net);
 /* True if net_flush or net_fan_out has something left to do, so the loop must not sleep. */
 bool net_has_work(const struct net *net);
 
-/* Number of open connections. */
+/* Number of open connections, and of those with a trusted stream. */
 size_t net_connections(const struct net *net);
+size_t net_trusted(const struct net *net);
 
 /* Returns a number that grows whenever a client has taken some of its output. */
 uint64_t net_progress(const struct net *net);
@@ -99,6 +100,9 @@ void connection_set_owner(struct connection *connection, const struct connection
 /* Call this from `received` after connection_set_owner: passes the bytes to the new owner's `received`, and returns its
  * result. */
 size_t connection_hand_over(struct connection *connection, struct slice bytes, size_t *need, bool *alive);
+
+/* Drops all output, and reads and writes no more. The next net_flush ends the connections, so this is allowed inside `received`. */
+void net_break_all(struct net *net, const char *why);
 
 /* Ends all connections now, for example before net_free. */
 void net_close_all(struct net *net, const char *why);

@@ -238,6 +238,8 @@ enum status listener_open(struct net *net, const char *address, bool (*accepted)
 
 void listener_close(struct listener *listener)
 {
+    if (listener == NULL)
+        return;
     ev_io_stop(net_loop(listener->net), &listener->watcher);
     ev_timer_stop(net_loop(listener->net), &listener->pause);
     close(listener->fd);

@@ -33,7 +33,7 @@ bool address_is_hidden_loopback(const char *host, char digits[NET_HOST_MAX]);
 enum status listener_open(struct net *net, const char *address, bool (*accepted)(void *context, int fd),
                           void *context, struct listener **listener, struct buffer *why) MUST_USE;
 
-/* Stops listening. */
+/* Stops listening. NULL is allowed. */
 void listener_close(struct listener *listener);
 
 /* Begins to connect. Calls `done` once, with the connected non-blocking socket, DIAL_REFUSED or -1, and

@@ -17,6 +17,7 @@ struct stream {
     int fd;
     struct tls *tls;            /* NULL: plain, so far */
     struct tls_context *offers; /* until the first byte is there: TLS, if the other side begins it */
+    bool trusted; /* the other side is in this process, so the stream counts as encrypted and proven */
 };
 
 /* Like recv and send: 0 at the end; -1, errno EAGAIN: not now. */

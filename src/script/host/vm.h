@@ -33,6 +33,9 @@ enum vm_outcome {
 struct vm *vm_new(struct tree *tree, size_t lua_bytes_max);
 void vm_free(struct vm *vm);
 
+/* Returns NULL if vm_new can use the LuaJIT that this process has loaded; otherwise a sentence. */
+const char *vm_layout_error(void);
+
 /* Sets the rules (script/language/runtime.h) by which modules are compiled from now on. A new host has the newest. The
  * caller must mount again what is mounted already. */
 void vm_set_rules(struct vm *vm, uint64_t rules);

@@ -104,7 +104,10 @@ static int compare(lua_State *L)
     return 1;
 }
 
-void stack_check_layout(lua_State *L)
+const char stack_layout_unknown[] = "this LuaJIT has a memory layout that tidelock does not know: build tidelock "
+                                    "with LuaJIT 2.1 and GC64, as Debian 12 has it";
+
+bool stack_is_layout_known(lua_State *L)
 {
     lua_newtable(L);
     (lua_pushvalue)(L, -1);
@@ -115,11 +118,14 @@ void stack_check_layout(lua_State *L)
     lua_call(L, 1, 1);
     const bool known = lua_toboolean(L, -1) != 0;
     (lua_settop)(L, -3);
-    if (known)
+    return known;
+}
+
+void stack_check_layout(lua_State *L)
+{
+    if (stack_is_layout_known(L))
         return;
-    fputs("tidelock: this LuaJIT has a memory layout that tidelock does not know: build tidelock with LuaJIT 2.1 "
-          "and GC64, as Debian 12 has it\n",
-          stderr);
+    fprintf(stderr, "tidelock: %s\n", stack_layout_unknown);
     _exit(EX_CONFIG);
 }
 

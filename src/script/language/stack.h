@@ -289,8 +289,11 @@ static inline uint64_t stack_register(lua_State *L, int reg)
 /* Makes all tables strong, whatever their metatables say: when a weak entry disappears depends on the collector [-0, +0]. */
 void stack_ignore_weak_modes(lua_State *L);
 
-/* Ends the process with one line and exit code 78, unless the functions above answer as this LuaJIT does [-0, +0]. Raises if
- * memory runs out. */
+/* True if the functions above answer as this LuaJIT does [-0, +0]. Raises if memory runs out. */
+bool stack_is_layout_known(lua_State *L);
+extern const char stack_layout_unknown[];
+
+/* For tools: exits with that sentence and code 78 if the layout is unknown. A node asks vm_layout_error before it gets here. */
 void stack_check_layout(lua_State *L);
 
 #define lua_gettop(L)              stack_get_top(L)

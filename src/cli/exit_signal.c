@@ -1,5 +1,5 @@
-/* node/exit_signal.c - see node/exit_signal.h. */
-#include "node/exit_signal.h"
+/* cli/exit_signal.c - see cli/exit_signal.h. */
+#include "cli/exit_signal.h"
 
 #include <signal.h>
 #include <stddef.h>

@@ -1,8 +1,8 @@
-/* node/progress_printer.h - a thread that prints the progress of long work to standard error: on a terminal as one line
+/* cli/progress_printer.h - a thread that prints the progress of long work to standard error: on a terminal as one line
  * that changes, otherwise as a new line after one second, and then every five.
  */
-#ifndef NODE_PROGRESS_PRINTER_H
-#define NODE_PROGRESS_PRINTER_H
+#ifndef CLI_PROGRESS_PRINTER_H
+#define CLI_PROGRESS_PRINTER_H
 
 #include "machine/snapshot/snapshot.h"
 

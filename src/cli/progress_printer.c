@@ -1,5 +1,5 @@
-/* node/progress_printer.c - see node/progress_printer.h. */
-#include "node/progress_printer.h"
+/* cli/progress_printer.c - see cli/progress_printer.h. */
+#include "cli/progress_printer.h"
 
 #include <pthread.h>
 #include <signal.h>

@@ -1,9 +1,9 @@
-/* node/exit_signal.h - makes SIGTERM and SIGINT stop the process while no event loop handles them.
+/* cli/exit_signal.h - makes SIGTERM and SIGINT stop the process while no event loop handles them.
  *
  * Their default action is not enough: the kernel discards such signals for process 1, as which a node runs in a container.
  */
-#ifndef NODE_EXIT_SIGNAL_H
-#define NODE_EXIT_SIGNAL_H
+#ifndef CLI_EXIT_SIGNAL_H
+#define CLI_EXIT_SIGNAL_H
 
 enum { EXIT_SIGNAL_AS_SHELL = -1 }; /* 128 plus the signal's number, as a shell reports the default action */
 
