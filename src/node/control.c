@@ -17,6 +17,7 @@ struct node_handle {
     pthread_t thread;
     struct buffer why;
     int exit_code;
+    bool serves;
     pthread_mutex_t lock; /* guards all below */
     pthread_cond_t changed;
     struct ev_loop *loop; /* NULL while no loop takes requests */
@@ -93,6 +94,17 @@ void control_admit_clients(struct node *node)
 {
     node->admits_local = true;
     ev_async_send(node->loop, &node->handle->wake);
+}
+
+void control_turn(struct node *node)
+{
+    struct members members;
+    bool pending = false;
+    if (node->handle->serves || !replica_members(node->replica, &members, &pending))
+        return;
+    node->handle->serves = true;
+    if (node->options->serves != NULL)
+        node->options->serves(node->options->context);
 }
 
 static void adopt_budget(const struct node_options *options)

@@ -17,4 +17,7 @@ void control_opened(struct node *node);
 /* Serves local clients from now on. Until then their requests wait in their sockets. */
 void control_admit_clients(struct node *node);
 
+/* Tells the program when the node begins to serve. Call it after each turn. */
+void control_turn(struct node *node);
+
 #endif

@@ -1,6 +1,7 @@
 /* node/loop.c - the loop of a node that serves: its threads, and the order of a turn. */
 #include "base/check.h"
 #include "machine/brief.h"
+#include "node/control.h"
 #include "node/log_appends.h"
 #include "node/metrics.h"
 #include "node/node_private.h"
@@ -104,6 +105,7 @@ static void take_turn(struct node *node)
     door_turn(node, now.boot_ms); /* before events are sent: a token may have expired in this turn */
     peers_follow(node);
     watch_turn(node);
+    control_turn(node);
 }
 
 /* Writes all sockets, then the log, then wakes the threads that have something to do, but for the machine's. So followers

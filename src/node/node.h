@@ -74,7 +74,9 @@ struct node_options {
     /* Called once, on the node's thread, when its sockets, its other threads and its lock are gone. If `exit_code` is not 0,
      * `sentence` has the reason and what to do. May be NULL. */
     void (*stopped)(void *context, int exit_code, const char *sentence);
-    void *context; /* of `log` and `stopped` */
+    /* Called once, on the loop, when the node has started and its cluster has formed. May be NULL. */
+    void (*serves)(void *context);
+    void *context; /* of `log`, `stopped` and `serves` */
     /* The process exists only for this node. The node then uses the process's log in place of `log`, raises the limit of open
      * files, notifies systemd, prints a first token at the terminal, and exits the process where it would otherwise halt. */
     bool owns_process;

@@ -155,6 +155,19 @@ static void renew(struct node *node)
         (void)secure_reload(node);
 }
 
+const char *secure_objection(const struct node_keys *keys)
+{
+    if ((keys->certificate == NULL) != (keys->private_key == NULL))
+        return "--tls-cert and --tls-key go together";
+    if (keys->trusted != NULL && keys->cluster_key != NULL)
+        return "--tls-ca goes without --key: the key says who is a member";
+    if (keys->trusted != NULL && keys->certificate == NULL)
+        return "--tls-ca needs --tls-cert and --tls-key: members show a certificate";
+    if (keys->allow_plain && keys->cluster_key == NULL && keys->certificate == NULL)
+        return "--allow-plain goes with --key or --tls-cert";
+    return NULL;
+}
+
 int secure_open(struct node *node)
 {
     if (load(node, &node->tls, node->why) != STATUS_OK)

@@ -29,6 +29,9 @@ struct keys_state {
     bool exposed;    /* the mode of a private key lets every user read it */
 };
 
+/* Returns NULL, or why these options do not go together. */
+const char *secure_objection(const struct node_keys *keys);
+
 /* Reads the keys. Returns an exit code. */
 int secure_open(struct node *node);
 void secure_close(struct node *node);
