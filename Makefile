@@ -17,7 +17,7 @@ GCC     ?= gcc
 CLANG   ?= clang
 
 # Goals that only build use all cores, unless -j says otherwise. Tests and benchmarks schedule their own work.
-ifeq ($(MAKELEVEL)$(filter-out all core demo demo-grow lab manual install deb,$(MAKECMDGOALS)),0)
+ifeq ($(MAKELEVEL)$(filter-out all core library demo demo-grow lab manual install deb,$(MAKECMDGOALS)),0)
 MAKEFLAGS += -j$(shell nproc 2>/dev/null || echo 1)
 endif
 
@@ -96,6 +96,7 @@ OPT_fuzz    := -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,
 ifneq (,$(filter asan checked,$(MODE)))
 $(BUILD)/net/%.o: CFLAGS += -O0
 $(BUILD)/node/%.o: CFLAGS += -O0
+$(BUILD)/library/%.o: CFLAGS += -O0
 $(BUILD)/cli/%.o: CFLAGS += -O0
 endif
 # Few specs run the replica under ASan.
@@ -114,7 +115,7 @@ CFLAGS_ALL = -std=c11 -D_GNU_SOURCE -DTIDELOCK_VERSION='"$(VERSION)"' -fPIC -pth
 LIBS = $(LUAJIT_LIBS) $(CRYPTO_LIBS) $(EV_LIBS) $(AIO_LIBS) $(ZSTD_LIBS) $(LLHTTP_LIBS) $(WSLAY_LIBS) $(MPFR_LIBS) -lm -ldl
 
 SRC      := $(filter-out src/cli/bytecode.c,$(sort $(shell find src -name '*.c')))
-CORE_SRC := $(filter-out src/tools/bench/load% src/net/% src/node/% src/cli/%,$(SRC)) src/net/client/ordered.c src/net/socket/output.c
+CORE_SRC := $(filter-out src/tools/bench/load% src/net/% src/node/% src/library/% src/cli/%,$(SRC)) src/net/client/ordered.c src/net/socket/output.c
 FOREIGN  := $(LLHTTP_SRC:%.c=$(BUILD)/llhttp/%.o)
 # FROM_RELEASE: sources whose objects this build takes from a finished build/release. `make test` uses it to compile less.
 objects   = $(patsubst src/%.c,$(BUILD)/%.o,$(filter-out $(FROM_RELEASE),$(1))) $(patsubst src/%.c,build/release/%.o,$(filter $(FROM_RELEASE),$(1)))
@@ -481,7 +482,7 @@ help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile $(EXTRAS) | expand -t 22
 
 # A source rock has no spec/.
-EXTRAS := $(wildcard src/package/package.mk spec/bench/bench.mk)
+EXTRAS := $(wildcard src/library/library.mk src/package/package.mk spec/bench/bench.mk)
 include $(EXTRAS)
 
 -include $(OBJ:.o=.d) $(SPEC_OBJ:.o=.d) $(BUILD)/native.d

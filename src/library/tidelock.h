@@ -63,7 +63,7 @@ struct tidelock_options {
      * deploy changes it. */
     const char *cluster;                     /* "1=HOST:PORT,2=HOST:PORT,..."; default: this node alone */
     const char *service;                     /* the path of a Lua file */
-    const struct tidelock_service *services; /* further services */
+    const struct tidelock_service *services; /* further services; also a snapshot format or a membership policy */
     size_t services_count;
 
     const char *listen;    /* HOST:PORT; default: this node's address in `cluster`, and without `cluster` no port */
@@ -73,7 +73,7 @@ struct tidelock_options {
     const char *key, *tls_cert, *tls_key, *tls_ca;
     bool allow_plain, insecure;
 
-    uint32_t heartbeat_ms; /* default 100, or a tenth of election_ms */
+    uint32_t heartbeat_ms; /* default: a tenth of election_ms */
     uint32_t election_ms;  /* default 1000 */
     uint64_t memory_bytes; /* what the node sizes its buffers for; default: the memory of the process */
 
@@ -98,8 +98,8 @@ void tidelock_stop(struct tidelock *node);
 
 /* Stops the node, waits for its threads, runs all remaining callbacks and frees the handle. NULL does nothing.
  *
- * Other threads may use the handle until on_stop returns, but not later. In a callback, this function only stops the
- * node: the outermost tidelock_poll does the rest, and returns -1. */
+ * Other threads may use the handle until on_stop returns, but not later, so on_stop may be where the program joins them. In
+ * a callback, this function only stops the node: the outermost tidelock_poll does the rest, and returns -1. */
 void tidelock_close(struct tidelock *node);
 
 /* --- requests ------------------------------------------------------------------------------------------------- */
@@ -120,6 +120,8 @@ struct tidelock_request_options {
 
     const char *from;   /* streams: resume after the answer that had this `position` */
     const char *prefix; /* watches: only events whose keys begin with this string */
+
+    const char *traceparent; /* a W3C trace context, which the nodes' spans continue */
 };
 
 /* An answer and its strings are valid until the callback returns. */
@@ -147,7 +149,8 @@ enum {
  * limits above is reached (poll, then try again), or if the node is stopping or has stopped.
  *
  * `name` is "MOUNT.NAME", or a built-in request such as "tidelock.status" (`tidelock help protocol`). `args` is a list,
- * such as "[\"a\", 1]". `args`, `options` and `callback` may be NULL. Any member accepts requests, not only the leader. */
+ * such as "[\"a\", 1]". `args`, `options` and `callback` may be NULL. Any member accepts requests, not only the leader.
+ * Requests made in a callback are sent together, when tidelock_poll returns or waits. */
 
 /* Runs a command or a query. */
 uint64_t tidelock_call(struct tidelock *node, const char *name, const char *args,
@@ -174,8 +177,11 @@ bool tidelock_cancel(struct tidelock *node, uint64_t id);
 /* --- callbacks ------------------------------------------------------------------------------------------------ */
 
 /* Runs the callbacks that are ready, on the calling thread. If there are none, it first waits up to `timeout_ms` (-1:
- * without limit). Returns their number, or -1 once on_stop has run. One thread polls at a time: a second one waits for
- * the first, and then returns 0. Answers that are not polled hold the node's further answers back. */
+ * without limit). Returns their number, or -1 once the node has stopped and only on_stop is left or has run. A signal
+ * handler ends the wait. One thread polls at a time: a second one waits for the first, and then returns 0.
+ *
+ * Unpolled answers take bounded memory, because the node then stops reading requests. If it cannot deliver an answer for 30
+ * seconds, the open requests end as LOST. */
 int tidelock_poll(struct tidelock *node, int timeout_ms);
 
 /* Returns a descriptor for the program's event loop, which is readable when tidelock_poll(node, 0) should be called.

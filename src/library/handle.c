@@ -1,0 +1,339 @@
+/* library/handle.c - opens, polls and closes a handle. See library/handle.h. */
+#include "library/handle.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/memory.h"
+#include "library/calls.h"
+#include "library/settings.h"
+#include "node/thread.h"
+
+enum { READ_BYTES = 64 * 1024, INPUT_KEPT_BYTES = 1024 * 1024 };
+
+const char *tidelock_version(void)
+{
+    return TIDELOCK_VERSION;
+}
+
+struct node_handle *handle_node(const struct tidelock *handle)
+{
+    return handle->node;
+}
+
+/* --- what the node's threads call ----------------------------------------------------------------------------- */
+
+static void on_serves(void *context)
+{
+    struct tidelock *handle = context;
+    pthread_mutex_lock(&handle->lock);
+    handle->serves = true;
+    calls_review_held(handle);
+    pthread_mutex_unlock(&handle->lock);
+}
+
+static void on_stopped(void *context, int exit_code, const char *sentence)
+{
+    struct tidelock *handle = context;
+    pthread_mutex_lock(&handle->lock);
+    handle->stopping = handle->stopped = true;
+    handle->reason.code = exit_code;
+    snprintf(handle->reason.message, sizeof handle->reason.message, "%s", sentence);
+    calls_review_held(handle);
+    signal_raise(&handle->ready);
+    pthread_mutex_unlock(&handle->lock);
+}
+
+static void on_log(void *context, enum log_level level, const char *component, const char *message)
+{
+    const struct tidelock *handle = context;
+    char line[LOG_LINE_BYTES];
+    snprintf(line, sizeof line, "%s: %s", component, message);
+    handle->program.log(handle->program.context, (int)level - LOG_ERROR + TIDELOCK_LOG_ERROR, line);
+}
+
+/* --- opening -------------------------------------------------------------------------------------------------- */
+
+static void free_handle(struct tidelock *handle)
+{
+    const int fds[] = {handle->ready.fds[0], handle->ready.fds[1], handle->helper_wake.fds[0],
+                       handle->helper_wake.fds[1]};
+    for (size_t i = 0; i < sizeof fds / sizeof fds[0]; i++)
+        if (fds[i] >= 0)
+            close(fds[i]);
+    settings_free(handle->settings);
+    buffer_close(&handle->input);
+    buffer_close(&handle->ended);
+    buffer_close(&handle->free_slots);
+    mem_free(handle->calls);
+    pthread_cond_destroy(&handle->changed);
+    pthread_mutex_destroy(&handle->lock);
+    mem_free(handle);
+}
+
+int handle_open(struct node_options *options, const struct tidelock_options *program, struct tidelock **opened,
+                struct buffer *why)
+{
+    struct tidelock *handle = mem_alloc(sizeof *handle);
+    pthread_condattr_t monotonic;
+    *handle = (struct tidelock){.program = *program,
+                                .ready.fds = {-1, -1},
+                                .helper_wake.fds = {-1, -1},
+                                .socket = -1,
+                                .held_end = &handle->held,
+                                .held_due_ms = UINT64_MAX};
+    pack_walk_begin(&handle->walk, false);
+    CHECK(pthread_mutex_init(&handle->lock, NULL) == 0 && pthread_condattr_init(&monotonic) == 0 &&
+          pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC) == 0 &&
+          pthread_cond_init(&handle->changed, &monotonic) == 0);
+    pthread_condattr_destroy(&monotonic);
+    options->context = handle;
+    options->serves = on_serves;
+    options->stopped = on_stopped;
+    options->log = program->log != NULL ? on_log : NULL;
+    int exit_code = NODE_EXIT_FAILED;
+    if (pipe2(handle->ready.fds, O_CLOEXEC) == 0 && pipe2(handle->helper_wake.fds, O_CLOEXEC) == 0)
+        exit_code = node_start(options, &handle->node, why);
+    else
+        buffer_append_text(why, "the process cannot open a pipe; raise its limit of open files");
+    if (exit_code != NODE_EXIT_OK)
+        free_handle(handle);
+    *opened = exit_code == NODE_EXIT_OK ? handle : NULL;
+    return exit_code;
+}
+
+struct tidelock *tidelock_open(const struct tidelock_options *options, struct tidelock_error *error)
+{
+    struct tidelock *handle = NULL;
+    struct buffer why = {0};
+    struct settings *settings = NULL;
+    int code = settings_make(options, &settings, &why);
+    if (code == NODE_EXIT_OK)
+        code = handle_open(&settings->node, &settings->program, &handle, &why);
+    /* Only a first start needs the services, and the node knows whether this is one. */
+    const struct buffer *said = code == NODE_EXIT_CONFIG && settings->unbuilt.size > 0 ? &settings->unbuilt : &why;
+    if (error != NULL) {
+        error->code = code;
+        snprintf(error->message, sizeof error->message, "%.*s", (int)said->size,
+                 said->size > 0 ? (const char *)said->data : "");
+    }
+    buffer_close(&why);
+    if (handle == NULL) {
+        settings_free(settings);
+        return NULL;
+    }
+    if (settings->unbuilt.size > 0 && options->log != NULL && settings->node.log_level >= LOG_WARN) {
+        buffer_append_text(&settings->unbuilt,
+                           "; the node starts without this file, because the code is in its log");
+        buffer_append_byte(&settings->unbuilt, 0);
+        on_log(handle, LOG_WARN, "check", (const char *)settings->unbuilt.data);
+    }
+    handle->settings = settings;
+    return handle;
+}
+
+/* --- polling: the caller holds the lock, and is the poller ---------------------------------------------------- */
+
+/* Runs the callbacks for the whole messages in the input. A callback may poll too, and so change the input. */
+static int deliver(struct tidelock *handle)
+{
+    struct buffer strings = {0};
+    int count = 0;
+    while (handle->taken < handle->input.size) {
+        const struct slice rest =
+            slice_make(handle->input.data + handle->taken, handle->input.size - handle->taken);
+        const enum status status = pack_walk_on(&handle->walk, rest, PACK_SKIP_DEPTH);
+        if (status == STATUS_INCOMPLETE)
+            break;
+        CHECK(status == STATUS_OK);
+        struct incoming message = codec_read(slice_make(rest.data, handle->walk.passed));
+        struct call call;
+        handle->taken += handle->walk.passed;
+        pack_walk_begin(&handle->walk, false);
+        handle->goodbye |= message.kind == INCOMING_GOODBYE;
+        if (message.kind == INCOMING_GOODBYE || !calls_match(handle, &message, &call))
+            continue;
+        count++;
+        if (call.callback == NULL)
+            continue;
+        pthread_mutex_unlock(&handle->lock);
+        const struct tidelock_answer answer = codec_answer(&message, &call, &strings);
+        call.callback(call.context, &answer);
+        pthread_mutex_lock(&handle->lock);
+    }
+    buffer_close(&strings);
+    return count;
+}
+
+/* Reads from the socket once, and puts the handle's own responses before that. The input has no whole message. */
+static void receive(struct tidelock *handle)
+{
+    calls_rearm(handle);
+    buffer_consume(&handle->input, handle->taken);
+    handle->taken = 0;
+    if (handle->input.size == 0 && handle->input.capacity > INPUT_KEPT_BYTES)
+        buffer_close(&handle->input);
+    if (handle->socket >= 0) {
+        const ssize_t got =
+            recv(handle->socket, buffer_reserve(&handle->input, READ_BYTES), READ_BYTES, MSG_DONTWAIT);
+        handle->input.size += got > 0 ? (size_t)got : 0;
+        /* A forked child may keep the node's end open, so a stopped node's socket ends when it is empty. */
+        if (got == 0 || (got < 0 && errno != EINTR && (errno != EAGAIN || handle->stopped))) {
+            calls_disconnect(handle);
+            buffer_clear(&handle->input);
+            pack_walk_begin(&handle->walk, false);
+        }
+    }
+    if (handle->ended.size > 0) {
+        buffer_append(&handle->ended, handle->input.data, handle->input.size);
+        buffer_close(&handle->input);
+        handle->input = handle->ended;
+        handle->ended = (struct buffer){0};
+        pack_walk_begin(&handle->walk, false);
+    }
+    if (handle->stopped)
+        signal_raise(&handle->ready);
+}
+
+/* Returns false if a signal of the program interrupted the wait. */
+static bool wait_for_input(struct tidelock *handle, int timeout_ms)
+{
+    struct pollfd fds[] = {{.fd = handle->socket, .events = POLLIN},
+                           {.fd = handle->ready.fds[0], .events = POLLIN}};
+    calls_flush(handle);
+    pthread_mutex_unlock(&handle->lock);
+    const bool waited = timeout_ms == 0 || poll(fds, 2, timeout_ms) >= 0;
+    pthread_mutex_lock(&handle->lock);
+    return waited;
+}
+
+static void finish(struct tidelock *handle)
+{
+    handle->finished = true;
+    pthread_cond_broadcast(&handle->changed);
+    pthread_mutex_unlock(&handle->lock);
+    if (handle->program.on_stop != NULL)
+        handle->program.on_stop(handle->program.context, &handle->reason);
+    pthread_mutex_lock(&handle->lock);
+}
+
+static int run_callbacks(struct tidelock *handle, int timeout_ms)
+{
+    const uint64_t deadline_us = timeout_ms > 0 ? thread_clock_us() + (uint64_t)timeout_ms * 1000 : 0;
+    handle->poller = pthread_self();
+    handle->depth++;
+    int count = deliver(handle);
+    for (bool waits = true; count == 0 && waits && !handle->finished;) {
+        waits = wait_for_input(handle, timeout_ms) && timeout_ms != 0;
+        receive(handle);
+        count = deliver(handle);
+        if (handle->stopped && handle->socket < 0 && handle->calls_count == 0 && !handle->finished)
+            finish(handle);
+        if (timeout_ms > 0 && count == 0) {
+            const uint64_t now_us = thread_clock_us();
+            timeout_ms = now_us < deadline_us ? (int)((deadline_us - now_us + 999) / 1000) : 0;
+        }
+    }
+    calls_flush(handle);
+    if (--handle->depth == 0 && handle->waiters > 0)
+        pthread_cond_broadcast(&handle->changed);
+    return count;
+}
+
+/* --- polling and closing -------------------------------------------------------------------------------------- */
+
+static void wait_for_poller(struct tidelock *handle, int timeout_ms)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    const int64_t nanoseconds = until.tv_nsec + (int64_t)timeout_ms * 1000000;
+    until =
+        (struct timespec){.tv_sec = until.tv_sec + nanoseconds / 1000000000, .tv_nsec = nanoseconds % 1000000000};
+    handle->waiters++;
+    if (timeout_ms < 0)
+        pthread_cond_wait(&handle->changed, &handle->lock);
+    else
+        (void)pthread_cond_timedwait(&handle->changed, &handle->lock, &until);
+    if (--handle->waiters == 0 && handle->finished)
+        pthread_cond_broadcast(&handle->changed);
+}
+
+/* Runs the last callbacks of a node that is stopping, waits for other threads to leave, and frees everything, the lock included. */
+static void destroy(struct tidelock *handle)
+{
+    while (!handle->finished || handle->depth > 0 || handle->waiters > 0) {
+        if (handle->depth == 0 && !handle->finished)
+            (void)run_callbacks(handle, -1);
+        else if (handle->finished && handle->depth == 0)
+            pthread_cond_wait(&handle->changed, &handle->lock);
+        else
+            wait_for_poller(handle, -1);
+    }
+    handle->helper_ends = true;
+    signal_raise(&handle->helper_wake);
+    pthread_mutex_unlock(&handle->lock);
+    CHECK(!handle->has_helper || pthread_join(handle->helper, NULL) == 0);
+    node_free(handle->node);
+    free_handle(handle);
+}
+
+int tidelock_poll(struct tidelock *node, int timeout_ms)
+{
+    int count = 0;
+    pthread_mutex_lock(&node->lock);
+    if (node->depth == 0 || calls_is_poller(node))
+        count = run_callbacks(node, timeout_ms);
+    else if (!node->finished)
+        wait_for_poller(node, timeout_ms);
+    if (node->closes_after_poll && node->depth == 0) {
+        node->closes_after_poll = false;
+        destroy(node);
+        return -1;
+    }
+    count = node->finished ? -1 : count;
+    pthread_mutex_unlock(&node->lock);
+    return count;
+}
+
+int tidelock_fd(struct tidelock *node)
+{
+    pthread_mutex_lock(&node->lock);
+    if (!node->fd_is_used)
+        calls_wake_helper(node);
+    node->fd_is_used = true;
+    pthread_mutex_unlock(&node->lock);
+    return node->ready.fds[0];
+}
+
+void tidelock_stop(struct tidelock *node)
+{
+    pthread_mutex_lock(&node->lock);
+    if (!node->stopping) {
+        node->stopping = true;
+        calls_review_held(node);
+        node_stop(node->node, 0);
+    }
+    pthread_mutex_unlock(&node->lock);
+}
+
+void tidelock_close(struct tidelock *node)
+{
+    if (node == NULL)
+        return;
+    tidelock_stop(node);
+    pthread_mutex_lock(&node->lock);
+    const bool is_first = !node->closing;
+    node->closing = true;
+    if (is_first && !calls_is_poller(node)) {
+        destroy(node);
+        return;
+    }
+    node->closes_after_poll |= is_first;
+    pthread_mutex_unlock(&node->lock);
+}

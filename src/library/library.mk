@@ -1,0 +1,49 @@
+# libtidelock, from the same objects as the binary. The top Makefile includes this file.
+
+.PHONY: library install-library uninstall-library
+
+LIBDIR     ?= $(PREFIX)/lib
+INCLUDEDIR ?= $(PREFIX)/include
+OBJCOPY    ?= $(shell $(CC) -print-prog-name=objcopy)
+SONAME     := libtidelock.so.0
+
+LIBRARY_OBJ := $(call objects,$(filter-out src/tools/% src/cli/%,$(SRC))) $(BUILD)/library/embed.o $(FOREIGN)
+# A node serves its page, runs tasks and flows, and adds the shipped module to a policy that requires it.
+LIBRARY_EMBED := $(filter src/web/% src/script/work/% lua/tidelock/policy%,$(EMBED))
+
+all: $(BUILD)/libtidelock.so $(if $(filter release,$(MODE)),library)
+library: $(BUILD)/libtidelock.so $(BUILD)/libtidelock.a ## build libtidelock.so and libtidelock.a
+
+$(BUILD)/library/embed.o: $(LIBRARY_EMBED) $(BUILD)/embed.list
+	@mkdir -p $(@D)
+	@$(call embed,$(LIBRARY_EMBED)) > $(@:.o=.S)
+	$(Q)$(CC) -c -o $@ $(@:.o=.S)
+
+# Debian's static LuaJIT is not position independent. A library with threads must stay loaded after dlclose.
+$(BUILD)/libtidelock.so: $(LIBRARY_OBJ) src/library/exports.map
+	@echo "LINK $@"
+	$(Q)$(CC) $(SANITIZE) -pthread -shared -Wl,-soname,$(SONAME),--version-script=src/library/exports.map,--gc-sections,-z,nodelete \
+	  $(if $(SANITIZE),,-z defs) $(LDFLAGS) -o $@ $(LIBRARY_OBJ) $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
+	@ln -sf libtidelock.so $(BUILD)/$(SONAME)
+
+# One object, in which all other symbols can be local, so that none collides with the program's.
+$(BUILD)/libtidelock.a: $(LIBRARY_OBJ)
+	@echo "LINK $@"
+	$(Q)$(CC) -r -nostdlib -o $(BUILD)/libtidelock.o $^
+	$(Q)$(OBJCOPY) --wildcard --keep-global-symbol='tidelock_*' $(BUILD)/libtidelock.o
+	@rm -f $@ && $(AR) rcs $@ $(BUILD)/libtidelock.o && rm $(BUILD)/libtidelock.o
+
+install: install-library
+install-library: library
+	@install -D -m 644 src/library/tidelock.h $(DESTDIR)$(INCLUDEDIR)/tidelock.h
+	@install -D -m 644 $(BUILD)/libtidelock.a $(DESTDIR)$(LIBDIR)/libtidelock.a
+	@install -m 644 $(BUILD)/libtidelock.so $(DESTDIR)$(LIBDIR)/libtidelock.so.$(VERSION)
+	@ln -sf libtidelock.so.$(VERSION) $(DESTDIR)$(LIBDIR)/$(SONAME) && ln -sf $(SONAME) $(DESTDIR)$(LIBDIR)/libtidelock.so
+	@sed -e 's|@LIBDIR@|$(LIBDIR)|; s|@INCLUDEDIR@|$(INCLUDEDIR)|; s|@VERSION@|$(VERSION)|' \
+	  -e 's|@LIBS@|$(strip $(EV_LIBS) $(AIO_LIBS) $(LLHTTP_LIBS) $(WSLAY_LIBS))|' src/library/tidelock.pc.in \
+	  | install -D -m 644 /dev/stdin $(DESTDIR)$(LIBDIR)/pkgconfig/tidelock.pc
+
+uninstall: uninstall-library
+uninstall-library:
+	@rm -f $(DESTDIR)$(INCLUDEDIR)/tidelock.h $(addprefix $(DESTDIR)$(LIBDIR)/,pkgconfig/tidelock.pc libtidelock.a libtidelock.so \
+	  $(SONAME) libtidelock.so.$(VERSION))
