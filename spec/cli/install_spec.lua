@@ -22,6 +22,7 @@ describe('an installed tree', function()
     local status, said = make 'install'
     assert.equal(0, status, said)
     for _, file in ipairs { 'bin/tidelock', 'share/tidelock/examples/kv.lua', 'share/tidelock/lua/tidelock/types.lua',
+      'include/tidelock.h', 'lib/libtidelock.so.0', 'lib/libtidelock.a', 'lib/pkgconfig/tidelock.pc',
       'share/man/man1/tidelock.1', 'share/man/man7/tidelock-running.7', 'share/bash-completion/completions/tidelock',
       'share/zsh/site-functions/_tidelock', 'share/fish/vendor_completions.d/tidelock.fish' } do
       assert.truthy(io.open(p:path('usr/' .. file)), file)
@@ -32,7 +33,7 @@ describe('an installed tree', function()
     local page = select(2, P.sh(('groff -man -K utf8 -T ascii -P -c %s | sed "s/.\b//g"'):format(p:path 'usr/share/man/man1/tidelock.1')))
     assert.truthy(page:find('\n +%-%-data DIR\n +its data directory; created if it does not exist'), page:sub(1, 3000))
     assert.equal(0, (make 'uninstall'))
-    assert.same({}, lines_of(('find %s -type f'):format(p:path 'usr')))
+    assert.same({}, lines_of(('find %s ! -type d'):format(p:path 'usr')))
   end)
 end)
 
@@ -53,11 +54,18 @@ describe('the Debian package', function()
   it('has all that a node needs, and leaves its data at a purge', function()
     p = P.new(1)
     sh 'env -u MAKEFLAGS -u MAKELEVEL -u MAKEOVERRIDES DPKG_DEB_COMPRESSOR_LEVEL=0 make -s deb' -- xz takes seconds at its default level
-    local file = sh('ls ' .. P.BIN:gsub('[^/]+$', 'deb/*.deb')):match '%S+'
+    local file = sh('ls ' .. P.BIN:gsub('[^/]+$', 'deb/tidelock_*.deb')):match '%S+'
     sh(('dpkg-deb -x %s %s && dpkg-deb -e %s %s'):format(file, p.dir, file, p:path 'scripts'))
     local needs = sh(('dpkg-deb -f %s Depends'):format(file))
     assert.truthy(needs:find('libc6 (>= ', 1, true) and needs:find('libev4', 1, true) and needs:find('libedit2', 1, true), needs)
     assert.truthy(needs:find('libmpfr6', 1, true), needs)
+    assert.falsy(io.open(p:path 'usr/include/tidelock.h'))
+    local shared, dev = file:gsub('tidelock_', 'libtidelock0_'), file:gsub('tidelock_', 'libtidelock-dev_')
+    assert.matches('libluajit%-5.1%-2', sh(('dpkg-deb -f %s Depends'):format(shared)))
+    assert.matches('^libtidelock0 %(= ', sh(('dpkg-deb -f %s Depends'):format(dev)))
+    sh(('dpkg-deb -x %s %s && dpkg-deb -x %s %s'):format(shared, p.dir, dev, p.dir))
+    assert.equal('5\n', sh('cd ' .. p.dir .. [[ && lib=$(dirname usr/lib/*/libtidelock.so) && gcc usr/share/tidelock/examples/embed/counter.c \
+      -Iusr/include -L$lib $(PKG_CONFIG_PATH=$lib/pkgconfig pkg-config --cflags --libs tidelock) && LD_LIBRARY_PATH=$lib ./a.out]]))
     local unit = p:read 'lib/systemd/system/tidelock.service'
     assert.equal('/usr/bin/tidelock start --config /etc/tidelock/node.lua', unit:match 'ExecStart=([^\n]*)')
 

@@ -1,60 +1,99 @@
 #!/bin/sh
-# package/deb.sh: makes a Debian package of an installed tree.
+# package/deb.sh: makes the Debian packages tidelock, libtidelock0 and libtidelock-dev of an installed tree.
 #
-#   sh src/package/deb.sh ROOT VERSION MAINTAINER OUT      ROOT has what `make install PREFIX=/usr DESTDIR=ROOT` put there
+#   sh src/package/deb.sh FOLDER VERSION MAINTAINER [PACKAGE]
+#
+# FOLDER/tidelock has what `make install PREFIX=/usr` put there. PACKAGE is one more that static linking needs on this release.
 set -e
 
-root=$1 version=$2 maintainer=$3 out=$4
+out=$1 version=$2 maintainer=$3 also_static=$4
 here=$(dirname "$0")
-doc=$root/usr/share/doc/tidelock
+architecture=$(dpkg --print-architecture)
+libdir=usr/lib/$(dpkg-architecture -qDEB_HOST_MULTIARCH)
 umask 022
 : "${SOURCE_DATE_EPOCH:=$(git log -1 --format=%ct 2> /dev/null || date +%s)}"
 export SOURCE_DATE_EPOCH
 
-strip --strip-unneeded --remove-section=.comment "$root/usr/bin/tidelock"
-install -D -m 644 "$here/tidelock.service" "$root/lib/systemd/system/tidelock.service"
-install -D -m 644 "$here/sysusers.conf" "$root/usr/lib/sysusers.d/tidelock.conf"
-install -D -m 644 "$here/node.lua" "$root/usr/share/tidelock/node.lua"
-mkdir -p "$root/etc/tidelock"
-
-mkdir -p "$doc" "$root/DEBIAN"
-{
-  echo "Format: https://www.debian.org/doc/packaging-manuals/copyright-format/1.0/"
-  echo "Upstream-Name: tidelock"
-  echo
-  echo "Files: *"
-  sed -n 's/^Copyright (c) /Copyright: /p' LICENSE
-  echo "License: MIT"
-  sed -e '1,/^Copyright/d' -e '/./,$!d' -e 's/^$/./' -e 's/^/ /' LICENSE
-} > "$doc/copyright"
-{
-  printf 'tidelock (%s) unstable; urgency=medium\n\n  * Version %s.\n\n' "$version" "$version"
-  printf ' -- %s  %s\n' "$maintainer" "$(date -u -R -d "@$SOURCE_DATE_EPOCH")"
-} > "$doc/changelog"
-gzip -9n "$doc/changelog" "$root"/usr/share/man/man?/*
-
 # dpkg-shlibdeps reads the name of the package beside the files that it looks at.
-mkdir -p "$root/../debian"
-printf 'Source: tidelock\n\nPackage: tidelock\nArchitecture: any\n' > "$root/../debian/control"
-needs=$(cd "$root/.." && dpkg-shlibdeps -O -e"$(basename "$root")/usr/bin/tidelock" | sed -n 's/^shlibs:Depends=//p')
+mkdir -p "$out/debian" "$out/tidelock/DEBIAN" "$out/libtidelock0/DEBIAN" "$out/libtidelock-dev/DEBIAN"
+printf 'Source: tidelock\n\nPackage: tidelock\nArchitecture: any\n' > "$out/debian/control"
 
-# The console loads libedit when it needs it, so dpkg-shlibdeps does not see that one.
-cat > "$root/DEBIAN/control" << END
-Package: tidelock
+# needs FILE: prints the packages of the shared libraries that FOLDER/FILE links
+needs() {
+  (cd "$out" && dpkg-shlibdeps -O -e"$1" | sed -n 's/^shlibs:Depends=//p')
+}
+
+# package NAME SECTION DEPENDS: packs FOLDER/NAME, with the description on the standard input
+package() {
+  root=$out/$1 doc=$out/$1/usr/share/doc/$1 file=$out/$1_${version}_$architecture.deb
+  mkdir -p "$doc"
+  {
+    echo "Format: https://www.debian.org/doc/packaging-manuals/copyright-format/1.0/"
+    echo "Upstream-Name: tidelock"
+    echo
+    echo "Files: *"
+    sed -n 's/^Copyright (c) /Copyright: /p' LICENSE
+    echo "License: MIT"
+    sed -e '1,/^Copyright/d' -e '/./,$!d' -e 's/^$/./' -e 's/^/ /' LICENSE
+  } > "$doc/copyright"
+  {
+    printf 'tidelock (%s) unstable; urgency=medium\n\n  * Version %s.\n\n' "$version" "$version"
+    printf ' -- %s  %s\n' "$maintainer" "$(date -u -R -d "@$SOURCE_DATE_EPOCH")"
+  } | gzip -9n > "$doc/changelog.gz"
+  cat > "$root/DEBIAN/control" << END
+Package: $1
+Source: tidelock
 Version: $version
-Architecture: $(dpkg --print-architecture)
+Architecture: $architecture
 Maintainer: $maintainer
 Installed-Size: $(du -sk --exclude=DEBIAN "$root" | cut -f 1)
-Depends: $needs, libedit2, systemd | systemd-standalone-sysusers | systemd-sysusers
-Section: database
+Depends: $3
+Section: $2
 Priority: optional
-Description: Raft node whose replicated service is a Lua module
+Description: $(cat)
+END
+  (cd "$root" && find . -type f ! -path './DEBIAN/*' -printf '%P\n' | LC_ALL=C sort | xargs -d '\n' md5sum) > "$root/DEBIAN/md5sums"
+  dpkg-deb --root-owner-group -Zxz --build "$root" "$file" > /dev/null
+  echo "made $file"
+}
+
+node=$out/tidelock shared=$out/libtidelock0 dev=$out/libtidelock-dev
+mkdir -p "$shared/$libdir" "$dev/usr/lib"
+mv "$node/$libdir"/libtidelock.so.* "$shared/$libdir"
+mv "$node/$libdir" "$dev/usr/lib"
+mv "$node/usr/include" "$dev/usr"
+strip --strip-unneeded --remove-section=.comment "$node/usr/bin/tidelock" "$shared/$libdir/libtidelock.so.$version"
+strip --strip-debug --enable-deterministic-archives "$dev/$libdir/libtidelock.a"
+
+install -D -m 644 "$here/tidelock.service" "$node/lib/systemd/system/tidelock.service"
+install -D -m 644 "$here/sysusers.conf" "$node/usr/lib/sysusers.d/tidelock.conf"
+install -D -m 644 "$here/node.lua" "$node/usr/share/tidelock/node.lua"
+install -m 755 "$here/debian/postinst" "$here/debian/prerm" "$here/debian/postrm" "$node/DEBIAN/"
+mkdir -p "$node/etc/tidelock"
+gzip -9n "$node"/usr/share/man/man?/*
+
+# The console loads libedit when it needs it, so dpkg-shlibdeps does not see that one.
+package tidelock database "$(needs tidelock/usr/bin/tidelock), libedit2, systemd | systemd-standalone-sysusers | systemd-sysusers" << END
+Raft node whose replicated service is a Lua module
  A service is a module of commands over ordered maps. tidelock runs them in the
  same order on every node, and keeps the nodes identical through crashes,
  partitions and lost disks. Clients speak HTTP, the protocol of Redis or
  MessagePack-RPC.
 END
-install -m 755 "$here/debian/postinst" "$here/debian/prerm" "$here/debian/postrm" "$root/DEBIAN/"
-(cd "$root" && find . -type f ! -path './DEBIAN/*' -printf '%P\n' | LC_ALL=C sort | xargs -d '\n' md5sum) > "$root/DEBIAN/md5sums"
-dpkg-deb --root-owner-group -Zxz --build "$root" "$out" > /dev/null
-echo "made $out"
+
+# The interface is unstable, so a program depends on the exact version that it was built with.
+echo "libtidelock 0 libtidelock0 (= $version)" > "$shared/DEBIAN/shlibs"
+echo 'activate-noawait ldconfig' > "$shared/DEBIAN/triggers"
+package libtidelock0 libs "$(needs "libtidelock0/$libdir/libtidelock.so.$version")" << END
+Raft node inside your own program
+ libtidelock runs tidelock nodes on threads of a program, which calls their
+ replicated Lua services without a network. This is the shared library.
+END
+
+static="libluajit-5.1-dev, libssl-dev, libzstd-dev, libmpfr-dev, libev-dev, libaio-dev, libwslay-dev${also_static:+, $also_static}"
+package libtidelock-dev libdevel "libtidelock0 (= $version), $static" << END
+Raft node inside your own program - development files
+ libtidelock runs tidelock nodes on threads of a program, which calls their
+ replicated Lua services without a network. This package has the header, the
+ static library and the file for pkg-config.
+END

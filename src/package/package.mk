@@ -9,10 +9,11 @@ DEB = $(BUILD)/deb
 build/.deb-deps: | deps $(if $(LAB_FILES),build/.lab-deps)
 	$(call need,dpkg-shlibdeps:dpkg-dev strip:binutils)
 
-deb: all manual build/.deb-deps ## make a Debian package with a systemd unit, build/release/deb
+deb: all manual build/.deb-deps ## make Debian packages of the node, with a systemd unit, and of libtidelock: build/release/deb
 	@rm -rf $(DEB)
-	@$(MAKE) -s --no-print-directory install PREFIX=/usr DESTDIR=$(DEB)/root ZSH_FUNCTIONS=zsh/vendor-completions > /dev/null
-	@sh src/package/deb.sh $(DEB)/root $(VERSION) '$(DEB_MAINTAINER)' $(DEB)/tidelock_$(VERSION)_$$(dpkg --print-architecture).deb
+	@$(MAKE) -s --no-print-directory install PREFIX=/usr DESTDIR=$(DEB)/tidelock ZSH_FUNCTIONS=zsh/vendor-completions \
+	  LIBDIR=/usr/lib/$$(dpkg-architecture -qDEB_HOST_MULTIARCH) > /dev/null
+	@sh src/package/deb.sh $(DEB) $(VERSION) '$(DEB_MAINTAINER)' $(if $(LLHTTP_SRC),,libllhttp-dev)
 
 build/.rock-deps:
 	$(call need,zip:zip)
