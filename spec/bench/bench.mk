@@ -20,6 +20,11 @@ bench-fanout: all ## a write's wait during a fan-out, and a live answer's delay 
 bench-call: all build/.trace-deps ## the CPU time of one `tidelock call`
 	@$(RUN_BENCH) spec/bench/call.lua
 
+bench-embedded: $(LIBRARY_OBJ) ## an in-process call of libtidelock beside RPC on loopback (SECONDS_EACH=0.5 ROUNDS=9)
+	@$(CC) $(CFLAGS_ALL) -o $(BUILD)/bench-embedded spec/bench/embedded.c $(LIBRARY_OBJ) $(LIBS)
+	@dir=$$(mktemp -d -p $${TMPDIR:-$(BUILD)}) && $(BUILD)/bench-embedded examples/kv.lua $$dir/data $(or $(SECONDS_EACH),0.5) \
+	  $(or $(ROUNDS),9); code=$$?; rm -rf $$dir; exit $$code
+
 bench-show: all ## run --show: the time from an event to a viewer, and a demo's rate with and without one (ROUNDS=5)
 	@$(RUN_BENCH) spec/bench/show.lua $(or $(SECONDS_EACH),2) $(or $(ROUNDS),5)
 
