@@ -26,6 +26,7 @@ local CALL = { title = 'Call them',
   'http        calls over HTTP, and web pages',
   'redis       calls from Redis clients',
   'lua         the Lua client',
+  'embedding   nodes inside your own program: libtidelock',
   'console     the interactive console' }
 local OPERATE = { title = 'Operate',
   'running     starting, monitoring, stopping and upgrading nodes',
