@@ -12,6 +12,8 @@
 #include "node/thread.h"
 #include "wire/request.h"
 
+enum { BATCH_BYTES = 4096 };
+
 static uint64_t now_ms(void)
 {
     return thread_clock_us() / 1000;
@@ -77,10 +79,10 @@ void calls_flush(struct tidelock *handle)
         calls_wake_helper(handle);
 }
 
-/* The requests of callbacks leave together, when the poller has run all that are ready. */
+/* The requests of callbacks leave in batches, and the node works on one while the poller runs further callbacks. */
 static void flush_unless_polling(struct tidelock *handle)
 {
-    if (!calls_is_poller(handle))
+    if (!calls_is_poller(handle) || unsent_bytes(handle) >= BATCH_BYTES)
         calls_flush(handle);
 }
 

@@ -1,4 +1,4 @@
-/* library/codec.c - see library/messages.h. */
+/* library/codec.c - see library/codec.h. */
 #include "library/codec.h"
 
 #include <stdio.h>
@@ -163,31 +163,29 @@ static struct slice next_value(struct pack_reader *reader)
     return value;
 }
 
-/* Returns a zeroed item for an empty slice. */
-static struct pack_item item_of(struct slice value)
+/* Reads a scalar, or the head of a list or map. */
+static struct pack_item next_item(struct pack_reader *reader)
 {
     struct pack_item item = {0};
-    struct pack_reader reader = pack_reader_make(value);
-    CHECK(value.size == 0 || pack_read(&reader, &item) == STATUS_OK);
+    CHECK(pack_read(reader, &item) == STATUS_OK);
     return item;
 }
 
-/* Returns a reader for the elements of a list or a map, and their number. */
-static struct pack_reader elements_of(struct slice value, uint32_t *count)
+/* Returns a zeroed item for an empty slice. */
+static struct pack_item item_of(struct slice value)
 {
-    struct pack_item item = {0};
+    if (value.size == 0)
+        return (struct pack_item){0};
     struct pack_reader reader = pack_reader_make(value);
-    CHECK(pack_read(&reader, &item) == STATUS_OK);
-    *count = item.count;
-    return reader;
+    return next_item(&reader);
 }
 
 /* Returns an empty slice if the map lacks the field. */
 static struct slice field_of(struct slice map, const char *name)
 {
-    uint32_t count = 0;
-    for (struct pack_reader reader = elements_of(map, &count); count > 0; count--) {
-        const struct slice key = item_of(next_value(&reader)).bytes;
+    struct pack_reader reader = pack_reader_make(map);
+    for (uint32_t count = next_item(&reader).count; count > 0; count--) {
+        const struct slice key = next_item(&reader).bytes;
         const struct slice value = next_value(&reader);
         if (slice_equal(key, slice_text(name)))
             return value;
@@ -198,8 +196,8 @@ static struct slice field_of(struct slice map, const char *name)
 static struct incoming read_notification(struct slice method, struct slice params)
 {
     struct incoming message = {.kind = INCOMING_NOTIFICATION, .value = params};
-    uint32_t count = 0;
-    struct pack_reader reader = elements_of(params, &count);
+    struct pack_reader reader = pack_reader_make(params);
+    uint32_t count = next_item(&reader).count;
     if (slice_equal(method, slice_text("tidelock.goodbye")))
         return (struct incoming){.kind = INCOMING_GOODBYE};
     const struct slice first = next_value(&reader);
@@ -221,20 +219,21 @@ static struct incoming read_notification(struct slice method, struct slice param
 
 struct incoming codec_read(struct slice bytes)
 {
-    uint32_t count = 0;
-    struct pack_reader reader = elements_of(bytes, &count);
-    (void)next_value(&reader);
-    const struct pack_item second = item_of(next_value(&reader));
-    const struct slice third = next_value(&reader);
+    const size_t head = 2; /* of the list, and the message's type */
+    struct pack_reader reader = pack_reader_make(slice_make(bytes.data + head, bytes.size - head));
+    const struct pack_item second = next_item(&reader);
     if (second.type == PACK_STR)
-        return read_notification(second.bytes, third);
+        return read_notification(second.bytes, pack_rest(&reader));
     struct incoming message = {.kind = INCOMING_RESPONSE, .slot = (uint64_t)second.integer};
     if (message.slot >= UNWATCH_IDS)
         return (struct incoming){.kind = INCOMING_UNWATCHED, .slot = message.slot - UNWATCH_IDS, .ends = true};
-    message.ends = third.data[0] != packed_nil;
-    message.error = message.ends ? third : message.error;
+    message.ends = *reader.at != packed_nil;
+    if (message.ends)
+        message.error = next_value(&reader);
+    else
+        reader.at++;
     message.value = next_value(&reader);
-    message.index = count > 4 ? (uint64_t)item_of(next_value(&reader)).integer : 0;
+    message.index = (uint64_t)item_of(pack_rest(&reader)).integer;
     return message;
 }
 
@@ -266,8 +265,8 @@ struct tidelock_answer codec_answer(const struct incoming *message, const struct
         position = field_of(value, "from");
         value.size = 0;
     } else if (call->kind == CALL_WATCH && !answer.last) {
-        uint32_t count = 0;
-        struct pack_reader reader = elements_of(value, &count);
+        struct pack_reader reader = pack_reader_make(value);
+        (void)next_item(&reader);
         position = next_value(&reader);
         pack_array(&event, 3);
         for (int i = 0; i < 3; i++) {

@@ -150,7 +150,7 @@ enum {
  *
  * `name` is "MOUNT.NAME", or a built-in request such as "tidelock.status" (`tidelock help protocol`). `args` is a list,
  * such as "[\"a\", 1]". `args`, `options` and `callback` may be NULL. Any member accepts requests, not only the leader.
- * Requests made in a callback are sent together, when tidelock_poll returns or waits. */
+ * Requests made in a callback may not be sent until tidelock_poll returns or waits. */
 
 /* Runs a command or a query. */
 uint64_t tidelock_call(struct tidelock *node, const char *name, const char *args,
