@@ -29,6 +29,7 @@ tidelock call [MOUNT]                              what the running services off
   --seq N            the command's number in the session (default: the clock, in microseconds): if you send a number again, you get the
                      first answer; a higher number says that you have the answers of all lower ones
   --dry-run          run it on the leader, and undo it: {"answer":value,"events":[[topic,key,data],...]}
+  --traceparent TEXT a W3C trace context (or TRACEPARENT; tidelock help tracing)
   --json             print {"ok":value,"index":n} or {"error":{...}}
   --text             take all words as text
   --file NAME        in place of an argument: the content of that file
@@ -343,6 +344,7 @@ function call.go(list, cli, is_query)
   local timeout = cli.number(options, 'timeout', 1, 600000) or DEFAULT_MS
   local c = call.client(options, cli, math.max(1, timeout - (sys.now() - began) * 1000))
   if options.live then return require 'cli.query'.follow(c, name, packed, options, cli) end
+  c.traceparent = options.traceparent or os.getenv('TRACEPARENT')
   local flags = call.session_flags(options, timeout, cli)
   local tries = options['dry-run'] and not is_query
   if tries then flags.dry_run = true end

@@ -205,7 +205,7 @@ end
 return {
   summary = 'run a temporary cluster on this machine, to try a service', part = 'Start', pages = 'running deploy demos tasks',
   usage = [[
-tidelock dev [NAME=]FILE... [--nodes 3] [--http-files PATH] [--show PORT] [--work TASK=COMMAND]...
+tidelock dev [NAME=]FILE... [--nodes 3] [--http-files PATH] [--show PORT] [--trace FILE] [--work TASK=COMMAND]...
 
   tidelock dev examples/kv.lua
   tidelock dev examples/guests.lua
@@ -221,8 +221,9 @@ dev also serves a live picture of the nodes. There you can kill, pause and resta
   --show PORT          the port of the picture on 127.0.0.1 (7400, or any free port)
   --http-files PATH    a page of your own, or a folder with its files. The nodes show it to browsers below /files/, as you saved it last.
                        The default is NAME.html beside a service NAME.lua
+  --trace FILE         all nodes append the spans of sampled requests to this file (tidelock help tracing)
   --work TASK=COMMAND  run a worker for TASK or MOUNT.TASK, as tidelock work --concurrency 4 does. COMMAND is split at spaces]],
-  options = { nodes = 'value', ['http-files'] = 'value', show = 'value', work = 'many' },
+  options = { nodes = 'value', ['http-files'] = 'value', show = 'value', work = 'many', trace = 'value' },
   begin = begin,
   run = function(options, files, cli)
     if #files == 0 then cli.stop(2, 'dev which file? like: tidelock dev examples/kv.lua') end
@@ -238,7 +239,9 @@ dev also serves a live picture of the nodes. There you can kill, pause and resta
     function setting.on_control(control) script:add(control, sys.now() * 1000) end
     setting.audience = watchers.link
     sys.on_interrupt()
-    local c, found, why = begin(nodes, machines, path and { '--http-files', path }, default_ports(nodes), nodes > 1)
+    local flags = path and { '--http-files', path } or {}
+    if options.trace then flags[#flags + 1], flags[#flags + 2] = '--trace', options.trace end
+    local c, found, why = begin(nodes, machines, flags, default_ports(nodes), nodes > 1)
     if not c then cli.stop(sys.interrupted() and 130 or 1, cli.lines(why)) end
     local trials = dev_trials.new(files)
     local function finish(code)

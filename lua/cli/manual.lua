@@ -33,7 +33,8 @@ local OPERATE = { title = 'Operate',
   'members     adding, replacing and removing nodes',
   'security    encryption, tokens and certificates',
   'disks       what to do about a damaged, full or lost disk',
-  'metrics     Prometheus metrics and alerts' }
+  'metrics     Prometheus metrics and alerts',
+  'tracing     OpenTelemetry spans of sampled requests' }
 local TOOLS = { title = 'Tools',
   'scripts     Lua scripts that drive clients and clusters',
   'demos       presenting a cluster to an audience',

@@ -40,6 +40,7 @@ needs --join instead: it becomes a learner when an operator (tidelock members ad
   --max-clients N (10000)   client connections, up to 100000, as far as memory and `ulimit -Hn` allow (tidelock help limits)
   --log-level error|warn|info|debug|trace   --log-format text|json
   --record FILE          append role changes and other events as JSON lines; the recording of a scripted cluster reads them
+  --trace FILE           append the spans of sampled requests, for an OpenTelemetry collector (tidelock help tracing)
   --resp MOUNT|off (kv)  the service that GET, SET and other commands of Redis clients mean; off refuses such clients (tidelock help redis)
   --http-host NAME       another name by which browsers may call this node: of a proxy, or in a name server; more than once
   --http-origin ORIGIN   pages of this site may call this node, as in https://shop.example; * stands for all sites; more than once
@@ -56,7 +57,7 @@ needs --join instead: it becomes a learner when an operator (tidelock members ad
     ['snapshot-zstd'] = 'flag', ['scrub-rate'] = 'value', ['log-level'] = 'value', ['log-format'] = 'value', resp = 'value',
     insecure = 'flag', key = 'value', ['tls-cert'] = 'value', ['tls-key'] = 'value', ['tls-ca'] = 'value', ['allow-plain'] = 'flag',
     ['http-host'] = 'many', ['http-origin'] = 'many', ['http-files'] = 'value', ['past-bytes'] = 'value', record = 'value',
-    ['max-clients'] = 'value' },
+    ['max-clients'] = 'value', trace = 'value' },
 }
 
 -- Formats a remark about a service or a file in the style of the node's log.
@@ -295,7 +296,7 @@ function start.run(options, rest, cli)
   end
   local code, why = node.run {
     id = id, data = options.data, listen = options.listen, advertise = options.advertise, cluster = options.cluster, heartbeat = heartbeat,
-    election = election, log_level = level, log_format = format, insecure = options.insecure, record = options.record,
+    election = election, log_level = level, log_format = format, insecure = options.insecure, record = options.record, trace = options.trace,
     key = self.key, tls_cert = self.tls_cert, tls_key = self.tls_key, tls_ca = self.tls_ca, allow_plain = self.allow_plain,
     resp = options.resp ~= 'off' and (options.resp or 'kv') or nil,
     http_hosts = options['http-host'] and table.concat(options['http-host'], ','),

@@ -18,7 +18,7 @@ local function caller_of(entry, parts)
   if entry.kind == 'session' then return { user = value_of(parts[2]) } end
   local ticket = value_of(parts[entry.kind == 'command' and 3 or entry.kind == 'batch' and 2 or 0]) or {}
   local has_session = ticket[1] ~= nil and ticket[1] ~= ''
-  return { user = ticket[4], session = has_session and ticket[1] or nil, seq = has_session and ticket[2] or nil }
+  return { user = ticket[4] ~= '' and ticket[4] or nil, session = has_session and ticket[1] or nil, seq = has_session and ticket[2] or nil }
 end
 
 -- Returns a write as it is shown. If it removed a row whose time had run out, that row was gone already, and the line is not the cause.

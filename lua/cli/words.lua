@@ -12,7 +12,7 @@
 local words = {}
 
 local own = { to = 'value', timeout = 'value', read = 'value', batch = 'value', json = 'flag', text = 'flag',
-  session = 'value', seq = 'value', ['dry-run'] = 'flag', file = 'value', help = 'flag',
+  session = 'value', seq = 'value', ['dry-run'] = 'flag', file = 'value', help = 'flag', traceparent = 'value',
   ['cluster-key'] = 'value', ['tls-ca'] = 'value', ['tls-cert'] = 'value', ['tls-key'] = 'value', ['token-file'] = 'value' }
 
 ---@class cli.Line
@@ -173,7 +173,8 @@ local function place_option(line, given, both, declared, at, near)
   local name, value = split(line.rest[at])
   local place, arg
   for i, one in ipairs(declared or {}) do if one.name == name then place, arg = i, one end end
-  if own[name] and not (arg and name == 'file') then
+  local was_the_commands = name == 'traceparent' and (arg or not declared) -- in version 0.2.0, which lacks this option
+  if own[name] and not (arg and name == 'file') and not was_the_commands then
     if name == 'help' and not arg then return nil, '--help stands alone (tidelock help call)' end
     if name == 'file' and not declared and not line.name:find('^tidelock%.') then
       return nil, line.name .. " does not declare what it takes: a value from a file is `- < NAME`, an option of it '{\"file\": ...}'"

@@ -32,6 +32,7 @@ local transport, wire, read_addresses = require 'tidelock.transport', require 't
 ---@class tidelock.client
 ---@field read? 'linearizable'|'lease'|'stale' for queries
 ---@field timeout number ms
+---@field traceparent? string a W3C trace context for the following calls and queries (tidelock help tracing)
 local client = {}
 client.__index = client
 
@@ -300,6 +301,12 @@ local function is_in_doubt(self, how)
   return how.may_end and not self.sign_at
 end
 
+-- True for the error by which a node before version 0.3.0 refuses a traceparent, without having run the request.
+local function is_unknown_option(packed)
+  local _, err = wire.unpack(packed)
+  return err.code == 'BAD_REQUEST' and err.index == 0 and err.message:find '^an option is not known' ~= nil
+end
+
 -- Makes one attempt at the current server. how: patience (ms; nil: there is no other server), again: the request may be sent twice,
 -- wants_leader, leave_at: try another server at this time even if this one is alive, may_end: on a new connection, the server may be ending.
 -- -> 'answered', packed error or nil, packed value, index;
@@ -321,6 +328,10 @@ function client:attempt(name, args, options, deadline, how)
   if not sent then deadline = self.now() end -- the server may have sent the reason
   local got, err, value, index = await_answer(self, id, deadline + 250, how.again and sent and how or {})
   self.awaited, self.early = nil, nil
+  if got and err and options.traceparent and is_unknown_option(err) then
+    options.traceparent = nil
+    return self:attempt(name, args, options, deadline, how)
+  end
   if got then return 'answered', err, value, index end
   self:close()
   if self.left then return 'unreached', err end
@@ -376,7 +387,7 @@ function client:raw(name, args, options, is_query)
   while self.now() < deadline + self.looked_up do
     self:remind()
     local ends = deadline + self.looked_up
-    options.timeout_ms = math.max(1, math.floor(ends - self.now()))
+    options.timeout_ms, options.traceparent = math.max(1, math.floor(ends - self.now())), self.traceparent
     local how, err, value, index = self:attempt(name, args, options, ends, manner(self, tried, options, again))
     if how == 'answered' then
       if not err then return value, nil, index, unsure end

@@ -19,7 +19,9 @@ static void honest(void)
         pack_text(&out, slice_text("n"));
         pack_number(&out, 1.5);
         if (count == 5) {
-            pack_map(&out, 4);
+            pack_map(&out, 5);
+            pack_text(&out, slice_text("traceparent"));
+            pack_text(&out, slice_text("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"));
             pack_text(&out, slice_text("timeout_ms"));
             pack_u64(&out, 50);
             pack_text(&out, slice_text("session"));

@@ -301,6 +301,7 @@ static int run_node(lua_State *L)
     const char *format = text_field(L, "log_format");
     const enum log_format log_format = format != NULL && strcmp(format, "json") == 0 ? LOG_JSON : LOG_TEXT;
     options.record = text_field(L, "record");
+    options.trace = text_field(L, "trace");
     options.resp_mount = text_field(L, "resp");
     options.http_hosts = text_field(L, "http_hosts");
     options.http_origins = text_field(L, "http_origins");

@@ -93,15 +93,17 @@ struct request {
     struct session_ticket ticket;
 };
 
-static bool read_request(const struct entry *entry, struct request *request)
+static bool read_request(const struct machine *machine, const struct entry *entry, struct request *request)
 {
     struct pack_reader reader = pack_reader_make(entry->payload);
     request->name = (struct slice){0};
     if (entry->kind == ENTRY_COMMAND && pack_read_text(&reader, &request->name) != STATUS_OK)
         return false;
-    request->ticket.session = request->ticket.user = (struct slice){0};
+    request->ticket.session = request->ticket.user = request->ticket.traceparent = (struct slice){0};
     return pack_skip(&reader, PACK_SKIP_DEPTH, &request->args) == STATUS_OK &&
-           (pack_rest(&reader).size == 0 || session_read_ticket(pack_rest(&reader), &request->ticket));
+           (pack_rest(&reader).size == 0 ||
+            (session_read_ticket(pack_rest(&reader), &request->ticket) &&
+             (request->ticket.traceparent.size == 0 || machine->limits.runtime >= 3)));
 }
 
 /* Whether an answer says that a mount is being migrated: the command may be sent again, under the same seq. */
@@ -118,7 +120,7 @@ static enum vm_outcome apply_request(struct machine *machine, const struct entry
 {
     struct request request;
     enum vm_outcome outcome = VM_REFUSED;
-    if (!read_request(entry, &request))
+    if (!read_request(machine, entry, &request))
         return machine_refuse(result, ERROR_BAD_REQUEST, "the entry is not a name, arguments and a ticket");
     const bool in_session = request.ticket.session.data != NULL;
     if (in_session && session_enter(machine, &request.ticket, &outcome, result) == SESSION_ANSWERED)

@@ -411,6 +411,9 @@ void metrics_write(const struct node *node, struct buffer *out)
                     (double)log_appends_counts(node->appends).all);
     metrics_counter(out, "tidelock_log_overlapped_writes_total", "Writes of the log that began beside another.",
                     (double)log_appends_counts(node->appends).overlapped);
+    metrics_counter(out, "tidelock_trace_spans_dropped_total",
+                    "Spans that exceeded a limit, or could not be written.",
+                    (double)span_file_dropped(node->span_file));
     write_requests(node->metrics, out);
     write_clients(node, out);
     write_keys(node, out);

@@ -64,6 +64,7 @@ struct node_options {
     const char *http_origins; /* "http://a,https://b": pages of these sites may call it; "*": all; NULL: none */
     struct operator_files http_files; /* what browsers get below "/files/" */
     const char *record;               /* the file for the events of this node (node/event_file.h); NULL: none */
+    const char *trace; /* the file for the spans of sampled requests (node/span_file.h); NULL: none */
     enum log_level log_level;
     /* Called for node_reload: reads the configuration and `http_files` again. Returns false if that cannot be done. */
     bool (*reload)(void *context, enum log_level *level);

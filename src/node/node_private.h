@@ -15,6 +15,7 @@
 #include "node/rest.h"
 #include "node/secure.h"
 #include "node/service_manager.h"
+#include "node/span_file.h"
 #include "node/live_sync.h"
 #include "node/watch.h"
 #include "node/why.h"
@@ -100,6 +101,7 @@ struct node {
     struct service_manager service_manager;
     struct first_token first_token;
     struct metrics *metrics;
+    struct span_file *span_file;               /* NULL: this node does not trace */
     struct node_peer peers[REPLICA_PEERS_MAX]; /* id 0: a free place; peers keep their places */
     uint64_t peers_version;
     ev_timer wake;

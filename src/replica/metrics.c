@@ -217,16 +217,3 @@ void replica_write_metrics(const struct replica *replica, struct buffer *out)
     metrics_gauge(out, "tidelock_live_subscriptions", "Clients' subscriptions to live queries.",
                   (double)replica->live.followers);
 }
-
-struct slice replica_counted_name(const struct replica *replica, struct slice name,
-                                  char text[REPLICA_COUNTED_BYTES])
-{
-    const enum catalog_kind kind = catalog_find(replica->applier.catalog, name);
-    if (kind == CATALOG_COMMAND || kind == CATALOG_QUERY)
-        return name;
-    if (kind != CATALOG_RAW)
-        return (struct slice){0};
-    const uint8_t *dot = memchr(name.data, '.', name.size); /* there is one, or it were unknown */
-    snprintf(text, REPLICA_COUNTED_BYTES, "%.*s.*", (int)(dot - name.data), (const char *)name.data);
-    return slice_text(text);
-}

@@ -29,6 +29,7 @@
 #include "wire/members.h"
 #include "wire/message.h"
 #include "wire/request.h"
+#include "wire/span.h"
 
 struct replica;
 struct link;
@@ -190,6 +191,7 @@ struct replica_options {
     const struct replica_recovered *recovered;
     struct trace_sink trace;
     struct trace_sink events; /* for a recording: see replica_log_events */
+    struct span_sink spans;
 };
 
 /* Makes a replica from what recovery found. `storage` is only read from, and only during this call. Everything in

@@ -104,6 +104,7 @@ struct replica {
     OWNED_BY(shared) struct gate gate;
     OWNED_BY(shared) struct spare_memory spares;
     OWNED_BY(shared) struct recorder *OWNED_BY(shared) recorder;
+    OWNED_BY(shared) struct spans *OWNED_BY(shared) spans; /* NULL: this node does not trace. */
 
     OWNED_BY(disk_space) struct disk_space disk_space;
 

@@ -16,7 +16,7 @@
  * @property {() => void} [onSessionLost] the session has expired, and the next command opens another
  * @property {any} [WebSocket] a class to use instead of the global one or that of the package `ws`
  */
-/** @typedef {{ timeout?: number, read?: 'linearizable' | 'lease' | 'stale' }} CallOptions */
+/** @typedef {{ timeout?: number, read?: 'linearizable' | 'lease' | 'stale', traceparent?: string }} CallOptions */
 /** @typedef {readonly unknown[] | Record<string, unknown>} Args positional, or named */
 /** @typedef {{ id: string, topic: string, key: any, data: any }} WatchEvent */
 /** @typedef {(error: TidelockError) => void} OnError */
@@ -544,6 +544,7 @@ class Stream {
  * @property {'query' | 'command' | 'admin' | 'session' | 'work'} [kind] `admin` may change the cluster without a session, so it cannot be
  *   repeated; `work` is idempotent, and its caller encodes the arguments
  * @property {string} [read]
+ * @property {string} [traceparent]
  * @property {number} order
  * @property {number} timeout
  * @property {number} deadline
@@ -636,7 +637,7 @@ class Engine {
   }
 
   /** @type {(name: string, args?: any, options?: CallOptions, kind?: Call['kind']) => Promise<{ value: any, index: number }>} */
-  request(name, args, { timeout = this.options.timeout ?? 10_000, read } = {}, kind = undefined) {
+  request(name, args, { timeout = this.options.timeout ?? 10_000, read, traceparent } = {}, kind = undefined) {
     return new Promise((resolve, reject) => {
       if (this.dialer.state === 'closed') throw this.dialer.error
       if (typeof name !== 'string' || name.length > 256) throw failure('BAD_REQUEST', 'the name must be a string such as kv.set')
@@ -644,7 +645,7 @@ class Engine {
       if (this.calls.size >= CALLS_MAX && !kind) throw failure('BUSY', `${CALLS_MAX} calls are in progress; wait for some to end`)
       const json = kind === 'work' ? args : encode(listOf(args))
       /** @type {Call} */
-      const call = { name, args: json, kind, read, order: ++this.order, timeout, deadline: 0, attempts: 0, resolve, reject }
+      const call = { name, args: json, kind, read, traceparent, order: ++this.order, timeout, deadline: 0, attempts: 0, resolve, reject }
       this.startClock(call)
       this.calls.add(call)
       this.due.add(call)
@@ -764,7 +765,7 @@ class Engine {
     if (ticket) ticket.session.usedAt = now()
     const options = ticket ? { session: ticket.session.id, seq: ticket.seq, done_below: doneBelow(ticket.session) }
       : call.kind === 'query' ? { query: true, read: call.read } : {}
-    connection.send(call.name, call.args, { timeout_ms, ...options }, reply)
+    connection.send(call.name, call.args, { timeout_ms, traceparent: call.traceparent, ...options }, reply)
   }
 
   /** @type {(call: Call, result: { value: any, index: number }) => void} */

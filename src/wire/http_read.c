@@ -28,6 +28,7 @@ static const char *const field_names[HTTP_FIELDS] = {
     [FIELD_EXPECT] = "expect",
     [FIELD_IF_MATCH] = "if-match",
     [FIELD_IF_NONE_MATCH] = "if-none-match",
+    [FIELD_TRACEPARENT] = "traceparent",
     [FIELD_TRANSFER_ENCODING] = "transfer-encoding",
     [FIELD_LAST_EVENT_ID] = "last-event-id",
     [FIELD_ORIGIN] = "origin",

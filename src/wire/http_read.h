@@ -22,6 +22,7 @@ enum http_field {
     FIELD_EXPECT,
     FIELD_IF_MATCH,
     FIELD_IF_NONE_MATCH,
+    FIELD_TRACEPARENT, /* not a list, but joining two makes the value invalid, and so it is ignored */
     FIELD_TRANSFER_ENCODING,
     FIELD_UPGRADE,
     HTTP_LIST_FIELDS, /* the fields above are lists, and may come in several lines */

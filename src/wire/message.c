@@ -127,8 +127,9 @@ static void encode_hello(struct buffer *out, const struct message_hello *hello)
 
 static void encode_forward(struct buffer *out, const struct message_forward *forward)
 {
-    const bool has_mark = forward->ticket.size > 0 && forward->user_mark != 0;
-    pack_array(out, has_mark ? 7 : forward->ticket.size > 0 ? 6 : 5);
+    const bool has_span = forward->ticket.size > 0 && forward->span != 0;
+    const bool has_mark = has_span || (forward->ticket.size > 0 && forward->user_mark != 0);
+    pack_array(out, has_span ? 8 : has_mark ? 7 : forward->ticket.size > 0 ? 6 : 5);
     pack_u64(out, forward->id);
     pack_u64(out, forward->timeout_ms);
     pack_u64(out, forward->flags);
@@ -137,6 +138,8 @@ static void encode_forward(struct buffer *out, const struct message_forward *for
     buffer_append(out, forward->ticket.data, forward->ticket.size);
     if (has_mark)
         pack_u64(out, forward->user_mark);
+    if (has_span)
+        pack_u64(out, forward->span);
 }
 
 static void encode_hash(struct buffer *out, struct hash128 hash)
@@ -571,6 +574,7 @@ static bool decode_body(struct slice body, struct message *message)
         message->forward.args = field_value(&fields);
         message->forward.ticket = fields.left > 0 ? field_value(&fields) : (struct slice){0};
         message->forward.user_mark = fields.left > 0 ? field_u64(&fields, UINT64_MAX) : 0;
+        message->forward.span = fields.left > 0 ? field_u64(&fields, UINT64_MAX) : 0;
         break;
     case MESSAGE_FORWARDED:
         message->forwarded.id = field_u64(&fields, UINT64_MAX);

@@ -202,6 +202,9 @@ struct message_forward {
     /* The list [session, seq, done_below] of a command with a session, as the entry stores it; empty: no session. */
     struct slice ticket;
     uint64_t user_mark; /* as in struct request; it needs a ticket. An older version neither sends nor reads it. */
+    /* The sender's span of a sampled request, or 0. It needs a ticket with a traceparent, which only a node that knows
+     * runtime 3 accepts. */
+    uint64_t span;
 };
 
 struct message_forwarded {

@@ -44,6 +44,16 @@ static const char *read_mode(struct pack_reader *reader, struct request *request
     return "read must be \"linearizable\", \"lease\" or \"stale\"";
 }
 
+/* W3C Trace Context asks that an invalid value is ignored, so this accepts a value of any type. */
+static const char *read_traceparent(struct pack_reader *reader, struct request *request)
+{
+    struct pack_reader value = *reader;
+    struct slice text;
+    if (pack_read_text(&value, &text) == STATUS_OK)
+        request->trace = traceparent_read(text);
+    return pack_skip(reader, PACK_DEPTH_MAX, NULL) == STATUS_OK ? NULL : "traceparent must be a string";
+}
+
 /* Reads one pair of the options. Returns NULL, or why it is refused. */
 static const char *read_option(struct pack_reader *reader, struct request *request)
 {
@@ -74,7 +84,10 @@ static const char *read_option(struct pack_reader *reader, struct request *reque
     if (is(key, "done_below"))
         return pack_read_u64(reader, &request->done_below) == STATUS_OK ? NULL
                                                                         : "done_below must be a whole number";
-    return "an option is not known; there are timeout_ms, read, forward, query, dry_run, session, seq, done_below";
+    if (is(key, "traceparent"))
+        return read_traceparent(reader, request);
+    return "an option is not known; there are timeout_ms, read, forward, query, dry_run, session, seq, done_below, "
+           "traceparent";
 }
 
 const char *request_read_options(struct slice bytes, struct request *request)
@@ -260,17 +273,30 @@ void request_pack_ticket(const struct request *request, struct buffer *out)
         pack_text(out, request->user);
 }
 
+void request_pack_traced_ticket(struct slice ticket, const struct trace_context *context, struct buffer *out)
+{
+    struct request request = {0};
+    CHECK(request_read_ticket(ticket, &request));
+    pack_array(out, 5);
+    pack_text(out, request.session);
+    pack_u64(out, request.seq);
+    pack_u64(out, request.done_below);
+    pack_text(out, request.user);
+    traceparent_pack(out, context);
+}
+
 bool request_read_ticket(struct slice ticket, struct request *request)
 {
     struct pack_reader reader = pack_reader_make(ticket);
     uint32_t count = 0;
     return ticket.size == 0 ||
-           (pack_read_array(&reader, &count) == STATUS_OK && (count == 3 || count == 4) &&
+           (pack_read_array(&reader, &count) == STATUS_OK && count >= 3 && count <= 5 &&
             pack_read_text(&reader, &request->session) == STATUS_OK && request->session.size + count > 3 &&
             request->session.size <= REQUEST_SESSION_MAX && pack_read_u64(&reader, &request->seq) == STATUS_OK &&
             pack_read_u64(&reader, &request->done_below) == STATUS_OK &&
-            (count == 3 || (pack_read_text(&reader, &request->user) == STATUS_OK && request->user.size > 0 &&
-                            request->user.size <= REQUEST_USER_MAX)));
+            (count == 3 || (pack_read_text(&reader, &request->user) == STATUS_OK &&
+                            request->user.size + count > 4 && request->user.size <= REQUEST_USER_MAX)) &&
+            (count < 5 || read_traceparent(&reader, request) == NULL));
 }
 
 void response_ok(struct buffer *out, const struct request *request, struct slice value, uint64_t index)

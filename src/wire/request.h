@@ -9,7 +9,8 @@
  * lease_drift_ms is 0) or "stale"; forward: false refuses what this node cannot do itself (a command at a follower gets
  * NOT_LEADER); query: true refuses commands; dry_run: true runs a command and undoes it; session, seq and done_below:
  * run the command exactly once (machine/apply/session.h). seq begins at 1; the client has received all answers below
- * done_below. An unknown option is refused with BAD_REQUEST, never ignored. `error` is nil or the map {code, message,
+ * done_below. traceparent: see wire/traceparent.h; an invalid one is ignored.
+ * An unknown option is refused with BAD_REQUEST, never ignored. `error` is nil or the map {code, message,
  * data, definite, index}. Names that begin with "tidelock." belong to the host.
  */
 #ifndef WIRE_REQUEST_H
@@ -19,6 +20,7 @@
 #include "base/status.h"
 #include "wire/error.h"
 #include "wire/pack.h"
+#include "wire/traceparent.h"
 
 enum {
     REQUEST_BYTES_MAX = 2 * 1024 * 1024, /* a whole request: the limit on arguments and room for names */
@@ -71,6 +73,8 @@ struct request {
     uint64_t done_below; /* at most seq */
     /* Tells the node's clients apart: commands of one enter the log in their order. 0: any order will do */
     uint64_t sender;
+    struct trace_context trace;
+    uint64_t forwarder_span; /* The span of the node that forwarded the request, or 0. */
 };
 
 /* Returns the option's word: "lease". Static memory. */
@@ -99,7 +103,10 @@ const char *request_read_options(struct slice options, struct request *request);
  * user. */
 void request_pack_ticket(const struct request *request, struct buffer *out);
 
-/* Reads what request_pack_ticket wrote into the session and the user of `request`. Returns false if it is something else. */
+/* Appends `ticket`, which request_pack_ticket wrote, with `context` as its fifth element. Needs runtime 3. */
+void request_pack_traced_ticket(struct slice ticket, const struct trace_context *context, struct buffer *out);
+
+/* Reads a ticket into the session, the user and the trace of `request`. Returns false if it is something else. */
 bool request_read_ticket(struct slice ticket, struct request *request);
 
 /* Appends an answer. `value` is one canonical MessagePack value. */

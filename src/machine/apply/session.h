@@ -37,8 +37,9 @@ struct session_facts {
 
 /* Of a command or batch; session.data NULL: it has no session. */
 struct session_ticket {
-    struct slice session; /* borrowed */
-    struct slice user;    /* borrowed: the name of the client's token; empty: none */
+    struct slice session;     /* borrowed */
+    struct slice user;        /* borrowed: the name of the client's token; empty: none */
+    struct slice traceparent; /* borrowed; empty: the request is not sampled */
     uint64_t seq;
     uint64_t done_below;
     struct session_facts facts; /* of session_enter, for session_keep_answer */

@@ -499,7 +499,7 @@ static void answer_options(struct client *client, const struct http_request *htt
         write_empty(client, &call, 204,
                     "Access-Control-Allow-Methods: GET, POST\r\nAccess-Control-Allow-Headers: Authorization, "
                     "Content-Type, Last-Event-ID, Tidelock-Done-Below, Tidelock-Read, Tidelock-Seq, "
-                    "Tidelock-Session, Tidelock-Timeout\r\nAccess-Control-Max-Age: 600");
+                    "Tidelock-Session, Tidelock-Timeout, traceparent, tracestate\r\nAccess-Control-Max-Age: 600");
     else if (route->status != 405)
         refuse(client, &call, route->status, route->code, route->field, route->why);
     else if (http->fields[FIELD_ORIGIN].data != NULL)

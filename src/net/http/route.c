@@ -228,6 +228,8 @@ static bool pack_field(const struct http_request *http, enum http_field field, c
 /* The fields of the head are read by the same rules as the options of MessagePack-RPC. */
 static void read_fields(const struct http_request *http, struct http_route *route, struct buffer *options)
 {
+    if (http->fields[FIELD_TRACEPARENT].data != NULL)
+        route->request.trace = traceparent_read(http->fields[FIELD_TRACEPARENT]);
     if (http->fields[FIELD_TIMEOUT].data == NULL && http->fields[FIELD_READ].data == NULL &&
         http->fields[FIELD_SESSION].data == NULL && http->fields[FIELD_SEQ].data == NULL &&
         http->fields[FIELD_DONE_BELOW].data == NULL)

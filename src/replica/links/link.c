@@ -171,6 +171,7 @@ static bool take_forward(struct replica *replica, struct link *link, const struc
     if (!request_read_ticket(forward->ticket, &request))
         return false;
     request.user_mark = forward->user_mark;
+    request.forwarder_span = forward->span;
     request.anonymous = (forward->flags & FORWARD_ANONYMOUS_CLOSED) != 0 ? REQUEST_ANONYMOUS_CLOSED
                         : (forward->flags & FORWARD_ANONYMOUS_OPEN) != 0 ? REQUEST_ANONYMOUS_OPEN
                                                                          : REQUEST_NOT_ANONYMOUS;

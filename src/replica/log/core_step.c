@@ -13,6 +13,7 @@
 #include "replica/replica_private.h"
 #include "replica/shared/questions.h"
 #include "replica/shared/recorder.h"
+#include "replica/shared/spans.h"
 
 enum { WINDOW_MESSAGES = 64, MESSAGE_BYTES = 1024 * 1024 };
 
@@ -43,6 +44,8 @@ void replica_step(struct replica *replica, struct raft_event *event)
 #endif
     log_take_effects(replica, &effects->write, replica->core.incoming);
     recorder_after_step(replica);
+    if (replica->spans != NULL)
+        spans_advance(replica);
     for (size_t i = 0; i < effects->messages_count; i++)
         outbox_add(&replica->core.outbox, &effects->messages[i]);
     replica->core.on_effects(replica);

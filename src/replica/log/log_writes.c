@@ -17,6 +17,7 @@
 #include "replica/shared/log_cache.h"
 #include "replica/shared/recorder.h"
 #include "replica/shared/shared.h"
+#include "replica/shared/spans.h"
 
 void log_submit(struct replica *replica, struct log_job *job)
 {
@@ -112,6 +113,8 @@ static void add_records(struct replica *replica, struct log_job *job, raft_index
         (entry.kind == ENTRY_TIME ? clock_set : clock_seen)(replica, entry.stamp_ms);
         log_note(replica, &entry);
     }
+    if (replica->spans != NULL)
+        spans_log_appended(replica, buffer_slice(&chunk->bytes));
     replica->log.last_index = last;
     replica->log.last_chain = entry.chain;
     if (job->write.records_count == 0)
@@ -202,6 +205,8 @@ void log_take_effects(struct replica *replica, const struct raft_write *write, c
         job->write.term = write->term;
         job->write.voted_for = write->voted_for;
     }
+    if (replica->spans != NULL && (write->cut_from != 0 || write->reset))
+        spans_log_cut(replica, write->reset ? 1 : write->cut_from);
     if (write->cut_from != 0) {
         job->write.cut_from = write->cut_from;
         cache_cut(&replica->log.cache, write->cut_from);

@@ -9,6 +9,7 @@
 #include "replica/shared/log_cache.h"
 #include "replica/shared/request_table.h"
 #include "replica/shared/shared.h"
+#include "replica/shared/spans.h"
 #include "wire/pack.h"
 
 /* Begins a proposal: its payload is what gets appended to the batch's bytes until end_proposal. */
@@ -55,7 +56,10 @@ void requests_propose(struct replica *replica, struct pending *request)
     if (!request->batch)
         pack_text(&replica->proposals.bytes, request_name(request));
     buffer_append(&replica->proposals.bytes, request_args(request).data, request_args(request).size);
-    buffer_append(&replica->proposals.bytes, request_ticket(request).data, request_ticket(request).size);
+    if (request->trace != NULL && replica->machine.runtime >= 3)
+        request_pack_traced_ticket(request_ticket(request), &request->trace->context, &replica->proposals.bytes);
+    else
+        buffer_append(&replica->proposals.bytes, request_ticket(request).data, request_ticket(request).size);
     end_proposal(replica);
     proposed(request);
 }

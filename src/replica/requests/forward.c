@@ -16,6 +16,7 @@
 #include "replica/replica_private.h"
 #include "replica/shared/request_table.h"
 #include "replica/shared/shared.h"
+#include "replica/shared/spans.h"
 #include "wire/pack.h"
 
 /* Commands take a new route from now on. order.c holds later ones back until those on the old route are answered. */
@@ -66,6 +67,22 @@ static bool places_names(struct replica *replica, node_id leader)
     return peer == NULL || peer->hello.can_fetch;
 }
 
+/* Sends a sampled request with its context, unless the leader is too old: it would close the link at such a ticket. */
+static bool send_sampled(struct replica *replica, const struct pending *request, node_id leader,
+                         struct message *message)
+{
+    const struct peer *peer = replica_peer(replica, leader);
+    struct buffer ticket = {0};
+    if (peer != NULL && peer->hello.runtime_newest >= 3) {
+        request_pack_traced_ticket(request_ticket(request), &request->trace->context, &ticket);
+        message->forward.ticket = buffer_slice(&ticket);
+        message->forward.span = request->trace->received.id;
+    }
+    const bool sent = link_send_message(replica, leader, message, NULL, 0);
+    buffer_close(&ticket);
+    return sent;
+}
+
 void forward_request(struct replica *replica, struct pending *request, node_id leader)
 {
     if (request->by_name && !places_names(replica, leader) && !names_place(replica, request))
@@ -84,7 +101,8 @@ void forward_request(struct replica *replica, struct pending *request, node_id l
         .args = request_args(request),
         .ticket = request_ticket(request),
         .user_mark = request->user_mark};
-    if (!link_send_message(replica, leader, &message, NULL, 0)) {
+    if (!(request->trace != NULL ? send_sampled(replica, request, leader, &message)
+                                 : link_send_message(replica, leader, &message, NULL, 0))) {
         request_wait(replica, request);
         return;
     }

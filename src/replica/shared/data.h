@@ -69,7 +69,8 @@ struct pending {
     uint64_t access_version;
     uint64_t user_mark; /* as in struct request */
     enum request_anonymous anonymous;
-    struct buffer bytes; /* its name, arguments and ticket; empty once it has an entry */
+    struct request_trace *trace; /* NULL unless the request is sampled (spans.h) */
+    struct buffer bytes;         /* its name, arguments and ticket; empty once it has an entry */
     uint32_t name_size;
     uint32_t args_size;
     uint32_t ticket_size;

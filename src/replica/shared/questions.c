@@ -1,6 +1,8 @@
 /* replica/shared/questions.c - see replica/shared/questions.h. */
 #include "replica/shared/questions.h"
 
+#include <stdio.h>
+
 #include "replica/replica_private.h"
 
 extern inline bool replica_leads(const struct replica *replica);
@@ -34,4 +36,17 @@ bool replica_term_is_uncommitted(const struct replica *replica)
 const struct raft *replica_raft(const struct replica *replica)
 {
     return replica->core.raft;
+}
+
+struct slice replica_counted_name(const struct replica *replica, struct slice name,
+                                  char text[REPLICA_COUNTED_BYTES])
+{
+    const enum catalog_kind kind = catalog_find(replica->applier.catalog, name);
+    if (kind == CATALOG_COMMAND || kind == CATALOG_QUERY)
+        return name;
+    if (kind != CATALOG_RAW)
+        return (struct slice){0};
+    const uint8_t *dot = memchr(name.data, '.', name.size); /* there is one, or it were unknown */
+    snprintf(text, REPLICA_COUNTED_BYTES, "%.*s.*", (int)(dot - name.data), (const char *)name.data);
+    return slice_text(text);
 }

@@ -10,6 +10,7 @@
 #include "replica/replica_private.h"
 #include "replica/shared/recorder.h"
 #include "replica/shared/shared.h"
+#include "replica/shared/spans.h"
 #include "wire/pack.h"
 #include "wire/admin.h"
 
@@ -62,6 +63,8 @@ void request_end(struct replica *replica, struct pending *request, bool ok, bool
     }
     if (!ok && index == 0)
         recorder_failed(replica, request, definite, value);
+    if (request->trace != NULL)
+        spans_request_ended(replica, request, ok, index, value);
     if (request->live != 0) {
         replica->live.answered(replica, request, ok, index, value);
     } else if (request->origin != 0) {
@@ -153,6 +156,8 @@ uint64_t request_add(struct replica *replica, uint64_t client, node_id origin, c
     request_pack_ticket(from, &request->bytes);
     request->ticket_size = (uint32_t)(request->bytes.size - from->name.size - from->args.size);
     replica->requests.bytes += request->bytes.size;
+    if (from->trace.parent != 0)
+        spans_request_began(replica, request, from);
     if (from->args.size > request_args_max(from->name)) {
         request_fail(replica, request, ERROR_TOO_LARGE, "the arguments are larger than 1 MiB");
         return 0;
@@ -182,6 +187,8 @@ void request_has_entry(struct replica *replica, struct pending *request, raft_in
     request->term = term;
     if (request->host != NULL)
         recorder_host_entry(replica, request);
+    if (request->trace != NULL)
+        spans_request_appended(replica, request);
     drop_bytes(replica, request);
     *place = (uint32_t)(request - replica->requests.slots) + 1;
     replica->requests.proposed_count++;
@@ -391,8 +398,10 @@ void request_table_init(struct replica *replica)
 void request_table_free(struct replica *replica)
 {
     struct request_table *table = &replica->requests;
-    for (uint32_t i = 0; i < table->capacity; i++)
+    for (uint32_t i = 0; i < table->capacity; i++) {
         buffer_close(&table->slots[i].bytes);
+        mem_free(table->slots[i].trace);
+    }
     mem_free(table->slots);
     mem_pages_free(table->by_index, UNCOMMITTED_MAX * sizeof(uint32_t));
     mem_free(table->waiting);

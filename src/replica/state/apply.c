@@ -14,6 +14,7 @@
 #include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "replica/shared/shared.h"
+#include "replica/shared/spans.h"
 #include "replica/snapshot/policy.h"
 #include "replica/snapshot/writer.h"
 #include "replica/state/events.h"
@@ -167,6 +168,8 @@ void apply_done(struct replica *replica, const struct machine_job *job)
                &job->results.topics_lost);
     apply_catalog(replica, job);
     digest_at(replica, job->applied, &job->status.digest);
+    if (replica->spans != NULL)
+        spans_advance(replica);
     requests_applied(replica, first, job->status.parked_at == 0 ? job->applied : applier->next - 1, job);
     if (applier->jobs == 0)
         applier->next = applier->applied + 1; /* a parked machine did not apply its entries */

@@ -145,11 +145,11 @@ class Client:
     def __getattr__(self, mount: str) -> Any:
         return getattr(aio._Name(self, ''), mount)
 
-    def call(self, name: str, *args: Any, timeout: float | None = None, read: aio.Read | None = None) -> Any:
-        return self._loop.run(lambda: self._client.call(name, *args, timeout=timeout, read=read))
+    def call(self, name: str, *args: Any, timeout: float | None = None, read: aio.Read | None = None, traceparent: str | None = None) -> Any:
+        return self._loop.run(lambda: self._client.call(name, *args, timeout=timeout, read=read, traceparent=traceparent))
 
-    def batch(self, calls: Iterable[tuple[str, Sequence[Any]]], *, timeout: float | None = None) -> list[Any]:
-        return list(self.call('tidelock.batch', *calls, timeout=timeout))
+    def batch(self, calls: Iterable[tuple[str, Sequence[Any]]], *, timeout: float | None = None, traceparent: str | None = None) -> list[Any]:
+        return list(self.call('tidelock.batch', *calls, timeout=timeout, traceparent=traceparent))
 
     def live(self, name: str, *args: Any) -> Stream[Any]:
         return Stream(self, self._loop.run(lambda: self._client.live(name, *args)))

@@ -78,7 +78,7 @@ class Link:
         unsure, failures = False, 0
         while True:
             try:
-                return await (await self.connected(deadline)).ask(name, args, ticket(unsure) if ticket else options, deadline)
+                return await (await self.connected(deadline)).ask(name, args, {**options, **ticket(unsure)} if ticket else options, deadline)
             except Error as error:
                 # Queries have no effect. The session requests that this client repeats have none that the caller depends on.
                 error.definite |= repeatable and not ticket

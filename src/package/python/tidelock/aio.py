@@ -134,20 +134,20 @@ class Client:
     def __getattr__(self, mount: str) -> Any:
         return getattr(_Name(self, ''), mount)
 
-    async def call(self, name: str, *args: Any, timeout: float | None = None, read: Read | None = None) -> Any:
+    async def call(self, name: str, *args: Any, timeout: float | None = None, read: Read | None = None, traceparent: str | None = None) -> Any:
         """Runs a command at most once, or a query. Named arguments are a last dict. `read` is only for queries.
 
-        If the task is cancelled, the outcome of a command is unknown.
+        `traceparent` is a W3C trace context. If the task is cancelled, the outcome of a command is unknown.
         """
         deadline = monotonic() + (self._link.timeout if timeout is None else timeout)
-        text = encode(args)
+        text, options = encode(args), {'traceparent': traceparent} if traceparent else {}
         if name.startswith('tidelock.') and name != 'tidelock.batch' and not read:  # these take no session
-            return (await self._link.request(name, text, {}, deadline, repeatable=False))[0]
+            return (await self._link.request(name, text, options, deadline, repeatable=False))[0]
         if read or name == 'tidelock.batch':
-            return await self._run(name, text, read, deadline)
+            return await self._run(name, text, options, read, deadline)
         is_query = await self._is_query(name, deadline)
         try:
-            return await self._run(name, text, 'linearizable' if is_query else None, deadline)
+            return await self._run(name, text, options, 'linearizable' if is_query else None, deadline)
         except Error as error:
             # A query gets UNKNOWN_COMMAND if the node applied the deploy after it had accepted the request.
             if error.code not in (('BAD_REQUEST', 'UNKNOWN_COMMAND') if is_query else ('DENIED',)) or not error.definite:
@@ -157,11 +157,12 @@ class Client:
                 if error.code == 'UNKNOWN_COMMAND':  # see _is_query
                     raise Error(error.code, error.message.replace('no query', 'no command or query'), index=error.index) from None
                 raise
-        return await self._run(name, text, None if is_query else 'linearizable', deadline)
+        return await self._run(name, text, options, None if is_query else 'linearizable', deadline)
 
-    async def batch(self, calls: Iterable[tuple[str, Sequence[Any]]], *, timeout: float | None = None) -> list[Any]:
+    async def batch(self, calls: Iterable[tuple[str, Sequence[Any]]], *, timeout: float | None = None,
+                    traceparent: str | None = None) -> list[Any]:
         """Runs `(name, arguments)` pairs atomically, and returns their results."""
-        return list(await self.call('tidelock.batch', *calls, timeout=timeout))
+        return list(await self.call('tidelock.batch', *calls, timeout=timeout, traceparent=traceparent))
 
     def live(self, name: str, *args: Any) -> Stream[Any]:
         """Follows a query. A slow consumer skips to the latest result."""
@@ -237,16 +238,16 @@ class Client:
                             raise
         return not is_command()
 
-    async def _run(self, name: str, args: str, read: Read | None, deadline: float) -> Any:
+    async def _run(self, name: str, args: str, options: dict[str, Any], read: Read | None, deadline: float) -> Any:
         """Runs a query, or without `read` a command."""
         if read:
-            return (await self._link.request(name, args, {'query': True, 'read': read}, deadline))[0]
+            return (await self._link.request(name, args, {**options, 'query': True, 'read': read}, deadline))[0]
         async with _holding(self._commands, deadline):
-            result, index = await self._command(name, args, deadline)
+            result, index = await self._command(name, args, options, deadline)
         await self._sync(index, deadline)
         return result
 
-    async def _command(self, name: str, args: str, deadline: float) -> tuple[Any, int]:
+    async def _command(self, name: str, args: str, options: dict[str, Any], deadline: float) -> tuple[Any, int]:
         seq = 0
 
         def ticket(may_have_run: bool) -> dict[str, Any]:
@@ -261,7 +262,7 @@ class Client:
         while True:
             session, seq = self._session or await self._open_session(deadline), 0
             try:
-                return await self._link.request(name, args, {}, deadline, ticket=ticket)
+                return await self._link.request(name, args, options, deadline, ticket=ticket)
             except Error as error:
                 # This code means that no attempt has run. After an attempt that may have, the link reports LOST.
                 if error.code != 'SESSION_EXPIRED' or monotonic() >= deadline:

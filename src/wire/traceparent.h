@@ -1,0 +1,21 @@
+/* wire/traceparent.h - the `traceparent` of W3C Trace Context: "00-TRACE ID-PARENT ID-FLAGS", in lowercase hex. */
+#ifndef WIRE_TRACEPARENT_H
+#define WIRE_TRACEPARENT_H
+
+#include "base/slice.h"
+
+enum { TRACEPARENT_BYTES = 55 };
+
+/* The context of a sampled request. A zeroed struct means that the request is not traced. */
+struct trace_context {
+    uint64_t trace[2]; /* The trace id, high half first. */
+    uint64_t parent;   /* The caller's span id, which is never 0. */
+};
+
+/* Returns a zeroed context if `text` is invalid, or if its flag "sampled" is clear. */
+struct trace_context traceparent_read(struct slice text);
+
+/* Appends the traceparent as a MessagePack string, in version 00 and with only the flag "sampled". */
+void traceparent_pack(struct buffer *out, const struct trace_context *context);
+
+#endif
