@@ -11,7 +11,7 @@ tidelock work MOUNT.TASK [--concurrency N] -- COMMAND [ARG...]
 
 COMMAND runs without a shell, once for each attempt. It reads the task's input as JSON from standard input, and writes its result as JSON to
 standard output; no output means true. Its environment has TIDELOCK_TASK_KEY, which is the same in every attempt, and TIDELOCK_TASK_ID,
-TIDELOCK_TASK_ATTEMPT and TIDELOCK_TASK_NAME. It does not have the worker's token or cluster key.
+TIDELOCK_TASK_ATTEMPT and TIDELOCK_TASK_NAME; and TRACEPARENT if the task is traced. It does not have the worker's token or cluster key.
 
 Exit status 75 means: no effect, try again. 65 means: no effect, do not try again. With both, the output may be {"code", "message", "data"}.
 After any other failure the outcome is unknown, and the task is tried again.
@@ -37,7 +37,8 @@ local EX_DATAERR, EX_TEMPFAIL = 65, 75
 ---@return string output
 local function execute(name, words, input, task)
   local variables = { 'TIDELOCK_TASK_NAME=' .. name, 'TIDELOCK_TASK_KEY=' .. task.key, ('TIDELOCK_TASK_ID=%.0f'):format(task.id),
-    ('TIDELOCK_TASK_ATTEMPT=%d'):format(task.attempt), 'TIDELOCK_TOKEN', 'TIDELOCK_CLUSTER_KEY', 'TIDELOCK_KEY', 'TIDELOCK_PARENT' }
+    ('TIDELOCK_TASK_ATTEMPT=%d'):format(task.attempt), 'TIDELOCK_TOKEN', 'TIDELOCK_CLUSTER_KEY', 'TIDELOCK_KEY', 'TIDELOCK_PARENT',
+    task.traceparent and 'TRACEPARENT=' .. task.traceparent or 'TRACEPARENT' }
   local socket, pid = command.start(words, variables, wire.pack_json(wire.pack(input)) .. '\n', task.timeout_ms)
   if not socket then task.fail('WORKER_ERROR', pid, { definite = true }) end
   local parts, running, reason = {}, true, nil

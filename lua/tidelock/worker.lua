@@ -15,6 +15,7 @@ local WAITING, task_error = {}, {} -- the first value that task.sleep yields; th
 ---@field id integer
 ---@field key string the same in every attempt; pass it to the other side as an idempotency key
 ---@field attempt integer from 1
+---@field traceparent? string the trace context of the command that ordered it, if that was sampled
 ---@field sleep fun(ms: number) lets other attempts run and leases be renewed; raises an error if this attempt was stopped
 ---@field renew fun(): boolean renews the leases if that is due; false if this attempt was stopped
 ---@field fail fun(code: string, message?: string, options?: { definite?: boolean, retry?: boolean, data?: tidelock.value }) does not return
@@ -109,12 +110,12 @@ local function stop_reason(self, attempt)
   return attempt.lost and { code = 'LEASE_EXPIRED', message = 'the attempt lost its lease' } or nil
 end
 
----@param taken { id: integer, key: string, attempt: integer, input: any }
+---@param taken { id: integer, key: string, attempt: integer, input: any, traceparent?: string }
 ---@param lease string
 ---@param timeout_ms number
 ---@return table attempt
 local function new_attempt(self, taken, lease, timeout_ms)
-  local task = { id = taken.id, key = taken.key, attempt = taken.attempt, timeout_ms = timeout_ms }
+  local task = { id = taken.id, key = taken.key, attempt = taken.attempt, traceparent = taken.traceparent, timeout_ms = timeout_ms }
   local attempt = { task = task, lease = lease, deadline = self.now() + timeout_ms, wake_at = 0 }
   -- With a socket, which only `tidelock work` passes, it returns early when the socket may have input.
   function task.sleep(ms, socket)

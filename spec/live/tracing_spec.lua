@@ -201,6 +201,24 @@ describe('the file of --trace', function()
   end)
 end)
 
+describe('a worker', function()
+  teardown(function() p:close() end)
+
+  it('gets the context of its task, and does not pass on its own, though no node traces', function()
+    start(1, function()
+      return '--machine ' .. p:write('shop.lua', [[return { name = 'shop', version = 1, tasks = { mail = {} },
+        commands = { order = function(ctx) ctx.task('mail') end } }]])
+    end)
+    local traceparent, seen = new_traceparent(), p:write('seen', '')
+    p:says('call shop.order --traceparent=not-for-tidelock', 0) -- an argument, as in version 0.2.0
+    p:says('call --traceparent ' .. traceparent .. ' shop.order', 0)
+    local script = p:write('mail.sh', 'echo "$TIDELOCK_TASK_ID:$TRACEPARENT" >> ' .. seen)
+    p:background('work shop.mail -- sh ' .. script, 'worker', 'TRACEPARENT=own ')
+    p:wait('both tasks', function() return p:read('seen'):find '\n.*\n' end)
+    assert.equal('1:\n2:' .. traceparent .. '\n', p:read 'seen')
+  end)
+end)
+
 describe('a cluster with a node of version 0.2.0', function()
   teardown(function() p:close() end)
 

@@ -26,6 +26,7 @@
  * @property {number} id
  * @property {string} key the same in every attempt, so that the other side can drop duplicates
  * @property {number} attempt from 1
+ * @property {string} [traceparent] the trace context of the command that ordered it, if that was sampled
  * @property {AbortSignal} signal aborts when the attempt has timed out, was cancelled or has lost its lease, or the client is closed
  */
 /** @typedef {(input: any, task: Task) => unknown} Handler */
@@ -973,9 +974,9 @@ class TaskWorker {
     this.advance()
   }
 
-  /** @type {(taken: { id: number, key: string, attempt: number, input: unknown }, lease: string, timeout: number) => Promise<void>} */
-  async run({ id, key, attempt: number, input }, lease, timeout) {
-    const controller = new AbortController(), task = { id, key, attempt: number, signal: controller.signal }
+  /** @type {(taken: Omit<Task, 'signal'> & { input: unknown }, lease: string, timeout: number) => Promise<void>} */
+  async run({ id, key, attempt: number, input, traceparent }, lease, timeout) {
+    const controller = new AbortController(), task = { id, key, attempt: number, traceparent, signal: controller.signal }
     const attempt = { task, lease, controller, outcome: '' }
     this.abort(this.held.get(id), 'LOST', 'the task has a newer attempt')
     this.held.set(id, attempt)

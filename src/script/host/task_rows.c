@@ -52,6 +52,23 @@ static bool parse(struct slice row, struct task *task)
     return good;
 }
 
+/* Returns the field "traceparent" of the task's notes with its name, both packed; empty if there is none. */
+static struct slice find_traceparent(const struct task *task)
+{
+    struct pack_reader reader = pack_reader_make(task->notes);
+    struct slice name;
+    uint32_t count = 0;
+    if (task->notes.size == 0 || pack_read_map(&reader, &count) != STATUS_OK)
+        return (struct slice){0};
+    for (const uint8_t *field = reader.at; count > 0; count--, field = reader.at) {
+        if (pack_read_text(&reader, &name) != STATUS_OK || pack_skip(&reader, PACK_SKIP_DEPTH, NULL) != STATUS_OK)
+            break;
+        if (slice_equal(name, slice_text("traceparent")))
+            return slice_make(field, (size_t)(reader.at - field));
+    }
+    return (struct slice){0};
+}
+
 /* `task` is borrowed until the entry ends. */
 static bool read_task(lua_State *L, struct vm *vm, struct task *task)
 {
@@ -130,7 +147,8 @@ static int list_ids(lua_State *L)
     struct tree_cursor *cursor =
         tree_cursor_open(vm->tree, buffer_slice(&vm->key), buffer_slice(&vm->value), false);
     for (int i = 1; i <= limit && tree_cursor_next(cursor, &key, &value) && parse(value, &task); i++) {
-        bytes -= TASK_BYTES + (double)task.fields[INPUT].integer + (double)task.fields[INPUT].bytes.size;
+        bytes -= TASK_BYTES + (double)task.fields[INPUT].integer +
+                 (double)(task.fields[INPUT].bytes.size + find_traceparent(&task).size);
         if (bytes < 0 && i > 1)
             break;
         struct key_reader reader = {.rest = slice_make(key.data + vm->key.size, key.size - vm->key.size)};
@@ -177,7 +195,8 @@ static int hand_out(lua_State *L)
             input = work_string(L, -1);
         }
         const bool has_input = input.size > 0 && input.data[0] != 0xC0; /* nil */
-        pack_map(out, has_input ? 4 : 3);
+        const struct slice traceparent = find_traceparent(&task);
+        pack_map(out, 3u + has_input + (traceparent.size > 0));
         pack_field_u64(out, "attempt", (uint64_t)task.fields[ATTEMPTS].integer);
         pack_field_u64(out, "id", (uint64_t)lua_tonumber(L, ID));
         if (has_input) {
@@ -185,6 +204,7 @@ static int hand_out(lua_State *L)
             buffer_append(out, input.data, input.size);
         }
         pack_field_text(out, "key", task.fields[KEY].bytes);
+        buffer_append(out, traceparent.data, traceparent.size);
     }
     pack_field_u64(out, "timeout_ms", (uint64_t)lua_tonumber(L, TIMEOUT));
     lua_pushlstring(L, (const char *)out->data, out->size);

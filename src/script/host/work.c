@@ -301,6 +301,24 @@ static int host_derive_key(lua_State *L)
     return 1;
 }
 
+/* host.traceparent() -> the trace context of the running call, or nil */
+static int host_traceparent(lua_State *L)
+{
+    const struct slice context = vm_of(L)->entry.traceparent;
+    context.size > 0 ? lua_pushlstring(L, (const char *)context.data, context.size) : lua_pushnil(L);
+    return 1;
+}
+
+/* host.continue_trace(traceparent): makes it the context of the running timer. */
+static int host_continue_trace(lua_State *L)
+{
+    struct vm *vm = vm_of(L);
+    const struct slice context = work_string(L, 1);
+    if (context.size == sizeof vm->traceparent)
+        vm->entry.traceparent = slice_make(memcpy(vm->traceparent, context.data, context.size), context.size);
+    return 0;
+}
+
 /* --- loading ---------------------------------------------------------------------------------------------------------- */
 
 static const luaL_Reg host_functions[] = {{"map", host_map},
@@ -323,6 +341,8 @@ static const luaL_Reg host_functions[] = {{"map", host_map},
                                           {"step", host_step},
                                           {"is_refusal", host_is_refusal},
                                           {"derive_key", host_derive_key},
+                                          {"traceparent", host_traceparent},
+                                          {"continue_trace", host_continue_trace},
                                           {NULL, NULL}};
 
 static bool declares(lua_State *L, int module, const char *field)

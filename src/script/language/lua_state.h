@@ -17,6 +17,7 @@
 #include "script/language/sample.h"
 #include "script/language/scratch.h"
 #include "script/language/stack.h"
+#include "wire/traceparent.h"
 
 struct calling;
 struct debugger;
@@ -57,6 +58,7 @@ struct vm {
 
     bool running; /* between vm_begin and vm_end, or while a module is loaded */
     struct vm_entry entry;
+    uint8_t traceparent[TRACEPARENT_BYTES]; /* holds entry.traceparent while a task's `done` or a flow runs */
     struct vm_limits limits;
     struct budget budget;
     struct budget idle_budget; /* in force while nothing is running: it never ends */

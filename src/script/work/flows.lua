@@ -13,7 +13,7 @@ local PORTION, DAY = 100, 86400000
 local STATES = { 'failed', 'open', 'ended' }
 
 -- { state, id } -> { name, since, step }, and further fields by state:
---   open, failed  version, key (random), restored, steps (their number)
+--   open, failed  version, key (random), restored, steps (their number), traceparent (of ctx.start, if sampled)
 --   open          timer and due, task, awaits (the name of a signal)
 --   failed        error (packed)
 --   ended         result or error (packed)
@@ -224,6 +224,7 @@ end
 local function advance(ctx, id)
   local row = flows:get({ 'open', id })
   row.timer, row.due, row.awaits = nil, nil, nil
+  if row.traceparent then host.continue_trace(row.traceparent) end
   local step, ok, result, err = replay(id, row)
   if not step then
     if ok then ok, result = pcall(raise_returned, result, err) end
@@ -272,7 +273,8 @@ host.on('start', function(_, name, id, input)
   end
   steps:put({ id, 0 }, pack(input, 'ctx.start: the input'))
   unfinished:add(name, 1)
-  store(id, { name = name, version = host.version, key = host.key(id), restored = work.restored(), steps = 0 }, 0)
+  store(id, { name = name, version = host.version, key = host.key(id), restored = work.restored(), steps = 0,
+    traceparent = host.traceparent() }, 0)
   host.admit()
 end)
 

@@ -29,7 +29,7 @@ local counters = host.map('work')
 -- `payloads`; RESULT is false until there is one. NOTES is a map that the common case does not need:
 --   flow     what flows.lua passed to `order`           error    of the last attempt
 --   unsure   an attempt may have had an effect          spent    attempts before the last retry by an operator
---   failure  the error of `done`
+--   failure  the error of `done`                       traceparent  of the sampled call that ordered the task
 local KEY, INPUT, SINCE, ATTEMPTS, RESULT, NOTES = 1, 2, 3, 4, 5, 6
 local NO_NOTES = {}
 
@@ -211,7 +211,8 @@ function work.order(name, input, flow, key, unsure)
   if id > OPEN_MAX and tasks:len() >= OPEN_MAX then
     fail('QUOTA', 'the service has 1,000,000 open tasks, which is the limit; start workers, or cancel tasks (tidelock tasks)')
   end
-  local notes = flow and { flow = flow, unsure = unsure or nil }
+  local traceparent = host.traceparent()
+  local notes = (flow or traceparent) and { flow = flow, unsure = unsure or nil, traceparent = traceparent }
   put_row(tasks, name, 'ready', id, key or host.key(id), store(id, INPUT, packed), now(), 0, false, notes)
   host.admit()
   return id
@@ -235,6 +236,7 @@ local function run_done(ctx, name, id)
   local input, result, err = fetch(id, row, INPUT), fetch(id, row, RESULT), nil
   discard(id, row) -- first, so that `done` can use the space in a full state
   if not result then err = notes.error end
+  if notes.traceparent then host.continue_trace(notes.traceparent) end
   if notes.flow then work.flows.task_ended(ctx, notes.flow, id, unpack_or_nil(result), err) end -- before `done` can change `err`
   if done then return done(ctx, host.unpack(input), unpack_or_nil(result), err) end
 end

@@ -32,6 +32,7 @@ class Task(NamedTuple):
     key: str
     attempt: int
     signal: threading.Event
+    traceparent: str | None = None  # of the command that ordered the task, if that was sampled
 
 
 class TaskError(Exception):
@@ -143,7 +144,8 @@ class Worker:
         for taken in answer['tasks']:
             if older := self._held.get(taken['id']):
                 self._abort(older)
-            attempt = self._held[taken['id']] = _Attempt(Task(taken['id'], taken['key'], taken['attempt'], threading.Event()), lease)
+            task = Task(taken['id'], taken['key'], taken['attempt'], threading.Event(), taken.get('traceparent'))
+            attempt = self._held[task.id] = _Attempt(task, lease)
             runner = asyncio.create_task(self._run(attempt, taken.get('input'), answer['timeout_ms'] / 1000))
             self._runners.add(runner)
             runner.add_done_callback(self._runners.discard)
