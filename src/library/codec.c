@@ -279,6 +279,7 @@ struct tidelock_answer codec_answer(const struct incoming *message, const struct
         code = item_of(field_of(error, "code")).bytes;
         sentence = item_of(field_of(error, "message")).bytes;
         value = field_of(error, "data");
+        answer.command = (uint32_t)item_of(field_of(error, "command")).integer;
         answer.definite = call->kind != CALL_COMMAND || item_of(field_of(error, "definite")).boolean;
     }
     if (value.size == 0)

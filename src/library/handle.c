@@ -50,6 +50,13 @@ static void on_stopped(void *context, int exit_code, const char *sentence)
     pthread_mutex_unlock(&handle->lock);
 }
 
+void tidelock_log_stderr(void *context, int level, const char *line)
+{
+    (void)context;
+    (void)level;
+    fprintf(stderr, "tidelock: %s\n", line);
+}
+
 static void on_log(void *context, enum log_level level, const char *component, const char *message)
 {
     const struct tidelock *handle = context;

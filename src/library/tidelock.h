@@ -89,6 +89,9 @@ struct tidelock_options {
     int log_level; /* an enum tidelock_log_level; default TIDELOCK_LOG_INFO */
 };
 
+/* A function for the option `log`, which writes each line to stderr. */
+void tidelock_log_stderr(void *context, int level, const char *line);
+
 /* Starts a node, and returns without waiting for an election. Returns NULL after filling `error`, which may be NULL. */
 struct tidelock *tidelock_open(const struct tidelock_options *options, struct tidelock_error *error);
 
@@ -133,8 +136,9 @@ struct tidelock_answer {
     size_t size;          /* of `value` */
     uint64_t index;       /* of the log entry, or of the state that was read; 0: none */
     const char *position; /* streams: the id of this result or event; else NULL */
-    bool definite; /* errors: the request had no effect. If false, a command may have run, or may still run. */
-    bool last;     /* no further callback follows for this request */
+    bool definite;    /* errors: the request had no effect. If false, a command may have run, or may still run. */
+    bool last;        /* no further callback follows for this request */
+    uint32_t command; /* errors of tidelock.batch: the command that was refused, counted from 1; else 0 */
 };
 
 typedef void (*tidelock_callback)(void *context, const struct tidelock_answer *answer);
