@@ -436,6 +436,9 @@ local function finish_batch(value, err, index)
   return value and answers, err, index
 end
 
+-- Converts the results of client:raw to those of client:call.
+function client.results(name, ...) return (name == 'tidelock.batch' and finish_batch or finish)(...) end
+
 -- A damaged node may report numbers that Lua cannot hold. Its status is needed most then, so these are rounded.
 local function finish_status(value, err) return finish(value and wire.rough(value), err) end
 
@@ -450,7 +453,7 @@ function client:call(name, ...)
   if not args then return nil, failure('BAD_ARGS', why, true) end
   local ticket = self.ticket or {} -- for the next command; a session sets it
   local options = { session = ticket.session, seq = ticket.seq, done_below = ticket.done_below }
-  return (name == 'tidelock.batch' and finish_batch or finish)(self:raw(name, args, options))
+  return client.results(name, self:raw(name, args, options))
 end
 
 --- Opens a session, whose commands run once, even if they are sent again.

@@ -5,9 +5,9 @@ local packed = require 'tools.packed'
 
 local test = {}
 
--- The directory of the running spec, with a slash at the end. Files are also looked for there. `tidelock test` sets it.
+-- The directory of the running spec, with a slash at the end. Files are also looked for there. test.enter sets it.
 test.beside = ''
--- The file of the running spec. `tidelock test` sets it.
+-- The file of the running spec. test.enter sets it.
 test.spec = ''
 -- { name, err } of the last request to any host, if it was refused; otherwise nil.
 test.refused = nil
@@ -95,6 +95,14 @@ function test.find(path)
     if exists(directory .. path) then return directory .. path end
   end
   return path
+end
+
+-- Makes `path` the running spec. Returns a prefix for package.path, with which the spec finds the files and rocks of its service.
+function test.enter(path)
+  test.beside, test.spec = path:match('^.*/') or '', path
+  local patterns = '@?.lua;@?/init.lua;@lua_modules/share/lua/5.1/?.lua;@lua_modules/share/lua/5.1/?/init.lua;'
+  local function under(folder) return (patterns:gsub('@', { ['@'] = folder })) end
+  return under(test.beside) .. under './' .. under(test.beside .. '../')
 end
 
 -- Returns the paths of a host's files, for running the same elsewhere.

@@ -22,7 +22,7 @@ describe('an installed tree', function()
     local status, said = make 'install'
     assert.equal(0, status, said)
     for _, file in ipairs { 'bin/tidelock', 'share/tidelock/examples/kv.lua', 'share/tidelock/lua/tidelock/types.lua',
-      'include/tidelock.h', 'lib/libtidelock.so.0', 'lib/libtidelock.a', 'lib/pkgconfig/tidelock.pc',
+      'include/tidelock.h', 'lib/libtidelock.so.0', 'lib/libtidelock-test.so.0', 'lib/libtidelock.a', 'lib/pkgconfig/tidelock.pc',
       'share/man/man1/tidelock.1', 'share/man/man7/tidelock-running.7', 'share/bash-completion/completions/tidelock',
       'share/zsh/site-functions/_tidelock', 'share/fish/vendor_completions.d/tidelock.fish' } do
       assert.truthy(io.open(p:path('usr/' .. file)), file)

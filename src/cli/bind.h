@@ -71,6 +71,10 @@ bool bind_embedded(struct lua_State *L, const char *name);
  * whether it is one. */
 bool bind_library(struct lua_State *L, const char *name);
 
+/* A Lua function for package.loadlib. It takes the FFI namespace of libtidelock-test.so, and returns a function that
+ * makes tidelock.test. */
+int tidelock_test_open(struct lua_State *L);
+
 /* --- for the bindings themselves ------------------------------------------------------------------------------ */
 
 /* Appends the file's text, converted to plain text, to an empty buffer. Path `-` is standard input. False: `fault` has

@@ -62,7 +62,8 @@ mkdir -p "$shared/$libdir" "$dev/usr/lib"
 mv "$node/$libdir"/libtidelock.so.* "$shared/$libdir"
 mv "$node/$libdir" "$dev/usr/lib"
 mv "$node/usr/include" "$dev/usr"
-strip --strip-unneeded --remove-section=.comment "$node/usr/bin/tidelock" "$shared/$libdir/libtidelock.so.$version"
+strip --strip-unneeded --remove-section=.comment "$node/usr/bin/tidelock" "$shared/$libdir/libtidelock.so.$version" \
+  "$dev/$libdir"/libtidelock-test.so.*
 strip --strip-debug --enable-deterministic-archives "$dev/$libdir/libtidelock.a"
 
 install -D -m 644 "$here/tidelock.service" "$node/lib/systemd/system/tidelock.service"
@@ -95,5 +96,6 @@ package libtidelock-dev libdevel "libtidelock0 (= $version), $static" << END
 Raft node inside your own program - development files
  libtidelock runs tidelock nodes on threads of a program, which calls their
  replicated Lua services without a network. This package has the header, the
- static library and the file for pkg-config.
+ static library, the file for pkg-config, and the library with which busted
+ runs the specs of services.
 END

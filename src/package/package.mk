@@ -2,6 +2,8 @@
 
 .PHONY: deb rock npm wheel
 
+include src/package/test_library.mk
+
 # The maintainer of a package that is given to others: DEB_MAINTAINER='Name <address>'.
 DEB_MAINTAINER ?= The tidelock developers <tidelock@packages.invalid>
 DEB = $(BUILD)/deb

@@ -2,13 +2,18 @@
 -- package/rockspec.lua: what LuaRocks is told of both rocks. package/rock.sh fills in @NAME@ and @VERSION@.
 local name = '@NAME@'
 
--- The client for plain Lua
+-- The client for plain Lua. tidelock.node and tidelock.test also need LuaJIT and the installed libraries.
 local modules = {
   ['tidelock.address'] = 'lua/tidelock/address.lua',
   ['tidelock.client'] = 'lua/tidelock/client.lua',
+  ['tidelock.libraries'] = 'src/package/client/tidelock/libraries.lua',
   ['tidelock.live'] = 'lua/tidelock/live.lua',
+  ['tidelock.node'] = 'src/package/client/tidelock/node.lua',
+  ['tidelock.node_native'] = 'src/package/client/tidelock/node_native.lua',
+  ['tidelock.node_stream'] = 'src/package/client/tidelock/node_stream.lua',
   ['tidelock.session'] = 'lua/tidelock/session.lua',
   ['tidelock.subscription'] = 'lua/tidelock/subscription.lua',
+  ['tidelock.test'] = 'src/package/client/tidelock/test.lua',
   ['tidelock.transport'] = 'src/package/client/tidelock/transport.lua',
   ['tidelock.types'] = 'lua/tidelock/types.lua', -- for editors
   ['tidelock.watch'] = 'lua/tidelock/watch.lua',

@@ -140,11 +140,7 @@ function runner.run(path, out)
     return _G[name]
   end }))
   local before, beside, spec = package.path, test.beside, test.spec
-  test.beside, test.spec = path:match('^.*/') or '', path
-  -- A spec finds the files and rocks that its service finds, which is beside it or in the folder above.
-  local patterns = '@?.lua;@?/init.lua;@lua_modules/share/lua/5.1/?.lua;@lua_modules/share/lua/5.1/?/init.lua;'
-  local function under(folder) return (patterns:gsub('@', { ['@'] = folder })) end
-  package.path = under(test.beside) .. under './' .. under(test.beside .. '../') .. before
+  package.path = test.enter(path) .. before
   local ok, err = try(chunk)
   if ok then run_block(state, state.block, '', out) else out.tell('failed', path, err.text) end
   package.path, test.beside, test.spec = before, beside, spec

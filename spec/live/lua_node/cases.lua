@@ -1,0 +1,187 @@
+-- The behaviour of tidelock.node. lua_node_spec.lua runs this file under a plain busted, in a directory that has kv.lua.
+local ffi, tidelock = require 'ffi', require 'tidelock.node'
+
+ffi.cdef 'struct pollfd { int fd; short events, revents; }; int poll(struct pollfd *, unsigned long, int);'
+
+local service = assert(io.open('bell.lua', 'w'))
+service:write [[return { name = 'bell', version = 1, commands = { ring = function(ctx, from, to)
+  for n = from, to do ctx.emit('rang', 'key' .. n % 2, n) end
+end } }]]
+service:close()
+
+local ADDRESS, node, options, opened = os.getenv 'CLUSTER':match '=([^,]*)', nil, nil, 0
+
+local function check(value, err)
+  if err then error(tostring(err), 2) end
+  return value
+end
+
+local function code(_, err) return err.code end
+
+-- An event loop that polls only when the descriptor is readable.
+local function loop_until(done)
+  local fds = ffi.new('struct pollfd', node:fd(), 1)
+  while not done() do
+    assert.equal(1, ffi.C.poll(fds, 1, 60000))
+    node:poll()
+  end
+end
+
+before_each(function()
+  opened = opened + 1
+  options = { data = 'data' .. opened, services = { 'kv.lua', door = 'bell.lua' }, listen = ADDRESS, election_ms = 100, timeout = 60000 }
+  node = check(tidelock.open(options))
+end)
+after_each(function() node:close() end)
+
+it('gives the results and errors of the client', function()
+  assert.is_number(select(3, node:call('kv.set', 'a', { 1, 'b\0\255', { c = 0.5 } })))
+  local client = check(require 'tidelock.client'.new(ADDRESS, { timeout = 60000 }))
+  local function outcome(value, err, index)
+    if err and err.index then err.index = err.index > 0 end
+    return { value, err, err and tostring(err), type(index) }
+  end
+  for _, request in ipairs {
+    { 'query', 'kv.get', 'a' }, { 'query', 'kv.get', 'none' }, { 'query', 'kv.set', 'a', 1 }, { 'call', 'kv.del', 'none' },
+    { 'call', 'kv.cas', 'a', 1, 2 }, { 'call', 'kv.none' }, { 'call', 'kv.set', 'b', print }, { 'call', 'kv.set', 'b', ('x'):rep(2 ^ 20) },
+    { 'call', 'tidelock.batch', { 'kv.set', { 'b', 1 } }, { 'kv.get', { 'b' } } },
+    { 'call', 'tidelock.batch', { 'kv.set', { 'b', 1 } }, { 'kv.get', { 'none' } } },
+  } do
+    assert.same(outcome(client[request[1]](client, unpack(request, 2))), outcome(node[request[1]](node, unpack(request, 2))))
+  end
+  for _, key in ipairs { 'a', 'none' } do
+    local theirs, ours = check(client:live('kv.get', key)), check(node:live('kv.get', key))
+    local expected, result = theirs:next(), ours:next()
+    expected.id, expected.index, result.id, result.index = nil, nil, nil, nil
+    assert.same(expected, result)
+  end
+  local theirs, ours = check(client:watch('door.rang', { prefix = 'key0' })), check(node:watch('door.rang', { prefix = 'key0' }))
+  check(node:call('door.ring', 1, 2))
+  assert.same(theirs:next(), ours:next())
+  assert.equal('TIMEOUT', code(ours:next(0)))
+  assert.equal(code(client:live 'kv.none'), code(node:live 'kv.none'))
+  assert.equal(code(client:watch('door', { from = 'x' })), code(node:watch('door', { from = 'x' })))
+end)
+
+it('says why it does not open', function()
+  for message, wrong in pairs {
+    ['no option `dat`'] = { dat = 'x' }, ['`id` must be a number'] = { id = '1' }, ['`id` must be a whole'] = { id = -1 },
+    ['`election_ms` must be a whole'] = { election_ms = 2 ^ 32 + 100 }, ['`services` must'] = { services = { 1 } },
+    ['`log` must'] = { log = 'all' }, ['`data` must'] = {}, ['takes a table'] = 'data',
+  } do
+    assert.matches('^USAGE: .*' .. message, tostring(select(2, tidelock.open(wrong))))
+  end
+  assert.equal('LATER', code(tidelock.open(options)))
+  assert.matches('none.lua', select(2, tidelock.open { data = 'other', service = 'none.lua' }).message)
+end)
+
+it('works in hot loops and in coroutines', function()
+  assert.is_true((jit.status()))
+  jit.opt.start 'hotloop=1'
+  finally(function() jit.opt.start 'hotloop=56' end)
+  check(node:call('kv.set', 'a', 1))
+  coroutine.wrap(function() for _ = 1, 200 do assert.equal(1, (node:query('kv.get', 'a'))) end end)()
+  for _ = 1, 1000 do node:poll() end
+end)
+
+it('keeps only the newest result of a live query', function()
+  check(node:call('kv.set', 'a', 1))
+  local live = check(node:live('kv.get', 'a'))
+  check(node:call('tidelock.live_sync', (select(3, node:call('kv.set', 'a', 2)))))
+  assert.equal(2, live:next().value)
+  assert.equal('TIMEOUT', code(live:next(1)))
+  live:close()
+  assert.equal('CANCELLED', code(live:next()))
+end)
+
+it('bounds the unread events of a watch, and loses none', function()
+  local unread, read = check(node:watch 'door'), check(node:watch 'door')
+  for from = 1, 5000, 250 do check(node:call('door.ring', from, from + 249)) end
+  for n = 1, 5000 do assert.equal(n, check(read:next()).data) end
+  assert.is_true(unread.last <= 4096)
+  for n = 1, 5000 do assert.equal(n, check(unread:next()).data) end
+  assert.equal('TIMEOUT', code(unread:next(0)))
+end)
+
+it('resumes a watch after an event', function()
+  local watch = check(node:watch 'door')
+  check(node:call('door.ring', 1, 2))
+  assert.equal(2, check(node:watch('door', { from = watch:next().id })):next().data)
+end)
+
+it('fits into an event loop, even if blocking calls receive its answers', function()
+  local seen = {}
+  local function note(value) seen[#seen + 1] = value end
+  node:submit(note, 'kv.incr', 'a', 7)
+  loop_until(function() return seen[1] end)
+  node:submit(note, 'kv.incr', 'a')
+  check(node:call('kv.incr', 'a'))
+  assert.same({ 7 }, seen)
+  loop_until(function() return seen[2] end)
+  node:submit(function(_, err) note(err.code) end, 'kv.set', print)
+  loop_until(function() return seen[3] end)
+  check(node:watch 'door'):each(function(event) if event then note(event.data + node:query('kv.get', 'a')) end end)
+  node:submit(function() end, 'door.ring', 1, 2)
+  loop_until(function() return seen[5] end)
+  assert.same({ 7, 8, 'BAD_ARGS', 10, 11 }, seen)
+end)
+
+it('raises the error of a callback in poll, and continues with the next callback', function()
+  local ran
+  node:submit(function() error 'mistake' end, 'kv.incr', 'a')
+  node:submit(function() ran = true end, 'kv.incr', 'a')
+  assert.equal(3, (node:call('kv.incr', 'a')))
+  assert.matches('mistake', select(2, pcall(node.poll, node)))
+  assert.is_nil(ran)
+  loop_until(function() return ran end)
+end)
+
+it('ends every request at close, also from a callback', function()
+  local ended, answers = {}, 0
+  local live = check(node:live('kv.get', 'a'))
+  check(node:watch 'door'):each(function(_, err) ended[#ended + 1] = err.code end)
+  for _ = 1, 50 do node:submit(function() answers = answers + 1 node:close() end, 'kv.incr', 'b') end
+  while node:poll(math.huge) do end
+  assert.same({ 50, { 'STOPPED' } }, { answers, ended })
+  assert.truthy(live:next())
+  assert.equal('STOPPED', code(live:next()))
+  assert.equal('STOPPED: the node was closed', tostring(select(2, node:call('kv.incr', 'b'))))
+  assert.equal('STOPPED', code(node:watch 'door'))
+  assert.is_nil(node:fd())
+end)
+
+it('closes a node that is collected, although its callbacks refer to it', function()
+  coroutine.wrap(function()
+    local lost = node
+    check(lost:call('kv.set', 'a', 1))
+    check(lost:live('kv.get', 'a')):each(function() lost:close() end)
+    node = nil
+  end)()
+  collectgarbage()
+  collectgarbage()
+  node = check(tidelock.open(options))
+  assert.equal(1, (node:query('kv.get', 'a')))
+end)
+
+it('fails requests while there is no leader, but continues a live query afterwards', function()
+  local function member(id)
+    return check(tidelock.open { id = id, data = 'member' .. id, service = 'kv.lua', cluster = os.getenv 'CLUSTER', election_ms = 100,
+      timeout = 60000 })
+  end
+  node:close()
+  node = member(1)
+  local second, third = member(2), member(3)
+  check(check(node:session()):call('kv.set', 'a', 1))
+  local live = check(node:live('kv.get', 'a'))
+  local request = live.id
+  assert.equal(1, live:next().value)
+  second:close()
+  third:close()
+  repeat assert.equal('TIMEOUT', code(live:next(10))) until live.id ~= request
+  node.timeout = 50
+  assert.equal('NO_LEADER', code(node:call('kv.set', 'a', 3)))
+  node.timeout, second = 60000, member(2)
+  check(check(second:session()):call('kv.set', 'a', 2))
+  assert.equal(2, check(live:next()).value)
+  second:close()
+end)

@@ -1,0 +1,115 @@
+-- tidelock.node and tidelock.test in a plain LuaJIT: outside the checkout, with only the rock and the installed libraries.
+local P = require 'spec.support.processes'
+
+local installed, p
+
+local function sh(command)
+  local status, said = P.sh('(' .. command .. ') 2>&1')
+  assert.equal(0, status, said)
+  return said
+end
+
+local function outside(command, libraries)
+  return P.sh(("cd %s && LUA_PATH='%s/lua/?.lua;;' LD_LIBRARY_PATH=%s timeout 200 %s 2>&1")
+    :format(p.dir, installed.dir, libraries or installed:path 'lib', command))
+end
+
+local function run(command)
+  local status, said = outside(command)
+  assert.equal(0, status, said)
+  return said
+end
+
+describe('the rock in a plain LuaJIT', function()
+  setup(function()
+    installed = P.new(0)
+    sh('env -u MAKEFLAGS -u MAKELEVEL -u MAKEOVERRIDES make -s install-library install-test-library PREFIX=' .. installed.dir)
+    sh(('sh src/package/rock.sh 1.0 @/rock && python3 -m zipfile -e @/rock/tidelock-client-1.0-1.all.rock @'):gsub('@', installed.dir))
+  end)
+  teardown(function() installed:close() end)
+  before_each(function() p = P.new(3) end)
+  after_each(function() p:close() end)
+
+  it('runs the specs of the examples under busted, with the results of tidelock test', function()
+    sh('cp -r examples ' .. p.dir)
+    local passed = sh(P.BIN .. ' test examples/spec'):match '(%d+) passed, 0 failed, 0 pending\n$'
+    assert.matches('\n' .. passed .. ' successes / 0 failures / 0 errors / 0 pending', run 'busted --lua=luajit -o plainTerminal examples/spec')
+  end)
+
+  it('gives a spec its libraries and the files of its service, and fails its wrong assertions', function()
+    sh(('mkdir -p @/shop/spec && cp examples/kv.lua @/shop'):gsub('@', p.dir))
+    p:write('shop/prices.lua', 'return { tea = 3 }')
+    p:write('shop/spec/shop_spec.lua', [[
+      local test = require 'tidelock.test'
+      it('passes', function()
+        assert.equal('{"tea":3}', require 'tidelock.json'.encode(require 'prices'))
+        assert.equal(1, utf8.len '\195\169')
+        assert.truthy(require 'tidelock.policy'.autopilot)
+        assert.truthy(require 'tidelock.node'.open)
+        assert.has_error(function() test.host 'missing.lua' end)
+      end)
+      it('fails', function() assert.holds(test.host 'kv.lua', 'rows', { a = 1 }) end)]])
+    local status, said = outside 'busted --lua=luajit -o plainTerminal shop/spec'
+    assert.equal(1, status, said)
+    assert.matches('\n1 success / 1 failure / 0 errors.*shop_spec.lua:9', said)
+  end)
+
+  it('runs the example, which closes the leader of three nodes', function()
+    assert.is_true(tonumber(sh 'wc -l < examples/embed/failover.lua') < 60)
+    sh('cp examples/embed/failover.lua examples/kv.lua ' .. p.dir)
+    assert.matches('^colour: teal\nclosing node %d, the leader\ncolour: red\n$', run('luajit failover.lua kv.lua ' .. p.line))
+  end)
+
+  it('passes the cases of lua_node/cases.lua', function()
+    sh('cp spec/live/lua_node/cases.lua examples/kv.lua ' .. p.dir)
+    assert.matches('\n%d%d successes / 0 failures', run(('env CLUSTER=%s busted --lua=luajit -o plainTerminal cases.lua'):format(p.line)))
+  end)
+
+  it('closes a node that is open when the program ends, and logs only on request', function()
+    sh('cp examples/kv.lua ' .. p.dir)
+    local program = [[luajit -e "NODE = require 'tidelock.node'.open { data = 'data', service = 'kv.lua', %s }
+      print((NODE:call('kv.incr', 'a'))) NODE:live('kv.get', 'a'):each(print)"]]
+    assert.equal('1\n', run(program:format ''))
+    assert.matches('^tidelock: .*\n2\n', run(program:format "log = 'info'"))
+  end)
+
+  it('says what to install', function()
+    local function refusal(lua, module, libraries)
+      local status, said = outside(([[%s -e "require '%s'"]]):format(lua, module), libraries)
+      assert.equal(1, status, said)
+      return said
+    end
+    -- The machine may have the real libraries, so files that cannot be loaded hide them.
+    p:write('libtidelock.so.0', '')
+    p:write('libtidelock-test.so.0', '')
+    for module, package in pairs { ['tidelock.node'] = 'libtidelock0', ['tidelock.test'] = 'libtidelock%-dev' } do
+      assert.matches(module .. ' needs LuaJIT, and this is Lua 5.1. Install luajit', refusal('lua5.1', module))
+      assert.matches(module .. ' needs LuaJIT, and this is Lua 5.4. Install luajit', refusal('lua5.4', module))
+      assert.matches('Install the package ' .. package, refusal('luajit', module, p.dir))
+    end
+    p:write('other.c', 'const char *tidelock_version(void) { return "0.30.1"; }')
+    run 'gcc -shared -fPIC -o libtidelock.so.0 other.c'
+    assert.matches('is version 0.30.1. Install the rock of that version', refusal('luajit', 'tidelock.node', p.dir))
+  end)
+
+  it('declares what tidelock.h declares', function()
+    local function compact(code) return (code:gsub('/%*.-%*/', ''):gsub('%s', '')) end
+    local header, source = compact(installed:read 'include/tidelock.h'), installed:read 'lua/tidelock/node_native.lua'
+    header = header:gsub('mount,constchar%*topic', 'name,constchar*args')
+    local declarations = compact(source:match 'HEADER = %[%[(.-)%]%]')
+    for kind in ('call query live watch'):gmatch '%S+' do
+      declarations = declarations .. compact(source:match 'REQUEST = %[%[(.-)%]%]':format(kind))
+    end
+    declarations = declarations:gsub('(struct[%w_]+%b{});', function(struct)
+      assert.truthy(header:find(struct:find '{size_tsize;' and struct:sub(1, -2) or struct, 1, true), struct)
+      return ''
+    end)
+    for declaration in declarations:gmatch '[^;]+;' do assert.truthy(header:find(declaration, 1, true), declaration) end
+  end)
+
+  it("binds all of the libraries' calls of Lua to the program's LuaJIT, and none to a second one", function()
+    local providers = run [[env LD_BIND_NOW=1 LD_DEBUG=bindings luajit -e "require 'tidelock.node' require 'tidelock.test'" 2>&1 |
+      awk '$4 ~ /libtidelock/ && $11 ~ /^`lua/ { print $7 }' | sort -u]]
+    assert.matches('^%S*luajit%S*\n$', providers)
+  end)
+end)

@@ -1,0 +1,179 @@
+-- tidelock/node.lua: a node inside a LuaJIT program, over libtidelock (tidelock help embedding).
+--
+-- C calls back only while tidelock_poll or tidelock_close runs, and the callbacks only copy into a list. Everything else happens after C
+-- has returned, so no error of the program unwinds through the library.
+local client, wire, stream = require 'tidelock.client', require 'tidelock.wire', require 'tidelock.node_stream'
+local native = require 'tidelock.node_native'
+if jit then jit.off(true, true) end -- a compiled loop over pairs() can miss keys: LuaJIT's issues 827 and 1510
+
+---@class tidelock.node
+---@field timeout number ms for a request
+---@field read? 'linearizable'|'lease'|'stale' for queries
+---@field traceparent? string a W3C trace context for the following requests
+---@field handle? tidelock.node_handle nil once closed
+---@field stopped? tidelock.error why the node has stopped
+---@field receivers table<number, fun(answer: tidelock.node_answer)> by request id
+---@field callbacks { first: integer, last: integer, [integer]: function } those that wait for poll
+local node = { now = native.now, sleep = native.sleep, call = client.call, query = client.query, session = client.session,
+  status = client.status }
+node.__index = node
+
+local function failure(code, message) return wire.error { code = code, message = message, definite = true } end
+
+--- Starts a node, and returns without waiting for an election.
+---@param options table those of struct tidelock_options, with `services` as { FILE, MOUNT = FILE }, and `log` as a level; also
+--- `timeout`, in ms (5000)
+---@return tidelock.node? node
+---@return tidelock.error? error its code is USAGE, CONFIG, LATER or FAILED
+function node.open(options)
+  local handle, code, message = native.open(options)
+  if not handle then return nil, failure(code, message) end
+  return setmetatable({ handle = handle, timeout = options.timeout or 5000, receivers = {}, callbacks = { first = 1, last = 0 } }, node)
+end
+
+--- Sends a request. `receive` gets its answers, and must not run code of the program.
+---@return number? id
+---@return tidelock.error? error
+function node:send(kind, name, args, options, receive)
+  if self.stopped then return nil, self.stopped end
+  local id = native.send(self.handle, kind, name, args, options)
+  if id == 0 then return nil, failure('BUSY', 'too many requests are open, or the node is stopping; poll, and try again') end
+  self.receivers[id] = receive
+  return id
+end
+
+--- Ends a stream, and discards its further answers.
+---@param id number
+function node:cancel(id)
+  self.receivers[id] = nil
+  if self.handle then native.cancel(self.handle, id) end
+end
+
+local function receive_all(self, answers, stop)
+  if stop then self.stopped = failure('STOPPED', stop == '' and 'the node was closed' or stop) end
+  for _, answer in ipairs(answers) do
+    local receive = self.receivers[answer.id]
+    if answer.last then self.receivers[answer.id] = nil end
+    if receive then receive(answer) end
+  end
+end
+
+-- Callbacks may be waiting although the library has nothing more to deliver. The answer to a ping makes the descriptor readable.
+function node:wake_event_loop()
+  if self.callbacks.first <= self.callbacks.last and not self.pinging and self.has_event_loop then
+    self.pinging = self:send('query', 'tidelock.ping', wire.pack {}, {}, function() self.pinging = nil end)
+  end
+end
+
+--- Receives answers until `done` returns true, `ms` have passed, or the node has stopped.
+---@param done fun(): any
+---@param ms? number
+function node:wait(done, ms)
+  local deadline = self.now() + (ms or math.huge)
+  while not done() and not self.stopped do
+    local left = math.max(0, math.min(deadline - self.now(), 60000))
+    receive_all(self, native.poll(self.handle, math.ceil(left)))
+    if left == 0 then break end
+  end
+  self:wake_event_loop()
+end
+
+--- Queues a function of the program for poll.
+---@param callback function
+function node:defer(callback)
+  self.callbacks.last = self.callbacks.last + 1
+  self.callbacks[self.callbacks.last] = callback
+end
+
+-- The client's rules for retries, sessions and limits also hold here: this is its connection to a single node.
+local connection = setmetatable({ list = { 'this node' }, at = 1, now = native.now, sleep = native.sleep }, client)
+connection.__index = connection
+
+function connection:attempt(name, args, options)
+  local answer
+  local _, err = self.node:send(options.query and 'query' or 'call', name, args, options, function(got) answer = got end)
+  self.node:wait(function() return answer end, err and 0)
+  err = err or answer.error
+  if err then return 'answered', wire.pack(err) end
+  return 'answered', nil, answer.value, answer.index
+end
+
+function node:raw(...)
+  return setmetatable({ node = self, timeout = self.timeout, traceparent = self.traceparent }, connection):raw(...)
+end
+
+--- Sends a command or a query once, without blocking. A later poll passes the results of `call` to the callback.
+---@param callback fun(value: tidelock.value?, error: tidelock.error?, index: integer?)
+---@param name string
+---@param ... tidelock.value
+function node:submit(callback, name, ...)
+  local function receive(answer)
+    self:defer(function() callback(client.results(name, not answer.error and answer.value or nil, answer.error, answer.index)) end)
+  end
+  local args, why = wire.pack { ... }
+  local id, err = nil, failure('BAD_ARGS', why)
+  local options = { timeout_ms = self.timeout, read = self.read, traceparent = self.traceparent }
+  if args then id, err = self:send('call', name, args, options, receive) end
+  if not id then receive { error = err } end
+  self:wake_event_loop()
+end
+
+--- Follows a query, as client:live does.
+---@param name string
+---@param ... tidelock.value
+---@return tidelock.node_stream? stream
+---@return tidelock.error? error
+function node:live(name, ...)
+  local args, why = wire.pack { ... }
+  if not args then return nil, failure('BAD_ARGS', why) end
+  return stream.open(self, 'live', name, args, {})
+end
+
+--- Watches events, as client:watch does.
+---@param what string 'MOUNT' or 'MOUNT.TOPIC'
+---@param options? { prefix?: string, from?: string }
+---@return tidelock.node_stream? stream
+---@return tidelock.error? error
+function node:watch(what, options)
+  local mount, topic = what:match '^([^.]*)%.(.+)$'
+  return stream.open(self, 'watch', mount or what, topic, options or {})
+end
+
+--- Runs the callbacks that are ready; if there are none, it first waits up to `ms`. An error in a callback is raised here, and the
+--- remaining callbacks run in the next poll.
+---@param ms? number default 0; math.huge: without limit
+---@return integer? count nil once the node has stopped and all callbacks have run
+---@return tidelock.error? error
+function node:poll(ms)
+  local queue = self.callbacks
+  if not self.stopped then receive_all(self, native.poll(self.handle, 0)) end
+  if queue.first > queue.last and (ms or 0) > 0 then self:wait(function() return queue.first <= queue.last end, ms) end
+  local count, last, ok, err = 0, queue.last, true, nil
+  while ok and queue.first <= (self.stopped and queue.last or last) do
+    local callback = queue[queue.first]
+    queue[queue.first], queue.first, count = nil, queue.first + 1, count + 1
+    ok, err = xpcall(callback, debug.traceback)
+  end
+  self:wake_event_loop()
+  if not ok then error(err, 0) end
+  if self.stopped then return nil, self.stopped end
+  return count
+end
+
+--- Returns a descriptor that is readable when poll should be called; nil once the node is closed.
+---@return integer?
+function node:fd()
+  self.has_event_loop = true
+  self:wake_event_loop()
+  return self.handle and native.fd(self.handle)
+end
+
+--- Hands over leadership, stops the node, and runs the remaining callbacks. Garbage collection does the same without callbacks.
+function node:close()
+  local handle = self.handle
+  self.handle = nil
+  if handle then receive_all(self, native.close(handle)) end
+  self:poll()
+end
+
+return { open = node.open }

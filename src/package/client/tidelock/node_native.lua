@@ -1,0 +1,182 @@
+-- tidelock/node_native.lua: libtidelock's functions for tidelock/node.lua, with Lua values in place of C structs.
+local wire = require 'tidelock.wire'
+
+-- The part of src/library/tidelock.h that this file uses. A struct that has a `size` may end early.
+local HEADER = [[
+struct tidelock;
+struct tidelock_error { int code; char message[2048]; };
+struct tidelock_service { const char *mount; const char *path; const char *source; };
+struct tidelock_options { size_t size; const char *data; uint64_t id; const char *cluster; const char *service;
+  const struct tidelock_service *services; size_t services_count; const char *listen; const char *advertise;
+  const char *key, *tls_cert, *tls_key, *tls_ca; bool allow_plain, insecure; uint32_t heartbeat_ms; uint32_t election_ms;
+  uint64_t memory_bytes; void *context; void (*on_stop)(void *context, const struct tidelock_error *reason);
+  void (*log)(void *context, int level, const char *line); int log_level; };
+struct tidelock_request_options { size_t size; uint32_t timeout_ms; int read; bool msgpack; size_t args_size;
+  const char *session; uint64_t seq, done_below; const char *from; const char *prefix; const char *traceparent; };
+struct tidelock_answer { uint64_t id; const char *code; const char *message; const char *value; size_t size; uint64_t index;
+  const char *position; bool definite; bool last; uint32_t command; };
+typedef void (*tidelock_callback)(void *context, const struct tidelock_answer *answer);
+struct tidelock *tidelock_open(const struct tidelock_options *options, struct tidelock_error *error);
+void tidelock_log_stderr(void *context, int level, const char *line);
+void tidelock_close(struct tidelock *node);
+bool tidelock_cancel(struct tidelock *node, uint64_t id);
+int tidelock_poll(struct tidelock *node, int timeout_ms);
+int tidelock_fd(struct tidelock *node);
+]]
+local REQUEST = [[uint64_t tidelock_%s(struct tidelock *node, const char *name, const char *args,
+  const struct tidelock_request_options *options, tidelock_callback callback, void *context);]]
+
+-- Under names of their own, because the program may declare these functions differently.
+local SYSTEM = [[
+struct tidelock_time { long seconds, nanoseconds; };
+int tidelock_clock(int clock, struct tidelock_time *time) asm("clock_gettime");
+int tidelock_pause(void *fds, unsigned long count, int ms) asm("poll");
+]]
+local CLOCK_MONOTONIC = 1
+
+local CODES = { 'FAILED', 'USAGE', [75] = 'LATER', [78] = 'CONFIG' }
+local READS = { linearizable = 0, lease = 1, stale = 2 }
+local LEVELS = { error = 1, warn = 2, info = 3, debug = 4 }
+local OPTIONS = { data = 'string', id = 'number', cluster = 'string', service = 'string', services = 'table', listen = 'string',
+  advertise = 'string', key = 'string', tls_cert = 'string', tls_key = 'string', tls_ca = 'string', allow_plain = 'boolean',
+  insecure = 'boolean', heartbeat_ms = 'number', election_ms = 'number', memory_bytes = 'number', timeout = 'number',
+  log = 'string' }
+
+---@class tidelock.node_handle
+---@field pointer ffi.cdata*
+---@field context ffi.cdata* what the callbacks get
+---@field answers tidelock.node_answer[] received, and not yet taken
+---@field stop? string why the node has stopped; '' if it was closed
+
+---@class tidelock.node_answer
+---@field id? number
+---@field value? string MessagePack
+---@field error? tidelock.error
+---@field index? integer
+---@field position? string
+---@field last? boolean
+
+-- Compiled code must not call a C function that calls back.
+if jit then jit.off(true, true) end
+
+-- The table is weak, so that a node can be collected. Its last callbacks then find no handle.
+local ffi, C, callbacks
+local handles, opened = setmetatable({}, { __mode = 'v' }), 0
+
+local function handle_of(context) return handles[tonumber(ffi.cast('intptr_t', context))] end
+local function optional(pointer) return pointer ~= nil and ffi.string(pointer) or nil end
+
+local function on_answer(context, answer)
+  local handle = handle_of(context)
+  if not handle then return end
+  local copy = { id = tonumber(answer.id), value = ffi.string(answer.value, answer.size), index = tonumber(answer.index),
+    position = optional(answer.position), last = answer.last }
+  if answer.code ~= nil then
+    copy.error = { code = ffi.string(answer.code), message = ffi.string(answer.message), definite = answer.definite,
+      index = copy.index, command = answer.command > 0 and answer.command or nil }
+  end
+  handle.answers[#handle.answers + 1] = copy
+end
+
+local function on_stop(context, reason)
+  local handle = handle_of(context)
+  if handle then handle.stop = ffi.string(reason.message) end
+end
+
+local function close(pointer) C.tidelock_close(pointer) end
+
+local function take_answers(handle)
+  local answers = handle.answers
+  handle.answers = {}
+  for _, answer in ipairs(answers) do
+    if answer.error then wire.error(answer.error).data = select(2, wire.unpack(answer.value)) end
+  end
+  return answers, handle.stop
+end
+
+local native = {}
+
+--- Copies the options to their struct, which borrows the strings. Returns what is wrong, if anything.
+---@return string?
+local function fill(struct, options)
+  if type(options) ~= 'table' then return "open takes a table, such as { data = 'data', service = 'kv.lua' }" end
+  for name, value in pairs(options) do
+    if not OPTIONS[name] then return ('there is no option `%s`; see tidelock help embedding'):format(name) end
+    if type(value) ~= OPTIONS[name] then return ('`%s` must be a %s'):format(name, OPTIONS[name]) end
+    if name == 'log' then -- the node's threads write the log, and they cannot call Lua
+      if not LEVELS[value] then return "`log` must be 'error', 'warn', 'info' or 'debug'" end
+      struct.log, struct.log_level = C.tidelock_log_stderr, LEVELS[value]
+    elseif name ~= 'services' and name ~= 'timeout' then
+      struct[name] = value
+      if type(value) == 'number' and tonumber(struct[name]) ~= value then return ('`%s` must be a whole number in its range'):format(name) end
+    end
+  end
+end
+
+---@param options table
+---@return tidelock.node_handle? handle
+---@return string? code
+---@return string? message
+function native.open(options)
+  opened = opened + 1
+  local handle, services = { context = ffi.cast('void *', opened), answers = {} }, {}
+  local struct = ffi.new('struct tidelock_options', { context = handle.context, on_stop = callbacks.stop })
+  local wrong = fill(struct, options)
+  if wrong then return nil, 'USAGE', wrong end
+  for mount, path in pairs(options.services or {}) do
+    if type(path) ~= 'string' then return nil, 'USAGE', "`services` must have files, such as { 'kv.lua', jobs = 'queue.lua' }" end
+    services[#services + 1] = { mount = type(mount) == 'string' and mount or nil, path = path }
+  end
+  local array = ffi.new('struct tidelock_service[?]', #services, services)
+  struct.size, struct.services, struct.services_count = ffi.sizeof(struct), array, #services
+  local err = ffi.new 'struct tidelock_error'
+  local pointer = C.tidelock_open(struct, err)
+  if pointer == nil then return nil, CODES[err.code], ffi.string(err.message) end
+  handle.pointer, handles[opened] = ffi.gc(pointer, close), handle
+  return handle
+end
+
+---@param kind 'call'|'query'|'live'|'watch'
+---@param args? string MessagePack, or the topic of a watch
+---@return number id 0 if the request was not accepted
+function native.send(handle, kind, name, args, options)
+  local struct = ffi.new('struct tidelock_request_options', { msgpack = true, args_size = args and #args,
+    timeout_ms = math.min(options.timeout_ms or 0, 2 ^ 31), read = READS[options.read or 'linearizable'] or -1,
+    session = options.session, seq = options.seq, done_below = options.done_below,
+    from = options.from, prefix = options.prefix, traceparent = options.traceparent })
+  struct.size = ffi.sizeof(struct)
+  return assert(tonumber(C['tidelock_' .. kind](handle.pointer, name, args, struct, callbacks.answer, handle.context)))
+end
+
+---@return tidelock.node_answer[] answers
+---@return string? stop
+function native.poll(handle, ms)
+  C.tidelock_poll(handle.pointer, ms)
+  return take_answers(handle)
+end
+
+---@return tidelock.node_answer[] answers
+---@return string? stop
+function native.close(handle)
+  close(ffi.gc(handle.pointer, nil))
+  return take_answers(handle)
+end
+
+function native.cancel(handle, id) C.tidelock_cancel(handle.pointer, id) end
+function native.fd(handle) return C.tidelock_fd(handle.pointer) end
+function native.sleep(ms) ffi.C.tidelock_pause(nil, 0, ms) end
+
+---@return number ms
+function native.now()
+  local time = ffi.new 'struct tidelock_time'
+  ffi.C.tidelock_clock(CLOCK_MONOTONIC, time)
+  return tonumber(time.seconds) * 1000 + tonumber(time.nanoseconds) / 1e6
+end
+
+return require 'tidelock.libraries'.load('tidelock.node', 'libtidelock.so.0', 'libtidelock0', function(library)
+  ffi, C = require 'ffi', library
+  ffi.cdef(HEADER .. SYSTEM)
+  for kind in ('call query live watch'):gmatch '%S+' do ffi.cdef(REQUEST:format(kind)) end
+  callbacks = { answer = ffi.cast('tidelock_callback', on_answer), stop = ffi.cast('void (*)(void *, const struct tidelock_error *)', on_stop) }
+  return native
+end)
