@@ -259,6 +259,7 @@ struct tidelock_answer codec_answer(const struct incoming *message, const struct
     } else if (call->kind == CALL_LIVE && !answer.last) {
         position = field_of(value, "id");
         answer.index = (uint64_t)item_of(field_of(value, "index")).integer;
+        answer.unchanged = field_of(value, "known").size > 0;
         error = field_of(value, "error");
         value = field_of(value, "value");
     } else if (call->kind == CALL_WATCH && !answer.last && message->kind == INCOMING_RESPONSE) {

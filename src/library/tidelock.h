@@ -139,6 +139,7 @@ struct tidelock_answer {
     bool definite;    /* errors: the request had no effect. If false, a command may have run, or may still run. */
     bool last;        /* no further callback follows for this request */
     uint32_t command; /* errors of tidelock.batch: the command that was refused, counted from 1; else 0 */
+    bool unchanged;   /* a live query that resumes: the result at `from` still holds, and `value` is null */
 };
 
 typedef void (*tidelock_callback)(void *context, const struct tidelock_answer *answer);
