@@ -181,6 +181,8 @@ it('fails requests while there is no leader, but continues a live query afterwar
   node.timeout = 50
   assert.equal('NO_LEADER', code(node:call('kv.set', 'a', 3)))
   node.timeout, second = 60000, member(2)
+  local position = live.from
+  repeat assert.equal('TIMEOUT', code(live:next(10))) until live.from ~= position
   check(check(second:session()):call('kv.set', 'a', 2))
   assert.equal(2, check(live:next()).value)
   second:close()

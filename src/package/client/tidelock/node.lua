@@ -28,7 +28,8 @@ local function failure(code, message) return wire.error { code = code, message =
 function node.open(options)
   local handle, code, message = native.open(options)
   if not handle then return nil, failure(code, message) end
-  return setmetatable({ handle = handle, timeout = options.timeout or 5000, receivers = {}, callbacks = { first = 1, last = 0 } }, node)
+  local self = { handle = handle, timeout = options.timeout or 5000, receivers = {}, callbacks = { first = 1, last = 0 } }
+  return setmetatable(self, node), nil
 end
 
 --- Sends a request. `receive` gets its answers, and must not run code of the program.
@@ -86,6 +87,8 @@ function node:defer(callback)
 end
 
 -- The client's rules for retries, sessions and limits also hold here: this is its connection to a single node.
+---@class tidelock.node_connection: tidelock.client
+---@field node tidelock.node
 local connection = setmetatable({ list = { 'this node' }, at = 1, now = native.now, sleep = native.sleep }, client)
 connection.__index = connection
 

@@ -14,7 +14,7 @@ struct tidelock_options { size_t size; const char *data; uint64_t id; const char
 struct tidelock_request_options { size_t size; uint32_t timeout_ms; int read; bool msgpack; size_t args_size;
   const char *session; uint64_t seq, done_below; const char *from; const char *prefix; const char *traceparent; };
 struct tidelock_answer { uint64_t id; const char *code; const char *message; const char *value; size_t size; uint64_t index;
-  const char *position; bool definite; bool last; uint32_t command; };
+  const char *position; bool definite; bool last; uint32_t command; bool unchanged; };
 typedef void (*tidelock_callback)(void *context, const struct tidelock_answer *answer);
 struct tidelock *tidelock_open(const struct tidelock_options *options, struct tidelock_error *error);
 void tidelock_log_stderr(void *context, int level, const char *line);
@@ -55,6 +55,7 @@ local OPTIONS = { data = 'string', id = 'number', cluster = 'string', service = 
 ---@field index? integer
 ---@field position? string
 ---@field last? boolean
+---@field unchanged? boolean
 
 -- Compiled code must not call a C function that calls back.
 if jit then jit.off(true, true) end
@@ -70,7 +71,7 @@ local function on_answer(context, answer)
   local handle = handle_of(context)
   if not handle then return end
   local copy = { id = tonumber(answer.id), value = ffi.string(answer.value, answer.size), index = tonumber(answer.index),
-    position = optional(answer.position), last = answer.last }
+    position = optional(answer.position), last = answer.last, unchanged = answer.unchanged }
   if answer.code ~= nil then
     copy.error = { code = ffi.string(answer.code), message = ffi.string(answer.message), definite = answer.definite,
       index = copy.index, command = answer.command > 0 and answer.command or nil }

@@ -9,6 +9,7 @@ local wire = require 'tidelock.wire'
 ---@field prefix? string
 ---@field from? string the position of the newest item that was received
 ---@field id? number of its request; nil while it is paused, and after its end
+---@field begun? boolean the node has accepted it
 ---@field items table[] those from `first` to `last` are unread
 ---@field first integer
 ---@field last integer
@@ -67,9 +68,8 @@ local function receive(self, answer)
     if continues or self.node.stopped then return start(self) end
     return finish(self, answer.error)
   end
-  local known = answer.position == self.from
   self.from, self.begun, self.retry_at = answer.position or self.from, true, 0
-  local item = not known and item_of(self, answer)
+  local item = not answer.unchanged and item_of(self, answer)
   if not item then return end
   if self.kind == 'watch' or self.first > self.last then -- a live query keeps only its newest result
     self.last = self.last + 1
