@@ -80,10 +80,11 @@ local function receive(self, answer)
 end
 
 function start(self)
-  local node, err = self.node, nil
+  local node = self.node
   local options = { timeout_ms = node.timeout, read = node.read, prefix = self.prefix, from = self.from }
   self.retry_at = node.now() + RETRY_MS
-  self.id, err = node:send(self.kind, self.name, self.args, options, function(answer) receive(self, answer) end)
+  local id, err = node:send(self.kind, self.name, self.args, options, function(answer) receive(self, answer) end)
+  self.id = id
   if err then finish(self, err) end
 end
 
