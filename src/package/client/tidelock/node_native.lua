@@ -102,7 +102,7 @@ local native = {}
 local function fill(struct, options)
   if type(options) ~= 'table' then return "open takes a table, such as { data = 'data', service = 'kv.lua' }" end
   for name, value in pairs(options) do
-    if not OPTIONS[name] then return ('there is no option `%s`; see tidelock help embedding'):format(name) end
+    if not OPTIONS[name] then return ('there is no option `%s` (tidelock help embedding)'):format(name) end
     if type(value) ~= OPTIONS[name] then return ('`%s` must be a %s'):format(name, OPTIONS[name]) end
     if name == 'log' then -- the node's threads write the log, and they cannot call Lua
       if not LEVELS[value] then return "`log` must be 'error', 'warn', 'info' or 'debug'" end
