@@ -44,7 +44,7 @@ struct signal_pipe {
 };
 
 struct tidelock {
-    struct node_handle *node;
+    struct node_handle *node;        /* NULL: the stand-in of library/transport.c */
     struct tidelock_options program; /* only its functions and their context are still valid */
     struct settings *settings;       /* NULL: the caller of handle_open owns the node's options */
 

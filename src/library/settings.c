@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "library/program_disk.h"
 #include "node/thread.h"
 #include "replica/shared/formation.h"
 #include "script/host/vm.h"
@@ -29,6 +30,19 @@ bool settings_copy_sized(void *to, size_t size, const void *from)
             return false;
     memcpy(to, from, given < size ? given : size);
     return true;
+}
+
+const char *settings_copy_disk(struct tidelock_disk *table, const struct tidelock_disk *given)
+{
+    if (given == NULL || !settings_copy_sized(table, sizeof *table, given))
+        return "set the field `size` of `disk` to its sizeof, and use no function that this version of the library "
+               "lacks";
+    const bool complete = table->open != NULL && table->close != NULL && table->read != NULL &&
+                          table->write != NULL && table->length != NULL && table->truncate != NULL &&
+                          table->sync != NULL && table->rename != NULL && table->remove != NULL &&
+                          table->list != NULL;
+    return complete ? NULL
+                    : "`disk` lacks a function; set all but `sync_directory` and `space`, which are optional";
 }
 
 void settings_defaults(struct node_options *options)
@@ -144,7 +158,7 @@ static int refuse(struct buffer *why, int exit_code, const char *sentence)
     return exit_code;
 }
 
-/* Derives `cluster` from `listen`, or `listen` from `cluster`. */
+/* Derives `cluster` from `listen`, or this node's address from `cluster`. With its own transport, a node needs no port. */
 static int complete_addresses(struct settings *settings, struct buffer *why)
 {
     struct node_options *node = &settings->node;
@@ -161,16 +175,17 @@ static int complete_addresses(struct settings *settings, struct buffer *why)
     }
     if (formation_parse_line(node->cluster, members, &count, why) != STATUS_OK)
         return NODE_EXIT_USAGE;
-    for (size_t i = 0; i < count && node->listen == NULL; i++)
+    const char **address = node->dial != NULL ? &node->advertise : &node->listen;
+    for (size_t i = 0; i < count && *address == NULL; i++)
         if (members[i].id == node->id)
-            node->listen = copy(settings, members[i].address);
-    return node->listen != NULL ? NODE_EXIT_OK : refuse(why, NODE_EXIT_USAGE, "`id` must be a member of `cluster`");
+            *address = copy(settings, members[i].address);
+    return *address != NULL ? NODE_EXIT_OK : refuse(why, NODE_EXIT_USAGE, "`id` must be a member of `cluster`");
 }
 
 /* Returns NULL, or what is wrong. */
 static const char *objection(const struct tidelock_options *given, const struct node_options *node)
 {
-    if (given->data == NULL || given->data[0] == 0)
+    if (node->data == NULL || node->data[0] == 0)
         return "`data` must name the node's data directory";
     if (given->id > (uint64_t)1 << 53)
         return "`id` must be at most 2^53";
@@ -194,7 +209,7 @@ int settings_make(const struct tidelock_options *options, struct settings **made
         return refuse(why, NODE_EXIT_USAGE, settings_wrong_size);
     settings_defaults(node);
     node->id = given->id != 0 ? given->id : 1;
-    node->data = copy(settings, given->data);
+    node->data = copy(settings, given->data == NULL && given->disk != NULL ? "the program's disk" : given->data);
     node->cluster = copy(settings, given->cluster);
     node->listen = copy(settings, given->listen);
     node->advertise = copy(settings, given->advertise);
@@ -208,7 +223,13 @@ int settings_make(const struct tidelock_options *options, struct settings **made
     node->election_ms = given->election_ms != 0 ? given->election_ms : NODE_ELECTION_MS;
     node->heartbeat_ms = given->heartbeat_ms != 0 ? given->heartbeat_ms : (node->election_ms + 9) / 10;
     node->memory_bytes = given->memory_bytes;
+    node->open_disk = given->disk != NULL ? program_disk_open : NULL;
+    node->disk_context = &settings->disk;
+    node->dial = given->dial;
+    node->dial_context = given->context;
     const char *wrong = objection(given, node);
+    if (wrong == NULL && given->disk != NULL)
+        wrong = settings_copy_disk(&settings->disk, given->disk);
     if (wrong != NULL)
         return refuse(why, NODE_EXIT_USAGE, wrong);
     if (given->log_level != 0)

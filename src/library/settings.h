@@ -12,6 +12,7 @@ enum { SETTINGS_BUNDLES_MAX = 64 };
 struct settings {
     struct node_options node;
     struct tidelock_options program; /* its strings are valid only during tidelock_open */
+    struct tidelock_disk disk;
     struct slice bundles[SETTINGS_BUNDLES_MAX];
     struct buffer unbuilt; /* why a service could not be built; the node then gets none */
     struct buffer blocks;  /* pointers to what the settings own */
@@ -32,5 +33,8 @@ enum status settings_bundle(enum bundle_kind kind, const struct tidelock_service
  * not set, or if the program uses a field that this version lacks. */
 bool settings_copy_sized(void *to, size_t size, const void *from);
 extern const char settings_wrong_size[];
+
+/* Like settings_copy_sized, for a disk. Returns NULL, or what is wrong with it. */
+const char *settings_copy_disk(struct tidelock_disk *table, const struct tidelock_disk *given);
 
 #endif

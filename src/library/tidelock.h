@@ -21,6 +21,7 @@ extern "C" {
 #endif
 
 struct tidelock;
+struct tidelock_disk;
 
 /* Returns the library's version, such as "0.3.0". */
 const char *tidelock_version(void);
@@ -87,6 +88,17 @@ struct tidelock_options {
      * neither block nor call this library. `line` has no newline. */
     void (*log)(void *context, int level, const char *line);
     int log_level; /* an enum tidelock_log_level; default TIDELOCK_LOG_INFO */
+
+    /* Replaces the data directory; `data` is then only a name for the log, and may be NULL. Keys and services that are given
+     * by path are still read from the file system. */
+    const struct tidelock_disk *disk;
+
+    /* Replaces TCP for connections to other members; see tidelock_accept. Addresses keep the form NAME:NUMBER, but the node
+     * does not resolve them, and it has no port unless `listen` is set. Returns a stream socket, connected or connecting,
+     * which the node closes; or a negative errno value, and the node tries again later. -ECONNREFUSED says that the member
+     * does not run, which speeds up an election. It runs on the node's loop, even before tidelock_open has returned. It
+     * must not block, and of this library it may call only tidelock_accept. */
+    int (*dial)(void *context, uint64_t id, const char *address);
 };
 
 /* A function for the option `log`, which writes each line to stderr. */
@@ -192,6 +204,74 @@ int tidelock_poll(struct tidelock *node, int timeout_ms);
 /* Returns a descriptor for the program's event loop, which is readable when tidelock_poll(node, 0) should be called.
  * Do not read or close it. It stays the same until tidelock_close. */
 int tidelock_fd(struct tidelock *node);
+
+/* --- your own transport --------------------------------------------------------------------------------------- */
+
+/* Gives the node a connected stream socket, as if its port had accepted it: the far end of another member's `dial`, or a
+ * client of any protocol. The node closes `fd`, also when it returns false because it has stopped.
+ *
+ * With `key` or `tls_ca`, the node runs TLS over these streams and checks members and tokens as at a port. Without them,
+ * EVERY stream may act as a member or as an administrator, so the transport must admit only trusted parties.
+ *
+ * A transport delivers each stream's bytes in order, in both directions, and independently of other streams. When one
+ * end closes, it closes the other after the remaining bytes. It also closes a stream whose far side has become
+ * unreachable, because the node dials again only then. */
+bool tidelock_accept(struct tidelock *node, int fd);
+
+/* Tests these rules, by dialling member 1 at `address`. `serve` must make the transport pass that member's streams to
+ * tidelock_accept(node, ...), or stop doing so if `node` is NULL. This `node` supports no other function. Each step may take
+ * 5 seconds. Returns false after filling `error`, which may be NULL, with the rule that was broken. */
+bool tidelock_transport_check(int (*dial)(void *context, uint64_t id, const char *address),
+                              void (*serve)(void *context, struct tidelock *node), void *context,
+                              const char *address, struct tidelock_error *error);
+
+/* --- your own disk -------------------------------------------------------------------------------------------- */
+
+/* One flat directory, which only one node uses at a time; the node does not lock it. Names have at most 63 bytes.
+ *
+ * Errors: the functions return 0 or an errno value. ENOENT means that no file has the name. ENOSPC means that the disk is
+ * full. After an error in writing its log or vote, the node stops; it retries other work, such as a snapshot, later.
+ *
+ * Threads: several of the node's threads call the functions at once, but never with the same handle. The functions may
+ * block, and must not call this library. None is called after tidelock_close, or after tidelock_open has failed.
+ *
+ * Durability: Raft is only safe if a crash keeps whatever `sync` and `sync_directory` have confirmed. Of later writes, a crash
+ * may keep any sectors of 512 bytes, but it must not change other bytes. A rename is atomic, even in a crash. A node whose disk
+ * has lost confirmed data must not start again under its id; see `tidelock help disks`. */
+struct tidelock_disk {
+    size_t size;   /* sizeof(struct tidelock_disk); later versions add only optional functions */
+    void *context; /* the first argument of all functions; it must stay valid until tidelock_close */
+
+    /* Gives a handle for reading and writing. `create` makes a missing file, and keeps the content of an existing one. All
+     * handles of a file see each write at once. A handle stays with its file if that is renamed, replaced or removed. */
+    int (*open)(void *context, const char *name, bool create, void **file);
+    void (*close)(void *context, void *file);
+    /* `got` is less than `size` only at the end of the file, and is 0 beyond it. */
+    int (*read)(void *context, void *file, uint64_t offset, void *data, size_t size, size_t *got);
+    /* Writes all bytes. The file grows as needed, and a gap reads as zeros. */
+    int (*write)(void *context, void *file, uint64_t offset, const void *data, size_t size);
+    int (*length)(void *context, void *file, uint64_t *bytes);
+    int (*truncate)(void *context, void *file, uint64_t bytes); /* to at most the file's length */
+    /* Makes the file's content and length durable, whichever handle has written them. */
+    int (*sync)(void *context, void *file);
+
+    /* Replaces any file named `to`. After an error, both names are unchanged. */
+    int (*rename)(void *context, const char *from, const char *to);
+    int (*remove)(void *context, const char *name);
+    /* Calls `each` once for each name, in any order. `each` does not call the disk. */
+    int (*list)(void *context, void (*each)(void *argument, const char *name), void *argument);
+
+    /* Optional. Makes all creations, renames and removals durable. NULL: each is durable when it returns. */
+    int (*sync_directory)(void *context);
+    /* Optional. With it, the node refuses writes before the disk is full. `total` is at least 32 MiB. NULL: no limit. */
+    int (*space)(void *context, uint64_t *free, uint64_t *total);
+};
+
+/* Tests these rules on an empty disk, and leaves it empty if it passes. `crash` gets the disk's context while no file is open,
+ * and must discard all that is not durable; if it is NULL, durability is not tested. Returns false after filling `error`,
+ * which may be NULL, with the rule that was broken. */
+bool tidelock_disk_check(const struct tidelock_disk *disk, void (*crash)(void *context),
+                         struct tidelock_error *error);
 
 #ifdef __cplusplus
 }

@@ -43,10 +43,10 @@ static int make_identity(struct node *node, const struct node_options *options, 
 
 int node_join_begin(const struct node_options *options, struct identity *identity, struct buffer *why)
 {
-    struct node node = {.why = why};
+    struct node node = {.options = options, .why = why};
     int exit_code = node_check_address(&node, options);
     if (exit_code == NODE_EXIT_OK)
-        exit_code = node_open_disk(&node, options->data, true);
+        exit_code = node_open_disk(&node, true);
     if (exit_code != NODE_EXIT_OK)
         return exit_code;
     exit_code = make_identity(&node, options, identity);
@@ -56,9 +56,9 @@ int node_join_begin(const struct node_options *options, struct identity *identit
 
 int node_join_end(const struct node_options *options, uint64_t cluster_id, struct buffer *why)
 {
-    struct node node = {.why = why};
+    struct node node = {.options = options, .why = why};
     struct identity identity;
-    int exit_code = node_open_disk(&node, options->data, true);
+    int exit_code = node_open_disk(&node, true);
     if (exit_code != NODE_EXIT_OK)
         return exit_code;
     if (identity_load(node.disk, &identity, why) != STATUS_OK)

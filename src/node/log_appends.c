@@ -157,7 +157,8 @@ struct log_appends *log_appends_new(struct ev_loop *loop, struct relief *relief,
     struct log_appends *appends = mem_zalloc(1, sizeof *appends);
     *appends =
         (struct log_appends){.loop = loop, .relief = relief, .thread = thread, .storage = storage, .disk = disk};
-    const int result = io_setup(OUT_MAX, &appends->aio);
+    appends->refused = !disk_is_posix(disk);
+    const int result = appends->refused ? 0 : io_setup(OUT_MAX, &appends->aio);
     if (result != 0)
         note_refused(appends, "io_setup", -result);
     const int bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);

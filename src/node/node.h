@@ -78,6 +78,13 @@ struct node_options {
     /* Called once, on the loop, when the node has started and its cluster has formed. May be NULL. */
     void (*serves)(void *context);
     void *context; /* of `log`, `stopped` and `serves` */
+    /* Replaces the directory `data`, which is then only a name for the log. Each call makes a disk for one thread, and all of them
+     * have the same files. The node takes no lock. */
+    struct disk *(*open_disk)(const void *disk_context);
+    const void *disk_context;
+    /* Replaces TCP and name lookups for links to members. It runs on the loop, and returns a socket or a negative errno. */
+    int (*dial)(void *dial_context, uint64_t id, const char *address);
+    void *dial_context;
     /* The process exists only for this node. The node then uses the process's log in place of `log`, raises the limit of open
      * files, notifies systemd, prints a first token at the terminal, and exits the process where it would otherwise halt. */
     bool owns_process;

@@ -156,7 +156,7 @@ int node_refuse(struct node *node, int exit_code, const char *sentence);
 uint64_t node_random(void);
 /* Opens and locks the data directory, and makes it if `create`. Refuses a directory with other files before it writes
  * anything. Returns an exit code. */
-int node_open_disk(struct node *node, const char *path, bool create);
+int node_open_disk(struct node *node, bool create);
 extern const char node_first_start_needs[];
 
 /* At a first start: checks that the volume of the data directory can hold a node at all. Returns an exit code. */

@@ -30,11 +30,21 @@ static int disk_exit(enum status status)
     return status == STATUS_NOT_FOUND || status == STATUS_REFUSED ? NODE_EXIT_CONFIG : NODE_EXIT_FAILED;
 }
 
-int node_open_disk(struct node *node, const char *path, bool create)
+static enum status open_files(const struct node *node, bool create, bool lock, struct disk **disk,
+                              struct buffer *why)
+{
+    const struct node_options *options = node->options;
+    if (options->open_disk == NULL)
+        return disk_posix_open(options->data, create, lock, disk, why);
+    *disk = options->open_disk(options->disk_context);
+    return STATUS_OK;
+}
+
+int node_open_disk(struct node *node, bool create)
 {
     struct buffer ignored = {0};
     struct disk *looked_at = NULL;
-    enum status status = disk_posix_open(path, false, false, &looked_at, &ignored);
+    enum status status = open_files(node, false, false, &looked_at, &ignored);
     buffer_close(&ignored);
     if (status == STATUS_OK) {
         status = identity_check_place(looked_at, node->why);
@@ -42,7 +52,7 @@ int node_open_disk(struct node *node, const char *path, bool create)
         if (status != STATUS_OK)
             return status == STATUS_EXISTS ? NODE_EXIT_CONFIG : NODE_EXIT_FAILED;
     }
-    status = disk_posix_open(path, create, true, &node->disk, node->why);
+    status = open_files(node, create, true, &node->disk, node->why);
     return status == STATUS_OK ? NODE_EXIT_OK : disk_exit(status);
 }
 
@@ -430,9 +440,9 @@ static int open_state(void *context)
                                               .will_vote = true,
                                               .log_is_read = log_is_read,
                                               .context = opening};
-    enum status status = disk_posix_open(opening->options->data, false, false, &node->snapshot_disk, node->why);
+    enum status status = open_files(node, false, false, &node->snapshot_disk, node->why);
     if (status == STATUS_OK)
-        status = disk_posix_open(opening->options->data, false, false, &node->transfer_disk, node->why);
+        status = open_files(node, false, false, &node->transfer_disk, node->why);
     if (status == STATUS_OK) {
         opening->ahead =
             (struct read_ahead){.disk = node->snapshot_disk, .options = &how, .progress = start.progress};

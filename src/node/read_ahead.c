@@ -135,7 +135,7 @@ static enum status stream_open(struct disk *disk, const char *name, unsigned fla
     uint64_t bytes = 0;
     CHECK(stream->direct == NULL);
     const enum status status = real->open(real, name, flags, file);
-    if (status != STATUS_OK || real->open(real, name, DISK_DIRECT, &direct) != STATUS_OK)
+    if (status != STATUS_OK || !disk_is_posix(real) || real->open(real, name, DISK_DIRECT, &direct) != STATUS_OK)
         return status;
     if (disk_posix_descriptor(direct) < 0 || real->size(real, direct, &bytes) != STATUS_OK ||
         bytes < SLOTS * BLOCK_BYTES) {

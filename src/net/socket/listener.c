@@ -275,8 +275,8 @@ bool socket_is_own_end(int fd)
     socklen_t near_size = sizeof near;
     socklen_t far_size = sizeof far;
     if (getsockname(fd, (struct sockaddr *)&near, &near_size) != 0 ||
-        getpeername(fd, (struct sockaddr *)&far, &far_size) != 0 || near_size != far_size ||
-        memcmp(&near, &far, near_size) != 0)
+        getpeername(fd, (struct sockaddr *)&far, &far_size) != 0 || near.ss_family == AF_UNIX ||
+        near_size != far_size || memcmp(&near, &far, near_size) != 0)
         return false;
     const struct linger reset = {.l_onoff = 1};
     (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
@@ -295,7 +295,19 @@ static void dial_end(struct dial *dial, bool good)
     done(context, fd, why);
 }
 
-/* Begins to connect to the next address. If none is left, fires the deadline at once. */
+/* Waits until the dial's socket is connected. If it has none, fires the deadline at once. */
+static void dial_wait(struct dial *dial)
+{
+    struct ev_loop *loop = net_loop(dial->net);
+    if (dial->fd >= 0) {
+        ev_io_set(&dial->watcher, dial->fd, EV_WRITE);
+        ev_io_start(loop, &dial->watcher);
+    }
+    ev_timer_set(&dial->deadline, dial->fd >= 0 ? DIAL_SECONDS : 0., 0.);
+    ev_timer_start(loop, &dial->deadline);
+}
+
+/* Begins to connect to the next address. */
 static void dial_next(struct dial *dial)
 {
     struct ev_loop *loop = net_loop(dial->net);
@@ -315,12 +327,7 @@ static void dial_next(struct dial *dial)
         close(dial->fd);
         dial->fd = -1;
     }
-    if (dial->fd >= 0) {
-        ev_io_set(&dial->watcher, dial->fd, EV_WRITE);
-        ev_io_start(loop, &dial->watcher);
-    }
-    ev_timer_set(&dial->deadline, dial->fd >= 0 ? DIAL_SECONDS : 0., 0.);
-    ev_timer_start(loop, &dial->deadline);
+    dial_wait(dial);
 }
 
 static void on_connected(struct ev_loop *loop, ev_io *watcher, int events)
@@ -371,8 +378,7 @@ static void on_lookup_poll(struct ev_loop *loop, ev_timer *watcher, int events)
     dial_next(dial);
 }
 
-struct dial *dial_start(struct net *net, const char *address, const char *known,
-                        void (*done)(void *context, int fd, const char *why), void *context)
+static struct dial *dial_new(struct net *net, void (*done)(void *context, int fd, const char *why), void *context)
 {
     struct dial *dial = mem_zalloc(1, sizeof *dial);
     dial->net = net;
@@ -385,6 +391,27 @@ struct dial *dial_start(struct net *net, const char *address, const char *known,
     dial->poll.data = dial;
     ev_init(&dial->deadline, on_dial_deadline);
     dial->deadline.data = dial;
+    return dial;
+}
+
+struct dial *dial_adopt(struct net *net, int fd, void (*done)(void *context, int fd, const char *why),
+                        void *context)
+{
+    struct dial *dial = dial_new(net, done, context);
+    const int flags = fd >= 0 ? fcntl(fd, F_GETFL) : -1;
+    if (flags >= 0 && fcntl(fd, F_SETFL, flags | O_NONBLOCK) == 0)
+        dial->fd = fd;
+    else if (flags >= 0)
+        close(fd);
+    dial->refused = fd == -ECONNREFUSED;
+    dial_wait(dial);
+    return dial;
+}
+
+struct dial *dial_start(struct net *net, const char *address, const char *known,
+                        void (*done)(void *context, int fd, const char *why), void *context)
+{
+    struct dial *dial = dial_new(net, done, context);
     const bool sound = address_split(address, dial->host, &dial->port) == STATUS_OK;
     if (sound && look_up(dial->host, dial->port, AI_NUMERICHOST, &dial->list) != 0) {
         snprintf(dial->known, sizeof dial->known, "%s", known);

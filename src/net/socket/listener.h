@@ -44,6 +44,11 @@ void listener_close(struct listener *listener);
 struct dial *dial_start(struct net *net, const char *address, const char *known,
                         void (*done)(void *context, int fd, const char *why), void *context);
 
+/* Works like dial_start, for a socket that somebody else has connected, or is connecting. Takes `fd`, which may also be a negative
+ * errno. */
+struct dial *dial_adopt(struct net *net, int fd, void (*done)(void *context, int fd, const char *why),
+                        void *context);
+
 /* Cancels the dial; `done` is not called. */
 void dial_cancel(struct dial *dial);
 

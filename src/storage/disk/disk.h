@@ -91,6 +91,9 @@ enum status disk_posix_open(const char *path, bool create, bool lock, struct dis
  * as usual. */
 void disk_posix_scratch(struct disk *disk);
 
+/* True if disk_posix_open has made this disk. The functions below take only such a disk, and its files. */
+bool disk_is_posix(const struct disk *disk);
+
 /* For a caller that writes a direct file by system calls of its own. The first returns the file's descriptor, borrowed; -1:
  * the file uses the page cache. The second takes the errno of a write, and returns what write_at would have returned. */
 int disk_posix_descriptor(const struct disk_file *file);

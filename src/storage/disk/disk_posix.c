@@ -448,6 +448,11 @@ static enum status posix_write_at(struct disk *disk, struct disk_file *file, uin
     return file->direct || flush_behind(file, offset, size) ? STATUS_OK : fail_file(disk, file, "write");
 }
 
+bool disk_is_posix(const struct disk *disk)
+{
+    return disk->open == posix_open;
+}
+
 int disk_posix_descriptor(const struct disk_file *file)
 {
     return file->direct && !file->cached ? file->fd : -1;
