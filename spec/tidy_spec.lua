@@ -38,7 +38,8 @@ local cycles = { raft = 9, script = 2, machine = 2, node = 2, tools = 6, cli = 2
 
 -- The directories that may include each header of a library, or of net/. The simulator must not reach real sockets.
 local includers = {
-  ['^ev%.h'] = 'net node tools/bench', ['^net/'] = 'net node cli tools/bench', ['^p?threads?%.h'] = 'node library', ['^libaio%.h'] = 'node',
+  ['^ev%.h'] = 'net node cli tools/bench', ['^net/'] = 'net node cli tools/bench', ['^p?threads?%.h'] = 'node library cli',
+  ['^libaio%.h'] = 'node',
   ['^lua%l*%.h'] = 'script cli tools/test tools/replay', ['^lauxlib%.h'] = 'script cli tools/test tools/replay', ['^histedit%.h'] = 'cli',
   ['^xxhash%.h'] = 'base', ['^openssl/'] = 'base net', ['^zstd'] = 'storage', ['^llhttp%.h'] = 'wire', ['^msgpack'] = 'wire',
   ['^mpfr%.h'] = 'script', ['^wslay/'] = 'wire',

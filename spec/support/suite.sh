@@ -122,7 +122,7 @@ run() { # run JOB NICENESS
 
 # A C program of two threads, under TSan.
 COMPILED='name=build/$(basename "$0" .c)_tsan; dir=$(mktemp -d)
-$1 -std=c11 -D_GNU_SOURCE -O1 -g -fsanitize=thread -Isrc -o "$name" "$0" src/base/ring.c "$2/libcore.so" -Wl,-rpath,"$PWD/$2" -lev -pthread \
+$1 -std=c11 -D_GNU_SOURCE -O1 -g -fsanitize=thread -Isrc -o "$name" "$0" src/base/ring.c "$2/libcore.so" -Wl,-rpath,"$PWD/$2" -lev -lm -pthread \
   && "$name" "$dir"; code=$?; rm -rf "$dir"; exit $code'
 
 # Adds what a job did; what a failed one wrote is shown.

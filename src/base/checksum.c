@@ -118,10 +118,14 @@ static _Atomic(crc_function) chosen;
 
 static crc_function choose(void)
 {
-    /* If two threads fill the table at once, both write the same values. */
-    fill_table();
-    crc_function way = best_way();
-    atomic_store_explicit(&chosen, way, memory_order_release);
+    static atomic_flag taken = ATOMIC_FLAG_INIT;
+    if (!atomic_flag_test_and_set(&taken)) {
+        fill_table();
+        atomic_store(&chosen, best_way());
+    }
+    crc_function way = NULL;
+    while (way == NULL) /* another thread may be filling the tables */
+        way = atomic_load(&chosen);
     return way;
 }
 

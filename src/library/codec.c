@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "node/thread.h"
 #include "wire/json_read.h"
 #include "wire/json_write.h"
 #include "wire/request.h"
@@ -55,11 +56,15 @@ static bool pack_arguments(struct buffer *out, const char *args, const struct ti
         return pack_check(bytes) == STATUS_OK ||
                refuse(out, ERROR_BAD_ARGS, "the arguments must be one MessagePack list of args_size bytes");
     }
-    if (json_to_pack(bytes, JSON_NULL_ARGUMENTS, NUMBER_LONG, out) == NULL)
-        return true;
     char why[JSON_WHY_BYTES];
     char sentence[JSON_WHY_BYTES + 20];
-    json_say(bytes, JSON_NULL_ARGUMENTS, NUMBER_LONG, why);
+    const struct number_mode mode = number_mode_reset(); /* this is the program's thread */
+    const bool valid = json_to_pack(bytes, JSON_NULL_ARGUMENTS, NUMBER_LONG, out) == NULL;
+    if (!valid)
+        json_say(bytes, JSON_NULL_ARGUMENTS, NUMBER_LONG, why);
+    number_mode_restore(&mode);
+    if (valid)
+        return true;
     snprintf(sentence, sizeof sentence, "the arguments %s", why);
     return refuse(out, ERROR_BAD_ARGS, sentence);
 }
@@ -286,10 +291,13 @@ struct tidelock_answer codec_answer(const struct incoming *message, const struct
     if (value.size == 0)
         value = slice_make(&packed_nil, 1);
     buffer_clear(strings);
-    if (call->msgpack)
+    if (call->msgpack) {
         buffer_append(strings, value.data, value.size);
-    else
+    } else {
+        const struct number_mode mode = number_mode_reset();
         CHECK(json_write_message(strings, value, SIZE_MAX / 2) == STATUS_OK);
+        number_mode_restore(&mode);
+    }
     buffer_close(&event);
     answer.size = add_string(strings, (struct slice){0});
     const size_t code_at = add_string(strings, code);

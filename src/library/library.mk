@@ -47,3 +47,17 @@ uninstall: uninstall-library
 uninstall-library:
 	@rm -f $(DESTDIR)$(INCLUDEDIR)/tidelock.h $(addprefix $(DESTDIR)$(LIBDIR)/,pkgconfig/tidelock.pc libtidelock.a libtidelock.so \
 	  $(SONAME) libtidelock.so.$(VERSION))
+
+# spec/guest/cycles.c. `make test` runs a few cycles (spec/live/guest_spec.lua).
+.PHONY: cycles run-cycles
+OPENS ?= 1000
+
+$(BUILD)/cycles: spec/guest/cycles.c $(LIBRARY_OBJ)
+	@echo "LINK $@"
+	$(Q)$(CC) -g -Wall -Wextra $(WERROR) $(SANITIZE) -Isrc -pthread -Wl,--wrap=mmap,--wrap=munmap $(LDFLAGS) -o $@ $^ $(LIBS)
+
+run-cycles: $(BUILD)/cycles
+	@dir=$$(mktemp -d) && build/release/tidelock key new $$dir/key > /dev/null 2>&1 && $< $$dir $(OPENS); code=$$?; rm -rf $$dir; exit $$code
+
+cycles: all ## open and close OPENS=1000 nodes in one process, under ASan and under TSan
+	@$(MAKE) -s MODE=asan run-cycles && $(MAKE) -s MODE=tsan run-cycles

@@ -13,6 +13,7 @@
 enum { NOT_REQUESTED = -1 };
 
 struct node_handle {
+    const struct control_ops *ops;
     const struct node_options *options;
     pthread_t thread;
     struct buffer why;
@@ -54,12 +55,12 @@ static void on_wake(struct ev_loop *loop, ev_async *watcher, int events)
         handle->clients = (struct buffer){0};
     }
     pthread_mutex_unlock(&handle->lock);
-    take_descriptors(&clients, door_add_local, node);
-    take_descriptors(&accepted, door_accepted, node);
+    take_descriptors(&clients, handle->ops->add_client, node);
+    take_descriptors(&accepted, handle->ops->accept, node);
     if (reload != NOT_REQUESTED)
-        node_begin_reload(node, reload);
+        handle->ops->reload(node, reload);
     if (stop != NOT_REQUESTED)
-        node_begin_stop(node, stop);
+        handle->ops->stop(node, stop);
 }
 
 void control_attach(struct node *node)
@@ -121,7 +122,7 @@ static void *thread_main(void *argument)
     if (!options->owns_process)
         log_redirect((struct log_sink){true, options->log_level, options->log, options->context});
     adopt_budget(options);
-    handle->exit_code = node_run(options, handle, &handle->why);
+    handle->exit_code = handle->ops->run(options, handle, &handle->why);
     pthread_mutex_lock(&handle->lock);
     const bool has_started = handle->opened || options->owns_process;
     handle->stopped = true;
@@ -135,10 +136,11 @@ static void *thread_main(void *argument)
     return NULL;
 }
 
-int node_start(const struct node_options *options, struct node_handle **started, struct buffer *why)
+int control_start(const struct control_ops *ops, const struct node_options *options, struct node_handle **started,
+                  struct buffer *why)
 {
     struct node_handle *handle = mem_zalloc(1, sizeof *handle);
-    *handle = (struct node_handle){.options = options, .stop = NOT_REQUESTED, .reload = NOT_REQUESTED};
+    *handle = (struct node_handle){.ops = ops, .options = options, .stop = NOT_REQUESTED, .reload = NOT_REQUESTED};
     CHECK_EQ(pthread_mutex_init(&handle->lock, NULL), 0);
     CHECK_EQ(pthread_cond_init(&handle->changed, NULL), 0);
     if (options->owns_process)

@@ -5,7 +5,22 @@
 #ifndef NODE_CONTROL_H
 #define NODE_CONTROL_H
 
+#include "node/node.h"
+
 struct node;
+
+/* What the thread runs, and what the node's loop does with each request. */
+struct control_ops {
+    int (*run)(const struct node_options *options, struct node_handle *handle, struct buffer *why);
+    void (*stop)(struct node *node, int signal);
+    void (*reload)(struct node *node, int signal);
+    bool (*add_client)(void *node, int fd);
+    bool (*accept)(void *node, int fd);
+};
+
+/* See node_start. */
+int control_start(const struct control_ops *ops, const struct node_options *options, struct node_handle **started,
+                  struct buffer *why);
 
 /* Makes the node's loop take the handle's requests, including those that already wait. */
 void control_attach(struct node *node);

@@ -145,11 +145,6 @@ void loop_stop(struct node *node);
  * frees nothing that a caller may be using, so it is safe inside any call of the replica. loop_run then returns. */
 void loop_halt(struct node *node);
 
-/* node/node.c: node_run runs a node on the calling thread, and returns its exit code. The others run on the loop. */
-int node_run(const struct node_options *options, struct node_handle *handle, struct buffer *why);
-void node_begin_stop(struct node *node, int signal);
-void node_begin_reload(struct node *node, int signal);
-
 /* node/open.c: node_refuse stores the sentence and returns exit_code; node_random returns true randomness;
  * node_first_start_needs is the text about a first start. */
 int node_refuse(struct node *node, int exit_code, const char *sentence);

@@ -174,7 +174,7 @@ static bool has_mended_at(struct node *node, const char *here, char address[MEMB
 int node_check_place(struct node *node, const struct node_options *options, const struct identity *identity)
 {
     char address[MEMBER_ADDRESS_BYTES];
-    char why[1200];
+    char why[1500];
     find_address(node, identity, address);
     follow_address(node, address);
     const char *here = options->advertise != NULL ? options->advertise

@@ -1,8 +1,6 @@
 /* node/thread.c - see node/thread.h. */
 #include "node/thread.h"
 
-#include <fenv.h>
-#include <locale.h>
 #include <signal.h>
 #include <time.h>
 
@@ -19,18 +17,31 @@ struct start {
     struct memory_plan memory;
 };
 
+struct number_mode number_mode_reset(void)
+{
+    const locale_t c_locale = newlocale(LC_ALL_MASK, "C", (locale_t)0);
+    CHECK(c_locale != (locale_t)0);
+    struct number_mode before = {.locale = uselocale(c_locale)};
+    CHECK(fegetenv(&before.floating_point) == 0 && fesetenv(FE_DFL_ENV) == 0);
+    return before;
+}
+
+void number_mode_restore(const struct number_mode *mode)
+{
+    freelocale(uselocale(mode->locale));
+    CHECK(fesetenv(&mode->floating_point) == 0);
+}
+
 static void *run_and_clean_up(void *argument)
 {
     const struct start start = *(struct start *)argument;
     mem_free(argument);
-    const locale_t c_locale = newlocale(LC_ALL_MASK, "C", (locale_t)0);
-    CHECK(c_locale != (locale_t)0 && fesetenv(FE_DFL_ENV) == 0);
-    (void)uselocale(c_locale);
+    const struct number_mode inherited = number_mode_reset();
     log_redirect(start.log);
     memory_plan_set(start.memory);
     void *result = start.run(start.argument);
     real_end_thread();
-    freelocale(uselocale(LC_GLOBAL_LOCALE));
+    number_mode_restore(&inherited);
     return result;
 }
 

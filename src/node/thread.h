@@ -2,6 +2,8 @@
 #ifndef NODE_THREAD_H
 #define NODE_THREAD_H
 
+#include <fenv.h>
+#include <locale.h>
 #include <pthread.h>
 #include <stdint.h>
 
@@ -9,6 +11,16 @@
  * signals, so its own SIGPIPE and SIGXFSZ become errors. It has the C locale and the default floating-point mode, on which replicated
  * results depend. `name` has at most 15 bytes. The caller joins the thread. */
 pthread_t thread_start(const char *name, void *(*run)(void *argument), void *argument);
+
+/* The settings of a thread that decide how it reads, computes and writes numbers. */
+struct number_mode {
+    locale_t locale;
+    fenv_t floating_point;
+};
+
+/* Gives the calling thread the C locale and the default floating-point mode. Returns what it had, for number_mode_restore. */
+struct number_mode number_mode_reset(void);
+void number_mode_restore(const struct number_mode *mode);
 
 /* Microseconds of a clock that never jumps, by which threads time their work. */
 uint64_t thread_clock_us(void);

@@ -275,6 +275,11 @@ enum status storage_open(struct disk *disk, const struct storage_options *option
     return STATUS_OK;
 }
 
+void storage_abandon(struct storage *storage)
+{
+    close_all(storage);
+}
+
 void storage_close(struct storage *storage)
 {
     if (!storage->failed && storage_mark(storage) != STATUS_OK)

@@ -73,6 +73,8 @@ struct call {
 };
 
 struct clients {
+    void *shared_pages; /* see client_shared_pages */
+    size_t shared_bytes;
     struct net *net;
     struct clients_owner owner;
     struct call *calls;
@@ -483,6 +485,7 @@ void clients_free(struct clients *clients)
         CHECK(clients->list->connection == NULL);
         free_client(clients->list);
     }
+    mem_pages_free(clients->shared_pages, clients->shared_bytes);
     mem_free(clients->calls);
     quiet_free(clients->quiet);
     buffer_close(&clients->scratch);
@@ -615,6 +618,17 @@ bool client_is_query(const struct client *client, struct slice name, struct slic
 uint64_t client_number(const struct client *client)
 {
     return client->number;
+}
+
+void *client_shared_pages(struct client *client, size_t bytes)
+{
+    struct clients *clients = client->clients;
+    if (clients->shared_pages == NULL) {
+        clients->shared_pages = mem_pages(bytes);
+        clients->shared_bytes = bytes;
+    }
+    CHECK_EQ(clients->shared_bytes, bytes);
+    return clients->shared_pages;
 }
 
 const struct client_settings *client_settings(const struct client *client)

@@ -243,6 +243,9 @@ struct buffer *client_scratch(struct client *client);
 /* A second such buffer, for an answer or a notification that is being encoded. */
 struct buffer *client_output_scratch(struct client *client);
 
+/* Zeroed memory that all clients of a node share, for the cursors of SCAN. The first call makes it; all must give one size. */
+void *client_shared_pages(struct client *client, size_t bytes);
+
 /* The size limit of a result as JSON: 24 MiB, or less on a node with little memory. */
 size_t clients_json_bytes_max(void);
 

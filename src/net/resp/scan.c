@@ -1,7 +1,7 @@
 /* net/resp/scan.c - SCAN, as pages of the query MOUNT.list. See net/resp/resp_private.h.
  *
  * A page continues after the last key of the previous one. Clients parse cursors as 64-bit integers or as doubles, so a cursor
- * cannot contain that key. It names a slot in which this process keeps the key, and has a hash to verify it. A cursor that does not
+ * cannot contain that key. It names a slot in which this node keeps the key, and has a hash to verify it. A cursor that does not
  * match, for example after a failover, restarts the scan: Redis allows SCAN to repeat keys, but not to miss any.
  */
 #include <stdio.h>
@@ -19,11 +19,13 @@ enum {
     PAGE_KEY_BYTES = 64 * 1024 /* bounds the time that matching takes */
 };
 
-static struct {
-    uint8_t key[KEY_BYTES_MAX];
-    size_t size;
-} slots[SLOTS];
-static uint32_t next_slot;
+struct scans {
+    uint32_t next_slot;
+    struct scan_slot {
+        uint8_t key[KEY_BYTES_MAX];
+        size_t size;
+    } slots[SLOTS];
+};
 
 /* What the answer needs to know of its request. */
 struct scan {
@@ -33,7 +35,7 @@ struct scan {
 };
 
 /* Returns a positive number below 2^53. */
-static uint64_t cursor_of(uint32_t slot, uint32_t restarts)
+static uint64_t cursor_of(const struct scan_slot *slots, uint32_t slot, uint32_t restarts)
 {
     const uint64_t hash = hash64(slots[slot].key, slots[slot].size) >> 24 | 1;
     return (hash * (RESTARTS_MAX + 1) + restarts) * SLOTS + slot;
@@ -122,15 +124,17 @@ void resp_scan(struct client *client, struct slice name, struct resp_words *word
     }
     if (!read_options(client, words, &scan))
         return;
+    struct scans *scans = client_shared_pages(client, sizeof *scans);
+    const struct scan_slot *slots = scans->slots;
     scan.slot = (uint32_t)(cursor % SLOTS);
     scan.restarts = (uint32_t)(cursor / SLOTS % (RESTARTS_MAX + 1));
-    const bool continues = (uint64_t)cursor == cursor_of(scan.slot, scan.restarts);
+    const bool continues = (uint64_t)cursor == cursor_of(slots, scan.slot, scan.restarts);
     if (!continues && cursor != 0 && ++scan.restarts > RESTARTS_MAX) {
         resp_wrong(client, "invalid cursor: this scan was restarted too often; send all its pages to one node");
         return;
     }
     if (!continues)
-        scan.slot = next_slot++ % SLOTS;
+        scan.slot = scans->next_slot++ % SLOTS;
 
     size_t literal = 0;
     while (literal < scan.pattern_size && strchr("*?[\\", scan.pattern[literal]) == NULL)
@@ -152,7 +156,7 @@ void resp_scan(struct client *client, struct slice name, struct resp_words *word
 }
 
 /* Writes the reply for rows [[key, value], ...]. Returns false if they have another shape. */
-static bool write_page(struct buffer *out, const struct scan *scan, struct slice rows)
+static bool write_page(struct buffer *out, struct scan_slot *slots, const struct scan *scan, struct slice rows)
 {
     struct pack_reader reader = pack_reader_make(rows);
     struct buffer keys = {0};
@@ -174,7 +178,7 @@ static bool write_page(struct buffer *out, const struct scan *scan, struct slice
     if (valid && key.data != NULL && (examined < count || count >= scan->count)) {
         memcpy(slots[scan->slot].key, key.data, key.size);
         slots[scan->slot].size = key.size;
-        snprintf(cursor, sizeof cursor, "%llu", (unsigned long long)cursor_of(scan->slot, scan->restarts));
+        snprintf(cursor, sizeof cursor, "%llu", (unsigned long long)cursor_of(slots, scan->slot, scan->restarts));
     }
     if (valid) {
         resp_array(out, 2);
@@ -188,11 +192,12 @@ static bool write_page(struct buffer *out, const struct scan *scan, struct slice
 
 void resp_scan_answer(struct client *client, const struct client_call *call, const struct client_answer *answer)
 {
+    struct scans *scans = client_shared_pages(client, sizeof *scans);
     struct buffer kept = resp_release(client, call->id);
     struct buffer *out = resp_at(client, call->id);
     if (!answer->ok)
         resp_refusal(out, answer->value, answer->definite);
-    else if (!write_page(out, (const void *)kept.data, answer->value))
+    else if (!write_page(out, scans->slots, (const void *)kept.data, answer->value))
         resp_error(out, slice_text("ERR"),
                    slice_text("SCAN needs a query `list` that returns [[key, value], ...] (tidelock help redis)"));
     buffer_close(&kept);

@@ -371,18 +371,21 @@ static long bio_control(BIO *bio, int command, long number, void *pointer)
     return command == BIO_CTRL_FLUSH || (command == BIO_CTRL_EOF && tls->at_end);
 }
 
-/* Made once, and kept until the process ends. */
+static BIO_METHOD *method; /* kept until the process ends */
+
+static void make_bio_method(void)
+{
+    method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "tidelock socket");
+    CHECK(method != NULL);
+    BIO_meth_set_write(method, bio_write);
+    BIO_meth_set_read(method, bio_read);
+    BIO_meth_set_ctrl(method, bio_control);
+}
+
 static BIO_METHOD *bio_method(void)
 {
-    static BIO_METHOD *method;
-    if (method != NULL)
-        return method;
-    BIO_METHOD *made = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "tidelock socket");
-    CHECK(made != NULL);
-    BIO_meth_set_write(made, bio_write);
-    BIO_meth_set_read(made, bio_read);
-    BIO_meth_set_ctrl(made, bio_control);
-    method = made;
+    static CRYPTO_ONCE once = CRYPTO_ONCE_STATIC_INIT;
+    CHECK(CRYPTO_THREAD_run_once(&once, make_bio_method) == 1);
     return method;
 }
 
@@ -484,7 +487,7 @@ static const char *sentence(const SSL *ssl, unsigned long error)
  * their own rate limit, so that other failures cannot hide them. */
 static void log_failed_handshake(const struct tls *tls, unsigned long error)
 {
-    static time_t due[2];
+    static _Thread_local time_t due[2]; /* each node has its own loop thread */
     const bool too_old = ERR_GET_REASON(error) == SSL_R_UNSUPPORTED_PROTOCOL;
     struct timespec now;
     struct sockaddr_storage address;
