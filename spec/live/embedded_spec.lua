@@ -70,6 +70,7 @@ describe('libtidelock', function()
     { 'race_with_close', 'tells the truth about calls that race with close' },
     { 'race_with_failure', 'tells the truth about calls that race with a failing disk' },
     { 'close_in_callback', 'lets a callback call, poll and close' },
+    { 'unpolled', 'bounds the answers of a program that does not poll, and serves it again afterwards #long' },
     { 'unformed', 'times requests out, and bounds them, while the cluster has not formed' },
   } do
     it(case[2], function() assert.equal('', run(('cases %s %s %s'):format(case[1], installed:path 'kv.lua', p.line))) end)

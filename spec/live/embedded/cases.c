@@ -4,6 +4,7 @@
  */
 #include <poll.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -110,6 +111,11 @@ static void answers(void)
     EXPECT(latest.answer.definite);
     SAME(call("kv.incr", "\x92\xa1n\x07", WITH(.msgpack = true, .args_size = 4)), "\x07");
     SAME(call("kv.count", NULL, NULL), "2");
+
+    const char *const admin[] = {"tidelock.status",  "tidelock.metrics", "tidelock.recorded", "tidelock.commands",
+                                 "tidelock.members", "tidelock.notable", "tidelock.limits",   "tidelock.snapshot"};
+    for (size_t i = 0; i < sizeof admin / sizeof admin[0]; i++)
+        SAME((call(admin[i], NULL, PATIENT), latest.message), "");
 
     char session[100];
     EXPECT(sscanf(call("tidelock.session_open", "[60000]", NULL), "\"%99[^\"]", session) == 1);
@@ -440,6 +446,40 @@ static void unformed(void)
     EXPECT(answered == TIDELOCK_REQUESTS_MAX && succeeded == 0 && unknown == 0);
 }
 
+static sem_t dropped;
+
+static void note_drop(void *context, int level, const char *line)
+{
+    (void)context;
+    (void)level;
+    if (strstr(line, "does not read what it is sent") != NULL)
+        sem_post(&dropped);
+}
+
+static void unpolled(void)
+{
+    struct seen live = {0};
+    struct rusage usage;
+    char *args = large_arguments(900000);
+    EXPECT(sem_init(&dropped, 0, 0) == 0);
+    options.log = note_drop;
+    options.log_level = TIDELOCK_LOG_DEBUG;
+    options.memory_bytes = 256 << 20;
+    open_node();
+    SAME(call("kv.set", args, PATIENT), "null");
+    free(args);
+    tidelock_live(node, "kv.count", NULL, NULL, note, &live);
+    await(&live, 1);
+    for (; accepted < 2000; accepted++) /* 1.8 GB of answers */
+        EXPECT(tidelock_query(node, "kv.get", "[\"large\"]", PATIENT, count_outcome, NULL) != 0);
+    EXPECT(sem_wait(&dropped) == 0);
+    EXPECT(getrusage(RUSAGE_SELF, &usage) == 0 && usage.ru_maxrss < 256 * 1024);
+    SAME(await(&live, 2), "LOST");
+    SAME(call("kv.count", NULL, NULL), "1");
+    EXPECT(answered == accepted && succeeded < accepted && unknown == 0 && stops == 0);
+    tidelock_close(node);
+}
+
 static void joined(void)
 {
     options.service = NULL;
@@ -481,9 +521,11 @@ int main(int argc, char **argv)
     static const struct {
         const char *name;
         void (*run)(void);
-    } cases[] = {CASE(answers),           CASE(services),     CASE(refusals),        CASE(streams),
-                 CASE(descriptor),        CASE(many_threads), CASE(race_with_close), CASE(race_with_failure),
-                 CASE(close_in_callback), CASE(unformed),     CASE(joined),          CASE(member)};
+    } cases[] = {CASE(answers),         CASE(services),          CASE(refusals),
+                 CASE(streams),         CASE(descriptor),        CASE(many_threads),
+                 CASE(race_with_close), CASE(race_with_failure), CASE(close_in_callback),
+                 CASE(unformed),        CASE(unpolled),          CASE(joined),
+                 CASE(member)};
     EXPECT(argc >= 3);
     options = (struct tidelock_options){.size = sizeof options,
                                         .data = "data",
