@@ -176,12 +176,12 @@ local function self_of(options, id, cli)
   return self
 end
 
--- Reads a threshold that can be off. 0: off.
-local function threshold(options, name, low, default, cli)
+-- Reads a threshold that can be off. 0: off; nil: not given.
+local function threshold(options, name, low, cli)
   local text = options[name]
   if text == 'off' then return 0 end
   if text and not tonumber(text) then cli.stop(2, '--', name, ' ', text, ': wants a whole number, or off') end
-  return cli.number(options, name, low, 2^50) or default
+  return cli.number(options, name, low, 2^50)
 end
 
 -- Reads a size from the environment. -> bytes; nil: it is not set, empty or 0
@@ -211,10 +211,9 @@ end
 
 -- Refuses options for keys that do not go together.
 local function check_keys(options, cli)
-  if (options['tls-cert'] == nil) ~= (options['tls-key'] == nil) then cli.stop(2, '--tls-cert and --tls-key go together') end
-  if options['tls-ca'] and options.key then cli.stop(2, '--tls-ca goes without --key: the key says who is a member') end
-  if options['tls-ca'] and not options['tls-cert'] then cli.stop(2, '--tls-ca needs --tls-cert and --tls-key: members show a certificate') end
-  if options['allow-plain'] and not (options.key or options['tls-cert']) then cli.stop(2, '--allow-plain goes with --key or --tls-cert') end
+  local why = node.keys_objection { key = options.key, tls_cert = options['tls-cert'], tls_key = options['tls-key'], tls_ca = options['tls-ca'],
+    allow_plain = options['allow-plain'] }
+  if why then cli.stop(2, why) end
 end
 
 -- With --cluster and --join, one line fits every start of a node. A new directory joins the cluster if that has formed: the node has lost its
@@ -302,15 +301,15 @@ function start.run(options, rest, cli)
     http_hosts = options['http-host'] and table.concat(options['http-host'], ','),
     http_origins = options['http-origin'] and table.concat(options['http-origin'], ','), http_files = shown,
     lua_bytes_max = lua_bytes, memory_bytes = memory_bytes, clients_max = cli.number(options, 'max-clients', 1, 100000),
-    snapshot_bytes = threshold(options, 'snapshot-bytes', 4096, 64 * 1024 * 1024, cli),
-    snapshot_entries = threshold(options, 'snapshot-entries', 1, 0, cli),
-    snapshot_every = threshold(options, 'snapshot-every', 100, 0, cli),
-    snapshot_keep = cli.number(options, 'snapshot-keep', 0, 2^50) or 100000,
+    snapshot_bytes = threshold(options, 'snapshot-bytes', 4096, cli),
+    snapshot_entries = threshold(options, 'snapshot-entries', 1, cli),
+    snapshot_every = threshold(options, 'snapshot-every', 100, cli),
+    snapshot_keep = cli.number(options, 'snapshot-keep', 0, 2^50),
     snapshot_chunk = cli.number(options, 'snapshot-chunk', 4096, 16 * 1024 * 1024) or 0,
     snapshot_rate = cli.number(options, 'snapshot-rate', 1024, 2^50) or 0,
     snapshot_zstd = options['snapshot-zstd'],
-    past_bytes = threshold(options, 'past-bytes', 4096, -1, cli),
-    scrub_rate = threshold(options, 'scrub-rate', 1024, 1024 * 1024, cli),
+    past_bytes = threshold(options, 'past-bytes', 4096, cli),
+    scrub_rate = threshold(options, 'scrub-rate', 1024, cli),
     bundles = bundles_of(options, cli), zone = self.zone, priority = self.priority, tags_packed = self.tags_packed,
     joins = told, reload = read_again,
   }

@@ -12,7 +12,7 @@
 #include "base/embed.h"
 #include "base/memory.h"
 #include "cli/bind.h"
-#include "cli/paths.h"
+#include "library/settings.h"
 #include "cli/serve.h"
 #include "machine/code/deploy.h"
 #include "node/node.h"
@@ -23,42 +23,7 @@
 #include "storage/storage.h"
 #include "wire/message.h"
 
-enum { READ_BYTES = 65536, MOUNTS_MAX = 64 };
-
-static int directory_length(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    return slash != NULL ? (int)(slash + 1 - path) : 0;
-}
-
-/* Opens a file of the module whose main file is `main_file`. If that is a symbolic link, required files that are not beside
- * the link may be beside its target. */
-static FILE *open_source(const char *main_file, const char *path)
-{
-    char target[PATH_MAX];
-    char beside[2 * PATH_MAX];
-    FILE *file = fopen(path, "rb");
-    const int length = directory_length(main_file);
-    if (file != NULL || strncmp(path, main_file, (size_t)length) != 0 || !path_follow_links(main_file, target))
-        return file;
-    snprintf(beside, sizeof beside, "%.*s%s", directory_length(target), target, path + length);
-    return fopen(beside, "rb");
-}
-
-static enum status read_file(void *context, const char *path, struct buffer *content)
-{
-    FILE *file = open_source(*(const char **)context, path);
-    if (file == NULL)
-        return STATUS_NOT_FOUND;
-    size_t got = 1;
-    while (got > 0 && content->size <= BUNDLE_SOURCE_MAX) {
-        got = fread(buffer_reserve(content, READ_BYTES), 1, READ_BYTES, file);
-        content->size += got;
-    }
-    bool bad = ferror(file) != 0;
-    fclose(file);
-    return bad ? STATUS_IO : STATUS_OK;
-}
+enum { MOUNTS_MAX = 64 };
 
 /* Whether the path is a directory's, and no module's without its .lua. */
 static bool names_directory(const char *path)
@@ -83,7 +48,8 @@ static int node_bundle(lua_State *L)
         lua_pushfstring(L, "%s: this is a directory; name a file in it, like kv.lua", path);
         return 2;
     }
-    if (bundle_build(kind, mount, path, read_file, &path, &bundle, &why) == STATUS_OK) {
+    if (settings_bundle(kind, &(struct tidelock_service){.mount = mount, .path = path}, &bundle, &why) ==
+        STATUS_OK) {
         lua_pushlstring(L, (const char *)bundle.data, bundle.size);
         buffer_close(&bundle);
         return 1;
@@ -166,26 +132,30 @@ static double number_field(lua_State *L, const char *name)
     return value;
 }
 
-/* 0 means off, or the default. */
+/* Replaces a default by the field, if that is given. Returns whether it is. */
+static bool override(lua_State *L, const char *name, uint64_t *value)
+{
+    lua_getfield(L, 1, name);
+    const bool given = !lua_isnil(L, -1);
+    *value = given ? (uint64_t)lua_tonumber(L, -1) : *value;
+    lua_pop(L, 1);
+    return given;
+}
+
+/* Changes the defaults in `snapshots`. 0 means off. */
 static void snapshot_fields(lua_State *L, struct replica_snapshots *snapshots)
 {
-    snapshots->bytes = (uint64_t)number_field(L, "snapshot_bytes");
+    if (override(L, "snapshot_bytes", &snapshots->bytes) && snapshots->bytes == 0)
+        snapshots->work = snapshots->padded = 0;
+    if (override(L, "past_bytes", &snapshots->past_bytes))
+        snapshots->past_snapshots = 0;
+    if (snapshots->bytes == 0 || snapshots->bytes > NODE_SNAPSHOT_BYTES || snapshots->past_bytes == 0)
+        snapshots->past_entries = 0;
+    (void) override(L, "snapshot_keep", &snapshots->keep);
     snapshots->entries = (uint64_t)number_field(L, "snapshot_entries");
-    snapshots->work = snapshots->bytes != 0 ? NODE_SNAPSHOT_WORK : 0;
-    snapshots->rest_ms = NODE_SNAPSHOT_REST_MS;
-    snapshots->padded = snapshots->bytes != 0 ? NODE_SNAPSHOT_PADDED : 0;
     snapshots->every_ms = (uint64_t)number_field(L, "snapshot_every");
-    snapshots->keep = (uint64_t)number_field(L, "snapshot_keep");
-    snapshots->keep_bytes = NODE_SNAPSHOT_KEEP_BYTES;
     snapshots->chunk_bytes = (uint32_t)number_field(L, "snapshot_chunk");
     snapshots->rate = (uint64_t)number_field(L, "snapshot_rate");
-    const bool by_default = number_field(L, "past_bytes") < 0;
-    snapshots->packs = true;
-    snapshots->tends_past = true;
-    snapshots->past_bytes = by_default ? NODE_PAST_BYTES : (uint64_t)number_field(L, "past_bytes");
-    snapshots->past_snapshots = by_default ? NODE_PAST_SNAPSHOTS : 0;
-    const bool wants_fewer = snapshots->bytes == 0 || snapshots->bytes > NODE_SNAPSHOT_BYTES;
-    snapshots->past_entries = wants_fewer || snapshots->past_bytes == 0 ? 0 : NODE_PAST_ENTRIES;
     lua_getfield(L, 1, "snapshot_zstd");
     snapshots->zstd = lua_toboolean(L, -1) != 0;
     lua_pop(L, 1);
@@ -241,6 +211,16 @@ static void key_fields(lua_State *L, struct node_keys *keys)
     lua_pop(L, 1);
 }
 
+/* keys_objection{ key, tls_cert, ... } -> why these options do not go together; or nil */
+static int node_keys_objection(lua_State *L)
+{
+    struct node_keys keys;
+    luaL_checktype(L, 1, LUA_TTABLE);
+    key_fields(L, &keys);
+    lua_pushstring(L, secure_objection(&keys));
+    return 1;
+}
+
 struct started {
     lua_State *L; /* the options of run are at 1 */
     struct node_options *options;
@@ -279,6 +259,7 @@ static int run_node(lua_State *L)
     struct slice bundles[MOUNTS_MAX];
     struct node_options options = {0};
     luaL_checktype(L, 1, LUA_TTABLE);
+    settings_defaults(&options);
     options.id = (node_id)number_field(L, "id");
     options.data = text_field(L, "data");
     options.listen = text_field(L, "listen");
@@ -293,8 +274,7 @@ static int run_node(lua_State *L)
     self_fields(L, &options.self);
     lua_getfield(L, 1, "joins");
     options.joins = lua_toboolean(L, -1) != 0;
-    options.scrub_rate = (uint64_t)number_field(L, "scrub_rate");
-    options.log_level = LOG_INFO;
+    (void) override(L, "scrub_rate", &options.scrub_rate);
     const char *level = text_field(L, "log_level");
     if (level != NULL && !log_level_parse(level, &options.log_level))
         return luaL_error(L, "log level");
@@ -434,6 +414,7 @@ int bind_node(lua_State *L)
                                          {"refusal", node_refusal},
                                          {"hash", node_hash},
                                          {"plain", node_plain},
+                                         {"keys_objection", node_keys_objection},
                                          {"run", run_node},
                                          {"join_begin", node_begin_join},
                                          {"join_end", node_end_join},
