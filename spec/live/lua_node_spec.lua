@@ -65,6 +65,14 @@ describe('the rock in a plain LuaJIT', function()
     assert.matches('\n%d%d successes / 0 failures', run(('env CLUSTER=%s busted --lua=luajit -o plainTerminal cases.lua'):format(p.line)))
   end)
 
+  it('has written the spans of a sampled command when close returns', function()
+    sh('cp examples/kv.lua ' .. p.dir)
+    run [[luajit -e "local node = require 'tidelock.node'.open { data = 'data', service = 'kv.lua', trace = 'spans' }
+      node.traceparent = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01'
+      assert(node:call('kv.incr', 'a')) node:close()"]]
+    assert.matches('"parentSpanId":"00f067aa0ba902b7","name":"received".*"answered"', p:read 'spans')
+  end)
+
   it('closes a node that is open when the program ends, and logs only on request', function()
     sh('cp examples/kv.lua ' .. p.dir)
     local program = [[luajit -e "NODE = require 'tidelock.node'.open { data = 'data', service = 'kv.lua', %s }

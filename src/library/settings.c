@@ -213,6 +213,7 @@ int settings_make(const struct tidelock_options *options, struct settings **made
     node->cluster = copy(settings, given->cluster);
     node->listen = copy(settings, given->listen);
     node->advertise = copy(settings, given->advertise);
+    node->trace = copy(settings, given->trace);
     node->bundles = settings->bundles;
     node->keys = (struct node_keys){.cluster_key = copy(settings, given->key),
                                     .certificate = copy(settings, given->tls_cert),

@@ -99,6 +99,8 @@ struct tidelock_options {
      * does not run, which speeds up an election. It runs on the node's loop, even before tidelock_open has returned. It
      * must not block, and of this library it may call only tidelock_accept. */
     int (*dial)(void *context, uint64_t id, const char *address);
+
+    const char *trace; /* the file for the spans of sampled requests; see `tidelock help tracing` */
 };
 
 /* A function for the option `log`, which writes each line to stderr. */
