@@ -12,7 +12,8 @@ end
 
 -- Runs a command in a directory, where pkg-config and the loader find only the installed library.
 local function outside(directory, command)
-  return sh(('cd %s && export PKG_CONFIG_PATH=%s/lib/pkgconfig LD_LIBRARY_PATH=%s/lib && %s'):format(directory, installed.dir, installed.dir, command))
+  local lib = installed:path 'lib'
+  return sh(('cd %s && export PKG_CONFIG_PATH=%s/pkgconfig LD_LIBRARY_PATH=%s && %s'):format(directory, lib, lib, command))
 end
 
 local function compile(command) return outside(installed.dir, command) end
@@ -31,7 +32,8 @@ describe('libtidelock', function()
   after_each(function() p:close() end)
 
   it('exports only the functions of its header, shared and static', function()
-    local declared = compile "grep -oE '^[a-z].*[ *]tidelock_[a-z_]+\\(' include/tidelock.h | grep -oE 'tidelock_[a-z_]+\\($' | tr -d '(' | sort"
+    local declared =
+      compile "grep -oE '^[a-z].*[ *]tidelock_[a-z_]+\\(' include/tidelock.h | grep -oE 'tidelock_[a-z_]+\\($' | tr -d '(' | sort"
     assert.truthy(declared:find('tidelock_open\n', 1, true))
     assert.equal(declared, compile "nm -D --defined-only lib/libtidelock.so | awk '{ print $3 }' | sort")
     assert.equal(declared, compile "nm -g --defined-only lib/libtidelock.a | awk 'NF == 3 { print $3 }' | sort")
@@ -39,7 +41,7 @@ describe('libtidelock', function()
   end)
 
   it('has a header that is valid C99 and C++', function()
-    installed:write('version.c', '#include <tidelock.h>\nint puts(const char *);\nint main(void) { return !tidelock_version(); }\n')
+    installed:write('version.c', '#include <tidelock.h>\nint main(void) { return !tidelock_version(); }\n')
     compile 'gcc -std=c99 -pedantic -Wall -Wextra -Werror -fsyntax-only version.c $(pkg-config --cflags tidelock)'
     compile 'clang -x c++ -std=c++11 -pedantic -Wall -Wextra -Werror -o version version.c $(pkg-config --cflags --libs tidelock)'
   end)
@@ -56,7 +58,8 @@ describe('libtidelock', function()
       end
       assert.equal('5\n', run 'counter')
       assert.equal('10\n', run 'counter')
-      assert.matches('closing node %d, the leader\n.*colour: "teal"\n.*shape: "round"\n$', run(('failover %s %s'):format(installed:path 'kv.lua', p.line)))
+      local said = run(('failover %s %s'):format(installed:path 'kv.lua', p.line))
+      assert.matches('closing node %d, the leader\n.*colour: "teal"\n.*shape: "round"\n$', said)
     end)
   end
 

@@ -135,7 +135,8 @@ struct tidelock_request_options {
     const char *session;
     uint64_t seq, done_below;
 
-    const char *from;   /* streams: resume after the answer that had this `position` */
+    const char *from;   /* streams: resume after the answer that had this `position`. If a live query's result is
+                           still that one, the first answer has the same position, and the value null. */
     const char *prefix; /* watches: only events whose keys begin with this string */
 
     const char *traceparent; /* a W3C trace context, which the nodes' spans continue */
