@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "base/memory_budget.h"
 #include "node/node_private.h"
+#include "node/thread.h"
 
 static const double RETRY_SECONDS_MIN = 0.02;
 static const double RETRY_SECONDS_MAX = 1.0;
@@ -101,7 +102,7 @@ static size_t on_received(void *owner, struct connection *connection, struct sli
 
 static void start_retry_timer(struct node_peer *peer)
 {
-    double jitter = peer->wait_seconds * 0.25 * (double)(node_random() % 1000) / 1000.0;
+    double jitter = peer->wait_seconds * 0.25 * (double)(thread_clock_us() % 1000) / 1000.0;
     peer->retry.repeat = peer->wait_seconds + jitter;
     ev_timer_again(peer->node->loop, &peer->retry);
     peer->wait_seconds = peer->wait_seconds * 2 < RETRY_SECONDS_MAX ? peer->wait_seconds * 2 : RETRY_SECONDS_MAX;
