@@ -11,6 +11,7 @@
 #include "replica/log/startup.h"
 #include "replica/members/members.h"
 #include "replica/replica_private.h"
+#include "replica/shared/configurations.h"
 #include "replica/shared/formation.h"
 #include "replica/shared/shared.h"
 #include "replica/snapshot/policy.h"
@@ -76,23 +77,27 @@ void replica_begin_raft(struct replica *replica)
     }
 }
 
-/* The log's first entry is of the cluster that this node is of. */
-static bool has_own_formation(const struct replica *replica, struct storage *storage)
+/* False if the log's first entry is of another cluster. An entry that cannot be read stops the start with the disk's error
+ * instead, because the operator must not be told to discard the directory. */
+static bool has_own_formation(struct replica *replica, struct storage *storage)
 {
+    const raft_index index = replica->formation.formed_at;
     struct buffer bytes = {0};
     struct entry entry;
     raft_index got = 0;
-    bool own = storage_read(storage, replica->formation.formed_at, replica->formation.formed_at, 1, &bytes, &got) ==
-                   STATUS_OK &&
-               entry_peek(buffer_slice(&bytes), &entry) == STATUS_OK && entry.kind == ENTRY_CONFIGURATION &&
-               formation_cluster_id(entry.payload) == replica->identity.cluster_id;
+    const bool unreadable = storage_read(storage, index, index, 1, &bytes, &got) != STATUS_OK;
+    if (unreadable)
+        configurations_read_failed(replica, storage_why(storage));
+    const bool own =
+        unreadable || (entry_peek(buffer_slice(&bytes), &entry) == STATUS_OK && entry.kind == ENTRY_CONFIGURATION &&
+                       formation_cluster_id(entry.payload) == replica->identity.cluster_id);
     buffer_close(&bytes);
     return own;
 }
 
 /* Whether the files on disk are this node's. Compares the formation entry (if the log still has it), the snapshot's
  * cluster, and, before the cluster has formed, the snapshot that was restored. */
-static bool is_own_state(const struct replica *replica, struct storage *storage,
+static bool is_own_state(struct replica *replica, struct storage *storage,
                          const struct replica_recovered *recovered)
 {
     const struct message_snapshot *file = &recovered->file;
