@@ -46,6 +46,8 @@ describe('libtidelock with the program\'s disk and transport', function()
     { 'power_failure', 'keeps snapshots and acknowledged writes when all nodes lose what was not synced' },
     { 'catch_up', 'compacts the log of a small disk, and sends a snapshot to a member that was away #long' },
     { 'failing_leader', 'stops a leader whose disk fails, ends its requests, and continues on the other nodes' },
+    { 'full_disk', 'stops when its log meets a full disk, and starts again once there is space' },
+    { 'each_read', 'blames the disk, and not the files, when any read of a start fails' },
     { 'each_operation 1000000 0 29', 'says why it stops, and loses nothing, when the disk fails from some operation on' },
     { 'each_operation 1000000 0 1', 'says why it stops, and loses nothing, when the disk fails from any operation on #long' },
     { 'each_operation 1 0 1', 'loses nothing when any single operation fails #long' },
@@ -57,5 +59,11 @@ describe('libtidelock with the program\'s disk and transport', function()
     p:says('key new ' .. p:path 'one.key', 0)
     p:says('key new ' .. p:path 'other.key', 0)
     holds 'keys one.key other.key'
+  end)
+
+  it('checks the name in a member\'s address against its certificate', function()
+    sh(('cd %s && openssl req -x509 -newkey ed25519 -nodes -subj /CN=test -addext subjectAltName=DNS:one.test,DNS:two.test '
+      .. '-keyout private.pem -out public.pem && cat private.pem public.pem > both.pem'):format(p.dir))
+    holds 'certificates both.pem'
   end)
 end)

@@ -213,8 +213,9 @@ int tidelock_fd(struct tidelock *node);
 /* Gives the node a connected stream socket, as if its port had accepted it: the far end of another member's `dial`, or a
  * client of any protocol. The node closes `fd`, also when it returns false because it has stopped.
  *
- * With `key` or `tls_ca`, the node runs TLS over these streams and checks members and tokens as at a port. Without them,
- * EVERY stream may act as a member or as an administrator, so the transport must admit only trusted parties.
+ * With `key` or `tls_ca`, the node runs TLS over these streams and checks members and tokens as at a port; with `tls_ca` alone,
+ * a member's certificate must have the NAME of its address. Without either, every stream may act as a member or as an
+ * administrator, so the transport must admit only trusted parties.
  *
  * A transport delivers each stream's bytes in order, in both directions, and independently of other streams. When one
  * end closes, it closes the other after the remaining bytes. It also closes a stream whose far side has become

@@ -25,7 +25,7 @@ static const struct tidelock_service service = {
 static struct member {
     struct memory_disk disk;
     struct tidelock *node;
-    const char *key;
+    const char *key, *certificate; /* the second file is its own authority, and has its private key */
     int stops;
     struct tidelock_error reason;
     _Atomic(const char *) awaited; /* a part of a log line; NULL once it has appeared */
@@ -73,6 +73,7 @@ static bool start(int id)
     struct member *member = &members[id];
     const struct tidelock_options options = {
         .size = sizeof options, .id = id, .cluster = cluster, .services = &service, .services_count = 1, .key = member->key,
+        .tls_cert = member->certificate, .tls_key = member->certificate, .tls_ca = member->certificate,
         .disk = &member->disk.table, .dial = pair_dial, .election_ms = 400, .context = member, .on_stop = on_stop, .log = on_log};
     member->node = tidelock_open(&options, &member->reason);
     pair_serve(id, member->node);
@@ -240,6 +241,23 @@ static void keys(void)
     EXPECT(call(1, "s.sum", NULL) == sum);
 }
 
+static void certificates(void)
+{
+    cluster = "1=one.test:1,2=two.test:1,3=unnamed.test:1";
+    members[1].awaited = "unnamed.test:1: ";
+    for (int id = 1; id <= 3; id++) {
+        members[id].certificate = arguments[0];
+        EXPECT(start(id));
+    }
+    await_log(1);
+    cluster = "1=one.test:1,2=two.test:1";
+    for (int id = 1; id <= 3; id++) {
+        stop(id);
+        memory_disk_free(&members[id].disk);
+    }
+    EXPECT(start(1) && start(2) && call(2, "s.add", NULL) > 0);
+}
+
 static void clients(void)
 {
     int fds[2];
@@ -273,6 +291,52 @@ static void small_table(void)
     }
 }
 
+static atomic_bool is_full;
+
+static int write_unless_full(void *disk, void *file, uint64_t offset, const void *data, size_t size)
+{
+    return is_full ? ENOSPC : memory_write(disk, file, offset, data, size);
+}
+
+static void full_disk(void)
+{
+    cluster = NULL;
+    members[1].disk.table.write = write_unless_full;
+    EXPECT(start(1) && call(1, "s.add", NULL) == 1);
+    is_full = true;
+    EXPECT(!try(1, "s.add", NULL));
+    while (tidelock_poll(members[1].node, -1) >= 0)
+        continue;
+    HAS(members[1].reason.message, "No space left on device");
+    stop(1);
+    is_full = false;
+    EXPECT(start(1) && call(1, "s.sum", NULL) == 1);
+}
+
+static int reads_left;
+
+static int read_for_a_while(void *disk, void *file, uint64_t offset, void *data, size_t size, size_t *got)
+{
+    return reads_left-- == 0 ? EIO : memory_read(disk, file, offset, data, size, got);
+}
+
+/* Without a snapshot, only one thread reads at a time. */
+static void each_read(void)
+{
+    cluster = NULL;
+    members[1].disk.table.read = read_for_a_while;
+    reads_left = INT_MAX;
+    EXPECT(start(1) && call(1, "s.add", NULL) == 1);
+    stop(1);
+    for (int first = 0, reached = true; reached; first++) {
+        reads_left = first;
+        const bool served = start(1) && try(1, "s.sum", NULL);
+        stop(1);
+        HAS(served ? latest.text : members[1].reason.message, (served ? "1" : "Input/output error"));
+        reached = reads_left < 0;
+    }
+}
+
 /* --- an error at each operation ------------------------------------------------------------------------------- */
 
 /* Starts a node, writes, takes a snapshot, writes, and stops. Keeps the bounds of the sum up to date. */
@@ -280,16 +344,18 @@ static void live_once(int *least, int *most)
 {
     const struct tidelock_error *reason = &members[1].reason;
     const bool opened = start(1);
+    bool served = false;
     for (int step = 0; opened && step < 3; step++) {
         const bool ok = try(1, step == 1 ? "tidelock.snapshot" : "s.add", NULL);
         *most += step != 1 && (ok || !latest.definite);
         *least += step != 1 && ok;
+        served |= ok;
     }
     stop(1);
     if (!opened || reason->code != TIDELOCK_OK) {
         HAS(reason->message, "Input/output error");
-        /* Like `tidelock start`, it takes an identity that it cannot read for a wrong directory. */
-        EXPECT(reason->code == TIDELOCK_FAILED || (!opened && reason->code == TIDELOCK_CONFIG));
+        /* As in `tidelock start`, some failed reads during the start give TIDELOCK_CONFIG. */
+        EXPECT(reason->code == TIDELOCK_FAILED || (reason->code == TIDELOCK_CONFIG && !served));
     }
 }
 
@@ -482,7 +548,8 @@ int main(int argc, char **argv)
         const char *name;
         void (*run)(void);
     } cases[] = {CASE(power_failure), CASE(catch_up),       CASE(failing_leader), CASE(keys),           CASE(clients),
-                 CASE(small_table),   CASE(each_operation), CASE(disk_check),     CASE(transport_check)};
+                 CASE(small_table),   CASE(each_operation), CASE(disk_check),
+                 CASE(full_disk), CASE(each_read), CASE(certificates),     CASE(transport_check)};
     const int descriptors = count_entries("/proc/self/fd"), threads = count_entries("/proc/self/task");
     size_t chosen = 0;
     while (argc > 1 && chosen < COUNT(cases) && strcmp(cases[chosen].name, argv[1]) != 0)
