@@ -6,6 +6,8 @@
 #   make spec SPEC=spec/unit/x_spec.lua MODE=asan
 
 MODE    ?= release
+# Selects src/base/platform_linux.c or platform_posix.c. Other values, as some environments set, mean linux.
+SYSTEM  := $(if $(filter posix,$(PLATFORM)),posix,linux)
 VERSION := 0.3.0
 PREFIX  ?= /usr/local
 DESTDIR ?=
@@ -36,7 +38,7 @@ LLHTTP_LIBS   ?= -lllhttp
 endif
 BUILD_NEEDS := pkg-config:pkg-config luajit.pc:libluajit-5.1-dev msgpack.h:libmsgpack-dev ev.h:libev-dev \
                libxxhash.pc:libxxhash-dev libzstd.pc:libzstd-dev libcrypto.pc:libssl-dev wslay/wslay.h:libwslay-dev \
-               $(LLHTTP_NEEDS) histedit.h:libedit-dev libaio.h:libaio-dev mpfr.h:libmpfr-dev
+               $(LLHTTP_NEEDS) histedit.h:libedit-dev mpfr.h:libmpfr-dev $(if $(filter linux,$(SYSTEM)),libaio.h:libaio-dev)
 LAB_NEEDS   := clang:clang wasm-ld:lld /usr/lib/wasm32-wasi/libc.a:wasi-libc libclang_rt.builtins-wasm32.a:libclang-rt-dev-wasm32
 debian_python = $(foreach name,$(1),/usr/lib/python3/dist-packages/$(name):python3-$(name))
 WHEEL_NEEDS := $(call debian_python,build setuptools wheel)
@@ -60,7 +62,7 @@ LUAJIT_LAYOUT  = $(call once,LUAJIT_LAYOUT,cat build/.luajit 2>/dev/null)
 MSGPACK_CFLAGS = $(call once,MSGPACK_CFLAGS,pkg-config --cflags msgpack-c 2>/dev/null || pkg-config --cflags msgpack)
 EV_CFLAGS     ?=
 EV_LIBS       ?= -lev
-AIO_LIBS      ?= -laio
+AIO_LIBS      ?= $(if $(filter linux,$(SYSTEM)),-laio)
 WSLAY_LIBS    ?= -lwslay
 # MPFR and GMP are under the LGPL. Linked as shared libraries, they can be replaced as it requires.
 MPFR_LIBS     ?= -lmpfr
@@ -75,7 +77,7 @@ CRYPTO_LIBS    = $(call once,CRYPTO_LIBS,pkg-config --libs libcrypto libssl)
 # sanitizers and backtraces need lines alone (-g1), and compiling takes a quarter less; MODE=debug is for a debugger. A checked build is a
 # release with the invariants: they cost next to nothing. AddressSanitizer itself finds what a NULL pointer or a short object leads to.
 COMPILER := $(if $(findstring clang,$(CC)),-clang,)
-BUILD    := build/$(MODE)$(COMPILER)
+BUILD    := build/$(MODE)$(COMPILER)$(filter -posix,-$(SYSTEM))
 # With -fPIC, gcc inlines no public function unless it knows that none is replaced. On x86 it clears a struct of 100 bytes by
 # `rep stos`, which takes several times as long as memset. The PLT adds a jump to each memcpy. A compiler that does not know all
 # three flags gets none.
@@ -108,13 +110,17 @@ SANITIZE := $(filter -fsanitize=% --coverage,$(OPT_$(MODE)))
 WARN := -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes -Wundef -Wvla $(WERROR)
 # The source uses unnamed enumerations as integer constants, also in floating-point expressions.
 WARN += $(if $(COMPILER),-Wno-enum-float-conversion)
-CFLAGS_ALL = -std=c11 -D_GNU_SOURCE -DTIDELOCK_VERSION='"$(VERSION)"' -fPIC -pthread -ffp-contract=off -ffunction-sections \
-             -fdata-sections $(OPT_$(MODE)) $(WARN) -Isrc $(LUAJIT_CFLAGS) $(LUAJIT_LAYOUT) $(MSGPACK_CFLAGS) $(EV_CFLAGS) \
-             $(XXHASH_CFLAGS) $(ZSTD_CFLAGS) $(CRYPTO_CFLAGS) $(LLHTTP_CFLAGS) $(CFLAGS)
+# Without _GNU_SOURCE, a call that only Linux or glibc has is an error outside src/base/platform_linux.c.
+# Replicas on all processors must compute the same, so char is signed and no multiplication is fused with an addition.
+CFLAGS_ALL = -std=c11 -D_DEFAULT_SOURCE -Werror=implicit-function-declaration -DTIDELOCK_VERSION='"$(VERSION)"' -fPIC -pthread \
+             -fsigned-char -ffp-contract=off -ffunction-sections -fdata-sections $(OPT_$(MODE)) $(WARN) -Isrc $(LUAJIT_CFLAGS) \
+             $(LUAJIT_LAYOUT) $(MSGPACK_CFLAGS) $(EV_CFLAGS) $(XXHASH_CFLAGS) $(ZSTD_CFLAGS) $(CRYPTO_CFLAGS) $(LLHTTP_CFLAGS) $(CFLAGS)
 # OpenSSL binds thousands of its own symbols at each start, and the loader searches the libraries in this order.
 LIBS = $(LUAJIT_LIBS) $(CRYPTO_LIBS) $(EV_LIBS) $(AIO_LIBS) $(ZSTD_LIBS) $(LLHTTP_LIBS) $(WSLAY_LIBS) $(MPFR_LIBS) -lm -ldl
+# On arm64, src/script/language/arithmetic.c replaces a function of LuaJIT.
+LIBS += $(if $(filter aarch64%,$(shell $(CC) -dumpmachine)),-z muldefs)
 
-SRC      := $(filter-out src/cli/bytecode.c,$(sort $(shell find src -name '*.c')))
+SRC      := $(filter-out src/cli/bytecode.c src/base/platform_$(filter-out $(SYSTEM),linux posix).c,$(sort $(shell find src -name '*.c')))
 CORE_SRC := $(filter-out src/tools/bench/load% src/net/% src/node/% src/library/% src/cli/%,$(SRC)) src/net/client/ordered.c src/net/socket/output.c
 FOREIGN  := $(LLHTTP_SRC:%.c=$(BUILD)/llhttp/%.o)
 # FROM_RELEASE: sources whose objects this build takes from a finished build/release. `make test` uses it to compile less.
@@ -482,7 +488,7 @@ help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile $(EXTRAS) | expand -t 22
 
 # A source rock has no spec/.
-EXTRAS := $(wildcard src/library/library.mk src/package/package.mk spec/bench/bench.mk)
+EXTRAS := $(wildcard src/library/library.mk src/package/package.mk spec/bench/bench.mk spec/platform/platform.mk)
 include $(EXTRAS)
 
 -include $(OBJ:.o=.d) $(SPEC_OBJ:.o=.d) $(BUILD)/native.d

@@ -38,8 +38,8 @@ local cycles = { raft = 9, script = 2, machine = 2, node = 2, tools = 6, cli = 2
 
 -- The directories that may include each header of a library, or of net/. The simulator must not reach real sockets.
 local includers = {
-  ['^ev%.h'] = 'net node cli tools/bench', ['^net/'] = 'net node cli tools/bench', ['^p?threads?%.h'] = 'node library cli',
-  ['^libaio%.h'] = 'node',
+  ['^ev%.h'] = 'net node cli tools/bench', ['^net/'] = 'net node cli tools/bench', ['^p?threads?%.h'] = 'base net node library cli',
+  ['^libaio%.h'] = 'base',
   ['^lua%l*%.h'] = 'script cli tools/test tools/replay', ['^lauxlib%.h'] = 'script cli tools/test tools/replay', ['^histedit%.h'] = 'cli',
   ['^xxhash%.h'] = 'base', ['^openssl/'] = 'base net', ['^zstd'] = 'storage', ['^llhttp%.h'] = 'wire', ['^msgpack'] = 'wire',
   ['^mpfr%.h'] = 'script', ['^wslay/'] = 'wire',
@@ -170,6 +170,23 @@ describe('the source', function()
     each_line(function(path, number, line)
       if path ~= 'src/replica/shared/gate.c' and line:find('env.apply(', 1, true) then wrong[#wrong + 1] = path .. ':' .. number end
     end)
+    assert.same({}, wrong)
+  end)
+
+  -- The compiler finds the rest, because only that file has _GNU_SOURCE.
+  it('uses what only Linux or glibc has in base/platform_linux.c alone', function()
+    local headers = 'sys/epoll sys/eventfd sys/timerfd sys/signalfd sys/inotify sys/prctl sys/random sys/sendfile sys/syscall sys/sysinfo '
+      .. 'sys/vfs sys/statfs sys/auxv malloc libaio endian byteswap execinfo'
+    local words = { '_GNU_SOURCE', '__linux', '__GLIBC', '__APPLE__', 'BSD__', '__unix', '_WIN32', '<linux/', '/proc/', '"/sys/', 'madvise(',
+      'mincore(', 'syscall(', ' CLOCK_BOOTTIME', '(CLOCK_BOOTTIME,', ' TCP_KEEP', ' TCP_USER', ' TCP_NOTSENT', 'MSG_MORE' }
+    for header in headers:gmatch '%S+' do words[#words + 1] = '<' .. header .. '.h>' end
+    local wrong = {}
+    for _, path in ipairs(sources) do
+      local code = path == 'src/base/platform_linux.c' and '' or read(path):gsub('/%*.-%*/', '')
+      for _, word in ipairs(words) do
+        if code:find(word, 1, true) then wrong[#wrong + 1] = path .. ' ' .. word end
+      end
+    end
     assert.same({}, wrong)
   end)
 

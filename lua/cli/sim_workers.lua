@@ -29,7 +29,7 @@ local function start(run, passed, first, last, step)
     return ''
   end, true)
   if not pid then return nil end
-  local pipe = io.open('/proc/self/fd/' .. fd, 'rb')
+  local pipe = io.open('/dev/fd/' .. fd, 'rb')
   sys.close(fd)
   return { pid = pid, pipe = pipe }
 end

@@ -104,7 +104,7 @@ return {
     file = 'storage/log/tail.c', find = 'if (status == STATUS_OK) status = blank(disk, tail->spare);', replace = '',
     spec = 'fault/log_base', case = 'survives a crash at every operation' },
   { name = 'new_directory_is_not_synced', fault = 'The parent of a new data directory is not synced.',
-    file = 'storage/disk/disk_posix.c', find = 'parent >= 0 ? fsync(parent) : syncfs(made->directory)', replace = '0',
+    file = 'storage/disk/disk_posix.c', find = 'parent >= 0 ? fsync(parent) : platform_sync_file_system(made->directory)', replace = '0',
     spec = 'fault/system_calls', case = 'a directory says what it cannot do' },
   { name = 'ignore_sync_file_range_errors', fault = 'An error from sync_file_range is ignored.',
     file = 'storage/disk/disk_posix.c', find = 'return failed == 0 || errno == EINVAL || errno == ENOSYS;', replace = 'return true;',

@@ -1,7 +1,6 @@
 /* base/memory.c - see base/memory.h. */
 #include "base/memory.h"
 
-#include <malloc.h>
 #include <stdatomic.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -10,6 +9,8 @@
 #ifndef LAB
 #include <sys/mman.h>
 #include <unistd.h>
+
+#include "base/platform.h"
 #endif
 
 #include "base/check.h"
@@ -107,7 +108,7 @@ void mem_pages_give_back(void *part, size_t size)
     const size_t page = (size_t)sysconf(_SC_PAGESIZE);
     const size_t before = (size_t)(-(uintptr_t)part % page);
     if (size >= before + page)
-        (void)madvise((uint8_t *)part + before, (size - before) / page * page, MADV_DONTNEED);
+        platform_release_pages((uint8_t *)part + before, (size - before) / page * page);
 }
 
 void *mem_huge_page(void)
@@ -120,7 +121,7 @@ void *mem_huge_page(void)
     mem_pages_free(wide, MEM_HUGE_BYTES - behind);
     if (behind > 0)
         mem_pages_free(page + MEM_HUGE_BYTES, behind);
-    (void)madvise(page, MEM_HUGE_BYTES, MADV_HUGEPAGE); /* a system without huge pages gives small ones */
+    platform_prefer_huge_pages(page, MEM_HUGE_BYTES); /* a system without huge pages gives small ones */
     return page;
 }
 
@@ -128,7 +129,7 @@ void mem_prefer_huge(void *block, size_t size)
 {
     const size_t before = (size_t)(-(uintptr_t)block % MEM_HUGE_BYTES);
     if (size >= before + MEM_HUGE_BYTES)
-        (void)madvise((uint8_t *)block + before, (size - before) / MEM_HUGE_BYTES * MEM_HUGE_BYTES, MADV_HUGEPAGE);
+        platform_prefer_huge_pages((uint8_t *)block + before, (size - before) / MEM_HUGE_BYTES * MEM_HUGE_BYTES);
 }
 
 /* A step must not come early. If glibc begins another heap while 64 KiB of the last one are free, it gives that up again,
@@ -184,9 +185,9 @@ void mem_keep_freed(void)
     if (!owns_allocator)
         return;
     if (scarce)
-        (void)mallopt(M_ARENA_MAX, 1);
-    (void)mallopt(M_MMAP_THRESHOLD, scarce ? SCARCE_MAPPED_BYTES : MAPPED_BYTES);
-    (void)mallopt(M_TRIM_THRESHOLD, scarce ? SCARCE_KEPT_BYTES : KEPT_BYTES);
+        platform_tune_malloc(PLATFORM_MALLOC_ARENAS, 1);
+    platform_tune_malloc(PLATFORM_MALLOC_MAPPED_BYTES, scarce ? SCARCE_MAPPED_BYTES : MAPPED_BYTES);
+    platform_tune_malloc(PLATFORM_MALLOC_KEPT_BYTES, scarce ? SCARCE_KEPT_BYTES : KEPT_BYTES);
 }
 
 void mem_set_scarce(bool is_scarce)
@@ -203,7 +204,7 @@ void mem_give_back_own(void)
         return;
     void *volatile block = mem_alloc(64 * 1024);
     atomic_fetch_add(&threads, 1);
-    (void)mallopt(M_TRIM_THRESHOLD, 0);
+    platform_tune_malloc(PLATFORM_MALLOC_KEPT_BYTES, 0);
     mem_free(block);
     if (atomic_fetch_sub(&threads, 1) == 1)
         mem_keep_freed();
@@ -212,6 +213,6 @@ void mem_give_back_own(void)
 void mem_give_back_all(void)
 {
     if (owns_allocator)
-        (void)malloc_trim(0);
+        platform_trim_malloc();
 }
 #endif

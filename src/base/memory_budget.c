@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/platform.h"
 
 #define MIB ((uint64_t)1024 * 1024)
 
@@ -48,62 +49,16 @@ static void lower(struct memory_limit *limit, uint64_t bytes, const char *source
         *limit = (struct memory_limit){bytes, source};
 }
 
-static uint64_t resource_limit(unsigned resource)
+static uint64_t resource_limit(int resource)
 {
     struct rlimit limit;
     return getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY ? limit.rlim_cur : UINT64_MAX;
 }
 
-/* Reads the file `name` of a group and of all its ancestors. A container often sees its own group at the mount point, under
- * a path that does not exist there, so missing directories are passed over. */
-static void lower_by_group(struct memory_limit *limit, const char *root, const char *mount, const char *group,
-                           const char *name)
-{
-    for (size_t size = strlen(group);; size--) {
-        char path[PATH_MAX];
-        unsigned long long bytes = 0;
-        const bool is_directory = group[size] == '/' || group[size] == 0;
-        const int length = snprintf(path, sizeof path, "%s%s%.*s/%s", root, mount, (int)size, group, name);
-        FILE *file = is_directory && length < (int)sizeof path ? fopen(path, "re") : NULL;
-        if (file != NULL) {
-            if (fscanf(file, "%llu", &bytes) == 1) /* "max" means no limit */
-                lower(limit, bytes, "cgroup");
-            (void)fclose(file);
-        }
-        if (size == 0)
-            return;
-    }
-}
-
-/* Each line of /proc/self/cgroup is "ID:CONTROLLERS:PATH". Version 2 names no controllers (cgroups(7)). */
-static void lower_by_groups(struct memory_limit *limit, const char *root)
-{
-    char line[PATH_MAX];
-    snprintf(line, sizeof line, "%s/proc/self/cgroup", root);
-    FILE *file = fopen(line, "re");
-    if (file == NULL)
-        return;
-    while (fgets(line, sizeof line, file) != NULL) {
-        line[strcspn(line, "\n")] = 0;
-        char *controllers = strchr(line, ':');
-        char *group = controllers != NULL ? strchr(++controllers, ':') : NULL;
-        if (group == NULL)
-            continue;
-        *group++ = 0;
-        if (controllers[0] == 0) {
-            lower_by_group(limit, root, "/sys/fs/cgroup", group, "memory.max");
-            lower_by_group(limit, root, "/sys/fs/cgroup", group, "memory.high");
-        } else if (strstr(controllers, "memory") != NULL) {
-            lower_by_group(limit, root, "/sys/fs/cgroup/memory", group, "memory.limit_in_bytes");
-        }
-    }
-    (void)fclose(file);
-}
-
 struct memory_limit memory_limit_find(const char *root)
 {
     struct memory_limit limit = {(uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE), "machine"};
-    lower_by_groups(&limit, root);
+    lower(&limit, platform_group_memory_bytes(root), "cgroup");
     lower(&limit, resource_limit(RLIMIT_AS), "ulimit -v");
     lower(&limit, resource_limit(RLIMIT_DATA), "ulimit -d");
     return limit;

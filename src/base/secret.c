@@ -3,12 +3,12 @@
 
 #include <stdint.h>
 #include <stdio.h>
-#include <sys/random.h>
+#include <unistd.h>
 
 enum status secret_draw(char text[SECRET_TEXT_BYTES])
 {
     uint8_t bytes[SECRET_RANDOM_BYTES];
-    if (getrandom(bytes, sizeof bytes, 0) != (ssize_t)sizeof bytes)
+    if (getentropy(bytes, sizeof bytes) != 0)
         return STATUS_IO;
     int at = snprintf(text, SECRET_TEXT_BYTES, "tidelock_");
     for (size_t i = 0; i < sizeof bytes; i++)

@@ -11,8 +11,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
-#include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -21,6 +19,7 @@
 #include <lauxlib.h>
 #include <lua.h>
 
+#include "base/platform.h"
 #include "cli/bind.h"
 
 enum { WORDS_MAX = 1024, VARIABLES_MAX = 16, EXIT_CANNOT = 126, EXIT_NOT_FOUND = 127, EXIT_SIGNAL = 128 };
@@ -32,7 +31,9 @@ extern char **environ;
  * reason. */
 static int file_of(const char *text, size_t size)
 {
-    int fd = memfd_create("input", MFD_CLOEXEC);
+    int fd = platform_open_temporary();
+    if (fd >= 0)
+        (void)fcntl(fd, F_SETFD, FD_CLOEXEC);
     while (fd >= 0 && size > 0) {
         ssize_t put = write(fd, text, size);
         if (put <= 0 && errno != EINTR) {
@@ -176,15 +177,15 @@ static pid_t start_program(char **words, char **variables, int output)
     }
     sigset_t none;
     sigemptyset(&none);
-    if (setpgid(0, 0) == 0 && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == supervisor &&
+    if (setpgid(0, 0) == 0 && platform_end_with_parent(SIGKILL) == 0 && getppid() == supervisor &&
         dup2(output, STDOUT_FILENO) >= 0 && sigprocmask(SIG_SETMASK, &none, NULL) == 0)
-        execvpe(words[0], words, variables);
+        platform_exec(words, variables);
     const int error = errno;
     dprintf(STDERR_FILENO, "tidelock: %s: %s\n", words[0], strerror(error));
     _exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT);
 }
 
-/* Collects the program's output until it exits or must be stopped. `exits` is a signalfd. Returns the size, which
+/* Collects the program's output until it exits or must be stopped. `exits` becomes readable when it exits. Returns the size, which
  * exceeds OUTPUT_BYTES_MAX by one if there is too much. */
 static size_t collect_output(char *output, int pipe_end, int exits, double deadline)
 {
@@ -206,10 +207,20 @@ static size_t collect_output(char *output, int pipe_end, int exits, double deadl
     return size;
 }
 
+/* In the supervisor: the pipe by which SIGCHLD ends its poll. */
+static int exit_pipe[2];
+
+static void on_child_exit(int signal)
+{
+    const int error = errno;
+    (void)!write(exit_pipe[1], &signal, 1);
+    errno = error;
+}
+
 /* Runs in the supervisor. Sends the program's output to `owner`, and returns its exit status. */
 static int supervise(char **words, char **variables, int input, int owner, double deadline)
 {
-    const struct sigaction only_exits = {.sa_handler = SIG_DFL, .sa_flags = SA_NOCLDSTOP};
+    const struct sigaction only_exits = {.sa_handler = on_child_exit, .sa_flags = SA_NOCLDSTOP | SA_RESTART};
     sigset_t signals;
     int ends[2];
     int status = 0;
@@ -222,16 +233,16 @@ static int supervise(char **words, char **variables, int input, int owner, doubl
     closefrom(STDERR_FILENO + 1); /* copies of the owner's sockets would keep them open */
     sigemptyset(&signals);
     sigaddset(&signals, SIGCHLD);
-    const int exits = signalfd(-1, &signals, SFD_CLOEXEC);
     char *output = mmap(NULL, OUTPUT_BYTES_MAX + 1, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    if (exits < 0 || output == MAP_FAILED || pipe2(ends, O_CLOEXEC) != 0 ||
+    if (output == MAP_FAILED || platform_pipe(exit_pipe) != 0 || platform_pipe(ends) != 0 ||
         fcntl(ends[0], F_SETFL, O_NONBLOCK) != 0)
         return EXIT_CANNOT;
     const pid_t pid = start_program(words, variables, ends[1]);
     if (pid < 0)
         return EXIT_CANNOT;
     close(ends[1]);
-    const size_t size = collect_output(output, ends[0], exits, deadline);
+    sigprocmask(SIG_UNBLOCK, &signals, NULL);
+    const size_t size = collect_output(output, ends[0], exit_pipe[0], deadline);
     (void)kill(-pid, SIGKILL); /* before the wait, which frees the group's id */
     (void)kill(pid, SIGKILL);  /* it may have left the group */
     if (waitpid(pid, &status, 0) != pid || send(OWNER_FD, output, size, MSG_NOSIGNAL) != (ssize_t)size)

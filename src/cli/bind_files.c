@@ -4,7 +4,7 @@
  */
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
+#include <unistd.h>
 
 #include <lauxlib.h>
 #include <lua.h>
@@ -152,7 +152,7 @@ struct part {
 static void temporary_name(char name[DISK_NAME_MAX])
 {
     uint64_t random = 0;
-    CHECK(getrandom(&random, sizeof random, 0) == (ssize_t)sizeof random);
+    CHECK(getentropy(&random, sizeof random) == 0);
     snprintf(name, DISK_NAME_MAX, "tidelock-%016llx.part", (unsigned long long)random);
 }
 
@@ -421,7 +421,7 @@ static int files_recover(lua_State *L)
     struct buffer why = {0};
     uint64_t seed = 0;
     log_setup(LOG_WARN, LOG_TEXT);
-    CHECK(getrandom(&seed, sizeof seed, 0) == (ssize_t)sizeof seed);
+    CHECK(getentropy(&seed, sizeof seed) == 0);
     enum status status = disk_posix_open(luaL_checkstring(L, 1), false, true, &disk, &why);
     if (status == STATUS_OK) {
         const bool foresee = lua_toboolean(L, 4);

@@ -13,6 +13,7 @@
 #include <lauxlib.h>
 #include <lua.h>
 
+#include "base/platform.h"
 #include "cli/bind.h"
 #include "net/socket/listener.h"
 #include "net/socket/stream.h"
@@ -252,8 +253,7 @@ static int socket_receive(lua_State *L)
 /* socket:is_open() -> true if the other side may still answer */
 static int socket_is_open(lua_State *L)
 {
-    struct pollfd poll_fd = {.fd = check_socket(L)->fd, .events = POLLRDHUP};
-    lua_pushboolean(L, poll(&poll_fd, 1, 0) == 0);
+    lua_pushboolean(L, !platform_peer_has_closed(check_socket(L)->fd));
     return 1;
 }
 
@@ -347,7 +347,7 @@ static int sys_hold_port(lua_State *L)
 static int socket_accept(lua_State *L)
 {
     int one = 1;
-    int fd = accept4(check_socket(L)->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    int fd = platform_accept(check_socket(L)->fd);
     if (fd < 0)
         return 0;
     (void)new_socket(L, fd);

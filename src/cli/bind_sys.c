@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <sched.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdbool.h>
@@ -12,8 +11,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
-#include <sys/random.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -23,6 +20,7 @@
 #include <lauxlib.h>
 #include <lua.h>
 
+#include "base/platform.h"
 #include "base/secret.h"
 #include "base/trace.h"
 #include "cli/bind.h"
@@ -114,7 +112,7 @@ static int sys_end_with_parent(lua_State *L)
     const char *parent = getenv(parent_variable);
     const long number = parent == NULL ? 0 : strtol(parent, NULL, 10);
     if (number == (long)getppid())
-        (void)prctl(PR_SET_PDEATHSIG, lua_toboolean(L, 1) ? SIGKILL : SIGTERM);
+        (void)platform_end_with_parent(lua_toboolean(L, 1) ? SIGKILL : SIGTERM);
     lua_pushboolean(L, number == (long)getppid()); /* it may have ended before the signal was asked for */
     return 1;
 }
@@ -144,6 +142,15 @@ static int sys_wait(lua_State *L)
     return 1;
 }
 
+/* has_ended(pid) -> true if a child process has ended. wait still gets its exit status. */
+static int sys_has_ended(lua_State *L)
+{
+    siginfo_t info = {0};
+    const int failed = waitid(P_PID, (id_t)luaL_checkinteger(L, 1), &info, WEXITED | WNOHANG | WNOWAIT);
+    lua_pushboolean(L, failed == 0 && info.si_pid != 0);
+    return 1;
+}
+
 /* In a forked process: calls the function of sys_fork, and writes the text that it returns. */
 static bool run_forked(lua_State *L, pid_t parent, int fd)
 {
@@ -151,7 +158,7 @@ static bool run_forked(lua_State *L, pid_t parent, int fd)
     if (lua_toboolean(L, 2) && (dup2(fd, STDOUT_FILENO) < 0 || dup2(fd, STDERR_FILENO) < 0))
         return false;
     lua_settop(L, 1);
-    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent || lua_pcall(L, 0, 1, 0) != 0)
+    if (platform_end_with_parent(SIGKILL) != 0 || getppid() != parent || lua_pcall(L, 0, 1, 0) != 0)
         return false;
     const char *text = lua_tolstring(L, -1, &size);
     FILE *out = fdopen(fd, "w");
@@ -167,7 +174,7 @@ static int sys_fork(lua_State *L)
     int ends[2];
     luaL_checktype(L, 1, LUA_TFUNCTION);
     lua_settop(L, 2);
-    if (pipe2(ends, O_CLOEXEC) != 0)
+    if (platform_pipe(ends) != 0)
         return fail(L, "pipe");
     const pid_t pid = fork();
     if (pid == 0)
@@ -204,8 +211,7 @@ static int sys_drain(lua_State *L)
 /* cores() -> on how many this process may run */
 static int sys_cores(lua_State *L)
 {
-    cpu_set_t set;
-    lua_pushinteger(L, sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : 1);
+    lua_pushinteger(L, platform_cores());
     return 1;
 }
 
@@ -253,10 +259,10 @@ static int sys_tmpdir(lua_State *L)
  * starts meanwhile find it by the same path. It is gone with the last of them, however they end. */
 static int sys_memory_file(lua_State *L)
 {
-    const int fd = memfd_create("tidelock", 0);
+    const int fd = platform_open_temporary();
     if (fd < 0)
         return fail(L, "a file in memory");
-    lua_pushfstring(L, "/proc/self/fd/%d", fd);
+    lua_pushfstring(L, "%s/%d", platform_descriptors, fd);
     lua_pushinteger(L, fd);
     return 2;
 }
@@ -372,10 +378,13 @@ static int sys_follow_links(lua_State *L)
 static int sys_exe(lua_State *L)
 {
     char path[4096];
-    ssize_t size = readlink("/proc/self/exe", path, sizeof path);
-    if (size <= 0)
-        return fail(L, "/proc/self/exe");
-    lua_pushlstring(L, path, (size_t)size);
+    ssize_t size = readlink(platform_program(), path, sizeof path);
+    if (size > 0)
+        lua_pushlstring(L, path, (size_t)size);
+    else if (errno == EINVAL) /* it is no link */
+        lua_pushstring(L, platform_program());
+    else
+        return fail(L, platform_program());
     return 1;
 }
 
@@ -391,8 +400,8 @@ static int sys_say(lua_State *L)
 /* yield_cpu(): from now on this process runs only when a core has nothing else to do -> true; or nil, why */
 static int sys_yield_cpu(lua_State *L)
 {
-    if (sched_setscheduler(0, SCHED_IDLE, &(struct sched_param){0}) != 0)
-        return fail(L, "sched_setscheduler");
+    if (platform_run_when_idle() != 0)
+        return fail(L, "lowering the priority");
     lua_pushboolean(L, 1);
     return 1;
 }
@@ -433,7 +442,7 @@ static int sys_free_port(lua_State *L)
     for (int i = 0; i < PORT_TRIES && !found; i++) {
         uint16_t drawn = 0;
         int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        if (fd < 0 || getrandom(&drawn, sizeof drawn, 0) != sizeof drawn) {
+        if (fd < 0 || getentropy(&drawn, sizeof drawn) != 0) {
             if (fd >= 0)
                 close(fd);
             return fail(L, "port");
@@ -545,6 +554,7 @@ int bind_sys(lua_State *L)
                                          {"spawn", sys_spawn},
                                          {"kill", sys_kill},
                                          {"wait", sys_wait},
+                                         {"has_ended", sys_has_ended},
                                          {"fork", sys_fork},
                                          {"drain", sys_drain},
                                          {"cores", sys_cores},

@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/select.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -124,8 +125,10 @@ static int read_byte(char *byte)
     sigaddset(&signals, SIGWINCH);
     sigaddset(&signals, SIGCONT);
     sigprocmask(SIG_BLOCK, &signals, &before);
-    struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
-    while (!interrupted && ppoll(&input, 1, NULL, &before) < 0 && errno == EINTR) {
+    fd_set input;
+    FD_ZERO(&input);
+    FD_SET(STDIN_FILENO, &input); /* a pselect that fails leaves the set unchanged */
+    while (!interrupted && pselect(STDIN_FILENO + 1, &input, NULL, NULL, NULL, &before) < 0 && errno == EINTR) {
         if (resized)
             libedit.resize(editor.line);
         if (continued) { /* the shell has had the terminal meanwhile */

@@ -11,6 +11,7 @@
 
 #include "base/embed.h"
 #include "base/memory.h"
+#include "base/platform.h"
 #include "cli/bind.h"
 #include "cli/exit_signal.h"
 
@@ -101,6 +102,7 @@ static int traceback(lua_State *L)
 
 int main(int count, char **words)
 {
+    platform_find_program(count > 0 ? words[0] : "");
     if (count > 1 && strcmp(words[1], "start") == 0)
         exit_signal_install_for_node(EXIT_SUCCESS);
     else if (getpid() == 1)

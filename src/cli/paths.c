@@ -59,7 +59,7 @@ bool path_write_atomically(const char *path, struct slice content, mode_t mode, 
     if (!path_follow_links(path, target))
         return false;
     snprintf(draft, sizeof draft, "%s.XXXXXX", target);
-    const int fd = mkostemp(draft, O_CLOEXEC);
+    const int fd = mkstemp(draft);
     if (fd < 0)
         return false;
     errno = ENOSPC; /* a short write sets none */

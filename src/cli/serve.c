@@ -7,6 +7,7 @@
 #include <ev.h>
 
 #include "base/check.h"
+#include "base/platform.h"
 #include "library/handle.h"
 
 struct serving {
@@ -71,7 +72,7 @@ int serve_node(struct node_options *options, enum log_format format, struct buff
     log_setup(options->log_level, format);
     log_set_node(options->id);
     options->owns_process = true;
-    options->program = "/proc/self/exe"; /* the running version, even after an upgrade has replaced its file */
+    options->program = platform_program();
     serving.exit_code = handle_open(options, &program, &serving.handle, why);
     if (serving.handle != NULL) {
         ev_io ready;

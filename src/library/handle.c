@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/platform.h"
 #include "library/calls.h"
 #include "library/settings.h"
 #include "node/thread.h"
@@ -105,7 +106,7 @@ int handle_open(struct node_options *options, const struct tidelock_options *pro
     options->stopped = on_stopped;
     options->log = program->log != NULL ? on_log : NULL;
     int exit_code = NODE_EXIT_FAILED;
-    if (pipe2(handle->ready.fds, O_CLOEXEC) == 0 && pipe2(handle->helper_wake.fds, O_CLOEXEC) == 0)
+    if (platform_pipe(handle->ready.fds) == 0 && platform_pipe(handle->helper_wake.fds) == 0)
         exit_code = node_start(options, &handle->node, why);
     else
         buffer_append_text(why, "the process cannot open a pipe; raise its limit of open files");

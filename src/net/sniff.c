@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/platform.h"
 #include "base/trace.h"
 #include "wire/message.h"
 
@@ -64,12 +65,13 @@ static enum sniff_protocol sniff_text(struct slice bytes)
     if (!isalpha(bytes.data[0]))
         return SNIFF_UNKNOWN;
     const uint8_t *end = memchr(bytes.data, '\n', bytes.size);
-    if (end == NULL && bytes.size > LINE_BYTES_MAX && memmem(bytes.data, sizeof "OPTIONS /", " /", 2) != NULL)
+    if (end == NULL && bytes.size > LINE_BYTES_MAX &&
+        platform_memmem(bytes.data, sizeof "OPTIONS /", " /", 2) != NULL)
         return SNIFF_HTTP; /* which answers with status 414 */
     if (end == NULL)
         return incomplete;
     size_t size = (size_t)(end - bytes.data);
-    if (memmem(bytes.data, size, version, word) == NULL)
+    if (platform_memmem(bytes.data, size, version, word) == NULL)
         return SNIFF_RESP;
     while (size > 0 && strchr("\r0123456789.", bytes.data[size - 1]) != NULL)
         size--;

@@ -1,6 +1,7 @@
 /* node/clock.c - the clocks of the machine that a node runs on. */
 #include <time.h>
 
+#include "base/platform.h"
 #include "node/node_private.h"
 
 static uint64_t clock_ms(clockid_t clock)
@@ -12,5 +13,5 @@ static uint64_t clock_ms(clockid_t clock)
 
 struct replica_time node_time(void)
 {
-    return (struct replica_time){.boot_ms = clock_ms(CLOCK_BOOTTIME), .wall_ms = clock_ms(CLOCK_REALTIME)};
+    return (struct replica_time){.boot_ms = clock_ms(platform_boot_clock), .wall_ms = clock_ms(CLOCK_REALTIME)};
 }

@@ -7,15 +7,13 @@
 
 #include <errno.h>
 #include <string.h>
-#include <sys/eventfd.h>
-#include <sys/uio.h>
 #include <unistd.h>
 
 #include <ev.h>
-#include <libaio.h>
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/platform.h"
 #include "base/trace.h"
 #include "node/metrics.h"
 #include "node/relief.h"
@@ -46,10 +44,10 @@ struct log_appends {
     struct worker *thread;
     struct storage *storage;
     struct disk *disk;
-    io_context_t aio; /* NULL: there is none */
-    ev_io bell;       /* an eventfd, which the kernel rings when a write has ended */
-    bool refused;     /* the system or the file system cannot do it */
-    bool submitting;  /* the loop's own thread is in io_submit */
+    struct platform_aio *aio; /* NULL: there is none */
+    ev_io bell;               /* the kernel rings it when a write has ended */
+    bool refused;             /* the system or the file system cannot do it */
+    bool submitting;          /* the loop's own thread is in io_submit */
     struct log_appends_counts counts;
     struct overlap overlap;
     struct flight flights[OUT_MAX];
@@ -130,23 +128,20 @@ static void end_those_ended(struct log_appends *appends)
 
 static void await_one(struct log_appends *appends)
 {
-    struct io_event event;
-    int got = 0;
-    while ((got = io_getevents(appends->aio, 1, 1, &event, NULL)) != 1)
-        CHECK_EQ(got, -EINTR);
-    struct flight *flight = event.data;
+    long result = 0;
+    struct flight *flight = platform_aio_wait(appends->aio, &result);
     flight->ended = true;
-    flight->error = error_of(&flight->append, (long)event.res);
+    flight->error = error_of(&flight->append, result);
     end_those_ended(appends);
 }
 
 /* The kernel rings after it has stored a result, so nothing waits here. */
 static void on_bell(struct ev_loop *loop, ev_io *watcher, int events)
 {
-    eventfd_t rings = 0;
+    uint64_t rings = 0;
     (void)loop;
     (void)events;
-    if (eventfd_read(watcher->fd, &rings) == 0)
+    if (read(watcher->fd, &rings, sizeof rings) > 0)
         while (rings-- > 0)
             await_one(watcher->data);
 }
@@ -158,11 +153,12 @@ struct log_appends *log_appends_new(struct ev_loop *loop, struct relief *relief,
     *appends =
         (struct log_appends){.loop = loop, .relief = relief, .thread = thread, .storage = storage, .disk = disk};
     appends->refused = !disk_is_posix(disk);
-    const int result = appends->refused ? 0 : io_setup(OUT_MAX, &appends->aio);
-    if (result != 0)
-        note_refused(appends, "io_setup", -result);
-    const int bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    CHECK(bell >= 0);
+    int bell = -1;
+    const int error = appends->refused ? 0 : platform_aio_open(OUT_MAX, &appends->aio, &bell);
+    if (error != 0)
+        note_refused(appends, "io_setup", error);
+    if (appends->refused)
+        return appends;
     ev_io_init(&appends->bell, on_bell, bell, EV_READ);
     appends->bell.data = appends;
     ev_io_start(loop, &appends->bell);
@@ -173,26 +169,20 @@ struct log_appends *log_appends_new(struct ev_loop *loop, struct relief *relief,
 static bool submit(struct log_appends *appends, struct flight *flight, int fd)
 {
     const struct storage_append *append = &flight->append;
-    struct iocb request;
-    struct iocb *requests[] = {&request};
-    io_prep_pwrite(&request, fd, (void *)append->bytes.data, append->bytes.size, (long long)append->offset);
-    io_set_eventfd(&request, appends->bell.fd);
-    request.data = flight;
-    request.aio_rw_flags = RWF_NOWAIT;
     flight->began_us = thread_clock_us();
     appends->out++;
     appends->submitting = true;
     relief_leave(appends->relief);
-    const int result = io_submit(appends->aio, 1, requests);
+    const int error = platform_aio_write(appends->aio, appends->bell.fd, fd, append->bytes, append->offset, flight);
     const bool relieved = relief_return(appends->relief);
     appends->submitting = false;
     flight->quick = thread_clock_us() - flight->began_us <= SUBMIT_US_MAX;
-    if (result == 1)
+    if (error == 0)
         return relieved;
     flight->ended = true;
-    flight->error = result == -EAGAIN || result == -EINTR || result == 0 ? EAGAIN : EOPNOTSUPP;
+    flight->error = error == EAGAIN || error == EINTR ? EAGAIN : EOPNOTSUPP;
     if (flight->error != EAGAIN)
-        note_refused(appends, "io_submit", -result);
+        note_refused(appends, "io_submit", error);
     end_those_ended(appends);
     return relieved;
 }
@@ -252,8 +242,7 @@ void log_appends_free(struct log_appends *appends)
     while (appends->out > 0)
         await_one(appends);
     ev_io_stop(appends->loop, &appends->bell);
-    close(appends->bell.fd);
     if (appends->aio != NULL)
-        CHECK_EQ(io_destroy(appends->aio), 0);
+        platform_aio_close(appends->aio, appends->bell.fd);
     mem_free(appends);
 }

@@ -11,6 +11,7 @@
 #include "base/checksum.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
+#include "base/platform.h"
 #include "base/unicode.h"
 #include "net/client/client.h"
 #include "net/http/http.h"
@@ -292,24 +293,11 @@ static void write_clients(const struct node *node, struct buffer *out)
                   (double)node->watches.count);
 }
 
-/* Returns the bytes of memory in use; 0: unknown. */
-static double resident_bytes(void)
-{
-    unsigned long long pages = 0;
-    FILE *file = fopen("/proc/self/statm", "re");
-    if (file == NULL)
-        return 0;
-    if (fscanf(file, "%*u %llu", &pages) != 1)
-        pages = 0;
-    (void)fclose(file);
-    return (double)pages * (double)sysconf(_SC_PAGESIZE);
-}
-
 /* Counts the files that the process has open; 0: unknown. */
 static double open_files(void)
 {
     double count = 0;
-    DIR *list = opendir("/proc/self/fd");
+    DIR *list = opendir(platform_descriptors);
     while (list != NULL && readdir(list) != NULL)
         count++;
     if (list != NULL)
@@ -379,7 +367,7 @@ static void write_process(const struct metrics *metrics, struct buffer *out)
     (void)getrlimit(RLIMIT_NOFILE, &files);
     metrics_counter(out, "process_cpu_seconds_total", "CPU time of all threads.",
                     (double)cpu.tv_sec + (double)cpu.tv_nsec / 1e9);
-    metrics_gauge(out, "process_resident_memory_bytes", "Memory in use.", resident_bytes());
+    metrics_gauge(out, "process_resident_memory_bytes", "Memory in use.", (double)platform_resident_bytes());
     metrics_gauge(out, "process_open_fds", "Open files.", open_files());
     metrics_gauge(out, "process_max_fds", "Files that the process may open.", (double)files.rlim_cur);
     metrics_gauge(out, "process_start_time_seconds", "When the process started, since the Unix epoch.",

@@ -3,7 +3,7 @@
  */
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/escape.h"
@@ -59,7 +59,7 @@ int node_open_disk(struct node *node, bool create)
 uint64_t node_random(void)
 {
     uint64_t value = 0;
-    CHECK(getrandom(&value, sizeof value, 0) == (ssize_t)sizeof value);
+    CHECK(getentropy(&value, sizeof value) == 0);
     return value;
 }
 

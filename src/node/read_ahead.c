@@ -2,11 +2,11 @@
 #include "node/read_ahead.h"
 
 #include <string.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/platform.h"
 #include "base/trace.h"
 #include "node/thread.h"
 #include "storage/disk/disk.h"
@@ -45,25 +45,10 @@ static struct stream *stream_of(struct disk *disk)
     return (struct stream *)disk;
 }
 
-/* True also if the system does not tell. */
-static bool is_cached(int fd, uint64_t block)
-{
-    unsigned char pages[BLOCK_BYTES / DISK_BLOCK_BYTES];
-    void *mapped = mmap(NULL, BLOCK_BYTES, PROT_READ, MAP_SHARED, fd, (off_t)(block * BLOCK_BYTES));
-    if (mapped == MAP_FAILED)
-        return true;
-    const size_t count = mincore(mapped, BLOCK_BYTES, pages) == 0 ? BLOCK_BYTES / (size_t)sysconf(_SC_PAGESIZE) : 0;
-    size_t cached = 0;
-    while (cached < count && (pages[cached] & 1) != 0)
-        cached++;
-    CHECK_EQ(munmap(mapped, BLOCK_BYTES), 0);
-    return cached == count;
-}
-
 static void fill(struct slot *slot, int fd, uint64_t block)
 {
     slot->filled = false;
-    if (is_cached(fd, block))
+    if (platform_is_cached(fd, block * BLOCK_BYTES, BLOCK_BYTES))
         return;
     if (slot->bytes == NULL)
         slot->bytes = mem_huge_page();

@@ -7,13 +7,13 @@
 
 #include <errno.h>
 #include <pthread.h>
-#include <sys/timerfd.h>
 #include <unistd.h>
 
 #include <ev.h>
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/platform.h"
 #include "node/thread.h"
 
 /* Where the loop's own thread is. */
@@ -38,12 +38,6 @@ struct relief {
     uint64_t set_us; /* when the timer was set */
     bool stopping;
 };
-
-static void set_timer(struct relief *relief, uint32_t us)
-{
-    const struct itimerspec time = {.it_value = {.tv_sec = us / 1000000, .tv_nsec = us % 1000000 * 1000L}};
-    CHECK_EQ(timerfd_settime(relief->timer, 0, &time, NULL), 0);
-}
 
 static void wait_for_timer(const struct relief *relief)
 {
@@ -88,10 +82,12 @@ static void on_back(struct ev_loop *loop, ev_async *watcher, int events)
 
 struct relief *relief_start(struct ev_loop *loop, uint32_t wait_us, void (*step)(void *context), void *context)
 {
+    const int timer = platform_timer_open();
+    if (timer < 0)
+        return NULL;
     struct relief *relief = mem_zalloc(1, sizeof *relief);
-    *relief = (struct relief){.loop = loop, .step = step, .context = context, .wait_us = wait_us};
-    relief->timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
-    CHECK(relief->timer >= 0 && wait_us > 0);
+    *relief = (struct relief){.loop = loop, .step = step, .context = context, .wait_us = wait_us, .timer = timer};
+    CHECK(wait_us > 0);
     CHECK_EQ(pthread_mutex_init(&relief->lock, NULL), 0);
     CHECK_EQ(pthread_cond_init(&relief->handed_back, NULL), 0);
     ev_async_init(&relief->back, on_back);
@@ -108,7 +104,7 @@ void relief_leave(struct relief *relief)
     const uint64_t now_us = thread_clock_us(); /* under the lock, so the thread cannot have looked since */
     if (now_us >= relief->set_us + relief->wait_us) {
         relief->set_us = now_us;
-        set_timer(relief, 2 * relief->wait_us);
+        CHECK_EQ(platform_timer_set(relief->timer, 2 * relief->wait_us), 0);
     }
     pthread_mutex_unlock(&relief->lock);
 }
@@ -128,9 +124,11 @@ bool relief_return(struct relief *relief)
 
 void relief_stop(struct relief *relief)
 {
+    if (relief == NULL)
+        return;
     pthread_mutex_lock(&relief->lock);
     relief->stopping = true;
-    set_timer(relief, 1);
+    CHECK_EQ(platform_timer_set(relief->timer, 1), 0);
     pthread_mutex_unlock(&relief->lock);
     CHECK_EQ(pthread_join(relief->thread, NULL), 0);
     ev_async_stop(relief->loop, &relief->back);

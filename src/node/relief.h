@@ -13,7 +13,8 @@ struct ev_loop;
 struct relief;
 
 /* Starts the thread. It takes over when the loop's thread has been away for `wait_us`, at most twice that. Then it calls
- * `step`, which turns `loop` once, until that thread is back. */
+ * `step`, which turns `loop` once, until that thread is back. Returns NULL on a platform without asynchronous writes, where
+ * the loop never leaves; relief_stop accepts that. */
 struct relief *relief_start(struct ev_loop *loop, uint32_t wait_us, void (*step)(void *context), void *context);
 
 /* The loop's thread calls these two around the system call, and outside of ev_run. relief_return waits until the loop is

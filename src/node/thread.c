@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
+#include "base/platform.h"
 #include "base/trace.h"
 #include "script/language/real.h"
 
@@ -60,7 +61,7 @@ pthread_t thread_start(const char *name, void *(*run)(void *argument), void *arg
     CHECK_EQ(pthread_create(&thread, &attributes, run_and_clean_up, start), 0);
     (void)pthread_attr_destroy(&attributes);
     pthread_sigmask(SIG_SETMASK, &old, NULL);
-    (void)pthread_setname_np(thread, name);
+    platform_name_thread(thread, name);
     return thread;
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/platform.h"
 #include "rows/roles.h"
 #include "wire/pack.h"
 
@@ -131,7 +132,7 @@ void visible_filter_status(struct slice roles, struct buffer *status)
 /* Returns the value of the label that `start` begins; a NULL slice if the line has none. */
 static struct slice label_of(struct slice line, const char *start)
 {
-    const uint8_t *found = memmem(line.data, line.size, start, strlen(start));
+    const uint8_t *found = platform_memmem(line.data, line.size, start, strlen(start));
     if (found == NULL)
         return (struct slice){0};
     const uint8_t *value = found + strlen(start);

@@ -12,11 +12,14 @@
 #include <unistd.h>
 
 #include "base/memory_budget.h"
+#include "base/platform.h"
 #include "base/sanitizer.h"
 #include "node/node_private.h"
 #include "wire/error.h"
 #include "wire/json_write.h"
 #include "wire/pack.h"
+
+extern char **environ;
 
 /* The words of the command that come from the request. */
 struct question {
@@ -76,10 +79,10 @@ static int spawn(const struct node *node, const struct question *question, int o
 static void limit(pid_t child, uint64_t bytes)
 {
     (void)setpriority(PRIO_PROCESS, (id_t)child, 10);
-    (void)prlimit(child, RLIMIT_CORE, &(struct rlimit){0, 0}, NULL);
-    (void)prlimit(child, RLIMIT_CPU, &(struct rlimit){WHY_SECONDS_MAX, WHY_SECONDS_MAX}, NULL);
+    platform_limit_child(child, RLIMIT_CORE, 0);
+    platform_limit_child(child, RLIMIT_CPU, WHY_SECONDS_MAX);
     if (!ADDRESS_SANITIZER) /* its shadow memory would count */
-        (void)prlimit(child, RLIMIT_DATA, &(struct rlimit){bytes, bytes}, NULL);
+        platform_limit_child(child, RLIMIT_DATA, bytes);
 }
 
 /* Answers with the whole lines of the output. The child has been reaped. */
@@ -139,7 +142,7 @@ static bool start(struct node *node, const struct question *question, double sec
     struct why_search *search = &node->why_search;
     pid_t child = 0;
     int ends[2];
-    if (pipe2(ends, O_CLOEXEC) != 0)
+    if (platform_pipe(ends) != 0)
         return false;
     const int error = spawn(node, question, ends[1], &child);
     (void)close(ends[1]);

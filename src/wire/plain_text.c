@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/platform.h"
 #include "wire/pack.h"
 
 enum { CONTROLS_PART = 50 }; /* a text has fewer control characters than one in so many bytes */
@@ -42,7 +43,7 @@ static void end_lines(struct buffer *text)
 static void drop_marks(struct buffer *text)
 {
     static const char mark[] = "\xEF\xBB\xBF";
-    uint8_t *to = text->size > 0 ? memmem(text->data, text->size, mark, sizeof mark - 1) : NULL;
+    uint8_t *to = text->size > 0 ? platform_memmem(text->data, text->size, mark, sizeof mark - 1) : NULL;
     const uint8_t *end = text->data + text->size;
     for (const uint8_t *at = to; to != NULL && at < end;) {
         const bool begins_line = to == text->data || to[-1] == '\n';

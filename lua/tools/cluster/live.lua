@@ -269,21 +269,12 @@ function live:events()
   return lines, 0
 end
 
--- True if the process has ended. It is not reaped here, because node:stop and `dev` want its exit status.
-local function has_ended(pid)
-  local file = io.open(('/proc/%d/stat'):format(pid))
-  if not file then return false end
-  local stat = file:read '*a' or ''
-  file:close()
-  return stat:find(') Z ', 1, true) ~= nil
-end
-
 -- Brings the recording up to date.
 function live:watch()
   local recording = self.cluster.recording
   recording:poll()
   for id, n in ipairs(self.list) do
-    if recording.up[id] and n.pid and has_ended(n.pid) then recording:add('stopped', { node = id }) end
+    if recording.up[id] and n.pid and sys.has_ended(n.pid) then recording:add('stopped', { node = id }) end
   end
   if self.cluster.pins then self.cluster.pins:refresh(tasks.go) end
 end

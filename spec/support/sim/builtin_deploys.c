@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/platform.h"
 #include "script/extension/bundle_build.h"
 #include "wire/error.h"
 #include "wire/pack.h"
@@ -60,7 +61,7 @@ static enum status read_books(void *context, const char *path, struct buffer *co
     uint8_t bytes[16 * 1024];
     const struct slice text = slice_make(bytes, fread(bytes, 1, sizeof bytes, file));
     CHECK(feof(file) && fclose(file) == 0);
-    const uint8_t *at = memmem(text.data, text.size, line_start, sizeof line_start - 1);
+    const uint8_t *at = platform_memmem(text.data, text.size, line_start, sizeof line_start - 1);
     CHECK(at != NULL);
     const uint8_t *end = memchr(at, '\n', text.size - (size_t)(at - text.data));
     buffer_append(content, text.data, (size_t)(at - text.data));

@@ -14,6 +14,7 @@
 #include <ev.h>
 
 #include "base/memory.h"
+#include "base/platform.h"
 #include "base/trace.h"
 #include "net/socket/lookup.h"
 
@@ -120,7 +121,7 @@ static void refuse_for_want_of_descriptors(struct listener *listener)
 {
     if (listener->spare >= 0)
         close(listener->spare);
-    int fd = accept4(listener->fd, NULL, NULL, SOCK_CLOEXEC);
+    int fd = platform_accept(listener->fd);
     if (fd >= 0)
         close(fd);
     listener->spare = open("/dev/null", O_RDONLY | O_CLOEXEC);
@@ -135,7 +136,7 @@ static void on_acceptable(struct ev_loop *loop, ev_io *watcher, int events)
     (void)events;
     struct listener *listener = watcher->data;
     for (int i = 0; i < ACCEPT_PER_TURN; i++) {
-        int fd = accept4(listener->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        int fd = platform_accept(listener->fd);
         if (fd < 0) {
             if (errno == EMFILE || errno == ENFILE)
                 refuse_for_want_of_descriptors(listener);

@@ -1,6 +1,6 @@
-/* net/socket/lookup.h - finds the addresses of a host's name without blocking the loop. Only the loop's thread calls it.
+/* net/socket/lookup.h - finds the addresses of a host's name without blocking the loop.
  *
- * glibc asks the name servers on threads of its own, and cannot be told to stop. So a lookup goes on when nobody waits for
+ * Each lookup has a thread, because getaddrinfo blocks and cannot be stopped. So a lookup goes on when nobody waits for
  * it any more. The next one who asks for the same name takes it over: one lookup runs for each name, however long it takes.
  */
 #ifndef NET_SOCKET_LOOKUP_H

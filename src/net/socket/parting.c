@@ -2,9 +2,7 @@
 #include "net/socket/parting.h"
 
 #include <errno.h>
-#include <linux/sockios.h>
 #include <poll.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
@@ -13,6 +11,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/platform.h"
 
 enum {
     LOOK_MS = 5,       /* interval for checking what has arrived: the kernel does not report it */
@@ -183,16 +182,14 @@ void parting_begin(struct partings *partings, struct stream *stream, struct outp
  * before is here, too. */
 static bool has_arrived(const struct parting *parting)
 {
-    int unacknowledged = 0;
-    return parting->told && ioctl(parting->stream.fd, SIOCOUTQ, &unacknowledged) == 0 && unacknowledged == 0;
+    return parting->told && platform_unacknowledged(parting->stream.fd) == 0;
 }
 
 /* Returns how many bytes of output the other side's kernel has yet to acknowledge. */
 static size_t unacknowledged(const struct parting *parting)
 {
-    int queued = 0;
-    (void)ioctl(parting->stream.fd, SIOCOUTQ, &queued);
-    return output_pending(&parting->output) + stream_pending(&parting->stream) + (size_t)queued;
+    const int queued = platform_unacknowledged(parting->stream.fd);
+    return output_pending(&parting->output) + stream_pending(&parting->stream) + (size_t)(queued > 0 ? queued : 0);
 }
 
 static uint64_t now_ms(void)

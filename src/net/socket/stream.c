@@ -10,6 +10,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "base/platform.h"
 #include "base/slice.h"
 #include "net/tls/tls.h"
 
@@ -106,19 +107,19 @@ void stream_prepare(int fd)
     /* Each write here is a whole turn's output, which Nagle's algorithm would delay. */
     set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
     set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
-    set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, STREAM_IDLE_SECONDS);
-    set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, STREAM_IDLE_PROBE_SECONDS);
-    set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, STREAM_IDLE_PROBES);
+    platform_tune_tcp(fd, PLATFORM_TCP_IDLE_SECONDS, STREAM_IDLE_SECONDS);
+    platform_tune_tcp(fd, PLATFORM_TCP_PROBE_SECONDS, STREAM_IDLE_PROBE_SECONDS);
+    platform_tune_tcp(fd, PLATFORM_TCP_PROBES, STREAM_IDLE_PROBES);
 }
 
 void stream_expect(int fd, unsigned ms)
 {
-    set_option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, (int)ms);
+    platform_tune_tcp(fd, PLATFORM_TCP_TIMEOUT_MS, (int)ms);
 }
 
 void stream_bound_unsent(int fd, size_t bytes)
 {
-    set_option(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, (int)bytes);
+    platform_tune_tcp(fd, PLATFORM_TCP_UNSENT_BYTES, (int)bytes);
 }
 
 void stream_name(int fd, char *text, size_t size)

@@ -14,6 +14,8 @@
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
 
+#include "base/platform.h"
+
 enum {
     SERIAL_BYTES = 16,
     NAME_BYTES_MAX = 255,
@@ -137,7 +139,7 @@ static size_t count_blocks(struct slice pem)
     const uint8_t *end = pem.data + pem.size;
     const uint8_t *at = pem.data;
     size_t count = 0;
-    while ((at = memmem(at, (size_t)(end - at), begin, sizeof begin - 1)) != NULL) {
+    while ((at = platform_memmem(at, (size_t)(end - at), begin, sizeof begin - 1)) != NULL) {
         at += sizeof begin - 1;
         count++;
     }

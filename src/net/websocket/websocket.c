@@ -160,7 +160,9 @@ static bool write_fragments(struct client *client, const struct client_notice *n
     rpc_pack_notice(packed, notice, slice_make(&nil, 1));
     CHECK(json_write_message(&json, buffer_slice(packed), SIZE_MAX / 2) == STATUS_OK);
     /* Only brackets and a watch's id follow the tail, so the last "n" starts its placeholder. */
-    const size_t before = (size_t)((const uint8_t *)memrchr(json.data, 'n', json.size) - json.data);
+    size_t before = json.size - 1;
+    while (json.data[before] != 'n')
+        before--;
     const size_t after = before + sizeof placeholder - 1;
     const size_t start = websocket_frame_begin(out, WEBSOCKET_TEXT);
     buffer_append(out, json.data, before);

@@ -7,6 +7,7 @@
 
 #include "base/embed.h"
 #include "base/memory.h"
+#include "base/platform.h"
 #include "script/extension/format.h"
 #include "script/extension/policy.h"
 #include "script/host/vm.h"
@@ -302,7 +303,7 @@ static enum bundle_kind add_requires(struct build *build, enum bundle_kind kind)
 {
     const struct slice main = buffer_slice(&build->files[0].source);
     const bool needs_load =
-        kind == BUNDLE_ANY || (main.size > 0 && memmem(main.data, main.size, "require", 7) != NULL);
+        kind == BUNDLE_ANY || (main.size > 0 && platform_memmem(main.data, main.size, "require", 7) != NULL);
     enum bundle_kind found = BUNDLE_MACHINE;
     while (build->scanned < build->count && !build->failed) {
         add_literal_requires(build);

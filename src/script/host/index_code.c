@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/platform.h"
 #include "script/host/index.h"
 #include "script/language/dump.h"
 #include "script/language/environment.h"
@@ -91,7 +92,7 @@ static bool begins_alone(const uint8_t *text, size_t size)
     static const char word[] = "function";
     const uint8_t *end = memchr(text, '\n', size);
     const size_t line = end != NULL ? (size_t)(end - text) : size;
-    return line < sizeof word || memmem(text + 1, line - 1, word, sizeof word - 1) == NULL;
+    return line < sizeof word || platform_memmem(text + 1, line - 1, word, sizeof word - 1) == NULL;
 }
 
 /* Adds what a function holds from outside. */
@@ -143,7 +144,8 @@ static bool add_function(struct hashing *hashing, int at)
     lua_getinfo(L, ">S", &debug);
     if (!find_lines(hashing, &debug, &lines) || (runtime_ordinary(L) && uses_globals(hashing, at)))
         return false;
-    const uint8_t *begins = memmem(lines.data, lines.size, "function", 8); /* what stands before is not its own */
+    const uint8_t *begins =
+        platform_memmem(lines.data, lines.size, "function", 8); /* what stands before is not its own */
     const size_t before = begins != NULL ? (size_t)(begins - lines.data) : 0;
     if (!begins_alone(lines.data + before, lines.size - before))
         return false;

@@ -5,6 +5,7 @@
  * BUDGET, and none needs to be refused beforehand. Results are those of LuaJIT's own, byte classes those of ASCII
  * whatever the locale. A zero byte in a pattern is refused (write %z), and one that nests deeper than MATCH_DEPTH_MAX.
  */
+#include "base/platform.h"
 #include "script/language/libraries.h"
 
 #include <stdbool.h>
@@ -86,7 +87,7 @@ static bool is_plain(const struct match *match)
 static int find_plain(lua_State *L, struct match *match, const uint8_t *from)
 {
     size_t size = (size_t)(match->pattern_end - match->pattern);
-    const uint8_t *found = memmem(from, (size_t)(match->text_end - from), match->pattern, size);
+    const uint8_t *found = platform_memmem(from, (size_t)(match->text_end - from), match->pattern, size);
     match_step(match, (size_t)((found != NULL ? found : match->text_end) - from) / 16 + size / 16 + 1);
     match_charge(match);
     if (found == NULL) {

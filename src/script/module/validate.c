@@ -11,6 +11,7 @@
 #include <lua.h>
 
 #include "base/memory.h"
+#include "base/platform.h"
 #include "script/module/args.h"
 #include "script/module/declared_index.h"
 #include "script/language/runtime.h"
@@ -216,7 +217,7 @@ static void check_declared(struct shape *shape, const char *where)
             args_free(args);
         else
             say(shape, line, "%s%.*s%s", where, (int)why.size, (const char *)why.data,
-                runtime_declares(L) >= 3 && memmem(why.data, why.size, "too many arguments", 18) != NULL
+                runtime_declares(L) >= 3 && platform_memmem(why.data, why.size, "too many arguments", 18) != NULL
                     ? "; at most 32"
                     : "");
         buffer_close(&why);

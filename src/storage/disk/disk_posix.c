@@ -10,7 +10,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,6 +21,7 @@
 #include "base/check.h"
 #include "base/escape.h"
 #include "base/memory.h"
+#include "base/platform.h"
 #include "storage/disk/disk.h"
 #include "storage/disk/lock_file.h"
 
@@ -131,7 +131,7 @@ enum { PATH_BYTES = 32 };
 
 static void path_of(int fd, char path[PATH_BYTES])
 {
-    snprintf(path, PATH_BYTES, "/proc/self/fd/%d", fd);
+    snprintf(path, PATH_BYTES, "%s/%d", platform_descriptors, fd);
 }
 
 static struct nameless **find(struct nameless **list, const char *name)
@@ -165,7 +165,7 @@ static int nameless_open(struct nameless **list, int directory, const char *name
         return -1;
     }
     if (file == NULL) {
-        int fd = openat(directory, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0640);
+        int fd = platform_open_unnamed(directory, 0640);
         if (fd < 0) {
             errno = EOPNOTSUPP;
             return -1;
@@ -299,7 +299,7 @@ static bool go_past_cache(int fd)
 {
     _Alignas(DISK_BLOCK_BYTES) uint8_t block[DISK_BLOCK_BYTES];
     const int flags = fcntl(fd, F_GETFL);
-    if (flags < 0 || fcntl(fd, F_SETFL, flags | O_DIRECT) != 0)
+    if (platform_direct_flag == 0 || flags < 0 || fcntl(fd, F_SETFL, flags | platform_direct_flag) != 0)
         return false;
     if (pread(fd, block, sizeof block, 0) >= 0)
         return true;
@@ -315,11 +315,11 @@ static enum status posix_open(struct disk *disk, const char *name, unsigned flag
     if ((flags & DISK_EXCLUSIVE) != 0)
         mode |= O_EXCL;
     if ((flags & DISK_DIRECT) != 0)
-        mode |= O_DIRECT | O_DSYNC;
+        mode |= platform_direct_flag | O_DSYNC;
     int fd = open_at(posix(disk), name, mode);
     bool cached = fd < 0 && errno == EINVAL && (flags & DISK_DIRECT) != 0;
     if (cached)
-        fd = openat(posix(disk)->directory, name, mode & ~O_DIRECT, 0640);
+        fd = openat(posix(disk)->directory, name, mode & ~platform_direct_flag, 0640);
     if (fd < 0 && (errno == EACCES || errno == EROFS) && (flags & DISK_CREATE) == 0) {
         fd = openat(posix(disk)->directory, name, O_RDONLY | O_CLOEXEC);
         cached = true;
@@ -357,7 +357,7 @@ static bool takes_no_direct(struct disk_file *file)
     if (errno != EINVAL || !file->direct || file->cached)
         return false;
     int flags = fcntl(file->fd, F_GETFL);
-    file->cached = flags >= 0 && fcntl(file->fd, F_SETFL, flags & ~O_DIRECT) == 0;
+    file->cached = flags >= 0 && fcntl(file->fd, F_SETFL, flags & ~platform_direct_flag) == 0;
     errno = EINVAL;
     return file->cached;
 }
@@ -423,8 +423,7 @@ static bool flush_behind(struct disk_file *file, uint64_t offset, size_t size)
     file->behind += size;
     if (file->behind < FLUSH_BYTES)
         return true;
-    int failed = sync_file_range(file->fd, (off_t)file->flushed, (off_t)file->behind,
-                                 SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+    int failed = platform_flush_range(file->fd, file->flushed, file->behind);
     file->flushed += file->behind;
     file->behind = 0;
     return failed == 0 || errno == EINVAL || errno == ENOSYS; /* the file system may not support this call */
@@ -506,7 +505,7 @@ static enum status posix_rename(struct disk *disk, const char *from, const char 
 
 static enum status posix_exchange(struct disk *disk, const char *one, const char *other)
 {
-    if (renameat2(posix(disk)->directory, one, posix(disk)->directory, other, RENAME_EXCHANGE) == 0)
+    if (platform_exchange(posix(disk)->directory, one, other) == 0)
         return STATUS_OK;
     return errno == EINVAL || errno == ENOSYS || errno == EOPNOTSUPP ? STATUS_UNSUPPORTED
                                                                      : fail(disk, one, "rename");
@@ -538,16 +537,13 @@ static enum status posix_id_of_name(struct disk *disk, const char *name, uint64_
     return STATUS_OK;
 }
 
-/* The kernel grants a write lease only if the file has no other open descriptor or mapping. Closing the file ends the
- * lease. If somebody opens the file meanwhile, the kernel sends a signal: SIGURG is ignored, unlike the default SIGIO. */
 static bool posix_is_private(struct disk *disk, const char *name)
 {
     struct stat info;
     const int fd = openat(posix(disk)->directory, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0)
         return false;
-    const bool is_private = fstat(fd, &info) == 0 && info.st_nlink == 1 && fcntl(fd, F_SETSIG, SIGURG) == 0 &&
-                            fcntl(fd, F_SETLEASE, F_WRLCK) == 0;
+    const bool is_private = fstat(fd, &info) == 0 && info.st_nlink == 1 && platform_is_only_opener(fd);
     close(fd);
     return is_private;
 }
@@ -693,7 +689,7 @@ static enum status sync_parent(struct posix_disk *made, struct buffer *why)
 {
     int parent = openat(made->directory, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     /* this process may be allowed to write to the parent, but not to read it */
-    int failed = parent >= 0 ? fsync(parent) : syncfs(made->directory);
+    int failed = parent >= 0 ? fsync(parent) : platform_sync_file_system(made->directory);
     int error = errno;
     if (parent >= 0)
         close(parent);

@@ -10,12 +10,10 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "base/platform.h"
 #include "base/trace.h"
 
 enum { STEP_MS = 2, TELL_MS = 1000 };
-/* The fields of /proc/PID/stat, numbered as in proc(5), and the kernel's flags of a process. */
-enum { FIELD_STATE = 3, FIELD_FLAGS = 9, FIELD_THREADS = 20, FIELD_SIGNALS = 31 };
-enum { PROCESS_EXITING = 0x4, PROCESS_SIGNALED = 0x400 };
 
 static void name_process(long pid, char holder[LOCK_HOLDER_BYTES])
 {
@@ -35,43 +33,13 @@ void lock_file_holder(int fd, char holder[LOCK_HOLDER_BYTES])
     holder[size > 0 ? size : 0] = 0;
 }
 
-/* `state` is the field FIELD_STATE of a line of /proc/PID/stat. */
-static unsigned long long field_of(const char *state, int number)
-{
-    const char *at = state;
-    for (int i = FIELD_STATE; i < number && at != NULL; i++)
-        at = strchr(at + 1, ' ');
-    return at != NULL ? strtoull(at, NULL, 10) : 0;
-}
-
-/* True if the process was killed or exits, and still has a thread that may hold files. */
-static bool is_ending(long pid)
-{
-    char text[1024];
-    snprintf(text, sizeof text, "/proc/%ld/stat", pid);
-    const int fd = open(text, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    const ssize_t size = read(fd, text, sizeof text - 1);
-    close(fd);
-    text[size > 0 ? size : 0] = 0;
-    const char *name_end = strrchr(text, ')'); /* the name before it may hold any byte */
-    if (name_end == NULL || name_end[1] == 0)
-        return false;
-    const char *state = name_end + 2;
-    if (*state == 'Z')
-        return field_of(state, FIELD_THREADS) > 1;
-    return (field_of(state, FIELD_FLAGS) & (PROCESS_EXITING | PROCESS_SIGNALED)) != 0 ||
-           (field_of(state, FIELD_SIGNALS) & 1U << (SIGKILL - 1)) != 0;
-}
-
 static bool names_an_ending_process(const char *holder)
 {
     char here[LOCK_HOLDER_BYTES];
     const char *number = strchr(holder, ' ');
     const long pid = number != NULL ? strtol(number, NULL, 10) : 0;
     name_process(pid, here);
-    return strcmp(holder, here) == 0 && is_ending(pid);
+    return strcmp(holder, here) == 0 && platform_is_ending((pid_t)pid);
 }
 
 bool lock_file_take(int fd)

@@ -2,23 +2,20 @@
 #include "tools/bench/load.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <string.h>
-#include <sys/epoll.h>
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/platform.h"
 #include "net/socket/stream.h"
 #include "wire/error.h"
 #include "wire/pack.h"
 
 enum {
     INPUT = 64 * 1024, /* bytes that one read asks for */
-    EVENTS = 256,
     SPARE_FILES = 64,
     ANSWER = 1, /* types of MessagePack-RPC's messages */
     NOTIFICATION = 2
@@ -207,7 +204,7 @@ struct load {
     uint64_t start_ns, from_ns, until_ns; /* of the run, and of the time that counts */
     uint64_t last_ns;                     /* when something came last */
     bool is_over;
-    int epoll;
+    struct platform_poller *poller;
     struct load_counts counts;
 };
 
@@ -334,6 +331,7 @@ static void lose(struct load *load, struct load_connection *connection)
         free_id(load, connection, id);
     }
     stream_close(&connection->stream);
+    platform_poller_set(load->poller, (uint32_t)(connection - load->connections), -1, false);
     load->missing++;
 }
 
@@ -362,8 +360,7 @@ static void flush(struct load *load, struct load_connection *connection)
     if (blocked == connection->blocked)
         return;
     connection->blocked = blocked;
-    struct epoll_event event = {.events = EPOLLIN | (blocked ? (uint32_t)EPOLLOUT : 0), .data.ptr = connection};
-    (void)epoll_ctl(load->epoll, EPOLL_CTL_MOD, connection->stream.fd, &event);
+    platform_poller_set(load->poller, (uint32_t)(connection - load->connections), connection->stream.fd, blocked);
 }
 
 /* Sends the requests that were made since the last call. */
@@ -404,8 +401,7 @@ void load_connect(struct load *load, struct stream *stream)
     buffer_clear(&connection->out);
     connection->written = 0;
     connection->blocked = false;
-    struct epoll_event event = {.events = EPOLLIN, .data.ptr = connection};
-    (void)epoll_ctl(load->epoll, EPOLL_CTL_ADD, connection->stream.fd, &event);
+    platform_poller_set(load->poller, (uint32_t)(connection - load->connections), connection->stream.fd, false);
     load->missing--;
 }
 
@@ -456,18 +452,11 @@ static void make_due(struct load *load, uint64_t now)
 }
 
 /* Waits for events until `until_ns`, or until the next request of a rate is due. Returns their number; -1: a signal came. */
-static int wait_for_events(struct load *load, uint64_t now, uint64_t until_ns, struct epoll_event *events)
+static int wait_for_events(struct load *load, uint64_t now, uint64_t until_ns, struct platform_event *events)
 {
-    if (load->options.rate == 0)
-        return epoll_wait(load->epoll, events, EVENTS, (int)((until_ns - now) / 1000000) + 1);
-    const uint64_t due_ns = next_due_ns(load);
-    if (due_ns > now && due_ns < until_ns)
-        until_ns = due_ns;
-    const uint64_t wait_ns = until_ns - now;
-    const struct timespec wait = {.tv_sec = (time_t)(wait_ns / second_ns), .tv_nsec = (long)(wait_ns % second_ns)};
-    struct pollfd ready = {.fd = load->epoll, .events = POLLIN};
-    const int found = ppoll(&ready, 1, &wait, NULL);
-    return found > 0 ? epoll_wait(load->epoll, events, EVENTS, 0) : found;
+    const uint64_t due_ns = load->options.rate > 0 ? next_due_ns(load) : until_ns;
+    return platform_poller_wait(load->poller, (due_ns > now && due_ns < until_ns ? due_ns : until_ns) - now,
+                                events);
 }
 
 /* Counts the requests that nobody has answered, and those of a rate that could not be sent. */
@@ -512,13 +501,11 @@ static void begin(struct load *load, uint64_t now)
     load->start_ns = load->last_ns = now;
     load->from_ns = now + (options->each ? 0 : (uint64_t)(options->warm_seconds * 1e9));
     load->until_ns = options->each ? UINT64_MAX : load->from_ns + (uint64_t)(options->seconds * 1e9);
-    if (options->rate > 0)
-        (void)prctl(PR_SET_TIMERSLACK, 1); /* requests leave when they are due, not 50 us later */
 }
 
 bool load_go(struct load *load, double seconds)
 {
-    struct epoll_event events[EVENTS];
+    struct platform_event events[PLATFORM_EVENTS_MAX];
     uint64_t now = now_ns();
     const uint64_t end_ns = now + (uint64_t)(seconds * 1e9);
     if (load->start_ns == 0)
@@ -532,10 +519,10 @@ bool load_go(struct load *load, double seconds)
         const int ready = wait_for_events(load, now, end_ns, events);
         now = now_ns();
         for (int i = 0; i < ready; i++) {
-            struct load_connection *connection = events[i].data.ptr;
-            if ((events[i].events & (EPOLLIN | EPOLLHUP | EPOLLERR)) != 0)
+            struct load_connection *connection = &load->connections[events[i].slot];
+            if (events[i].readable)
                 receive(load, connection);
-            if ((events[i].events & EPOLLOUT) != 0 && connection->stream.fd >= 0)
+            if (events[i].writable && connection->stream.fd >= 0)
                 flush(load, connection);
             if (load->options.rate == 0)
                 fill(load, connection, now);
@@ -596,8 +583,7 @@ struct load *load_new(const struct load_options *options)
     load->options = *options;
     load->missing = count;
     allow_files(count);
-    load->epoll = epoll_create1(EPOLL_CLOEXEC);
-    CHECK(load->epoll >= 0);
+    load->poller = platform_poller_new(count, options->rate > 0);
     load->connections = mem_zalloc(count, sizeof *load->connections);
     load->unsent = mem_zalloc(count, sizeof *load->unsent);
     for (uint32_t i = 0; i < count; i++) {
@@ -630,7 +616,7 @@ void load_free(struct load *load)
     }
     for (size_t i = 0; i < load->requests_count; i++)
         load_request_close(&load->requests[i]);
-    close(load->epoll);
+    platform_poller_free(load->poller);
     mem_free(load->connections);
     mem_free(load->unsent);
     mem_free(load);

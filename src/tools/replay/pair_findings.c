@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/platform.h"
 #include "machine/apply/run_entry.h"
 #include "tools/replay/pair_private.h"
 #include "tools/replay/stored_rows.h"
@@ -54,7 +55,7 @@ static size_t pass_variable(struct slice text, size_t at)
 static bool is_of_luajit(struct slice text)
 {
     static const char attempt[] = "attempt to ";
-    return text.size > 0 && memmem(text.data, text.size, attempt, sizeof attempt - 1) != NULL;
+    return text.size > 0 && platform_memmem(text.data, text.size, attempt, sizeof attempt - 1) != NULL;
 }
 
 /* Returns the place or the variable that begins at `at`; empty: none does. `message`: the text is that of an error, which

@@ -2,6 +2,7 @@
 #include "tools/replay/write_notes.h"
 
 #include "base/memory.h"
+#include "base/platform.h"
 #include "script/host/row_upgrade.h"
 #include "script/language/test_hooks.h"
 #include "script/module/bundle.h"
@@ -179,7 +180,7 @@ struct slice write_find_code(const struct write_place *place, struct slice bundl
     for (unsigned line = *number; place->tail && line > 0; line--) {
         size_t indentation = 0;
         const struct slice text = line_at(source, at, &indentation);
-        if (indentation <= deepest && memmem(text.data, text.size, "return", 6) != NULL) {
+        if (indentation <= deepest && platform_memmem(text.data, text.size, "return", 6) != NULL) {
             code = text;
             *number = line;
             break;

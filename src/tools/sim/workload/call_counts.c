@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/platform.h"
 #include "tools/sim/workload/service_private.h"
 #include "wire/error.h"
 #include "wire/json_write.h"
@@ -110,7 +111,7 @@ static bool names_a_line(struct slice message)
     const uint8_t *space = memchr(message.data, ' ', message.size);
     size_t size = space != NULL ? (size_t)(space - message.data) : 0;
     return size > sizeof ending && message.data[size - 1] == ':' &&
-           memmem(message.data, size, ending, sizeof ending - 1) != NULL;
+           platform_memmem(message.data, size, ending, sizeof ending - 1) != NULL;
 }
 
 uint32_t service_refusal_weight(struct slice code, struct slice message)

@@ -37,7 +37,7 @@ struct judging {
     struct machine_results results;
     struct given *given; /* by index */
     raft_index last;
-    size_t *queries; /* ops, by the index of their answers */
+    const struct service_op **queries; /* by the index of their answers */
     size_t queries_count, queries_done;
     struct tally *tallies; /* open addressing */
     size_t tallies_capacity;
@@ -99,13 +99,12 @@ static void blame_value(struct service *service, const struct service_op *op, co
 
 /* --- the log, once more -------------------------------------------------------------------------------------------------------- */
 
-static int compare_queries(const void *left, const void *right, void *context)
+static int compare_queries(const void *left, const void *right)
 {
-    const struct service *service = context;
-    size_t a = *(const size_t *)left;
-    size_t b = *(const size_t *)right;
-    if (service->ops[a].index != service->ops[b].index)
-        return service->ops[a].index < service->ops[b].index ? -1 : 1;
+    const struct service_op *a = *(const struct service_op *const *)left;
+    const struct service_op *b = *(const struct service_op *const *)right;
+    if (a->index != b->index)
+        return a->index < b->index ? -1 : 1;
     return (a > b) - (a < b);
 }
 
@@ -115,8 +114,8 @@ static void list_queries(struct judging *judging)
     judging->queries = mem_zalloc(service->count + 1, sizeof *judging->queries);
     for (size_t i = 0; i < service->count; i++)
         if (service->ops[i].query && service->ops[i].index > 0)
-            judging->queries[judging->queries_count++] = i;
-    qsort_r(judging->queries, judging->queries_count, sizeof *judging->queries, compare_queries, service);
+            judging->queries[judging->queries_count++] = &service->ops[i];
+    qsort(judging->queries, judging->queries_count, sizeof *judging->queries, compare_queries);
 }
 
 static void ask_again(struct judging *judging, const struct service_op *op)
@@ -143,8 +142,12 @@ static bool is_worker_call(const struct entry *entry)
 {
     struct pack_reader reader = pack_reader_make(entry->payload);
     struct slice name;
-    return entry->kind == ENTRY_COMMAND && pack_read_text(&reader, &name) == STATUS_OK &&
-           memchr(name.data, '.', name.size) != memrchr(name.data, '.', name.size);
+    if (entry->kind != ENTRY_COMMAND || pack_read_text(&reader, &name) != STATUS_OK)
+        return false;
+    size_t dots = 0;
+    for (size_t i = 0; i < name.size; i++)
+        dots += name.data[i] == '.';
+    return dots > 1;
 }
 
 /* Shows an entry to the ledger, unless a failed timer, which is a finding anyway, has changed the course of tasks. */
@@ -176,7 +179,7 @@ static void apply_entry(struct judging *judging, struct slice record, const stru
     if (judging->service->workers != NULL)
         follow_tasks(judging, entry);
     for (; judging->queries_done < judging->queries_count; judging->queries_done++) {
-        const struct service_op *op = &judging->service->ops[judging->queries[judging->queries_done]];
+        const struct service_op *op = judging->queries[judging->queries_done];
         if (op->index != entry->index)
             break;
         ask_again(judging, op);
@@ -343,7 +346,7 @@ void service_judge(struct service *service, struct replica_world *world, uint32_
             judge_command(&judging, i);
     }
     if (judging.queries_done < judging.queries_count)
-        blame(service, &service->ops[judging.queries[judging.queries_done]], "there is no such entry");
+        blame(service, judging.queries[judging.queries_done], "there is no such entry");
     count(&judging);
     judge_counts(&judging);
     judge_state(&judging, world, node);
