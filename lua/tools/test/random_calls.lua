@@ -17,8 +17,8 @@ local lists = { { 3, 1, 2, 5, 4 }, {}, { n = 1, name = 'a' } }
 -- By the type of the argument that they replace. A number or a duration may also come as text.
 local edges = {
   string = { '', 'a\0b', ('x'):rep(2000), '\255\254', '\195\169', '0', 'a b', '-1', 'true', '\127', 'a/b', ('key'):rep(400), unpack(lists) },
-  number = { -0.0, 0, -1, 2 ^ 31, -2 ^ 31, 2 ^ 53, -2 ^ 53, 2 ^ 53 - 1, 1e300, 5e-324, 0.1, 0 / 0, 1 / 0, -1 / 0, 0.5, 1e15, '12', '5s', '1d',
-    unpack(lists) },
+  number = { -1 / math.huge, 0, -1, 2 ^ 31, -2 ^ 31, 2 ^ 53, -2 ^ 53, 2 ^ 53 - 1, 1e300, 5e-324, 0.1, 0 / 0, 1 / 0, -1 / 0, 0.5, 1e15,
+    '12', '5s', '1d', unpack(lists) },
   table = lists,
 }
 

@@ -11,6 +11,7 @@
 #include "base/trace.h"
 #include "rows/deadlines.h"
 #include "script/host/lua_heap.h"
+#include "script/language/arithmetic.h"
 #include "script/language/libraries.h"
 #include "script/language/collector.h"
 #include "script/language/environment.h"
@@ -201,6 +202,7 @@ struct vm *vm_new(struct tree *tree, size_t lua_bytes_max)
     vm->idle_budget.depth_max = INT32_MAX;
     vm->L = lua_newstate(lua_heap_allocate, vm);
     CHECK(vm->L != NULL);
+    arithmetic_setup(vm->L);
     luaJIT_setmode(vm->L, 0, LUAJIT_MODE_ENGINE | LUAJIT_MODE_OFF);
     if (lua_cpcall(vm->L, setup, NULL) != 0 && lua_isstring(vm->L, -1))
         LOG(LOG_ERROR, "script", "%s", lua_tostring(vm->L, -1));

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/checksum.h"
+#include "script/language/arithmetic.h"
 #include "script/language/budget.h"
 #include "script/language/sample.h"
 
@@ -84,6 +85,8 @@ static int run(lua_State *L)
     hasher_add(hasher, text, size);
     if (sample_find(L) == 0)
         hasher_add(hasher, "charges no samples", 18);
+    if (!arithmetic_is_standard(L))
+        hasher_add(hasher, "other arithmetic", 16);
     return 0;
 }
 
@@ -92,6 +95,7 @@ uint64_t behaviour_hash(void)
     struct hasher *hasher = hasher_new(0);
     lua_State *L = luaL_newstate();
     CHECK(L != NULL);
+    arithmetic_setup(L);
     luaJIT_setmode(L, 0, LUAJIT_MODE_ENGINE | LUAJIT_MODE_OFF);
     CHECK(lua_cpcall(L, run, hasher) == 0);
     lua_close(L);

@@ -131,7 +131,8 @@ static int text_sub(lua_State *L)
     size_t start = 0;
     const char *text = text_string(L, 1, &size);
     text_number(L, 2);
-    size_t count = range(size, text_whole(L, 2, 1), text_whole(L, 3, -1), &start);
+    const int64_t to = text_whole(L, 3, -1); /* its error comes first, with every compiler */
+    size_t count = range(size, text_whole(L, 2, 1), to, &start);
     if (count >= BYTES_A_UNIT)
         budget_charge(L, count / BYTES_A_UNIT);
     heavy_push(L, slice_make(count > 0 ? text + start : "", count));

@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "base/unicode.h"
+#include "script/language/arithmetic.h"
 #include "script/language/behaviour.h"
 #include "script/language/budget.h"
 #include "script/language/environment.h"
@@ -30,10 +31,9 @@
 #include "script/language/lua_state.h"
 #include "script/language/value.h"
 
-#if defined(__x86_64__)
+/* Whose results the processor gives. `make test-arm64` checks that arm64 gives those of x86-64. */
+#if defined(__x86_64__) || defined(__aarch64__)
 #define PLATFORM "x86-64"
-#elif defined(__aarch64__)
-#define PLATFORM "arm64"
 #else
 #define PLATFORM "another machine"
 #endif
@@ -133,9 +133,13 @@ static int sandbox_tonumber(lua_State *L)
         if (lua_type(L, 1) == LUA_TNUMBER)
             text_charge_conversion(L, 1);
     }
+    const int count = lua_gettop(L);
     lua_pushvalue(L, lua_upvalueindex(1));
-    lua_insert(L, 1);
-    lua_call(L, lua_gettop(L) - 1, 1);
+    for (int i = 1; i <= count; i++)
+        lua_pushvalue(L, i);
+    lua_call(L, count, 1);
+    if (count == 2)
+        arithmetic_keep_sign(L);
     if (lua_type(L, -1) == LUA_TNUMBER && !isfinite(lua_tonumber(L, -1)))
         lua_pushnil(L);
     return 1;
@@ -146,7 +150,8 @@ static int step_ipairs_slowly(lua_State *L)
 {
     if (lua_type(L, 2) == LUA_TSTRING)
         text_charge_conversion(L, 2);
-    return vm_of(L)->sampler.ipairs_fallback(L);
+    const int results = arithmetic_step_ipairs(L);
+    return results > 0 ? results : vm_of(L)->sampler.ipairs_fallback(L);
 }
 
 static int sandbox_setmetatable(lua_State *L)

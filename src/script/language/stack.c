@@ -11,6 +11,16 @@
 #include "script/language/dump.h"
 #include "script/language/identity.h"
 
+void stack_push_number_slowly(lua_State *L, double number)
+{
+    (lua_pushnumber)(L, number);
+    if (number == number)
+        return;
+    const volatile double zero = 0;
+    number = zero / zero;
+    memcpy(stack_of(L)->top - 1, &number, sizeof number);
+}
+
 /* Whether the state has its allocator and its end where they are expected. LuaJIT has just made room for a C function. */
 static bool is_state_known(lua_State *L)
 {

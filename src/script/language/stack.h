@@ -179,6 +179,9 @@ static inline void stack_push_nil(lua_State *L)
         lua_pushnil(L);
 }
 
+/* Works like lua_pushnumber, but a NaN gets the sign that this processor gives 0 / 0 (script/language/arithmetic.c). */
+void stack_push_number_slowly(lua_State *L, double number);
+
 static inline void stack_push_number(lua_State *L, double number)
 {
     uint64_t value;
@@ -186,7 +189,7 @@ static inline void stack_push_number(lua_State *L, double number)
     if (stack_has_room(L, 1) && number == number) /* LuaJIT has one NaN: the others are its tags */
         *stack_of(L)->top++ = value;
     else
-        lua_pushnumber(L, number);
+        stack_push_number_slowly(L, number);
 }
 
 /* Works like lua_insert, for `at` from 1 to the top. */
