@@ -74,6 +74,9 @@ describe('libtidelock', function()
     { 'race_with_failure', 'tells the truth about calls that race with a failing disk' },
     { 'close_in_callback', 'lets a callback call, poll and close' },
     { 'unpolled', 'bounds the answers of a program that does not poll, and serves it again afterwards #long' },
+    { 'changed_directory', 'keeps its files when the program changes its working directory' },
+    { 'member_without_cluster', "does not take the default of `cluster` for a member's new address" },
+    { 'few_descriptors', 'refuses to open without enough descriptors, and leaves most of them to the program' },
     { 'unformed', 'times requests out, and bounds them, while the cluster has not formed' },
   } do
     it(case[2], function() assert.equal('', run(('cases %s %s %s'):format(case[1], installed:path 'kv.lua', p.line))) end)

@@ -7,7 +7,6 @@
 #include <ev.h>
 
 #include "base/check.h"
-#include "base/platform.h"
 #include "library/handle.h"
 
 struct serving {
@@ -23,9 +22,9 @@ static void on_signal(struct ev_loop *loop, ev_signal *watcher, int events)
     struct serving *serving = ev_userdata(loop);
     (void)events;
     if (watcher->signum == SIGHUP && !serving->at_terminal) {
-        node_reload(handle_node(serving->handle), SIGHUP);
+        node_reload(serving->handle->node, SIGHUP);
     } else if (++serving->stop_signals == 1) {
-        node_stop(handle_node(serving->handle), watcher->signum);
+        node_stop(serving->handle->node, watcher->signum);
     } else {
         LOG(LOG_WARN, "node", "second signal: this node ends at once");
         _exit(NODE_EXIT_INTERRUPTED);
@@ -72,7 +71,6 @@ int serve_node(struct node_options *options, enum log_format format, struct buff
     log_setup(options->log_level, format);
     log_set_node(options->id);
     options->owns_process = true;
-    options->program = platform_program();
     serving.exit_code = handle_open(options, &program, &serving.handle, why);
     if (serving.handle != NULL) {
         ev_io ready;

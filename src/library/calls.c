@@ -39,7 +39,7 @@ static void signal_lower(struct signal_pipe *signal)
 
 void calls_rearm(struct tidelock *handle)
 {
-    if (handle->ready.raised && handle->fd_is_used)
+    if (handle->ready.raised && handle->fd_is_used && handle->socket >= 0)
         calls_wake_helper(handle);
     signal_lower(&handle->ready);
 }

@@ -16,16 +16,13 @@
 #include "library/settings.h"
 #include "node/thread.h"
 
-enum { READ_BYTES = 64 * 1024, INPUT_KEPT_BYTES = 1024 * 1024 };
+enum { READ_BYTES = 64 * 1024, INPUT_KEPT_BYTES = 1024 * 1024, START_DESCRIPTORS = 32 };
+
+static const char few_descriptors[] = "the process has too few free descriptors; raise its limit of open files";
 
 const char *tidelock_version(void)
 {
     return TIDELOCK_VERSION;
-}
-
-struct node_handle *handle_node(const struct tidelock *handle)
-{
-    return handle->node;
 }
 
 /* --- what the node's threads call ----------------------------------------------------------------------------- */
@@ -109,11 +106,23 @@ int handle_open(struct node_options *options, const struct tidelock_options *pro
     if (platform_pipe(handle->ready.fds) == 0 && platform_pipe(handle->helper_wake.fds) == 0)
         exit_code = node_start(options, &handle->node, why);
     else
-        buffer_append_text(why, "the process cannot open a pipe; raise its limit of open files");
+        buffer_append_text(why, few_descriptors);
     if (exit_code != NODE_EXIT_OK)
         free_handle(handle);
     *opened = exit_code == NODE_EXIT_OK ? handle : NULL;
     return exit_code;
+}
+
+/* libev and the node's threads abort if they cannot open a descriptor while they start. */
+static bool has_descriptors(void)
+{
+    int fds[START_DESCRIPTORS];
+    size_t count = 0;
+    while (count < START_DESCRIPTORS && platform_pipe(&fds[count]) == 0)
+        count += 2;
+    for (size_t i = 0; i < count; i++)
+        close(fds[i]);
+    return count == START_DESCRIPTORS;
 }
 
 struct tidelock *tidelock_open(const struct tidelock_options *options, struct tidelock_error *error)
@@ -121,11 +130,18 @@ struct tidelock *tidelock_open(const struct tidelock_options *options, struct ti
     struct tidelock *handle = NULL;
     struct buffer why = {0};
     struct settings *settings = NULL;
-    int code = settings_make(options, &settings, &why);
+    int code = NODE_EXIT_FAILED;
+    if (has_descriptors())
+        code = settings_make(options, &settings, &why);
+    else
+        buffer_append_text(&why, few_descriptors);
     if (code == NODE_EXIT_OK)
         code = handle_open(&settings->node, &settings->program, &handle, &why);
     /* Only a first start needs the services, and the node knows whether this is one. */
-    const struct buffer *said = code == NODE_EXIT_CONFIG && settings->unbuilt.size > 0 ? &settings->unbuilt : &why;
+    const struct buffer *said = code == NODE_EXIT_CONFIG && settings->unbuilt.size > 0 &&
+                                        slice_equal(buffer_slice(&why), slice_text(node_first_start_needs))
+                                    ? &settings->unbuilt
+                                    : &why;
     if (error != NULL) {
         error->code = code;
         snprintf(error->message, sizeof error->message, "%.*s", (int)said->size,
@@ -312,7 +328,7 @@ int tidelock_poll(struct tidelock *node, int timeout_ms)
 int tidelock_fd(struct tidelock *node)
 {
     pthread_mutex_lock(&node->lock);
-    if (!node->fd_is_used)
+    if (!node->fd_is_used && node->socket >= 0)
         calls_wake_helper(node);
     node->fd_is_used = true;
     pthread_mutex_unlock(&node->lock);

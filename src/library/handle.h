@@ -92,6 +92,4 @@ struct tidelock {
 int handle_open(struct node_options *options, const struct tidelock_options *program, struct tidelock **handle,
                 struct buffer *why);
 
-struct node_handle *handle_node(const struct tidelock *handle);
-
 #endif

@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/memory.h"
@@ -152,6 +153,18 @@ static const char *copy(struct settings *settings, const char *string)
     return string != NULL ? memcpy(own(settings, mem_alloc(strlen(string) + 1)), string, strlen(string) + 1) : NULL;
 }
 
+/* The node opens its files again later, when the program may have changed its working directory. */
+static const char *copy_path(struct settings *settings, const char *path)
+{
+    char directory[PATH_MAX];
+    if (path == NULL || path[0] == 0 || path[0] == '/' || getcwd(directory, sizeof directory) == NULL)
+        return copy(settings, path);
+    const size_t size = strlen(directory) + strlen(path) + 2;
+    char *absolute = own(settings, mem_alloc(size));
+    snprintf(absolute, size, "%s/%s", directory[1] != 0 ? directory : "", path);
+    return absolute;
+}
+
 static int refuse(struct buffer *why, int exit_code, const char *sentence)
 {
     buffer_append_text(why, sentence);
@@ -171,6 +184,7 @@ static int complete_addresses(struct settings *settings, struct buffer *why)
         snprintf(line, sizeof line, "%llu=%s", (unsigned long long)node->id,
                  node->advertise != NULL ? node->advertise : node->listen);
         node->cluster = copy(settings, line);
+        node->cluster_is_default = true;
         return NODE_EXIT_OK;
     }
     if (formation_parse_line(node->cluster, members, &count, why) != STATUS_OK)
@@ -209,16 +223,17 @@ int settings_make(const struct tidelock_options *options, struct settings **made
         return refuse(why, NODE_EXIT_USAGE, settings_wrong_size);
     settings_defaults(node);
     node->id = given->id != 0 ? given->id : 1;
-    node->data = copy(settings, given->data == NULL && given->disk != NULL ? "the program's disk" : given->data);
+    node->data = given->disk == NULL ? copy_path(settings, given->data)
+                                     : copy(settings, given->data != NULL ? given->data : "the program's disk");
     node->cluster = copy(settings, given->cluster);
     node->listen = copy(settings, given->listen);
     node->advertise = copy(settings, given->advertise);
-    node->trace = copy(settings, given->trace);
+    node->trace = copy_path(settings, given->trace);
     node->bundles = settings->bundles;
-    node->keys = (struct node_keys){.cluster_key = copy(settings, given->key),
-                                    .certificate = copy(settings, given->tls_cert),
-                                    .private_key = copy(settings, given->tls_key),
-                                    .trusted = copy(settings, given->tls_ca),
+    node->keys = (struct node_keys){.cluster_key = copy_path(settings, given->key),
+                                    .certificate = copy_path(settings, given->tls_cert),
+                                    .private_key = copy_path(settings, given->tls_key),
+                                    .trusted = copy_path(settings, given->tls_ca),
                                     .allow_plain = given->allow_plain};
     node->insecure = given->insecure;
     node->election_ms = given->election_ms != 0 ? given->election_ms : NODE_ELECTION_MS;

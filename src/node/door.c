@@ -23,6 +23,7 @@
 enum {
     /* for log, snapshots, threads and links of members: more than a node of today's clusters uses */
     OWN_FILES = 128,
+    GUEST_FILES_PARTS = 4,    /* the clients of a node inside a program get one of these parts of its descriptors */
     TOKENS_MS = 1000,         /* between two looks at the tokens of all clients */
     OUTSIDERS_MS = 60 * 1000, /* between two lines about who was refused as a member */
     UNKNOWN_MAX = 32,         /* connections beyond the clients that have not sent their first bytes */
@@ -53,6 +54,8 @@ void door_open(struct door *door, const struct node_options *options)
     const size_t files = limit.rlim_cur < wanted ? (size_t)limit.rlim_cur : (size_t)wanted;
     const size_t own = OWN_FILES + UNKNOWN_MAX;
     door->clients_max = files > 2 * own || files == wanted ? files - own : files / 3;
+    if (!options->owns_process && door->clients_max > limit.rlim_cur / GUEST_FILES_PARTS)
+        door->clients_max = (size_t)(limit.rlim_cur / GUEST_FILES_PARTS);
     if (door->clients_max > clients)
         door->clients_max = clients;
     door->unsent_max = memory_share(MEMORY_OUTPUT) / 2048;

@@ -1,4 +1,6 @@
 /* node/loop.c - the loop of a node that serves: its threads, and the order of a turn. */
+#include <poll.h>
+
 #include "base/check.h"
 #include "machine/brief.h"
 #include "node/control.h"
@@ -238,6 +240,8 @@ void loop_stop(struct node *node)
             worker_collect(threads[i]);
             out += worker_out(threads[i]);
         }
+        if (node->halted && out > 0) /* a job may be stuck on the failed disk, and the program lives on */
+            (void)poll(NULL, 0, 1);
     }
     net_finish(node->net, "this node ends");
     for (size_t i = 0; i < THREADS; i++)

@@ -42,11 +42,13 @@ enum {
 
 struct node_options {
     node_id id;
-    const char *data;            /* directory */
-    const char *listen;          /* HOST:PORT; NULL: no port */
-    const char *advertise;       /* HOST:PORT that forwards to `listen`; NULL: not given */
-    struct replica_self self;    /* zone, tags and priority, if given */
-    const char *cluster;         /* "1=H:P,2=H:P,...", for the first start; NULL: not given */
+    const char *data;         /* directory */
+    const char *listen;       /* HOST:PORT; NULL: no port */
+    const char *advertise;    /* HOST:PORT that forwards to `listen`; NULL: not given */
+    struct replica_self self; /* zone, tags and priority, if given */
+    const char *cluster;      /* "1=H:P,2=H:P,...", for the first start; NULL: not given */
+    bool
+        cluster_is_default; /* `cluster` names only this node because none was given, so it moves no member of a larger one */
     const struct slice *bundles; /* for the first start, in the order of the flags */
     size_t bundles_count;
     uint32_t heartbeat_ms; /* 0: default */
@@ -69,7 +71,6 @@ struct node_options {
     /* Called for node_reload: reads the configuration and `http_files` again. Returns false if that cannot be done. */
     bool (*reload)(void *context, enum log_level *level);
     void *reload_context;
-    const char *program; /* the tidelock binary, which tidelock.why runs; NULL: that request is refused */
     /* Gets the log lines up to `log_level`, from any of the node's threads, and from several at once. NULL: silence. */
     void (*log)(void *context, enum log_level level, const char *component, const char *message);
     /* Called once, on the node's thread, when its sockets, its other threads and its lock are gone. If `exit_code` is not 0,
@@ -86,9 +87,13 @@ struct node_options {
     int (*dial)(void *dial_context, uint64_t id, const char *address);
     void *dial_context;
     /* The process exists only for this node. The node then uses the process's log in place of `log`, raises the limit of open
-     * files, notifies systemd, prints a first token at the terminal, and exits the process where it would otherwise halt. */
+     * files, notifies systemd, prints a first token at the terminal, runs its own binary for tidelock.why,
+     * and exits the process where it would otherwise halt. */
     bool owns_process;
 };
+
+/* The reason for refusing a first start without members or services. */
+extern const char node_first_start_needs[];
 
 /* A running node. Any thread may call the functions below, until node_free. */
 struct node_handle;

@@ -145,14 +145,12 @@ void loop_stop(struct node *node);
  * frees nothing that a caller may be using, so it is safe inside any call of the replica. loop_run then returns. */
 void loop_halt(struct node *node);
 
-/* node/open.c: node_refuse stores the sentence and returns exit_code; node_random returns true randomness;
- * node_first_start_needs is the text about a first start. */
+/* node/open.c: node_refuse stores the sentence and returns exit_code; node_random returns true randomness. */
 int node_refuse(struct node *node, int exit_code, const char *sentence);
 uint64_t node_random(void);
 /* Opens and locks the data directory, and makes it if `create`. Refuses a directory with other files before it writes
  * anything. Returns an exit code. */
 int node_open_disk(struct node *node, bool create);
-extern const char node_first_start_needs[];
 
 /* At a first start: checks that the volume of the data directory can hold a node at all. Returns an exit code. */
 int node_check_volume(struct node *node);

@@ -180,7 +180,11 @@ int node_check_place(struct node *node, const struct node_options *options, cons
     const char *here = options->advertise != NULL ? options->advertise
                        : options->listen != NULL  ? options->listen
                                                   : address;
-    const bool moved = replica_moved(node->replica, node->disk, here, options->cluster);
+    struct members members;
+    bool pending = false;
+    const bool is_alone = replica_members(node->replica, &members, &pending) && members.count == 1;
+    const char *line = options->cluster_is_default && !is_alone ? NULL : options->cluster;
+    const bool moved = replica_moved(node->replica, node->disk, here, line);
     if (options->joins || node_leads_here(here, address) || moved) {
         note_place(node, identity, here);
         return NODE_EXIT_OK;

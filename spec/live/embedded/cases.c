@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <tidelock.h>
 
@@ -155,7 +156,7 @@ static atomic_int log_lines;
 static void count_line(void *context, int level, const char *line)
 {
     EXPECT(context == &options && level >= TIDELOCK_LOG_ERROR && level <= TIDELOCK_LOG_INFO);
-    log_lines += strstr(line, "its data is in data") != NULL;
+    log_lines += strstr(line, "its data is in /") != NULL && strstr(line, "/data") != NULL;
 }
 
 static void services(void)
@@ -208,6 +209,7 @@ static void refusals(void)
     expect_refusal(options, TIDELOCK_LATER, "data");
     tidelock_close(node);
     tidelock_close(NULL);
+    REFUSES(TIDELOCK_CONFIG, "none.key", .data = "data", .service = "deleted.lua", .key = "none.key");
     EXPECT(stops == 1);
 }
 
@@ -480,6 +482,75 @@ static void unpolled(void)
     tidelock_close(node);
 }
 
+static void changed_directory(void)
+{
+    struct stat facts;
+    options.trace = "spans";
+    EXPECT(mkdir("other", 0700) == 0);
+    open_node();
+    EXPECT(chdir("other") == 0);
+    static const char traceparent[] = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
+    SAME(call("kv.incr", "[\"n\"]", WITH(.timeout_ms = 60000, .traceparent = traceparent)), "1");
+    tidelock_close(node);
+    EXPECT(reason.code == TIDELOCK_OK && stat("../spans", &facts) == 0 && facts.st_size > 0);
+}
+
+static void member_without_cluster(void)
+{
+    struct tidelock *others[2];
+    char address[100];
+    for (int i = 0; i < 2; i++) {
+        struct tidelock_options other = {sizeof other, i == 0 ? "two" : "three", 2 + i, cluster, options.service};
+        EXPECT((others[i] = tidelock_open(&other, NULL)) != NULL);
+    }
+    options.cluster = cluster;
+    open_node();
+    SAME(call("kv.count", NULL, PATIENT), "0");
+    tidelock_close(node);
+    options.cluster = NULL;
+    open_node();
+    SAME(call("kv.count", NULL, PATIENT), "NO_LEADER");
+    tidelock_close(node);
+    EXPECT(reason.code == TIDELOCK_CONFIG && strstr(reason.message, "is registered at") != NULL);
+    tidelock_close(others[0]);
+    tidelock_close(others[1]);
+
+    options.data = "alone"; /* a cluster of one may get a port later */
+    for (int i = 0; i < 2; i++) {
+        open_node();
+        SAME(call("kv.count", NULL, PATIENT), "0");
+        tidelock_close(node);
+        EXPECT(sscanf(cluster, "1=%99[^,]", address) == 1);
+        options.listen = address;
+    }
+}
+
+static void count_client_limit(void *context, int level, const char *line)
+{
+    (void)context;
+    (void)level;
+    log_lines += strstr(line, "takes at most 256 clients") != NULL;
+}
+
+static void few_descriptors(void)
+{
+    struct tidelock_error error;
+    struct rlimit limit;
+    EXPECT(getrlimit(RLIMIT_NOFILE, &limit) == 0);
+    for (limit.rlim_cur = 3; node == NULL; limit.rlim_cur++) {
+        EXPECT(setrlimit(RLIMIT_NOFILE, &limit) == 0);
+        node = tidelock_open(&options, &error);
+        EXPECT(node != NULL || (error.code == TIDELOCK_FAILED && strstr(error.message, "open files") != NULL));
+    }
+    SAME(call("kv.incr", "[\"n\"]", PATIENT), "1");
+    tidelock_close(node);
+    EXPECT(setrlimit(RLIMIT_NOFILE, &(struct rlimit){1024, limit.rlim_max}) == 0);
+    options.log = count_client_limit;
+    open_node();
+    tidelock_close(node);
+    EXPECT(log_lines == 1);
+}
+
 static void joined(void)
 {
     options.service = NULL;
@@ -525,7 +596,8 @@ int main(int argc, char **argv)
                  CASE(streams),         CASE(descriptor),        CASE(many_threads),
                  CASE(race_with_close), CASE(race_with_failure), CASE(close_in_callback),
                  CASE(unformed),        CASE(unpolled),          CASE(joined),
-                 CASE(member)};
+                 CASE(member),          CASE(changed_directory), CASE(member_without_cluster),
+                 CASE(few_descriptors)};
     EXPECT(argc >= 3);
     options = (struct tidelock_options){.size = sizeof options,
                                         .data = "data",
