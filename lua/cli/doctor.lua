@@ -100,7 +100,7 @@ function checks.certificate(_, m, say)
   local days = (ends or 0) > 0 and (ends - sys.wall()) / 86400
   if days and days < CERTIFICATE_DAYS then
     say(days > 0 and ('its certificate ends in %.0f days'):format(days) or 'its certificate has ended',
-      'put a new one into the file of --tls-cert, and send the node SIGHUP')
+      'put a new one into the file of --tls-cert, and ' .. keys.RELOAD)
   end
 end
 
@@ -141,7 +141,7 @@ local function check_links(nodes, said, add)
       local runs, why = other and other ~= node and not other.down, keys.tls_error(said[node.id], member.id)
       if why and other and (runs or other.refuses) then
         add(node, ('TLS fails on its link to node %.0f at %s: %s'):format(member.id, member.address, why),
-          "correct the keys or certificates of these nodes, and send them SIGHUP; a member's certificate must be valid for servers and "
+          "correct each node's keys or certificates, and " .. keys.RELOAD .. "; a member's certificate must be valid for servers and "
           .. 'for clients (tidelock help security)')
       elseif runs and (member.complaint or '') ~= '' and (not member.linked or node.role == 'forming') then
         add(node, ('its link to node %.0f is refused: %s'):format(member.id, member.complaint), 'see the logs of both nodes')

@@ -15,13 +15,16 @@ local function ago(seconds)
   return ('%.0f seconds ago'):format(past)
 end
 
+-- libtidelock handles no signals, so SIGHUP would end the program around an embedded node.
+keys.RELOAD = 'send the node SIGHUP (never an embedded node: reopen that)'
+
 -- Checks what one node says in its metrics. say: takes the trouble, and what to do
 function keys.check(_, metrics, say)
   if metrics.tidelock_keys_not_read == 1 then
-    say('it could not read its keys again, and goes on with the older ones', 'its log names the file: mend it, and send the node SIGHUP')
+    say('it could not read its keys again, and goes on with the older ones', 'its log names the file: correct it, and ' .. keys.RELOAD)
   end
   if metrics.tidelock_keys_exposed == 1 then
-    say('the mode of its key file lets every user read it', 'chmod o= FILE for the files of --key and --tls-key, and send the node SIGHUP')
+    say('the mode of its key file lets every user read it', 'chmod o= FILE for the files of --key and --tls-key, and ' .. keys.RELOAD)
   end
 end
 
@@ -79,7 +82,7 @@ local function compare_keys(nodes, said, own, add)
     local list = lists[node]
     if list and table.concat(list, ' ') ~= table.concat(newest, ' ') then
       add(node, 'it has other keys than ' .. newest.name,
-        ('copy %s there, and send the node SIGHUP; until then, do not run tidelock key retire'):format(newest.name))
+        ('copy %s there, and %s; until then, do not run tidelock key retire'):format(newest.name, keys.RELOAD))
     end
   end
 end

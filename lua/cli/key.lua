@@ -11,7 +11,8 @@ tidelock key cert FILE     print the certificates, for clients: curl --cacert, r
 
 Anybody with FILE can be a member of the cluster, and may do everything: keep it as you keep a password.
 To change keys without downtime: rotate, copy FILE to all nodes, and send each node SIGHUP. Give clients the new certificates. When
-tidelock doctor --cluster-key FILE finds no node with other keys: retire, copy, and SIGHUP again.]],
+tidelock doctor --cluster-key FILE finds no node with other keys: retire, copy, and SIGHUP again.
+Reopen an embedded node instead, because SIGHUP would end its program.]],
   options = {},
 }
 
@@ -56,8 +57,8 @@ function actions.rotate(path, cli)
   local more, why = keys.new()
   if not more then cli.stop(1, why) end
   save(path, text .. more, true, cli)
-  cli.say(path, ' has ', count + 1, ' keys: copy it to all nodes, and send each SIGHUP. When tidelock doctor --cluster-key ', quote(path),
-    ' finds no node with other keys: tidelock key retire ', quote(path))
+  cli.say(path, ' has ', count + 1, ' keys: copy it to all nodes, and send each SIGHUP (never an embedded node: reopen that).',
+    ' When tidelock doctor --cluster-key ', quote(path), ' finds no node with other keys: tidelock key retire ', quote(path))
 end
 
 function actions.retire(path, cli)
@@ -65,7 +66,8 @@ function actions.retire(path, cli)
   local _, count = part(path, text, 0, false, cli)
   if count < 2 then cli.stop(1, path, ' has one key alone: tidelock key rotate ', quote(path), ' adds one first') end
   save(path, part(path, text, 1, false, cli), true, cli)
-  cli.say(path, ' has ', count - 1, count == 2 and ' key' or ' keys', ': copy it to all nodes, and send each SIGHUP')
+  cli.say(path, ' has ', count - 1, count == 2 and ' key' or ' keys',
+    ': copy it to all nodes, and send each SIGHUP (never an embedded node: reopen that)')
 end
 
 function actions.cert(path, cli)

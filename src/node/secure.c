@@ -94,7 +94,7 @@ static void warn_of_end(const struct node *node)
     (void)strftime(date, sizeof date, "%Y-%m-%d %H:%M", &parts);
     LOG(LOG_WARN, "net",
         "the certificate in %s has ended on %s UTC, so others refuse it: put a new one there, and send this node "
-        "SIGHUP",
+        "SIGHUP (never an embedded node: reopen that)",
         node->options->keys.certificate, date);
 }
 
