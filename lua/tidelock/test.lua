@@ -674,7 +674,15 @@ test.assertions = {
 local luassert = package.loaded.luassert
 if luassert then
   for name, check in pairs(test.assertions) do
-    luassert:register('assertion', name, function(_, arguments) return (check(unpack(arguments, 1, arguments.n))) end)
+    luassert:register('assertion', name, function(state, arguments)
+      local ok, found = check(unpack(arguments, 1, arguments.n))
+      if ok ~= state.mod and not rawget(state, 'failure_message') then
+        local shown = luassert:format { found, n = arguments.n, unpack(arguments, 2, arguments.n) }
+        state.failure_message = ('assert.%s: expected%s\n%s\nand found\n%s')
+          :format(name, state.mod and '' or ' anything but', table.concat(shown, '\n', 2, arguments.n), shown[1])
+      end
+      return ok
+    end)
   end
 end
 
