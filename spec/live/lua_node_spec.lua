@@ -51,7 +51,7 @@ describe('the rock in a plain LuaJIT', function()
       it('fails', function() assert.holds(test.host 'kv.lua', 'rows', { a = 1 }) end)]])
     local status, said = outside 'busted --lua=luajit -o plainTerminal shop/spec'
     assert.equal(1, status, said)
-    assert.matches('\n1 success / 1 failure / 0 errors.*shop_spec.lua:9', said)
+    assert.matches('\n1 success / 1 failure / 0 errors.*shop_spec.lua:9: .*expected.*%[a%] = 1.*found', said)
   end)
 
   it('runs the example, which closes the leader of three nodes', function()
@@ -79,6 +79,44 @@ describe('the rock in a plain LuaJIT', function()
       print((NODE:call('kv.incr', 'a'))) NODE:live('kv.get', 'a'):each(print)"]]
     assert.equal('1\n', run(program:format ''))
     assert.matches('^tidelock: .*\n2\n', run(program:format "log = 'info'"))
+  end)
+
+  it('finishes the requests that it has accepted before close, and refuses later ones', function()
+    sh('cp examples/kv.lua ' .. p.dir)
+    assert.equal('20\tSTOPPED\n', run [[luajit -e "local done, node = 0
+      local function count(value) done = done + (value and 1 or 0) end
+      for round = 1, 2 do
+        node = require 'tidelock.node'.open { data = 'data', service = 'kv.lua' }
+        if round == 2 then assert(node:call('kv.count')) end
+        assert(select(2, pcall(node.submit, node, 'kv.count', print)):find 'a callback, and then a name')
+        for _ = 1, 10 do assert(node:submit(count, 'kv.incr', 'a')) end
+        node:close()
+      end
+      print(done, select(2, node:submit(count, 'kv.count')).code)"]])
+  end)
+
+  it('warns that `cluster` adds no members to a cluster that has formed', function()
+    sh('cp examples/kv.lua ' .. p.dir)
+    local program = [[luajit -e "assert(require 'tidelock.node'.open { data = 'data', service = 'kv.lua', log = 'warn', cluster = '%s' }
+      :call('kv.incr', 'a'))"]]
+    assert.not_matches('members add', run(program:format(p.line:match '[^,]+')))
+    assert.matches('names 3 members, but this cluster has 1.*members add', run(program:format(p.line)))
+  end)
+
+  it('answers HTTP for the names of http_host and the pages of http_origin', function()
+    sh('cp examples/kv.lua ' .. p.dir)
+    p:write('http.lua', [[
+      local options = { data = 'data', service = 'kv.lua', listen = ..., http_host = 'db.example:80', http_origin = 'https://a.example' }
+      print(select(2, require 'tidelock.node'.open(options)).code)
+      options.http_host = 'db.example,other.example'
+      local node = assert(require 'tidelock.node'.open(options))
+      assert(node:call('kv.count'))
+      for _, header in ipairs { 'Host: other.example', 'Host: x.example', 'Origin: https://a.example', 'Origin: https://x.example' } do
+        local curl = io.popen(("curl -si -H '%s' http://%s/v1/kv/count"):format(header, options.listen))
+        print(curl:read '*a':lower():find(header:find 'Host' and '^http/1.1 200' or 'access%-control%-allow%-origin') ~= nil)
+      end
+      node:close()]])
+    assert.equal('USAGE\ntrue\nfalse\ntrue\nfalse\n', run('luajit http.lua 127.0.0.1:' .. p.ports[1]))
   end)
 
   it('says what to install', function()

@@ -126,13 +126,28 @@ static void send_call(struct tidelock *handle, struct call *call, uint32_t timeo
     call->end = handle->written + unsent_bytes(handle);
 }
 
+static bool awaits_answer(const struct tidelock *handle)
+{
+    for (size_t slot = 0; slot < handle->slots; slot++) {
+        const struct call *call = handle->calls[slot];
+        if (call != NULL && call->kind < CALL_LIVE && call->state != CALL_ENDED)
+            return true;
+    }
+    return false;
+}
+
 void calls_review_held(struct tidelock *handle)
 {
     const uint64_t now = now_ms();
-    handle->held_due_ms = UINT64_MAX;
+    /* A stopping node refuses the requests that it has not read yet, so it is told only after their answers. */
+    if (handle->stop_due_ms != 0 && (now >= handle->stop_due_ms || !awaits_answer(handle))) {
+        handle->stop_due_ms = 0;
+        node_stop(handle->node, 0);
+    }
+    handle->held_due_ms = handle->stop_due_ms != 0 ? handle->stop_due_ms : UINT64_MAX;
     handle->held_end = &handle->held;
     for (struct call *call = NULL; (call = *handle->held_end) != NULL;) {
-        const bool ends = handle->stopping || call->cancelled;
+        const bool ends = (handle->stopping && handle->stop_due_ms == 0) || call->cancelled;
         if (!ends && !handle->serves && now < call->deadline_ms) {
             handle->held_due_ms = call->deadline_ms < handle->held_due_ms ? call->deadline_ms : handle->held_due_ms;
             handle->held_end = &call->next_held;
@@ -196,7 +211,7 @@ static void *run_helper(void *argument)
                                      (handle->fd_is_used && !handle->ready.raised ? POLLIN : 0));
         struct pollfd fds[] = {{.fd = events != 0 ? handle->socket : -1, .events = events},
                                {.fd = handle->helper_wake.fds[0], .events = POLLIN}};
-        const int timeout_ms = handle->held != NULL ? (int)(handle->held_due_ms - now) : -1;
+        const int timeout_ms = handle->held_due_ms != UINT64_MAX ? (int)(handle->held_due_ms - now) : -1;
         pthread_mutex_unlock(&handle->lock);
         (void)poll(fds, 2, timeout_ms);
         pthread_mutex_lock(&handle->lock);

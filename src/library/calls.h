@@ -19,7 +19,8 @@ bool calls_is_poller(const struct tidelock *handle);
 /* Writes as much output as the socket takes. */
 void calls_flush(struct tidelock *handle);
 
-/* Sends the held requests if the node serves, and ends those that have timed out, or all if the node stops. */
+/* Sends the held requests if the node serves, and ends those that have timed out, or all if the node stops. After
+ * tidelock_stop, it also stops the node once no call awaits an answer, or their time is over. */
 void calls_review_held(struct tidelock *handle);
 
 /* Closes the socket, whose input has been delivered to its end, and ends the requests that were on it. */

@@ -17,6 +17,8 @@ enum {
 
 static const uint8_t packed_nil = 0xc0;
 
+static struct pack_item item_of(struct slice value);
+
 /* --- requests ------------------------------------------------------------------------------------------------- */
 
 static bool refuse(struct buffer *out, enum error_code code, const char *sentence)
@@ -104,6 +106,11 @@ bool codec_request(struct buffer *out, enum call_kind kind, const char *name, co
     if (strcmp(name, "tidelock.live") == 0 || strcmp(name, "tidelock.watch") == 0 ||
         strcmp(name, "tidelock.unwatch") == 0)
         return refuse(out, ERROR_BAD_REQUEST, "use tidelock_live, tidelock_watch and tidelock_cancel for streams");
+    /* The node closes the connection after a wrong token, and all other requests would be lost with it. */
+    if (strcmp(name, "tidelock.auth") == 0)
+        return refuse(out, ERROR_BAD_REQUEST, "the program has the rights of the key's holder, and needs no token");
+    if (kind == CALL_WATCH && strchr(name, '.') != NULL)
+        return refuse(out, ERROR_BAD_REQUEST, "give the mount and the topic separately, like \"kv\", \"expired\"");
     const char *method = kind == CALL_LIVE ? "tidelock.live" : kind == CALL_WATCH ? "tidelock.watch" : name;
     pack_array(out, 5);
     pack_u64(out, 0);
@@ -113,6 +120,7 @@ bool codec_request(struct buffer *out, enum call_kind kind, const char *name, co
         pack_array(out, kind == CALL_WATCH ? 6 : options->from != NULL ? 3 : 2);
         pack_text(out, slice_text(name));
     }
+    const size_t args_at = out->size;
     if (kind == CALL_WATCH) {
         pack_optional(out, args);
         pack_optional(out, options->prefix);
@@ -121,6 +129,9 @@ bool codec_request(struct buffer *out, enum call_kind kind, const char *name, co
         pack_boolean(out, true);  /* tagged */
     } else if (!pack_arguments(out, args, options)) {
         return false;
+    } else if (item_of(slice_make(out->data + args_at, out->size - args_at)).type != PACK_ARRAY) {
+        return refuse(out, ERROR_BAD_ARGS,
+                      "the arguments must be a list, even if there is only one: [{\"id\": 1}]");
     }
     if (kind == CALL_LIVE && options->from != NULL)
         pack_text(out, slice_text(options->from));

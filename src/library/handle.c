@@ -41,6 +41,7 @@ static void on_stopped(void *context, int exit_code, const char *sentence)
     struct tidelock *handle = context;
     pthread_mutex_lock(&handle->lock);
     handle->stopping = handle->stopped = true;
+    handle->stop_due_ms = 0;
     handle->reason.code = exit_code;
     snprintf(handle->reason.message, sizeof handle->reason.message, "%s", sentence);
     calls_review_held(handle);
@@ -192,6 +193,8 @@ static int deliver(struct tidelock *handle)
         pthread_mutex_lock(&handle->lock);
     }
     buffer_close(&strings);
+    if (count > 0 && handle->stop_due_ms != 0)
+        calls_review_held(handle);
     return count;
 }
 
@@ -340,8 +343,10 @@ void tidelock_stop(struct tidelock *node)
     pthread_mutex_lock(&node->lock);
     if (!node->stopping) {
         node->stopping = true;
+        node->stop_due_ms = thread_clock_us() / 1000 + NODE_DRAIN_MS;
         calls_review_held(node);
-        node_stop(node->node, 0);
+        if (node->stop_due_ms != 0)
+            calls_wake_helper(node);
     }
     pthread_mutex_unlock(&node->lock);
 }

@@ -60,7 +60,8 @@ struct tidelock {
     unsigned depth;   /* of the poller's nested polls; 0: no thread polls */
     unsigned waiters; /* threads that wait for the poller */
     bool serves, stopping, stopped;
-    bool finished; /* all callbacks have run, and on_stop has begun */
+    uint64_t stop_due_ms; /* after tidelock_stop: when to stop the node despite open calls; 0: no stop is pending */
+    bool finished;        /* all callbacks have run, and on_stop has begun */
     bool closing, closes_after_poll;
     struct tidelock_error reason;
     struct signal_pipe ready; /* for the poller, and for the program's event loop */

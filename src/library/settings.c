@@ -211,6 +211,8 @@ static const char *objection(const struct tidelock_options *given, const struct 
         return "`memory_bytes` must be at least 64 MiB";
     if (given->log_level < 0 || given->log_level > TIDELOCK_LOG_DEBUG)
         return "`log_level` must be an enum tidelock_log_level";
+    if (given->http_host != NULL && strpbrk(given->http_host, ":/ ") != NULL)
+        return "`http_host` must be host names without ports, such as \"db.example,db\"";
     return secure_objection(&node->keys);
 }
 
@@ -235,6 +237,8 @@ int settings_make(const struct tidelock_options *options, struct settings **made
                                     .private_key = copy_path(settings, given->tls_key),
                                     .trusted = copy_path(settings, given->tls_ca),
                                     .allow_plain = given->allow_plain};
+    node->http_hosts = copy(settings, given->http_host);
+    node->http_origins = copy(settings, given->http_origin);
     node->insecure = given->insecure;
     node->election_ms = given->election_ms != 0 ? given->election_ms : NODE_ELECTION_MS;
     node->heartbeat_ms = given->heartbeat_ms != 0 ? given->heartbeat_ms : (node->election_ms + 9) / 10;

@@ -101,6 +101,9 @@ struct tidelock_options {
     int (*dial)(void *context, uint64_t id, const char *address);
 
     const char *trace; /* the file for the spans of sampled requests; see `tidelock help tracing` */
+
+    /* As the flags of the same names, with commas between several values: "db.example,db" and "https://shop.example". */
+    const char *http_host, *http_origin;
 };
 
 /* A function for the option `log`, which writes each line to stderr. */
@@ -109,8 +112,9 @@ void tidelock_log_stderr(void *context, int level, const char *line);
 /* Starts a node, and returns without waiting for an election. Returns NULL after filling `error`, which may be NULL. */
 struct tidelock *tidelock_open(const struct tidelock_options *options, struct tidelock_error *error);
 
-/* Asks the node to stop, and returns at once. Requests in progress get up to 5 seconds to finish, and new ones are not
- * accepted. The handle stays valid, so this is how to end other threads that use it before tidelock_close. */
+/* Asks the node to stop, and returns at once. New requests are not accepted. The node first runs on until all accepted calls
+ * and queries have had their callbacks, for at most 5 seconds. The handle stays valid, so this is how to end other threads
+ * that use it before tidelock_close. */
 void tidelock_stop(struct tidelock *node);
 
 /* Stops the node, waits for its threads, runs all remaining callbacks and frees the handle. NULL does nothing.

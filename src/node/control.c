@@ -97,6 +97,18 @@ void control_admit_clients(struct node *node)
     ev_async_send(node->loop, &node->handle->wake);
 }
 
+static void warn_of_ignored_members(const char *cluster, size_t members)
+{
+    size_t named = 1;
+    for (const char *at = cluster; *at != 0; at++)
+        named += *at == ',';
+    if (named > members)
+        LOG(LOG_WARN, "node",
+            "`cluster` names %zu members, but this cluster has %zu. The option sets the members only at the first "
+            "start; add others with tidelock members add",
+            named, members);
+}
+
 void control_turn(struct node *node)
 {
     struct members members;
@@ -104,6 +116,8 @@ void control_turn(struct node *node)
     if (node->handle->serves || !replica_members(node->replica, &members, &pending))
         return;
     node->handle->serves = true;
+    if (!node->options->owns_process && node->options->cluster != NULL)
+        warn_of_ignored_members(node->options->cluster, members.count);
     if (node->options->serves != NULL)
         node->options->serves(node->options->context);
 }

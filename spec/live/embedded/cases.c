@@ -127,7 +127,8 @@ static void answers(void)
     tidelock_query(node, "kv.incr", "[\"n\"]", NULL, note, &refused);
     SAME(await(&refused, 1), "BAD_REQUEST");
     SAME(call("kv.get", "[\"n\"", NULL), "BAD_ARGS");
-    SAME(call("kv.get", "7", NULL), "BAD_REQUEST");
+    SAME(call("kv.get", "{\"id\": 7}", NULL), "BAD_ARGS");
+    SAME(call("tidelock.auth", "[\"x\"]", NULL), "BAD_REQUEST");
     SAME(call("kv.get", "\x92\xa1n", WITH(.msgpack = true, .args_size = 3)), "BAD_ARGS");
     SAME(call(NULL, NULL, NULL), "BAD_REQUEST");
     SAME(call("tidelock.watch", "[\"kv\"]", NULL), "BAD_REQUEST");
@@ -240,6 +241,9 @@ static void streams(void)
     EXPECT(live.answer.last && watch.answer.last && !tidelock_cancel(node, watch_id) && !tidelock_cancel(node, 0));
     call("kv.set", "[\"c\", 4]", NULL); /* the cancelled count would change */
 
+    struct seen dotted = {0};
+    tidelock_watch(node, "kv.expired", NULL, NULL, note, &dotted);
+    SAME(await(&dotted, 1), "BAD_REQUEST");
     tidelock_live(node, "kv.none", NULL, NULL, note, &unknown);
     SAME(await(&unknown, 1), "UNKNOWN_COMMAND");
     tidelock_watch(node, "kv", NULL, WITH(.from = start.position, .prefix = "b"), note, &resumed);

@@ -109,7 +109,11 @@ end
 ---@param callback fun(value: tidelock.value?, error: tidelock.error?, index: integer?)
 ---@param name string
 ---@param ... tidelock.value
+---@return true? accepted nil if the node has stopped; the callback then never runs
+---@return tidelock.error? error
 function node:submit(callback, name, ...)
+  if type(callback) ~= 'function' or type(name) ~= 'string' then error('submit takes a callback, and then a name and arguments', 2) end
+  if self.stopped then return nil, self.stopped end
   local function receive(answer)
     self:defer(function() callback(client.results(name, not answer.error and answer.value or nil, answer.error, answer.index)) end)
   end
@@ -119,6 +123,7 @@ function node:submit(callback, name, ...)
   if args then id, err = self:send('call', name, args, options, receive) end
   if not id then receive { error = err } end
   self:wake_event_loop()
+  return true
 end
 
 --- Follows a query, as client:live does.

@@ -12,7 +12,7 @@ struct tidelock_options { size_t size; const char *data; uint64_t id; const char
   const char *key, *tls_cert, *tls_key, *tls_ca; bool allow_plain, insecure; uint32_t heartbeat_ms; uint32_t election_ms;
   uint64_t memory_bytes; void *context; void (*on_stop)(void *context, const struct tidelock_error *reason);
   void (*log)(void *context, int level, const char *line); int log_level; const struct tidelock_disk *disk;
-  int (*dial)(void *context, uint64_t id, const char *address); const char *trace; };
+  int (*dial)(void *context, uint64_t id, const char *address); const char *trace; const char *http_host, *http_origin; };
 struct tidelock_request_options { size_t size; uint32_t timeout_ms; int read; bool msgpack; size_t args_size;
   const char *session; uint64_t seq, done_below; const char *from; const char *prefix; const char *traceparent; };
 struct tidelock_answer { uint64_t id; const char *code; const char *message; const char *value; size_t size; uint64_t index;
@@ -42,7 +42,7 @@ local LEVELS = { error = 1, warn = 2, info = 3, debug = 4 }
 local OPTIONS = { data = 'string', id = 'number', cluster = 'string', service = 'string', services = 'table', listen = 'string',
   advertise = 'string', key = 'string', tls_cert = 'string', tls_key = 'string', tls_ca = 'string', allow_plain = 'boolean',
   insecure = 'boolean', heartbeat_ms = 'number', election_ms = 'number', memory_bytes = 'number', timeout = 'number',
-  log = 'string', trace = 'string' }
+  log = 'string', trace = 'string', http_host = 'string', http_origin = 'string' }
 
 ---@class tidelock.node_handle
 ---@field pointer ffi.cdata*
