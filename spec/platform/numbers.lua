@@ -1,4 +1,5 @@
 -- A service that applies each operator and library function to the numbers on which processors tend to differ.
+-- luacheck: read globals utf8, ignore 581
 local numbers = { name = 'numbers', version = 1, commands = {}, queries = {}, state = { results = {} } }
 
 -- On arm64, LuaJIT keeps whole literals as integers, and results of divisions as floats. Both kinds are here.

@@ -1,7 +1,7 @@
 # Builds for other platforms, and their specs. They compile everything again, so `make test` leaves them out.
 .PHONY: test-posix arm64 test-arm64
 
-POSIX_SPECS := spec/unit/storage_spec.lua
+POSIX_SPECS := spec/unit/storage_spec.lua spec/unit/snapshot_file_spec.lua spec/unit/memory_spec.lua spec/fault
 
 test-posix: test-deps ## build with the POSIX fallbacks only (PLATFORM=posix), and run the demo and the storage specs
 	@$(MAKE) --no-print-directory PLATFORM=posix demo

@@ -12,7 +12,8 @@ end
 -- -> { [file] = { [file it calls] = true } }
 function graph.read(build)
   local defined, used, calls = {}, {}, {}
-  for _, line in ipairs(lines_of(("find src -name '*.c' ! -path src/cli/bytecode.c | sort | sed 's|^src/|%s/|; s|c$|o|' | xargs nm -A")
+  for _, line in ipairs(lines_of(("find src -name '*.c' ! -path src/cli/bytecode.c ! -name platform_posix.c | sort"
+    .. " | sed 's|^src/|%s/|; s|c$|o|' | xargs nm -A")
     :format(build))) do
     local path, kind, name = line:match('^(.-)%.o:%x* +(%a) (.+)$')
     local file = path:sub(#build + 2)

@@ -29,7 +29,6 @@
 #include <libaio.h>
 
 #include "base/check.h"
-#include "base/memory.h"
 
 const int platform_direct_flag = O_DIRECT;
 const char platform_descriptors[] = "/proc/self/fd";
@@ -75,12 +74,12 @@ bool platform_is_cached(int fd, uint64_t offset, size_t size)
     if (mapped == MAP_FAILED)
         return true;
     const size_t page = (size_t)sysconf(_SC_PAGESIZE);
-    unsigned char *pages = mem_alloc(size / page + 1);
-    const size_t count = mincore(mapped, size, pages) == 0 ? size / page : 0;
+    unsigned char *pages = malloc(size / page + 1);
+    const size_t count = pages != NULL && mincore(mapped, size, pages) == 0 ? size / page : 0;
     size_t cached = 0;
     while (cached < count && (pages[cached] & 1) != 0)
         cached++;
-    mem_free(pages);
+    free(pages);
     CHECK_EQ(munmap(mapped, size), 0);
     return cached == count;
 }
@@ -174,7 +173,8 @@ struct platform_poller {
 struct platform_poller *platform_poller_new(uint32_t slots, bool precise)
 {
     (void)slots;
-    struct platform_poller *poller = mem_alloc(sizeof *poller);
+    struct platform_poller *poller = malloc(sizeof *poller);
+    CHECK(poller != NULL);
     *poller = (struct platform_poller){epoll_create1(EPOLL_CLOEXEC), precise};
     CHECK(poller->epoll >= 0);
     if (precise)
@@ -206,7 +206,7 @@ int platform_poller_wait(struct platform_poller *poller, uint64_t ns, struct pla
 void platform_poller_free(struct platform_poller *poller)
 {
     close(poller->epoll);
-    mem_free(poller);
+    free(poller);
 }
 
 void platform_release_pages(void *pages, size_t size)

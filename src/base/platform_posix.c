@@ -16,7 +16,6 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/memory.h"
 
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 
@@ -109,7 +108,8 @@ struct platform_poller {
 
 struct platform_poller *platform_poller_new(uint32_t slots, bool precise)
 {
-    struct platform_poller *poller = mem_zalloc(1, sizeof *poller + slots * sizeof *poller->slots);
+    struct platform_poller *poller = calloc(1, sizeof *poller + slots * sizeof *poller->slots);
+    CHECK(poller != NULL);
     while (poller->count < slots)
         poller->slots[poller->count++].fd = -1;
     return poller;
@@ -137,7 +137,7 @@ int platform_poller_wait(struct platform_poller *poller, uint64_t ns, struct pla
 
 void platform_poller_free(struct platform_poller *poller)
 {
-    mem_free(poller);
+    free(poller);
 }
 
 void platform_release_pages(void *pages, size_t size)
