@@ -55,8 +55,12 @@ describe('a cluster of two x86-64 nodes and an arm64 node', function()
     p = P.new(3)
     p.times = '--heartbeat 100 --election 3000'
     local machines = p:says('run spec/platform/workloads.lua machines', 0)
-    for id = 1, 3 do start(id, machines .. ' --cluster ' .. p.line) end
+    for id = 1, 2 do start(id, machines .. ' --cluster ' .. p.line:match '^(.*),') end
     p:ready()
+    -- The arm64 node joins, because a founder checks its files in a child process, which qemu-user cannot execute.
+    p:says('members add ' .. p.line:match '[^,]*$', 0)
+    start(ARM, '--join 127.0.0.1:' .. p.ports[1])
+    p:wait('the promotion', function() return p:run('members promote ' .. ARM) == 0 end)
     for _, task in ipairs { 'charge', 'refund', 'ship' } do p:background(('work checkout.%s -- echo true'):format(task), task) end
   end)
 
