@@ -250,7 +250,7 @@ static void check_one_node(const char *locale)
     if (strcmp(call(&guest, "n.math", "[0.3, 3, 4e-308]"), "[0.3,0.3333333333333333,true,\"0.3\",2.5,\"0.3\"]") !=
         0)
         fail(__LINE__, guest.last);
-    REQUIRE(strstr(call(&guest, "tidelock.why", "[\"n\", \"rows\", \"n\"]"), "no tidelock binary") != NULL);
+    REQUIRE(strstr(call(&guest, "tidelock.why", "[\"n\", \"rows\", \"n\"]"), "inside another program") != NULL);
     REQUIRE(!try_open(&second, 0) && second.reason.code == TIDELOCK_LATER);
     close_guest(&guest, TIDELOCK_OK);
     REQUIRE(fegetround() == FE_UPWARD && fesetenv(FE_DFL_ENV) == 0);

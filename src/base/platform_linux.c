@@ -62,10 +62,13 @@ int platform_exchange(int directory, const char *one, const char *other)
 }
 
 /* The kernel grants a write lease only if the file has no other open descriptor or mapping. Closing the file ends the
- * lease. If somebody opens the file meanwhile, the kernel sends a signal: SIGURG is ignored, unlike the default SIGIO. */
+ * lease. If somebody opens the file meanwhile, the kernel sends a signal: SIGURG is ignored, unlike the default SIGIO.
+ * It goes to the calling thread, which in a node blocks it, so that a program around the node never sees it. */
 bool platform_is_only_opener(int fd)
 {
-    return fcntl(fd, F_SETSIG, SIGURG) == 0 && fcntl(fd, F_SETLEASE, F_WRLCK) == 0;
+    const struct f_owner_ex own_thread = {F_OWNER_TID, gettid()};
+    return fcntl(fd, F_SETOWN_EX, &own_thread) == 0 && fcntl(fd, F_SETSIG, SIGURG) == 0 &&
+           fcntl(fd, F_SETLEASE, F_WRLCK) == 0;
 }
 
 bool platform_is_cached(int fd, uint64_t offset, size_t size)
