@@ -1,6 +1,7 @@
 /* spec/guest/cycles.c - opens and closes nodes in one process, and checks that they leave the process as they found it.
  *
- * Usage: cycles DIRECTORY OPENS [LOCALE]. It prints one line, and nothing to stderr. Link it statically, with --wrap=mmap and
+ * Usage: cycles DIRECTORY OPENS [LOCALE]. With TIDELOCK_BINARY, it also tries tidelock.why. It prints one line, and nothing to stderr.
+ * Link it statically, with --wrap=mmap and
  * --wrap=munmap: no leak finder sees mapped pages, so this program counts them.
  */
 #include <arpa/inet.h>
@@ -35,7 +36,7 @@ static const char service[] =
     "return m\n";
 
 static const struct tidelock_request_options patient = {.size = sizeof patient, .timeout_ms = WAIT_MS};
-static const char *directory;
+static const char *directory, *binary;
 static char cluster[100], key[300];
 static atomic_long opens, mapped_bytes;
 
@@ -69,7 +70,7 @@ struct guest {
     char data[300];
     atomic_int asked, answered, succeeded, unknown, stops, lines, foreign_lines;
     struct tidelock_error reason;
-    char last[400]; /* the last value, or error message */
+    char last[2000]; /* the last value, or error message */
 };
 
 static void on_answer(void *context, const struct tidelock_answer *answer)
@@ -109,6 +110,7 @@ static bool try_open(struct guest *guest, unsigned id)
                                              .services = &(struct tidelock_service){.source = service},
                                              .services_count = 1,
                                              .election_ms = 200,
+                                             .binary = binary,
                                              .context = guest,
                                              .on_stop = on_stop,
                                              .log = id != 0 ? on_log : NULL};
@@ -253,6 +255,12 @@ static void check_one_node(const char *locale)
     REQUIRE(strstr(call(&guest, "tidelock.why", "[\"n\", \"rows\", \"n\"]"), "inside another program") != NULL);
     REQUIRE(!try_open(&second, 0) && second.reason.code == TIDELOCK_LATER);
     close_guest(&guest, TIDELOCK_OK);
+    if ((binary = getenv("TIDELOCK_BINARY")) != NULL) {
+        open_guest(&guest, 0);
+        (void)call(&guest, "n.add", NULL);
+        REQUIRE(strstr(call(&guest, "tidelock.why", "[\"n\", \"rows\", \"n\"]"), "n.add") != NULL);
+        close_guest(&guest, TIDELOCK_OK);
+    }
     REQUIRE(fegetround() == FE_UPWARD && fesetenv(FE_DFL_ENV) == 0);
 }
 

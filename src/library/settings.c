@@ -231,6 +231,7 @@ int settings_make(const struct tidelock_options *options, struct settings **made
     node->listen = copy(settings, given->listen);
     node->advertise = copy(settings, given->advertise);
     node->trace = copy_path(settings, given->trace);
+    node->program = copy_path(settings, given->binary);
     node->bundles = settings->bundles;
     node->keys = (struct node_keys){.cluster_key = copy_path(settings, given->key),
                                     .certificate = copy_path(settings, given->tls_cert),

@@ -104,6 +104,10 @@ struct tidelock_options {
 
     /* As the flags of the same names, with commas between several values: "db.example,db" and "https://shop.example". */
     const char *http_host, *http_origin;
+
+    /* The path of a tidelock binary of this version, which the request tidelock.why runs as a child process. Without it,
+     * that request is refused, and the library never starts a process. */
+    const char *binary;
 };
 
 /* A function for the option `log`, which writes each line to stderr. */

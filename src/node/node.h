@@ -71,6 +71,7 @@ struct node_options {
     /* Called for node_reload: reads the configuration and `http_files` again. Returns false if that cannot be done. */
     bool (*reload)(void *context, enum log_level *level);
     void *reload_context;
+    const char *program; /* without `owns_process`: the tidelock binary for tidelock.why; NULL: it is refused */
     /* Gets the log lines up to `log_level`, from any of the node's threads, and from several at once. NULL: silence. */
     void (*log)(void *context, enum log_level level, const char *component, const char *message);
     /* Called once, on the node's thread, when its sockets, its other threads and its lock are gone. If `exit_code` is not 0,

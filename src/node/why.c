@@ -69,7 +69,8 @@ static int spawn(const struct node *node, const struct question *question, int o
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
     posix_spawn_file_actions_adddup2(&actions, output, STDERR_FILENO);
-    const int error = posix_spawn(child, platform_program(), &actions, NULL, (char **)(uintptr_t)words, environ);
+    const char *program = node->options->owns_process ? platform_program() : node->options->program;
+    const int error = posix_spawn(child, program, &actions, NULL, (char **)(uintptr_t)words, environ);
     posix_spawn_file_actions_destroy(&actions);
     return error;
 }
@@ -167,9 +168,10 @@ void why_begin(struct node *node, uint64_t call, const struct request *request)
     struct buffer error = {0};
     const uint64_t state = replica_state_footprint(node->replica);
     const uint64_t share = memory_share(MEMORY_STATE);
-    if (!node->options->owns_process)
+    if (!node->options->owns_process && node->options->program == NULL)
         error_pack(&error, ERROR_BAD_REQUEST,
-                   "this node runs inside another program; ask another node, or run tidelock why");
+                   "this node runs inside another program, whose options name no tidelock binary; ask another "
+                   "node, or run tidelock why");
     else if (!read_question(request, replica_applied(node->replica), &question))
         error_pack(&error, ERROR_BAD_ARGS,
                    "tidelock.why takes a mount, a map, a key, and optionally the index to search before");
