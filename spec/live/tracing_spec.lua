@@ -33,7 +33,8 @@ local function spans_of(traceparent)
     local values = attributes_of(span)
     assert.is_true(#span.startTimeUnixNano == 19 and span.startTimeUnixNano <= span.endTimeUnixNano)
     assert.equal(values['error.type'] and 2, span.status and span.status.code)
-    lines[i] = table.concat({ titles[span.spanId] .. '<' .. (titles[span.parentSpanId] or '?'), values['rpc.method'], values['error.type'] }, ' ')
+    lines[i] = table.concat({ titles[span.spanId] .. '<' .. (titles[span.parentSpanId] or '?'), values['rpc.method'],
+      values['error.type'] }, ' ')
   end
   table.sort(lines)
   return lines

@@ -15,7 +15,9 @@ describe('the context of a sampled command', function()
   local m
   before_each(function() m = machine.new { shop = SHOP } end)
 
-  local function sampled(name, ...) return m:entry(4, machine.pack(name) .. machine.pack { ... } .. machine.pack { '', 0, 0, '', TRACEPARENT }) end
+  local function sampled(name, ...)
+    return m:entry(4, machine.pack(name) .. machine.pack { ... } .. machine.pack { '', 0, 0, '', TRACEPARENT })
+  end
 
   -- Returns the tasks, and their contexts by input.
   local function take(name)
