@@ -21,7 +21,7 @@ bench-call: all build/.trace-deps ## the CPU time of one `tidelock call`
 	@$(RUN_BENCH) spec/bench/call.lua
 
 bench-embedded: $(LIBRARY_OBJ) ## an in-process call of libtidelock beside RPC on loopback (SECONDS_EACH=0.5 ROUNDS=9)
-	@$(CC) $(CFLAGS_ALL) -o $(BUILD)/bench-embedded spec/bench/embedded.c $(LIBRARY_OBJ) $(LIBS)
+	@$(CC) $(CFLAGS_ALL) -D_GNU_SOURCE -o $(BUILD)/bench-embedded spec/bench/embedded.c $(LIBRARY_OBJ) $(LIBS)
 	@dir=$$(mktemp -d -p $${TMPDIR:-$(BUILD)}) && $(BUILD)/bench-embedded examples/kv.lua $$dir/data $(or $(SECONDS_EACH),0.5) \
 	  $(or $(ROUNDS),9); code=$$?; rm -rf $$dir; exit $$code
 
@@ -79,12 +79,12 @@ bench-calls: all $(BUILD)/peers/loadgen build/.trace-deps ## system calls and pa
 	@$(RUN_BENCH) spec/bench/calls.lua $(BUILD)/peers/loadgen
 
 bench-peers-programs: $(BUILD)/peers/loadgen build/.peers-deps
-	@$(CC) $(CFLAGS_ALL) -o $(BUILD)/peers/limits spec/bench/peers/limits.c
-	@$(CC) $(CFLAGS_ALL) -o $(BUILD)/peers/raftnode spec/bench/peers/raftnode.c -lraft -luv
+	@$(CC) $(CFLAGS_ALL) -D_GNU_SOURCE -o $(BUILD)/peers/limits spec/bench/peers/limits.c
+	@$(CC) $(CFLAGS_ALL) -D_GNU_SOURCE -o $(BUILD)/peers/raftnode spec/bench/peers/raftnode.c -lraft -luv
 
 $(BUILD)/peers/loadgen: $(wildcard spec/bench/peers/loadgen/*) $(CORE_OBJ)
 	@mkdir -p $(@D)
-	@$(CC) $(CFLAGS_ALL) -o $@ $(filter %.c,$^) $(CORE_OBJ) $(LIBS)
+	@$(CC) $(CFLAGS_ALL) -D_GNU_SOURCE -o $@ $(filter %.c,$^) $(CORE_OBJ) $(LIBS)
 
 # Settings by environment: SECS=10 REPS=3, and those that spec/bench/transfers.lua names.
 bench-transfers: all bench-peers-programs ## SpacetimeDB's public benchmark, transfers between accounts: tidelock, Redis with Lua, etcd
@@ -98,11 +98,11 @@ bench-snapshot: all $(BUILD)/peers/loadgen build/.redis-deps ## latency beside a
 	@$(BUILD)/tidelock run spec/bench/snapshot.lua $(BUILD)/peers/loadgen
 
 micro: $(BUILD)/libcore.so ## what applying kv.set costs, at 10 thousand, 100 thousand and 1 million rows (ROWS="10000000")
-	@$(CC) $(CFLAGS_ALL) -o $(BUILD)/micro-machine spec/bench/micro/machine.c $(CORE_OBJ) $(LIBS)
+	@$(CC) $(CFLAGS_ALL) -D_GNU_SOURCE -o $(BUILD)/micro-machine spec/bench/micro/machine.c $(CORE_OBJ) $(LIBS)
 	@$(BUILD)/micro-machine examples/kv.lua $(or $(ROWS),10000 100000 1000000)
 
 micro-costs: $(BUILD)/libcore.so ## what four services, the budget's hook, the digest and 10 million rows cost
-	@$(CC) $(CFLAGS_ALL) -o $(BUILD)/micro-costs spec/bench/micro/costs.c $(CORE_OBJ) $(LIBS)
+	@$(CC) $(CFLAGS_ALL) -D_GNU_SOURCE -o $(BUILD)/micro-costs spec/bench/micro/costs.c $(CORE_OBJ) $(LIBS)
 	@$(BUILD)/micro-costs examples $(ROWS)
 
 # Settings by environment: ONLY=pattern BUDGET=200000.
@@ -127,7 +127,7 @@ bench-host: $(BUILD)/libcore.so ## how long one entry holds a node for the host'
 	@LUA_PATH='./?.lua;./lua/?.lua;;' TIDELOCK_BUILD=$(BUILD) luajit spec/bench/host.lua $(or $(ROWS),1000 100000 1000000)
 
 micro-snapshot: $(BUILD)/libcore.so ## what taking and building a snapshot of 1 million rows costs, in three formats
-	@$(CC) $(CFLAGS_ALL) -o $(BUILD)/micro-snapshot spec/bench/micro/snapshot.c $(CORE_OBJ) $(LIBS)
+	@$(CC) $(CFLAGS_ALL) -D_GNU_SOURCE -o $(BUILD)/micro-snapshot spec/bench/micro/snapshot.c $(CORE_OBJ) $(LIBS)
 	@dir=$$(mktemp -d) && $(BUILD)/micro-snapshot examples/kv.lua 1000000 $$dir examples/formats/jsonl.lua \
 	  examples/formats/csv_orders.lua; code=$$?; rm -rf $$dir; exit $$code
 
