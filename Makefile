@@ -44,6 +44,7 @@ debian_python = $(foreach name,$(1),/usr/lib/python3/dist-packages/$(name):pytho
 WHEEL_NEEDS := $(call debian_python,build setuptools wheel)
 TEST_NEEDS  := gcc:gcc curl:curl luajit:luajit busted:lua-busted luacheck:lua-check clang:clang clang-format:clang-format \
                clang-tidy:clang-tidy libclang_rt.asan-x86_64.a:libclang-rt-dev nm:binutils strace:strace \
+               /usr/share/i18n/charmaps:locales zlib.h:zlib1g-dev \
                redis-server:redis-server /usr/sbin/nginx:nginx /usr/sbin/haproxy:haproxy systemd-sysusers:systemd-standalone-sysusers \
                redis-cli:redis-tools /usr/lib/python3/dist-packages/redis:python3-redis hiredis/hiredis.h:libhiredis-dev \
                /usr/lib/python3/dist-packages/pynvim:python3-pynvim groff:groff-base dpkg-shlibdeps:dpkg-dev \

@@ -91,7 +91,7 @@ Raft node inside your own program
  replicated Lua services without a network. This is the shared library.
 END
 
-static="libluajit-5.1-dev, libssl-dev, libzstd-dev, libmpfr-dev, libev-dev, libaio-dev, libwslay-dev${also_static:+, $also_static}"
+static="libluajit-5.1-dev, libssl-dev, zlib1g-dev, libzstd-dev, libmpfr-dev, libev-dev, libaio-dev, libwslay-dev${also_static:+, $also_static}"
 package libtidelock-dev libdevel "libtidelock0 (= $version), $static" << END
 Raft node inside your own program - development files
  libtidelock runs tidelock nodes on threads of a program, which calls their
