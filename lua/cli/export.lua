@@ -36,16 +36,21 @@ end
 local function to_csv(rows, schema, cli)
   local function each_row(f)
     rows:seek 'set'
-    for size in rows:lines(4) do
-      local a, b, c, d = size:byte(1, 4)
-      local ok, row = wire.unpack(rows:read(a + b * 2 ^ 8 + c * 2 ^ 16 + d * 2 ^ 24))
-      if not ok then cli.stop(1, 'a row is nested too deeply for CSV: use --format jsonl') end
-      f(row[1], row[2], row[3])
+    local bytes, at = '', 1
+    for piece in rows:lines(65536) do
+      bytes, at = bytes:sub(at) .. piece, 1
+      local after, row = wire.unpack_at(bytes, at)
+      while after do
+        f(row[1], row[2], row[3])
+        at, after, row = after, wire.unpack_at(bytes, after)
+      end
+      if after == nil then break end
     end
+    if at <= #bytes then cli.stop(1, 'a row is nested too deeply for CSV: use --format jsonl') end
   end
   local file = temporary(cli)
-  local ok, err = pcall(cells.export, schema, each_row, function(line)
-    local written, why = file:write(line, '\r\n')
+  local ok, err = pcall(cells.export, schema, each_row, function(text)
+    local written, why = file:write(text)
     if not written then cli.stop(1, 'a temporary file cannot be written: ', why) end
   end)
   if ok then return file end

@@ -255,15 +255,15 @@ end
 --- row that `importer` would not read back.
 ---@param schema? string
 ---@param each_row fun(f: fun(key: tidelock.key, value: tidelock.value, expires: integer?)) is called twice
----@param put fun(line: string) gets each line, without its end
+---@param put fun(text: string) gets the file in pieces
 function cells.export(schema, each_row, put)
   local row = schema and rows.parse(schema) or OPEN
   local key_title, names, expiring = survey(row, each_row)
   local header, columns, whole = plan_header(row, key_title, names, expiring)
   if not header then header, columns, whole = plan_header(row, key_title, nil, expiring) end
   assert(header and columns)
-  local line, write = {}, cell.write
-  put(table.concat(header, ','))
+  -- A string for each line would be slow: LuaJIT hashes only a few bytes of a string, so similar lines collide.
+  local parts, count, bytes, write = { table.concat(header, ','), '\r\n' }, 2, 0, cell.write
   each_row(function(key, value, expires)
     for i = 1, #columns do
       local column, item = columns[i], key
@@ -275,10 +275,14 @@ function cells.export(schema, each_row, put)
         fail(nil, nil, 'CSV cannot hold %s of the row %s: it is not UTF-8, or does not fit the schema; use JSON Lines (--format jsonl)',
           shown(column.name), escape.line(wire.pack_json(wire.pack(key))))
       end
-      line[i] = text
+      parts[count + 1], parts[count + 2], count, bytes = text, ',', count + 2, bytes + #text + 1
     end
-    put(table.concat(line, ','))
+    parts[count] = '\r\n'
+    if bytes < 65536 then return end
+    put(table.concat(parts, '', 1, count))
+    count, bytes = 0, 0
   end)
+  put(table.concat(parts, '', 1, count))
 end
 
 return cells

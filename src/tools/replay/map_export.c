@@ -83,15 +83,11 @@ static bool write_json(struct buffer *line, struct slice key, const char *field,
 
 static void write_msgpack(struct buffer *out, struct slice key, struct slice value, uint64_t deadline_ms)
 {
-    uint8_t size[4] = {0};
-    buffer_append(out, size, sizeof size);
     pack_array(out, deadline_ms != DEADLINE_NEVER ? 3 : 2);
     buffer_append(out, key.data, key.size);
     buffer_append(out, value.data, value.size);
     if (deadline_ms != DEADLINE_NEVER)
         pack_u64(out, deadline_ms);
-    for (size_t i = 0; i < sizeof size; i++)
-        out->data[i] = (uint8_t)((out->size - sizeof size) >> (8 * i));
 }
 
 /* Takes each row of a state, the host's first. */
