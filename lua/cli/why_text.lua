@@ -32,6 +32,7 @@ end
 -- Returns the cause of a write: its kind, its name, and its packed arguments.
 local function cause_of(entry, parts, write)
   if write.expired then return 'expiry' end
+  if write.renamed then return 'map_renamed', write.renamed end
   if write.part then
     local cause, name = write.part:match '^.-the (%l+) (%S+)$' -- a timer, a flow, or done of a task
     if cause then return cause, name, write.part_args end
@@ -91,6 +92,7 @@ end
 local sentences = { command = '%s', timer = 'the timer %s', task = 'done of the task %s', flow = 'the flow %s',
   import = 'an import to %s', expiry = 'its time ran out', init = 'init of %s', deploy = 'a deploy of %s',
   migration = 'a step of the migration of %s', undeploy = '%s was undeployed', map_dropped = 'a deploy of %s dropped the map',
+  map_renamed = 'a deploy renamed the map %s; earlier changes are under the old name',
   migration_undone = 'the migration of %s was taken back', on_expire = 'on_expire of %s', on_session_end = 'on_session_end of %s' }
 
 local function cause_text(entry, parts, write)

@@ -27,6 +27,9 @@ describe('the way back', function()
     assert.is_nil(said:find '[-+] [mi]%l+ ')
     assert.is_nil(p:says('deploy --keep-rows ' .. renamed, 0):find 'removed')
     p:says('query shop.get goods pear', 0, '{"price":3}')
+    for _, map in ipairs { 'items', 'goods' } do
+      assert.is_nil(p:says('why shop.' .. map .. ' pear', 0, 'a deploy renamed the map items to goods'):find 'dropped')
+    end
     p:says('deploy --dry-run --keep-rows ' .. service(p, 3, "other = 'map'"), 6, 'shop.goods')
     p:says('deploy --keep-rows ' .. service(p, 3, "other = 'map'"), 6, 'would remove shop.goods with 2 rows')
     p:says('undeploy --keep-rows shop', 6, 'would remove shop.goods with 2 rows')

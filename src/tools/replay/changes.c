@@ -30,8 +30,10 @@ struct changes {
     struct buffer mount, map; /* empty: all rows */
     struct buffer keys[CHANGES_KEYS_MAX];
     size_t keys_count;
-    uint32_t number; /* of the watched map; 0: there is none now */
-    uint32_t was;    /* the same before this entry */
+    uint32_t number;  /* of the watched map; 0: there is none now */
+    uint32_t was;     /* the same before this entry */
+    uint32_t renamed; /* the map to which this entry has given the watched name, or from which it has taken it */
+    char renaming[2 * HOST_TEXT_BYTES + 4]; /* "OLD to NEW" */
     bool saw_map;
     enum changes_detail detail;
     bool lines;             /* this entry runs with them */
@@ -76,6 +78,12 @@ static struct map_name *find_name(const struct changes *changes, uint32_t number
     return NULL;
 }
 
+static bool is_watched_name(const struct changes *changes, const struct map_name *name)
+{
+    return slice_equal(slice_text(name->mount), buffer_slice(&changes->mount)) &&
+           slice_equal(slice_text(name->map), buffer_slice(&changes->map));
+}
+
 static void learn_name(void *context, const struct map_name *name)
 {
     struct changes *changes = context;
@@ -83,10 +91,12 @@ static void learn_name(void *context, const struct map_name *name)
     if (known == NULL) {
         MEM_RESERVE(changes->names, changes->names_capacity, changes->names_count + 1);
         known = &changes->names[changes->names_count++];
+    } else if (is_watched_name(changes, known) != is_watched_name(changes, name)) {
+        changes->renamed = name->number;
+        snprintf(changes->renaming, sizeof changes->renaming, "%s to %s", known->map, name->map);
     }
     *known = *name;
-    if (slice_equal(slice_text(name->mount), buffer_slice(&changes->mount)) &&
-        slice_equal(slice_text(name->map), buffer_slice(&changes->map)))
+    if (is_watched_name(changes, name))
         changes->number = name->number;
 }
 
@@ -270,6 +280,7 @@ static void changes_begin(struct machine *machine, const struct entry *entry)
     struct changes *changes = machine->changes;
     const bool repeats = (entry->kind == ENTRY_COMMAND || entry->kind == ENTRY_BATCH) && !machine->debugged;
     changes->was = changes->number;
+    changes->renamed = 0;
     begin_run(machine, changes->detail == CHANGES_LINES && (!repeats || changes->in_row));
 }
 
@@ -417,7 +428,10 @@ static void pack_write(struct machine *machine, tree_mark at, const struct write
     fields += pack_value(out, "after", write->after);
     const struct write_place *place = vm_find_write(machine->vm, at, write->key);
     fields += pack_place(machine, place, out);
-    if (place == NULL && name->number == changes->was && changes->was != changes->number) {
+    if (place == NULL && name->number == changes->renamed) {
+        pack_field_text(out, "renamed", slice_text(changes->renaming));
+        fields++;
+    } else if (place == NULL && name->number == changes->was && changes->was != changes->number) {
         pack_field_boolean(out, "dropped", true);
         fields++;
     }
@@ -426,16 +440,19 @@ static void pack_write(struct machine *machine, tree_mark at, const struct write
     out->data[head] |= (uint8_t)fields; /* the head of a small map has its count */
 }
 
-/* The entry has dropped the watched map. Its rows are gone for the service, though later entries may remove them. */
-static uint32_t pack_dropped(struct machine *machine)
+/* The entry has dropped or renamed this map, which touches no row. A dropped map's rows are gone for the service, though
+ * later entries remove them. */
+static uint32_t pack_map_change(struct machine *machine, uint32_t number)
 {
     const struct changes *changes = machine->changes;
     struct buffer key = {0};
     uint32_t count = 0;
     for (size_t i = 0; i < changes->keys_count; i++) {
-        struct write write = {.key = tree_key(&key, changes->was, &changes->keys[i])};
+        struct write write = {.key = tree_key(&key, number, &changes->keys[i])};
         if (!tree_get(machine->tree, write.key, &write.before))
             continue;
+        if (number == changes->renamed)
+            write.after = write.before;
         pack_write(machine, tree_savepoint(machine->tree), &write);
         count++;
     }
@@ -503,8 +520,10 @@ static void changes_end(struct machine *machine, const struct entry *entry)
             pack_write(machine, at, &write);
         writes++;
     }
-    if (changes->was != 0 && changes->was != changes->number)
-        writes += pack_dropped(machine);
+    if (changes->was != 0 && changes->was != changes->number && changes->was != changes->renamed)
+        writes += pack_map_change(machine, changes->was);
+    if (changes->renamed != 0)
+        writes += pack_map_change(machine, changes->renamed);
     changes->in_row = writes > 0;
     if (writes > 0)
         keep(machine, entry, writes);
