@@ -26,6 +26,7 @@ local CASES = {
   { 'a given header line', 'x,y\na,b\n1,2\n', 'a/b 3:1/2', 'header_line = 2, key = false' },
   { 'the name of the key in the data', 'key,a\n1,b;key;c;d\n', 'key/a 2:1/b;key;c;d' },
   { 'the name of the key in the data only', 'a,b\n1,key\n2,x\n', 'a/b 2:1/key 3:2/x' },
+  { 'decimal commas, and no key', 'Nr;Betrag\n001;1,50\n', 'Nr/Betrag 2:001/1,50', 'key = false' },
   { 'a row of totals', 'key,a\nTotal,3\n', 'key/a 2:Total/3 (the last row looks like totals, but was read as data)' },
   { 'a header alone', 'key', 'key' },
   { 'a named encoding', 'key\n\128\252\n', 'key 2:€ü', 'encoding = "windows-1252"' },

@@ -47,8 +47,8 @@ local function find_header(input, key, options)
   local best, tie
   for separator in (given or ',;\t|'):gmatch '.' do
     local row = candidate(input, separator, key and key:lower(), options.header_line and 1 or TITLES_MAX)
-    if row and (not best or row.score > best.score) then best, tie = row, nil
-    elseif row and row.score == best.score and row.names > 1 then tie = separator end
+    if row and (not best or row.score > best.score or row.score == best.score and row.at < best.at) then best, tie = row, nil
+    elseif row and row.score == best.score and row.at == best.at and row.names > 1 then tie = separator end
   end
   if tie then input.fail(best.at, ("both '%s' and '%s' could separate the columns; choose with --separator"):format(best.separator, tie)) end
   return best and best.separator or given or ',', best and best.at or input.at
