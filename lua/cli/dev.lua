@@ -94,9 +94,14 @@ local function page_watcher(c, path, shown, cli)
   end
 end
 
--- Finds the map of each --seed. -> a list of { target, path }
-local function seeds_of(words, files, cli)
-  local seeds, maps = {}, {}
+local OPTIONS = { nodes = 'value', ['http-files'] = 'value', show = 'value', work = 'many', trace = 'value', users = 'value',
+  seed = 'many', key = 'many' }
+for name, kind in pairs(require 'internal.cells'.OPTIONS) do OPTIONS[name] = OPTIONS[name] or kind end
+
+-- Finds the map of each --seed. -> a list of { target, path, options }
+local function seeds_of(options, files, cli)
+  local words, keys, seeds, maps = options.seed or {}, options.key or {}, {}, {}
+  if keys[2] and #keys ~= #words then cli.stop(2, 'give --key once for all files of --seed, or once for each') end
   for _, file in ipairs(words[1] and files or {}) do
     local built = assert(deploy.build(file, 'machine', true))
     for map in pairs(built.shape.state or {}) do maps[#maps + 1] = built.mount .. '.' .. map end
@@ -108,6 +113,7 @@ local function seeds_of(words, files, cli)
     for _, map in ipairs(maps) do named[#named + 1] = (#maps == 1 or map:match '%.(.*)' == word:match '([^/.]*)[^/]*$') and map or nil end
     seeds[i] = { path = path or word, target = target or #named == 1 and named[1]
       or cli.stop(2, '--seed ', word, ': into which map? write --seed MOUNT.MAP=', word, '; the maps are ', table.concat(maps, ', ')) }
+    seeds[i].options = setmetatable({ key = keys[i] or keys[1] or false, temporary = true }, { __index = options })
   end
   return seeds
 end
@@ -252,22 +258,22 @@ dev also serves a live picture of the nodes. There you can kill, pause and resta
   --nodes N            how many nodes run, 1 to 9 (3)
   --seed FILE          import this file at the start (tidelock help data), into the map named like it, or the only one;
                        MOUNT.MAP=FILE names the map
-  --key COLUMN         the column with the keys in these files (key)
+  --key COLUMN         the column with the keys (key): once for all these files, or once for each. --encoding, --decimal and the other
+                       options with which tidelock import reads a file apply to all
   --show PORT          the port of the picture on 127.0.0.1 (7400, or any free port)
   --http-files PATH    a page of your own, or a folder with its files. The nodes show it to browsers below /files/, as you saved it last.
                        The default is NAME.html beside a service NAME.lua
   --trace FILE         all nodes append the spans of sampled requests to this file (tidelock help tracing)
   --users NAME,...     print a credential for each of these end users; bob:staff has the role staff (tidelock help users)
   --work TASK=COMMAND  run a worker for TASK or MOUNT.TASK, as tidelock work --concurrency 4 does. COMMAND is split at spaces]],
-  options = { nodes = 'value', ['http-files'] = 'value', show = 'value', work = 'many', trace = 'value', users = 'value',
-    seed = 'many', key = 'value' },
+  options = OPTIONS,
   begin = begin,
   run = function(options, files, cli)
     if #files == 0 then cli.stop(2, 'dev which file? like: tidelock dev examples/kv.lua') end
     local nodes = cli.number(options, 'nodes', 1, 9) or 3
     require('cli.start').bundle(files, cli, 1, cli.say) -- if the file is bad, this ends the command with the reason
     local machines, commands = {}, dev_workers.parse(options.work, cli)
-    local seeds = seeds_of(options.seed or {}, files, cli)
+    local seeds = seeds_of(options, files, cli)
     local logins, credentials = options.users and users.parse_for_dev(options.users, cli), ''
     for i, word in ipairs(files) do machines[i] = word end
     options['http-files'] = options['http-files'] or page_beside(files)
@@ -299,8 +305,7 @@ dev also serves a live picture of the nodes. There you can kill, pause and resta
       cli.stop(sys.interrupted() and 130 or 1, cli.lines(watch))
     end
     for _, seed in ipairs(seeds) do
-      local status = require 'cli.import'.file(assert(client.new(c.to, { timeout = 60000 })), seed.target, seed.path,
-        { key = options.key, temporary = true }, cli)
+      local status = require 'cli.import'.file(assert(client.new(c.to, { timeout = 60000 })), seed.target, seed.path, seed.options, cli)
       if status ~= 0 then return finish(status) end
     end
     say_how(c, files, pages, found, watchers.url, credentials)

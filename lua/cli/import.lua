@@ -17,15 +17,14 @@ Stores each record as a row, as put does; the map's schema converts the cells. I
   --format F           csv, json or jsonl; by default, the content decides
   --separator C   --encoding NAME   --header-line N     for a CSV file, if they are not detected
 ]] .. cells.USAGE .. '\n  --to H:P,...   --timeout MS (60000, for each batch)   --json',
-  options = { through = 'value', ['dry-run'] = 'flag', restart = 'flag', format = 'value', separator = 'value', encoding = 'value',
-    ['header-line'] = 'value', to = 'value', timeout = 'value', json = 'flag' },
+  options = { through = 'value', ['dry-run'] = 'flag', restart = 'flag', to = 'value', timeout = 'value', json = 'flag' },
 }
 for name, kind in pairs(cells.OPTIONS) do import.options[name] = kind end
 
 -- Opens the file. -> its reader, and a function that returns the next packed row and its line
 local function open(shape, name, path, options, cli)
   local reader = records.open(path, { format = options.format, separator = options.separator, encoding = options.encoding,
-    header_line = cli.number(options, 'header-line', 1, 2 ^ 31), key = not options.through and options.key })
+    header_line = cli.number(options, 'header-line', 1, 2 ^ 31), key = not options.through and (options.key or 'key') })
   if reader.bytes_read == 0 then error({ message = 'the input is empty' }, 0) end -- the command before a pipe may have failed
   local convert = options.through and cells.caller(shape.commands[name].args, reader, options)
     or cells.importer(shape.rows[name], reader, options)
@@ -44,7 +43,8 @@ local function summary(job, cli)
   if job.sent == 0 and job.skipped > 0 then return 'all records were imported before; --restart imports them again' end
   local text = job.calls and ('made %s of %s'):format(count, job.target)
     or ('imported %s into %s, which had %s and now has %s'):format(count, job.target, cli.thousands(job.had), cli.thousands(job.has))
-  return text .. (job.skipped > 0 and ('; an earlier run imported the first %s'):format(cli.thousands(job.skipped)) or '')
+  return text
+    .. (job.skipped > 0 and ('; an earlier run imported the first %s (--restart repeats them)'):format(cli.thousands(job.skipped)) or '')
 end
 
 -- Prints why an import has stopped, and how far it came. -> exit status

@@ -5,8 +5,9 @@ local escape, new_table = require 'internal.escape', require 'table.new'
 
 local cells = {}
 
---- The command-line options that `importer` and `caller` read.
-cells.OPTIONS = { key = 'value', types = 'value', decimal = 'value', ['drop-zeros'] = 'flag', ['list-separator'] = 'value' }
+--- The command-line options that say how a file is read.
+cells.OPTIONS = { format = 'value', separator = 'value', encoding = 'value', ['header-line'] = 'value',
+  key = 'value', types = 'value', decimal = 'value', ['drop-zeros'] = 'flag', ['list-separator'] = 'value' }
 cells.USAGE = [[
   --key COLUMN         the column with the keys (key); id:int gives its type, and a,b makes a list of two
   --types C:TYPE,...   types of columns that the schema does not declare, like zip:text; notes:skip leaves a column out
@@ -269,7 +270,7 @@ function cells.export(schema, each_row, put)
       local column, item = columns[i], key
       if column == whole then item = value elseif column.name == EXPIRES then item = expires elseif i > 1 then item = value[column.name] end
       local text
-      if item == nil then text = not keeps_empty(column) and '' elseif item == '' and keeps_empty(column) then text = ''
+      if item == nil then text = not keeps_empty(column) and '' or nil elseif item == '' and keeps_empty(column) then text = ''
       else text = write(item, column.field) end
       if not text then
         fail(nil, nil, 'CSV cannot hold %s of the row %s: it is not UTF-8, or does not fit the schema; use JSON Lines (--format jsonl)',

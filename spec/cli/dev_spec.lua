@@ -21,8 +21,10 @@ describe('dev', function()
     p = P.new(0)
     p:write('price.lua', text:format(1, ''))
     p:write('price.html', '<p>first')
-    local _, started = sh(('TMPDIR=%s %s dev %s --nodes 1 --http-files %s --seed %s > %s 2>&1 & echo $!'):format(p.dir, P.BIN,
-      p:path 'price.lua', p:path 'price.html', p:write('seed.csv', 'key,value\nmilk,2\n'), p:path 'said'))
+    local seeds = ('--seed %s --key key --seed %s --key id --encoding windows-1252'):format(
+      p:write('seed.csv', 'key,value\nmilk,2\n'), p:write('more.csv', 'id,$value\ncaf\233,4\n'))
+    local _, started = sh(('TMPDIR=%s %s dev %s --nodes 1 --http-files %s %s > %s 2>&1 & echo $!'):format(p.dir, P.BIN,
+      p:path 'price.lua', p:path 'price.html', seeds, p:path 'said'))
     pid = tonumber(started:match '%d+')
     p:wait('dev is ready', function()
       to = p:read 'said':match 'export TIDELOCK_TO=(%S+)\n'
@@ -48,6 +50,7 @@ describe('dev', function()
 
   it('imports --seed before it says that it runs, and ends if a seed is bad', function()
     assert.equal('2\n', run 'query price.get milk')
+    assert.equal('4\n', run 'query price.get café')
     p:says(('dev %s --nodes 1 --seed price.rows=%s'):format(p:path 'price.lua', p:write('bad.csv', 'id,value\na,1\n')), 2, 'bad.csv: line 1')
   end)
 
