@@ -16,7 +16,8 @@ one that took it. If the node knows no leader for 5 s, the command ends, and say
 
 With - for FILE, the backup is checked in TMPDIR first, and then written to standard output; the result goes to standard error.
 
-  --at MOMENT      the state after an entry (4711), or at a time (10:32, "5m ago"). It is built in this process from a node's archive
+  --at MOMENT      the state after an entry (4711), or at a time (10:32, "5m ago"). It is built in this process from a node's archive,
+                   and needs the role admin
   --to H:P,...     nodes to ask (or TIDELOCK_TO): the first that answers; if it ends meanwhile, the next one
   --format F       write the file in this format, a Lua module, instead of the cluster's. A format that loses a part of the state
                    makes an export: other programs can read it (tidelock snapshot inspect FILE --raw), restore refuses it
@@ -120,6 +121,7 @@ local function choose_target(path, cli)
     local directory, why = sys.tmpdir()
     if not directory then cli.stop(1, why) end
     os.remove(directory) -- only its name is needed; the file has none until it is complete, so a failure leaves nothing behind
+    sys.private_files() -- other users can list TMPDIR
     return directory .. '.snapshot'
   end
   if path:match('[^/]*$') == '' then cli.stop(2, path, ': name a file') end

@@ -287,12 +287,19 @@ static int sys_mkdir(lua_State *L)
     return 1;
 }
 
-/* private_directory(path) -> true: makes a directory that must not exist. Only its owner can read it, or any file that this
- * process makes from now on. */
+/* private_files(): only its owner can read a file that this process makes from now on. */
+static int sys_private_files(lua_State *L)
+{
+    (void)L;
+    (void)umask(0077);
+    return 0;
+}
+
+/* private_directory(path) -> true: calls private_files, and makes a directory that must not exist. */
 static int sys_private_directory(lua_State *L)
 {
     const char *path = luaL_checkstring(L, 1);
-    (void)umask(0077);
+    (void)sys_private_files(L);
     if (mkdir(path, 0700) != 0)
         return fail(L, path);
     lua_pushboolean(L, 1);
@@ -569,6 +576,7 @@ int bind_sys(lua_State *L)
                                          {"close", sys_close},
                                          {"mkdir", sys_mkdir},
                                          {"private_directory", sys_private_directory},
+                                         {"private_files", sys_private_files},
                                          {"files", sys_files},
                                          {"follow_links", sys_follow_links},
                                          {"exe", sys_exe},
