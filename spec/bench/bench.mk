@@ -20,8 +20,8 @@ bench-fanout: all ## a write's wait during a fan-out, and a live answer's delay 
 bench-users: all ## one end user's latency while others flood the node (SECONDS_EACH=5)
 	@$(RUN_BENCH) spec/bench/users.lua $(or $(SECONDS_EACH),5)
 
-bench-data: all ## import and export: the time, the client's memory, and another writer's latency (ROWS=1000000)
-	@$(RUN_BENCH) spec/bench/data.lua $(or $(ROWS),1000000)
+bench-data: all ## import and export: the time, the client's memory, and another writer's latency (ROWS=1000000 NODES=3)
+	@$(RUN_BENCH) spec/bench/data.lua $(or $(ROWS),1000000) $(or $(NODES),3)
 
 bench-call: all build/.trace-deps ## the CPU time of one `tidelock call`
 	@$(RUN_BENCH) spec/bench/call.lua

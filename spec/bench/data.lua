@@ -1,6 +1,6 @@
--- data.lua: the time and memory of tidelock import and export on three nodes, and the latency of another writer meanwhile.
+-- data.lua: the time and memory of tidelock import and export, and the latency of another writer meanwhile.
 --
---   make bench-data ROWS=1000000       (or: tidelock run spec/bench/data.lua ROWS)
+--   make bench-data ROWS=1000000 NODES=3      (or: tidelock run spec/bench/data.lua ROWS NODES)
 local client, sys = require 'tidelock.client', require 'tidelock.sys'
 
 local SERVICE = [[
@@ -46,7 +46,7 @@ local function measure(what, to, ...)
     times[math.ceil(#times * 0.99)], times[#times]))
 end
 
-local c = require 'tidelock.cluster' { nodes = 3, machines = { s = base .. '.lua' }, mode = 'live', direct = true }
+local c = require 'tidelock.cluster' { nodes = tonumber(arg[2]) or 3, machines = { s = base .. '.lua' }, mode = 'live', direct = true }
 local ok, why = pcall(function()
   local to = c:wait_leader {}:address() .. ',' .. c.to
   print(('| %.0f rows | Seconds | Rows/s | Client\'s peak MB | Other writer: p50 ms | p99 ms | Max ms |'):format(rows))
