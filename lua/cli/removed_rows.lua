@@ -43,7 +43,7 @@ function removed_rows.tell(removed, mount, options, cli)
   table.sort(maps)
   for _, map in ipairs(maps) do
     local name = mount .. '.' .. map
-    cli.say(('removed %s with %s; to get them back, deploy a version that declares the map, and run:'):format(name,
+    cli.say(('removed %s with %s; to get them back, deploy a version that declares the map, and run as admin:'):format(name,
       cli.count(removed.rows[map], 'row')))
     cli.say(('  tidelock export %s --at %.0f | tidelock import %s -'):format(name, removed.at, name))
   end

@@ -80,6 +80,7 @@ describe('a cluster with a key', function()
     end
     p:says('call kv.set colour teal' .. key, 0)
     p:says('export kv.rows' .. as 'saver', 0, 'teal')
+    p:says('export kv.rows --tls-ca ' .. p:path 'crt', 7, 'the role backup')
     p:says('backup --at 5 ' .. p:path 'past' .. as 'saver', 7)
     for name in curl(1, p:read('anna'):match '%S+', 'tidelock/nothing'):match('available are(.*)'):gmatch 'tidelock%.([%l_]+)' do
       local streams = name == 'watch' or name == 'live' -- they take no POST

@@ -35,7 +35,7 @@ bool user_rule_admits(const struct user_rule *rule, struct slice user, struct sl
 const char *user_denial(struct slice user)
 {
     return !user_is_end_user(user) ? "this function is internal: only ctx.call can call it"
-           : user_is_guest(user)   ? "guests may not make this request; log in first"
+           : user_is_guest(user)   ? "guests may not make this request; log in with an account that may"
                                    : "this user may not make this request; log in with an account that may";
 }
 

@@ -166,14 +166,15 @@ static bool may(const struct replica *replica, const struct access_user *user, c
     if (batch)
         return may_all(replica, user, request, why, size);
     const struct admin_row *row = admin_find(request->name);
-    if (row != NULL && (row->flags & ADMIN_BACKUP) != 0 && user != NULL &&
-        roles_have(access_roles(user), ACCESS_BACKUP))
+    const bool for_backups = row != NULL && (row->flags & ADMIN_BACKUP) != 0;
+    if (for_backups && user != NULL && roles_have(access_roles(user), ACCESS_BACKUP))
         return true;
     struct need need = is_for_host(request) ? of_host(request) : of_service(replica, user, request, request->name);
     if (slice_equal(request->name, admin_rows[ADMIN_live].name) &&
         roles_task_of(first_argument(request->args)).size > 0)
         need = of_service(replica, user, &(struct request){.query_only = true}, first_argument(request->args));
-    return has(user, need) || refuse(user, need, why, size);
+    const struct need least = for_backups && need.role == ACCESS_ADMIN ? (struct need){ACCESS_BACKUP, {0}} : need;
+    return has(user, need) || refuse(user, least, why, size);
 }
 
 /* --- the rules of functions: wire/user.h ------------------------------------------------------------------------------ */
