@@ -8,6 +8,7 @@ local ITEM = 'name price:number stock:int'
 return { name = 's', version = 1, state = { items = { row = ITEM }, copy = { row = ITEM }, other = 'map' },
   commands = { set = function(ctx, value) ctx.db.other:put('a', value) end } }]]
 
+io.stdout:setvbuf 'line'
 local rows, base = tonumber(arg[1]) or 1000000, os.tmpname()
 local file = assert(io.open(base .. '.lua', 'w'))
 assert(file:write(SERVICE) and file:close())
