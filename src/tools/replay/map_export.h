@@ -12,9 +12,8 @@
 /* The caller sets the first four fields, zeroes the others, and closes the buffers. */
 struct map_export {
     const char *mount, *map;
-    void *file; /* a FILE */
-    bool
-        as_msgpack; /* a row is the list [key, value, expires], which is faster to read */
+    void *file;           /* a FILE */
+    bool as_msgpack;      /* a row is the list [key, value, expires], which is faster to read */
     uint32_t number;      /* of the map; stays 0 if the state has no such map */
     uint64_t rows;        /* written */
     struct buffer bundle; /* the code of the mount */
