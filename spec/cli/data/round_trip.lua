@@ -90,7 +90,7 @@ for seed = 1, seeds do
   end
   check(seed, 'jsonl', schema, rows, lines)
   local ok, err = pcall(cells.export, schema, function(f) for _, row in ipairs(rows) do f(row.key, row.value, row.expires) end end,
-    function(text) csv[1] = (csv[1] or '') .. text end)
+    function(piece) csv[1] = (csv[1] or '') .. piece end)
   if ok then check(seed, 'csv', schema, rows, csv)
   elseif has_bytes and type(err) == 'table' and err.message:find 'JSON Lines' then refused = refused + 1
   else error(('seed %d: %s'):format(seed, json(err)), 0) end
