@@ -92,7 +92,7 @@ end
 local sentences = { command = '%s', timer = 'the timer %s', task = 'done of the task %s', flow = 'the flow %s',
   import = 'an import to %s', expiry = 'its time ran out', init = 'init of %s', deploy = 'a deploy of %s',
   migration = 'a step of the migration of %s', undeploy = '%s was undeployed', map_dropped = 'a deploy of %s dropped the map',
-  map_renamed = 'a deploy renamed the map %s; earlier changes are under the old name',
+  map_renamed = 'a deploy renamed the map %s; each name has its own list of changes',
   migration_undone = 'the migration of %s was taken back', on_expire = 'on_expire of %s', on_session_end = 'on_session_end of %s' }
 
 local function cause_text(entry, parts, write)

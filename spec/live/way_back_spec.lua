@@ -41,6 +41,16 @@ describe('the way back', function()
     p:says('deploy --json ' .. service(p, 3, "other = 'map'"), 0, ',"removed":{"at":', '"rows":{"goods":1}')
   end)
 
+  it('shows a rename before what its migrate did to the row', function()
+    start(1)
+    p:says('deploy shop=' .. p:write('v2.lua', [[return { name = 'shop', version = 2, state = { goods = { was = 'items' } },
+      commands = { pad = function() end },
+      migrate = function(ctx) ctx.db.goods:put('pear', { price = 30 }) ctx.db.goods:del('plum') end }]]), 0)
+    assert.matches('after +{"price":30}.*renamed the map items to goods.*before +{"price":3}\n +after +{"price":3}',
+      p:says('why shop.goods pear', 0))
+    assert.matches('after +no row.*renamed the map items to goods', p:says('why shop.goods plum', 0))
+  end)
+
   it('runs the printed line after compaction, restarts and a new leader, though the first node never saw the deploy', function()
     start(3, '--snapshot-keep 0')
     p:transfer(2)

@@ -247,6 +247,7 @@ bool machine_take_change(struct machine *machine, struct buffer *out)
 /* One change of a row, as the tree stores its values. NULL data: there is no row. */
 struct write {
     struct slice key, before, after;
+    bool renames; /* the row stays, and its map gets another name */
 };
 
 /* True if the change at `at` of the undo list has made a watched row another. */
@@ -410,6 +411,11 @@ static uint32_t pack_part(const struct changes *changes, tree_mark at, struct bu
     return 0;
 }
 
+static bool drops_map(const struct changes *changes)
+{
+    return changes->was != 0 && changes->was != changes->number && changes->was != changes->renamed;
+}
+
 /* Adds a write to those of this entry; `at` is its place in the undo list. */
 static void pack_write(struct machine *machine, tree_mark at, const struct write *write)
 {
@@ -428,16 +434,27 @@ static void pack_write(struct machine *machine, tree_mark at, const struct write
     fields += pack_value(out, "after", write->after);
     const struct write_place *place = vm_find_write(machine->vm, at, write->key);
     fields += pack_place(machine, place, out);
-    if (place == NULL && name->number == changes->renamed) {
+    if (write->renames) {
         pack_field_text(out, "renamed", slice_text(changes->renaming));
         fields++;
-    } else if (place == NULL && name->number == changes->was && changes->was != changes->number) {
+    } else if (place == NULL && name->number == changes->was && drops_map(changes)) {
         pack_field_boolean(out, "dropped", true);
         fields++;
     }
     fields += pack_part(changes, at, out);
     CHECK(fields < 16);
     out->data[head] |= (uint8_t)fields; /* the head of a small map has its count */
+}
+
+static bool get_before_entry(struct tree *tree, struct slice key, struct slice *value)
+{
+    struct slice changed;
+    for (tree_mark at = 0; at < tree_savepoint(tree); at++) {
+        const bool existed = tree_change(tree, at, &changed, value);
+        if (slice_equal(changed, key))
+            return existed;
+    }
+    return tree_get(tree, key, value);
 }
 
 /* The entry has dropped or renamed this map, which touches no row. A dropped map's rows are gone for the service, though
@@ -449,9 +466,11 @@ static uint32_t pack_map_change(struct machine *machine, uint32_t number)
     uint32_t count = 0;
     for (size_t i = 0; i < changes->keys_count; i++) {
         struct write write = {.key = tree_key(&key, number, &changes->keys[i])};
-        if (!tree_get(machine->tree, write.key, &write.before))
+        write.renames = number == changes->renamed;
+        if (!(write.renames ? get_before_entry(machine->tree, write.key, &write.before)
+                            : tree_get(machine->tree, write.key, &write.before)))
             continue;
-        if (number == changes->renamed)
+        if (write.renames)
             write.after = write.before;
         pack_write(machine, tree_savepoint(machine->tree), &write);
         count++;
@@ -513,6 +532,8 @@ static void changes_end(struct machine *machine, const struct entry *entry)
     if (maps_differ(machine->tree))
         learn_names(machine);
     buffer_clear(&changes->writes);
+    if (changes->renamed != 0)
+        writes += pack_map_change(machine, changes->renamed);
     for (tree_mark at = 0; at < tree_savepoint(machine->tree); at++) {
         if (!is_watched(machine, at, &write))
             continue;
@@ -520,10 +541,8 @@ static void changes_end(struct machine *machine, const struct entry *entry)
             pack_write(machine, at, &write);
         writes++;
     }
-    if (changes->was != 0 && changes->was != changes->number && changes->was != changes->renamed)
+    if (drops_map(changes))
         writes += pack_map_change(machine, changes->was);
-    if (changes->renamed != 0)
-        writes += pack_map_change(machine, changes->renamed);
     changes->in_row = writes > 0;
     if (writes > 0)
         keep(machine, entry, writes);
