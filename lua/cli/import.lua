@@ -14,8 +14,6 @@ Stores each record as a row, as put does; the map's schema converts the cells. I
   --through COMMAND    call this command of the service once for each record; the columns are its arguments
   --dry-run            convert and try all records, and change nothing
   --restart            begin at the first record, whatever an earlier import has done
-  --format F           csv, json or jsonl; by default, the content decides
-  --separator C   --encoding NAME   --header-line N     for a CSV file, if they are not detected
 ]] .. cells.USAGE .. '\n  --to H:P,...   --timeout MS (60000, for each batch)   --json',
   options = { through = 'value', ['dry-run'] = 'flag', restart = 'flag', to = 'value', timeout = 'value', json = 'flag' },
 }
@@ -23,10 +21,12 @@ for name, kind in pairs(cells.OPTIONS) do import.options[name] = kind end
 
 -- Opens the file. -> its reader, and a function that returns the next packed row and its line
 local function open(shape, name, path, options, cli)
+  local declared = options.through and shape.commands[name].args
   local reader = records.open(path, { format = options.format, separator = options.separator, encoding = options.encoding,
-    header_line = cli.number(options, 'header-line', 1, 2 ^ 31), key = not options.through and (options.key or 'key') })
+    header_line = cli.number(options, 'header-line', 1, 2 ^ 31), key = not options.through and (options.key or 'key'),
+    column = declared and declared:match '[%w_]+' })
   if reader.bytes_read == 0 then error({ message = 'the input is empty' }, 0) end -- the command before a pipe may have failed
-  local convert = options.through and cells.caller(shape.commands[name].args, reader, options)
+  local convert = options.through and cells.caller(declared, reader, options)
     or cells.importer(shape.rows[name], reader, options)
   return reader, function()
     local record, line = reader.next()

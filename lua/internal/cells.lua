@@ -9,6 +9,8 @@ local cells = {}
 cells.OPTIONS = { format = 'value', separator = 'value', encoding = 'value', ['header-line'] = 'value',
   key = 'value', types = 'value', decimal = 'value', ['drop-zeros'] = 'flag', ['list-separator'] = 'value' }
 cells.USAGE = [[
+  --format F           csv, json or jsonl; by default, the content decides
+  --separator C   --encoding NAME   --header-line N     for a CSV file, if they are not detected
   --key COLUMN         the column with the keys (key); id:int gives its type, and a,b makes a list of two
   --types C:TYPE,...   types of columns that the schema does not declare, like zip:text; notes:skip leaves a column out
   --decimal MARK       point or comma, for numbers like 1,234

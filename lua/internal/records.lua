@@ -8,6 +8,7 @@ local input_of = require 'internal.records.input'
 ---@field encoding? string any name that iconv knows
 ---@field header_line? integer
 ---@field key? string|false COLUMN[:TYPE][,...], which helps to find the header; false if records have no keys
+---@field column? string if they have none: another column that the header probably names
 
 ---@class records.Reader
 ---@field format string

@@ -44,13 +44,17 @@ local function find_header(input, key, options)
     if after then input.at = after elseif input.ended then input.fail(input.at, 'the file ends before --header-line') else input.more() end
   end
   if not input.ended and input.at > 4096 then input.more() end
-  local best, tie
+  -- Without a known column, nothing would show later that the header was wrong, so any second reading is an error.
+  local known, best, tie = key or options.column, nil, nil
   for separator in (given or ',;\t|'):gmatch '.' do
-    local row = candidate(input, separator, key and key:lower(), options.header_line and 1 or TITLES_MAX)
-    if row and (not best or row.score > best.score or row.score == best.score and row.at < best.at) then best, tie = row, nil
-    elseif row and row.score == best.score and row.at == best.at and row.names > 1 then tie = separator end
+    local row = candidate(input, separator, known and known:lower(), options.header_line and 1 or TITLES_MAX)
+    if row and best and row.names > 1 and (row.score == best.score or not known and best.names > 1) then tie = separator
+    elseif row and (not best or row.score > best.score) then best, tie = row, nil end
   end
   if tie then input.fail(best.at, ("both '%s' and '%s' could separate the columns; choose with --separator"):format(best.separator, tie)) end
+  if best and not known and find(sub(input.text, input.at, best.at - 1), '%w') then
+    input.fail(best.at, 'this line or an earlier one may be the header; choose with --header-line, and --separator if needed')
+  end
   return best and best.separator or given or ',', best and best.at or input.at
 end
 
