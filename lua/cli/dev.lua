@@ -1,6 +1,6 @@
 -- cli/dev.lua: runs a cluster on this machine, in a temporary directory, until Ctrl-C.
 local sys, client, deploy = require 'tidelock.sys', require 'tidelock.client', require 'internal.deploy'
-local removed_rows = require 'cli.removed_rows'
+local cells, removed_rows = require 'internal.cells', require 'cli.removed_rows'
 local check, status_text, text_file = require 'cli.check', require 'cli.status_text', require 'tidelock.text_file'
 local dev_trials, dev_workers, http_files = require 'cli.dev_trials', require 'cli.dev_workers', require 'cli.http_files'
 local audience, dev_script, setting = require 'cli.audience', require 'cli.dev_script', require 'tools.cluster.script_options'
@@ -96,12 +96,13 @@ end
 
 local OPTIONS = { nodes = 'value', ['http-files'] = 'value', show = 'value', work = 'many', trace = 'value', users = 'value',
   seed = 'many', key = 'many' }
-for name, kind in pairs(require 'internal.cells'.OPTIONS) do OPTIONS[name] = OPTIONS[name] or kind end
+for name, kind in pairs(cells.OPTIONS) do OPTIONS[name] = OPTIONS[name] or kind end
 
 -- Finds the map of each --seed. -> a list of { target, path, options }
 local function seeds_of(options, files, cli)
   local words, keys, seeds, maps = options.seed or {}, options.key or {}, {}, {}
   if keys[2] and #keys ~= #words then cli.stop(2, 'give --key once for all files of --seed, or once for each') end
+  cli.number(options, 'header-line', 1, 2 ^ 31) -- a bad one ends the command, so check it before any node runs
   for _, file in ipairs(words[1] and files or {}) do
     local built = assert(deploy.build(file, 'machine', true))
     for map in pairs(built.shape.state or {}) do maps[#maps + 1] = built.mount .. '.' .. map end
@@ -258,14 +259,16 @@ dev also serves a live picture of the nodes. There you can kill, pause and resta
   --nodes N            how many nodes run, 1 to 9 (3)
   --seed FILE          import this file at the start (tidelock help data), into the map named like it, or the only one;
                        MOUNT.MAP=FILE names the map
-  --key COLUMN         the column with the keys (key): once for all these files, or once for each. --encoding, --decimal and the other
-                       options with which tidelock import reads a file apply to all
   --show PORT          the port of the picture on 127.0.0.1 (7400, or any free port)
   --http-files PATH    a page of your own, or a folder with its files. The nodes show it to browsers below /files/, as you saved it last.
                        The default is NAME.html beside a service NAME.lua
   --trace FILE         all nodes append the spans of sampled requests to this file (tidelock help tracing)
   --users NAME,...     print a credential for each of these end users; bob:staff has the role staff (tidelock help users)
-  --work TASK=COMMAND  run a worker for TASK or MOUNT.TASK, as tidelock work --concurrency 4 does. COMMAND is split at spaces]],
+  --work TASK=COMMAND  run a worker for TASK or MOUNT.TASK, as tidelock work --concurrency 4 does. COMMAND is split at spaces
+
+These options of tidelock import apply to all files of --seed; --key may also be given once for each:
+
+]] .. cells.USAGE,
   options = OPTIONS,
   begin = begin,
   run = function(options, files, cli)
