@@ -127,7 +127,7 @@ return {
   -- Reads and leases
   { name = 'read_before_own_term_commits', fault = 'A leader serves reads before it has committed an entry of its term (thesis §6.4).',
     file = 'raft/read.c', find = 'return raft->commit_index >= raft->term_start;', replace = 'return true;',
-    seed = 2 },
+    scenario = '084_fresh_leader_read' },
   { name = 'read_without_a_majority', fault = 'A leader serves reads without confirming its leadership.',
     file = 'raft/read.c', find = 'membership_agreed(raft, answered) < oldest->round', replace = 'false',
     scenario = '018_leader_cut_off' },
