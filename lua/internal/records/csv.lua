@@ -51,7 +51,9 @@ local function find_header(input, key, options)
     if row and best and row.names > 1 and (row.score == best.score or not known and best.names > 1) then tie = separator
     elseif row and (not best or row.score > best.score) then best, tie = row, nil end
   end
-  if tie then input.fail(best.at, ("both '%s' and '%s' could separate the columns; choose with --separator"):format(best.separator, tie)) end
+  if best and tie then
+    input.fail(best.at, ("both '%s' and '%s' could separate the columns; choose with --separator"):format(best.separator, tie))
+  end
   if best and not known and find(sub(input.text, input.at, best.at - 1), '%w') then
     input.fail(best.at, 'this line or an earlier one may be the header; choose with --header-line, and --separator if needed')
   end
