@@ -426,7 +426,7 @@ TIDY_CHECKS := -*,clang-diagnostic-*,bugprone-*,performance-*,portability-*,-per
   -bugprone-suspicious-semicolon,-bugprone-multiple-statement-macro,-bugprone-assert-side-effect,-bugprone-unused-return-value
 
 # `make test` lints the files that differ from this commit, at which `make tidy` passed. Move it forward when that list grows long.
-LINTED := 661ca45d
+LINTED := 6b7b5823
 changed = $(if $(LINT_CHANGES),$(filter $(shell git diff --name-only $(LINTED); git ls-files -o --exclude-standard),$(1)),$(1))
 lua_in  = $(call changed,$(shell find $(1) -name '*.lua' ! -path 'examples/spec/*' | sort))
 
