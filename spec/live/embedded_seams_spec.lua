@@ -32,6 +32,7 @@ describe('libtidelock with the program\'s disk and transport', function()
     for line in after_loading:gmatch '\n%d+ +(%l[^\n]*)' do
       -- glibc names threads, reads some settings of the kernel, and asks about stdout.
       local of_glibc = line:find '"/proc/self/task/%d+/comm"' or line:find '"/sys/' or line:find '"/proc/sys/' or line:find '%(1, ""'
+        or line:find '"/proc/stat"' -- to count the cores, in a chroot without /sys
       if not (of_glibc or line:find '^socketpair') then unexpected[#unexpected + 1] = line end
     end
     assert.same({}, unexpected)

@@ -92,7 +92,9 @@ return { name = 'wordy', version = 1, commands = { refuse = function(ctx) return
       assert(values.tidelock_applied_index > 1 and values.tidelock_leader_changes_total >= 1, text)
       assert(values.tidelock_log_sync_duration_seconds_count > 0 and values.tidelock_log_bytes > 0, text)
       assert(values.process_resident_memory_bytes > 1e6 and values.process_cpu_seconds_total > 0, text)
-      assert(values.process_resident_memory_bytes < 12 * 2 ^ 20, 'an idle node has more than 12 MiB') -- two thirds are libraries
+      -- The rest of the resident memory is code, whose size depends on the system's libraries.
+      local own = tonumber(select(2, P.sh(('grep RssAnon /proc/%d/status'):format(p.pids[id].pid))):match '%d+')
+      assert(own < 6 * 1024 and own * 1024 < values.process_resident_memory_bytes, ('an idle node has %d KiB of its own'):format(own))
       for other = 1, 3 do
         local member = ('{member="%d"}'):format(other)
         assert.equal(other ~= id and 1 or nil, values['tidelock_member_linked' .. member])

@@ -52,7 +52,9 @@ class Rpc:
 
 class WebSocket(Rpc):
     def open(self, tls: ssl.SSLContext) -> None:
-        self.socket = loop.run_until_complete(websockets.connect(f'wss://127.0.0.1:{port}/v1/socket', ssl=tls, loop=loop))
+        async def opened() -> Any:  # each version of websockets uses the running loop
+            return await websockets.connect(f'wss://127.0.0.1:{port}/v1/socket', ssl=tls)
+        self.socket = loop.run_until_complete(opened())
 
     def send(self, message: list[Any]) -> None:
         loop.run_until_complete(self.socket.send(json.dumps(message)))
