@@ -8,7 +8,7 @@
 MODE    ?= release
 # Selects src/base/platform_linux.c or platform_posix.c. Other values, as some environments set, mean linux.
 SYSTEM  := $(if $(filter posix,$(PLATFORM)),posix,linux)
-VERSION := 0.3.0
+VERSION := 0.4.0
 PREFIX  ?= /usr/local
 DESTDIR ?=
 # A new compiler brings new warnings, which must not stop a user's build. `make test` turns them into errors.
@@ -339,9 +339,9 @@ RUN_SPEC = TIDELOCK_BUILD=$(BUILD) CC='$(CC)' $(SPEC_ENV) $(BUSTED)
 spec: test-deps core $(if $(findstring live,$(SPEC))$(findstring cli,$(SPEC))$(findstring scenario,$(SPEC))$(findstring script,$(SPEC))$(findstring tidy,$(SPEC)),all) $(if $(findstring live,$(SPEC)),released) ## run specs: make spec SPEC=spec/unit/x_spec.lua [MODE=asan]
 	@$(RUN_SPEC) $(or $(SPEC),spec/unit)
 
-# The releases 0.1.0 and 0.2.0, built from this repository's history: specs run them beside this build.
-RELEASED := 02f887f 21ac385f
-# They were written for Debian 12. These flags let them build with the packages and the compiler of this machine.
+# The releases 0.1.0, 0.2.0 and 0.3.0, built from this repository's history: specs run them beside this build.
+RELEASED := 02f887f 21ac385f 3f818255
+# The first two were written for Debian 12. These flags let them build with the packages and the compiler of this machine.
 RELEASED_FLAGS = CFLAGS='-O0 -g0 -pipe -Wno-implicit-function-declaration' WARN= WERROR= BUILD_NEEDS= LAB=no \
                  LLHTTP_SRC='$(LLHTTP_SRC)' EV_LIBS='$(EV_LIBS) $(LLHTTP_LIBS)'
 

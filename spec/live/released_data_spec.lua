@@ -1,11 +1,22 @@
 -- Directories that released versions wrote (spec/fixtures) open whole: the same state, and then they serve and take writes.
 local P = require 'spec.support.processes'
 
+local NEWEST = require 'spec.support.machine'.C.RUNTIME_NEWEST
+
+local RECORDINGS = {
+  { version = '0.1.0', folder = '0.1.0', debian = 'debian12' },
+  { version = '0.2.0', folder = '0.2.0', debian = 'debian12' },
+}
+for _, debian in ipairs { (require 'spec.support.debian') } do
+  table.insert(RECORDINGS, { version = '0.3.0', folder = '0.3.0/' .. debian, debian = debian })
+end
+
 local p, fixtures, facts
 
-local function use(version)
-  fixtures = 'spec/fixtures/' .. version .. '/'
+local function use(recording)
+  fixtures = 'spec/fixtures/' .. recording.folder .. '/'
   facts = dofile(fixtures .. 'facts.lua')
+  p.binary = ('env TIDELOCK_WRITTEN_ON=%s %s'):format(recording.debian, P.BIN)
 end
 
 before_each(function() p = P.new(1) end)
@@ -53,8 +64,23 @@ end
 -- Where the node was when it was packed.
 local elsewhere = '--advertise 127.0.0.1:27301'
 
-for version, snapshot in pairs { ['0.1.0'] = '10', ['0.2.0'] = '11' } do describe('a directory of ' .. version, function()
-  before_each(function() use(version) end)
+local function open(name)
+  same_state(name)
+  unpack_to(name, 'node')
+  p:start(1, 'node', elsewhere)
+  p:ready()
+end
+
+local function credential(secrets, name) return ' --token-file ' .. p:write(name, secrets[name]) end
+
+local function set_clock(date)
+  assert.equal(0, (P.sh(('cc -std=gnu11 -shared -fPIC -o %s spec/support/clock.c'):format(p:path 'clock.so'))))
+  p.binary = ('env LD_PRELOAD=%s CLOCK_FILE=%s %s'):format(p:path 'clock.so', p:write('clock', os.time(date) - os.time()), p.binary)
+end
+
+for _, recording in ipairs(RECORDINGS) do describe('a directory of ' .. recording.folder, function()
+  local version = recording.version
+  before_each(function() use(recording) end)
 
   it('of one node of three, with a snapshot and a torn end', function()
     unpack_to('cluster', 'node')
@@ -67,7 +93,7 @@ for version, snapshot in pairs { ['0.1.0'] = '10', ['0.2.0'] = '11' } do describ
   end)
 
   it('whose snapshot is damaged, by its log', function()
-    same_state('cluster', 'snapshot-00000000000000' .. snapshot)
+    same_state('cluster', 'snapshot-00000000000000' .. (version == '0.1.0' and '10' or '11'))
     serves('copy', '', 'kv.set new row', { { 'kv.get key1', 'value one' }, { 'kv.get after', 'the snapshot' } })
   end)
 
@@ -113,7 +139,7 @@ for version, snapshot in pairs { ['0.1.0'] = '10', ['0.2.0'] = '11' } do describ
     p:says('call counter.add apples 3', 0, '3')
   end)
 
-  it('of a node that ended in the midst of a migration, which goes on', function()
+  it('of a node that ended in the midst of a migration, which goes on' .. (version == '0.3.0' and '' or ' #long'), function()
     same_state 'migrating'
     unpack_to('migrating', 'node')
     local answers = {}
@@ -121,22 +147,50 @@ for version, snapshot in pairs { ['0.1.0'] = '10', ['0.2.0'] = '11' } do describ
     serves('node', elsewhere, 'stock.put new 77', answers)
     p:says('code', 0, 'stock', '2')
   end)
-end) end
 
-it('a directory of 0.2.0 keeps its tokens, sessions, indexes, packed segments and archive', function()
-  use '0.2.0'
-  same_state 'features'
-  unpack_to('features', 'node')
-  p:says('log verify ' .. p:path 'node', 0, 'all whole')
-  p:start(1, 'node', elsewhere)
-  p:ready()
-  local admin, shop = ' --token-file ' .. p:write('admin', facts.secrets.admin), ' --token-file ' .. p:write('shop', facts.secrets.shop)
-  p:wait('runtime 3', function() return select(2, p:run 'limits runtime') == '3\n' end)
-  p:says('query orders.of bob', 0, '[2]')
-  p:says('call kv.set colour teal', 7, 'DENIED')
-  p:says('call kv.set colour teal' .. shop, 0)
-  p:says('why orders.orders 1' .. admin, 0, 'orders.place')
-  local retry = ('call --session %s --seq 1 kv.incr visits 5'):format(facts.secrets.session)
-  assert.equal('5\n', p:says(retry .. shop, 0))
-  assert.equal('5\n', p:says('query kv.get visits', 0))
-end)
+  if version == '0.1.0' then return end
+
+  it('keeps its tokens, sessions, indexes, packed segments and archive', function()
+    same_state 'features'
+    unpack_to('features', 'node')
+    p:says('log verify ' .. p:path 'node', 0, 'all whole')
+    set_clock { year = 2026, month = 12, day = 30 } -- the session expires a week after it was recorded
+    p:start(1, 'node', elsewhere)
+    p:ready()
+    local admin, shop = credential(facts.secrets, 'admin'), credential(facts.secrets, 'shop')
+    p:wait('the newest runtime', function() return select(2, p:run 'limits runtime') == NEWEST .. '\n' end)
+    p:says('query orders.of bob', 0, '[2]')
+    p:says('call kv.set colour teal', 7, 'DENIED')
+    p:says('call kv.set colour teal' .. shop, 0)
+    p:says('why orders.orders 1' .. admin, 0, 'orders.place')
+    local retry = ('call --session %s --seq 1 kv.incr visits 5'):format(facts.secrets.session)
+    assert.equal('5\n', p:says(retry .. shop, 0))
+    assert.equal('5\n', p:says('query kv.get visits', 0))
+  end)
+
+  if version == '0.2.0' then return end
+
+  it('keeps its end users and imports, and continues its tasks and flows', function()
+    open 'work'
+    for name in pairs(facts.users) do p:says('query post.mine' .. credential(facts.users, name), 0, name .. ' 2') end
+    for n = 1, 2 do
+      p:says('query post.price ink' .. n, 0, '400')
+      p:says(('call post.collect waiting%d eve'):format(n), 0, 'true')
+    end
+    for _, task in ipairs { 'send', 'pack' } do p:background(('work post.%s -- cat'):format(task), task) end
+    for id, state in pairs { letter2 = 'sent', unsent = 'sent', ended2 = 'ann has', waiting1 = 'eve has', waiting2 = 'eve has',
+      unpacked = 'bob has' } do
+      p:wait(id, function() return select(2, p:run('query post.get ' .. id)):find(state .. ' ' .. id) end)
+    end
+  end)
+
+  it('keeps the writes that followed a deploy in steps', function()
+    open 'steps'
+    assert.equal('20\n', p:says('query shop.paid', 0))
+  end)
+
+  it('keeps the outcome of a command that exceeds the budget only on Debian 13', function()
+    open 'budget'
+    assert.equal(facts.quotes .. '\n', p:says('query shop.quotes', 0))
+  end)
+end) end

@@ -1,6 +1,8 @@
 -- An operator upgrades a cluster of a released version node by node, the leader last, while clients read and write.
 local P = require 'spec.support.processes'
 
+local NEWEST = require 'spec.support.machine'.C.RUNTIME_NEWEST
+
 local p, clients, RELEASED
 
 local function form(version)
@@ -95,7 +97,7 @@ local function upgrades_under_load()
   upgrade(last)
 
   end_clients()
-  p:wait('the newer rules', function() return select(2, p:run('limits')):find 'runtime +3' end)
+  p:wait('the newer rules', function() return select(2, p:run('limits')):find('runtime +' .. NEWEST) end)
   equal()
   p:says('query kv.get colour', 0, 'teal')
   p:says('query counter.value apples', 0, '3')
@@ -111,7 +113,7 @@ local function keeps_old_version_out()
   local last = leader()
   local back = last % 3 + 1
   for _, id in ipairs { back, (last + 1) % 3 + 1, last } do upgrade(id) end
-  p:wait('the newer rules', function() return select(2, p:run('limits')):find 'runtime +3' end)
+  p:wait('the newer rules', function() return select(2, p:run('limits')):find('runtime +' .. NEWEST) end)
   p:stop(back)
   p.binary = RELEASED
   p:start(back, 'n' .. back)
@@ -126,10 +128,10 @@ local function keeps_old_version_out()
   p:says('query counter.value apples --read stale --to 127.0.0.1:' .. p.ports[back], 0, '5')
 end
 
-for _, version in ipairs { '0.1.0', '0.2.0' } do
-  describe('an upgrade from ' .. version, function()
+for runtime, version in ipairs { '0.1.0', '0.2.0', '0.3.0' } do
+  describe('an upgrade from ' .. version .. (version == '0.3.0' and '' or ' #long'), function()
     before_each(function() form(version) end)
     it('goes node by node under load, and loses nothing', upgrades_under_load)
-    it('keeps the old version from a state that it cannot compute', keeps_old_version_out)
+    if runtime < NEWEST then it('keeps the old version from a state that it cannot compute', keeps_old_version_out) end
   end)
 end

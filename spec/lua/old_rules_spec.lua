@@ -1,6 +1,7 @@
 -- An old log gives the state that it gave: programs of all that a service can do (bench/cases.lua at the time), with what 0.1.0 made of
 -- them. By the rules of runtime 1 the digest, which has all rows and answers, the error and the units that were charged are the same.
 local cases = require 'spec.bench.cases'
+local debian = require 'spec.support.debian'
 local machine = require 'spec.support.machine'
 local programs = dofile 'spec/fixtures/0.1.0/programs.lua'
 
@@ -15,5 +16,13 @@ describe('a command by the rules of 0.1.0', function()
       assert.same({ program.error, program.spent, program.digest },
         { err and err.code .. ' ' .. err.message, tonumber(m:status().spent), m:digest() }, 'program ' .. i .. ': ' .. program.body)
     end
+  end)
+end)
+
+describe('runtime 3', function()
+  it('gives the results and costs of 0.3.0 on ' .. debian, function()
+    local recorded = {}
+    for line in io.lines('spec/fixtures/0.3.0/' .. debian .. '/programs.txt') do recorded[#recorded + 1] = line end
+    assert.same(recorded, dofile 'spec/fixtures/0.3.0/programs.lua' { runtime = 3 })
   end)
 end)
