@@ -71,7 +71,8 @@ void machine_put_bundle(struct machine *machine, struct slice mount, struct slic
 enum status machine_note_format(struct machine *machine, struct slice bundle, uint64_t rules, struct buffer *why)
 {
     struct format *format = NULL;
-    enum status status = format_open(bundle, memory_share(MEMORY_SIDE_LUA), rules, &format, why);
+    enum status status =
+        format_open(bundle, memory_share(MEMORY_SIDE_LUA), rules, vm_dialect(machine->vm), &format, why);
     if (status != STATUS_OK)
         return status;
     snprintf(machine->format.name, sizeof machine->format.name, "%s", format_name(format));
@@ -115,8 +116,10 @@ enum vm_outcome machine_take_format(struct machine *machine, struct slice bundle
     struct buffer why = {0};
     struct buffer key = {0};
     enum vm_outcome outcome = VM_OK;
-    enum status status =
-        machine->limits.runtime < 2 ? STATUS_OK : format_try(bundle, memory_share(MEMORY_SIDE_LUA), &why);
+    enum status status = machine->limits.runtime < 2
+                             ? STATUS_OK
+                             : format_try(bundle, memory_share(MEMORY_SIDE_LUA), machine->limits.runtime,
+                                          vm_dialect(machine->vm), &why);
     if (status == STATUS_OK)
         status = machine_note_format(machine, bundle, machine->limits.runtime, &why);
     if (status == STATUS_NO_SPACE) { /* it may load on a larger node */

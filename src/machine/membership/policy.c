@@ -92,8 +92,8 @@ static enum status open_room(struct machine *machine, struct slice bundle, bool 
     struct buffer head = {0};
     memory_head(&head);
     const uint64_t rules = machine->limits.runtime;
-    enum status status =
-        policy_open(bundle, machine->tree, buffer_slice(&head), rules, comes && rules >= 2, policy, why);
+    enum status status = policy_open(bundle, machine->tree, buffer_slice(&head), rules, vm_dialect(machine->vm),
+                                     comes && rules >= 2, policy, why);
     buffer_close(&head);
     return status;
 }

@@ -240,7 +240,7 @@ static enum status read_by(struct slice bundle, size_t lua_bytes_max, const stru
     if (bundle.size == 0)
         return format_rows_read(reading, why);
     enum status status = format_open(bundle, lua_bytes_max > 0 ? lua_bytes_max : memory_share(MEMORY_SIDE_LUA),
-                                     RUNTIME_NEWEST, &format, why);
+                                     RUNTIME_NEWEST, DIALECT_NONE, &format, why);
     if (status == STATUS_OK)
         status = format_read(format, reading, why);
     format_close(format);

@@ -175,7 +175,8 @@ static enum status choose_format(struct taking *taking)
     buffer_close(&key);
     if (!module)
         return STATUS_OK;
-    enum status status = format_open(bundle, taking->lua_bytes_max, RUNTIME_NEWEST, &taking->format, taking->why);
+    enum status status =
+        format_open(bundle, taking->lua_bytes_max, RUNTIME_NEWEST, DIALECT_NONE, &taking->format, taking->why);
     if (status != STATUS_OK)
         return status;
     snprintf(taking->head.format, sizeof taking->head.format, "%s", format_name(taking->format));

@@ -60,9 +60,9 @@ static enum status try_mount(struct slice bundle, uint64_t runtime, struct buffe
 static enum status try_format(struct slice bundle, uint64_t runtime, struct buffer *why)
 {
     struct format *format = NULL;
-    enum status status = format_try(bundle, LUA_BYTES, why);
+    enum status status = format_try(bundle, LUA_BYTES, runtime, DIALECT_NONE, why);
     if (status == STATUS_OK)
-        status = format_open(bundle, LUA_BYTES, runtime, &format, why);
+        status = format_open(bundle, LUA_BYTES, runtime, DIALECT_NONE, &format, why);
     format_close(format);
     return status;
 }
@@ -72,7 +72,7 @@ static enum status try_policy(struct slice bundle, uint64_t runtime, struct buff
 {
     struct tree *tree = tree_new();
     struct policy *policy = NULL;
-    enum status status = policy_open(bundle, tree, slice_text("apart"), runtime, true, &policy, why);
+    enum status status = policy_open(bundle, tree, slice_text("apart"), runtime, DIALECT_NONE, true, &policy, why);
     policy_close(policy);
     tree_free(tree);
     return status;

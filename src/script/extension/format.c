@@ -112,13 +112,14 @@ static int open_protected(lua_State *L)
 }
 
 /* `comes`: its module is in force nowhere. */
-static struct format *make(size_t lua_bytes_max, uint64_t rules, bool comes)
+static struct format *make(size_t lua_bytes_max, uint64_t rules, enum dialect dialect, bool comes)
 {
     struct format *format = mem_zalloc(1, sizeof *format);
     format->tree = tree_new();
     format->vm = vm_new(format->tree, lua_bytes_max);
     format->vm->loads_new = comes;
     vm_set_rules(format->vm, rules);
+    vm_set_dialect(format->vm, dialect);
     format->vm->format = format;
     format->vm->took_row = format_took_row;
     format->vm->rows.all = true;
@@ -147,8 +148,8 @@ static enum status load(struct opening *opening)
                                                                                            : STATUS_INVALID;
 }
 
-enum status format_open(struct slice bundle, size_t lua_bytes_max, uint64_t rules, struct format **format,
-                        struct buffer *why)
+enum status format_open(struct slice bundle, size_t lua_bytes_max, uint64_t rules, enum dialect dialect,
+                        struct format **format, struct buffer *why)
 {
     enum bundle_kind kind = BUNDLE_FORMAT;
     *format = NULL;
@@ -160,7 +161,8 @@ enum status format_open(struct slice bundle, size_t lua_bytes_max, uint64_t rule
     /* Runtime 2 loads formats by the first rules, and one that is deployed may still need them. */
     const size_t said = why->size;
     for (uint64_t load_rules = rules >= 3 ? rules : RUNTIME_FIRST;; load_rules = RUNTIME_FIRST) {
-        struct opening opening = {.format = make(lua_bytes_max, load_rules, false), .bundle = bundle, .why = why};
+        struct opening opening = {
+            .format = make(lua_bytes_max, load_rules, dialect, false), .bundle = bundle, .why = why};
         opening.format->vm->declare_rules = rules;
         const size_t first_reason = why->size;
         const enum status status = load(&opening);
@@ -176,9 +178,12 @@ enum status format_open(struct slice bundle, size_t lua_bytes_max, uint64_t rule
     }
 }
 
-enum status format_try(struct slice bundle, size_t lua_bytes_max, struct buffer *why)
+enum status format_try(struct slice bundle, size_t lua_bytes_max, uint64_t rules, enum dialect dialect,
+                       struct buffer *why)
 {
-    struct opening opening = {.format = make(lua_bytes_max, RUNTIME_NEWEST, true), .bundle = bundle, .why = why};
+    /* 0.3.0 tried every format by the rules of runtime 3. */
+    struct opening opening = {
+        .format = make(lua_bytes_max, rules > 3 ? rules : 3, dialect, true), .bundle = bundle, .why = why};
     const enum status status = load(&opening);
     format_close(opening.format);
     return status;
@@ -186,8 +191,9 @@ enum status format_try(struct slice bundle, size_t lua_bytes_max, struct buffer 
 
 enum bundle_kind format_look(struct slice bundle, struct buffer *missed)
 {
-    struct opening opening = {
-        .format = make((size_t)256 * 1024 * 1024, RUNTIME_NEWEST, true), .bundle = bundle, .look = true};
+    struct opening opening = {.format = make((size_t)256 * 1024 * 1024, RUNTIME_NEWEST, DIALECT_NONE, true),
+                              .bundle = bundle,
+                              .look = true};
     require_record_missed(opening.format->vm->L, missed);
     enum bundle_kind kind = load(&opening) == STATUS_OK ? opening.kind : BUNDLE_MACHINE;
     format_close(opening.format);

@@ -36,12 +36,13 @@ struct format_maps {
 
 /* Opens a bundle of kind "format". lua_bytes_max bounds its Lua memory. `rules`: the runtime number of the entry that
  * brings it; of one that was taken, the newest. OK; INVALID with lines in `why`, *format NULL. */
-enum status format_open(struct slice bundle, size_t lua_bytes_max, uint64_t rules, struct format **format,
-                        struct buffer *why) MUST_USE;
+enum status format_open(struct slice bundle, size_t lua_bytes_max, uint64_t rules, enum dialect dialect,
+                        struct format **format, struct buffer *why) MUST_USE;
 
 /* Loads the bundle of a format that is in force nowhere, and lets go of it: what its module does meanwhile is charged as
  * a command's work is. Formats run by the first rules, which charge for less. OK; INVALID with lines in `why`. */
-enum status format_try(struct slice bundle, size_t lua_bytes_max, struct buffer *why) MUST_USE;
+enum status format_try(struct slice bundle, size_t lua_bytes_max, uint64_t rules, enum dialect dialect,
+                       struct buffer *why) MUST_USE;
 
 /* NULL is nothing. */
 void format_close(struct format *format);

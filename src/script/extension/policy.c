@@ -130,8 +130,8 @@ static enum status load(struct opening *opening)
     return STATUS_INVALID;
 }
 
-enum status policy_open(struct slice bundle, struct tree *tree, struct slice head, uint64_t rules, bool comes,
-                        struct policy **policy, struct buffer *why)
+enum status policy_open(struct slice bundle, struct tree *tree, struct slice head, uint64_t rules,
+                        enum dialect dialect, bool comes, struct policy **policy, struct buffer *why)
 {
     enum bundle_kind kind = BUNDLE_MACHINE;
     *policy = NULL;
@@ -144,6 +144,7 @@ enum status policy_open(struct slice bundle, struct tree *tree, struct slice hea
     opened->vm = vm_new(tree, POLICY_ROOM_BYTES);
     opened->vm->policy = true;
     vm_set_rules(opened->vm, rules);
+    vm_set_dialect(opened->vm, dialect);
     opened->vm->declare_rules = rules;
     opened->mount = mem_zalloc(1, sizeof *opened->mount);
     buffer_append(&opened->head, head.data, head.size);

@@ -43,6 +43,16 @@ void vm_set_rules(struct vm *vm, uint64_t rules)
     vm->restores = rules >= 3;
 }
 
+void vm_set_dialect(struct vm *vm, enum dialect dialect)
+{
+    vm->dialect = dialect != DIALECT_NONE ? dialect : dialect_default();
+}
+
+enum dialect vm_dialect(const struct vm *vm)
+{
+    return vm->dialect;
+}
+
 bool vm_read_clock(const struct vm *vm)
 {
     return vm->read_clock || vm->rows.timed || (vm->rows.counted && deadline_count(vm->tree, DEADLINE_ROW) > 0);
@@ -224,6 +234,7 @@ struct vm *vm_new(struct tree *tree, size_t lua_bytes_max)
     vm->lua_bytes_max = lua_heap_bound(lua_bytes_max);
     vm->runtime = vm->declare_rules = RUNTIME_NEWEST;
     vm_set_rules(vm, RUNTIME_NEWEST);
+    vm_set_dialect(vm, DIALECT_NONE);
     budget_fill(&vm->idle_budget, INT64_MAX);
     vm->idle_budget.depth_max = INT32_MAX;
     vm->L = lua_newstate(lua_heap_allocate, vm);

@@ -10,6 +10,7 @@
 #include "base/checksum.h"
 #include "base/slice.h"
 #include "base/status.h"
+#include "script/language/dialect.h"
 #include "script/language/entry.h"
 #include "wire/user.h"
 
@@ -40,6 +41,11 @@ const char *vm_layout_error(void);
 /* Sets the rules (script/language/runtime.h) by which modules are compiled from now on. A new host has the newest. The
  * caller must mount again what is mounted already. */
 void vm_set_rules(struct vm *vm, uint64_t rules);
+
+/* Sets the dialect of runtimes 1 to 3. NONE selects dialect_default(), which a new host has. As with vm_set_rules, the caller
+ * must mount again what is mounted already. */
+void vm_set_dialect(struct vm *vm, enum dialect dialect);
+enum dialect vm_dialect(const struct vm *vm);
 
 /* Loads a bundle under its mount's name. `map_number` gives each map of the module its number. OK; INVALID with lines
  * in `why`; EXISTS: the name is mounted already; NO_SPACE: this node lacks the memory, and vm_why says so. For a module

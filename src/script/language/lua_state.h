@@ -12,6 +12,7 @@
 #include "base/prng.h"
 #include "rows/visible_rows.h"
 #include "script/language/budget.h"
+#include "script/language/dialect.h"
 #include "script/language/entry.h"
 #include "script/language/runtime.h"
 #include "script/language/sample.h"
@@ -53,6 +54,7 @@ struct vm {
     uint64_t declare_rules; /* runtime_declares */
     bool restores;          /* writes to modules are undone, even if one was loaded by older rules */
     uint64_t load_rules;    /* modules are compiled by these: vm_set_rules */
+    enum dialect dialect;   /* applies while load_rules is below 4; never NONE */
 
     /* --- the entry or query in progress --- */
 

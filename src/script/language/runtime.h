@@ -13,7 +13,7 @@
  *   1   version 0.1.0
  *   2   version 0.2.0: by contents alone, and with costs where they arise; utf8 (Unicode 15.0), dates, hashes,
  *       base64, UUIDs
- *   3   version 0.3.0, which is not released yet, so new rules go here:
+ *   3   version 0.3.0:
  *       the limit state_bytes; batches obey answer_bytes; clear takes a limit; 1,000 arguments; refusals name limits
  *       an entry TIME may take cluster time back
  *       random session ids; the limit sessions ends one of the credential that has the most
@@ -28,6 +28,8 @@
  *       the audit trail (machine/apply/audit.h); the role backup
  *       declarations: `returns`, enums, defaults in rows
  *       `^`, exp, log and the trigonometric functions (script/language/real.h)
+ *   4   version 0.4.0, which is not released yet, so new rules go here:
+ *       results and costs follow from the source alone, whichever LuaJIT is linked (script/language/dialect.h)
  *
  * While a module loads, runtime_version is 1, because a node that restarts loads it again, long after the entry that
  * brought it. The language itself follows the state's rules (runtime_by_contents, runtime_ordinary). Code is compiled for
@@ -42,7 +44,7 @@
 
 struct lua_State;
 
-enum { RUNTIME_FIRST = 1, RUNTIME_NEWEST = 3 };
+enum { RUNTIME_FIRST = 1, RUNTIME_NEWEST = 4 };
 
 /* Of the entry or query in progress; RUNTIME_FIRST while a module is loaded; RUNTIME_NEWEST where no log is behind
  * (scripts on virtual time, tools). */
