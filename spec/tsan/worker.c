@@ -1,13 +1,14 @@
 /* spec/tsan/worker.c - a worker of node/worker.h: its jobs end in order, whether its thread or the loop runs them, and the
  * offered one comes behind those that it has. Run under ThreadSanitizer. */
 #include <sched.h>
+#include <semaphore.h>
 #include <stdatomic.h>
 #include <stdint.h>
 #include <stdio.h>
 
 #include "base/ring.h"
 
-enum { OFFERS = 200, YIELDS = 20, JOBS = 20000, LONG = 16 };
+enum { OFFERS = 200, YIELDS = 20, JOBS = 20000, LONG = 16, PATIENCE_US = 30000000 };
 
 static _Thread_local bool is_loop;
 static atomic_bool slowly;
@@ -24,6 +25,21 @@ static void *pop_slowly(struct ring *ring)
     return job;
 }
 
+static atomic_int waits; /* times that the thread has begun to wait for its bell */
+
+static int counted_wait(sem_t *bell)
+{
+    atomic_fetch_add(&waits, 1);
+    return sem_wait(bell);
+}
+
+static void await_sleep(int count)
+{
+    while (atomic_load(&waits) < count)
+        sched_yield();
+}
+
+#define sem_wait counted_wait
 #define ring_pop pop_slowly
 #include "node/thread.c"
 #include "node/worker.c"
@@ -117,6 +133,43 @@ static bool try(const char *what, const struct worker_ops *ops, void (*give)(str
     return good;
 }
 
+static void drop(void *job)
+{
+    (void)job;
+}
+
+/* A job is offered when the thread has finished the previous one and sleeps. Nobody takes it back, as after a failed
+ * write, and it must still return. */
+static bool late_offer_returns(bool halts)
+{
+    const struct worker_ops ops = {.name = "late", .run = run, .done = done, .drop = drop};
+    struct context context = {0};
+    struct context seen = {0};
+    struct ev_loop *loop = ev_loop_new(0);
+    atomic_store(&waits, 0);
+    struct worker *worker = worker_start(loop, &ops, &context, &seen);
+    await_sleep(1);
+    worker_submit(worker, (void *)1);
+    worker_wake(worker);
+    await_sleep(2);
+    worker_offer(worker, (void *)2);
+    if (halts)
+        worker_halt(worker);
+    for (const uint64_t until = thread_clock_us() + PATIENCE_US;
+         worker_out(worker) > 0 && thread_clock_us() < until;) {
+        worker_wake(worker);
+        worker_collect(worker);
+        sched_yield();
+    }
+    const bool good = worker_out(worker) == 0 && context.ran == (halts ? 1 : 2);
+    if (!good)
+        fprintf(stderr, "late offer, halts %d: %zu jobs ran, %zu are out\n", halts, (size_t)context.ran,
+                worker_out(worker));
+    worker_stop(worker);
+    ev_loop_destroy(loop);
+    return good;
+}
+
 int main(void)
 {
     is_loop = true;
@@ -124,5 +177,5 @@ int main(void)
     const struct worker_ops both = {.name = "both", .run = run, .run_briefly = run_briefly, .done = done};
     const bool offered = try("offered", &thread, offer);
     const bool borrowed = try("borrowed", &both, borrow);
-    return offered && borrowed ? 0 : 1;
+    return offered && borrowed && late_offer_returns(true) && late_offer_returns(false) ? 0 : 1;
 }
