@@ -32,5 +32,18 @@ for name, holds in next, {
   end
 end
 
+-- spec/support/suite.sh ends a job whose progress file stops changing, and reports the case that the file names.
+local progress = os.getenv 'SPEC_PROGRESS'
+if progress then
+  for event, place in next, { start = 'in', ['end'] = 'after' } do
+    require 'busted'.subscribe({ 'test', event }, function(case)
+      local file = assert(io.open(progress, 'a'))
+      file:write(('%s "%s"\n'):format(place, case.name))
+      file:close()
+      return nil, true -- other subscribers get the event too
+    end)
+  end
+end
+
 -- The heaps of specs are small, so the collector may wait until one has grown fourfold.
 collectgarbage('setpause', 400)

@@ -5,13 +5,14 @@
 #
 # The release is built first. After that, each other build is a job, and so is each spec file and script once its build exists. There are
 # two queues: jobs that compute, and live jobs, which mostly wait and so run at a higher priority. Builds start first, then the job that
-# took longest in the last run. A job that dies early or runs nothing counts as a failure.
+# took longest in the last run. A job that dies early, hangs or runs nothing counts as a failure.
 set -u
 gcc=${GCC:-gcc}; clang=${CLANG:-clang}; make=${MAKE:-make}; busted=$(command -v busted)
 passed=0; failed=0; reports=build/suite.failed # what failed, with its output: shown again at the end
 skipped=build/suite.skipped # the specs that this machine cannot try, and why
 cores=$(nproc)
 full=${FULL:-}
+patience=${PATIENCE:-$([ -n "$full" ] && echo 900 || echo 120)} # seconds without progress, after which a job counts as hung
 # A compiler spends a sixth of its time on page faults, most of which huge pages avoid. Other C libraries ignore the variable.
 HUGE_PAGES=GLIBC_TUNABLES=glibc.malloc.hugetlb=1
 logs=build/suite.logs
@@ -102,6 +103,7 @@ run() { # run JOB NICENESS
   local kind=${1%%:*} what=${1#*:} dir=build/release preload= words
   export ASAN_OPTIONS=detect_leaks=0:quarantine_size_mb=64:malloc_context_size=2:allocator_release_to_os_interval_ms=-1
   export UBSAN_OPTIONS=print_stacktrace=1
+  export SPEC_PROGRESS=$PWD/$logs/${1//[:\/ ]/.}.progress
   export TIDELOCK_JOBS=1 # the suite already uses all cores
   case $kind in
     asan) export SEEDS_SHARE=0.05; dir=build/asan; preload=$($gcc -print-file-name=libasan.so) ;;
@@ -153,6 +155,7 @@ start() { # start QUEUE NICENESS
   local -n queue=$1
   local job=${queue[0]}
   queue=("${queue[@]:1}")
+  echo 'since its start' > "$logs/${job//[:\/ ]/.}.progress"
   run "$job" "$2" > "$logs/${job//[:\/ ]/.}" 2>&1 &
   running[$!]="$1 $job"; began[$!]=$SECONDS; }
 
@@ -160,6 +163,24 @@ start() { # start QUEUE NICENESS
 computed() { local stat; read -r -a stat < "/proc/$$/stat"; echo $((stat[15] + stat[16])); }
 
 busy() { grep -c "^$1 " <<< "$(printf '%s\n' "${running[@]}")"; } # busy QUEUE
+
+# Prints a process and its descendants. A process group would miss those that a spec runs under `timeout`.
+family() { # family PID
+  local child
+  echo "$1"
+  for child in $(cat /proc/"$1"/task/*/children 2> /dev/null); do family "$child"; done; }
+
+# Kills the jobs in which no case has begun or ended for too long. Builds and linters take as long as there are files to read.
+end_hung_jobs() {
+  local pid job progress
+  for pid in "${!running[@]}"; do
+    job=${running[$pid]#* }; progress=$logs/${job//[:\/ ]/.}.progress
+    [[ $job == build:* || $job == *:spec/tidy_spec.lua || $job == *:spec/new_code_spec.lua ]] && continue
+    [ $((EPOCHSECONDS - $(stat -c %Y "$progress"))) -ge "$patience" ] || continue
+    fail "$job hung: no progress for $patience s $(tail -n 1 "$progress")"
+    unset "running[$pid]" # `wait -n` does not report a job that a signal has ended meanwhile
+    { disown "$pid" && kill -KILL $(family "$pid"); } 2> /dev/null
+  done; }
 
 run_all() {
   local ended status job cpu done=0
@@ -172,6 +193,7 @@ run_all() {
     wait -n -p ended "$tick" "${!running[@]}"; status=$?
     if [ "$ended" = "$tick" ]; then
       say "$done of $((done + ${#running[@]} + ${#computes[@]} + ${#waits[@]})) done; runs $(printf '%s\n' "${running[@]#* }" | sed 's/:spec\//:/; s/_spec.lua$//' | paste -sd ' ')"
+      end_hung_jobs
       sleep 15 & tick=$!
       continue
     fi
