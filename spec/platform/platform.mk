@@ -1,5 +1,5 @@
 # Builds for other platforms, and their specs. They compile everything again, so `make test` leaves them out.
-.PHONY: test-posix arm64 test-arm64
+.PHONY: test-posix arm64 test-arm64 debian test-debian
 
 POSIX_SPECS := spec/unit/storage_spec.lua spec/unit/snapshot_file_spec.lua spec/unit/memory_spec.lua spec/fault
 
@@ -24,3 +24,16 @@ arm64: build/arm64/.sysroot $(BYTECODE) ## cross-build build/arm64/tidelock, wit
 
 test-arm64: test-deps all arm64 ## an arm64 node under qemu-user and two x86-64 nodes must compute the same
 	@QEMU_LD_PREFIX=$(SYSROOT) $(RUN_SPEC) spec/platform/arm64.lua
+
+OTHER_DEBIAN := $(if $(shell grep -s =bookworm /etc/os-release),trixie,bookworm)
+DEBIAN_ROOT  ?= build/debian/root
+RELEASE_0_3  := $(word 3,$(RELEASED))
+
+build/.debian-deps: | deps $(if $(filter test-debian,$(MAKECMDGOALS)),test-deps)
+	$(call need,/usr/sbin/debootstrap:debootstrap patchelf:patchelf)
+
+debian: build/.debian-deps ## as root, build build/debian/tidelock on the other Debian: 13 on 12, 12 on 13 (DEBIAN_ROOT=an existing root)
+	@sh spec/platform/debian.sh $(DEBIAN_ROOT) $(OTHER_DEBIAN) $(RELEASE_0_3)
+
+test-debian: test-deps all build/released/$(RELEASE_0_3)/tidelock debian ## Debian 12 and 13: replays, a mixed cluster, rolling upgrades
+	@$(RUN_SPEC) spec/platform/debian.lua

@@ -1,0 +1,33 @@
+#!/bin/sh
+# debian.sh ROOT SUITE COMMIT: builds the working tree and a release in another Debian, which it bootstraps in ROOT if necessary.
+# Leaves build/debian/tidelock and build/debian/released, which run on this machine with the libraries of ROOT.
+set -eu
+root=$(realpath -m "$1") suite=$2 released=build/released/$3/tidelock out=build/debian
+[ "$(id -u)" = 0 ] || { echo "building in another Debian needs root, for debootstrap and chroot"; exit 2; }
+mkdir -p $out/build
+
+# debootstrap removes its own folder when it has succeeded.
+if [ ! -e "$root/etc/debian_version" ] || [ -d "$root/debootstrap" ]; then
+  echo "BOOTSTRAP $root"
+  debootstrap --variant=minbase --include=git,make,gcc "$suite" "$root" > $out/bootstrap.log 2>&1 || { tail $out/bootstrap.log; exit 1; }
+fi
+grep -q "=$suite" "$root/etc/os-release" || { echo "$root is not Debian $suite"; exit 2; }
+
+rm -f $out/build/.build-deps # the last build may have used another root
+mkdir -p "$root/tidelock"
+# The mounts end with the namespace, so removing ROOT can never reach the working tree.
+unshare --mount sh -ec '
+  mount --bind . "$0/tidelock"; mount --bind "$1" "$0/tidelock/build"; mount --rbind /proc "$0/proc"; mount --rbind /dev "$0/dev"
+  shift; exec chroot "$0" "$@"' "$root" $out/build \
+  env -u MAKEFLAGS -u MAKELEVEL -u MAKEOVERRIDES -u MODE -u TMPDIR LC_ALL=C \
+  make -s -C /tidelock -j"$(nproc)" LAB=no build/release/tidelock "$released"
+
+# A wrapper around the loader would not do, because tidelock executes /proc/self/exe.
+relink() { # relink BINARY COPY
+  libraries=$root/usr/lib/$(gcc -dumpmachine)
+  loader=$libraries/$(basename "$(patchelf --print-interpreter "$1")")
+  rm -f "$2"
+  patchelf --set-interpreter "$loader" --force-rpath --set-rpath "$libraries" --output "$2" "$1"
+}
+relink $out/build/release/tidelock $out/tidelock
+relink "$out/$released" $out/released
