@@ -79,6 +79,7 @@ backup.copy = copy
 
 -- Works like copy, for the state at a past moment.
 local function copy_past(options, path, _, cli)
+  cli.check_luajit()
   local m, index = require 'cli.past_state'(options.at, options, cli)
   local file, why = files.begin(path)
   if not file then cli.stop(1, path, ': ', why) end

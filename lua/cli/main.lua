@@ -196,6 +196,15 @@ local function find(word)
   return command
 end
 
+-- Ends the command if services would compute differently on this LuaJIT.
+function cli.check_luajit()
+  local objection = require 'tidelock.node'.luajit_objection()
+  if objection then cli.stop(78, objection) end
+end
+
+-- Commands that run a service's code in this process. Plain clients work with any LuaJIT, and do not pay for the test.
+local RUNS_SERVICES = ' at check demo deploy dev export incident recover rehearse restore run sim start test types why '
+
 local function run(words)
   local word = table.remove(words, 1)
   if word == nil then
@@ -205,6 +214,7 @@ local function run(words)
   if word == '--complete' then return require 'cli.complete'.run(words, cli) end
   if word == '-h' or word == '--help' then word = 'help' elseif word == '--version' or word == '-v' then word = 'version' end
   local command = find(word)
+  if RUNS_SERVICES:find(' ' .. word .. ' ', 1, true) then cli.check_luajit() end
   if command.raw then return command.run(words, cli) end
   local options, rest = cli.parse(command, words)
   if command.options.to then cli.encrypt(options) end

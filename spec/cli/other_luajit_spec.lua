@@ -91,3 +91,25 @@ describe('the layout of LuaJIT', function()
     end)
   end
 end)
+
+describe('a LuaJIT that computes differently', function()
+  it('is refused before anything is written, except by plain clients', function()
+    local p = P.new(0)
+    finally(function() p:close() end)
+    -- LuaJIT's tonumber calls one of these for a base.
+    local source = p:write('other.c', [[
+      unsigned long long strtoull(const char *, char **, int);
+      unsigned long strtoul(const char *s, char **end, int base) { return strtoull(s, end, base) + (base == 2); }
+      unsigned long __isoc23_strtoul(const char *s, char **end, int base) { return strtoul(s, end, base); }]])
+    assert.equal(0, (P.sh(('cc -shared -fPIC -o %s %s'):format(p:path 'other.so', source))))
+    local function run(words) return P.sh(('LD_PRELOAD=%s %s %s 2>&1'):format(p:path 'other.so', P.BIN, words)) end
+    local data = ' --data ' .. p:path 'data'
+    for _, words in ipairs { 'start' .. data, 'restore file' .. data, 'recover' .. data, 'check examples/kv.lua', 'run -e return', 'dev' } do
+      local status, said = run(words)
+      assert.equal(78, status, said)
+      assert.matches('^tidelock: services would compute differently with this LuaJIT %(tonumber%); build tidelock with', said)
+    end
+    assert.is_nil((io.open(p:path 'data')))
+    assert.equal(0, (run 'call --help'))
+  end)
+end)

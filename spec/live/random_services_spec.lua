@@ -2,6 +2,7 @@
 -- all give the same. By those of version 0.1.0 this version gives what that one gives: answers, costs and states, wherever that one agrees with
 -- itself.
 local P = require 'spec.support.processes'
+local NEWEST = require 'spec.support.machine'.C.RUNTIME_NEWEST
 
 local SERVICES, PROCESSES = 400, 3
 
@@ -33,7 +34,7 @@ local function differing(all)
 end
 
 describe('a service made at random', function()
-  it('gives the same in every process', function() assert.same({}, (differing(run(P.BIN, 3, 2)))) end)
+  it('gives the same in every process', function() assert.same({}, (differing(run(P.BIN, NEWEST, 2)))) end)
 
   it('gives under runtime 2 what version 0.2.0 gives', function()
     assert.same(run_once(P.released '0.2.0', 2, 1, SERVICES), run_once(P.BIN, 2, 1, SERVICES))

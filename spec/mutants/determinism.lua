@@ -50,6 +50,9 @@ return {
     spec = 'lua/module_state', case = 'is undone after timers' },
 
   -- Time, randomness and budgets
+  { name = 'constructor_price_follows_the_layout', fault = "The price of a constructor depends on how LuaJIT's parser laid out its keys.",
+    file = 'script/language/dump.c', find = 'key == DUMP_INTEGER || key == DUMP_FLOAT ?', replace = 'key == DUMP_FLOAT ?',
+    spec = 'lua/dialect', case = 'prices a constructor by its constants' },
   { name = 'random_numbers_differ_between_nodes', fault = 'The seed of ctx.random depends on a memory address.',
     file = 'machine/apply/run_entry.c',
     find = '.seed = machine_seed(machine->cluster_id, entry->index),',

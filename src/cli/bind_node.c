@@ -19,6 +19,7 @@
 #include "script/extension/bundle_build.h"
 #include "script/language/runtime.h"
 #include "script/host/ctx.h"
+#include "script/host/vm.h"
 #include "storage/snapshot/snapshot_file.h"
 #include "storage/storage.h"
 #include "wire/message.h"
@@ -407,6 +408,13 @@ static int node_ctx_members(lua_State *L)
     return 1;
 }
 
+/* luajit_objection() -> why services cannot run on this LuaJIT, or nil */
+static int node_luajit_objection(lua_State *L)
+{
+    lua_pushstring(L, vm_layout_error());
+    return 1;
+}
+
 int bind_node(lua_State *L)
 {
     static const luaL_Reg functions[] = {{"bundle", node_bundle},
@@ -415,6 +423,7 @@ int bind_node(lua_State *L)
                                          {"hash", node_hash},
                                          {"plain", node_plain},
                                          {"keys_objection", node_keys_objection},
+                                         {"luajit_objection", node_luajit_objection},
                                          {"run", run_node},
                                          {"join_begin", node_begin_join},
                                          {"join_end", node_end_join},

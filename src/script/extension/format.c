@@ -144,6 +144,8 @@ static enum status load(struct opening *opening)
     lua_settop(vm->L, 0);
     if (status == 0 && !opening->refused)
         return STATUS_OK;
+    if (vm->why[0] != 0)
+        return STATUS_NO_SPACE; /* another build may load it */
     return vm->budget.fault == BUDGET_MEMORY && memory_is_reduced_lua(vm->whole_bytes_max) ? STATUS_NO_SPACE
                                                                                            : STATUS_INVALID;
 }
@@ -160,7 +162,10 @@ enum status format_open(struct slice bundle, size_t lua_bytes_max, uint64_t rule
     }
     /* Runtime 2 loads formats by the first rules, and one that is deployed may still need them. */
     const size_t said = why->size;
-    for (uint64_t load_rules = rules >= 3 ? rules : RUNTIME_FIRST;; load_rules = RUNTIME_FIRST) {
+    if (rules >= 4)
+        dialect = DIALECT_DEBIAN_13; /* the same on every node, and the one that accepts more */
+    for (uint64_t load_rules = rules >= 3 ? rules : RUNTIME_FIRST;;
+         load_rules = load_rules > 3 ? 3 : RUNTIME_FIRST) {
         struct opening opening = {
             .format = make(lua_bytes_max, load_rules, dialect, false), .bundle = bundle, .why = why};
         opening.format->vm->declare_rules = rules;
@@ -172,7 +177,12 @@ enum status format_open(struct slice bundle, size_t lua_bytes_max, uint64_t rule
             return status;
         }
         format_close(opening.format);
-        why->size = first_reason > said ? first_reason : why->size;
+        if (first_reason > said && status != STATUS_INVALID) { /* the reason to park replaces the earlier one */
+            memmove(why->data + said, why->data + first_reason, why->size - first_reason);
+            why->size -= first_reason - said;
+        } else if (first_reason > said) {
+            why->size = first_reason;
+        }
         if (load_rules == RUNTIME_FIRST || status != STATUS_INVALID)
             return status;
     }

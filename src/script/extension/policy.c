@@ -127,7 +127,7 @@ static enum status load(struct opening *opening)
         const char *text = lua_tolstring(vm->L, -1, &size);
         buffer_append(opening->why, text, size);
     }
-    return STATUS_INVALID;
+    return vm->why[0] != 0 ? STATUS_UNSUPPORTED : STATUS_INVALID;
 }
 
 enum status policy_open(struct slice bundle, struct tree *tree, struct slice head, uint64_t rules,
@@ -140,6 +140,7 @@ enum status policy_open(struct slice bundle, struct tree *tree, struct slice hea
         buffer_append(why, text, sizeof text - 1);
         return STATUS_INVALID;
     }
+    const size_t said = why->size;
     struct policy *opened = mem_zalloc(1, sizeof *opened);
     opened->vm = vm_new(tree, POLICY_ROOM_BYTES);
     opened->vm->policy = true;
@@ -157,7 +158,10 @@ enum status policy_open(struct slice bundle, struct tree *tree, struct slice hea
         *policy = opened;
     else
         policy_close(opened);
-    return status;
+    if (status != STATUS_INVALID || comes || rules < 4)
+        return status;
+    why->size = said; /* a deployed policy may need what only that dialect accepts */
+    return policy_open(bundle, tree, head, 3, DIALECT_DEBIAN_13, false, policy, why);
 }
 
 void policy_close(struct policy *policy)

@@ -358,6 +358,7 @@ static enum status mount_once(struct vm *vm, struct slice bundle,
     vm->calls_open = 0;
     vm->entry = (struct vm_entry){0}; /* one time and one sequence of random numbers, whenever it is loaded */
     vm->prng_seeded = false;
+    vm->why[0] = 0;
     /* A little less for a module that comes for the first time: a later load has its hook at other instructions, and
      * must stay within the budget too. */
     budget_begin(vm->L, &vm->budget, BUDGET_INSTRUCTIONS - (vm->loads_new ? 4 * BUDGET_STEP : 0), BUDGET_DEPTH);
@@ -376,7 +377,8 @@ static enum status mount_once(struct vm *vm, struct slice bundle,
     vm_unmount(vm, name);
     if (status != LUA_ERRMEM && status != LUA_ERRERR && vm->budget.fault != BUDGET_MEMORY)
         return STATUS_INVALID;
-    vm_starve(vm);
+    if (vm->why[0] == 0)
+        vm_starve(vm);
     return STATUS_NO_SPACE;
 }
 
@@ -386,12 +388,19 @@ enum status vm_mount(struct vm *vm, struct slice bundle,
 {
     const size_t said = why->size;
     const uint64_t rules = vm->load_rules;
+    const enum dialect dialect = vm->dialect;
     enum status status = mount_once(vm, bundle, map_number, context, why);
-    while (status == STATUS_INVALID && vm->load_rules > RUNTIME_FIRST) {
-        why->size = said;
-        vm->load_rules--;
-        status = mount_once(vm, bundle, map_number, context, why);
+    /* From runtime 4 on, nodes need not agree on a dialect, so each tries both in the same order. */
+    for (vm->dialect = DIALECT_DEBIAN_12; vm->dialect <= DIALECT_DEBIAN_13; vm->dialect++) {
+        vm->load_rules = rules;
+        while (status == STATUS_INVALID && vm->load_rules > RUNTIME_FIRST &&
+               (rules >= 4 || vm->dialect == dialect)) {
+            why->size = said;
+            vm->load_rules--;
+            status = mount_once(vm, bundle, map_number, context, why);
+        }
     }
+    vm->dialect = dialect;
     vm->load_rules = rules;
     return status;
 }

@@ -201,29 +201,6 @@ static int setup(lua_State *L)
     return 0;
 }
 
-static int probe_layout(lua_State *L)
-{
-    bool *known = (lua_touserdata)(L, 1);
-    *known = stack_is_layout_known(L);
-    return 0;
-}
-
-const char *vm_layout_error(void)
-{
-    bool known = false;
-    struct vm *vm = mem_zalloc(1, sizeof *vm);
-    vm->whole_bytes_max = vm->lua_bytes_max = 1024 * 1024;
-    budget_fill(&vm->idle_budget, INT64_MAX);
-    vm->L = lua_newstate(lua_heap_allocate, vm); /* NULL without GC64 */
-    if (vm->L != NULL) {
-        (void)lua_cpcall(vm->L, probe_layout, &known);
-        lua_close(vm->L);
-    }
-    pool_close(&vm->pool);
-    mem_free(vm);
-    return known ? NULL : stack_layout_unknown;
-}
-
 struct vm *vm_new(struct tree *tree, size_t lua_bytes_max)
 {
     mem_keep_freed();

@@ -35,7 +35,7 @@ enum vm_outcome {
 struct vm *vm_new(struct tree *tree, size_t lua_bytes_max);
 void vm_free(struct vm *vm);
 
-/* Returns NULL if vm_new can use the LuaJIT that this process has loaded; otherwise a sentence. */
+/* Returns NULL if this process's LuaJIT has the known layout and behaviour (script/host/behaviour.h); otherwise a sentence. */
 const char *vm_layout_error(void);
 
 /* Sets the rules (script/language/runtime.h) by which modules are compiled from now on. A new host has the newest. The
@@ -48,7 +48,7 @@ void vm_set_dialect(struct vm *vm, enum dialect dialect);
 enum dialect vm_dialect(const struct vm *vm);
 
 /* Loads a bundle under its mount's name. `map_number` gives each map of the module its number. OK; INVALID with lines
- * in `why`; EXISTS: the name is mounted already; NO_SPACE: this node lacks the memory, and vm_why says so. For a module
+ * in `why`; EXISTS: the name is mounted already; NO_SPACE: another node may load it, and vm_why says why not this one. For a module
  * that is deployed: older rules may have accepted it. If it fails to load by those of vm_set_rules, it is loaded by
  * earlier ones. */
 enum status vm_mount(struct vm *vm, struct slice bundle,

@@ -8,17 +8,6 @@
 #include "script/language/dump.h"
 #include "script/language/stack.h"
 
-bool arithmetic_is_standard(lua_State *L)
-{
-    static const char probe[] = "local zero, one, tenth = 0, 1, 0.1 "
-                                "for i = -zero, 0 do "
-                                "  return 1 / i < 0 and 1 / (zero * -1) < 0 and one % tenth == 0 and 1 % 0.1 == 0 "
-                                "end";
-    const bool standard = luaL_dostring(L, probe) == 0 && lua_toboolean(L, -1);
-    lua_pop(L, 1);
-    return standard;
-}
-
 #if defined(__aarch64__)
 /* Five operators follow OP_ADDVN three times: for register and constant, constant and register, and two registers. */
 enum { OPERATORS = 5, MULTIPLY = 2, MODULO = 4, SEARCHED_WORDS = 1024, HANDLER_BYTES_MAX = 1024 };
@@ -164,7 +153,7 @@ void arithmetic_keep_sign(lua_State *L)
 }
 
 /* Replaces the function by which a static LuaJIT folds constants; the Makefile allows the second definition. A shared
- * LuaJIT keeps its own, and arithmetic_is_standard tells if that matters. The order is that of lj_ir.h, from IR_ADD. */
+ * LuaJIT keeps its own, and script/host/behaviour.c tells if that matters. The order is that of lj_ir.h, from IR_ADD. */
 double lj_vm_foldarith(double x, double y, int operation);
 
 double lj_vm_foldarith(double x, double y, int operation)

@@ -7,8 +7,6 @@
 #ifndef SCRIPT_LANGUAGE_ARITHMETIC_H
 #define SCRIPT_LANGUAGE_ARITHMETIC_H
 
-#include <stdbool.h>
-
 struct lua_State;
 
 /* Call this on a new state, before it has a hook. It does nothing on other processors. */
@@ -20,8 +18,5 @@ int arithmetic_step_ipairs(struct lua_State *L);
 
 /* For tonumber with a base: if the string at 1 is "-0", makes the result at the top a negative zero [-0, +0]. */
 void arithmetic_keep_sign(struct lua_State *L);
-
-/* Whether the state computes those cases as x86-64 does [-0, +0]. */
-bool arithmetic_is_standard(struct lua_State *L);
 
 #endif

@@ -14,7 +14,7 @@ static const struct {
     const char *name;
     uint64_t fingerprint;
 } dialects[] = {
-    [DIALECT_NONE] = {"none", UINT64_C(0x4444444444444444)},
+    [DIALECT_NONE] = {"none", UINT64_C(0xce4abd70b255e88e)}, /* script/host/behaviour.h */
     [DIALECT_DEBIAN_12] = {"debian12", UINT64_C(0xae70b1a5f1c4050b)},
     [DIALECT_DEBIAN_13] = {"debian13", UINT64_C(0x865e5f95bf80d245)},
 };

@@ -12,9 +12,7 @@ enum {
     KEY_TABLE = 1,
     KEY_COMPLEX = 4,
     KEY_TEXT = 5,
-    FUNCTIONS_MAX = 65536,
-    ITEM_BYTES = 8, /* in a list */
-    PAIR_BYTES = 48 /* in a table that is three quarters full */
+    FUNCTIONS_MAX = 65536
 };
 
 static uint8_t read_byte(struct dump *dump)
@@ -55,34 +53,51 @@ static struct slice read_text(struct dump *dump, uint32_t size)
     return slice_make(read_bytes(dump, size), size);
 }
 
-static void skip_table_item(struct dump *dump)
+/* Returns its type. */
+static uint32_t skip_table_item(struct dump *dump)
 {
     uint32_t type = read_uleb(dump);
     if (type >= KEY_TEXT)
         (void)read_text(dump, type - KEY_TEXT);
-    else if (type == 3)
+    else if (type == DUMP_INTEGER)
         (void)read_uleb(dump);
-    else if (type == 4) {
+    else if (type == DUMP_FLOAT) {
         (void)read_uleb(dump);
         (void)read_uleb(dump);
     }
+    return type;
 }
 
+struct slice dump_next_item(const struct table_constant *table, const uint8_t **at)
+{
+    const uint8_t *item = *at;
+    struct dump rest = {.at = item, .end = table->end};
+    (void)skip_table_item(&rest);
+    *at = rest.at;
+    return slice_make(item, (size_t)(rest.at - item));
+}
+
+/* Which nil values a dump has, and which numeric keys are in its list, depends on LuaJIT and its seed. Neither may affect
+ * the price. */
 static void read_table(struct dump *dump, struct table_constant *table)
 {
-    const uint32_t list_size = read_uleb(dump);
-    table->pairs_count_at = dump->at;
+    table->start = dump->at;
+    table->list_size = read_uleb(dump);
     table->pairs_count = read_uleb(dump);
-    table->bytes = ITEM_BYTES * list_size + PAIR_BYTES * table->pairs_count; /* a file has 1 MiB */
     table->list = dump->at;
-    for (uint32_t i = 0; i < list_size && !dump->bad; i++)
-        skip_table_item(dump);
+    for (uint32_t i = 0; i < table->list_size && !dump->bad; i++)
+        table->list_values += skip_table_item(dump) != DUMP_NIL;
+    table->bytes = DUMP_ITEM_BYTES * table->list_values; /* a file has 1 MiB */
     table->pairs = dump->at;
-    for (uint32_t i = 0; i < 2 * table->pairs_count && !dump->bad; i++) {
-        const uint8_t *item = dump->at;
-        skip_table_item(dump);
-        table->has_nil_value |= !dump->bad && *item == 0; /* no key is nil */
+    for (uint32_t i = 0; i < table->pairs_count && !dump->bad; i++) {
+        const uint32_t longest = dump->longest;
+        const uint32_t key = skip_table_item(dump);
+        if (skip_table_item(dump) == DUMP_NIL)
+            dump->longest = longest;
+        else
+            table->bytes += key == DUMP_INTEGER || key == DUMP_FLOAT ? DUMP_ITEM_BYTES : DUMP_PAIR_BYTES;
     }
+    table->end = dump->at;
 }
 
 static void read_constant(struct dump *dump, struct function *function, uint32_t place)

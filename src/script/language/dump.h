@@ -19,6 +19,12 @@
 
 enum { DUMP_UPVALUE_LOCAL = 0x8000, DUMP_UPVALUE_INDEX = 0x3FFF, DUMP_JUMP_BIAS = 0x8000 };
 
+/* What the price of a table constant assumes for an item of its list, and for a pair. */
+enum { DUMP_ITEM_BYTES = 8, DUMP_PAIR_BYTES = 48 };
+
+/* The first byte of a key or value in a table constant. */
+enum { DUMP_NIL = 0, DUMP_INTEGER = 3, DUMP_FLOAT = 4 };
+
 /* In A of a JMP, which the interpreter ignores: the test before it is the only use of a call's result (rewrite.c). */
 enum { DUMP_TESTS_RESULT = 0xFF };
 
@@ -81,12 +87,14 @@ enum op {
 
 /* A constant that TDUP copies. In a dump: the size of its list, the number of its pairs, the list, the pairs. */
 struct table_constant {
-    uint32_t bytes; /* that a copy takes, about */
+    uint32_t bytes; /* that a copy is priced by */
+    uint32_t list_size;
+    uint32_t list_values; /* that are not nil */
     uint32_t pairs_count;
-    bool has_nil_value;            /* only newer versions of LuaJIT dump such pairs */
-    const uint8_t *pairs_count_at; /* NULL: this constant is no table */
+    const uint8_t *start; /* NULL: this constant is no table */
     const uint8_t *list;
     const uint8_t *pairs;
+    const uint8_t *end;
 };
 
 struct function {
@@ -129,6 +137,9 @@ struct dump {
 /* Takes `bytes`, which must outlive it, apart; INVALID: not a dump that is understood. Close it either way. */
 enum status dump_open(struct slice bytes, struct dump *dump) MUST_USE;
 void dump_close(struct dump *dump);
+
+/* Returns the bytes of the key or value of a table constant at *at, and moves past it. */
+struct slice dump_next_item(const struct table_constant *table, const uint8_t **at);
 
 /* The object constant at a place of the instructions' count, if it is text. */
 struct slice dump_text(const struct function *function, uint32_t index);

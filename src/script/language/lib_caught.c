@@ -45,7 +45,17 @@ static int caught_concat(lua_State *L)
 {
     to_string(L, 1);
     to_string(L, 2);
-    lua_concat(L, 2);
+    /* After a metamethod, lua_concat of Debian 12's LuaJIT goes on with a slot too many, and crashes or raises. */
+    if (luaL_getmetafield(L, 1, "__concat") || luaL_getmetafield(L, 2, "__concat")) {
+        lua_insert(L, 1);
+        lua_call(L, 2, 1);
+        if (runtime_dialect(L) == DIALECT_DEBIAN_12 && !lua_isstring(L, -1)) {
+            lua_pushfstring(L, "attempt to concatenate a %s value", luaL_typename(L, -1));
+            return lua_error(L);
+        }
+    } else {
+        lua_concat(L, 2);
+    }
     if (lua_type(L, -1) == LUA_TSTRING) {
         budget_charge(L, 4 + lua_objlen(L, -1) / 64);
         heavy_note(L, lua_objlen(L, -1));

@@ -183,6 +183,12 @@ static inline void vm_push_ref(lua_State *L, const struct vm *vm, int ref)
     stack_push_ref(L, vm->registry, ref);
 }
 
+/* The dialect in effect: NONE from runtime 4 on. */
+static inline enum dialect runtime_dialect(lua_State *L)
+{
+    return vm_of(L)->load_rules >= 4 ? DIALECT_NONE : vm_of(L)->dialect;
+}
+
 /* Whether what 0.1.0 did for nothing is charged. */
 static inline bool vm_charges_more(const struct vm *vm)
 {

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/check.h"
 #include "base/memory.h"
 
 uint32_t rewrite_add_text(struct rewriting *rewriting, struct slice text)
@@ -114,11 +115,27 @@ static void rewrite_function(const struct dump *dump, uint32_t at, rewrite_pass 
     buffer_close(&rewriting.objects);
 }
 
-enum status rewrite_dump(struct slice bytes, rewrite_pass *const *passes, struct buffer *out, size_t *longest)
+static void replace_sizes(struct dump *dump, struct slice sizes)
+{
+    size_t at = 0;
+    for (const struct function *function = dump->functions; function < dump->functions + dump->count; function++) {
+        for (const uint8_t *code = function->code; code < function->upvalues; code += 4) {
+            if (code[0] == OP_TDUP && at < sizes.size)
+                memcpy(&function->tables[dump_d(code)].bytes, sizes.data + at, sizeof(uint32_t));
+            at += code[0] == OP_TDUP || code[0] == OP_TNEW ? sizeof(uint32_t) : 0;
+        }
+    }
+    CHECK_EQ(at, sizes.size);
+}
+
+enum status rewrite_dump(struct slice bytes, struct slice sizes, rewrite_pass *const *passes, struct buffer *out,
+                         size_t *longest)
 {
     struct dump dump;
     const enum status status = dump_open(bytes, &dump);
     *longest = dump.longest;
+    if (status == STATUS_OK && sizes.size > 0)
+        replace_sizes(&dump, sizes);
     if (status == STATUS_OK) {
         /* Up to the first function's length, which stands right before it. */
         struct buffer length = {0};

@@ -43,8 +43,9 @@ static inline int rewrite_read_register(const char *digits)
 typedef void rewrite_pass(struct rewriting *rewriting);
 
 /* Applies the passes, a list that ends with NULL, to each function, and appends the new dump to `out`. *longest receives
- * the size of the longest string constant. INVALID: the dump is not understood. */
-enum status rewrite_dump(struct slice dump, rewrite_pass *const *passes, struct buffer *out,
+ * the size of the longest string constant. `sizes`, unless empty, has a uint32_t for each constructor, which replaces
+ * table_constant.bytes. INVALID: the dump is not understood. */
+enum status rewrite_dump(struct slice dump, struct slice sizes, rewrite_pass *const *passes, struct buffer *out,
                          size_t *longest) MUST_USE;
 
 #endif

@@ -3,21 +3,16 @@
 #include "script/language/sandbox.h"
 
 #include <math.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <lauxlib.h>
 #include <lua.h>
-#include <luajit.h>
 #include <lualib.h>
 
 #include "base/check.h"
-#include "base/checksum.h"
-#include "base/unicode.h"
 #include "script/language/arithmetic.h"
-#include "script/language/behaviour.h"
 #include "script/language/budget.h"
 #include "script/language/environment.h"
 #include "script/language/errors.h"
@@ -30,19 +25,6 @@
 #include "script/language/lib_string.h"
 #include "script/language/lua_state.h"
 #include "script/language/value.h"
-
-/* Whose results the processor gives. `make test-arm64` checks that arm64 gives those of x86-64. */
-#if defined(__x86_64__) || defined(__aarch64__)
-#define PLATFORM "x86-64"
-#else
-#define PLATFORM "another machine"
-#endif
-
-/* The behaviour_hash of LuaJIT 2.1.0-beta3 in Debian 12. Nodes of 0.1.0 do not report theirs, so they are assumed to
- * have this one. */
-#define BEHAVIOUR_USUAL UINT64_C(0xa826bf8bf8feb10e)
-
-#define UNICODE_USUAL   "15.0.0"
 
 enum { RESULT_BYTES_MAX = 1024 * 1024, LEVEL_MAX = 250, CHARGE_FLOAT = 20, FORMAT_BYTES = 16, LONG_FORMAT = 4096 };
 enum { LOGGED_BYTE_NS = 4 };
@@ -122,6 +104,25 @@ static int sandbox_tostring(lua_State *L)
     return 1;
 }
 
+/* LuaJIT reads a number with a base by strtoul, which accepts the prefix "0b" in base 2 since C23. For such a string, pushes
+ * the result that does not depend on the C library. */
+static void settle_binary_prefix(lua_State *L)
+{
+    static const char spaces[] = " \t\n\v\f\r";
+    if (lua_type(L, 1) != LUA_TSTRING || floor(lua_tonumber(L, 2)) != 2)
+        return;
+    const char *sign = lua_tostring(L, 1) + strspn(lua_tostring(L, 1), spaces);
+    const char *prefix = sign + (*sign == '-' || *sign == '+');
+    if (prefix[0] != '0' || (prefix[1] != 'b' && prefix[1] != 'B'))
+        return;
+    const char *digits = prefix + 2;
+    const char *end = digits + strspn(digits, "01");
+    if (runtime_dialect(L) == DIALECT_DEBIAN_13 && end > digits && end[strspn(end, spaces)] == 0)
+        lua_pushnumber(L, (*sign == '-' ? -1.0 : 1.0) * (double)strtoull(digits, NULL, 2));
+    else
+        lua_pushnil(L);
+}
+
 static int sandbox_tonumber(lua_State *L)
 {
     lua_settop(L, 2);
@@ -138,8 +139,10 @@ static int sandbox_tonumber(lua_State *L)
     for (int i = 1; i <= count; i++)
         lua_pushvalue(L, i);
     lua_call(L, count, 1);
-    if (count == 2)
+    if (count == 2) {
         arithmetic_keep_sign(L);
+        settle_binary_prefix(L);
+    }
     if (lua_type(L, -1) == LUA_TNUMBER && !isfinite(lua_tonumber(L, -1)))
         lua_pushnil(L);
     return 1;
@@ -549,26 +552,9 @@ static void open_library(lua_State *L, const char *name, lua_CFunction open)
     lua_call(L, 1, 0);
 }
 
-/* A process has one LuaJIT, so it is looked at once; 0: not yet. Threads that ask at the same time find the same. */
-static uint64_t behaviour_here(void)
-{
-    static _Atomic uint64_t known;
-    uint64_t behaviour = atomic_load(&known);
-    if (behaviour == 0) {
-        behaviour = behaviour_hash();
-        atomic_store(&known, behaviour);
-    }
-    return behaviour;
-}
-
 uint64_t sandbox_fingerprint(void)
 {
-    static const char text[] = LUAJIT_VERSION " interpreter " PLATFORM ", numbers float64";
-    const uint64_t behaviour = behaviour_here();
-    /* Runtime 2 has this version of Unicode, so nodes of 0.1.0 have nothing to say of it. */
-    const char *const unicode = unicode_version();
-    const uint64_t other = strcmp(unicode, UNICODE_USUAL) == 0 ? 0 : hash64(unicode, strlen(unicode));
-    return hash64(text, sizeof text - 1) + SANDBOX_VERSION + other + (behaviour == BEHAVIOUR_USUAL ? 0 : behaviour);
+    return dialect_fingerprint(dialect_default());
 }
 
 void sandbox_open(lua_State *L)

@@ -13,11 +13,7 @@
 
 struct lua_State;
 
-/* Version of the allow list and its behaviour: part of the runtime fingerprint. Grows with every visible change. */
-enum { SANDBOX_VERSION = 6 };
-
-/* Returns the hash of what two nodes must have in common to run one service: LuaJIT and how it behaves, the machine's
- * kind, SANDBOX_VERSION, the version of Unicode. */
+/* The fingerprint of dialect_default() (script/language/dialect.h). */
 uint64_t sandbox_fingerprint(void);
 
 /* Prepares a fresh state, opened with no libraries: switches the JIT off, opens base table string math bit, takes out

@@ -14,7 +14,9 @@
 #include "script/language/constructor.h"
 #include "script/language/heavy.h"
 #include "script/module/lexer.h"
+#include "script/module/old_prices.h"
 #include "script/language/length.h"
+#include "script/language/lua_state.h"
 #include "script/language/power.h"
 #include "script/language/rewrite.h"
 #include "script/language/runtime.h"
@@ -92,8 +94,9 @@ static void look_at_use(void *context, const struct bytecode_use *use)
     }
 }
 
-void compile_rewrite(lua_State *L, const char *name, bool charged)
+void compile_rewrite(lua_State *L, const char *name, const struct slice *charged)
 {
+    struct buffer sizes = {0};
     struct buffer dump = {0};
     struct buffer rewritten = {0};
     size_t longest = 0;
@@ -103,10 +106,13 @@ void compile_rewrite(lua_State *L, const char *name, bool charged)
         passes[count++] = power_rewrite;
         passes[count++] = constructor_rewrite;
     }
-    if (charged)
+    if (charged != NULL)
         passes[count++] = heavy_rewrite;
+    if (charged != NULL && runtime_dialect(L) != DIALECT_NONE)
+        old_prices_find(*charged, runtime_dialect(L), &sizes);
     CHECK(lua_dump(L, dump_append, &dump) == 0);
-    CHECK(rewrite_dump(buffer_slice(&dump), passes, &rewritten, &longest) == STATUS_OK);
+    CHECK(rewrite_dump(buffer_slice(&dump), buffer_slice(&sizes), passes, &rewritten, &longest) == STATUS_OK);
+    buffer_close(&sizes);
     heavy_note(L, longest);
     lua_pop(L, 1);
     const int status = luaL_loadbufferx(L, (const char *)rewritten.data, rewritten.size, name, "b");
@@ -130,6 +136,91 @@ int compile_parse(lua_State *L, struct slice source, const char *name)
     return status;
 }
 
+/* Upstream's LuaJIT allows so many upvalues. Debian 13's, which is OpenResty's, allows twice as many. */
+enum { UPVALUES_MAX = 60 };
+static const char over_60[] = " has more than 60 upvalues";
+static const char over_120[] = " has more than 120 upvalues";
+
+/* Other syntax errors that quote the source end with a quote. */
+static bool error_ends_with(lua_State *L, const char *ending)
+{
+    size_t size = 0;
+    const char *text = lua_tolstring(L, -1, &size);
+    return size >= strlen(ending) && strcmp(text + size - strlen(ending), ending) == 0;
+}
+
+static bool has_many_upvalues(lua_State *L)
+{
+    struct buffer bytes = {0};
+    struct dump dump;
+    bool many = false;
+    CHECK(lua_dump(L, dump_append, &bytes) == 0 && dump_open(buffer_slice(&bytes), &dump) == STATUS_OK);
+    for (uint32_t i = 0; i < dump.count; i++)
+        many = many || dump.functions[i].upvalues_count > UPVALUES_MAX;
+    dump_close(&dump);
+    buffer_close(&bytes);
+    return many;
+}
+
+static void append_padding(struct buffer *out, const char *before, uint8_t separator)
+{
+    buffer_append_text(out, before);
+    for (int i = 0; i < UPVALUES_MAX; i++)
+        buffer_append(out, (uint8_t[]){0xFF, (uint8_t)(0x80 + i), i + 1 < UPVALUES_MAX ? separator : ';'}, 3);
+}
+
+/* Gives each function 60 more upvalues. A parser that allows 120 then stops where one that allows 60 would, even before a
+ * later syntax error, and names the same lines. Pushes the error. */
+static int parse_padded(lua_State *L, struct slice source, const char *name)
+{
+    struct buffer padded = {0};
+    append_padding(&padded, "local ", ',');
+    buffer_append_text(&padded, "return (function(...) ");
+    struct slice rest = lexer_body(source);
+    for (bool in_head = false; rest.size > 0;) {
+        const uint8_t *from = rest.data;
+        const struct slice token = lexer_next(&rest);
+        const bool closes = slice_equal(token, slice_text(")"));
+        buffer_append(&padded, from, (size_t)(rest.data - from));
+        if (in_head && closes)
+            append_padding(&padded, "\xFF\x80=", '+');
+        in_head = (in_head && !closes) || slice_equal(token, slice_text("function"));
+    }
+    const int status = compile_parse(L, buffer_slice(&padded), name);
+    buffer_close(&padded);
+    return status;
+}
+
+/* Like compile_parse, with the limit on upvalues that the rules define. LUA_ERRMEM: this node cannot tell the outcome. */
+static int parse_limited(lua_State *L, struct slice source, const char *name)
+{
+    struct vm *vm = vm_of(L);
+    const int status = compile_parse(L, source, name);
+    const bool allows_120 = runtime_dialect(L) == DIALECT_DEBIAN_13;
+    if (allows_120 && status == LUA_ERRSYNTAX && error_ends_with(L, over_60)) {
+        snprintf(
+            vm->why, sizeof vm->why,
+            "%.90s, which only Debian 13's LuaJIT compiles; run a build for Debian 13, deploy the code with fewer, "
+            "and take a snapshot",
+            lua_tostring(L, -1));
+        vm->starved = false;
+        lua_pushstring(L, vm->why);
+        lua_replace(L, -2);
+        return LUA_ERRMEM;
+    }
+    if (allows_120 || status == LUA_ERRMEM || (status == 0 && !has_many_upvalues(L)))
+        return status;
+    const int padded = parse_padded(L, source, name);
+    if (status != 0 && padded != LUA_ERRMEM && !error_ends_with(L, over_120)) {
+        lua_pop(L, 1);
+        return status;
+    }
+    luaL_gsub(L, lua_tostring(L, -1), over_120, over_60);
+    lua_replace(L, -3);
+    lua_pop(L, 1);
+    return padded;
+}
+
 enum status compile_source(lua_State *L, struct slice source, const char *name, struct buffer *why)
 {
     /* A load that falls back to older rules does not rewrite `^`, so it must refuse it. */
@@ -138,19 +229,22 @@ enum status compile_source(lua_State *L, struct slice source, const char *name, 
         return STATUS_INVALID;
     char shown[160];
     snprintf(shown, sizeof shown, "=%s", name);
-    const int loaded = compile_parse(L, source, shown);
+    const int loaded = parse_limited(L, source, shown);
     if (loaded != 0) {
         if (loaded == LUA_ERRMEM)
             budget_of(L)->fault = BUDGET_MEMORY;
         size_t size = 0;
         const char *text = lua_tolstring(L, -1, &size);
         buffer_append(why, text, size);
-        buffer_append_text(why, "; mend the syntax");
+        if (runtime_dialect(L) == DIALECT_NONE && error_ends_with(L, over_60))
+            buffer_append_text(why, "; put some of the outer locals that it uses into a table");
+        else if (vm_of(L)->why[0] == 0 || loaded != LUA_ERRMEM)
+            buffer_append_text(why, "; mend the syntax");
         lua_pop(L, 1);
         return STATUS_INVALID;
     }
     if (runtime_ordinary(L)) {
-        compile_rewrite(L, shown, true);
+        compile_rewrite(L, shown, &source);
         return STATUS_OK;
     }
     struct buffer dump = {0};
@@ -162,7 +256,7 @@ enum status compile_source(lua_State *L, struct slice source, const char *name, 
     if (chunk.refused)
         lua_pop(L, 1);
     else if (runtime_by_contents(L))
-        compile_rewrite(L, shown, true);
+        compile_rewrite(L, shown, &source);
     return chunk.refused ? STATUS_INVALID : STATUS_OK;
 }
 

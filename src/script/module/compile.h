@@ -30,9 +30,9 @@ enum status compile_source(struct lua_State *L, struct slice source, const char 
 int compile_parse(struct lua_State *L, struct slice source, const char *name);
 
 /* Puts a function that asks for lengths by contents (script/language/rewrite.h) in the place of the one at the top,
- * which was just compiled [-0, +0]. `name`: its chunk's; `charged`: it runs under a budget. Raises when there is no
- * memory. */
-void compile_rewrite(struct lua_State *L, const char *name, bool charged);
+ * which was just compiled [-0, +0]. `name`: its chunk's; `charged`: its source if it runs under a budget, or NULL.
+ * Raises when there is no memory. */
+void compile_rewrite(struct lua_State *L, const char *name, const struct slice *charged);
 
 /* For runtimes 1 and 2: checks everything that can be reached from the loaded module at the top. Raises if a function keeps state that is in
  * no map, because such state is neither rolled back nor the same on every node: it stores into a local of a function

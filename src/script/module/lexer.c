@@ -376,16 +376,41 @@ static double read_constant_power(struct lexer *lexer)
     return value;
 }
 
-void lexer_guard_powers(struct slice source, struct buffer *out)
+struct slice lexer_body(struct slice source)
 {
-    struct buffer ignored = {0};
-    struct lexer lexer = begin(source, "", &ignored);
-    const uint8_t *copied = source.data;
+    struct lexer lexer = begin(source, "", NULL);
     lexer.exact = true;
     if (source.size >= 3 && memcmp(source.data, "\xEF\xBB\xBF", 3) == 0)
         lexer.at += 3;
     if (lexer.at < lexer.end && *lexer.at == '#')
         skip_line(&lexer);
+    return slice_make(lexer.at, (size_t)(lexer.end - lexer.at));
+}
+
+struct slice lexer_next(struct slice *rest)
+{
+    struct buffer ignored = {0};
+    struct lexer lexer = begin(*rest, "", &ignored);
+    lexer.exact = lexer.ordinary = true;
+    skip_blank(&lexer);
+    const uint8_t *token = lexer.at;
+    (void)next_token(&lexer);
+    buffer_close(&ignored);
+    *rest = slice_make(lexer.at, (size_t)(lexer.end - lexer.at));
+    return slice_make(token, (size_t)(lexer.at - token));
+}
+
+bool lexer_is_name(struct slice token)
+{
+    return token.data[0] > '9' && is_name_byte(token.data[0]);
+}
+
+void lexer_guard_powers(struct slice source, struct buffer *out)
+{
+    struct buffer ignored = {0};
+    struct lexer lexer = begin(lexer_body(source), "", &ignored);
+    const uint8_t *copied = source.data;
+    lexer.exact = true;
     for (skip_blank(&lexer); lexer.at < lexer.end; skip_blank(&lexer)) {
         const uint8_t *token = lexer.at;
         const double constant = *token >= '0' && *token <= '9' ? read_constant_power(&lexer) : -1;

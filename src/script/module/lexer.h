@@ -21,4 +21,13 @@ enum status lexer_check_script(struct slice source, const char *name, struct buf
  * except that an integer constant such as `2^32` becomes its value. Lines keep their numbers. */
 void lexer_guard_powers(struct slice source, struct buffer *out);
 
+/* Returns the source without a byte order mark and a first line that begins with `#`, as LuaJIT reads it. */
+struct slice lexer_body(struct slice source);
+
+/* Takes the next token from `rest`, as it is written; empty at the end. Operators such as `==` come in single characters. */
+struct slice lexer_next(struct slice *rest);
+
+/* Whether a token is a name or a keyword. */
+bool lexer_is_name(struct slice token);
+
 #endif

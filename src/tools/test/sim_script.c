@@ -125,7 +125,7 @@ enum status sim_script_load(lua_State *L, struct slice source, const char *name,
         lua_pop(L, 1);
         return STATUS_INVALID;
     }
-    compile_rewrite(L, name, false);
+    compile_rewrite(L, name, NULL);
     sim_script_push_env(L);
     lua_setfenv(L, -2);
     return STATUS_OK;

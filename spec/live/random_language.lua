@@ -1,0 +1,63 @@
+-- tidelock run spec/live/random_language.lua FROM TO RUNTIME [stable|show]: prints the result and cost of a generated program for each seed.
+-- The programs use what builds of LuaJIT differ in. `stable` omits those whose cost depended on the process in 0.3.0, which runs this, too.
+local test, wire = require 'tidelock.test', require 'tidelock.wire'
+
+local state
+local function draw(n)
+  state = state * 48271 % 2147483647
+  return math.floor(state / 7) % n + 1
+end
+local function pick(list) return list[draw(#list)] end
+local function several(count, make, separator)
+  local list = {}
+  for i = 1, count do list[i] = make(i) end
+  return table.concat(list, separator)
+end
+
+local NAMES = { 'id', 'count', 'state', 'name', 'item', 'price', 'paid', 'sent', 'note', 'owner', 'due', 'goto', 'tags', 'total', 'kind' }
+local KEYS = { '[0]', '[1]', '[2]', '[3]', '[2 + 2]', '[5]', '[9]', '[40]', '[-1]', '[1.5]', '[true]', '[i]', '[i and nil or 6]' }
+local VALUES = { '1', '-2.5', '-0', '60 * 1000', 'true', 'false', 'not 1', "'a,}'", '[[{]]', 'i', 'i', 'i == 1', 'i and 1', 'i and nil or 5',
+  'type(i)', "'a' .. 'b'", '1 --[[ } ]]', 'function(a, b) if a then repeat a, b = {}, 1; until b end return { a = a }, b end' }
+
+local function constructor(depth)
+  local named, keyed, count = pick { 0, 5, 10, 10 }, pick { 0, 3, 10 }, draw(pick { 8, 14, 60 })
+  return '{ ' .. several(count, function(at)
+    local key = draw(10) <= named and pick { '%s = ', '%s = ', "['%s'] = ", '%s' .. at .. ' = ' }:format(pick(NAMES))
+      or draw(10) <= keyed and pick(KEYS) .. ' = ' or ''
+    local may_be_nil = arg[4] ~= 'stable' or named == 0 or at == count
+    return key .. (may_be_nil and draw(5) == 1 and pick { 'nil', '(nil)' } or depth < 2 and draw(20) == 1 and constructor(depth + 1)
+      or pick(VALUES))
+  end, pick { ', ', ';\n' }) .. ' }'
+end
+
+local function tables()
+  return ('local t, out = nil, {} for i = 1, 200 do t = %s end for k, v in pairs(t) do out[#out + 1] = { k, type(v) } end return out')
+    :format(constructor(0))
+end
+
+local function numbers()
+  return 'return { ' .. several(20, function()
+    return ("tostring(tonumber('%s', %s))"):format(pick { '', ' ', '-', '+' } .. pick { '', '0b', '0B', '0x', '0b0b' }
+      .. pick { '', '0', '101', '12', 'f', ('1'):rep(70) } .. pick { '', '', ' ', '.', '\\0x' }, pick { 2, 2, "'2'", 2.5, 8, 10, 16, 36 })
+  end, ', ') .. ' }'
+end
+
+local function upvalues()
+  local names = several(pick { 59, 60, 61, 120, 121 }, function(i) return 'u' .. i end, pick { ', ', ',\n' })
+  return ('local %s\nreturn type(function(...)\n%s end) %s'):format(names,
+    pick { 'return %s', 'return function() return { %s } end', 'u1 = function() return ctx end return %s' }:format(names), pick { '', '', '+' })
+end
+
+for seed = tonumber(arg[1]), tonumber(arg[2]) do
+  state = seed * 2654435761 % 2147483647 + 1
+  local body = (seed % 10 == 0 and upvalues or seed % 10 == 1 and numbers or tables)()
+  local source = ("return { name = 'm', version = 1, state = {}, commands = { run = function(ctx) %s end } }"):format(body)
+  local h = test.host_of({}, { runtime = tonumber(arg[3]) })
+  local function apply(kind, payload) return h.machine:apply(h.machine:status().applied + 1, 1, kind, 1700000000000, payload) end
+  local ok, bytes = apply(8, wire.pack { kind = 'machine', mount = 'm', expect = '' }
+    .. wire.pack { 1, 'machine', 'm', 'm', { { 'm', source } } })
+  if ok then ok, bytes = apply(4, wire.pack 'm.run' .. wire.pack {}) end
+  if arg[4] == 'show' then print(source) end
+  print(seed, ok == nil and 'parked' or h.machine:status().spent .. ' ' .. wire.pack_json(bytes))
+  h:close()
+end

@@ -1,0 +1,42 @@
+-- Generated programs give the same results and costs in fresh processes, and in the build that TIDELOCK_OTHER names.
+local P = require 'spec.support.processes'
+local debian = require 'spec.support.debian'
+local NEWEST = require 'spec.support.machine'.C.RUNTIME_NEWEST
+local FIRST, LAST = require 'spec.support.seeds'.range(1000)
+
+local function run(binary, runtime, dialect, mode)
+  local command = ('TIDELOCK_WRITTEN_ON=%s %s run spec/live/random_language.lua %d %d %d %s'):format(dialect, binary, FIRST, LAST, runtime,
+    mode or '')
+  local status, said = P.sh('(' .. command .. ' 2> /dev/null)')
+  local lines = { command = command }
+  for line in said:gmatch '[^\n]+' do lines[#lines + 1] = line end
+  assert.same({ 0, LAST - FIRST + 1 }, { status, #lines }, command)
+  return lines
+end
+
+-- may_park: one of the builds may be unable to compile a program
+local function compare(one, other, may_park)
+  for i, line in ipairs(one) do
+    if not (may_park and (line .. other[i]):find '\tparked') then assert.equal(line, other[i], other.command) end
+  end
+end
+
+describe('a generated program', function()
+  local other = os.getenv 'TIDELOCK_OTHER' or P.BIN
+
+  it('gives the same in every process, build and dialect', function()
+    local first = run(P.BIN, NEWEST, 'debian12')
+    compare(first, run(P.BIN, NEWEST, 'debian13'))
+    compare(first, run(other, NEWEST, 'debian12'))
+  end)
+
+  for _, dialect in ipairs { 'debian12', 'debian13' } do
+    it('gives the same in every process and build under runtime 3 of ' .. dialect, function()
+      compare(run(P.BIN, 3, dialect), run(other, 3, dialect), dialect == 'debian13')
+    end)
+  end
+
+  it('gives under runtimes 2 and 3 what 0.3.0 gives', function()
+    for runtime = 2, 3 do compare(run(P.released '0.3.0', runtime, debian, 'stable'), run(P.BIN, runtime, debian, 'stable')) end
+  end)
+end)

@@ -1,0 +1,14 @@
+/* script/host/behaviour.h - tests whether this build computes what runtime 4 defines.
+ *
+ * A version string does not tell: builds of LuaJIT differ by patches, options and the C library. So small programs run in the
+ * sandbox, once per process, and their results, messages and costs are compared with known hashes.
+ */
+#ifndef SCRIPT_HOST_BEHAVIOUR_H
+#define SCRIPT_HOST_BEHAVIOUR_H
+
+#include <stdint.h>
+
+/* The hash of all outcomes. vm_layout_error refuses a build in which it is not dialect_fingerprint(DIALECT_NONE). */
+uint64_t behaviour_hash(void);
+
+#endif
