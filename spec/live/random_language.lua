@@ -30,9 +30,16 @@ local function constructor(depth)
   end, pick { ', ', ';\n' }) .. ' }'
 end
 
+-- One key more than the table has slots. It is resized, which moves the numeric keys to its list, unless one reuses the slot of a nil.
+local function overfull()
+  local indexes = 1 + draw(3)
+  return ('{ %s, gone = nil, %s }'):format(several(pick { 8, 16 } - indexes, function(at) return pick(NAMES) .. at .. ' = 1' end, ', '),
+    several(indexes, function(at) return ('[%d] = 1'):format(at) end, ', '))
+end
+
 local function tables()
   return ('local t, out = nil, {} for i = 1, 200 do t = %s end for k, v in pairs(t) do out[#out + 1] = { k, type(v) } end return out')
-    :format(constructor(0))
+    :format(arg[4] ~= 'stable' and draw(5) == 1 and overfull() or constructor(0))
 end
 
 local function numbers()

@@ -2,7 +2,8 @@
 local ffi = require 'ffi'
 local debian = require 'spec.support.debian'
 local machine = require 'spec.support.machine'
-local C = require 'spec.support.core'.load 'script/language/dialect.h'
+local core = require 'spec.support.core'
+local C = core.load('script/language/dialect.h', 'script/extension/format.h', 'script/extension/policy.h')
 
 describe('a dialect', function()
   it('has a name, and the fingerprint that 0.3.0 announces', function()
@@ -95,6 +96,20 @@ for _, dialect in ipairs { 'debian12', 'debian13' } do
         assert.matches('60 upvalues.* run a build for Debian 13, .* snapshot$', ffi.string(m:status().parked_why))
       end
     end)
+
+    for kind, fields in pairs { format = 'version = 1, write = f, read = f', policy = 'review = f' } do
+      it('runtime 4 opens a deployed ' .. kind .. ' that relies on the dialect', function()
+        local source = ("assert(tonumber('0b11', 2) == %s) local function f() end return { name = 't', %s }")
+          :format(is_13 and 3 or 'nil', fields)
+        local bundle, why = machine.pack { 1, kind, '', 't', { { 't', source } } }, core.buffer()
+        local opened, tree = ffi.new('struct ' .. kind .. ' *[1]'), C.tree_new()
+        local status = kind == 'format' and C.format_open(core.slice(bundle), 2 ^ 24, 4, C.DIALECT_DEBIAN_12, opened, why)
+          or C.policy_open(core.slice(bundle), tree, core.slice 'head', 4, C.DIALECT_DEBIAN_12, false, opened, why)
+        C[kind .. '_close'](opened[0])
+        C.tree_free(tree)
+        assert.same({ 0, '' }, { tonumber(status), core.buffer_text(why) }, bundle)
+      end)
+    end
 
     it('runtime 4 loads a module that relies on the dialect', function()
       local m = deploy(3, 'return 1', ("assert(tonumber('0b11', 2) == %s)"):format(is_13 and 3 or 'nil'))

@@ -51,7 +51,7 @@ return {
 
   -- Time, randomness and budgets
   { name = 'constructor_price_follows_the_layout', fault = "The price of a constructor depends on how LuaJIT's parser laid out its keys.",
-    file = 'script/language/dump.c', find = 'key == DUMP_INTEGER || key == DUMP_FLOAT ?', replace = 'key == DUMP_FLOAT ?',
+    file = 'script/language/dump.c', find = 'key == DUMP_INTEGER || key == DUMP_FLOAT ?', replace = 'key == DUMP_NIL ?',
     spec = 'lua/dialect', case = 'prices a constructor by its constants' },
   { name = 'random_numbers_differ_between_nodes', fault = 'The seed of ctx.random depends on a memory address.',
     file = 'machine/apply/run_entry.c',
