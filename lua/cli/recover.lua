@@ -21,10 +21,12 @@ The old files stay, under names that begin with before-recover. After a crash, r
   --data DIR             the directory of the stopped node
   --force-new-cluster    required: confirms that the old cluster is given up
   --drop-damaged         go on without the first entry that is lost here, and all after it
+  --ignore-seals         accept a replay that differs from what the cluster acknowledged (tidelock help consistency)
   --listen H:P           where the node will listen, if not where it did
   --yes                  do not ask for confirmation (without a terminal, recover never asks)
   --json                 what was recovered, as JSON]],
-  options = { data = 'value', ['force-new-cluster'] = 'flag', ['drop-damaged'] = 'flag', listen = 'value', yes = 'flag', json = 'flag' },
+  options = { data = 'value', ['force-new-cluster'] = 'flag', ['drop-damaged'] = 'flag', listen = 'value', yes = 'flag', json = 'flag',
+    ['ignore-seals'] = 'flag' },
 }
 
 local function confirm(cli)
@@ -47,6 +49,9 @@ function recover.run(options, rest, cli)
   if not options['force-new-cluster'] then
     cli.stop(2, 'recover needs --force-new-cluster: it makes a new cluster of what this node alone has (tidelock help recover)')
   end
+  local function run(foresee)
+    return files.recover(options.data, options.listen, options['drop-damaged'], foresee, options['ignore-seals'])
+  end
   local who, bad, status = files.who(options.data)
   if not who then
     cli.stop(restore.exit_codes[status] or 1, bad or '', status == 'NOT_FOUND' and bad == 'not found' and
@@ -54,19 +59,20 @@ function recover.run(options, rest, cli)
   end
   if who.half then cli.say('a recover of ', options.data, ' was interrupted: this one completes it')
   else
-    local foreseen, why, code = files.recover(options.data, options.listen, options['drop-damaged'], true)
+    local foreseen, why, code = run(true)
     if not foreseen then cli.stop(restore.exit_codes[code] or 1, why) end
     cli.say(('node %.0f of cluster %s becomes a cluster of its own at %s. Entries that only other '
       .. 'nodes had are lost, and none of those nodes may start again. The old files stay, as %s/before-recover.*'):format(who.id, who.cluster,
       options.listen or who.address or '?', options.data))
     if foreseen.drops_to then tell_dropped(foreseen, cli) end
+    if options['ignore-seals'] then cli.say('THE REPLAY IS NOT CHECKED: acknowledged writes may be lost or changed') end
     if foreseen.owes_after then
       cli.say(('THIS LOG HAS LOST ENTRIES after entry %.0f, perhaps acknowledged ones: it was damaged, and no leader has sent them again. '
         .. 'Another node had them: recover that one if you can (tidelock help disks)'):format(foreseen.owes_after))
     end
     if not options.yes then confirm(cli) end
   end
-  local report, why, code = files.recover(options.data, options.listen, options['drop-damaged'])
+  local report, why, code = run(false)
   if not report then cli.stop(restore.exit_codes[code] or 1, why) end
   if options.json then
     io.stdout:write(wire.pack_json(wire.pack {

@@ -420,11 +420,11 @@ static int files_restore(lua_State *L)
     return push_report(L, &report);
 }
 
-/* recover(directory, HOST:PORT or nil, drop damaged entries, only foresee) -> report */
+/* recover(directory, HOST:PORT or nil, drop damaged entries, only foresee, ignore seals) -> report */
 static int files_recover(lua_State *L)
 {
     struct disk *disk = NULL;
-    const struct machine_options how = {0};
+    const struct machine_options how = {.ignores_seals = lua_toboolean(L, 5)};
     struct snapshot_progress progress = {0};
     struct restore_report report = {0};
     struct buffer why = {0};

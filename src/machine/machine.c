@@ -28,6 +28,7 @@
 #include "script/host/vm.h"
 #include "state/tree.h"
 #include "wire/error.h"
+#include "wire/log_seal.h"
 #include "wire/pack.h"
 
 enum { SMALL_ANSWER_BYTES = 1024 }; /* is never dropped */
@@ -175,12 +176,24 @@ static __attribute__((noinline)) void hold_invariants(struct machine *machine, c
     machine->broken_at = entry->index;
 }
 
+/* Only records a difference: a node still needs the state to find the row that differs, and tools replay with other code
+ * on purpose. A seal of an entry before the machine's snapshot needs no check, because a majority confirmed the snapshot. */
+static void check_seal(struct machine *machine, const struct entry *entry)
+{
+    struct log_seal seal;
+    struct hash128 digest;
+    if (machine->broken_seal == 0 && !machine->ignores_seals && log_seal_read(entry, &seal) &&
+        machine_digest_at(machine, seal.index, &digest) && !log_seal_matches(&seal, digest))
+        machine->broken_seal = seal.index;
+}
+
 /* Applies an entry that is neither a command nor a batch. */
 static __attribute__((noinline)) enum vm_outcome apply_other(struct machine *machine, const struct entry *entry,
                                                              bool skipped, struct buffer *result)
 {
     switch (entry->kind) {
     case ENTRY_NOOP:
+        check_seal(machine, entry);
         return VM_OK;
     case ENTRY_CONFIGURATION:
         return take_configuration(machine, entry, skipped);
@@ -488,6 +501,7 @@ void machine_get_status(const struct machine *machine, struct machine_status *st
     status->user_rate = machine->limits.user_rate;
     status->runtime = machine->limits.runtime;
     status->review_due_ms = membership_review_due(machine);
+    status->broken_seal = machine->broken_seal;
     status->parked_part = machine->parked_at != 0 ? machine->parked_part : 0;
     status->parked_too_old = machine->parked_at != 0 && machine->parked_at == machine->too_old_at;
     status->parked_for = machine->parked_at != 0 ? machine->parked_for : PARKED_FOR_OTHER;

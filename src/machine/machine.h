@@ -19,7 +19,8 @@ struct machine;
 struct machine_options {
     size_t
         lua_bytes_max; /* 0: the share MEMORY_LUA; beyond it the node parks, for what did not fit depends on history */
-    bool invariants; /* hold the state against the modules' invariants after each entry: machine_broken */
+    bool invariants;    /* hold the state against the modules' invariants after each entry: machine_broken */
+    bool ignores_seals; /* for tidelock recover --ignore-seals */
     /* snapshot_build alone: a bundle of kind "format" that reads in place of the file's own; empty: the file's */
     struct slice format;
     uint64_t held_rows, held_bytes; /* snapshot_build alone: of a state that stays in memory meanwhile */
@@ -102,6 +103,8 @@ struct machine_status {
     uint64_t membership_version; /* grows when what machine_pack_membership says is another */
     /* Cluster time from which an ENTRY_OBSERVATION is due though nothing changed; UINT64_MAX: never */
     uint64_t review_due_ms;
+    /* The first entry after which the digest differed from a seal (wire/log_seal.h), or 0. Such a state must not be served. */
+    raft_index broken_seal;
     raft_index parked_at; /* 0: not parked */
     uint64_t parked_part; /* of an entry DUE; 0: of the whole entry */
     bool parked_too_old;  /* the entry needs a newer version of tidelock */
@@ -189,6 +192,9 @@ bool machine_query_timed(const struct machine *machine);
  * theirs. */
 enum { MACHINE_DIGEST_STEP = 256 };
 bool machine_digest_at(const struct machine *machine, raft_index index, struct hash128 *digest);
+
+/* The first entry whose digest displaces the one at `index`. */
+raft_index machine_digest_expiry(raft_index index);
 
 /* Appends a MessagePack map of everything that status shows of the service: mounts (name, module, version, bundle
  * hash), format, policy, limits, rows and bytes. */

@@ -86,6 +86,8 @@ struct machine {
     uint64_t parts;            /* of it, that ran */
     uint64_t parked_part;
     raft_index parked_at;
+    raft_index broken_seal; /* see machine_status */
+    bool ignores_seals;
     raft_index too_old_at; /* the last entry that needed a newer version; 0: none */
     enum parked_for parked_for;
     char parked_why[256];

@@ -139,6 +139,7 @@ struct replica {
     OWNED_BY(state) struct runtime_state runtime;
     OWNED_BY(state) struct view_pool views;
     OWNED_BY(state) struct digest_agreement agreement;
+    OWNED_BY(state) struct sealing sealing;
     OWNED_BY(state) struct divergence divergence;
     OWNED_BY(state) struct state_comparison comparison;
     OWNED_BY(state) struct memory_scrubber scrubber;

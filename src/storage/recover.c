@@ -373,3 +373,8 @@ raft_index storage_last_token(const struct storage *storage)
 {
     return storage->index.last_token;
 }
+
+struct log_seal storage_last_seal(const struct storage *storage)
+{
+    return storage->index.last_seal;
+}

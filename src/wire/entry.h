@@ -29,7 +29,7 @@ enum {
  * session may be "". From runtime 3 on, a sampled request has its traceparent as a fifth; then the name may be "", too.
  * The name may also be an end user's (wire/user.h), whose claims are a map as a sixth; then the traceparent may be "". */
 enum entry_kind {
-    ENTRY_NOOP = 1,          /* no payload: the first entry of a leader's term */
+    ENTRY_NOOP = 1,          /* no payload: the first entry of a leader's term; or a seal (wire/log_seal.h) */
     ENTRY_CONFIGURATION = 2, /* the members from this entry on (wire/members.h); entry 1: the founding members */
     ENTRY_BUNDLE = 3,        /* a module and all that it requires (script/module/bundle.h) */
     ENTRY_COMMAND = 4,       /* text "mount.command", list of raw arguments [, ticket] */

@@ -161,7 +161,11 @@ end
 -- Holds a machine's digest against the cluster's: at the machine's last entry, or else at the last multiple of 256, which a node remembers
 -- for a million entries. -> the index at which they are equal; false: the cluster cannot say; or nil, why: they differ
 function methods:verify(m)
-  local applied = native.applied(m)
+  local applied, broken = native.applied(m), m:status().broken_seal
+  if broken then
+    return nil, ('the replay up to entry %.0f differs from what the cluster acknowledged: use the build of tidelock that wrote the log '
+      .. '(tidelock help consistency)'):format(broken)
+  end
   for _, index in ipairs { applied, applied - applied % native.DIGEST_STEP } do
     local here = native.digest_at(m, index)
     local there, why = false, nil

@@ -21,3 +21,8 @@ bool digest_history_find(const struct digests *digests, raft_index index, struct
     *digest = slot->digest;
     return true;
 }
+
+raft_index machine_digest_expiry(raft_index index)
+{
+    return index + (raft_index)DIGESTS_KEPT * (index % MACHINE_DIGEST_STEP == 0 ? MACHINE_DIGEST_STEP : 1);
+}

@@ -129,6 +129,8 @@ void core_restore(struct replica *replica, struct storage *storage, struct commi
                              runs[i].term);
     if (noted.index > replica->applier.applied && raft_term_at(raft, noted.index) == noted.term)
         replica->log.committed_at = noted.index; /* this log has that entry, and so all before it */
+    if (replica->notes.last_seal.index > replica->log.committed_at)
+        replica->log.committed_at = replica->notes.last_seal.index;
 }
 
 void core_start(struct replica *replica, raft_index formed_at)

@@ -84,7 +84,7 @@ struct log_writer {
     bool noting;             /* A COMMITTED job is out. */
     raft_index noted;        /* The commit index that this boot has last written to the file. */
     uint64_t noted_at;       /* The boot_ms when it did. */
-    raft_index committed_at; /* The commit index that an earlier boot left in the file, or 0. */
+    raft_index committed_at; /* The commit index that an earlier boot left in the file or in a seal, or 0. */
 };
 
 /* Entries that matter before they are applied (notes.c).
@@ -97,7 +97,10 @@ struct log_writer {
 struct log_notes {
     raft_index last_token;          /* The log has no TOKEN entry after this one. */
     raft_index last_token_at_start; /* The same bound for the entries that the log had before this boot. */
-    raft_index last_code; /* A leader's log has no entry after this one that may change the deployed code. */
+    raft_index last_code;      /* A leader's log has no entry after this one that may change the deployed code. */
+    struct log_seal last_seal; /* The newest seal that this node has seen. */
+    raft_index
+        last_seal_at; /* The entry that holds it, or 0 if that entry was truncated or is from an earlier boot. */
 };
 
 /* A proposal of this turn. */

@@ -1,5 +1,5 @@
 /* replica/log/notes.c - entries that this node must know before it applies them: configurations of members, SKIPs,
- * and the last changes of tokens and of code.
+ * the last seal, and the last changes of tokens and of code.
  */
 #include "replica/log/log.h"
 
@@ -50,6 +50,8 @@ void log_note(struct replica *replica, const struct entry *entry)
         members_note(replica, entry);
     else if (entry->kind == ENTRY_TOKEN)
         replica->notes.last_token = entry->index;
+    else if (entry->kind == ENTRY_NOOP && log_seal_read(entry, &replica->notes.last_seal))
+        replica->notes.last_seal_at = entry->index;
     else if (may_change_code(entry))
         replica->notes.last_code = entry->index;
 }
@@ -60,6 +62,10 @@ void log_cut_notes(struct replica *replica, raft_index last)
         replica->notes.last_token_at_start = last;
     if (replica->notes.last_token > last)
         replica->notes.last_token = last;
+    if (replica->notes.last_seal_at > last)
+        replica->notes.last_seal_at = 0;
+    if (replica->notes.last_seal.index > last)
+        replica->notes.last_seal = (struct log_seal){0};
 }
 
 void log_restore_notes(struct replica *replica, struct storage *storage)
@@ -71,6 +77,7 @@ void log_restore_notes(struct replica *replica, struct storage *storage)
     replica->skips.may_have_applied = replica->log.last_index;
     replica->notes.last_token = storage_last_token(storage);
     replica->notes.last_token_at_start = replica->notes.last_token;
+    replica->notes.last_seal = storage_last_seal(storage);
     while (next != 0) {
         raft_index got = 0;
         struct entry entry;

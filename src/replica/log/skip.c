@@ -280,6 +280,10 @@ static bool refuse(struct replica *replica, struct pending *request)
                  larger == replica->identity.id ? "it was last started with" : "the leader has",
                  (unsigned long long)lua_bytes);
         request_fail(replica, request, ERROR_CONFLICT, text);
+    } else if (index <= replica->notes.last_seal.index) {
+        request_fail(replica, request, ERROR_CONFLICT,
+                     "the log shows that a majority has applied this entry, so a skip could lose an acknowledged "
+                     "write: start the nodes with the memory and the build that they had then");
     } else {
         return false;
     }

@@ -224,11 +224,11 @@ static bool serves_some(const struct replica *replica)
 }
 
 /* Gives up leadership once the requests that are in the log already have their real answers. Without a successor,
- * the node leads until it knows that it needs no final snapshot, because only a leader can get that confirmed. */
+ * the node leads until it knows that it needs no final snapshot or seal, because only a leader can get those confirmed. */
 void leadership_transfer_end(struct replica *replica)
 {
     if (!replica->shutdown.stopping || !replica_leads(replica) || serves_some(replica) || hands_over(replica) ||
-        replica->log.jobs > 0 || snapshot_policy_needs_final(replica))
+        replica->log.jobs > 0 || snapshot_policy_needs_final(replica) || replica->sealing.delays_stop)
         return;
     struct raft_event event = {.type = RAFT_EVENT_STEP_DOWN, .step_down = {.why = "the node ends"}};
     replica_step(replica, &event);

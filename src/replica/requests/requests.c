@@ -57,8 +57,12 @@ void requests_turn(struct replica *replica)
     for (size_t i = 0; i < replica->requests.own_count; i++)
         request_route(replica, replica->requests.own[i]);
     order_turn(replica);
-    if (replica->proposals.count == 0)
-        return;
+    if (replica->proposals.count > 0)
+        requests_submit(replica);
+}
+
+void requests_submit(struct replica *replica)
+{
     struct raft_event event = {.type = RAFT_EVENT_PROPOSE, .propose = {.count = replica->proposals.count}};
     const bool too_late = members_exclude_self(replica); /* since they were routed */
     if (!too_late)
@@ -131,6 +135,9 @@ void requests_scan(struct replica *replica)
         else if (replica_is_parked(replica))
             request_fail(replica, request, ERROR_PARKED,
                          "this node is parked (see tidelock status), and no other was found in time");
+        else if (replica_is_unverified(replica))
+            request_fail(replica, request, ERROR_NO_LEADER,
+                         "this node is still replaying its log; try again, or ask another");
         else if (!request->stale && replica_term_is_uncommitted(replica)) /* it has waited for the service's code */
             request_fail(replica, request, ERROR_NO_LEADER, term_uncommitted);
         else if (replica_leads(replica) &&

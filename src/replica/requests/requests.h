@@ -15,6 +15,8 @@ struct pending;
 
 /* Once a turn: routes what waits, and proposes what has gathered. */
 void requests_turn(struct replica *replica);
+/* Gives the core the proposals that have gathered. There must be some. */
+void requests_submit(struct replica *replica);
 /* Ends requests whose time is over. */
 void requests_scan(struct replica *replica);
 

@@ -128,6 +128,10 @@ static void serve(struct replica *replica, struct pending *request)
         serve_host(replica, request);
         return;
     }
+    if (replica_is_unverified(replica)) {
+        request_wait(replica, request);
+        return;
+    }
     if (request->batch) {
         if (request->query_only)
             request_fail(replica, request, ERROR_BAD_REQUEST, "a batch is made of commands: call it");

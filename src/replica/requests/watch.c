@@ -76,7 +76,8 @@ void replica_watch_close(struct replica *replica)
 
 uint64_t replica_watch_version(const struct replica *replica)
 {
-    return events_version(replica->applier.events) + replica->streams.version;
+    return events_version(replica->applier.events) + replica->streams.version +
+           (replica_is_unverified(replica) ? 0 : 1);
 }
 
 void replica_watch_start_here(const struct replica *replica, struct replica_watch *watch)
@@ -148,10 +149,14 @@ enum watch_step replica_watch_next(struct replica *replica, struct replica_watch
     struct event_id first;
     if (!watch->started)
         return start(replica, watch, out);
-    if (ends && replica->streams.ended_parked) { /* its last events may come from a diverged state */
+    const bool unverified = replica_is_unverified(replica);
+    if (ends &&
+        (unverified || replica->streams.ended_parked)) { /* its last events may come from a diverged state */
         streams_pack_end(replica, out);
         return WATCH_ENDED;
     }
+    if (unverified)
+        return WATCH_NOTHING;
     events_skip_others(replica->applier.events, &watch->filter, &watch->cursor);
     switch (events_next(replica->applier.events, &watch->cursor, &event, &first)) {
     case EVENT_NONE:

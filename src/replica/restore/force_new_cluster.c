@@ -6,90 +6,38 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "replica/log/log.h"
+#include "replica/log/replay.h"
 #include "replica/repair/open.h"
 #include "replica/restore/restore.h"
 #include "replica/restore/restore_private.h"
 #include "replica/shared/formation.h"
 #include "wire/pack.h"
 
-enum { PLAN_VERSION = 1, READ_BYTES = 4 * 1024 * 1024 };
+enum { PLAN_VERSION = 1 };
 
 /* --- the old state ----------------------------------------------------------------------------------------------------- */
 
-static enum status say_parked(const struct machine *machine, struct buffer *why)
-{
-    struct machine_status status;
-    char text[400];
-    machine_get_status(machine, &status);
-    snprintf(text, sizeof text, "entry %llu cannot be applied: %s", (unsigned long long)status.parked_at,
-             status.parked_why);
-    restore_say(why, text);
-    return STATUS_INVALID;
-}
-
-/* The entries behind the snapshot, of a sound log or a damaged one. */
-struct replaying {
-    struct storage *storage; /* NULL: the log is damaged */
-    const struct replica_recovered *recovered;
-    struct buffer *why;
-};
-
-static enum status note_skips(void *context, struct slice records)
-{
-    const struct replaying *replaying = context;
-    struct entry entry;
-    raft_index index = 0;
-    uint64_t part = 0;
-    for (size_t at = 0; entry_peek(slice_make(records.data + at, records.size - at), &entry) == STATUS_OK;
-         at += entry.size)
-        if (entry.kind == ENTRY_SKIP && skip_read(entry.payload, &index, &part))
-            (void)machine_skip_part(replaying->recovered->machine, index,
-                                    part); /* too late: it parks at the SKIP */
-    return STATUS_OK;
-}
-
-static enum status apply_records(void *context, struct slice records)
-{
-    const struct replaying *replaying = context;
-    struct machine *machine = replaying->recovered->machine;
-    struct machine_results results = {0};
-    struct machine_status status;
-    (void)machine_apply(machine, records, false, &results);
-    buffer_close(&results.events);
-    machine_get_status(machine, &status);
-    return status.parked_at != 0 ? say_parked(machine, replaying->why) : STATUS_OK;
-}
-
-/* Calls `each` with the records, in order, while it returns OK. */
-static enum status read_entries(struct replaying *replaying,
-                                enum status (*each)(void *context, struct slice records))
-{
-    struct storage *storage = replaying->storage;
-    if (storage == NULL)
-        return mend_read(replaying->recovered->mend, each, replaying);
-    const raft_index last = storage_last_index(storage);
-    struct buffer records = {0};
-    enum status status = STATUS_OK;
-    for (raft_index got = replaying->recovered->file.index; status == STATUS_OK && got < last;) {
-        buffer_clear(&records);
-        status = storage_read(storage, got + 1, last, READ_BYTES, &records, &got);
-        if (status != STATUS_OK)
-            restore_say(replaying->why, storage_why(storage));
-        else
-            status = each(replaying, buffer_slice(&records));
-    }
-    buffer_close(&records);
-    return status;
-}
-
-/* Applies the log to its end: also entries that were not known to be committed. The machine must hear of a SKIP before it
- * gets the entry that the SKIP names, so the log is read twice. */
+/* Applies the log to its end, and refuses a state that contradicts a seal. */
 static enum status apply_log(struct storage *storage, const struct replica_recovered *recovered, struct buffer *why)
 {
-    struct replaying replaying = {.storage = storage, .recovered = recovered, .why = why};
-    const enum status status = read_entries(&replaying, note_skips);
-    return status == STATUS_OK ? read_entries(&replaying, apply_records) : status;
+    struct machine_status machine;
+    char text[500];
+    const enum status status = log_replay(storage, recovered, why);
+    machine_get_status(recovered->machine, &machine);
+    if (status != STATUS_OK || (machine.parked_at == 0 && machine.broken_seal == 0))
+        return status;
+    if (machine.broken_seal != 0)
+        snprintf(
+            text, sizeof text,
+            "the replay of the log up to entry %llu differs from what the cluster acknowledged: use the build of "
+            "tidelock that wrote the log, or add --ignore-seals, which may lose or change acknowledged writes "
+            "(tidelock help consistency)",
+            (unsigned long long)machine.broken_seal);
+    else
+        snprintf(text, sizeof text, "entry %llu cannot be applied: %s", (unsigned long long)machine.parked_at,
+                 machine.parked_why);
+    restore_say(why, text);
+    return STATUS_INVALID;
 }
 
 static enum status replay(struct storage *storage, const struct replica_recovered *recovered,

@@ -42,7 +42,8 @@ void digest_attach(struct replica *replica, struct peer *peer, struct message *m
     } else if (message->raft.type == RAFT_APPEND_RESPONSE) {
         said->asked = digests->wanted.index;
         said->none = replica_is_parked(replica);
-        said->index = digests->asked.known ? digests->asked.index : 0;
+        const bool counts = !replica_is_unverified(replica) && replica->machine.broken_seal == 0;
+        said->index = digests->asked.known && counts ? digests->asked.index : 0;
         if (said->index != 0)
             said->digest = digests->asked.digest;
     }
@@ -68,6 +69,8 @@ static void select_index(struct replica *replica, struct digest_slot *slot, raft
     *slot = (struct digest_slot){.index = index};
     if (index != 0 && wanted->index == index)
         digest_fill(slot, index, &wanted->digest);
+    else if (index != 0 && replica->machine.applied == index)
+        digest_fill(slot, index, &replica->machine.digest);
 }
 
 void digest_name(struct replica *replica, raft_index index)

@@ -8,6 +8,7 @@
 extern inline bool replica_leads(const struct replica *replica);
 extern inline const char *runtime_differs(const struct replica *replica);
 extern inline bool replica_is_parked(const struct replica *replica);
+extern inline bool replica_is_unverified(const struct replica *replica);
 
 const char *replica_parked(const struct replica *replica, raft_index *index)
 {

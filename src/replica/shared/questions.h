@@ -26,6 +26,12 @@ inline bool replica_is_parked(const struct replica *replica)
            runtime_differs(replica) != NULL;
 }
 
+/* Whether the state has yet to match the last seal that the log had at the start (replica/state/seals.c). */
+inline bool replica_is_unverified(const struct replica *replica)
+{
+    return replica->sealing.awaited.index != 0;
+}
+
 /* Whether the state has the code of all services that the cluster was formed with. */
 bool replica_has_code(const struct replica *replica);
 /* True if there is a leader that, as far as this node knows, has committed no entry of its term. It answers no query. */

@@ -125,8 +125,8 @@ static bool is_allowed(const struct replica *replica)
         snapshot_policy_needs_final(replica) && replica->applier.applied >= replica->removed_files.up_to;
     return replica->core.raft != NULL && replica->applier.applied > 0 &&
            snapshot_policy_is_newer(replica, replica->applier.applied) && !replica_is_parked(replica) &&
-           !yields_to_transfer(replica) && (!replica->shutdown.stopping || is_final) &&
-           !snapshots_installing(&replica->snapshots);
+           !replica_is_unverified(replica) && !yields_to_transfer(replica) &&
+           (!replica->shutdown.stopping || is_final) && !snapshots_installing(&replica->snapshots);
 }
 
 enum snapshot_reason snapshot_policy_reason(const struct replica *replica)

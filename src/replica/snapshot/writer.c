@@ -25,7 +25,6 @@ enum {
     BACKOFF_MS = 1000,
     BACKOFF_DOUBLINGS = 8,  /* then the backoff stays at 256 seconds */
     CONFIRM_ELECTIONS = 10, /* election timeouts for which a snapshot waits for a majority's digest */
-    DIGESTS_RECENT = 4096   /* see machine_digest_at in machine/machine.h */
 };
 
 static struct snapshot_job *new_job(enum snapshot_job_type type)
@@ -270,10 +269,8 @@ bool snapshot_writer_is_late(const struct replica *replica)
 static bool confirmation_has_failed(const struct replica *replica)
 {
     const struct snapshot_writer *writer = &replica->snapshots.writer;
-    const uint64_t remembered =
-        (uint64_t)DIGESTS_RECENT * (writer->file.index % MACHINE_DIGEST_STEP == 0 ? MACHINE_DIGEST_STEP : 1);
     const uint64_t deadline = writer->wanted_at + (confirm_timeout_ms(replica) << doublings(writer));
-    return replica->applier.applied > writer->file.index + remembered ||
+    return replica->applier.applied > machine_digest_expiry(writer->file.index) ||
            ((replica->applier.applied > writer->file.index || replica->shutdown.stopping) &&
             (replica->now.boot_ms >= deadline || snapshot_writer_is_late(replica)));
 }

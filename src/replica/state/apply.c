@@ -64,6 +64,8 @@ static void submit_committed(struct replica *replica)
     raft_index commit = replica->core.effects.commit_index;
     commit = diverge_limit(replica) < commit ? diverge_limit(replica) : commit;
     commit = skip_limit(replica) < commit ? skip_limit(replica) : commit;
+    if (replica_is_unverified(replica) && replica->sealing.awaited.index < commit)
+        commit = replica->sealing.awaited.index;
     raft_index until = UINT64_MAX;
     while (may_apply(replica) && snapshot_writer_before_apply(replica, commit, &until) && apply_has_room(replica) &&
            replica->applier.next <= commit && !replica->applier.reading) {
@@ -163,6 +165,7 @@ void apply_done(struct replica *replica, const struct machine_job *job)
     applier->jobs--;
     adapt_job_size(replica, job);
     applier->applied = job->applied;
+    seals_check(replica);
     snapshot_policy_applied(replica, job->work);
     events_add(applier->events, buffer_slice(&job->results.events), job->results.events_lost,
                &job->results.topics_lost);

@@ -75,6 +75,14 @@ struct digest_agreement {
     raft_index undecided; /* The index for which it has logged that no majority agrees yet, or 0. */
 };
 
+/* Checks this node's replay, and seals the log before the node stops (seals.c). */
+struct sealing {
+    struct log_seal awaited; /* The last seal at the start, until the state has matched it or is replaced. */
+    raft_index stop_index;   /* A stopping node waits for a seal of this entry. */
+    uint64_t stop_by;        /* The boot_ms at which it stops without one, or 0 before the stop. */
+    bool delays_stop;        /* It is waiting now. */
+};
+
 /* Whether this node computes by the same rules as its leader (runtimes.c, script/language/runtime.h).
  *
  * Two builds may compute different states from one log. So a node whose build differs from the leader's, or is too old

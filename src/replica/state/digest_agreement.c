@@ -142,7 +142,7 @@ static bool some_owe(const struct replica *replica)
 {
     for (size_t i = 0; i < replica->peers.count; i++) {
         const struct peer *peer = &replica->peers.list[i];
-        if (peer->contact.out != NULL && !is_self(replica, peer) && members_votes(peer) &&
+        if (peer->contact.out != NULL && !is_self(replica, peer) && members_votes(peer) && !peer->digests.parked &&
             peer->digests.answered != replica->digests.named.index)
             return true;
     }
@@ -161,7 +161,8 @@ static void name(struct replica *replica)
         raft_index step = replica->applier.applied - replica->applier.applied % MACHINE_DIGEST_STEP;
         if (wanted != 0)
             next = wanted;
-        else if (stood >= replica->core.options.heartbeat_ms && (late || !some_owe(replica)))
+        else if (replica->shutdown.stopping ||
+                 (stood >= replica->core.options.heartbeat_ms && (late || !some_owe(replica))))
             next = replica->applier.applied == replica->log.last_index || step <= digests->named.index
                        ? replica->applier.applied
                        : step;
@@ -306,7 +307,7 @@ void digest_turn(struct replica *replica)
         /* first tells the others: then there is no leader for a while */
         if (replica->now.boot_ms >= replica->agreement.none_since + replica->core.options.election_timeout_ms)
             none_agrees(replica, replica->agreement.none);
-    } else if (replica_leads(replica) && replica->applier.applied > 0) {
+    } else if (replica_leads(replica) && replica->applier.applied > 0 && !replica_is_unverified(replica)) {
         const raft_index settled = is_agreed(replica) ? replica->digests.named.index : 0;
         tell_wanting(replica);
         name(replica);

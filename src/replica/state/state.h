@@ -119,6 +119,15 @@ void digest_looked(struct replica *replica, const struct machine_job *job);
 /* There is a new link to the peer. It may have restarted, so it is unknown whether it is parked. */
 void digest_peer_linked(const struct replica *replica, struct peer *peer);
 
+/* --- seals.c --- */
+
+/* Call it once the notes of the log are restored. */
+void seals_init(struct replica *replica);
+/* Once a turn, after digest_turn. Returns true if this leader has added a seal to the turn's proposals. */
+bool seals_turn(struct replica *replica);
+/* Entries were applied. Parks the node if its state contradicts a seal, so call it before their results are used. */
+void seals_check(struct replica *replica);
+
 /* --- divergence.c --- */
 
 /* A majority has another digest at `index`: this node parks, and looks for the row. */

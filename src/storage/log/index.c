@@ -40,6 +40,8 @@ void index_add_entry(struct log_index *index, const struct entry *entry)
     index->last = (struct storage_base){.index = entry->index, .term = entry->term, .chain = entry->chain};
     if (entry->kind == ENTRY_TOKEN) {
         index->last_token = entry->index;
+    } else if (entry->kind == ENTRY_NOOP) {
+        (void)log_seal_read(entry, &index->last_seal);
     } else if (index_is_notable(entry)) {
         MEM_RESERVE(index->notable, index->notable_capacity, index->notable_count + 1);
         index->notable[index->notable_count++] = entry->index;
@@ -106,6 +108,8 @@ static void end_at(struct log_index *index, const struct storage_base *end)
     index->last = *end;
     if (index->last_token > end->index)
         index->last_token = end->index;
+    if (index->last_seal.index > end->index)
+        index->last_seal = (struct log_seal){0};
 }
 
 void index_cut(struct log_index *index, const struct storage_base *end)

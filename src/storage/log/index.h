@@ -10,6 +10,7 @@
 #define STORAGE_LOG_INDEX_H
 
 #include "storage/log/log.h"
+#include "wire/log_seal.h"
 
 /* The place of one frame's records. */
 struct place {
@@ -49,9 +50,10 @@ struct log_index {
     size_t segments_count, segments_capacity;
     raft_index *notable; /* the entries CONFIGURATION and SKIP, rising */
     size_t notable_count, notable_capacity;
-    raft_index last_token;    /* no entry TOKEN comes after it */
-    uint64_t oldest;          /* number of the oldest segment */
-    struct storage_base last; /* the last entry; the base if the log is empty */
+    raft_index last_token;     /* no entry TOKEN comes after it */
+    struct log_seal last_seal; /* It stays valid if its own entry is truncated. */
+    uint64_t oldest;           /* number of the oldest segment */
+    struct storage_base last;  /* the last entry; the base if the log is empty */
 };
 
 void index_close(struct log_index *index);
@@ -73,7 +75,8 @@ void index_add_entries(struct log_index *index, const struct frame *frame, const
 /* The index keeps more of these entries than their term: a start needs it before it reads the others. */
 inline bool index_is_notable(const struct entry *entry)
 {
-    return entry->kind == ENTRY_CONFIGURATION || entry->kind == ENTRY_SKIP || entry->kind == ENTRY_TOKEN;
+    return entry->kind == ENTRY_CONFIGURATION || entry->kind == ENTRY_SKIP || entry->kind == ENTRY_TOKEN ||
+           entry->kind == ENTRY_NOOP;
 }
 
 /* Drops the entries after `end`, which becomes the last entry. */
