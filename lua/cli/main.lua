@@ -150,6 +150,17 @@ function cli.number(options, name, low, high)
   return n
 end
 
+--- Returns the system that --written-on or TIDELOCK_WRITTEN_ON names, if any.
+---@param options table
+---@return string?
+function cli.written_on(options)
+  local name = options['written-on'] or os.getenv 'TIDELOCK_WRITTEN_ON' or ''
+  if name == 'debian12' or name == 'debian13' then return name end
+  if name ~= '' then
+    cli.stop(2, options['written-on'] and '--written-on ' or 'TIDELOCK_WRITTEN_ON=', tostring(name), ': expects debian12 or debian13')
+  end
+end
+
 -- Has clients use the token of --token-file, if that is given.
 function cli.use_token(options)
   local client = require 'tidelock.client'

@@ -22,11 +22,12 @@ The old files stay, under names that begin with before-recover. After a crash, r
   --force-new-cluster    required: confirms that the old cluster is given up
   --drop-damaged         go on without the first entry that is lost here, and all after it
   --ignore-seals         accept a replay that differs from what the cluster acknowledged (tidelock help consistency)
+  --written-on SYSTEM    debian12 or debian13: where 0.3.0 or older wrote the log, if recover asks (tidelock help upgrading)
   --listen H:P           where the node will listen, if not where it did
   --yes                  do not ask for confirmation (without a terminal, recover never asks)
   --json                 what was recovered, as JSON]],
   options = { data = 'value', ['force-new-cluster'] = 'flag', ['drop-damaged'] = 'flag', listen = 'value', yes = 'flag', json = 'flag',
-    ['ignore-seals'] = 'flag' },
+    ['ignore-seals'] = 'flag', ['written-on'] = 'value' },
 }
 
 local function confirm(cli)
@@ -50,7 +51,7 @@ function recover.run(options, rest, cli)
     cli.stop(2, 'recover needs --force-new-cluster: it makes a new cluster of what this node alone has (tidelock help recover)')
   end
   local function run(foresee)
-    return files.recover(options.data, options.listen, options['drop-damaged'], foresee, options['ignore-seals'])
+    return files.recover(options.data, options.listen, options['drop-damaged'], foresee, options['ignore-seals'], cli.written_on(options))
   end
   local who, bad, status = files.who(options.data)
   if not who then

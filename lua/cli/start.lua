@@ -38,6 +38,7 @@ needs --join instead: it becomes a learner when an operator (tidelock members ad
                                      they hold deleted rows, and go first when the disk fills (tidelock help rewind)
   --scrub-rate BYTES/S|off (1048576)   speed at which memory and the log are checked for corruption; snapshot files at half of it
   --max-clients N (10000)   client connections, up to 100000, as far as memory and `ulimit -Hn` allow (tidelock help limits)
+  --written-on debian12|debian13   the system on which 0.3.0 or older wrote the log, if the node asks for it (tidelock help upgrading)
   --log-level error|warn|info|debug|trace   --log-format text|json
   --record FILE          append role changes and other events as JSON lines; the recording of a scripted cluster reads them
   --trace FILE           append the spans of sampled requests, for an OpenTelemetry collector (tidelock help tracing)
@@ -57,7 +58,7 @@ needs --join instead: it becomes a learner when an operator (tidelock members ad
     ['snapshot-zstd'] = 'flag', ['scrub-rate'] = 'value', ['log-level'] = 'value', ['log-format'] = 'value', resp = 'value',
     insecure = 'flag', key = 'value', ['tls-cert'] = 'value', ['tls-key'] = 'value', ['tls-ca'] = 'value', ['allow-plain'] = 'flag',
     ['http-host'] = 'many', ['http-origin'] = 'many', ['http-files'] = 'value', ['past-bytes'] = 'value', record = 'value',
-    ['max-clients'] = 'value', trace = 'value' },
+    ['max-clients'] = 'value', trace = 'value', ['written-on'] = 'value' },
 }
 
 -- Formats a remark about a service or a file in the style of the node's log.
@@ -276,6 +277,7 @@ function start.run(options, rest, cli)
   end
   local shown, lua_bytes = http_files.of(options, cli), bytes_from_environment('TIDELOCK_LUA_BYTES_MAX', 2^20, cli)
   local memory_bytes = bytes_from_environment('TIDELOCK_MEMORY_BYTES', 2^26, cli)
+  local written_on = cli.written_on(options)
   check_keys(options, cli)
   sys.end_with_parent()
   if options.join then
@@ -311,7 +313,7 @@ function start.run(options, rest, cli)
     past_bytes = threshold(options, 'past-bytes', 4096, cli),
     scrub_rate = threshold(options, 'scrub-rate', 1024, cli),
     bundles = bundles_of(options, cli), zone = self.zone, priority = self.priority, tags_packed = self.tags_packed,
-    joins = told, reload = read_again,
+    joins = told, reload = read_again, written_on = written_on,
   }
   if code ~= 0 and why ~= '' then sys.say('tidelock: ' .. why .. '\n') end
   return code

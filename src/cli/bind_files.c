@@ -420,11 +420,12 @@ static int files_restore(lua_State *L)
     return push_report(L, &report);
 }
 
-/* recover(directory, HOST:PORT or nil, drop damaged entries, only foresee, ignore seals) -> report */
+/* recover(directory, HOST:PORT or nil, drop damaged entries, only foresee, ignore seals, written on) -> report */
 static int files_recover(lua_State *L)
 {
     struct disk *disk = NULL;
-    const struct machine_options how = {.ignores_seals = lua_toboolean(L, 5)};
+    const struct machine_options how = {.ignores_seals = lua_toboolean(L, 5),
+                                        .written_on = dialect_parse(lua_tostring(L, 6))};
     struct snapshot_progress progress = {0};
     struct restore_report report = {0};
     struct buffer why = {0};

@@ -281,6 +281,7 @@ static int run_node(lua_State *L)
         return luaL_error(L, "log level");
     const char *format = text_field(L, "log_format");
     const enum log_format log_format = format != NULL && strcmp(format, "json") == 0 ? LOG_JSON : LOG_TEXT;
+    options.written_on = dialect_parse(text_field(L, "written_on"));
     options.record = text_field(L, "record");
     options.trace = text_field(L, "trace");
     options.resp_mount = text_field(L, "resp");

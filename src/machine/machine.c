@@ -24,7 +24,6 @@
 #include "rows/deadlines.h"
 #include "rows/host_rows.h"
 #include "script/language/runtime.h"
-#include "script/language/sandbox.h"
 #include "script/host/vm.h"
 #include "state/tree.h"
 #include "wire/error.h"
@@ -37,7 +36,7 @@ struct machine *machine_new(const struct machine_options *options)
 {
     struct machine *machine = machine_new_empty(options);
     machine->limits.runtime = options->runtime > 0 ? options->runtime : RUNTIME_FIRST;
-    vm_set_rules(machine->vm, machine->limits.runtime);
+    machine_begin_rules(machine, options, DIALECT_NONE);
     limits_put(machine->tree, &machine->limits); /* part of forming the state, the same on every node */
     tree_commit(machine->tree);
     return machine;
@@ -77,6 +76,17 @@ static void park_after_applied(struct machine *machine, enum parked_for cause, c
 void machine_park(struct machine *machine, const char *why)
 {
     park_after_applied(machine, PARKED_FOR_OTHER, why);
+}
+
+void machine_set_dialect(struct machine *machine, enum dialect dialect)
+{
+    if (dialect == machine->dialect || dialect == DIALECT_NONE || machine->limits.runtime >= RUNTIME_SEALED)
+        return;
+    machine->dialect = dialect;
+    machine->catalog_version += machine->catalog_version != 0; /* 0 says that there never was code */
+    vm_set_dialect(machine->vm, dialect);
+    if (!machine_reload(machine, machine->limits.runtime))
+        machine_park(machine, "it has too little memory to load its modules again; restart it with more");
 }
 
 struct machine *machine_new_lost(const struct machine_options *options, raft_index index, const char *why)
@@ -500,6 +510,7 @@ void machine_get_status(const struct machine *machine, struct machine_status *st
     status->lease_drift_ms = machine->limits.lease_drift_ms;
     status->user_rate = machine->limits.user_rate;
     status->runtime = machine->limits.runtime;
+    status->dialect = machine->dialect;
     status->review_due_ms = membership_review_due(machine);
     status->broken_seal = machine->broken_seal;
     status->parked_part = machine->parked_at != 0 ? machine->parked_part : 0;
@@ -521,5 +532,5 @@ bool machine_digest_at(const struct machine *machine, raft_index index, struct h
 
 uint64_t machine_fingerprint(void)
 {
-    return sandbox_fingerprint();
+    return dialect_fingerprint(DIALECT_NONE);
 }

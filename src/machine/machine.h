@@ -11,10 +11,14 @@
 #include "base/checksum.h"
 #include "machine/topics.h"
 #include "machine/tool_hooks.h"
+#include "script/language/dialect.h"
 #include "script/language/entry.h"
 #include "wire/entry.h"
 
 struct machine;
+
+/* Versions that know this runtime seal their logs. From it on, the dialect has no effect. */
+enum { RUNTIME_SEALED = 4 };
 
 struct machine_options {
     size_t
@@ -33,6 +37,7 @@ struct machine_options {
     /* By which rules a new machine computes (script/language/runtime.h); 0: by those that every log begins with. And
      * the newest that it is to know: 0: RUNTIME_NEWEST; less plays an older version. */
     uint64_t runtime, runtime_newest;
+    enum dialect written_on; /* the option --written-on; NONE: it was not given */
 };
 
 /* The answer to one entry or query. */
@@ -95,6 +100,7 @@ struct machine_status {
     uint64_t lease_drift_ms; /* the limit of that name */
     uint64_t user_rate;      /* the limit of that name */
     uint64_t runtime;        /* the limit of that name */
+    enum dialect dialect;    /* of the entries before runtime 4; NONE: none of them ran Lua */
     /* Grows when queries may answer otherwise though no row has changed: the code in force, a limit or the whole state
      * is another. See machine_catalog. */
     uint64_t catalog_version;
@@ -151,6 +157,13 @@ void machine_show_only(struct machine *machine, struct slice roles);
  * without data that is nil. A parked machine answers PARKED. */
 void machine_try(struct machine *machine, struct slice name, struct slice args, struct slice ticket,
                  uint64_t now_ms, struct machine_results *results);
+
+/* Between two entries: applies the following ones in this dialect. Does nothing for NONE, or from runtime 4 on. Parks if the
+ * modules cannot be loaded again. */
+void machine_set_dialect(struct machine *machine, enum dialect dialect);
+
+/* The dialect that the operator has named by an option or in the environment, or NONE. */
+enum dialect machine_written_on(const struct machine_options *options);
 
 /* Parks the machine after what it has applied: its state is not to be trusted. Nothing, if it is parked. */
 void machine_park(struct machine *machine, const char *why);
@@ -215,7 +228,7 @@ uint64_t machine_runtime_newest(const struct machine_options *options);
 /* The memory that such a machine gives to Lua. */
 size_t machine_lua_bytes(const struct machine_options *options);
 
-/* The fingerprint of this runtime: LuaJIT build, sandbox version, number format. */
+/* The fingerprint of how this build computes. It is the same with every supported LuaJIT. */
 uint64_t machine_fingerprint(void);
 
 #endif

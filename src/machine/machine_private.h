@@ -56,6 +56,7 @@ struct machine {
     struct vm *vm;
     struct vm_limits limits;
     uint64_t runtime_newest; /* it knows */
+    enum dialect dialect;    /* see machine_status */
     raft_index applied;
     raft_term term;
     uint64_t chain; /* of the entry applied last */
@@ -148,5 +149,8 @@ void machine_answer_alone(struct machine_results *results, raft_index index, enu
 
 /* Makes a machine whose tree has no rows at all. */
 struct machine *machine_new_empty(const struct machine_options *options);
+
+/* Makes the host follow limits.runtime, before any module is mounted. `recorded`: the dialect that a snapshot names, or NONE. */
+void machine_begin_rules(struct machine *machine, const struct machine_options *options, enum dialect recorded);
 
 #endif

@@ -185,6 +185,7 @@ static bool mount_all(struct reader *reader, const struct machine_frozen *frozen
     enum status status = STATUS_OK;
     reader->vm = vm_new(reader->tree, reader->lua_bytes_max);
     vm_set_rules(reader->vm, frozen->limits.runtime);
+    vm_set_dialect(reader->vm, dialect_of_fingerprint(frozen->head.fingerprint));
     reader->view = frozen->view;
     struct view_cursor *cursor =
         view_cursor_open(frozen->view, slice_make(lo, sizeof lo), slice_make(hi, sizeof hi), false);

@@ -434,7 +434,8 @@ static int open_state(void *context)
 {
     struct opening *opening = context;
     struct node *node = opening->node;
-    const struct machine_options how = {.lua_bytes_max = opening->options->lua_bytes_max};
+    const struct machine_options how = {.lua_bytes_max = opening->options->lua_bytes_max,
+                                        .written_on = opening->options->written_on};
     const struct storage_options log = {.seed = node_random(), .progress = &node->reading.log};
     const struct repair_open_options start = {.disk = node->disk,
                                               .identity = opening->identity,

@@ -265,10 +265,12 @@ static void end_live(const struct machine_job *job, struct machine *machine)
 }
 
 /* Keeps what the machine is like before the job. */
-static void begin(struct machine_job *job, const struct machine *machine)
+static void begin(struct machine_job *job, struct machine *machine)
 {
     if (!job->begun)
         machine_get_marks(machine, &job->status);
+    if (job->dialect != DIALECT_NONE)
+        machine_set_dialect(machine, job->dialect);
     job->begun = true;
 }
 

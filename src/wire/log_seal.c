@@ -8,6 +8,7 @@ void log_seal_pack(const struct log_seal *seal, struct buffer *payload)
     pack_u64(payload, seal->index);
     pack_u64(payload, seal->digest.hi);
     pack_u64(payload, seal->digest.lo);
+    pack_u64(payload, seal->fingerprint);
 }
 
 bool log_seal_read(const struct entry *entry, struct log_seal *seal)
@@ -16,7 +17,8 @@ bool log_seal_read(const struct entry *entry, struct log_seal *seal)
     struct log_seal found;
     if (entry->kind != ENTRY_NOOP || pack_read_u64(&reader, &found.index) != STATUS_OK ||
         pack_read_u64(&reader, &found.digest.hi) != STATUS_OK ||
-        pack_read_u64(&reader, &found.digest.lo) != STATUS_OK || found.index >= entry->index)
+        pack_read_u64(&reader, &found.digest.lo) != STATUS_OK ||
+        pack_read_u64(&reader, &found.fingerprint) != STATUS_OK || found.index >= entry->index)
         return false;
     *seal = found;
     return true;

@@ -1,7 +1,8 @@
 /* wire/log_seal.h - a seal: the digest that a majority had after an earlier entry (replica/state/seals.c).
  *
- * A seal is the payload of a NOOP, which versions before 0.4.0 ignore: three MessagePack integers, the index and the high
- * and low half of the digest. It describes committed entries, so it is true even if its own entry is never committed.
+ * A seal is the payload of a NOOP, which versions before 0.4.0 ignore: four MessagePack integers, namely the index, the high
+ * and low half of the digest, and the fingerprint. It describes committed entries, so it is true even if its own entry is
+ * never committed.
  */
 #ifndef WIRE_LOG_SEAL_H
 #define WIRE_LOG_SEAL_H
@@ -12,6 +13,7 @@
 struct log_seal {
     raft_index index; /* 0: there is no seal. */
     struct hash128 digest;
+    uint64_t fingerprint; /* Names the dialect of old entries (script/language/dialect.h). */
 };
 
 void log_seal_pack(const struct log_seal *seal, struct buffer *payload);

@@ -72,6 +72,9 @@ enum status machine_note_format(struct machine *machine, struct slice bundle, ui
  * VM_PARK: this version does not know those rules, or has not the memory. */
 enum vm_outcome machine_raise_runtime(struct machine *machine, struct slice payload);
 
+/* Loads all modules again under these rules (vm_set_rules). False: memory ran out, and the old ones stay mounted. */
+bool machine_reload(struct machine *machine, uint64_t rules);
+
 /* --- migrate.c -------------------------------------------------------------------------------------------------------- */
 
 /* Begins the migration of a mount to the module that was just mounted; `mark`: where this entry's changes begin. VM_OK

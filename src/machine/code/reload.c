@@ -43,8 +43,7 @@ static bool load_again(struct machine *machine, struct slice mount)
     return good;
 }
 
-/* By these rules (vm_set_rules). False: this node has not the memory for it, and all is as it was. */
-static bool reload(struct machine *machine, uint64_t rules)
+bool machine_reload(struct machine *machine, uint64_t rules)
 {
     struct reloading reloading = {.machine = machine};
     size_t done = 0;
@@ -89,12 +88,14 @@ enum vm_outcome machine_raise_runtime(struct machine *machine, struct slice payl
         return VM_PARK;
     }
     const bool raises = number > machine->limits.runtime;
-    if (raises && !reload(machine, number)) {
+    if (raises && !machine_reload(machine, number)) {
         snprintf(machine->parked_why, sizeof machine->parked_why,
                  "the modules cannot be loaded once more, by the rules of runtime %llu: out of memory",
                  (unsigned long long)number);
         return VM_PARK;
     }
+    if (raises && number >= RUNTIME_SEALED && machine->catalog_version == 0) /* a new cluster: no Lua has run yet */
+        machine->dialect = DIALECT_NONE;
     uint64_t state_bytes = 0;
     if (number >= 3 && pack_read_u64(&reader, &state_bytes) == STATUS_OK && state_bytes <= STATE_BYTES_MAX)
         limits_set_state_bytes(machine, state_bytes);

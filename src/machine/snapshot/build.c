@@ -122,7 +122,7 @@ static enum status restore_row(struct building *building, struct slice key, stru
 }
 
 /* Makes of the host's rows what they stand for. The rows are read from a view: mounting must not disturb them. */
-static enum status restore_host(struct building *building)
+static enum status restore_host(struct building *building, const struct machine_options *options)
 {
     static const uint8_t maps_begin[ROW_NUMBER_BYTES] = {0, 0, 0, USER_MAPS_FIRST};
     struct machine *machine = building->machine;
@@ -131,7 +131,7 @@ static enum status restore_host(struct building *building)
     struct slice value;
     enum status status = STATUS_OK;
     machine->limits = source->limits;
-    vm_set_rules(machine->vm, machine->limits.runtime);
+    machine_begin_rules(machine, options, dialect_of_fingerprint(source->head.fingerprint));
     struct view *view = tree_view(machine->tree);
     struct view_cursor *cursor =
         view_cursor_open(view, slice_make(NULL, 0), slice_make(maps_begin, sizeof maps_begin), false);
@@ -236,7 +236,7 @@ static enum status build(struct building *building, const struct machine_options
         return STATUS_UNSUPPORTED;
     }
     if (status == STATUS_OK)
-        status = restore_host(building);
+        status = restore_host(building, options);
     if (status == STATUS_OK && building->machine->limits.runtime != source->head.runtime)
         status = say_wrong(building, "its head and its limits name different runtimes");
     if (status == STATUS_OK)

@@ -38,6 +38,19 @@ struct machine *machine_new_empty(const struct machine_options *options)
     return machine;
 }
 
+enum dialect machine_written_on(const struct machine_options *options)
+{
+    return options->written_on != DIALECT_NONE ? options->written_on : dialect_from_environment();
+}
+
+void machine_begin_rules(struct machine *machine, const struct machine_options *options, enum dialect recorded)
+{
+    const enum dialect named = machine_written_on(options);
+    vm_set_rules(machine->vm, machine->limits.runtime);
+    vm_set_dialect(machine->vm, named != DIALECT_NONE ? named : recorded);
+    machine->dialect = machine->limits.runtime < RUNTIME_SEALED ? vm_dialect(machine->vm) : recorded;
+}
+
 void machine_free(struct machine *machine)
 {
     CHECK(machine->frozen == NULL);

@@ -17,7 +17,6 @@
 #include "machine/membership/membership_private.h"
 #include "machine/snapshot/snapshot_private.h"
 #include "script/language/runtime.h"
-#include "script/language/sandbox.h"
 #include "wire/pack.h"
 
 enum { LAYOUT_FIRST = 1, LAYOUT = 2, FIELDS_FIRST = 18, FIELDS = 19, SWEEP_STEPS = 256 };
@@ -132,7 +131,7 @@ struct machine_frozen *machine_freeze(struct machine *machine)
     head->configuration = buffer_slice(&frozen->configuration);
     head->format_version = rows ? FORMAT_ROWS_VERSION : machine->format.version;
     snprintf(head->format, sizeof head->format, "%s", rows ? FORMAT_ROWS_NAME : machine->format.name);
-    head->fingerprint = sandbox_fingerprint();
+    head->fingerprint = dialect_fingerprint(machine->dialect);
     head->runtime = machine->limits.runtime;
     frozen->holders = 1;
     frozen->catalog_version = machine->catalog_version;

@@ -67,6 +67,7 @@ struct peer_hello {
     uint8_t formation;         /* The step of formation that the peer has reached. */
     uint64_t set_hash;         /* The cluster id of the set that it has pinned. */
     uint64_t fingerprint;      /* The fingerprint of its build of Lua. */
+    enum dialect dialect;      /* The dialect in which it applies old entries. */
     uint64_t runtime;          /* The runtime number of its state. */
     uint64_t runtime_newest;   /* The newest runtime number that it supports. */
     uint64_t lua_bytes;        /* The most memory for Lua with which it may have applied an entry. */

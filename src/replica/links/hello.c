@@ -78,6 +78,12 @@ static bool is_newer(const struct replica *replica, const struct message_hello *
            (members_now(replica) == NULL || hello->configuration > members_now(replica)->id);
 }
 
+/* This build computes in both dialects, so their fingerprints count as its own. */
+static uint64_t fingerprint_of(const struct message_hello *hello)
+{
+    return dialect_of_fingerprint(hello->build) != DIALECT_NONE ? machine_fingerprint() : hello->build;
+}
+
 /* Returns why the HELLO is refused; NULL: it is not. `text` is room for a reason that contains values. */
 static const char *object_to(const struct replica *replica, const struct message_hello *hello,
                              const struct peer *peer, char text[REASON_BYTES])
@@ -98,7 +104,7 @@ static const char *object_to(const struct replica *replica, const struct message
             return "its --cluster line differs: give every node the same line";
         if (hello->restored != identity->restored && identity->formation != FORMATION_FORMED)
             return object_to_restored(replica, hello, text);
-        if (hello->build != replica->config.fingerprint && identity->formation != FORMATION_FORMED) {
+        if (fingerprint_of(hello) != replica->config.fingerprint && identity->formation != FORMATION_FORMED) {
             snprintf(
                 text, REASON_BYTES,
                 "its runtime differs (%016llx, here %016llx): start every node with the same version of tidelock",
@@ -339,7 +345,8 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
     clock_heard(replica, hello->from, hello->wall_ms);
     if (peer->hello.fingerprint == 0)
         skip_heard_peer_log(replica, hello->last_index);
-    peer->hello.fingerprint = hello->build;
+    peer->hello.fingerprint = fingerprint_of(hello);
+    peer->hello.dialect = dialect_of_fingerprint(hello->build);
     peer->hello.runtime = hello->runtime;
     peer->hello.runtime_newest = hello->runtime_newest;
     peer->hello.ending = hello->ending;

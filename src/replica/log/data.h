@@ -98,6 +98,7 @@ struct log_notes {
     raft_index last_token;          /* The log has no TOKEN entry after this one. */
     raft_index last_token_at_start; /* The same bound for the entries that the log had before this boot. */
     raft_index last_code;      /* A leader's log has no entry after this one that may change the deployed code. */
+    bool has_grown;            /* An entry that may run Lua has come in this boot. */
     struct log_seal last_seal; /* The newest seal that this node has seen. */
     raft_index
         last_seal_at; /* The entry that holds it, or 0 if that entry was truncated or is from an earlier boot. */

@@ -44,6 +44,7 @@ static bool may_change_code(const struct entry *entry)
 
 void log_note(struct replica *replica, const struct entry *entry)
 {
+    replica->notes.has_grown |= entry->kind != ENTRY_NOOP;
     if (entry->kind == ENTRY_SKIP)
         note_skip(replica, entry);
     else if (entry->kind == ENTRY_CONFIGURATION)

@@ -1,6 +1,7 @@
 /* replica/log/replay.c - see replica/log/replay.h. */
 #include "replica/log/replay.h"
 
+#include "base/trace.h"
 #include "replica/log/log.h"
 #include "storage/repair/mend.h"
 
@@ -65,4 +66,76 @@ enum status log_replay(struct storage *storage, const struct replica_recovered *
     struct replaying replaying = {.storage = storage, .recovered = recovered, .why = why};
     const enum status status = read_entries(&replaying, note_skips);
     return status == STATUS_OK ? read_entries(&replaying, apply_records) : status;
+}
+
+/* --- the dialect --- */
+
+/* Frees the machine first, because the node may not have the memory for two states. */
+static enum status load_again(struct disk *disk, const struct machine_options *options,
+                              struct snapshot_progress *progress, struct replica_recovered *recovered,
+                              struct buffer *why)
+{
+    char name[DISK_NAME_MAX];
+    struct buffer configuration = {0};
+    machine_free(recovered->machine);
+    if (recovered->file.index == 0) {
+        recovered->machine = machine_new(options);
+        return STATUS_OK;
+    }
+    snapshot_name(name, recovered->file.index);
+    atomic_store(&progress->rows_done, 0);
+    const enum status status =
+        snapshot_build(disk, name, options, progress, &recovered->machine, NULL, &configuration, why);
+    buffer_close(&configuration);
+    return status;
+}
+
+/* The services' log lines would appear once more for each trial, so a trial logs nothing. */
+static enum status try_dialect(struct storage *storage, const struct replica_recovered *recovered,
+                               enum dialect dialect, struct machine_status *result, struct buffer *why)
+{
+    const struct log_sink sink = log_redirection();
+    log_redirect((struct log_sink){.used = true, .level = LOG_NONE});
+    machine_set_dialect(recovered->machine, dialect);
+    const enum status status = log_replay(storage, recovered, why);
+    machine_get_status(recovered->machine, result);
+    log_redirect(sink);
+    return status;
+}
+
+enum status log_find_dialect(struct disk *disk, struct storage *storage, const struct machine_options *options,
+                             struct snapshot_progress *progress, struct replica_recovered *recovered,
+                             struct buffer *why)
+{
+    const struct log_seal seal = storage != NULL ? storage_last_seal(storage) : (struct log_seal){0};
+    const raft_index last = storage != NULL ? storage_last_index(storage) : mend_state(recovered->mend).last;
+    struct machine_status start, ends[2];
+    machine_get_status(recovered->machine, &start);
+    recovered->evidence = DIALECT_RECORDED;
+    if (start.runtime >= RUNTIME_SEALED || machine_runtime_newest(options) < RUNTIME_SEALED ||
+        machine_written_on(options) != DIALECT_NONE)
+        return STATUS_OK;
+    if (seal.index != 0) {
+        machine_set_dialect(recovered->machine, dialect_of_fingerprint(seal.fingerprint));
+        return STATUS_OK;
+    }
+    /* A node without a file has no state, or one that a majority must confirm. */
+    recovered->evidence = last == 0 || recovered->lacks_file ? DIALECT_FOLLOWS : DIALECT_UNNEEDED;
+    if (last <= start.applied || recovered->lacks_file)
+        return STATUS_OK;
+    LOG(LOG_INFO, "log",
+        "the log has no seal: this node checks whether entries %llu to %llu depend on the system that wrote them",
+        (unsigned long long)start.applied + 1, (unsigned long long)last);
+    for (size_t i = 0; i < 2; i++) {
+        enum status status =
+            try_dialect(storage, recovered, i == 0 ? DIALECT_DEBIAN_12 : DIALECT_DEBIAN_13, &ends[i], why);
+        if (status == STATUS_OK)
+            status = load_again(disk, options, progress, recovered, why);
+        if (status != STATUS_OK)
+            return status;
+    }
+    if (ends[0].applied != ends[1].applied || ends[0].digest.hi != ends[1].digest.hi ||
+        ends[0].digest.lo != ends[1].digest.lo)
+        recovered->evidence = DIALECT_AMBIGUOUS;
+    return STATUS_OK;
 }

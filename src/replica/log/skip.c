@@ -254,7 +254,7 @@ static bool refuse(struct replica *replica, struct pending *request)
                 ? "no node that answers is parked, so there is nothing to skip"
                 : "the leader is not parked at this entry: rebuild the nodes that are (tidelock rebuild ID), "
                   "and they get its state");
-    } else if (index <= replica->machine.applied) {
+    } else if (index <= replica->machine.applied || replica->rebuild.lost) {
         request_fail(replica, request, ERROR_CONFLICT,
                      "this entry was applied, and may have been acknowledged: only an entry that no node can apply "
                      "can be skipped; tidelock status says why nodes are parked, and what to do");

@@ -7,6 +7,7 @@
 #include "base/checksum.h"
 #include "base/trace.h"
 #include "replica/log/remake.h"
+#include "replica/log/replay.h"
 #include "replica/replica.h"
 
 /* The files and options of a start, and its findings so far. */
@@ -358,6 +359,10 @@ enum status replica_recover(struct disk *disk, struct storage *storage, const st
         .index = start.head.index, .term = start.head.term, .chain = start.head.chain};
     if (status == STATUS_OK && !recovered->lost)
         status = storage_settle_snapshot(storage, &base, &reset, why);
+    if (status == STATUS_OK && recovered->machine == NULL)
+        recovered->machine = machine_new(options);
+    if (status == STATUS_OK)
+        status = log_find_dialect(disk, storage, options, progress, recovered, why);
     if (status != STATUS_OK) {
         if (recovered->machine != NULL)
             machine_free(recovered->machine);
@@ -369,8 +374,6 @@ enum status replica_recover(struct disk *disk, struct storage *storage, const st
         LOG(LOG_INFO, "snapshot", "the log begins after entry %llu, where the installed snapshot ends",
             (unsigned long long)base.index);
     clean(&start);
-    if (recovered->machine == NULL)
-        recovered->machine = machine_new(options);
     return STATUS_OK;
 }
 

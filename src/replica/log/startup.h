@@ -25,6 +25,20 @@
 
 enum { RECOVERED_FILES_MAX = 64, RECOVERED_DAMAGE_BYTES = 400 };
 
+/* What a node knows of the dialect of its log (replica/state/dialects.c). */
+enum dialect_evidence {
+    DIALECT_FOLLOWS,  /* The node uses the dialect of its leader, or its own if it leads. */
+    DIALECT_RECORDED, /* A seal or the operator has named it. */
+    DIALECT_UNNEEDED, /* It is unknown, but the entries that the log had at the start give the same state in both. */
+    DIALECT_AMBIGUOUS /* It is unknown, and the state depends on it. */
+};
+
+/* The reason for refusing a log whose dialect is ambiguous. */
+#define REPLICA_AMBIGUOUS_LOG                                                                                      \
+    "its log is from tidelock 0.3.0 or older, and gives another state on Debian 12 than on 13: name the system "   \
+    "that wrote it "                                                                                               \
+    "with --written-on debian12 or debian13 (tidelock help upgrading)"
+
 struct replica_recovered {
     struct machine *machine;          /* as the snapshot has it, or a new one; the caller's */
     struct message_snapshot file;     /* index 0: there is no snapshot */
@@ -34,6 +48,7 @@ struct replica_recovered {
     bool misses_file;                 /* then: the log begins after the newest snapshot */
     raft_index spoiled;               /* then: the index of the newest snapshot if that is damaged, too; else 0 */
     struct committed_entry committed; /* as an earlier life has noted it; repair_open_state reads that */
+    enum dialect_evidence evidence;   /* set by log_find_dialect */
     uint64_t cluster_id;
     raft_index configuration_index;
     /* The payload of the entry that made the configuration there; empty: it was restored, and is

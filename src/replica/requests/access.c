@@ -263,6 +263,9 @@ static bool refuse_as_behind(const struct replica *replica, struct replica_refus
     (void)snprintf(
         refusal->why, sizeof refusal->why, "%s",
         replica->repair.log != NULL ? REPAIR_ASK_ANOTHER
+        : replica->rebuild.lost && replica->machine.parked_for != PARKED_FOR_SNAPSHOT
+            ? "this node is parked until it has a leader's state: ask another, or see its log (tidelock help "
+              "upgrading)"
         : replica->rebuild.lost
             ? "this node is parked: its snapshot is damaged, and it waits for the state of another node: ask "
               "another, or see tidelock status"

@@ -22,6 +22,10 @@ static enum status apply_log(struct storage *storage, const struct replica_recov
 {
     struct machine_status machine;
     char text[500];
+    if (recovered->evidence == DIALECT_AMBIGUOUS) {
+        restore_say(why, "this node cannot be recovered yet: " REPLICA_AMBIGUOUS_LOG);
+        return STATUS_INVALID;
+    }
     const enum status status = log_replay(storage, recovered, why);
     machine_get_status(recovered->machine, &machine);
     if (status != STATUS_OK || (machine.parked_at == 0 && machine.broken_seal == 0))
@@ -77,9 +81,10 @@ static bool has_later_snapshot(struct disk *disk, raft_index kept)
 }
 
 /* Applies the intact entries of a damaged log, as far as they follow the snapshot. The files stay as they are. */
-static enum status replay_damaged(struct disk *disk, const struct replica_recovered *recovered, bool drop,
-                                  struct restore_report *report, struct buffer *why)
+static enum status replay_damaged(const struct repair_open_options *start, struct replica_recovered *recovered,
+                                  bool drop, struct restore_report *report, struct buffer *why)
 {
+    struct disk *disk = start->disk;
     const struct mend_state found = mend_state(recovered->mend);
     enum status status = mend_shorten(recovered->mend);
     const raft_index kept = mend_state(recovered->mend).last;
@@ -107,6 +112,8 @@ static enum status replay_damaged(struct disk *disk, const struct replica_recove
     if (status == STATUS_OK && report->drops && !drop)
         return offer_choices(recovered, kept, why);
     if (status == STATUS_OK)
+        status = log_find_dialect(disk, NULL, start->machine, start->progress, recovered, why);
+    if (status == STATUS_OK)
         status = apply_log(NULL, recovered, why);
     if (status != STATUS_OK && why->size == 0)
         restore_say(why, status == STATUS_CORRUPT ? "the log changes while it is read: repair the disk"
@@ -130,7 +137,7 @@ static enum status rebuild(struct disk *disk, const struct identity *identity,
     if (status != STATUS_OK)
         return status;
     if (storage == NULL) {
-        status = replay_damaged(disk, &recovered, drop, report, why);
+        status = replay_damaged(&start, &recovered, drop, report, why);
         mend_free(recovered.mend);
     } else if (recovered.lost) {
         restore_say(why, recovered.damage);

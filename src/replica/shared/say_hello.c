@@ -39,12 +39,18 @@ static raft_term last_term_of(const struct replica *replica)
     return raft_term_at(replica->core.raft, replica->log.persisted_index);
 }
 
+/* An older version works only with nodes that announce the fingerprint of its dialect. The simulator makes up other builds. */
+static uint64_t build_told(const struct replica *replica)
+{
+    return replica->config.fingerprint == machine_fingerprint() ? dialect_fingerprint(replica->runtime.dialect)
+                                                                : replica->config.fingerprint;
+}
+
 /* The fingerprint that a HELLO carries: of the build, and of the runtime number once that is above the first. */
 static uint64_t runtime_told(const struct replica *replica)
 {
-    return replica->machine.runtime <= RUNTIME_FIRST
-               ? replica->config.fingerprint
-               : hash64_of_two(replica->config.fingerprint, replica->machine.runtime);
+    return replica->machine.runtime <= RUNTIME_FIRST ? build_told(replica)
+                                                     : hash64_of_two(build_told(replica), replica->machine.runtime);
 }
 
 void link_say_hello(struct replica *replica, struct link *link)
@@ -79,7 +85,7 @@ void link_say_hello(struct replica *replica, struct link *link)
                                .committed = known ? committed : 0,
                                .committed_chain = chain,
                                .leader = replica->core.effects.leader,
-                               .build = replica->config.fingerprint,
+                               .build = build_told(replica),
                                .runtime = replica->machine.runtime,
                                .runtime_newest = replica->runtime.newest,
                                .ending = replica->shutdown.stopping,

@@ -30,6 +30,7 @@ static bool may_apply(const struct replica *replica)
 static void submit_apply(struct replica *replica, struct machine_job *job, raft_index last)
 {
     job->want_results = replica->requests.proposed_count > 0;
+    job->dialect = replica->runtime.dialect;
     if (!replica_leads(replica) && replica->requests.count == 0)
         job->yields_until =
             (replica->applier.behind_since != 0 ? replica->applier.behind_since : replica->now.boot_ms) + YIELD_MS;

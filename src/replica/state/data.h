@@ -2,6 +2,7 @@
 #ifndef REPLICA_STATE_DATA_H
 #define REPLICA_STATE_DATA_H
 
+#include "replica/log/startup.h"
 #include "replica/replica.h"
 #include "replica/shared/owner.h"
 
@@ -94,6 +95,9 @@ struct runtime_state {
     uint64_t said;        /* The state's runtime number, as this node's last HELLO named it. */
     raft_term awaited_in; /* The term in which this leader waits for members to name their runtimes. */
     uint64_t awaited_until; /* The boot_ms until which it waits. */
+    enum dialect
+        dialect; /* The dialect in which this node applies old entries, and which it announces (dialects.c). */
+    enum dialect_evidence evidence;
 };
 
 /* A query that takes longer than a slice (long_query.c). */

@@ -43,12 +43,14 @@ static bool has_other_voter(const struct replica *replica)
 bool lost_state_may_start(struct replica *replica)
 {
     char why[SNAPSHOT_WHY_BYTES + 300];
-    if (!replica->rebuild.lost ||
+    const bool ambiguous = replica->runtime.evidence == DIALECT_AMBIGUOUS;
+    if ((!replica->rebuild.lost && !ambiguous) ||
         (replica->core.raft != NULL && replica->identity.formation == FORMATION_FORMED && has_other_voter(replica)))
         return true;
     snprintf(why, sizeof why, "%s; this node knows no other voter that could send it the state%s",
              replica->snapshots.why, REPLICA_SNAPSHOT_ADVICE);
-    replica->env.fatal(replica->env.context, REPLICA_EXIT_CONFIG, why);
+    replica->env.fatal(replica->env.context, REPLICA_EXIT_CONFIG,
+                       ambiguous ? "this node does not start: " REPLICA_AMBIGUOUS_LOG : why);
     return false;
 }
 

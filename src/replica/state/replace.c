@@ -77,7 +77,8 @@ void replace_swapped(struct replica *replica, struct machine_job *job)
 {
     const struct snapshot_receiver *receive = &replica->snapshots.receive;
     const bool diverged = replica->agreement.differs;
-    const bool replay_differs = replica->divergence.state != DIVERGE_NONE && replica_is_unverified(replica);
+    const bool replay_differs =
+        replica->divergence.state != DIVERGE_NONE && (replica_is_unverified(replica) || replica->rebuild.lost);
     snapshot_receive_swapped(replica, job->built);
     job->built = NULL;
     replica->applier.applied = receive->head.index;

@@ -166,8 +166,10 @@ void runtime_turn(struct replica *replica)
     raise_runtime(replica);
 }
 
-void runtime_init(struct replica *replica, const struct machine_options *options)
+void runtime_init(struct replica *replica, const struct replica_options *options)
 {
-    replica->runtime.newest = machine_runtime_newest(options);
+    replica->runtime.newest = machine_runtime_newest(&options->machine);
+    replica->runtime.evidence = options->recovered->evidence;
+    replica->runtime.dialect = replica->machine.dialect;
     replica->runtime.said = replica->machine.runtime;
 }

@@ -21,11 +21,7 @@
 #include "replica/shared/questions.h"
 #include "replica/shared/shared.h"
 
-enum {
-    SEALS_SINCE_RUNTIME =
-        4, /* Versions that do not know this runtime write no seals. The simulator plays them too. */
-    STOP_WAIT_MS_MAX = 2000
-};
+enum { STOP_WAIT_MS_MAX = 2000 };
 
 /* --- checking --- */
 
@@ -76,12 +72,13 @@ static bool is_due(const struct replica *replica, const struct log_seal *seal)
 
 static bool propose(struct replica *replica)
 {
-    const struct log_seal seal = {replica->agreement.agreed.index, replica->agreement.agreed.digest};
+    struct log_seal seal = {.index = replica->agreement.agreed.index, .digest = replica->agreement.agreed.digest};
     if (!replica_leads(replica) || !is_due(replica, &seal) || replica_is_parked(replica) ||
-        replica->runtime.newest < SEALS_SINCE_RUNTIME || core_is_transferring(replica) ||
+        replica->runtime.newest < RUNTIME_SEALED || core_is_transferring(replica) ||
         disk_space_is_full(replica, 0) || disk_space_blocking_voter(replica) != 0)
         return false;
     struct buffer payload = {0};
+    seal.fingerprint = dialect_fingerprint(replica->runtime.dialect);
     log_seal_pack(&seal, &payload);
     requests_propose_own(replica, ENTRY_NOOP, buffer_slice(&payload));
     buffer_close(&payload);
@@ -105,7 +102,7 @@ static bool can_get_seal(const struct replica *replica)
         const bool self = peer->member.id == replica->identity.id;
         const uint64_t newest = self ? replica->runtime.newest : peer->hello.runtime_newest;
         counts[i] = self || peer->contact.out != NULL;
-        if (counts[i] && peer->member.id == replica->core.effects.leader && newest < SEALS_SINCE_RUNTIME)
+        if (counts[i] && peer->member.id == replica->core.effects.leader && newest < RUNTIME_SEALED)
             return false;
     }
     return !replica_is_parked(replica) && !replica_is_unverified(replica) && members_majority(replica, counts);

@@ -63,7 +63,12 @@ void runtime_turn(struct replica *replica);
 bool runtime_is_awaited(struct replica *replica);
 
 /* Call it after applier_init. */
-void runtime_init(struct replica *replica, const struct machine_options *options);
+void runtime_init(struct replica *replica, const struct replica_options *options);
+
+/* --- dialects.c --- */
+
+/* Once a turn, before entries are proposed or applied. */
+void dialect_turn(struct replica *replica);
 
 /* --- migrating.c --- */
 

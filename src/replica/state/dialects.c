@@ -1,0 +1,76 @@
+/* replica/state/dialects.c - the dialect in which this node applies entries from before runtime 4 (script/language/dialect.h).
+ *
+ * Seals name the dialect, but the log of an older version has none. A start therefore tries both (replica/log/replay.h). If
+ * they give different states, the node does not choose. It counts as having no state (lost_state.c), and takes the leader's.
+ *
+ * For the entries that come later, a node uses the dialect of its leader, whose results the clients get. Each version names
+ * its dialect by the fingerprint in its HELLO.
+ */
+#include "replica/state/state.h"
+
+#include "replica/replica_private.h"
+#include "replica/shared/questions.h"
+#include "replica/shared/shared.h"
+
+static void use(struct replica *replica, enum dialect dialect)
+{
+    if (replica->runtime.dialect == dialect)
+        return;
+    replica->runtime.dialect = dialect;
+    link_hello_all(replica);
+}
+
+static bool knows_dialect(const struct replica *replica, const struct peer *peer)
+{
+    return peer->hello.fingerprint == replica->config.fingerprint &&
+           (peer->hello.dialect != DIALECT_NONE || peer->hello.runtime >= RUNTIME_SEALED ||
+            replica->config.fingerprint != machine_fingerprint());
+}
+
+/* Until there is a leader, an older version decides, because it cannot adapt if this node is elected. */
+static const struct peer *find_model(const struct replica *replica)
+{
+    const struct peer *older = NULL;
+    for (size_t i = 0; i < replica->peers.count; i++) {
+        const struct peer *peer = &replica->peers.list[i];
+        if (peer->member.id == 0 || !knows_dialect(replica, peer))
+            continue;
+        if (peer->member.id == replica->core.effects.leader)
+            return peer;
+        if (peer->hello.runtime_newest < RUNTIME_SEALED)
+            older = peer;
+    }
+    return replica->runtime.evidence == DIALECT_UNNEEDED ? older : NULL;
+}
+
+static void give_up_state(struct replica *replica)
+{
+    replica->runtime.evidence = DIALECT_FOLLOWS;
+    replica->rebuild.lost = replica->rebuild.on = true;
+    diverge_park(
+        replica, replica->applier.applied + 1,
+        "its old log gives another state on Debian 12 than on 13, so it waits for a leader's state; if all nodes "
+        "wait, restart one with --written-on debian12 or debian13, naming the system that wrote the log "
+        "(tidelock help upgrading)");
+    use(replica, DIALECT_NONE);
+}
+
+void dialect_turn(struct replica *replica)
+{
+    struct runtime_state *rules = &replica->runtime;
+    if (replica->machine.runtime >= RUNTIME_SEALED) {
+        use(replica, replica->machine.dialect); /* A follower may still need it. */
+        return;
+    }
+    if (rules->evidence == DIALECT_RECORDED)
+        return;
+    if (rules->evidence == DIALECT_AMBIGUOUS)
+        give_up_state(replica);
+    const struct peer *model = find_model(replica);
+    if (model != NULL && model->hello.dialect != DIALECT_NONE)
+        use(replica, model->hello.dialect);
+    if (model == NULL && rules->evidence == DIALECT_UNNEEDED && replica->notes.has_grown)
+        give_up_state(replica); /* The start has not tried these entries. */
+    else if (model != NULL || replica_leads(replica))
+        rules->evidence = DIALECT_FOLLOWS;
+}
