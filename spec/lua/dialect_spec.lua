@@ -98,6 +98,14 @@ for _, dialect in ipairs { 'debian12', 'debian13' } do
     end)
 
     for kind, fields in pairs { format = 'version = 1, write = f, read = f', policy = 'review = f' } do
+      it('runtime 3 refuses a ' .. kind .. ' with 61 upvalues only where 0.3.0 did', function()
+        local m = require 'spec.support.membership'.new { 1, 2, 3, runtime = 3 }
+        local source = ("local function f() %s end return { name = 't', %s }"):format(UPVALUES, fields)
+        local ok = m:entry(8, machine.pack { kind = kind, mount = '', expect = '' } .. machine.pack { 1, kind, '', 't', { { 't', source } } })
+        assert.equal(is_13 and loadstring(UPVALUES) and true, ok)
+        if ok == nil then assert.matches('run a build for Debian 13', ffi.string(m:status().parked_why)) end
+      end)
+
       it('runtime 4 opens a deployed ' .. kind .. ' that relies on the dialect', function()
         local source = ("assert(tonumber('0b11', 2) == %s) local function f() end return { name = 't', %s }")
           :format(is_13 and 3 or 'nil', fields)

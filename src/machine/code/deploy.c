@@ -413,7 +413,10 @@ static enum vm_outcome put_policy(struct machine *machine, const struct deploy *
     enum vm_outcome outcome = VM_OK;
     if (bundle_kind(deploy->bundle, &kind) != STATUS_OK || kind != BUNDLE_POLICY)
         return refuse(result, ERROR_BAD_REQUEST, "this is no bundle of a membership policy");
-    if (membership_put_policy(machine, deploy->bundle, &why) == STATUS_OK) {
+    const enum status status = membership_put_policy(machine, deploy->bundle, &why);
+    if (status == STATUS_UNSUPPORTED) {
+        outcome = VM_PARK;
+    } else if (status == STATUS_OK) {
         refused_forget(machine, slice_text(HOST_POLICY_MOUNT));
         hash128_text(machine->membership->policy_hash, hash);
         pack_answer(result, hash, slice_text(""), machine->membership->policy_version, false, false);

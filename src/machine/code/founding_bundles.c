@@ -122,8 +122,9 @@ enum vm_outcome machine_take_format(struct machine *machine, struct slice bundle
                                           vm_dialect(machine->vm), &why);
     if (status == STATUS_OK)
         status = machine_note_format(machine, bundle, machine->limits.runtime, &why);
-    if (status == STATUS_NO_SPACE) { /* it may load on a larger node */
-        snprintf(machine->parked_why, sizeof machine->parked_why, "out of memory for a snapshot format");
+    if (status == STATUS_NO_SPACE) { /* it may load on a larger node, or in another build */
+        snprintf(machine->parked_why, sizeof machine->parked_why, "snapshot format: %.*s", (int)why.size,
+                 (const char *)why.data);
         outcome = VM_PARK;
     } else if (status == STATUS_OK) {
         host_key(&key, HOST_FORMAT, slice_text("format"), slice_make(NULL, 0));
@@ -144,7 +145,10 @@ static enum vm_outcome take_policy(struct machine *machine, struct slice bundle,
 {
     struct buffer why = {0};
     enum vm_outcome outcome = VM_OK;
-    if (membership_put_policy(machine, bundle, &why) == STATUS_OK) {
+    const enum status status = membership_put_policy(machine, bundle, &why);
+    if (status == STATUS_UNSUPPORTED) {
+        outcome = VM_PARK;
+    } else if (status == STATUS_OK) {
         pack_nil(result);
     } else {
         buffer_append_byte(&why, 0);

@@ -102,8 +102,11 @@ enum status membership_put_policy(struct machine *machine, struct slice bundle, 
 {
     struct policy *policy = NULL;
     struct buffer facts = {0};
-    if (open_room(machine, bundle, true, &policy, why) != STATUS_OK)
-        return STATUS_INVALID;
+    const enum status status = open_room(machine, bundle, true, &policy, why);
+    if (status == STATUS_UNSUPPORTED)
+        snprintf(machine->parked_why, sizeof machine->parked_why, "%.*s", (int)why->size, (const char *)why->data);
+    if (status != STATUS_OK)
+        return status;
     pack_array(&facts, FACTS_FIELDS);
     pack_text(&facts, slice_text(policy_name(policy)));
     pack_number(&facts, policy_version(policy));
