@@ -176,7 +176,7 @@ local function check_versions(nodes, add)
       seen[node.version] = true
       if node ~= first then
         add(node, ('it runs version %s, and node %.0f %s'):format(node.version, first.id, first.version),
-          'finish the upgrade (tidelock help running)')
+          'finish the upgrade (tidelock help upgrading)')
       end
     end
   end

@@ -114,7 +114,7 @@ local function trouble_of(node, list)
   if node.role == 'mending' then return 'mends its damaged log, and does not vote', 'its row says what it waits for (tidelock help disks)' end
   if node.waits then return 'waits: ' .. node.parked_why end
   if (node.parked_at or 0) > 0 then
-    if overview.is_too_old(node) then return ('is parked at entry %.0f'):format(node.parked_at), 'upgrade it (tidelock help running)' end
+    if overview.is_too_old(node) then return ('is parked at entry %.0f'):format(node.parked_at), 'upgrade it (tidelock help upgrading)' end
     for _, other in ipairs(list) do
       if other.role == 'leader' and other.parked_at == 0 then
         return ('is parked at entry %.0f'):format(node.parked_at), lost_snapshot(node) and "it takes the leader's state by itself"

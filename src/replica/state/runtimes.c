@@ -36,13 +36,13 @@ static void wait_for_leader(struct replica *replica, const struct peer *leader)
     if (leader->hello.fingerprint != replica->config.fingerprint)
         snprintf(rules->why, sizeof rules->why,
                  "its runtime (%016llx) differs from that of the leader, node %llu (%016llx): until both run the "
-                 "same version of tidelock, it only stores entries and votes (tidelock help running)",
+                 "same version of tidelock, it only stores entries and votes (tidelock help upgrading)",
                  (unsigned long long)replica->config.fingerprint, id,
                  (unsigned long long)leader->hello.fingerprint);
     else
         snprintf(rules->why, sizeof rules->why,
                  "the cluster uses a newer version of tidelock (runtime %llu; this one knows %llu): until this "
-                 "node runs that version, it only stores entries and votes (tidelock help running)",
+                 "node runs that version, it only stores entries and votes (tidelock help upgrading)",
                  (unsigned long long)leader->hello.runtime, (unsigned long long)rules->newest);
     LOG(LOG_WARN, "replica", "this node answers no requests: %s", rules->why);
     step_aside(replica);
