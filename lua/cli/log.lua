@@ -30,6 +30,7 @@ function log.describe(kind, payload)
   elseif kind == 'import' then
     local batch = wire.parts(payload)
     return batch and batch[5] and ('%s, %d records'):format(select(2, wire.unpack(batch[1])), #wire.parts(batch[5])) or '?'
+  elseif kind == 'noop' and payload ~= '' then return ('seal of entry %.0f'):format(tonumber((select(2, wire.unpack_first(payload)))) or 0)
   elseif kind == 'migrate' then return (select(2, wire.unpack(payload)))
   elseif kind == 'bundle' then return #payload .. ' bytes of code' end
   return ''

@@ -449,9 +449,9 @@ local function describe(statuses)
 end
 
 -- Waits until all nodes that were started, except removed ones, are up and have applied the same entries, with equal digests. -> applied index,
--- digest
+-- digest. It also waits for the seal of that state, so that an idle cluster stays at the returned index.
 function cluster:wait_equal(options)
-  local all
+  local all, first_digest
   local list = self:wait(function() return 'all nodes equal: ' .. describe(all) end, (options or {}).within or EQUAL_MS, function()
     all = {}
     for _, n in ipairs(self.list) do
@@ -460,7 +460,12 @@ function cluster:wait_equal(options)
       -- A removed node that the others can reach ends soon, and that is worth waiting for.
       if s and not ((s.down or next(self.cuts)) and is_removed(self, n.id)) then all[#all + 1] = s end
     end
-    return settled(all) and all
+    if not settled(all) then return false end
+    first_digest = first_digest or all[1].digest
+    for _, s in ipairs(all) do
+      if s.agreed.sealing and s.digest == first_digest then return false end
+    end
+    return all
   end)
   return list[1].applied, list[1].digest
 end

@@ -7,7 +7,7 @@ local RECORDINGS = {
   { version = '0.1.0', folder = '0.1.0', debian = 'debian12' },
   { version = '0.2.0', folder = '0.2.0', debian = 'debian12' },
 }
-for _, debian in ipairs { (require 'spec.support.debian') } do
+for _, debian in ipairs { 'debian12', 'debian13' } do
   table.insert(RECORDINGS, { version = '0.3.0', folder = '0.3.0/' .. debian, debian = debian })
 end
 

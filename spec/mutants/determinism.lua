@@ -97,7 +97,7 @@ return {
     spec = 'lua/index', case = 'gives what a scan gives, whatever commands did' },
   { name = 'new_runtime_does_not_reload_modules',
     fault = 'Running nodes keep modules as an older runtime loaded them, unlike restarted nodes.',
-    file = 'machine/code/reload.c', find = 'raises && !reload(machine, number)', replace = 'false',
+    file = 'machine/code/reload.c', find = 'raises && !machine_reload(machine, number)', replace = 'false',
     spec = 'lua/contents', case = 'holds from the entry that says so' },
 
   -- Detecting divergence

@@ -152,7 +152,7 @@ static void pack_agreement(const struct replica *replica, struct buffer *out)
     uint32_t count = 0;
     for (size_t i = 0; i < replica->peers.count; i++)
         count += replica->peers.list[i].digests.differs;
-    pack_map(out, 3);
+    pack_map(out, 4);
     pack_field_boolean(out, "differs", replica->agreement.differs); /* this node's was not the majority's */
     pack_field_u64(out, "index", replica->agreement.agreed.index);
     pack_name(out, "others"); /* of a leader: the nodes whose digest was not */
@@ -160,6 +160,7 @@ static void pack_agreement(const struct replica *replica, struct buffer *out)
     for (size_t i = 0; i < replica->peers.count; i++)
         if (replica->peers.list[i].digests.differs)
             pack_u64(out, replica->peers.list[i].member.id);
+    pack_field_boolean(out, "sealing", seals_are_pending(replica));
 }
 
 /* The volume of the data directory, in bytes; all 0 until it is measured. */

@@ -100,8 +100,7 @@ struct log_notes {
     raft_index last_code;      /* A leader's log has no entry after this one that may change the deployed code. */
     bool has_grown;            /* An entry that may run Lua has come in this boot. */
     struct log_seal last_seal; /* The newest seal that this node has seen. */
-    raft_index
-        last_seal_at; /* The entry that holds it, or 0 if that entry was truncated or is from an earlier boot. */
+    raft_index last_seal_at;   /* Its own entry is not after this one. 0: that entry may have been truncated. */
 };
 
 /* A proposal of this turn. */

@@ -44,7 +44,7 @@ static bool may_change_code(const struct entry *entry)
 
 void log_note(struct replica *replica, const struct entry *entry)
 {
-    replica->notes.has_grown |= entry->kind != ENTRY_NOOP;
+    replica->notes.has_grown |= entry->kind != ENTRY_NOOP && entry->index > replica->formation.formed_at;
     if (entry->kind == ENTRY_SKIP)
         note_skip(replica, entry);
     else if (entry->kind == ENTRY_CONFIGURATION)
@@ -79,6 +79,7 @@ void log_restore_notes(struct replica *replica, struct storage *storage)
     replica->notes.last_token = storage_last_token(storage);
     replica->notes.last_token_at_start = replica->notes.last_token;
     replica->notes.last_seal = storage_last_seal(storage);
+    replica->notes.last_seal_at = replica->log.last_index;
     while (next != 0) {
         raft_index got = 0;
         struct entry entry;

@@ -70,12 +70,16 @@ static bool is_due(const struct replica *replica, const struct log_seal *seal)
            replica->log.last_index + replica->proposals.count < machine_digest_expiry(seal->index);
 }
 
+static bool has_space(const struct replica *replica)
+{
+    return !disk_space_is_full(replica, 0) && (!replica_leads(replica) || disk_space_blocking_voter(replica) == 0);
+}
+
 static bool propose(struct replica *replica)
 {
     struct log_seal seal = {.index = replica->agreement.agreed.index, .digest = replica->agreement.agreed.digest};
     if (!replica_leads(replica) || !is_due(replica, &seal) || replica_is_parked(replica) ||
-        replica->runtime.newest < RUNTIME_SEALED || core_is_transferring(replica) ||
-        disk_space_is_full(replica, 0) || disk_space_blocking_voter(replica) != 0)
+        replica->runtime.newest < RUNTIME_SEALED || core_is_transferring(replica) || !has_space(replica))
         return false;
     struct buffer payload = {0};
     seal.fingerprint = dialect_fingerprint(replica->runtime.dialect);
@@ -101,11 +105,17 @@ static bool can_get_seal(const struct replica *replica)
         const struct peer *peer = &replica->peers.list[i];
         const bool self = peer->member.id == replica->identity.id;
         const uint64_t newest = self ? replica->runtime.newest : peer->hello.runtime_newest;
-        counts[i] = self || peer->contact.out != NULL;
+        counts[i] = self || (peer->contact.out != NULL && !(replica_leads(replica) && peer->digests.parked));
         if (counts[i] && peer->member.id == replica->core.effects.leader && newest < RUNTIME_SEALED)
             return false;
     }
-    return !replica_is_parked(replica) && !replica_is_unverified(replica) && members_majority(replica, counts);
+    return !replica_is_parked(replica) && !replica_is_unverified(replica) && has_space(replica) &&
+           members_majority(replica, counts);
+}
+
+bool seals_are_pending(const struct replica *replica)
+{
+    return replica_leads(replica) && !is_sealed(replica, replica->log.last_index) && can_get_seal(replica);
 }
 
 /* A follower waits too, because the leader needs a majority's digests, and the whole cluster may be stopping. */

@@ -130,6 +130,8 @@ void digest_peer_linked(const struct replica *replica, struct peer *peer);
 void seals_init(struct replica *replica);
 /* Once a turn, after digest_turn. Returns true if this leader has added a seal to the turn's proposals. */
 bool seals_turn(struct replica *replica);
+/* Whether this node leads, and is about to seal its latest entries. */
+bool seals_are_pending(const struct replica *replica);
 /* Entries were applied. Parks the node if its state contradicts a seal, so call it before their results are used. */
 void seals_check(struct replica *replica);
 

@@ -552,11 +552,6 @@ static void open_library(lua_State *L, const char *name, lua_CFunction open)
     lua_call(L, 1, 0);
 }
 
-uint64_t sandbox_fingerprint(void)
-{
-    return dialect_fingerprint(dialect_default());
-}
-
 void sandbox_open(lua_State *L)
 {
     open_library(L, "", luaopen_base);

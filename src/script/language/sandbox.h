@@ -13,9 +13,6 @@
 
 struct lua_State;
 
-/* The fingerprint of dialect_default() (script/language/dialect.h). */
-uint64_t sandbox_fingerprint(void);
-
 /* Prepares a fresh state, opened with no libraries: switches the JIT off, opens base table string math bit, takes out
  * what is not allowed, puts our own in place, freezes. Leaves the environment for module chunks (its unknown names
  * raise, its new names raise) on the stack [-0, +1]. `pcall` and ctx come from script/host (savepoints); the rest is
