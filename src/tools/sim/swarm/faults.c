@@ -239,8 +239,10 @@ void snapshot_fault_strike(struct fault_field *field, const struct strike *strik
     if (copies == 0 || disk->open(disk, name, 0, &file) != STATUS_OK)
         return;
     field->spoiled[strike->node] = status.snapshot;
+    /* The head has the member list. If the node with the longest log loses that, only an operator can help. */
+    const bool may_be_ahead = status.role == RAFT_LEADER || status.last > replica_world_committed(field->world);
     spoil(field, disk, file, (enum spoiling)(strike->amount % SPOILINGS),
-          copies * 2 > field->nodes ? 0 : SPARED_BYTES);
+          copies * 2 > field->nodes && !may_be_ahead ? 0 : SPARED_BYTES);
     disk->close(disk, file);
     if (strike->amount / SPOILINGS != 0)
         replica_world_crash(field->world, strike->node);
