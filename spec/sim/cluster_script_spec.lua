@@ -190,13 +190,14 @@ describe('faults', function()
   it('pause: a node does nothing, and then what it was asked', function()
     gives([[
       local n = c:wait_leader()
+      local before = c:wait_equal()
       n:pause()
       local _, err = c:with { node = n, timeout = 100 }:query('kv.get', 'a')
       print(err.code, n:alive(), n:status())
       c:wait_leader { not_node = n }
       n:resume()
-      print((c:wait_equal()))
-      print(c:node(n.id) == n, c:stop(n), n:alive())]], 'TIMEOUT\ttrue\tnil\n5\ntrue\t0\tfalse\n')
+      print(c:wait_equal() - before)
+      print(c:node(n.id) == n, c:stop(n), n:alive())]], 'TIMEOUT\ttrue\tnil\n1\ntrue\t0\tfalse\n')
   end)
 
   it('call gives something true for a command that gives nothing', function()
@@ -209,15 +210,17 @@ describe('faults', function()
       c:partition({ n }, 'rest')
       local new = c:wait_leader { not_node = n }
       print(select(2, c:with { node = n, timeout = 2000 }:call('kv.set', 'a', 1)) ~= nil, new ~= n)
-      print(c:with { node = new }:call('kv.set', 'a', 2))
+      local ok, _, written = c:with { node = new }:call('kv.set', 'a', 2)
       c:heal()
-      c:wait_equal()
-      print(c:with { node = n }:query('kv.get', 'a'))
+      local healed = c:wait_equal()
+      local value, _, read = c:with { node = n }:query('kv.get', 'a')
+      print(ok, value, healed >= written, read == healed)
       for _, other in ipairs(c:nodes()) do if other ~= n then c:cut(n, other) end end
       c:with { node = new }:call('kv.set', 'a', 3)
-      print((select(2, pcall(c.wait_equal, c, { within = 500 })):gsub(' %(digest %x+%)', '')))]],
-      'true\ttrue\ntrue\tnil\t6\n2\tnil\t6\nwaited 500 ms for all nodes equal: node 1 has applied entry 6 of 7; '
-        .. 'node 2 has applied entry 7 of 7; node 3 has applied entry 7 of 7\n')
+      local why = select(2, pcall(c.wait_equal, c, { within = 500 })):gsub(' %(digest %x+%)', '')
+      print((why:gsub('(%d+) of (%d+)', function(applied, last) return ('+%d of +%d'):format(applied - healed, last - healed) end)))]],
+      'true\ttrue\ntrue\t2\ttrue\ttrue\nwaited 500 ms for all nodes equal: node 1 has applied entry +0 of +1; '
+        .. 'node 2 has applied entry +2 of +2; node 3 has applied entry +2 of +2\n')
   end)
 
   it('snapshot: a node takes one when it is asked, or says why not; what is kept behind it is what cluster{} says', function()

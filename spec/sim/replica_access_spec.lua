@@ -88,6 +88,7 @@ describe('a right that the leader has taken away', function()
     w:run(1000)
     local how = { caller = core.ffi.new('struct replica_caller', client.caller), timeout = 20000 }
     assert.equal(1, w:wait(w:ask((leader + 1) % 3, how, 'counter.add', 'x')).value)
+    w:settle() -- a seal right after the change would carry its commit index
     assert.is_true(w:call(leader, 'tidelock.tokens', client.row, unpack(client.left or {})).ok)
     if leader_dies then w:crash(leader) end
     if leader_dies then w:until_true('it is missed', function() return w:status((leader + 1) % 3).leader ~= leader + 1 end) end

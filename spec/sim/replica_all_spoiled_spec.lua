@@ -212,7 +212,12 @@ describe('a single node that makes its snapshot from its past', function()
   end)
 
   it('takes no past of another log', function()
-    local w, other = world { nodes = 1 }, world { nodes = 1, seed = 2 }
+    local w, other = world { nodes = 1 }, nil
+    local function names(of) return table.concat(past(of, 0, 'snapshot'), ' ') end
+    for seed = 2, 100 do -- The indexes of the snapshots depend on when the log was sealed.
+      other = world { nodes = 1, seed = seed }
+      if names(other) == names(w) then break end
+    end
     for _, name in ipairs(past(w, 0, 'snapshot')) do S.put(w, 0, name, snapshots.bytes(S.disk(other, 0), name)) end
     remove(w, 0, past(w, 0, 'log')[1])
     refuses(w, (S.spoil(w, 0, 'head')))

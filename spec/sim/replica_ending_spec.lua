@@ -29,7 +29,7 @@ describe('a command that is on its way to a leader that ends', function()
     for seed = 1, 5 do
       local w, asked = W.formed { seed = seed, election_ms = 300, heartbeat_ms = 60 }, {}
       local old = w:leader()
-      w:equal()
+      w:settle()
       w.C.replica_world_stop(w.world, old)
       for i = 1, 40 do
         asked[i] = w:ask((old + 1 + i % 2) % 3, { timeout = 20000 }, 'counter.add', 'x')

@@ -153,7 +153,9 @@ describe('a leader that ends', function()
       return now and not now.decision and now.members[high + 1].priority == 10
     end)
     until_leads(high)
-    assert.is_true(w:wait(ask(w, high, other)).ok)
+    w:settle() -- so that the new leader has heard from both followers
+    local moved = w:wait(ask(w, high, other))
+    assert.is_true(moved.ok, moved.message)
     w.C.replica_world_hang_machine(w.world, other, 30000)
     local slow = w:ask(high, { timeout = 20000 }, 'counter.add', 'a')
     until_leads(high)

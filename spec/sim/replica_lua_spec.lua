@@ -344,13 +344,13 @@ end)
 describe('an entry DUE', function()
   it('is proposed one at a time, though applying is slow', function()
     local w = formed { apply_ms_max = 40 }
-    w:call(1, 'm.later', 200, 'k')
-    w:equal()
+    w:call(1, 'm.later', 1000, 'k')
+    w:settle()
     local last = tonumber(w:status(0).last)
     w:run(2000)
     w:equal()
     assert.equal(1, w:query(1, 'm.fired', 'k').value)
-    assert.equal(last + 1, tonumber(w:status(0).last))
+    assert.equal(last + 2, tonumber(w:status(0).last)) -- the entry and its seal
   end)
 
   it('that was lost with its term is no reason to wait, for whoever leads again', function()
@@ -386,7 +386,7 @@ describe('a dry run', function()
   it('tells the answer and the events, from any node, and changes nothing', function()
     local w = formed()
     w:call(0, 'm.add', 'a', 2)
-    w:equal()
+    w:settle()
     local last, digest = tonumber(w:status(0).last), w:status(0).digest_lo
     for node = 0, 2 do
       local reply = w:wait(w:ask(node, { dry_run = true }, 'm.add', 'a', 3))

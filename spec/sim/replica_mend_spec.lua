@@ -12,7 +12,12 @@ local function disk(w, node) return C.replica_world_disk(w.world, node) end
 local function text(i) return ('note-%03d'):format(i) end
 
 local function note(w, first, last)
-  for i = first, last do assert.is_true(w:call(w:leader(), 'counter.note', text(i)).ok) end
+  w.index_of = w.index_of or {}
+  for i = first, last do
+    local reply = w:call(w:leader(), 'counter.note', text(i))
+    assert.is_true(reply.ok)
+    w.index_of[i] = reply.index
+  end
   w:run(60) -- until all nodes have them
 end
 
@@ -91,7 +96,7 @@ describe('nodes with damaged logs', function()
       local w = noted { nodes = case.nodes }
       crash_all(w)
       for node = 0, case.cut - 1 do
-        local name, at = files.find(disk(w, node), text(20))
+        local name, at = files.last_byte(disk(w, node))
         files.cut(disk(w, node), name, at - at % BLOCK + 2 * BLOCK)
       end
       for notes = 20, 22 do
@@ -223,13 +228,13 @@ describe('nodes with damaged logs', function()
     for _, i in ipairs { 4, 10 } do files.spoil(disk(w, 1), text(i)) end
     for _, i in ipairs { 3, 12 } do files.spoil(disk(w, 2), text(i)) end
     w:start_all()
-    local alone = whole_up_to(w, 0) -- the entry before note 3
+    assert.equal(w.index_of[3] - 1, whole_up_to(w, 0))
     w:run(1000)
-    for node = 0, 2 do assert.equal(alone + 14, whole_up_to(w, node)) end
+    for node = 0, 2 do assert.equal(w.index_of[17] - 1, whole_up_to(w, node)) end
     crash_all(w)
-    assert.equal(alone + 14, tonumber(assert(R.alone(disk(w, 0), nil, nil, true)).from))
+    assert.equal(w.index_of[17] - 1, tonumber(assert(R.alone(disk(w, 0), nil, nil, true)).from))
     files.flip(disk(w, 1), 'fetched', 40)
-    assert.equal(alone + 1, tonumber(assert(R.alone(disk(w, 1), nil, nil, true)).from))
+    assert.equal(w.index_of[4] - 1, tonumber(assert(R.alone(disk(w, 1), nil, nil, true)).from))
   end)
 
   it('keep what they have fetched while they wait with a lost end', function()
@@ -240,11 +245,11 @@ describe('nodes with damaged logs', function()
     files.spoil(disk(w, node), text(5))
     w:start(node)
     w:start(other)
-    local alone = whole_up_to(w, node)
+    assert.equal(w.index_of[5] - 1, whole_up_to(w, node))
     w:run(1000)
     w:crash(node)
     w:start(node)
-    assert.equal(alone + 13, whole_up_to(w, node))
+    assert.equal(w.index_of[18] - 1, whole_up_to(w, node))
   end)
 
   it('need no peer for a header, or for what their snapshot includes', function()
@@ -495,12 +500,14 @@ describe('nodes with damaged logs', function()
   it('mend the entry before a cut, when the cut finds it damaged', function()
     for seed = 1, 6 do
       local w, old = noted { seed = seed, offers_writes = seed % 2 == 0 }
+      w:settle()
+      local name, at = files.last_byte(disk(w, old))
       w:isolate(old)
       w:run(20)
       w:ask(old, {}, 'counter.note', 'never committed')
       w:until_true('another one leads', function() return w:leader() ~= old and w:leader() ~= W.NOBODY end)
       note(w, 21, 25)
-      files.spoil(disk(w, old), text(20))
+      files.flip(disk(w, old), name, at)
       w:isolate(old, false)
       w:until_true('it is mended', function() return w:status(old).mended == 1 end, 3000)
       heals(w, 25)

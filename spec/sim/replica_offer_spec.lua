@@ -170,6 +170,7 @@ describe('a leader\'s snapshot that has too little room', function()
       w:until_true('another leads', function() return w:leader() ~= 2 and w:leader() ~= W.NOBODY end)
       local leader = w:leader()
       for i = 1, 148 do assert.is_true(w:call(leader, 'counter.keep', i, ('x'):rep(20000)).ok) end
+      w:run(500) -- the snapshot must include the last seal: it fills that disk, which then takes no entry
       assert.is_true(w:snapshot(leader, 5000).ok)
       w:until_true('the log begins later', function() return w:status(leader).base > w:status(2).last end)
       w:isolate(2, false)

@@ -96,6 +96,7 @@ describe('three quiet replicas', function()
     local core = require 'spec.support.core'
     for i = 0, 2 do
       local list = machine.pack { { 'counter.add', { 'a' } }, { 'counter.add', { 'b' } } }
+      w:settle()
       local before = w:status(w:leader()).last
       local number = W.C.replica_world_request(w.world, i, core.slice('tidelock.batch'), core.slice(list), 2000, i == 1,
         true, false)

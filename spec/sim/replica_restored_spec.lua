@@ -30,6 +30,8 @@ end
 -- Nodes 0 and 1 write 25 entries, as node 2 is down; `ending` ends node 0. Then node 1 gets an older copy of its disk, and forms a majority
 -- with node 2, in terms that were led before. `elections`: how often the first two elect anew. `before` may act before that majority elects.
 local function fork(options, elections, ending, before)
+  local unsealed = options.unsealed
+  options.unsealed = nil
   local w = W.formed(options)
   local old = C.sim_disk_new(1)
   w:run(300)
@@ -41,7 +43,13 @@ local function fork(options, elections, ending, before)
   w:run(400)
   w:ready()
   elect_anew(w, 1, elections)
-  for i = 1, 25 do assert.equal(i, w:call(0, 'counter.add', 'a').value) end
+  local via = 0
+  if unsealed then -- A seal would tell what was committed. There is none without the follower's digest.
+    w:settle()
+    via = w:leader()
+    C.replica_world_hang_machine(w.world, 1 - via, 1000)
+  end
+  for i = 1, 25 do assert.equal(i, w:call(via, 'counter.add', 'a').value) end
   ending(w)
   w:crash(1)
   C.replica_world_history_lost(w.world)
@@ -75,10 +83,15 @@ describe('a node that knows what was committed', function()
       w:run(6000)
       elect_anew(w, 1, 1) -- its term is above those of the others, so it could overthrow them
       w:run(6000)
+      local disk = C.replica_world_disk(w.world, 0)
+      local log = {}
+      for _, name in ipairs(files.segments(disk)) do log[name] = files.read(disk, name) end
       assert.is_true(w:snapshot(0).ok)
       w:crash(0)
+      for name, bytes in pairs(log) do files.swap(disk, name, bytes) end -- compaction may have been faster than the crash
     end)
     w:start(0)
+    assert.is_true(w:status(0).base == 0 and w:status(0).snapshot > 25)
     hold_ended(w, 0, 'with a snapshot')
   end)
 
@@ -105,6 +118,16 @@ describe('a node that knows what was committed', function()
     w:start(0)
     hold_ended(w, 0, 'power')
   end)
+
+  it('knows that from the seals of its log, if file committed is lost', function()
+    local w = fork({ seed = 1 }, 0, function(w)
+      w:settle()
+      w:crash(0)
+      files.remove(C.replica_world_disk(w.world, 0), 'committed')
+    end)
+    w:start(0)
+    hold_ended(w, 0, 'sealed')
+  end)
 end)
 
 describe('a node that does not know what was committed', function()
@@ -115,7 +138,7 @@ describe('a node that does not know what was committed', function()
 
   it('gives up entries that differ from the leader\'s, though index and term agree', function()
     for seed = 1, seeds.some(12) do
-      local w = fork({ seed = seed }, 0, crash_and_forget)
+      local w = fork({ seed = seed, unsealed = true }, 0, crash_and_forget)
       for i = 1, 10 + seed do assert.equal(i, w:call(1, 'counter.add', 'b').value) end
       elect_anew(w, w:leader(), 2) -- so that the others' log is newer
       w:start(0)
@@ -129,7 +152,7 @@ describe('a node that does not know what was committed', function()
   -- nil: the others elected a leader in that term too late
   local function fork_with_snapshot(seed)
     local term
-    local w = fork({ seed = seed, snapshot_ms_max = 2, snapshots = { keep = 0 } }, 2, function(w)
+    local w = fork({ seed = seed, unsealed = true, snapshot_ms_max = 2, snapshots = { keep = 0 } }, 2, function(w)
       term = w:status(0).term
       crash_and_forget(w)
     end)

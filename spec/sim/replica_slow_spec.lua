@@ -111,14 +111,23 @@ describe('a leader whose machine is slower than the writes', function()
   it('refuses writes beyond what may wait to be applied, and does the rest', function()
     local w = world { cache_bytes = 1 * MB, apply_ms_max = 2000 }
     local leader = w:leader()
-    local text, asked, most = ('x'):rep(100000), {}, 0
+    local text, asked, seen = ('x'):rep(100000), {}, {}
     for i = 1, 200 do
       asked[i] = w:ask(leader, { timeout = 600000 }, 'counter.note', text) -- for all that it may wait
       w:run(10)
-      local s = w:status(leader)
-      most = math.max(most, tonumber(s.last - s.applied))
+      seen[i] = w:status(leader)
     end
     assert.equal(leader, w:leader())
+    local is_write, most = {}, 0 -- The log also holds seals.
+    for i = 1, 200 do
+      local reply = w:wait(asked[i], 600000)
+      if reply.ok then is_write[reply.index] = true end
+    end
+    for _, s in ipairs(seen) do
+      local waiting = 0
+      for index = tonumber(s.applied) + 1, tonumber(s.last) do waiting = waiting + (is_write[index] and 1 or 0) end
+      most = math.max(most, waiting)
+    end
     assert.is_true(most >= 10 and most <= 22, most .. ' waited')
     local busy = 0
     for i = 1, 200 do

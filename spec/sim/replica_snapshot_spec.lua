@@ -145,7 +145,7 @@ describe('a digest', function()
   it('that is not the majority\'s makes a snapshot worth nothing', function()
     local w = world()
     fill(w, 10, w:leader())
-    w:equal()
+    w:settle()
     local leader = w:leader()
     local follower = (leader + 1) % 3
     local number = w.C.replica_world_snapshot(w.world, follower, 5000)

@@ -1,6 +1,7 @@
 -- Snapshot files that a disk has spoiled: found at a start, by the scrub, or by whoever reads them; and replaced without an operator.
 local core = require 'spec.support.core'
 local S = require 'spec.support.spoiled'
+local log_files = require 'spec.support.log_files'
 local swarm = require 'spec.support.swarm'
 local some = require('spec.support.seeds').some
 local C = swarm.C
@@ -126,8 +127,12 @@ describe('a node whose newest snapshot is damaged at its start', function()
   it('keeps its log for a node that lags, and has the only state', function()
     local w = S.world()
     local leader, other, lagging = w:leader(), follower(w), follower(w, 2)
-    S.add(w, 1) -- begins a file of the log, which stays
-    w:equal()
+    local function newest_segment() return table.remove(log_files.segments(S.disk(w, leader))) end
+    local before = newest_segment()
+    repeat -- until the log begins a file, which compaction will keep
+      S.add(w, 1)
+      w:settle()
+    until newest_segment() ~= before
     w:crash(lagging)
     S.add(w, 1)
     S.take(w, leader, other)

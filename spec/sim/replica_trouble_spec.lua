@@ -481,7 +481,7 @@ describe('bytes on the port', function()
   it('with entries that do not follow the chain here are refused, and nothing is cut', function()
     local w = W.formed()
     w:call(0, 'counter.add', 'a')
-    w:equal()
+    w:settle()
     local leader = w:leader()
     local node = others(w, leader)[1]
     local before = w:status(node)

@@ -66,6 +66,13 @@ function files.find(disk, text)
   end
 end
 
+-- Finds the last byte of the log that is not zero. -> file, offset
+function files.last_byte(disk)
+  local name = table.remove(files.segments(disk))
+  local bytes = files.read(disk, name)
+  return name, #bytes - bytes:reverse():find '%Z'
+end
+
 -- Damages the record that holds a text. -> its file
 function files.spoil(disk, text)
   local name, at = files.find(disk, text)

@@ -54,10 +54,11 @@ function W.new(options)
     heartbeat_ms = 30, lua_bytes_max = LUA_BYTES } do o[0][k] = v end
   for k, v in pairs(options) do
     if k == 'snapshots' then for name, value in pairs(v) do o[0].snapshots[name] = value end
-    elseif k ~= 'bundles' and k ~= 'founders' then o[0][k] = v end
+    elseif k ~= 'bundles' and k ~= 'founders' and k ~= 'runtime' then o[0][k] = v end
   end
   local self = setmetatable({ nodes = o[0].nodes, packed = options.bundles or packed }, W)
   self.world = ffi.gc(C.replica_world_new(o, W.line(self.nodes), core.slice(self.packed)), C.replica_world_free)
+  for node = 0, options.runtime and self.nodes - 1 or -1 do C.replica_world_rules(self.world, node, options.runtime) end
   self.founders = options.founders or self.nodes
   if self.founders < self.nodes then name_joiners(self, self.founders) end
   return self
@@ -305,6 +306,17 @@ function W:equal(within)
     end
     return first ~= nil
   end, within)
+end
+
+-- Like equal, but also waits for the seal of the last write. After that, the log grows only by new requests and timers.
+function W:settle()
+  self:until_true('the log is sealed', function()
+    local leader = self:leader()
+    if leader == W.NOBODY then return false end
+    local status = self:status(leader)
+    return status.applied == status.last and not self:report(leader).agreed.sealing
+  end)
+  self:equal()
 end
 
 function W:cut(from, to, on) C.replica_world_cut(self.world, from, to, on ~= false) end
