@@ -63,7 +63,7 @@ describe('tidelock export', function()
   end)
 
   it('refuses a state in the middle of a migration', function()
-    local before = tonumber(p:says('query --json tidelock.code', 0):match '"index":(%d+)}%s*$')
+    local before = p:sealed()
     deploy(3, "steps = 'map',", "function shop.migrate(ctx) return ctx.db.steps:add('n', 1) < 3 and 'more' or nil end")
     assert.falsy(p:says('export shop.items --at ' .. before + 1, 1, 'shop is being migrated'):find '"key"')
     p:says('export shop.steps', 0, '{"key":"n","value":3}')

@@ -17,6 +17,7 @@ setup(function()
   for i = 1, 5 do p:says(('call kv.set k%d v%d'):format(i, i), 0) end
   -- more than one piece
   for i = 1, 4 do p:says(('call --batch ' .. p:write('b.json', ('[["kv.set",["big%d","%s"]]]'):format(i, big))), 0) end
+  p:sealed() -- so all backups are of the same entry
   p:says('backup ' .. p:path('good'), 0, '"index":')
   p:write('keys.lua', keys)
 end)

@@ -13,7 +13,7 @@ return shop]=]
 local BOB, CLAIMS = users.ISSUER .. '|bob', '{"email":"bob@example.com","role":"staff"}'
 
 describe('the calls of an end user', function()
-  local p, credential, as_bob, index
+  local p, credential, as_bob, index, in_session
 
   local function changed()
     return p:write('changed.lua', (SHOP:gsub('version = 1', 'version = 2'):gsub('return ctx.claims.email', '%0:upper()')))
@@ -27,7 +27,8 @@ describe('the calls of an end user', function()
     as_bob = ' --token-file ' .. p:write('bob', credential)
     P.sh('chmod 600 ' .. p:path 'bob')
     index = tonumber(p:says('call shop.put a --json' .. as_bob, 0):match '"index":(%d+)')
-    p:says(('call shop.put b --session %s --seq 1%s'):format(p:says('call tidelock.session_open 600000' .. as_bob, 0):match '%S+', as_bob), 0)
+    local session = p:says('call tidelock.session_open 600000' .. as_bob, 0):match '%S+'
+    in_session = p:says(('call shop.put b --json --session %s --seq 1%s'):format(session, as_bob), 0):match '"index":(%d+)'
     p:says('call --batch ' .. p:write('batch.json', '[["shop.put", ["c"]]]') .. as_bob, 0)
   end)
 
@@ -47,7 +48,7 @@ describe('the calls of an end user', function()
   end)
 
   it('repeat in an incident, also in a session that began before it', function()
-    for name, flags in pairs { whole = '', late = ' --from ' .. index + 2 } do
+    for name, flags in pairs { whole = '', late = ' --from ' .. in_session } do
       p:says('incident ' .. p:path(name .. '.lua') .. flags, 0)
       local _, said = P.sh(('%s sim %s 2>&1'):format(P.BIN, p:path(name .. '.lua')))
       assert.truthy(said:find '\nsame +rows +3 in 1 map' and not said:find 'DIFFERS', said)

@@ -114,8 +114,8 @@ describe('the table of callers, requests and protocols', function()
       local _, said = P.sh(('/usr/bin/python3 spec/live/clients/end_users.py %s %d %s 2>&1'):format(p.dir, p.ports[1], half))
       return tonumber((assert(said:match '^(%d+) cells\n$', said)))
     end
-    -- The leader's observations of the members may come at any time.
-    local function entries() return (p:says('log cat ' .. p:path 'n1', 0):gsub('[^\n]*observation[^\n]*\n', '')) end
+    -- Seals, and the leader's observations of the members, may come at any time.
+    local function entries() return (p:says('log cat ' .. p:path 'n1', 0):gsub('[^\n]*observation[^\n]*\n', ''):gsub('[^\n]*seal of[^\n]*\n', '')) end
     local before = entries()
     local denied = try 'denied'
     assert.equal(before, entries())

@@ -17,6 +17,7 @@ before_each(function()
   p.binary = P.BIN
   p:ready()
   p:says('call kv.set colour teal', 0)
+  p:sealed() -- so the write that hangs is a command's
   leader = tonumber(p:says('status --json', 0):match('"leader":(%d)'))
   for id = 1, 3 do
     if id ~= leader then followers[#followers + 1] = id end

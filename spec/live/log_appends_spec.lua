@@ -33,6 +33,7 @@ local function meet(id, word, sent)
   p:write('aio' .. id, word)
   p:wait('a write meets: ' .. word, function()
     sent = sent + 1
+    p:sealed() -- so no seal is written beside the command
     p:background(('call kv.set %s%d teal --timeout 60000'):format(word, sent), word .. sent)
     p:wait('it is answered or held', function() return exists(word .. sent .. '.status') or exists(('aio%d.%s'):format(id, word)) end)
     return exists(('aio%d.%s'):format(id, word))

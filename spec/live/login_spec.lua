@@ -76,7 +76,7 @@ describe('a credential', function()
   end)
 
   it('is refused for each fault, and neither a refusal nor a new guest writes an entry', function()
-    local before = tonumber(enter 'es256':match 'Index: (%d+)')
+    local before = p:sealed(p:path 'key')
     for file, why in pairs(REFUSED) do
       local said = enter(file)
       for _, part in ipairs { '"DENIED"', why, '"definite":true', ' 401' } do has(file .. ': ' .. said, part) end

@@ -13,6 +13,7 @@ return { name = 'm', version = 1, state = { rows = 'map' }, commands = {
 local TALK = [[
 local sys, wire = require 'tidelock.sys', require 'tidelock.wire'
 local slow, quick = assert(sys.connect('127.0.0.1', tonumber(arg[1]), 1)), assert(sys.connect('127.0.0.1', tonumber(arg[1]), 1))
+local sealed, observer = dofile 'spec/support/sealed.lua', require 'tidelock.client'.new('127.0.0.1:' .. arg[1])
 local number = 0
 local function ask(socket, name, ...)
   number = number + 1
@@ -42,6 +43,7 @@ for round = 1, 3 do
     assert(sum == 20 * (round - 1) + i, sum)
   end
   for _, words in ipairs { { 'm.spin' }, { 'm.fill', 50000 } } do
+    sealed(observer) -- so the next entry is the command
     hold_thread()
     local before = committed()
     ask(slow, unpack(words))
@@ -60,7 +62,7 @@ describe('a long command', function()
     p:write('m.lua', SERVICE)
     assert.equal(0, (P.sh(('cc -std=gnu11 -O1 -shared -fPIC -o %s spec/support/sleeping_machine.c'):format(p:path 'sleeping.so'))))
     p.binary = ('env LD_PRELOAD=%s SLEEPS=%s %s'):format(p:path 'sleeping.so', p:path 'sleeps', P.BIN)
-    p.times = '--heartbeat 20 --election 5000' -- so the only entries are the commands
+    p.times = '--heartbeat 20 --election 5000' -- so no election adds an entry
     p:start(1, 'n1', ('--machine %s --cluster %s'):format(p:path 'm.lua', p.line))
     p:ready()
     p:write('talk.lua', TALK)

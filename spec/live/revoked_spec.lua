@@ -76,27 +76,31 @@ function cases.behind()
   socket:send(table.concat(out))
   assert(hears 'from')
   local observer = require 'tidelock.client'.new('127.0.0.1:' .. arg[1], { key = arg[2], timeout = 60000 })
-  local index, id = assert(observer:status()).last, nil
-  local function post(name, ...)
-    id = owner:post(name, wire.pack { ... }, { timeout_ms = 60000 }, 60000)
-    index = index + 1
-    return index
-  end
+  local before = assert(observer:status()).last
+  local function post(name, ...) return owner:post(name, wire.pack { ... }, { timeout_ms = 60000 }, 60000) end
   for _ = 1, tonumber(arg[4]) do post('slow.spin', '') end
   local revocation = post('tidelock.tokens', 'ben')
   post('slow.set', 'secret')
   for _ = 1, 4 do post('slow.spin', ('x'):rep(900000)) end -- the node applies one of these at a time
-  post('tidelock.tokens', 'carl', hash.sha256(('c'):rep(32)), { slow = 'read' }, 0)
-  local status
-  local deadline = owner.now() + 60000
+  local new_token = post('tidelock.tokens', 'carl', hash.sha256(('c'):rep(32)), { slow = 'read' }, 0)
+  local deadline, statuses = owner.now() + 60000, {}
+  local function index_of(id)
+    local answered, err, _, index = owner:receive(id, deadline)
+    assert(answered and not err, 'a change of tokens failed')
+    return index
+  end
+  -- Seals come between these entries, so only the answers tell their indexes.
   repeat
-    assert(owner.now() < deadline, 'the log lacks entries')
+    assert(owner.now() < deadline, 'the node does not catch up')
     owner.sleep(2)
-    status = assert(observer:status())
-  until status.last >= index
-  local answered, err, _, at = owner:receive(id, deadline)
-  assert(answered and not err and at == index, 'the new token is not the last entry')
-  if status.applied >= revocation then return 'too soon' end
+    local status = assert(observer:status())
+    statuses[#statuses + 1] = status
+  until status.applied > before + tonumber(arg[4]) and status.applied == status.last
+  local revoked_at, added_at = index_of(revocation), index_of(new_token)
+  for _, status in ipairs(statuses) do
+    if status.last >= added_at and status.applied < revoked_at then return end
+  end
+  return 'too soon'
 end
 local missed = cases[arg[3] ]()
 print(hears 'secret' and 'leaked' or missed or 'ended')

@@ -96,17 +96,29 @@ describe('the first Ctrl-C', function()
 end)
 
 describe('the one of three nodes that is left', function()
-  it('has after a restart what it had before, or says why it has nothing', function()
+  it('has after a restart what it had before', function()
     p = P.new(3)
     for id = 1, 3 do p:start(id, 'n' .. id, '--machine examples/kv.lua --cluster ' .. p.line) end
     p:ready()
     p:says('call kv.set colour teal', 0)
-    p:says('status --wait --up all', 0)
+    p:sealed()
     for id = 1, 3 do p:stop(id, 'TERM') end
     p:start(1, 'n1')
     p:says('query kv.get colour --read stale', 0, 'teal')
     p:stop(1, 'KILL')
     P.sh('rm ' .. p:path('n1/committed'))
+    p:start(1, 'n1')
+    p:says('query kv.get colour --read stale', 0, 'teal') -- the seal shows that the write is committed
+  end)
+
+  it('says why it has nothing, if neither a seal nor the file committed shows what is committed', function()
+    p = P.new(3)
+    p.binary = P.released '0.3.0' -- writes no seals
+    for id = 1, 3 do p:start(id, 'n' .. id, '--machine examples/kv.lua --cluster ' .. p.line) end
+    p:ready()
+    for id = 1, 3 do p:stop(id, 'TERM') end
+    P.sh('rm ' .. p:path('n1/committed'))
+    p.binary = P.BIN
     p:start(1, 'n1')
     p:wait('it has started', function() return select(2, p:run 'status'):find('1 of 3 voters is up', 1, true) end)
     p:says('query kv.get colour --read stale --timeout 1000', 3, 'has applied nothing since it started')

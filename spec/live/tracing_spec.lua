@@ -68,8 +68,8 @@ local function tracing() return '--trace ' .. p:path 'spans' end
 describe('three nodes, of which two trace', function()
   setup(function()
     start(3, function(id)
-      local config = p:write('config.lua', ('return { trace = %q }'):format(p:path 'spans'))
-      return ({ tracing() .. ' --http-origin https://shop.example', '--config ' .. config, '' })[id]
+      if id == 2 then return '--config ' .. p:write('config.lua', ('return { trace = %q }'):format(p:path 'spans')) end
+      return id == 1 and tracing() .. ' --http-origin https://shop.example' or ''
     end)
     p:transfer(1)
   end)

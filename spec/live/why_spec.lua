@@ -41,6 +41,7 @@ describe('tidelock why', function()
     start()
     p:says([[call shop.put '["berlin",7]' '"\u001b[2J"']], 0)
     p:says('call shop.relay 4711 --text --session ' .. p:says('call tidelock.session_open 30000', 0):match '%S+' .. ' --seq 5', 0)
+    p:sealed()
     local said = p:says('why shop.stock berlin 7', 0, '  cause   shop.put ["berlin",7] ', '  before  no row\n  after   "\\u001b[2J"',
       '  line    shop.lua:2  function shop.commands.put(', '1 change in entries 1 to ', 'node 1 has the past from entry 1 on',
       "the cluster's digest")
@@ -64,7 +65,7 @@ describe('tidelock why', function()
     p:ready()
     p:says('call kv.set a 1', 0)
     local to, warning = ' --to 127.0.0.1:' .. p.ports[2], 'node 2 has no leader, so newer entries may exist'
-    p:ready() -- node 2 has applied it
+    p:sealed() -- node 2 has applied it
     p:wait('no warning', function() return not p:says('why kv.rows a' .. to, 0):find 'has no leader' end) -- a leader may stall
     p:stop(1, 'KILL')
     p:wait('no leader', function() return select(2, p:run('why kv.rows a')):find(warning) end)
@@ -79,6 +80,7 @@ describe('tidelock why', function()
 
   it('warns if a directory has a snapshot that is newer than its log', function()
     start()
+    p:sealed()
     P.sh(('cp -r %s %s'):format(p:path 'n', p:path 'old'))
     lua "c:call('kv.set', 'a', 1) assert(c:snapshot())"
     P.sh(('cp %s/snapshot-* %s'):format(p:path 'n', p:path 'old'))
@@ -138,6 +140,7 @@ describe('a long search', function()
       for _, one in ipairs(({ { 'early', 'lasts' }, { 'away', 'lasts' }, {} })[value]) do p:says('call shop.put b ' .. one, 0) end
       p:says('bench --each --keys 20000 shop.pad {n}', 0)
       p:says('call shop.put a -' .. value, 0)
+      p:sealed()
       p:says('snapshot', 0)
     end
     assert.equal('ok\n', lua [[
@@ -252,12 +255,13 @@ describe('the past of a node', function()
   it('has the state after each entry, by index or by time', function()
     start '--snapshot-entries 7 --snapshot-keep 0'
     assert.equal('ok\n', lua [[
-      local past, marks = require 'tools.replay.past', {}
+      local past, marks, written = require 'tools.replay.past', {}, nil
       for i = 1, 30 do
         c.sleep(2)
-        assert(not select(2, c:call('kv.set', 'a', i)))
+        written = assert(select(3, c:call('kv.set', 'a', i)))
         marks[i] = assert(c:status())
       end
+      dofile 'spec/support/sealed.lua'(c)
       local source = assert(past.open { client = c })
       for _, mark in ipairs(marks) do
         local m, verified = assert(source:machine_at(mark.applied))
@@ -268,8 +272,8 @@ describe('the past of a node', function()
       local last = source:reach().last
       assert(select(2, source:machine_at(last + 1)):find 'there is no entry')
       assert(source:records(last + 1, 30) == '' and select(2, source:records(2)) == last)
-      local m = assert(source:machine_at(last - 1))
-      m:apply(last, 1, 1, 0, '')
+      local m = assert(source:machine_at(written - 1))
+      for index = written, last do m:apply(index, 1, 1, 0, '') end
       assert(select(2, source:verify(m)):find 'the replay has the digest')
       local native, records = require 'tools.native.past', source:records(last + 1 - 2)
       assert(not native.check(records:sub(1, -2) .. 'x', last - 1) and not native.check(records, last))

@@ -40,9 +40,15 @@ static bool is(const char *word)
     return same;
 }
 
-static void wait_while(const char *word)
+/* Only the write of a command meets a fault, because a spec cannot tell when a seal is written. */
+static bool meets(const struct iocb *request, const char *word)
 {
-    while (is(word))
+    return memmem(request->u.c.buf, request->u.c.nbytes, "kv.set", 6) != NULL && is(word);
+}
+
+static void wait_while(const struct iocb *request, const char *word)
+{
+    while (meets(request, word))
         usleep(2000);
 }
 
@@ -51,15 +57,16 @@ static void *carry_out(void *argument)
     struct iocb *request = argument;
     const struct io_iocb_common write_of = request->u.c;
     if (request == held) {
-        wait_while("overtaken");
+        wait_while(request, "overtaken");
         held = NULL;
     }
-    wait_while("hangs");
+    wait_while(request, "hangs");
     if (is("slow"))
         usleep(2000);
-    const long result = is("busy")    ? -EAGAIN
-                        : is("fails") ? -EIO
-                                      : pwrite(request->aio_fildes, write_of.buf, write_of.nbytes - (is("short") ? 4096 : 0), write_of.offset);
+    const size_t bytes = write_of.nbytes - (meets(request, "short") ? 4096 : 0);
+    const long result = meets(request, "busy")    ? -EAGAIN
+                        : meets(request, "fails") ? -EIO
+                                                  : pwrite(request->aio_fildes, write_of.buf, bytes, write_of.offset);
     const struct io_event event = {.data = request->data, .res = (unsigned long)result};
     free(request);
     if (write(results[1], &event, sizeof event) != sizeof event || eventfd_write(write_of.resfd, 1) != 0)
@@ -88,15 +95,15 @@ int io_submit(io_context_t context, long count, struct iocb *requests[])
 {
     pthread_t thread;
     sigset_t all, old;
-    if (is("unsupported"))
+    if (meets(requests[0], "unsupported"))
         return -EOPNOTSUPP;
     struct iocb *request = malloc(sizeof *request);
     *request = *requests[0];
-    if (held == NULL && is("overtaken"))
+    if (held == NULL && meets(request, "overtaken"))
         held = request;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &old);
-    wait_while("sleeps");
+    wait_while(request, "sleeps");
     if (pthread_create(&thread, NULL, carry_out, request) != 0)
         abort();
     pthread_detach(thread);

@@ -217,4 +217,14 @@ function P:ready()
   if status ~= 0 then error(said .. select(2, sh('tail -n 5 ' .. self.dir .. '/*.log')), 2) end
 end
 
+-- Waits until the running nodes have applied the seal of the last write. key: the file of the cluster's key -> the last index of the log
+function P:sealed(key)
+  local clients = {}
+  for id in pairs(self.pids) do
+    clients[#clients + 1] = ('new("127.0.0.1:%d", { key = %s })'):format(self.ports[id], key and ('%q'):format(key) or 'nil')
+  end
+  local script = 'local new = require "tidelock.client".new print(dofile "spec/support/sealed.lua"(%s))'
+  return tonumber(self:says(("run -e '%s'"):format(script:format(table.concat(clients, ', '))), 0))
+end
+
 return P
