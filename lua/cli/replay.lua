@@ -131,6 +131,8 @@ local function replay_alone(options, dir, cli)
     if good == nil and answer then return ('entry %.0f parks a node: %s'):format(index, answer) end
     show(options, index, kind, payload, good, answer)
     if asked[kind] then show_decision(options, m, index) end
+    local broken = kind == 'noop' and m:status().broken_seal
+    return broken and require 'tools.replay.past'.contradicts_seal(broken)
   end)
   cli.say(('entries %.0f to %.0f; those at the end may never have been committed'):format(applied + 1, last))
   return 0

@@ -43,7 +43,12 @@ return shop
 describe('tidelock at', function()
   local p, anna, bob, odd, greedy, deployed
 
-  local function call(words, status) return tonumber(p:says('call --json ' .. words, status or 0):match '"index":(%d+)') end
+  -- Waits for the seal, so that there is one between any two commands.
+  local function call(words, status)
+    local index = tonumber(p:says('call --json ' .. words, status or 0):match '"index":(%d+)')
+    p:sealed()
+    return index
+  end
 
   -- lines: with ; between them -> output, exit status
   local function at(moment, lines)
@@ -74,6 +79,7 @@ describe('tidelock at', function()
     P.sh('mkdir ' .. p:path 'v2')
     p:says('deploy ' .. p:write('v2/shop.lua', (SHOP:gsub('version = 1', 'version = 2'):gsub('return shop\n$',
       "function shop.migrate(ctx, from)\n  ctx.db.orders:put('from', from)\nend\n%0"))), 0)
+    p:sealed()
     deployed = tonumber(at('last', 'where'):match 'after entry (%d+)')
   end)
   teardown(function() p:close() end)
@@ -107,9 +113,15 @@ describe('tidelock at', function()
     local said = at(anna, 'forward; back; shop.total bob; go ' .. greedy .. '; forward; back 99999; go first; forward 2')
     has(said, ('entry %d: shop.order ["bob","mint",1]\n  answer  5\n  row     shop.orders bob: (no row) -> {"item":"mint",'):format(bob),
       '"total":5}   shop.lua:11\nentry ' .. anna, 'shop.lua:11\nnull\n', '  refused BUDGET: shop.lua:29', '"total":6} -> {"item":"mint"',
-      'the past begins with entry 1', '\nentry 1: configuration', '\nentry 3: ')
+      'the past begins with entry 1', '\nentry 1: configuration', ': runtime ')
     has(at(bob .. ' --json', 'entry'), '{"entry":{"answer":5,"index":' .. bob, '"key":"bob","line":"shop.lua:11","map":"shop.orders"}]')
     assert.equal(5, select(2, at('last', 'forward')))
+  end)
+
+  it('passes over seals, unless one is named by its index', function()
+    has(at(anna, 'forward 2; where; back 2; where'), 'after entry ' .. odd .. ',', 'after entry ' .. anna .. ',')
+    has(at('last', 'entry'), ('entry %d: deploy'):format(deployed))
+    has(at(deployed + 1, 'entry'), 'seal of entry ' .. deployed)
   end)
 
   it('keeps a dry run out of what the entries around it did', function()
@@ -155,13 +167,14 @@ describe('tidelock at', function()
       return found
     end
     local plain, stopped = {}, { 'break shop.lua:19; ' }
-    for index = anna, deployed do
+    for number in at(anna - 1, ('forward; '):rep(deployed - anna + 1)):gmatch 'entry (%d+): ' do
+      local index = tonumber(number)
       plain[#plain + 1] = 'forward; entry; where; '
       stopped[#stopped + 1] = ('step; ' .. look):rep(index == odd and 12 or 1) .. ('go %d; entry; where; '):format(index)
     end
     local said = at(anna - 1, table.concat(stopped))
     has(said, 'ring = <cycle>', '>   27    local n = 0')
-    assert.equal(deployed - anna + 1, #results(said), said)
+    assert.equal(#plain, #results(said), said)
     assert.same(results((at(anna - 1, table.concat(plain)))), results(said))
     -- A host without any hook of the debugger spends as much.
     p:write('spent.lua', [[

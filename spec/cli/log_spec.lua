@@ -1,25 +1,29 @@
 -- `tidelock log`, on what one real node left behind: a log of two segments.
 local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
-local sh = require 'spec.support.sh'
+local core, sh = require 'spec.support.core', require 'spec.support.sh'
+local ffi, C = core.ffi, core.load('wire/entry.h')
 
 local dir
+local colour, last -- the indexes of the last write and of its seal
 
 -- Writes 40 rows of 128 KiB and a small one, then ends the node with kill -9.
 local MAKE = [[
 local cluster = require 'tidelock.cluster' { nodes = 1, machine = 'examples/kv.lua' }
 for i = 1, 40 do assert(select(2, cluster:call('kv.set', 'k' .. i % 4, ('x'):rep(131072))) == nil) end
+cluster:wait_equal() -- so the last write has a frame of its own
 assert(select(2, cluster:call('kv.set', 'colour', 'teal')) == nil)
+local last = cluster:wait_equal()
 local node = cluster:node(1)
-cluster:sleep(100)
 local function noted()
   local file = io.open(node.data .. '/committed', 'rb')
   local bytes = file and file:read('*a') or ''
   if file then file:close() end
-  return bytes:byte(18) == 45 -- after a head of 16 bytes: [index, term]
+  return bytes:byte(18) == last -- after a head of 16 bytes: [index, term]
 end
-while not noted() do cluster:sleep(20) end
+cluster:wait('the file committed', 60000, noted)
 node:kill()
 assert(os.execute(('cp -r %s %s'):format(node.data, arg[1])) == 0)
+print(last)
 ]]
 
 setup(function()
@@ -30,6 +34,8 @@ setup(function()
   file:close()
   local status, said = sh(('timeout 600 %s run %s/make.lua %s/whole 2>&1'):format(BIN, dir, dir))
   assert.equal(0, status, said)
+  last = assert(tonumber(said), said)
+  colour = last - 1
 end)
 
 teardown(function() sh('rm -rf ' .. dir) end)
@@ -61,16 +67,17 @@ local function flip(name, offset)
 end
 
 local function place(text) return assert(read('log-00000002'):find(text, 1, true)) - 1 end
+local function lost_end() return ('the log ends with entry %d, and file committed says that it had entry %d'):format(colour - 1, last) end
 
 describe('log cat', function()
   it('prints the entries of all segments', function()
     local status, said = log('cat DIR')
     assert.equal(0, status, said)
     assert.truthy(said:find('command       kv.set ["k0","xxx', 1, true), said)
-    assert.equal('kv.set ["colour","teal"]\n', said:match('kv.set [^\n]+\n$'))
+    assert.matches('kv.set %["colour","teal"%]\n[^\n]+ seal of entry ' .. colour .. '\n$', said)
     assert.truthy(said:find('runtime       4\n', 1, true), said)
     local _, lines = said:gsub('\n', '')
-    assert.equal(45, lines)
+    assert.equal(last, lines)
   end)
 
   -- Runs `log WHAT` on a copy. After five records of walk number `walk`, a shell command changes the files there. Another does so after
@@ -108,7 +115,7 @@ describe('log cat', function()
 
   it('says which entries a running node has given back meanwhile; replay ends there', function()
     local _, said = disturbed('cat', 1, 'rm log-00000001', 'true', true)
-    assert.matches('\n     5 [^\n]+\n +gone: the node has given back entries 6 to (%d+) meanwhile\n.*\n    45 ', said)
+    assert.matches('\n     5 [^\n]+\n +gone: the node has given back entries 6 to (%d+) meanwhile\n.*\n +' .. last .. ' ', said)
     local status, replayed = disturbed('replay', 2, 'rm log-00000001', 'true', true)
     assert.equal(1, status, replayed)
     assert.matches('entries 6 to %d+ are not here', replayed)
@@ -116,11 +123,11 @@ describe('log cat', function()
 end)
 
 describe('log verify', function()
-  it('counts what is whole', function() says('verify DIR', nil, 0, '45 entries in') end)
+  it('counts what is whole', function() says('verify DIR', nil, 0, last .. ' entries in') end)
 
   it('names file and offset of a flipped byte', function()
     local frame = 4096
-    says('verify DIR', flip('log-00000002', frame + 200), 1, ('file log-00000002, offset %d: a record'):format(frame + 72))
+    says('verify DIR', flip('log-00000002', frame + 100), 1, ('file log-00000002, offset %d: a record'):format(frame + 72))
     says('verify DIR', flip('log-00000002', frame + 16), 1, ("file log-00000002, offset %d: a frame's header"):format(frame))
     says('verify DIR', flip('log-00000001', 9), 1, "file log-00000001, offset 0: the segment's header")
     says('verify DIR', flip('vote', 20), 1, 'file vote, offset 0')
@@ -131,14 +138,15 @@ describe('log verify', function()
   it('goes on behind a damaged header, and counts as recover does', function()
     local record = place('colour')
     local header = flip('log-00000001', 4096 + 16)
-    says('verify DIR', header, 1, 'the log is whole up to entry 45\n')
+    says('verify DIR', header, 1, 'the log is whole up to entry ' .. last .. '\n')
     assert.matches('tidelock backup FILE first.* restart one node at a time', (select(2, log('verify DIR', header))))
-    says('verify DIR', header .. ' && ' .. flip('log-00000002', record), 1, 'the log is whole up to entry 44, and has had entries up to 45\n')
+    says('verify DIR', header .. ' && ' .. flip('log-00000002', record), 1,
+      ('the log is whole up to entry %d, and has had entries up to %d\n'):format(colour - 1, last))
   end)
 
   it('shows the last write that is not whole', function()
     local frame = place('colour')
-    frame = frame - frame % 4096 + 4096
+    frame = frame - frame % 4096 + 2 * 4096 -- behind the seal
     says('verify DIR', flip('log-00000002', frame + 16), 0, ('file log-00000002, offset %d: the last write is not whole'):format(frame))
   end)
 
@@ -150,7 +158,7 @@ describe('log verify', function()
   it('finds a zeroed end by the file committed', function()
     local frame = math.floor(place('colour') / 4096)
     says('verify DIR', ('dd if=/dev/zero of=log-00000002 bs=4096 seek=%d count=9 conv=notrunc status=none'):format(frame), 1,
-      ('file log-00000002, offset %d: the log ends with entry 44, and file committed says that it had entry 45'):format(frame * 4096))
+      ('file log-00000002, offset %d: %s'):format(frame * 4096, lost_end()))
   end)
 
   it('does not promise that a node heals a vote or identity without an intact copy', function()
@@ -199,21 +207,21 @@ describe('a log that has lost its end', function()
 
   it('is refused if its last file is cut, empty or missing, also without the file committed', function()
     local frame = place('colour') - place('colour') % 4096
-    refused('rm committed && truncate -s ' .. frame .. ' log-00000002', 'the log is damaged after entry 44: ask another node')
+    refused('rm committed && truncate -s ' .. frame .. ' log-00000002', 'the log is damaged after entry ' .. colour - 1 .. ': ask another node')
     refused('rm committed && : > log-00000002', 'the log is damaged after entry %d+')
     refused('rm committed log-00000002', 'the log is damaged after entry %d+')
   end)
 
   it('is refused if its end is zeroed', function()
     refused(('dd if=/dev/zero of=log-00000002 bs=4096 seek=%d count=9 conv=notrunc status=none'):format(place('colour') / 4096),
-      'the log ends with entry 44, and file committed says that it had entry 45',
+      lost_end(),
       { 'log cat DIR', 'log replay DIR', 'log replay DIR --with examples/kv.lua', unpack(READERS) })
   end)
 
   it('is printed up to the cut', function()
     local status, said = log('cat DIR', ('truncate -s %d log-00000002'):format(place('colour')))
     assert.equal(1, status, said)
-    assert.matches('\n    44  term', said)
+    assert.matches('\n +' .. colour - 1 .. '  term', said)
     assert.matches('the file is shorter than its header says', said)
   end)
 
@@ -223,6 +231,38 @@ describe('a log that has lost its end', function()
     refused(('(cd "$OLDPWD" && %s recover --force-new-cluster --yes --data %s/copy 2>&1)'):format(BIN, dir),
       'restore or recover made this directory, and it has no log yet: start its node')
     refused('rm -r ./*', "no log is here: name a node's directory")
+  end)
+end)
+
+describe('a replay that contradicts a seal', function()
+  -- Changes the digest in the last seal of the copy, and keeps its record valid.
+  local function change_seal()
+    local listed, bytes, record = select(2, log('cat --json DIR')), read('log-00000002'), core.buffer()
+    local function decode(index)
+      local offset, entry = tonumber(listed:match('{"index":' .. index .. ',[^\n]-"offset":(%d+)')), ffi.new 'struct entry'
+      assert(C.entry_decode({ ffi.cast('const uint8_t *', bytes) + offset, #bytes - offset }, entry) == C.STATUS_OK)
+      return entry, offset
+    end
+    local seal, offset = decode(last)
+    local payload = ffi.new('uint8_t[?]', seal.payload.size)
+    ffi.copy(payload, seal.payload.data, seal.payload.size)
+    payload[5], seal.payload.data = 255 - payload[5], payload
+    C.entry_encode(record, seal, decode(colour).chain)
+    local file = assert(io.open(dir .. '/copy/log-00000002', 'r+b'))
+    assert(file:seek('set', offset) and file:write(ffi.string(record.data, record.size)))
+    file:close()
+  end
+
+  it('is refused by at, why and log replay, unless it runs other code on purpose', function()
+    change_seal()
+    local function run(words) return sh(('timeout 600 %s %s 2>&1'):format(BIN, (words:gsub('DIR', dir .. '/copy')))) end
+    for _, words in ipairs { 'at last --data DIR -e kv.count', 'why kv.rows colour --data DIR', 'log replay DIR',
+      ('at %d --data DIR -e forward -e "kv.get colour"'):format(colour - 1) } do
+      local status, said = run(words)
+      assert.matches(('the replay up to entry %d differs from what the cluster acknowledged'):format(colour), said)
+      assert.is_true(status ~= 0 and not said:find '\nteal', said)
+    end
+    assert.equal(0, (run 'log replay DIR --with examples/kv.lua'))
   end)
 end)
 

@@ -27,6 +27,7 @@
 #include "tools/sim/disk/sim_disk.h"
 #include "tools/sim/swarm/faults.h"
 #include "tools/sim/workload/service.h"
+#include "wire/log_seal.h"
 #include "wire/pack.h"
 
 #endif

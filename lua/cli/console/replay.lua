@@ -42,6 +42,16 @@ function replay:need_index(index)
   return index
 end
 
+-- Returns the index that is `count` entries after `from`, or before it if `direction` is -1. Seals do not count: they change nothing.
+function replay:index_from(from, direction, count)
+  while count > 0 do
+    local near, far = from + direction, self:need_index(from + direction * count)
+    from, count = far, self:ask('count_seals', math.max(math.min(near, far), self.reach.first + 1), math.max(near, far))
+  end
+  return from
+end
+
+-- -> the index; whether the text is that number
 local function index_of(self, text)
   if text == 'first' or text == 'last' then
     self.reach = self:ask 'reach'
@@ -53,16 +63,16 @@ local function index_of(self, text)
   if moment.ms and moment.ms > now and moment.ms > self:ask 'reach'.last_ms then
     cli.stop(5, text, ' is in the future: `last` names the newest entry')
   end
-  return self:need_index(moment.index or self:ask('index_at', moment.ms))
+  return self:need_index(moment.index or self:ask('index_at', moment.ms)), moment.index ~= nil
 end
 
 -- Returns the index of a moment: an index, a time, 'first' or 'last'. Warns if that is the node's last entry, and newer ones may exist.
 function replay:find(text)
-  local index = index_of(self, text)
+  local index, is_exact = index_of(self, text)
   local warning = index == self.source.last and self.source.warning
   if warning and self.console.json then self.console:print('', { warning = warning })
   elseif warning then cli.say('warning: ', warning) end
-  return index
+  return is_exact and index or self:index_from(index + 1, -1, 1)
 end
 
 -- Returns the cluster time of the state in ms. The entries that form a cluster have none: they get that of the first entry with one.
@@ -128,6 +138,12 @@ local function check_interrupt(self)
   if terminal.interrupted() then cli.stop(130, ('interrupted after entry %.0f'):format(self.index)) end
 end
 
+-- Fails the line if the state contradicts a seal. Requests are then refused, until a move leads to a state that does not.
+local function check_seals(self)
+  self.broken = self.source:broken_seal(self.m)
+  if self.broken then cli.stop(1, self.broken) end
+end
+
 -- Makes the state after an entry that is within reach.
 function replay:go(index)
   local is_first = index == self.reach.first and index > 1 -- the state before it cannot be made
@@ -136,17 +152,19 @@ function replay:go(index)
     check_interrupt(self)
     apply_next(self, 'nowhere')
   end
+  check_seals(self)
 end
 
 -- Applies entries until a line stops as `pace` says, and on from there as the lines of the console say. It ends with the last entry, or with
 -- one that was stepped through.
 function replay:run(pace)
   local last = self:find 'last'
-  self:need_index(self.index + 1)
+  self:index_from(self.index, 1, 1) -- fails if no entry is left
   repeat
     check_interrupt(self)
     local went_on = apply_next(self, pace)
     if went_on == 'nowhere' then return end
+    if went_on or self.index >= last then check_seals(self) end
     if went_on and went_on ~= 'breakpoints' then return travel.print_entry(self.console) end
     pace = went_on or pace
   until self.index >= last
@@ -161,6 +179,7 @@ local function refusal(message) return nil, wire.error { code = 'BAD_REQUEST', m
 local function answer(self, name, args, flags)
   local m = self.m
   local ok, value
+  if self.broken then return refusal(self.broken) end
   if CHANGES_WITH_ARGUMENTS[name] and wire.parts(args)[1] then return refusal('the past cannot be changed: ' .. name .. ' alone shows it') end
   if name == 'tidelock.code' or name == 'tidelock.rows' then ok, value = debugger.look(m, name, args)
   elseif self.stop then return refusal 'a line is stopped, so no other call can run: `rows` shows the maps, `forward` ends the entry'

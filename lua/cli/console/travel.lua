@@ -68,7 +68,7 @@ local function move(direction)
     local replay = console.backend
     if words[1] and not words[1]:find '^[1-9]%d*$' then cli.stop(2, words[1], ' is no number of entries') end
     local from = replay.index + (direction < 0 and replay.stop and replay.running and 1 or 0) -- back from within an entry: to its beginning
-    go(console, replay:need_index(from + direction * tonumber(words[1] or 1)))
+    go(console, replay:index_from(from, direction, tonumber(words[1] or 1)))
   end
 end
 

@@ -66,6 +66,22 @@ function past.check(records, from)
   return tonumber(run.last)
 end
 
+--- Lists the seals among records: the entry `at` says that the cluster had `digest` after the entry `index`.
+---@param records string
+---@return { at: integer, index: integer, digest: string }[]
+function past.seals(records)
+  local seals, entry, seal, offset = {}, ffi.new 'struct entry', ffi.new 'struct log_seal', 0
+  local rest = native.slice(records)
+  while offset < #records and C.entry_decode(rest, entry) == C.STATUS_OK do
+    if C.log_seal_read(entry, seal) then
+      local digest = native.hex(seal.digest.hi) .. native.hex(seal.digest.lo)
+      seals[#seals + 1] = { at = tonumber(entry.index), index = tonumber(seal.index), digest = digest }
+    end
+    rest.data, rest.size, offset = rest.data + entry.size, rest.size - entry.size, offset + entry.size
+  end
+  return seals
+end
+
 -- Checks the records that follow a machine's last entry, and applies those up to `upto`. -> the last index applied; or nil, why
 function past.apply(m, records, upto)
   local run = ffi.new('struct entry_run', { last = C.machine_applied(m.m), chain = C.machine_chain(m.m), chained = true })

@@ -116,6 +116,19 @@ function methods:records(from, wait_ms)
   return '', from - 1
 end
 
+-- Counts the seals among the entries from `first` to `last`.
+function methods:count_seals(first, last)
+  local count = 0
+  while first <= last do
+    local records, upto = self:records(first)
+    if not records then return nil, upto end
+    if records == '' then break end
+    for _, seal in ipairs(native.seals(records)) do count = count + (seal.at <= last and 1 or 0) end
+    first = upto + 1
+  end
+  return count
+end
+
 -- Tells a machine of the entries ahead of it that an operator had skipped. A machine that has parked at such an entry goes on.
 function methods:prepare(m)
   local skipped, why = self.files:skipped(native.applied(m))
@@ -158,14 +171,26 @@ local function digest_of(self, index)
   return digest, why
 end
 
+function past.contradicts_seal(index)
+  return ('the replay up to entry %.0f differs from what the cluster acknowledged: use the build of tidelock that wrote the log '
+    .. '(tidelock help consistency)'):format(index)
+end
+
+-- Returns a sentence if a machine's state contradicts a seal. A seal comes after the state that it describes, and a directory has no node
+-- to ask for a digest, so there the next seals count too.
+function methods:broken_seal(m)
+  local broken = m:status().broken_seal
+  for _, seal in ipairs(native.seals(not self.node and self:records(native.applied(m) + 1) or '')) do
+    if not broken and (native.digest_at(m, seal.index) or seal.digest) ~= seal.digest then broken = seal.index end
+  end
+  return broken and past.contradicts_seal(broken)
+end
+
 -- Holds a machine's digest against the cluster's: at the machine's last entry, or else at the last multiple of 256, which a node remembers
 -- for a million entries. -> the index at which they are equal; false: the cluster cannot say; or nil, why: they differ
 function methods:verify(m)
-  local applied, broken = native.applied(m), m:status().broken_seal
-  if broken then
-    return nil, ('the replay up to entry %.0f differs from what the cluster acknowledged: use the build of tidelock that wrote the log '
-      .. '(tidelock help consistency)'):format(broken)
-  end
+  local applied, broken = native.applied(m), self:broken_seal(m)
+  if broken then return nil, broken end
   for _, index in ipairs { applied, applied - applied % native.DIGEST_STEP } do
     local here = native.digest_at(m, index)
     local there, why = false, nil
