@@ -1,5 +1,6 @@
 -- A node never guesses on which system an old log was written (replica/state/dialects.c).
 local core = require 'spec.support.core'
+local S = require 'spec.support.spoiled'
 local W = require 'spec.support.replicas'
 local C, ffi = core.load('machine/machine.h'), core.ffi
 ffi.cdef 'int setenv(const char *name, const char *value, int overwrite);'
@@ -63,7 +64,31 @@ for _, system in ipairs { 12, 13 } do
       all_have(w, system)
       upgrade(w, { 0 })
       all_have(w, system)
+      upgrade(w, { 0 }, 25 - system) -- The seal overrules a wrong option.
+      all_have(w, system)
     end)
+
+    for _, part in ipairs { 'head', 'body' } do
+      it('keeps its meaning when the archive replaces a snapshot with a damaged ' .. part, function()
+        local w = W.new { nodes = 1, bundles = bundles, segment_bytes = 48 * 1024,
+          snapshots = { keep = 1, tends_past = true, past_bytes = 100 * 1024 * 1024 } }
+        start(w, 0, 3, system)
+        w:ready()
+        for _ = 1, 40 do add(w) end
+        S.take(w, 0)
+        assert.is_true(w:status(0).base > 10)
+        w:crash(0)
+        S.spoil(w, 0, part)
+        start(w, 0, 4)
+        w:run(1000)
+        if part == 'head' then
+          assert.matches('--written-on', w:fatal(0), 1, true)
+          start(w, 0, 4, system)
+          w:run(1000)
+        end
+        all_have(w, 40 * system)
+      end)
+    end
 
     it('keeps its meaning through a rolling upgrade, and a restart after it', function()
       local w = old_cluster(3, system)

@@ -200,6 +200,9 @@ void membership_load_policy(struct machine *machine);
  * not have. INVALID with `why`: nothing changed. */
 enum status membership_put_policy(struct machine *machine, struct slice bundle, struct buffer *why) MUST_USE;
 
+/* False, with the reason in `why`, if only another build can load the deployed policy. */
+bool membership_policy_is_supported(struct machine *machine, struct buffer *why);
+
 /* From now on manual: the memory goes, too. False: it was. */
 bool membership_drop_policy(struct machine *machine);
 

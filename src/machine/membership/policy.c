@@ -98,6 +98,19 @@ static enum status open_room(struct machine *machine, struct slice bundle, bool 
     return status;
 }
 
+bool membership_policy_is_supported(struct machine *machine, struct buffer *why)
+{
+    const size_t said = why->size;
+    struct policy *policy = NULL;
+    struct slice bundle;
+    if (membership_find_policy(machine, &bundle) &&
+        open_room(machine, bundle, false, &policy, why) == STATUS_UNSUPPORTED)
+        return false;
+    policy_close(policy);
+    why->size = said;
+    return true;
+}
+
 enum status membership_put_policy(struct machine *machine, struct slice bundle, struct buffer *why)
 {
     struct policy *policy = NULL;

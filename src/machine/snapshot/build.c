@@ -249,7 +249,8 @@ static enum status build(struct building *building, const struct machine_options
     sweep_load(building->machine); /* by the rows that are there by now */
     restore_facts(building->machine, &source->head);
     membership_load(building->machine);
-    return check_state(building);
+    return membership_policy_is_supported(building->machine, source->why) ? check_state(building)
+                                                                          : STATUS_UNSUPPORTED;
 }
 
 enum status snapshot_build(struct disk *disk, const char *name, const struct machine_options *options,

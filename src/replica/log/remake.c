@@ -86,6 +86,8 @@ static bool apply(struct remaking *remaking)
     }
     if (status.parked_at != 0)
         return fail(remaking, status.parked_why);
+    if (status.broken_seal != 0)
+        return fail(remaking, "the replay differs from what the cluster acknowledged");
     return how->digest == NULL || (how->digest->hi == status.digest.hi && how->digest->lo == status.digest.lo) ||
            fail(remaking, "it gives another state than the damaged file had");
 }
@@ -146,6 +148,7 @@ struct machine *remake_state(const struct remake *how)
     }
     LOG(LOG_INFO, "snapshot", "this node makes its snapshot anew from its past, and applies the entries after %llu",
         (unsigned long long)machine_applied(machine));
+    machine_set_dialect(machine, how->dialect);
     struct remaking *remaking = mem_zalloc(1, sizeof *remaking);
     remaking->how = how;
     remaking->machine = machine;

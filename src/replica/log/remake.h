@@ -17,6 +17,7 @@ struct remake {
     struct snapshot_progress *progress;
     raft_index least; /* the snapshot must include this entry, which is committed, and not before the log's base */
     const struct hash128 *digest; /* of the state at `least`; NULL: not known */
+    enum dialect dialect;         /* of its entries; NONE: not known */
     raft_index committed;         /* the last entry that the node has noted as committed; 0: none */
 };
 

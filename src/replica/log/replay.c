@@ -112,15 +112,16 @@ enum status log_find_dialect(struct disk *disk, struct storage *storage, const s
     struct machine_status start, ends[2];
     machine_get_status(recovered->machine, &start);
     recovered->evidence = DIALECT_RECORDED;
-    if (start.runtime >= RUNTIME_SEALED || machine_runtime_newest(options) < RUNTIME_SEALED ||
-        machine_written_on(options) != DIALECT_NONE)
-        return STATUS_OK;
-    if (seal.index != 0) {
+    const bool named = machine_written_on(options) != DIALECT_NONE;
+    if (!(named && options->ignores_seals))
         machine_set_dialect(recovered->machine, dialect_of_fingerprint(seal.fingerprint));
+    if (seal.index != 0 || named || start.runtime >= RUNTIME_SEALED ||
+        machine_runtime_newest(options) < RUNTIME_SEALED)
         return STATUS_OK;
-    }
-    /* A node without a file has no state, or one that a majority must confirm. */
-    recovered->evidence = last == 0 || recovered->lacks_file ? DIALECT_FOLLOWS : DIALECT_UNNEEDED;
+    if (last == 0 || recovered->lost)
+        recovered->evidence = DIALECT_FOLLOWS;
+    else /* Without a file, the state is already the result of an unchecked replay (remake.h). */
+        recovered->evidence = recovered->lacks_file ? DIALECT_AMBIGUOUS : DIALECT_UNNEEDED;
     if (last <= start.applied || recovered->lacks_file)
         return STATUS_OK;
     LOG(LOG_INFO, "log",

@@ -233,6 +233,13 @@ static bool any_is_parked(const struct replica *replica)
     return replica_is_parked(replica);
 }
 
+/* Debian 12's LuaJIT cannot compile all the code that old logs of Debian 13 may hold. */
+static bool needs_other_build(const struct machine_status *machine)
+{
+    return machine->runtime < RUNTIME_SEALED && machine->parked_for == PARKED_FOR_OTHER &&
+           machine->dialect == DIALECT_DEBIAN_13 && dialect_linked() != DIALECT_DEBIAN_13;
+}
+
 /* An applied entry may have been acknowledged, and skipping it would take that back. A node parks at the first entry
  * that it cannot apply, right after those that it has applied. If it parks because its state is not to be trusted, it
  * parks at an applied entry. */
@@ -262,6 +269,10 @@ static bool refuse(struct replica *replica, struct pending *request)
         request_fail(replica, request, ERROR_CONFLICT,
                      "a newer version of tidelock wrote this entry, and may have applied it and those after it: "
                      "start the nodes with that version");
+    } else if (needs_other_build(&replica->machine)) {
+        request_fail(replica, request, ERROR_CONFLICT,
+                     "a build for Debian 13 may have applied and acknowledged this entry: start the nodes with "
+                     "such a build");
     } else if (skip_is_too_early(replica)) {
         replica->skips.asked = true;
         request_wait(replica, request);

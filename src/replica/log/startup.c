@@ -225,13 +225,16 @@ static bool load_remade(struct start *start, const struct snapshot_head *head)
 {
     struct buffer ignored = {0};
     struct committed_entry noted;
-    const struct remake how = {.disk = start->disk,
-                               .storage = start->storage,
-                               .options = start->options,
-                               .progress = start->progress,
-                               .least = head != NULL ? head->index : storage_base(start->storage).index,
-                               .digest = head != NULL ? &head->digest : NULL,
-                               .committed = committed_load(start->disk, &noted) == STATUS_OK ? noted.index : 0};
+    const struct remake how = {
+        .disk = start->disk,
+        .storage = start->storage,
+        .options = start->options,
+        .progress = start->progress,
+        .least = head != NULL ? head->index : storage_base(start->storage).index,
+        .digest = head != NULL ? &head->digest : NULL,
+        .dialect = dialect_of_fingerprint(head != NULL ? head->fingerprint
+                                                       : storage_last_seal(start->storage).fingerprint),
+        .committed = committed_load(start->disk, &noted) == STATUS_OK ? noted.index : 0};
     struct machine *machine = remake_state(&how);
     if (machine == NULL)
         return false;

@@ -3,7 +3,7 @@
  * Seals name the dialect, but the log of an older version has none. A start therefore tries both (replica/log/replay.h). If
  * they give different states, the node does not choose. It counts as having no state (lost_state.c), and takes the leader's.
  *
- * For the entries that come later, a node uses the dialect of its leader, whose results the clients get. Each version names
+ * Until the first seal comes, a node uses the dialect of its leader, whose results the clients get. Each version names
  * its dialect by the fingerprint in its HELLO.
  */
 #include "replica/state/state.h"
@@ -47,11 +47,11 @@ static void give_up_state(struct replica *replica)
 {
     replica->runtime.evidence = DIALECT_FOLLOWS;
     replica->rebuild.lost = replica->rebuild.on = true;
-    diverge_park(
-        replica, replica->applier.applied + 1,
-        "its old log gives another state on Debian 12 than on 13, so it waits for a leader's state; if all nodes "
-        "wait, restart one with --written-on debian12 or debian13, naming the system that wrote the log "
-        "(tidelock help upgrading)");
+    diverge_park(replica, replica->applier.applied + 1,
+                 "its old log can give another state on Debian 12 than on 13, so it waits for a leader's state; if "
+                 "that lasts, "
+                 "restart it with --written-on debian12 or debian13, naming the system that wrote the log "
+                 "(tidelock help upgrading)");
     use(replica, DIALECT_NONE);
 }
 
@@ -66,6 +66,11 @@ void dialect_turn(struct replica *replica)
         return;
     if (rules->evidence == DIALECT_AMBIGUOUS)
         give_up_state(replica);
+    if (replica->notes.last_seal.index != 0) { /* A restart would use the seal's dialect too. */
+        rules->evidence = DIALECT_RECORDED;
+        use(replica, dialect_of_fingerprint(replica->notes.last_seal.fingerprint));
+        return;
+    }
     const struct peer *model = find_model(replica);
     if (model != NULL && model->hello.dialect != DIALECT_NONE)
         use(replica, model->hello.dialect);

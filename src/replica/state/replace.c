@@ -11,7 +11,6 @@
 #include "replica/log/log.h"
 #include "replica/replica_private.h"
 #include "replica/shared/gate.h"
-#include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "replica/snapshot/policy.h"
 #include "replica/snapshot/receive.h"
@@ -77,8 +76,6 @@ void replace_swapped(struct replica *replica, struct machine_job *job)
 {
     const struct snapshot_receiver *receive = &replica->snapshots.receive;
     const bool diverged = replica->agreement.differs;
-    const bool replay_differs =
-        replica->divergence.state != DIVERGE_NONE && (replica_is_unverified(replica) || replica->rebuild.lost);
     snapshot_receive_swapped(replica, job->built);
     job->built = NULL;
     replica->applier.applied = receive->head.index;
@@ -88,7 +85,7 @@ void replace_swapped(struct replica *replica, struct machine_job *job)
     apply_catalog(replica, job);
     digest_swapped(replica);
     snapshot_receive_end_install(replica, diverged);
-    if (replay_differs) /* Otherwise the next start would replay the same entries. */
+    if (replica->divergence.state != DIVERGE_NONE) /* Otherwise the next start would replay the same entries. */
         snapshot_policy_request(replica, replica->applier.applied);
     if (replica->applier.applied >= replica->sealing.awaited.index)
         replica->sealing.awaited.index = 0;

@@ -27,11 +27,6 @@ enum dialect dialect_parse(const char *name)
     return DIALECT_NONE;
 }
 
-const char *dialect_name(enum dialect dialect)
-{
-    return dialects[dialect].name;
-}
-
 enum dialect dialect_from_environment(void)
 {
     return dialect_parse(getenv("TIDELOCK_WRITTEN_ON"));
@@ -52,15 +47,18 @@ static enum dialect detect(void)
     return omits ? DIALECT_DEBIAN_12 : DIALECT_DEBIAN_13;
 }
 
-enum dialect dialect_default(void)
+enum dialect dialect_linked(void)
 {
     static _Atomic enum dialect linked; /* threads that race store the same value */
-    const enum dialect named = dialect_from_environment();
-    if (named != DIALECT_NONE)
-        return named;
     if (atomic_load(&linked) == DIALECT_NONE)
         atomic_store(&linked, detect());
     return atomic_load(&linked);
+}
+
+enum dialect dialect_default(void)
+{
+    const enum dialect named = dialect_from_environment();
+    return named != DIALECT_NONE ? named : dialect_linked();
 }
 
 uint64_t dialect_fingerprint(enum dialect dialect)

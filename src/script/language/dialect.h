@@ -13,13 +13,13 @@ enum dialect { DIALECT_NONE, DIALECT_DEBIAN_12, DIALECT_DEBIAN_13 };
 /* Accepts "debian12" and "debian13". Returns NONE for NULL or anything else. */
 enum dialect dialect_parse(const char *name);
 
-/* The inverse of dialect_parse; "none" for NONE. */
-const char *dialect_name(enum dialect dialect);
+/* The dialect that 0.3.0 had with the linked LuaJIT. */
+enum dialect dialect_linked(void);
 
 /* The dialect that TIDELOCK_WRITTEN_ON names, or NONE. */
 enum dialect dialect_from_environment(void);
 
-/* The dialect of the environment, or else the one that 0.3.0 had with the linked LuaJIT. Never NONE. */
+/* The dialect of the environment, or else the linked one. Never NONE. */
 enum dialect dialect_default(void);
 
 /* The fingerprint that 0.3.0 announces on that system. For NONE, the fingerprint of runtime 4 and later. */
