@@ -115,7 +115,9 @@ describe('the table of callers, requests and protocols', function()
       return tonumber((assert(said:match '^(%d+) cells\n$', said)))
     end
     -- Seals, and the leader's observations of the members, may come at any time.
-    local function entries() return (p:says('log cat ' .. p:path 'n1', 0):gsub('[^\n]*observation[^\n]*\n', ''):gsub('[^\n]*seal of[^\n]*\n', '')) end
+    local function entries()
+      return (p:says('log cat ' .. p:path 'n1', 0):gsub('[^\n]*observation[^\n]*\n', ''):gsub('[^\n]*seal of[^\n]*\n', ''))
+    end
     local before = entries()
     local denied = try 'denied'
     assert.equal(before, entries())
