@@ -93,7 +93,7 @@ describe('a damaged snapshot', function()
     p:ready()
     for id = 1, 3 do
       logs(id, 'makes its state from its past and the log')
-      p:says('log verify ' .. p:path('n' .. id), 0)
+      p:wait('its files are whole', function() return is_whole(id) end) -- a file without a head is replaced only after the start
       p:says('query kv.get colour' .. at(id), 0, 'teal')
     end
   end)
