@@ -1,6 +1,6 @@
 -- cli/version.lua
 return {
-  summary = 'print the version of tidelock, and its commit', part = 'Reference', pages = 'running',
+  summary = 'print the version of tidelock, and its commit', part = 'Reference', pages = 'upgrading',
   usage = 'tidelock version [--json]\n\n  --json   {"commit":...,"luajit":...,"version":...}',
   options = { json = 'flag' },
   run = function(options, rest, cli)

@@ -236,7 +236,8 @@ describe('the manual', function()
     local SERVE = '--listen 127.0.0.1:7301 --cluster 1=127.0.0.1:7301'
     local words = {
       http = { ['--seed 17'] = '--seed 1' },
-      running = { ['/tmp/t'] = 't', ['-TERM PID'] = '-TERM $(cat node2.pid)', ['DIR ...'] = 't2 --listen 127.0.0.1:7302' },
+      running = { ['/tmp/t'] = 't' },
+      upgrading = { ['/tmp/t'] = 't', ['-TERM PID'] = '-TERM $(cat node2.pid)', ['DIR ...'] = 't2 --listen 127.0.0.1:7302' },
       scripts = { ['FILE ARG...'] = 'run.lua', ['SCRIPT'] = 'run.lua', ['1..1000'] = '1..1' },
       security = { ['cluster.key ...'] = 'cluster.key --data n1 --machine examples/kv.lua ' .. SERVE },
       sessions = { ['8123.1-89abcdef'] = '1' },
@@ -255,7 +256,7 @@ describe('the manual', function()
     }
 
     -- Pages that change the cluster have one of their own, which begins with so many nodes. The others share three.
-    local founders = { deploy = 1, incidents = 3, limits = 1, members = 3, running = 0, security = 0, trials = 1 }
+    local founders = { deploy = 1, incidents = 3, limits = 1, members = 3, running = 0, security = 0, trials = 1, upgrading = 0 }
 
     local function begin(count)
       local p, line = P.new(6), {}
@@ -275,6 +276,7 @@ describe('the manual', function()
     local left_out = {}
     for name, text in pairs(pages) do
       local commands = {}
+      if name == 'upgrading' then text = pages.running .. text end -- it restarts a node that the other page has started
       for _, command in ipairs(console.commands(text)) do
         local why
         for start in pairs(not_run) do if command.line:sub(1, #start) == start then why = start end end
