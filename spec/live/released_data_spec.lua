@@ -189,6 +189,22 @@ for _, recording in ipairs(RECORDINGS) do describe('a directory of ' .. recordin
     assert.equal('20\n', p:says('query shop.paid', 0))
   end)
 
+  it('is not guessed at by a node or a tool, and needs its system named only once', function()
+    local named, at = p.binary, ('at %d -e shop.paid --data %s'):format(facts.steps.index, p:path 'node')
+    unpack_to('steps', 'node')
+    p:says(at, 0, '20')
+    p.binary = P.BIN
+    assert.matches('TIDELOCK_WRITTEN_ON', (select(2, p:run(at))))
+    p:says(('start --id 1 --data %s --listen 127.0.0.1:%d %s'):format(p:path 'node', p.ports[1], elsewhere), 78, '--written-on')
+    p.binary = named
+    p:start(1, 'node', elsewhere)
+    p:ready()
+    p:says('query shop.paid', 0)
+    p:stop(1)
+    p.binary = P.BIN
+    assert.equal('20\n', p:says(at, 0))
+  end)
+
   it('keeps the outcome of a command that exceeds the budget only on Debian 13', function()
     open 'budget'
     assert.equal(facts.quotes .. '\n', p:says('query shop.quotes', 0))

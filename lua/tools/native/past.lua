@@ -42,6 +42,15 @@ function past.size(piece) return type(piece) == 'string' and #piece or tonumber(
 
 function past.applied(m) return tonumber(C.machine_applied(m.m)) end
 
+-- Whether the machine's runtime is so old that the dialect matters.
+function past.has_dialect(m)
+  local status = ffi.new 'struct machine_status'
+  C.machine_get_status(m.m, status)
+  return status.runtime < C.RUNTIME_SEALED
+end
+
+function past.set_dialect(m, dialect) C.machine_set_dialect(m.m, dialect) end
+
 -- Returns a machine's digest after a recent entry; nil: it does not know it.
 function past.digest_at(m, index)
   local digest = ffi.new 'struct hash128'
@@ -68,14 +77,15 @@ end
 
 --- Lists the seals among records: the entry `at` says that the cluster had `digest` after the entry `index`.
 ---@param records string
----@return { at: integer, index: integer, digest: string }[]
+---@return { at: integer, index: integer, digest: string, dialect: integer }[]
 function past.seals(records)
   local seals, entry, seal, offset = {}, ffi.new 'struct entry', ffi.new 'struct log_seal', 0
   local rest = native.slice(records)
   while offset < #records and C.entry_decode(rest, entry) == C.STATUS_OK do
     if C.log_seal_read(entry, seal) then
       local digest = native.hex(seal.digest.hi) .. native.hex(seal.digest.lo)
-      seals[#seals + 1] = { at = tonumber(entry.index), index = tonumber(seal.index), digest = digest }
+      seals[#seals + 1] = { dialect = tonumber(C.dialect_of_fingerprint(seal.fingerprint)),
+        at = tonumber(entry.index), index = tonumber(seal.index), digest = digest }
     end
     rest.data, rest.size, offset = rest.data + entry.size, rest.size - entry.size, offset + entry.size
   end

@@ -8,6 +8,7 @@
 -- All functions return nil, why when they fail; source:error() is then the error of the cluster, if it gave one.
 local native, node_files = require 'tools.native.past', require 'tools.replay.past_node'
 local machine, stamp_search = require 'tools.native.machine', require 'tools.replay.stamp_search'
+local dialect = require 'tools.replay.dialect'
 
 local past, methods = {}, {}
 methods.__index = methods
@@ -137,8 +138,7 @@ function methods:prepare(m)
   return true
 end
 
--- Returns a machine with the state of one of self.starts.
-function methods:load(start, options)
+local function load(self, start, options)
   local m, why
   if start.index == 0 then m = machine.make(options or {}) else m, why = self.files:load(start, options or {}) end
   if not m then return nil, why end
@@ -146,6 +146,20 @@ function methods:load(start, options)
   if ok then return m end
   m:close()
   return nil, wrong
+end
+
+-- Returns a machine with the state of one of self.starts.
+function methods:load(start, options)
+  local m, why = load(self, start, options)
+  if not m or not native.has_dialect(m) then return m, why end
+  local found
+  found, why = dialect.find(self, start.index, function() return load(self, start) end)
+  if found then
+    native.set_dialect(m, found)
+    return m
+  end
+  m:close()
+  return nil, why
 end
 
 -- Applies the entries up to `index` to a machine, without answers. after_piece(applied), if given, is called between two pieces.
