@@ -106,6 +106,18 @@ local function lacks_memory(node) return node.parked_for == 'memory' or not node
 -- True if the node is parked because the cluster needs another version. A rebuild would not help.
 function overview.is_too_old(node) return (node.parked_why or ''):find('version of tidelock', 1, true) ~= nil end
 
+--- Whether a parked node can get the leader's state: a majority of the voters must confirm the snapshot.
+---@param list table[] the statuses of all nodes
+---@return boolean
+function overview.can_rebuild(list)
+  local leads, margin = false, 0
+  for _, node in ipairs(list) do
+    leads = leads or node.role == 'leader' and node.parked_at == 0
+    if node.voter and not lost_snapshot(node) then margin = margin + (node.parked_at == 0 and 1 or -1) end
+  end
+  return leads and margin > 0
+end
+
 -- Finds the problem of one node, up or down. -> the problem, what to do about it; nil: none
 local function trouble_of(node, list)
   if node.down then return overview.why_down(node) end
@@ -115,11 +127,13 @@ local function trouble_of(node, list)
   if node.waits then return 'waits: ' .. node.parked_why end
   if (node.parked_at or 0) > 0 then
     if overview.is_too_old(node) then return ('is parked at entry %.0f'):format(node.parked_at), 'upgrade it (tidelock help upgrading)' end
-    for _, other in ipairs(list) do
-      if other.role == 'leader' and other.parked_at == 0 then
-        return ('is parked at entry %.0f'):format(node.parked_at), lost_snapshot(node) and "it takes the leader's state by itself"
-          or ('tidelock rebuild %.0f gives it the state of the others'):format(node.id)
-      end
+    if node.parked_for == 'dialect' then
+      return "waits for the leader's state, because its old log is ambiguous", 'upgrade no further node yet. If this lasts, copy its '
+        .. 'directory, and restart it with --written-on and the system on which the old version ran (tidelock help upgrading)'
+    end
+    if overview.can_rebuild(list) then
+      return ('is parked at entry %.0f'):format(node.parked_at), lost_snapshot(node) and "it takes the leader's state by itself"
+        or ('tidelock rebuild %.0f gives it the state of the others'):format(node.id)
     end
     local page = lost_snapshot(node) and 'disks' or 'consistency'
     return ('is parked at entry %.0f'):format(node.parked_at), ('its row says why (tidelock help %s)'):format(page)

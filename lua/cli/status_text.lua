@@ -6,7 +6,7 @@ local text = {}
 -- Explains a parked node, and what to do about it while other nodes serve.
 local function parked(node, others)
   if node.waits then return '  WAITS: ' .. node.parked_why end
-  local may_rebuild = others and node.parked_for ~= 'snapshot' and not overview.is_too_old(node)
+  local may_rebuild = others and node.parked_for ~= 'snapshot' and node.parked_for ~= 'dialect' and not overview.is_too_old(node)
   return ('  PARKED at entry %d: %s%s'):format(node.parked_at, node.parked_why,
     may_rebuild and ("; tidelock rebuild %d: it takes the leader's state"):format(node.id) or '')
 end
@@ -22,10 +22,9 @@ end
 
 -- Adds a row for each member, then lines about snapshots and states.
 local function add_nodes(lines, list)
-  local commit, others = 0, false
+  local commit, others = 0, overview.can_rebuild(list)
   for _, node in ipairs(list) do
     commit = math.max(commit, node.commit or 0)
-    others = others or node.role == 'leader' and node.parked_at == 0
   end
   for _, node in ipairs(list) do
     if node.down then

@@ -178,7 +178,9 @@ describe('the first line of status', function()
 
   it('is followed by who is in trouble, and the way out', function()
     assert.equal('node 2 (h:2) is parked at entry 7: tidelock rebuild 2 gives it the state of the others',
-      says { node(1), node(2, { parked_at = 7 }) }[2])
+      says { node(1), node(2, { parked_at = 7 }), node(3) }[2])
+    assert.not_matches('rebuild', says { node(1), node(2, { parked_at = 7 }), node(3, { parked_at = 7 }) }[2])
+    assert.matches('--written-on', says { node(1), node(2, { parked_at = 7, parked_for = 'dialect' }), node(3) }[2], 1, true)
     assert.equal('node 2 (h:2) is refused: an older copy', says { node(1), down(2, { why = 'an older copy' }) }[2])
     assert.equal('node 2 (h:2) has a disk that is nearly full: free some space there', says { node(1), node(2, { full = true }) }[2])
   end)

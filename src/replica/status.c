@@ -193,7 +193,11 @@ static void pack_parked(const struct replica *replica, struct buffer *out)
     raft_index parked_at = 0;
     const char *parked = replica_parked(replica, &parked_at);
     pack_field_u64(out, "parked_at", parked != NULL ? parked_at : 0);
-    pack_field_text(out, "parked_for", slice_text(parked != NULL ? causes[replica->machine.parked_for] : ""));
+    const bool is_ambiguous = replica->rebuild.lost && replica->machine.parked_for == PARKED_FOR_OTHER;
+    pack_field_text(out, "parked_for",
+                    slice_text(parked == NULL ? ""
+                               : is_ambiguous ? "dialect"
+                                              : causes[replica->machine.parked_for]));
     pack_field_text(out, "parked_why", slice_text(parked != NULL ? parked : ""));
 }
 

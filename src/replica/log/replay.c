@@ -113,8 +113,13 @@ enum status log_find_dialect(struct disk *disk, struct storage *storage, const s
     machine_get_status(recovered->machine, &start);
     recovered->evidence = DIALECT_RECORDED;
     const bool named = machine_written_on(options) != DIALECT_NONE;
-    if (!(named && options->ignores_seals))
-        machine_set_dialect(recovered->machine, dialect_of_fingerprint(seal.fingerprint));
+    const enum dialect sealed =
+        named && options->ignores_seals ? DIALECT_NONE : dialect_of_fingerprint(seal.fingerprint);
+    if (named && sealed != DIALECT_NONE && sealed != machine_written_on(options))
+        LOG(LOG_WARN, "log",
+            "--written-on is ignored, because the log is sealed as that of the other system (tidelock help "
+            "upgrading)");
+    machine_set_dialect(recovered->machine, sealed);
     if (seal.index != 0 || named || start.runtime >= RUNTIME_SEALED ||
         machine_runtime_newest(options) < RUNTIME_SEALED)
         return STATUS_OK;

@@ -35,8 +35,9 @@ enum dialect_evidence {
 
 /* The reason for refusing a log whose dialect is ambiguous. */
 #define REPLICA_AMBIGUOUS_LOG                                                                                      \
-    "its log is from tidelock 0.3.0 or older, and can give another state on Debian 12 than on 13: name the "       \
-    "system that wrote it with --written-on debian12 or debian13 (tidelock help upgrading)"
+    "its log is from tidelock 0.3.0 or older, and can give another state on Debian 12 than on 13: copy its "       \
+    "directory, and then name the system on which the old version ran, with --written-on debian12 or debian13; a " \
+    "wrong answer can lose writes (tidelock help upgrading)"
 
 struct replica_recovered {
     struct machine *machine;          /* as the snapshot has it, or a new one; the caller's */

@@ -51,7 +51,7 @@ void seals_check(struct replica *replica)
     snprintf(
         why, sizeof why,
         "its replay of the log up to entry %llu differs from what the cluster acknowledged; the log is intact: "
-        "start the node with the build of tidelock that wrote it, or rebuild it if the leader is healthy",
+        "start the node with the build of tidelock that wrote it, or rebuild it if a majority is healthy",
         (unsigned long long)broken);
     diverge_park(replica, broken, why);
 }
