@@ -34,6 +34,19 @@ uint64_t replica_world_installed(const struct replica_world *world)
     return world->installed;
 }
 
+bool replica_world_has_sealed(const struct replica_world *world, const struct replica_world_status *state)
+{
+    const struct hash128 digest = {.hi = state->digest_hi, .lo = state->digest_lo};
+    for (uint32_t i = 0; i < world->options.nodes; i++) {
+        if (world->nodes[i].storage == NULL)
+            continue;
+        const struct log_seal seal = storage_last_seal(world->nodes[i].storage);
+        if (seal.index >= state->applied || log_seal_matches(&seal, digest))
+            return true;
+    }
+    return false;
+}
+
 uint64_t replica_world_committed(const struct replica_world *world)
 {
     raft_term term = 0;

@@ -465,6 +465,8 @@ void checker_applied(struct invariant_checker *checker, uint32_t number, const s
 {
     struct seen *seen = &checker->seen[number];
     raft_index index = status->applied;
+    if (status->broken_seal != 0 && !seen->distrusted)
+        checker_break(checker, "a machine contradicts a seal", status->broken_seal, number + 1);
     if (index == 0 || status->parked_at != 0)
         return;
     if (index < seen->applied)

@@ -171,6 +171,8 @@ uint64_t replica_world_disk_bytes(struct replica_world *world, uint32_t node);
 /* Snapshots that came to count because they were taken, and leaders' that were installed, in all lives. */
 uint64_t replica_world_taken(const struct replica_world *world);
 uint64_t replica_world_installed(const struct replica_world *world);
+/* Whether the log of a running node has a seal that covers this state, which some node had. */
+bool replica_world_has_sealed(const struct replica_world *world, const struct replica_world_status *state);
 /* The highest index that was ever committed. */
 uint64_t replica_world_committed(const struct replica_world *world);
 

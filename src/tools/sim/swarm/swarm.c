@@ -661,6 +661,26 @@ static void verdicts(struct swarm *swarm)
     }
 }
 
+/* The leader's state must get a seal without the help of a further write. A snapshot is as good: a majority has confirmed
+ * it, and the seal may have been compacted. */
+static void await_seal(struct swarm *swarm)
+{
+    const uint64_t until = swarm_now(swarm) + LIVENESS_MS + (uint64_t)LIVENESS_ELECTIONS * swarm->election_ms;
+    const uint32_t leader = replica_world_leader(swarm->world);
+    struct replica_world_status state;
+    if (leader == REPLICA_WORLD_NOBODY)
+        return;
+    replica_world_status(swarm->world, leader, &state);
+    while (swarm->report->broken == NULL && state.snapshot < state.applied &&
+           !replica_world_has_sealed(swarm->world, &state)) {
+        if (swarm_now(swarm) >= until)
+            say_unsettled(swarm, "the last write is not sealed");
+        swarm_run_to(swarm, swarm_now(swarm) + 5);
+        if (swarm->watch_at <= swarm_now(swarm))
+            watch(swarm, 1);
+    }
+}
+
 /* Begins a phase. A failure that was found before belongs to the previous one. */
 static void enter_phase(struct swarm *swarm, const char *phase)
 {
@@ -730,6 +750,7 @@ static void run_phases(struct swarm *swarm, struct swarm_report *report)
     const char *wrong = report->broken == NULL ? swarm_settle_streams(swarm) : NULL;
     if (wrong != NULL)
         swarm_broke(swarm, wrong);
+    await_seal(swarm);
     if (swarm->puts_back && report->broken == NULL) {
         enter_phase(swarm, "older copies");
         if (swarm_put_back(swarm)) {
