@@ -4,6 +4,7 @@ local mutants = require 'spec.mutants.init'
 local sh = require 'spec.support.sh'
 
 local WORK = 'build/mutants'
+local CONTROL_LIBRARY = WORK .. '/control-library'
 local TIMEOUT_SECONDS = 120
 
 ---@param name string
@@ -44,7 +45,7 @@ unset SEEDS GOLDEN
 ulimit -c 0
 job=$(dirname "$0")
 exec 3>&1 > "$job/log" 2>&1 < /dev/null
-if %s; then timeout --foreground %d %s 3>&-; status=$?; else status=build; fi
+if %s; then %s 3>&-; status=$?; else status=build; fi
 rm -f "$job/tidelock" "$job/libcore.so"
 echo "${job##*/} $status" >&3
 ]]
@@ -54,7 +55,11 @@ echo "${job##*/} $status" >&3
 ---@param build string the command that makes it
 ---@param mutant Mutant
 local function write_job(name, folder, build, mutant)
-  write(('%s/%s/job.sh'):format(WORK, name), JOB:format(folder, build, TIMEOUT_SECONDS, finder(mutant)))
+  local command = ('timeout --foreground %d %s'):format(TIMEOUT_SECONDS, finder(mutant))
+  if mutant.seed and folder ~= CONTROL_LIBRARY then
+    command = ('sh spec/mutants/search.sh %d %s %d%s'):format(TIMEOUT_SECONDS, CONTROL_LIBRARY, mutant.seed, mutant.wear and ' wear' or '')
+  end
+  write(('%s/%s/job.sh'):format(WORK, name), JOB:format(folder, build, command))
 end
 
 -- Runs the jobs on all cores, and calls `report` as each one finishes.
@@ -74,7 +79,7 @@ local function run_controls(chosen)
   local names, seen, passed = {}, {}, 0
   for _, mutant in ipairs(chosen) do
     local binary = mutant.scenario ~= nil
-    local folder = WORK .. (binary and '/control-binary' or '/control-library')
+    local folder = binary and WORK .. '/control-binary' or CONTROL_LIBRARY
     if not seen[folder] then assert(sh(('mkdir -p %s && %s'):format(folder, link(binary, folder))) == 0, 'cannot link ' .. folder) end
     if not seen[finder(mutant)] then
       names[#names + 1] = mutant.name .. '.control'
@@ -111,6 +116,15 @@ end
 local OUTCOMES = { ['0'] = 'SURVIVED', ['1'] = 'caught', ['134'] = 'caught' }
 local ERRORS = { build = 'does not build', ['124'] = 'timed out' }
 
+---@param name string
+---@return string? seed the one that the search found in place of the row's
+local function seed_found(name)
+  local file = assert(io.open(('%s/%s/log'):format(WORK, name)))
+  local log = file:read '*a'
+  file:close()
+  return log:match 'found by seed (%d+)\n$'
+end
+
 ---@param chosen Mutant[]
 ---@return boolean all_caught
 local function run_mutants(chosen)
@@ -123,6 +137,8 @@ local function run_mutants(chosen)
     local outcome = OUTCOMES[status] or 'ERROR'
     counts[outcome] = counts[outcome] + 1
     local detail = outcome == 'ERROR' and (' %s: %s/%s/log'):format(ERRORS[status] or 'exited with ' .. status, WORK, name) or ''
+    local seed = outcome == 'caught' and seed_found(name)
+    if seed then detail = (' by seed %s: update its row'):format(seed) end
     print(('%-9s %s%s'):format(outcome, name, detail))
   end)
   print(('%d of %d mutants caught, %d survived, %d errors'):format(counts.caught, #chosen, counts.SURVIVED, counts.ERROR))
