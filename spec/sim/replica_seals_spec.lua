@@ -1,12 +1,14 @@
 -- The log carries the agreed digests, and a replay that contradicts them is refused (replica/state/seals.c).
 local core = require 'spec.support.core'
+local room = require 'spec.support.room'
 local seeds = require 'spec.support.seeds'
 local W = require 'spec.support.replicas'
-local C = W.C
+local C = core.load('tools/sim/cluster/world_private.h')
 
 local bundles = W.bundles { counter = [[
 return { name = 'counter', version = 1, state = { count = 'map' },
-  commands = { add = function(ctx) ctx.db.count:add('n', 2) ctx.emit('added', 'n') end },
+  commands = { add = function(ctx) ctx.db.count:add('n', 2) ctx.emit('added', 'n') end,
+    hoard = function() local t = {} for i = 1, 60 do t[i] = ('x'):rep(100000 + i) end return #t end },
   queries = { value = function(ctx) return ctx.db.count:get 'n' or 0 end } }]] }
 
 local function add(w) assert.is_true(w:call(w:leader(), 'counter.add').ok) end
@@ -96,6 +98,36 @@ describe('a replay that differs', function()
     assert.equal(snapshot, w:status(0).snapshot)
   end)
 
+  it('reaches no client or file while it is still under way', function()
+    local w = W.formed { bundles = bundles, election_ms = 1000 }
+    add(w)
+    w:settle()
+    each(w, function(_, node) assert.is_true(w:snapshot(node).ok) end)
+    -- The replay takes several reads, and meets no seal before its end, because the followers report their digests late.
+    local node = w:leader()
+    for i = 1, 2 do C.replica_world_hang_machine(w.world, (node + i) % 3, 1000) end
+    for _ = 1, 40 do assert.is_true(w:call(node, 'counter.add', ('x'):rep(200000)).ok) end
+    w:settle()
+    local snapshot = w:status(node).snapshot
+    each(w, W.crash)
+    w.world.options.snapshots.entries = 5
+    start_wrong(w, node)
+    C.replica_world_hang_machine(w.world, node, 100)
+    local watch = assert(w:watch(node, 'counter', nil, nil, tostring(tonumber(snapshot))))
+    local asked = {}
+    for _, name in ipairs { 'counter.value', 'counter.unknown', 'tidelock.members' } do
+      asked[#asked + 1] = w:ask(node, { stale = true, query = true }, name)
+    end
+    for _ = 1, 1000 do
+      if w:status(node).parked then break end
+      assert.same({}, (w:events(watch)))
+      assert.is_false(room.has_file(w, node, 'snapshot.new'))
+      w:run(1)
+    end
+    refuses(w, node)
+    for _, request in ipairs(asked) do assert.equal('PARKED', w:wait(request).code) end
+  end)
+
   it('on a majority does not outvote the correct node', function()
     local w = cluster(3)
     endings['a crash'](w)
@@ -120,6 +152,25 @@ describe('a replay that differs', function()
     for i = 1, 3 do start_wrong(w, (leader + i) % 5) end
     w:run(3000)
     for i = 0, 4 do assert.equal(i >= 1 and i <= 3, w:status((leader + i) % 5).parked) end
+  end)
+
+  it('on a majority that only now receives the seal does not outvote the correct node', function()
+    for seed = 1, seeds.some(100) do
+      local w = W.formed { seed = seed, bundles = bundles, write_ms_max = 1 + seed % 5 * 10 }
+      add(w)
+      w:settle()
+      each(w, function(_, node) assert.is_true(w:snapshot(node).ok) end)
+      local leader = w:leader()
+      local written = w:call(leader, 'counter.add').index
+      while w:status(leader).last == written do w:run(1) end
+      for i = 1, 2 do w:crash((leader + i) % 3) end
+      w:run(100)
+      w:crash(leader)
+      w:start(leader)
+      for i = 1, 2 do start_wrong(w, (leader + i) % 3) end
+      w:run(5000)
+      each(w, function(_, node) assert.equal(node ~= leader, w:status(node).parked, 'seed ' .. seed .. ': ' .. why(w, node)) end)
+    end
   end)
 
   it('cannot be skipped', function()
@@ -160,6 +211,21 @@ describe('seals', function()
     endings['a crash'](w)
     w:start(0)
     assert.equal(4, w:wait(stale(w, 0)).value)
+  end)
+
+  it('forbid the skip of an entry that only a replay cannot apply', function()
+    local w = W.formed { nodes = 1, bundles = bundles, lua_bytes_max = 64 * room.MB }
+    assert.equal(60, w:call(0, 'counter.hoard').value)
+    endings['a crash'](w)
+    -- A lower limit, of which the node has no record, stands for a build that needs more memory.
+    local identity = w:identity(0)
+    identity.lua_bytes = 4 * room.MB
+    assert(C.identity_save(room.disk(w, 0), identity) == C.STATUS_OK)
+    C.replica_world_memory(w.world, 0, identity.lua_bytes)
+    w:start(0)
+    w:run(1000)
+    local reply = w:wait(w:ask(0, { timeout = 8000 }, 'tidelock.skip', tonumber(w:status(0).parked_at)))
+    assert.matches('a majority has applied this entry', reply.message)
   end)
 
   it('do not delay the stop of an idle follower', function()

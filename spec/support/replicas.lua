@@ -280,9 +280,9 @@ end
 
 -- Returns the identity on a node's disk.
 function W:identity(node)
-  local identity = ffi.new('struct identity[1]')
+  local identity = ffi.new('struct identity')
   assert(tonumber(C.identity_load(C.replica_world_disk(self.world, node), identity, core.buffer())) == 0)
-  return identity[0]
+  return identity
 end
 
 -- For how long it may have promised not to help others to lead.

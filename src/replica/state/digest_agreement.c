@@ -149,6 +149,14 @@ static bool some_owe(const struct replica *replica)
     return false;
 }
 
+/* A voter that started without the last seal checks its replay only when it applies that entry. At an earlier index, wrong
+ * replays could outvote a new leader whose state matches the seal. */
+static bool precedes_inherited_seal(const struct replica *replica, raft_index index)
+{
+    return replica->notes.last_seal.index != 0 && index < replica->notes.last_seal_at &&
+           raft_term_at(replica->core.raft, index) != replica->core.effects.term;
+}
+
 /* Names the next index, when the one before has had its time. */
 static void name(struct replica *replica)
 {
@@ -166,6 +174,8 @@ static void name(struct replica *replica)
             next = replica->applier.applied == replica->log.last_index || step <= digests->named.index
                        ? replica->applier.applied
                        : step;
+        if (wanted == 0 && precedes_inherited_seal(replica, next))
+            return;
     }
     if (next == digests->named.index)
         return;
