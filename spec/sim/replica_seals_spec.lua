@@ -106,7 +106,11 @@ describe('a replay that differs', function()
     -- The replay takes several reads, and meets no seal before its end, because the followers report their digests late.
     local node = w:leader()
     for i = 1, 2 do C.replica_world_hang_machine(w.world, (node + i) % 3, 1000) end
-    for _ = 1, 40 do assert.is_true(w:call(node, 'counter.add', ('x'):rep(200000)).ok) end
+    for i = 1, 60 do
+      assert.is_true(w:call(node, 'counter.add', ('x'):rep(200000)).ok)
+      -- A busy node takes snapshots only at multiples of this step.
+      for _ = 1, i == 20 and C.MACHINE_DIGEST_STEP or 0 do w:ask(node, {}, 'counter.add') end
+    end
     w:settle()
     local snapshot = w:status(node).snapshot
     each(w, W.crash)
