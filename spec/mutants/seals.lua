@@ -6,7 +6,7 @@ return {
     spec = 'sim/replica_seals', case = 'while it is still under way' },
   { name = 'replay_matches_any_seal', fault = 'A starting node does not compare its digest with the last seal.',
     file = 'replica/state/seals.c', find = 'log_seal_matches(awaited, replica->machine.digest)', replace = 'true',
-    spec = 'sim/replica_seals', case = 'while it is still under way' },
+    spec = 'sim/replica_seals', case = 'cannot commit the only seal' },
   { name = 'machine_ignores_seals', fault = 'A machine applies a seal without checking it.',
     file = 'machine/machine.c', find = 'machine->broken_seal = seal.index;', replace = 'return;',
     spec = 'sim/replica_seals', case = 'that only now receives the seal' },

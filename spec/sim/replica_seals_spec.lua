@@ -98,12 +98,24 @@ describe('a replay that differs', function()
     assert.equal(snapshot, w:status(0).snapshot)
   end)
 
+  it('is refused by a node that cannot commit the only seal after its snapshot', function()
+    local w = W.formed { bundles = bundles }
+    add(w)
+    w:settle()
+    assert.is_true(w:snapshot(0).ok)
+    add(w)
+    w:settle()
+    each(w, W.crash)
+    start_wrong(w, 0)
+    refuses(w, 0)
+  end)
+
   it('reaches no client or file while it is still under way', function()
     local w = W.formed { bundles = bundles, election_ms = 1000 }
     add(w)
     w:settle()
     each(w, function(_, node) assert.is_true(w:snapshot(node).ok) end)
-    -- The replay takes several reads, and meets no seal before its end, because the followers report their digests late.
+    -- The replay takes several reads, and meets its first seal near its end, because the followers report their digests late.
     local node = w:leader()
     for i = 1, 2 do C.replica_world_hang_machine(w.world, (node + i) % 3, 1000) end
     for i = 1, 60 do
