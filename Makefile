@@ -43,7 +43,7 @@ LAB_NEEDS   := clang:clang wasm-ld:lld /usr/lib/wasm32-wasi/libc.a:wasi-libc lib
 debian_python = $(foreach name,$(1),/usr/lib/python3/dist-packages/$(name):python3-$(name))
 WHEEL_NEEDS := $(call debian_python,build setuptools wheel)
 TEST_NEEDS  := gcc:gcc curl:curl luajit:luajit busted:lua-busted luacheck:lua-check clang:clang clang-format:clang-format \
-               clang-tidy:clang-tidy libclang_rt.asan-x86_64.a:libclang-rt-dev nm:binutils strace:strace \
+               clang-tidy:clang-tidy libclang_rt.asan-x86_64.a:libclang-rt-dev nm:binutils strace:strace pgrep:procps \
                /usr/share/i18n/charmaps:locales zlib.h:zlib1g-dev \
                redis-server:redis-server /usr/sbin/nginx:nginx /usr/sbin/haproxy:haproxy systemd-sysusers:systemd-standalone-sysusers \
                redis-cli:redis-tools /usr/lib/python3/dist-packages/redis:python3-redis hiredis/hiredis.h:libhiredis-dev \

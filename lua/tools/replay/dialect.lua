@@ -1,6 +1,6 @@
 -- tools/replay/dialect.lua: finds the dialect of old entries for a replay (src/script/language/dialect.h). Like a node, it never guesses.
 local native, machine = require 'tools.native.past', require 'tools.native.machine'
-local C = require 'tools.native'.C
+local C = require 'tools.native'.C --[[@as table]]
 
 local dialect = {}
 
