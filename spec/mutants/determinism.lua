@@ -95,6 +95,16 @@ return {
     find = 'if (status == STATUS_OK && !taking->options->lossy) status = write_indexes(taking);',
     replace = '',
     spec = 'lua/index', case = 'gives what a scan gives, whatever commands did' },
+  { name = 'memory_counts_unwritten_registers',
+    fault = 'The memory of a call includes what earlier calls have left in its registers.',
+    file = 'script/language/held.c', find = 'written[lowest + 1] = false;', replace = '',
+    spec = 'lua/call_bytes', case = 'measures a call alike' },
+
+  { name = 'memory_counts_cached_marks',
+    fault = 'The memory of a call includes caches that a restarted node lacks.',
+    file = 'script/language/held.c', find = [[bytes[0] != '\1']], replace = [[bytes[0] != '\2']],
+    spec = 'lua/call_bytes', case = 'measures a call alike' },
+
   { name = 'new_runtime_does_not_reload_modules',
     fault = 'Running nodes keep modules as an older runtime loaded them, unlike restarted nodes.',
     file = 'machine/code/reload.c', find = 'raises && !machine_reload(machine, number)', replace = 'false',

@@ -489,6 +489,7 @@ void machine_get_status(const struct machine *machine, struct machine_status *st
     status->quota_bytes = tree_user_bytes(machine->tree);
     status->footprint = tree_footprint(machine->tree);
     status->state_bytes = machine->limits.state_bytes;
+    status->call_bytes = machine->limits.call_bytes;
     status->migrating = machine->migration.mount[0] != 0;
     status->waiting = machine->waiting.mount[0] != 0;
     memcpy(status->migrating_mount, status->waiting ? machine->waiting.mount : machine->migration.mount,

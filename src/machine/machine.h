@@ -90,6 +90,7 @@ struct machine_status {
     uint64_t quota_bytes;  /* of the services' rows alone: the limit "quota" bounds them */
     uint64_t footprint;    /* of all rows (tree_footprint) */
     uint64_t state_bytes;  /* the limit of that name, which bounds the footprint */
+    uint64_t call_bytes;   /* the limit of that name */
     uint64_t sessions;
     uint64_t timers;        /* armed by ctx.at and ctx.after */
     uint64_t timers_failed; /* of timers, on_expire and on_session_end, since the state began */

@@ -18,6 +18,7 @@ enum { MIB = 1024 * 1024 };
 
 #define RUNTIME     "runtime"
 #define STATE_BYTES "state_bytes"
+#define CALL_BYTES  "call_bytes"
 
 static const struct {
     const char *name;
@@ -30,6 +31,7 @@ static const struct {
     {"args_bytes", MIB, 1024, MIB, offsetof(struct vm_limits, args_bytes)},
     {"batch", 1000, 1, 10 * 1000, offsetof(struct vm_limits, batch)},
     {"budget", BUDGET_INSTRUCTIONS, 100 * 1000, 1000 * 1000 * 1000, offsetof(struct vm_limits, budget)},
+    {CALL_BYTES, 0, 0, STATE_BYTES_MAX, offsetof(struct vm_limits, call_bytes)},
     {"depth", BUDGET_DEPTH, 20, BUDGET_DEPTH, offsetof(struct vm_limits, depth)},
     {"event_bytes", 4 * MIB, 1024, 8 * MIB, offsetof(struct vm_limits, event_bytes)},
     {"events", 1000, 0, 100 * 1000, offsetof(struct vm_limits, events)},
@@ -75,7 +77,8 @@ static size_t find(struct slice name)
 static bool is_own(size_t which)
 {
     return limit_rows[which].offset == offsetof(struct vm_limits, runtime) ||
-           limit_rows[which].offset == offsetof(struct vm_limits, state_bytes);
+           limit_rows[which].offset == offsetof(struct vm_limits, state_bytes) ||
+           limit_rows[which].offset == offsetof(struct vm_limits, call_bytes);
 }
 
 /* The limits of end users came with runtime 3. A row holds them only once they are changed. */
@@ -170,7 +173,10 @@ enum vm_outcome limits_change(struct machine *machine, struct slice payload, str
     if (pack_read_array(&reader, &count) != STATUS_OK || count != 2 || pack_read_text(&reader, &name) != STATUS_OK)
         return refuse(result, "a limit is changed by [name, value]");
     size_t which = find(name);
-    if (which < LIMITS && is_own(which) && which != find(slice_text(RUNTIME)) && machine->limits.runtime >= 3)
+    if (slice_equal(name, slice_text(CALL_BYTES)) && machine->limits.runtime >= 4)
+        return refuse(result, "the cluster derives call_bytes from the memory of its voters; to change it, start "
+                              "them with more memory, or with TIDELOCK_LUA_BYTES_MAX");
+    if (slice_equal(name, slice_text(STATE_BYTES)) && machine->limits.runtime >= 3)
         return refuse(result,
                       "the cluster derives state_bytes from the memory of its voters; to allow less, set quota");
     if (!can_change(which, machine->limits.runtime))
@@ -202,5 +208,13 @@ void limits_set_state_bytes(struct machine *machine, uint64_t bytes)
 {
     machine->limits.state_bytes = bytes;
     put_row(machine->tree, find(slice_text(STATE_BYTES)), bytes);
+    machine->catalog_version++;
+}
+
+void limits_set_call_bytes(struct machine *machine, uint64_t bytes)
+{
+    machine->limits.call_bytes = bytes;
+    put_row(machine->tree, find(slice_text(CALL_BYTES)), bytes);
+    vm_set_call_bytes(machine->vm, bytes);
     machine->catalog_version++;
 }

@@ -31,5 +31,6 @@ enum vm_outcome limits_change(struct machine *machine, struct slice payload, str
 /* The limit "runtime" becomes this number. Modules must be loaded by those rules (machine/code/reload.c). */
 void limits_set_runtime(struct machine *machine, uint64_t number);
 void limits_set_state_bytes(struct machine *machine, uint64_t bytes);
+void limits_set_call_bytes(struct machine *machine, uint64_t bytes);
 
 #endif

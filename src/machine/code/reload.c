@@ -99,6 +99,9 @@ enum vm_outcome machine_raise_runtime(struct machine *machine, struct slice payl
     uint64_t state_bytes = 0;
     if (number >= 3 && pack_read_u64(&reader, &state_bytes) == STATUS_OK && state_bytes <= STATE_BYTES_MAX)
         limits_set_state_bytes(machine, state_bytes);
+    uint64_t call_bytes = 0;
+    if (number >= 4 && pack_read_u64(&reader, &call_bytes) == STATUS_OK && call_bytes <= STATE_BYTES_MAX)
+        limits_set_call_bytes(machine, call_bytes);
     if (!raises)
         return VM_OK;
     limits_set_runtime(machine, number);

@@ -47,6 +47,7 @@ void machine_begin_rules(struct machine *machine, const struct machine_options *
 {
     const enum dialect named = machine_written_on(options);
     vm_set_rules(machine->vm, machine->limits.runtime);
+    vm_set_call_bytes(machine->vm, machine->limits.call_bytes);
     vm_set_dialect(machine->vm, named != DIALECT_NONE ? named : recorded);
     machine->dialect = machine->limits.runtime < RUNTIME_SEALED ? vm_dialect(machine->vm) : recorded;
 }

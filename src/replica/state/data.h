@@ -92,6 +92,7 @@ struct sealing {
 struct runtime_state {
     char why[256];        /* Why this node applies nothing under this leader. It is empty if the node does apply. */
     uint64_t newest;      /* The newest runtime number that this build supports. */
+    uint64_t call_bytes;  /* The memory that this node has for a call. */
     uint64_t said;        /* The state's runtime number, as this node's last HELLO named it. */
     raft_term awaited_in; /* The term in which this leader waits for members to name their runtimes. */
     uint64_t awaited_until; /* The boot_ms until which it waits. */

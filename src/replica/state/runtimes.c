@@ -12,7 +12,7 @@
  * returns waits for a leader like itself. If it meets that entry all the same, it parks there.
  *
  * From runtime 3 on, that entry also sets the limit state_bytes, to what the voter with the least memory has for the state.
- * The leader proposes another one when that number changes.
+ * From runtime 4 on, it sets call_bytes likewise. The leader proposes another one when these numbers change.
  */
 #include "replica/state/state.h"
 
@@ -100,19 +100,30 @@ static bool may_raise(const struct replica *replica)
             replica->applier.applied >= replica->proposals.last[ENTRY_RUNTIME].index);
 }
 
-/* A voter that has not been heard may have as little memory as the present limit says. A learner does not count: a small
+struct memory_limits {
+    uint64_t state_bytes, call_bytes;
+};
+
+static uint64_t lower(uint64_t least, uint64_t bytes)
+{
+    return bytes > 0 && bytes < least ? bytes : least;
+}
+
+/* A voter that has not been heard may have as little memory as the present limits say. A learner does not count: a small
  * one must not stop the cluster's writes. */
-static uint64_t find_state_bytes(struct replica *replica)
+static struct memory_limits find_memory_limits(struct replica *replica, uint64_t runtime)
 {
     const struct members *now = members_now(replica);
-    uint64_t least = memory_state_limit();
+    struct memory_limits least = {runtime >= 3 ? memory_state_limit() : 0,
+                                  runtime >= 4 ? replica->runtime.call_bytes : 0};
     for (size_t i = 0; now != NULL && i < now->count; i++) {
         if (now->list[i].id == replica->identity.id || (now->list[i].roles & MEMBER_VOTER) == 0)
             continue;
         const struct peer *peer = replica_peer(replica, now->list[i].id);
-        const uint64_t bytes =
-            peer != NULL && peer->hello.fingerprint != 0 ? peer->hello.state_bytes : replica->machine.state_bytes;
-        least = bytes > 0 && bytes < least ? bytes : least;
+        const bool heard = peer != NULL && peer->hello.fingerprint != 0;
+        least.state_bytes =
+            lower(least.state_bytes, heard ? peer->hello.state_bytes : replica->machine.state_bytes);
+        least.call_bytes = lower(least.call_bytes, heard ? peer->hello.lua_bytes : replica->machine.call_bytes);
     }
     return least;
 }
@@ -123,20 +134,26 @@ static void raise_runtime(struct replica *replica)
         return;
     const uint64_t common = find_common(replica);
     const uint64_t runtime = common > replica->machine.runtime ? common : replica->machine.runtime;
-    const uint64_t state_bytes = runtime >= 3 ? find_state_bytes(replica) : 0;
+    const struct memory_limits limits = find_memory_limits(replica, runtime);
     struct buffer payload = {0};
     if (runtime > replica->machine.runtime)
         LOG(LOG_INFO, "replica", "all members know runtime %llu: the cluster switches to it",
             (unsigned long long)common);
-    else if (state_bytes > 0 && state_bytes != replica->machine.state_bytes)
+    else if (limits.state_bytes > 0 && limits.state_bytes != replica->machine.state_bytes)
         LOG(LOG_INFO, "replica",
             "the voter with the least memory has %llu MiB for the state: this becomes the limit state_bytes",
-            (unsigned long long)(state_bytes >> 20));
+            (unsigned long long)(limits.state_bytes >> 20));
+    else if (limits.state_bytes > 0 && limits.call_bytes != replica->machine.call_bytes)
+        LOG(LOG_INFO, "replica",
+            "the voter with the least memory has %llu MiB for a call: this becomes the limit call_bytes",
+            (unsigned long long)(limits.call_bytes >> 20));
     else
         return;
     pack_u64(&payload, runtime);
-    if (state_bytes > 0)
-        pack_u64(&payload, state_bytes);
+    if (limits.state_bytes > 0)
+        pack_u64(&payload, limits.state_bytes);
+    if (limits.state_bytes > 0 && limits.call_bytes > 0)
+        pack_u64(&payload, limits.call_bytes);
     requests_propose_own(replica, ENTRY_RUNTIME, buffer_slice(&payload));
     buffer_close(&payload);
 }
@@ -171,5 +188,6 @@ void runtime_init(struct replica *replica, const struct replica_options *options
     replica->runtime.newest = machine_runtime_newest(&options->machine);
     replica->runtime.evidence = options->recovered->evidence;
     replica->runtime.dialect = replica->machine.dialect;
+    replica->runtime.call_bytes = machine_lua_bytes(&options->machine);
     replica->runtime.said = replica->machine.runtime;
 }

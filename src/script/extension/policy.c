@@ -206,6 +206,7 @@ bool policy_has_map(const struct policy *policy, struct slice name)
 
 void policy_begin(struct policy *policy, const struct vm_entry *entry, const struct vm_limits *limits)
 {
+    vm_set_call_bytes(policy->vm, limits->call_bytes < POLICY_ROOM_BYTES ? limits->call_bytes : POLICY_ROOM_BYTES);
     vm_begin(policy->vm, entry, limits);
 }
 

@@ -8,6 +8,7 @@
 #include "script/host/index.h"
 #include "script/host/map_loop.h"
 #include "script/host/row_upgrade.h"
+#include "script/language/held.h"
 #include "state/tree.h"
 
 enum { CHARGE_OPEN = 40, CHARGE_CAME = 4, INDEX_STEP_NS = 20 };
@@ -93,6 +94,8 @@ static bool map_filter_keeps(lua_State *L, struct map_loop *loop, int where)
 }
 
 /* --- iterators ------------------------------------------------------------------------------------------------ */
+
+_Static_assert(sizeof(struct map_loop) >= HELD_LOOP_BYTES && sizeof(struct map) < HELD_LOOP_BYTES, "their prices");
 
 static const char loop_type[] = "tidelock.loop";
 static const char bounds_type[] = "tidelock.bounds";

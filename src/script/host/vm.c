@@ -53,6 +53,13 @@ enum dialect vm_dialect(const struct vm *vm)
     return vm->dialect;
 }
 
+void vm_set_call_bytes(struct vm *vm, uint64_t bytes)
+{
+    enum { HEADROOM = 4 }; /* for garbage, unused slots, and growth between two measurements */
+    vm->call_bytes = bytes;
+    vm->lua_bytes_max = lua_heap_bound(vm->whole_bytes_max * (bytes != 0 ? HEADROOM : 1));
+}
+
 bool vm_read_clock(const struct vm *vm)
 {
     return vm->read_clock || vm->rows.timed || (vm->rows.counted && deadline_count(vm->tree, DEADLINE_ROW) > 0);
@@ -294,7 +301,7 @@ void vm_begin(struct vm *vm, const struct vm_entry *entry, const struct vm_limit
     heavy_begin(vm);
     budget_begin(vm->L, &vm->budget, (int64_t)limits->budget, (uint32_t)limits->depth);
     if (vm->lent > 0 && vm->lent < limits->budget)
-        vm->budget.kept = (int64_t)(limits->budget - vm->lent);
+        budget_plan(&vm->budget, (int64_t)(limits->budget - vm->lent), vm->budget.measure_at);
     if (vm->kept_text >= BUDGET_CLOSE_TEXT)
         budget_look_closer(vm->L, vm->kept_text);
 }

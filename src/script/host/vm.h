@@ -47,6 +47,10 @@ void vm_set_rules(struct vm *vm, uint64_t rules);
 void vm_set_dialect(struct vm *vm, enum dialect dialect);
 enum dialect vm_dialect(const struct vm *vm);
 
+/* Limits the memory that a call, or the first load of a module, may hold; 0: no limit. With a limit, the heap may grow to a
+ * multiple of the size that vm_new got, so that the limit is reached first. */
+void vm_set_call_bytes(struct vm *vm, uint64_t bytes);
+
 /* Loads a bundle under its mount's name. `map_number` gives each map of the module its number. OK; INVALID with lines
  * in `why`; EXISTS: the name is mounted already; NO_SPACE: another node may load it, and vm_why says why not this one. For a module
  * that is deployed: older rules may have accepted it. If it fails to load by those of vm_set_rules, it is loaded by

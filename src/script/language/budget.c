@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/memory_budget.h"
 #include "script/language/collector.h"
+#include "script/language/held.h"
 #include "script/language/place.h"
 #include "script/language/runtime.h"
 #include "script/language/slots.h"
@@ -22,6 +23,10 @@ enum { RUNTIME_2_RESULTS = 200 };
 
 /* Of the instructions from one look to the next. Each look takes 0.2 us. */
 enum { STEP_LEAST = 12 };
+
+/* The memory is measured after call_bytes / UNIT_BYTES units, in which a call grows by about half of its limit at most.
+ * Reserved bytes count eightfold, because LuaJIT builds a string in a buffer of up to twice its size. */
+enum { UNIT_BYTES = 256, RESERVED_UNIT_BYTES = UNIT_BYTES / 8 };
 
 struct budget *budget_of(lua_State *L)
 {
@@ -71,6 +76,28 @@ static void set_fault(lua_State *L, struct budget *budget, enum budget_fault fau
 static void set_spent(lua_State *L, struct budget *budget)
 {
     set_fault(L, budget, budget->kept > 0 ? BUDGET_LENT : BUDGET_SPENT);
+}
+
+static void set_too_large(lua_State *L, struct budget *budget)
+{
+    set_fault(L, budget, BUDGET_SPENT);
+    snprintf(
+        budget->text, sizeof budget->text,
+        "the call needs more memory than the limit call_bytes, which is %.0f; hold less data at a time, or give "
+        "the nodes more memory",
+        (double)vm_of(L)->call_bytes);
+}
+
+/* Sets a fault if the call cannot hold `more` additional bytes. It may wait a little for a better moment. */
+static void measure(lua_State *L, struct budget *budget, size_t more)
+{
+    const uint64_t limit = vm_of(L)->call_bytes;
+    const int64_t interval = (int64_t)(limit / UNIT_BYTES);
+    if (more == 0 && budget->left > budget->measure_at - interval / 4 && !held_is_visible(L))
+        return;
+    budget_plan(budget, budget->kept, budget->left - interval);
+    if (more > limit || held_exceeds(L, limit - more))
+        set_too_large(L, budget);
 }
 
 static void set_too_wide(lua_State *L, struct budget *budget)
@@ -134,6 +161,8 @@ static void on_count(lua_State *L, lua_Debug *debug)
             set_fault(L, budget, BUDGET_TOO_DEEP);
         else if (vm->runtime >= 2 && is_too_wide(L))
             set_too_wide(L, budget);
+        else if (vm->running && budget->left < budget->measure_at)
+            measure(L, budget, 0);
         if (budget->fault == BUDGET_OK) {
             collector_postpone(vm);
             if (vm->gave_large)
@@ -146,8 +175,10 @@ static void on_count(lua_State *L, lua_Debug *debug)
 
 void budget_begin(lua_State *L, struct budget *budget, int64_t instructions, uint32_t depth_max)
 {
+    const struct vm *vm = vm_of(L);
+    const bool is_limited = vm->call_bytes != 0 && vm_charges_more(vm);
     budget_fill(budget, instructions);
-    budget->kept = 0;
+    budget_plan(budget, 0, is_limited ? instructions - (int64_t)(vm->call_bytes / UNIT_BYTES) : INT64_MIN);
     budget->depth_max = depth_max;
     budget->fault = BUDGET_OK;
     budget->where[0] = budget->text[0] = 0;
@@ -170,11 +201,32 @@ void budget_look_closer(lua_State *L, size_t bytes)
     set_step(L, budget, mean);
 }
 
-void budget_refuse(lua_State *L, struct budget *budget)
+static void refuse(lua_State *L, struct budget *budget)
 {
     if (budget->fault == BUDGET_OK)
         set_spent(L, budget);
     raise(L, budget);
+}
+
+void budget_check(lua_State *L, struct budget *budget)
+{
+    if (budget->fault != BUDGET_OK || budget->left < budget->kept)
+        refuse(L, budget);
+    measure(L, budget, 0);
+    budget_rethrow(L);
+}
+
+void budget_reserve(lua_State *L, size_t bytes)
+{
+    struct vm *vm = vm_of(L);
+    struct budget *budget = &vm->budget;
+    if (!vm->running || budget->measure_at == INT64_MIN || budget->fault != BUDGET_OK)
+        return;
+    budget_plan(budget, budget->kept, budget->measure_at + (int64_t)(bytes / RESERVED_UNIT_BYTES));
+    if (budget->left >= budget->measure_at)
+        return;
+    measure(L, budget, bytes);
+    budget_rethrow(L);
 }
 
 void budget_charge(lua_State *L, uint64_t units)
@@ -204,7 +256,7 @@ void budget_charge_slow(lua_State *L, uint64_t ns)
         return;
     vm->budget.slow_left_ns -= (int64_t)ns;
     if (budget_left(&vm->budget) < vm->budget.kept)
-        budget_refuse(L, &vm->budget);
+        refuse(L, &vm->budget);
 }
 
 void budget_charge_call(lua_State *L, int function)
@@ -249,13 +301,19 @@ void budget_out_of_memory(lua_State *L)
 size_t budget_value_bytes_max(lua_State *L)
 {
     const struct vm *vm = vm_of(L);
-    const size_t most = memory_is_reduced_lua(vm->whole_bytes_max) ? vm->whole_bytes_max / 6 : SIZE_MAX;
+    const size_t most = vm->call_bytes != 0 && vm_charges_more(vm) ? vm->call_bytes
+                        : vm->call_bytes == 0 && memory_is_reduced_lua(vm->whole_bytes_max)
+                            ? vm->whole_bytes_max / 6
+                            : SIZE_MAX;
     return vm->lua_bytes_max < most ? vm->lua_bytes_max : most;
 }
 
 void budget_lack_memory(lua_State *L)
 {
-    if (budget_value_bytes_max(L) < vm_of(L)->whole_bytes_max)
+    const struct vm *vm = vm_of(L);
+    if (budget_value_bytes_max(L) == vm->call_bytes)
+        budget_reserve(L, vm->call_bytes + 1);
+    if (vm->call_bytes != 0 || budget_value_bytes_max(L) < vm->whole_bytes_max)
         budget_out_of_memory(L);
 }
 

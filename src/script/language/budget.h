@@ -9,6 +9,9 @@
  * A few operations take far longer than their units say, such as reading "1.5e300" as a number. More units for them
  * would fail commands that fit their budget under runtime 2. So runtime 3 adds up their estimated time separately, and
  * the budget is spent when either the units or that time run out.
+ *
+ * From runtime 4 on, a call may also hold only so much memory (script/language/held.h). A unit can allocate only a few
+ * hundred bytes, so the memory is measured each time a certain number of units is spent, and before large allocations.
  */
 #ifndef SCRIPT_LANGUAGE_BUDGET_H
 #define SCRIPT_LANGUAGE_BUDGET_H
@@ -31,7 +34,7 @@ enum {
 
 enum budget_fault {
     BUDGET_OK,
-    BUDGET_SPENT,    /* instructions: the code BUDGET */
+    BUDGET_SPENT,    /* instructions, or the limit call_bytes: the code BUDGET */
     BUDGET_TOO_DEEP, /* the code DEPTH */
     BUDGET_STOPPED,  /* the caller of a format does not need the rest (script/extension/format.c) */
     BUDGET_LENT,     /* the part that vm_lend allows: the call runs again elsewhere, never a result */
@@ -41,7 +44,9 @@ enum budget_fault {
 struct budget {
     int64_t left;
     int64_t slow_left_ns;
-    int64_t kept; /* units of `left` that this run may not use (vm_lend); usually 0 */
+    int64_t kept;       /* units of `left` that this run may not use (vm_lend); usually 0 */
+    int64_t measure_at; /* the memory is measured once `left` is below this; INT64_MIN: never */
+    int64_t check_at;   /* the larger of these two, so that a charge needs one comparison */
     uint32_t depth_max;
     enum budget_fault fault; /* sticky until budget_begin */
     bool lines;              /* test_hooks.note_line hears of each line */
@@ -85,8 +90,18 @@ static inline int64_t budget_left(const struct budget *budget)
     return slow < budget->left ? slow : budget->left;
 }
 
-/* Raises what a charge raises that does not fit. */
-__attribute__((cold, noreturn)) void budget_refuse(struct lua_State *L, struct budget *budget);
+/* For a charge that has passed check_at: raises if the units are spent, or the call holds too much memory. */
+__attribute__((cold)) void budget_check(struct lua_State *L, struct budget *budget);
+
+/* Call it before allocating far more bytes than a charge has accounted for. Raises if the call may not hold them. */
+void budget_reserve(struct lua_State *L, size_t bytes);
+
+static inline void budget_plan(struct budget *budget, int64_t kept, int64_t measure_at)
+{
+    budget->kept = kept;
+    budget->measure_at = measure_at;
+    budget->check_at = kept > measure_at ? kept : measure_at;
+}
 
 /* Charge for one step that C takes for a service, as script/language/sample.h does for instructions. One charges a call
  * of the function at `function` with its first argument behind it, the other a read of the table at `at`. */
@@ -110,8 +125,8 @@ void budget_out_of_memory(struct lua_State *L);
 /* Returns the most bytes that the host packs of one value outside Lua's heap. Beyond it, call budget_lack_memory. */
 size_t budget_value_bytes_max(struct lua_State *L);
 
-/* A value is larger than all memory. If this call has less of it than others (vm_bound_memory, a small node), that says
- * nothing of the value: raises what no pcall holds, and the caller runs it again. Else returns. */
+/* A value is larger than budget_value_bytes_max. Raises BUDGET if that is the limit call_bytes. If this call has less memory
+ * than others (vm_bound_memory, a small node), raises what no pcall holds, and the caller runs it again. Else returns. */
 void budget_lack_memory(struct lua_State *L);
 
 /* Lua's stack has come to its end: that is DEPTH from here on, which no pcall holds. Raises nothing. */

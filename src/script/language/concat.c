@@ -76,6 +76,8 @@ bool concat_answer(lua_State *L)
             text_charge_conversion(L, -1);
     }
     budget_charge_more(L, CHARGE_CALL + bytes / (bytes < LARGE_BYTES ? BYTES_A_UNIT : LARGE_BYTES_A_UNIT));
+    if (bytes >= HEAVY_TEXT)
+        budget_reserve(L, bytes);
     heavy_note(L, bytes);
     if (plain)
         lua_concat(L, to - from + 1);

@@ -21,6 +21,7 @@ struct vm_limits {
     uint64_t migrate_budget;  /* of one step of a migration */
     uint64_t quota;           /* bytes of the services' rows; 0: as many as there are */
     uint64_t state_bytes;     /* of memory for all rows (tree_footprint); the leader sets it; 0: no limit */
+    uint64_t call_bytes;      /* of memory that a call holds (held.h); the leader sets it; 0: no limit */
     uint64_t timers;          /* that wait */
     uint64_t timer_bytes;     /* of one's arguments */
     uint64_t events;          /* of one entry, or of one timer */

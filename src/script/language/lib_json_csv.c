@@ -28,6 +28,7 @@
 #include "wire/scalar.h"
 #include "script/language/errors.h"
 #include "script/language/heavy.h"
+#include "script/language/held.h"
 #include "wire/json_read.h"
 #include "script/language/runtime.h"
 #include "script/language/scratch.h"
@@ -38,7 +39,7 @@
 #include "wire/pack.h"
 
 enum { CHARGE_BYTES = 16, CHARGE_FIELD = 5, JSON_BYTES = 2, FIELDS_MAX = 1000 };
-enum { EXPONENT_NS = 160 };
+enum { EXPONENT_NS = 160, LARGE_JSON_BYTES = 64 * 1024 };
 
 /* Returns the runtime whose rules apply. From runtime 3 on, a service gets the same rules while it loads as in its
  * calls. A snapshot format is loaded as for the newest runtime, but must read a snapshot by the rules that wrote it. */
@@ -71,8 +72,12 @@ static void append_json(lua_State *L, int at, struct scratch *scratch, const cha
         budget_lack_memory(L);
         fail(L, "TOO_LARGE", "%s: the value is larger than all memory", function);
     }
-    if (why != NULL || !write_packed(L, scratch, SIZE_MAX / 2))
-        luaL_error(L, "%s: %s", function, why != NULL ? why : "no value");
+    const bool is_limited = vm_of(L)->call_bytes != 0;
+    if (why == NULL && write_packed(L, scratch, is_limited ? most : SIZE_MAX / 2))
+        return;
+    if (why == NULL && is_limited)
+        budget_lack_memory(L);
+    luaL_error(L, "%s: %s", function, why != NULL ? why : "no value");
 }
 
 /* Charges the time of two passes over the first bytes of a JSON string, for work that runtime 2 did not charge. */
@@ -85,6 +90,18 @@ static void charge_two_passes(lua_State *L, struct slice text, size_t size)
         ns += is_exponent ? EXPONENT_NS : byte_ns[text.data[i]];
     }
     budget_charge_slow(L, 2 * ns);
+}
+
+/* Tables can take twenty times the size of their JSON. */
+static void reserve_tables(lua_State *L, struct slice packed)
+{
+    struct pack_reader reader = pack_reader_make(packed);
+    struct pack_item item;
+    size_t bytes = 0;
+    while (pack_read(&reader, &item) == STATUS_OK)
+        if (item.type == PACK_ARRAY || item.type == PACK_MAP)
+            bytes += HELD_TABLE_BYTES + (size_t)item.count * HELD_SLOT_BYTES;
+    budget_reserve(L, bytes);
 }
 
 static void push_json(lua_State *L, struct slice text, struct scratch *scratch, const char *function)
@@ -109,6 +126,8 @@ static void push_json(lua_State *L, struct slice text, struct scratch *scratch, 
     /* Each part of a list has two bytes of text at least; a long text is charged by its bytes alone. */
     if (text.size > 0 && text.data[0] != '"')
         budget_charge_more(L, text.size / JSON_BYTES);
+    if (text.size >= LARGE_JSON_BYTES)
+        reserve_tables(L, buffer_slice(&scratch->packed));
     heavy_note(L, scratch->packed.size); /* which may be one text */
     if (!value_push(L, buffer_slice(&scratch->packed), &why))
         luaL_error(L, "%s: %s", function, why);
@@ -242,6 +261,7 @@ static int csv_encode(lua_State *L)
     double n = lua_isnoneornil(L, 2) ? (double)contents_length(L, 1) : lua_tonumber(L, 2);
     if (!(n >= 1 && n <= FIELDS_MAX && n == floor(n)))
         return luaL_error(L, "csv.encode: a row has 1 to %d fields", FIELDS_MAX);
+    size_t bytes = 0;
     luaL_Buffer row;
     lua_settop(L, 1);
     luaL_buffinit(L, &row); /* the library's own: it survives what is raised */
@@ -254,6 +274,8 @@ static int csv_encode(lua_State *L)
         if (i > 1)
             buffer_append_byte(&scratch->packed, ',');
         append_field(&scratch->packed, buffer_slice(&scratch->text));
+        bytes += scratch->packed.size;
+        budget_reserve(L, bytes); /* The buffer may join all its pieces. */
         luaL_addlstring(&row, (const char *)scratch->packed.data, scratch->packed.size);
     }
     luaL_pushresult(&row);

@@ -42,7 +42,8 @@ struct vm {
     struct pool pool; /* Lua's objects */
     size_t lua_bytes;
     size_t lua_bytes_max;
-    size_t whole_bytes_max; /* lua_bytes_max, where no caller has lowered it */
+    size_t whole_bytes_max; /* lua_bytes_max as vm_new got it */
+    uint64_t call_bytes;    /* vm_set_call_bytes */
     bool collects_eagerly;  /* vm_spare_memory is on */
     uint32_t objects_made;  /* the latest serial number (identity.h) */
     bool gave_large;        /* a block that may be a large table's was allocated since slots_loosen ran */
@@ -200,8 +201,8 @@ static inline void vm_charge(lua_State *L, struct vm *vm, uint64_t units)
 {
     struct budget *budget = vm->running ? &vm->budget : &vm->idle_budget;
     budget->left -= units < INT64_MAX / 2 ? (int64_t)units : INT64_MAX / 2;
-    if (budget->left < budget->kept || budget->fault != BUDGET_OK)
-        budget_refuse(L, budget);
+    if (budget->left < budget->check_at || budget->fault != BUDGET_OK)
+        budget_check(L, budget);
 }
 
 static inline void vm_charge_more(lua_State *L, struct vm *vm, uint64_t units)

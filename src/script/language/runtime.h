@@ -30,6 +30,7 @@
  *       `^`, exp, log and the trigonometric functions (script/language/real.h)
  *   4   version 0.4.0, which is not released yet, so new rules go here:
  *       results and costs follow from the source alone, whichever LuaJIT is linked (script/language/dialect.h)
+ *       the limit call_bytes (script/language/held.h)
  *
  * While a module loads, runtime_version is 1, because a node that restarts loads it again, long after the entry that
  * brought it. The language itself follows the state's rules (runtime_by_contents, runtime_ordinary). Code is compiled for

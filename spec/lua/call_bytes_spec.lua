@@ -1,0 +1,133 @@
+-- The memory of a call is a replicated limit (script/language/held.h).
+local machine = require 'spec.support.machine'
+local membership = require 'spec.support.membership'
+local runaways = require 'spec.support.runaways'
+local seeds = require 'spec.support.seeds'
+local ffi = require 'ffi'
+
+local MIB, RUNTIME = 1024 * 1024, 14
+local HOG = 'local t = {} while true do t = { t } end'
+
+local function limited(m, bytes)
+  m:entry(RUNTIME, machine.pack(4) .. machine.pack(0) .. machine.pack(bytes))
+  return m
+end
+
+local function service(fields, version)
+  return ("return { name = 't', version = %d, state = { rows = 'map' }, %s }"):format(version or 1, fields)
+end
+
+local function small(fields) return limited(machine.new { t = service(fields), lua_bytes_max = 2 * MIB }, 2 * MIB) end
+
+local function deploy(m, source)
+  return m:entry(8, machine.pack { kind = 'machine', mount = 't', expect = m:code_hash 't' }
+    .. machine.pack { 1, 'machine', 't', 't', { { 't', source } } })
+end
+
+local function call(m, name, ...) return m:entry(4, machine.pack(name) .. machine.pack { ... }) end
+
+local function exceeded(ok, err)
+  assert.is_false(ok)
+  assert.matches('call_bytes', err.message)
+end
+
+describe('the limit call_bytes', function()
+  it('fails each runaway command without effect, alike on a small and a large node', function()
+    local one = limited(machine.new { runaway = runaways.service, lua_bytes_max = 16 * MIB }, 16 * MIB)
+    local other = limited(machine.new { runaway = runaways.service }, 16 * MIB)
+    for i = 1, #runaways.names, seeds.some(100) < 50 and 7 or 1 do
+      local name = runaways.names[i]
+      local ok, err = call(one, 'runaway.' .. name)
+      assert.is_false(ok, name)
+      assert.equal('BUDGET', err.code, name)
+      assert.same({ err, one:status().spent }, { (select(2, call(other, 'runaway.' .. name))), other:status().spent })
+    end
+    assert.equal(0, (one:query 'runaway.count'))
+    assert.equal(one:digest(), other:digest())
+  end)
+
+  it('does not count garbage', function()
+    local m = small [[commands = { report = function()
+      local out = ''
+      for i = 1, 5000 do out = out .. 'one more line of the report\n' end
+      for i = 1, 200000 do local _ = { i, { i } } end
+      return #out
+    end }]]
+    assert.equal(140000, (select(2, call(m, 't.report'))))
+  end)
+
+  it('admits the largest call that runtime 3 could run in the same memory', function()
+    for _, item in ipairs { '{}', "'key' .. i", "('x'):rep(2000) .. i", 'function() return i end', '{ a = i, b = i }' } do
+      local fields = ('commands = { fill = function(_, n) local t = {} for i = 1, n do t[i] = %s end for _ = 1, 1e5 do end end }'):format(item)
+      local fits = 0
+      for bit = 15, 6, -1 do
+        local old = machine.new { t = service(fields), lua_bytes_max = 2 * MIB, runtime = 3 }
+        if call(old, 't.fill', fits + 2 ^ bit) then fits = fits + 2 ^ bit end
+      end
+      assert.is_true(fits > 0 and call(small(fields), 't.fill', fits), item)
+      exceeded(call(small(fields), 't.fill', 4 * fits))
+    end
+  end)
+
+  it('fails a timer', function()
+    local m = small(("commands = { arm = function(ctx) ctx.after(0, 'hog') end }, timers = { hog = function() %s end }"):format(HOG))
+    assert.is_true((call(m, 't.arm')))
+    m:due()
+    assert.matches('call_bytes', ffi.string(require 'spec.support.core'.load 'machine/machine.h'.machine_timer_failure(m.m)))
+  end)
+
+  it('fails a flow', function()
+    local m = small(("commands = { start = function(ctx) ctx.start('f', 'one') end }, flows = { f = function() %s end }, "
+      .. "queries = { flow = function(ctx) return ctx.flow 'one' end }"):format(HOG))
+    assert.is_true((call(m, 't.start')))
+    m:due()
+    assert.matches('call_bytes', m:query 't.flow'.error.message)
+  end)
+
+  it('refuses a deploy whose load or migration exceeds it', function()
+    local m = small 'commands = { one = function() return 1 end }'
+    exceeded(deploy(m, HOG .. ' ' .. service('commands = {}', 2)))
+    exceeded(deploy(m, service(('commands = {}, migrate = function() %s end'):format(HOG), 2)))
+    assert.is_true((call(m, 't.one')))
+  end)
+
+  it('fails a policy', function()
+    local m = limited(membership.new { 1, 2, 3 }, 2 * MIB)
+    assert(m:deploy(("return { name = 'p', review = function() %s end }"):format(HOG), nil, true))
+    m:observe { leader = 1 }
+    assert.matches('call_bytes', m:membership().alarm)
+  end)
+
+  -- The smallest limit under which a call succeeds shows its measure to the byte.
+  it('measures a call alike, whatever earlier calls have left in registers and caches', function()
+    local forms = { 'id(E, E)', '{ E, k = E }', 'object:method(E)', 'id(1) and E', '(object .. E)', 'object[E]', 'select(2, pcall(id, E))',
+      '(function(...) local a = E return { a, ... } end)(E)', 'callable(E, #{ E })', '(object < object and E)', 'each(E)',
+      "ctx.call('t.inner') and E", "json.decode(json.encode { id(E) and 'x' })", 'ctx.db.rows:put(1, not E) or leaf()' }
+    local function expression(depth)
+      return depth == 0 and 'leaf()' or (forms[math.random(#forms)]:gsub('E', function() return '(' .. expression(depth - 1) .. ')' end))
+    end
+    local SOURCE = [[
+      local json = require 'tidelock.json'
+      local function leaf() local t = {} for i = 1, 100 do t[i] = { i < #t } end return t end
+      local function id(...) return { leaf(), ... } end
+      local function each(t) for k in pairs(id(t)) do t = { t, k, leaf() } end return t end
+      local object = setmetatable({ method = id }, { __concat = id, __index = id, __lt = id })
+      local callable = setmetatable({}, { __call = id })
+      local function soil(n, s) local a, b, c, d, e = s, s, s, s, s if n > 0 then soil(n - 1, s) end end
+      return { name = 't', version = 1, state = { rows = 'map' }, commands = { inner = function() return #leaf() end,
+        soil = function() soil(20, ('x'):rep(1000)) end, run = function(ctx) local _ = %s end } }]]
+    for seed = 1, seeds.some(100) do
+      math.randomseed(seed)
+      local source = SOURCE:format(expression(3))
+      local used, fails = machine.new { t = source }, 0
+      for bit = 19, 0, -1 do
+        local bytes = fails + 2 ^ bit
+        local ok, _, answer = call(limited(machine.new { t = source }, bytes), 't.run')
+        assert.is_true((call(limited(used, MIB), 't.soil')))
+        assert.equal(answer, (select(3, call(limited(used, bytes), 't.run'))), 'seed ' .. seed)
+        fails = ok and fails or bytes
+      end
+      assert.is_true(fails > 8000 and fails < 2 ^ 20 - 1, 'seed ' .. seed)
+    end
+  end)
+end)

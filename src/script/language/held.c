@@ -1,0 +1,219 @@
+/* script/language/held.c - see script/language/held.h. */
+#include "script/language/held.h"
+
+#include "base/memory.h"
+#include "script/language/dump.h"
+#include "script/language/identity.h"
+#include "script/language/lua_state.h"
+
+enum { STRING_BYTES = 25, PAIR_BYTES = 24, FUNCTION_BYTES = 40, UPVALUE_BYTES = 48, USERDATA_BYTES = 48 };
+enum { TAG_FUNCTION = 8, REGISTERS = 258, SEEN_BITS_FIRST = 10 };
+
+struct walk {
+    lua_State *L;
+    uint64_t bytes, limit;
+    uintptr_t *seen; /* The addresses of counted objects, by open addressing. */
+    unsigned seen_bits;
+    size_t seen_count;
+    uint64_t *pending; /* Tables and functions whose contents are not counted yet. */
+    size_t pending_count, pending_capacity;
+};
+
+/* --- objects --- */
+
+static uintptr_t *find_seen(const struct walk *walk, uintptr_t address)
+{
+    size_t at = address * UINT64_C(0x9E3779B97F4A7C15) >> (64 - walk->seen_bits);
+    while (walk->seen[at] != 0 && walk->seen[at] != address)
+        at = (at + 1) & (((size_t)1 << walk->seen_bits) - 1);
+    return &walk->seen[at];
+}
+
+/* Adds the price of an object. Returns false if it was counted before. */
+static bool count(struct walk *walk, const void *object, uint64_t bytes)
+{
+    const size_t size = (size_t)1 << walk->seen_bits;
+    uintptr_t *slot = find_seen(walk, (uintptr_t)object);
+    if (*slot != 0)
+        return false;
+    *slot = (uintptr_t)object;
+    walk->bytes += bytes;
+    if (++walk->seen_count < size / 4 * 3)
+        return true;
+    uintptr_t *old = walk->seen;
+    walk->seen = mem_zalloc(2 * size, sizeof *old);
+    walk->seen_bits++;
+    for (size_t i = 0; i < size; i++)
+        if (old[i] != 0)
+            *find_seen(walk, old[i]) = old[i];
+    mem_free(old);
+    return true;
+}
+
+/* The host's own tables are left out, because some of them remember earlier calls. */
+static void reach(struct walk *walk, uint64_t value)
+{
+    const uint32_t tag = stack_tag(value);
+    const void *object = stack_object(value);
+    if (tag == STACK_TEXT) {
+        (void)count(walk, object, STRING_BYTES + (uint64_t)((const struct stack_text *)object)->size);
+    } else if (tag == STACK_USERDATA) {
+        stack_push_value(walk->L,
+                         value); /* Two prices, so that the sizes of the host's structs are free to change. */
+        (void)count(walk, object,
+                    USERDATA_BYTES + (lua_objlen(walk->L, -1) >= HELD_LOOP_BYTES ? HELD_LOOP_BYTES : 0));
+        lua_pop(walk->L, 1);
+    } else if ((tag == STACK_TABLE || tag == TAG_FUNCTION) && identity_of(object) >= IDENTITY_LOAD &&
+               count(walk, object, tag == STACK_TABLE ? HELD_TABLE_BYTES : FUNCTION_BYTES)) {
+        MEM_RESERVE(walk->pending, walk->pending_capacity, walk->pending_count + 1);
+        walk->pending[walk->pending_count++] = value;
+    }
+}
+
+/* [-1, +0] */
+static void reach_top(struct walk *walk)
+{
+    reach(walk, stack_value(walk->L, -1));
+    lua_pop(walk->L, 1);
+}
+
+/* An environment caches the marks of rewritten instructions (rewrite.h) across calls, so such keys do not count. */
+static bool is_counted(const struct stack_pair *pair)
+{
+    return stack_tag(pair->value) != STACK_NIL &&
+           (stack_tag(pair->key) != STACK_TEXT ||
+            ((const struct stack_text *)stack_object(pair->key))->bytes[0] != '\1');
+}
+
+/* A number may be in the list or among the pairs. But a list that reaches a large key takes as much as pairs would. */
+static uint64_t key_bytes(double key, uint64_t keys)
+{
+    const uint64_t dense = PAIR_BYTES / HELD_SLOT_BYTES * keys;
+    return key >= 0 && key < (double)dense && key == (double)(uint64_t)key ? HELD_SLOT_BYTES : PAIR_BYTES;
+}
+
+static void visit_table(struct walk *walk, const struct stack_table *table)
+{
+    uint64_t keys = 0;
+    for (uint32_t i = 0; i < table->list_size; i++)
+        keys += stack_tag(table->list[i]) != STACK_NIL;
+    for (uint32_t i = 0; i <= table->pairs_mask; i++)
+        keys += is_counted(&table->pairs[i]);
+    for (uint32_t i = 0; i < table->list_size && walk->bytes <= walk->limit; i++) {
+        walk->bytes += stack_tag(table->list[i]) != STACK_NIL ? key_bytes(i, keys) : 0;
+        reach(walk, table->list[i]);
+    }
+    for (uint32_t i = 0; i <= table->pairs_mask && walk->bytes <= walk->limit; i++) {
+        const struct stack_pair *pair = &table->pairs[i];
+        double key; /* NaN unless the key is a number */
+        if (!is_counted(pair))
+            continue;
+        memcpy(&key, &pair->key, sizeof key);
+        walk->bytes += key_bytes(key, keys);
+        reach(walk, pair->key);
+        reach(walk, pair->value);
+    }
+    if (table->metatable != 0)
+        reach(walk, stack_table_value(table->metatable));
+}
+
+static void visit_function(struct walk *walk, uint64_t function)
+{
+    lua_State *L = walk->L;
+    stack_push_value(L, function);
+    const bool is_lua = !lua_iscfunction(L, -1);
+    for (int i = 1; lua_getupvalue(L, -1, i) != NULL; i++) {
+        reach_top(walk);
+        walk->bytes += HELD_SLOT_BYTES;
+        if (is_lua)
+            (void)count(walk, lua_upvalueid(L, -1, i), UPVALUE_BYTES);
+    }
+    if (is_lua) {
+        lua_getfenv(L, -1);
+        reach_top(walk);
+    }
+    lua_pop(L, 1);
+}
+
+/* --- the stack --- */
+
+static bool is_temporary(const char *name)
+{
+    return name[0] == '(' && name[1] == '*';
+}
+
+/* Finds the temporaries of a Lua function that are sure to be written. The others have leftovers, which differ between
+ * replicas. During a call instruction, all below the callee are written, except the one after each function whose own
+ * arguments are still being computed. Those calls follow in the code, with falling registers. */
+static void find_written(lua_State *L, const lua_Debug *frame, bool written[REGISTERS])
+{
+    lua_Debug top;
+    (void)lua_getstack(L, 0, &top);
+    const int size = (int)((unsigned)frame->i_ci >> 16); /* The low half is the frame's place in the stack. */
+    const uint64_t link = stack_of(L)->base[(frame->i_ci & 0xFFFF) + size - (top.i_ci & 0xFFFF) - 1];
+    if (size == 0 || (link & 3) != 0)
+        return; /* It is in a hook, a metamethod or an error handler. */
+    const uint8_t *code = (const uint8_t *)(uintptr_t)link - 4;
+    unsigned lowest = code[1];
+    memset(written, true, lowest);
+    while (code[0] != OP_CALLMT && code[0] != OP_CALLT && (code[0] < OP_RETM || code[0] > OP_RET1)) {
+        code += 4;
+        if (code[0] >= OP_CALLM && code[0] <= OP_CALLT && code[1] < lowest) {
+            lowest = code[1];
+            written[lowest + 1] = false;
+        }
+    }
+}
+
+static void visit_frame(struct walk *walk, lua_Debug *frame)
+{
+    lua_State *L = walk->L;
+    bool written[REGISTERS] = {false};
+    lua_getinfo(L, "f", frame);
+    const bool is_lua = !lua_iscfunction(L, -1);
+    reach_top(walk);
+    if (is_lua)
+        find_written(L, frame, written);
+    const char *name = NULL;
+    for (int i = 1; (name = lua_getlocal(L, frame, i)) != NULL; i++, lua_pop(L, 1))
+        if (!is_lua || !is_temporary(name) || (i <= REGISTERS && written[i - 1]))
+            reach(walk, stack_value(L, -1));
+    for (int i = -1; lua_getlocal(L, frame, i) != NULL; i--) /* ... */
+        reach_top(walk);
+}
+
+bool held_exceeds(lua_State *L, uint64_t limit)
+{
+    if (vm_of(L)->lua_bytes <= limit)
+        return false;
+    (void)lua_checkstack(L, 4); /* If this raises, nothing leaks yet. */
+    struct walk walk = {.L = L, .limit = limit, .seen_bits = SEEN_BITS_FIRST};
+    walk.seen = mem_zalloc((size_t)1 << walk.seen_bits, sizeof *walk.seen);
+    lua_Debug frame;
+    for (int level = 0; lua_getstack(L, level, &frame) != 0; level++)
+        visit_frame(&walk, &frame);
+    while (walk.pending_count > 0 && walk.bytes <= limit) {
+        const uint64_t value = walk.pending[--walk.pending_count];
+        if (stack_tag(value) == STACK_TABLE)
+            visit_table(&walk, stack_object(value));
+        else
+            visit_function(&walk, value);
+    }
+    mem_free(walk.seen);
+    mem_free(walk.pending);
+    return walk.bytes > limit;
+}
+
+bool held_is_visible(lua_State *L)
+{
+    lua_Debug frame;
+    for (int level = 0; lua_getstack(L, level, &frame) != 0; level++) {
+        lua_getinfo(L, "f", &frame);
+        const bool is_lua = !lua_iscfunction(L, -1);
+        const char *name = is_lua ? lua_getlocal(L, &frame, 1) : NULL;
+        lua_pop(L, name != NULL ? 2 : 1);
+        if (is_lua)
+            return name != NULL && !is_temporary(name);
+    }
+    return true;
+}
