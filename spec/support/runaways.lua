@@ -9,6 +9,13 @@ local runaways = {
   joins = "local t, s = {}, ('x'):rep(1000000) for i = 1, 1e9 do t[i] = table.concat { s, s, s, s, s, s, s, i } end",
   numbers = 'local t = {} for i = 1, 1e9 do t[i] = i end',
   sparse = 'local t = {} for i = 1, 1e9 do t[i * 1000] = i end',
+  strides = 'local t = {} for i = 1, 1e9, 3 do t[i] = i end',
+  evens = 'local t = {} for i = 2, 1e9, 2 do t[i] = i end',
+  ids = 'local t = {} for i = 1e6, 1e9 do t[i] = i end',
+  nil_fields = 'local t = {} for i = 1, 1e9 do t[i] = { left = nil, right = nil, parent = nil } end',
+  listed = "local row = {} for i = 1, 300 do row[i] = {} end for i = 1, 2000 do ctx.db.rows:put(i, row) end "
+    .. 'local t while true do t = { t, ctx.db.rows:list { limit = 1000 } } end',
+  errors = "local t = {} for i = 1, 1e9 do t[i] = select(2, pcall(error, ('x'):rep(900) .. i)) end",
   fractions = 'local t = {} for i = 0.5, 1e9 do t[i] = i end',
   names = "local t = {} for i = 1, 1e9 do t['user:' .. i] = { i } end",
   tables = 'local t = {} for i = 1, 1e9 do t[i] = {} end',

@@ -7,7 +7,7 @@
 #include "script/language/lua_state.h"
 
 enum { STRING_BYTES = 25, PAIR_BYTES = 24, FUNCTION_BYTES = 40, UPVALUE_BYTES = 48, USERDATA_BYTES = 48 };
-enum { TAG_FUNCTION = 8, REGISTERS = 258, SEEN_BITS_FIRST = 10 };
+enum { TAG_FUNCTION = 8, REGISTERS = 258, SEEN_BITS_FIRST = 10, KEY_GROUPS = 32 };
 
 struct walk {
     lua_State *L;
@@ -85,34 +85,44 @@ static bool is_counted(const struct stack_pair *pair)
             ((const struct stack_text *)stack_object(pair->key))->bytes[0] != '\1');
 }
 
-/* A number may be in the list or among the pairs. But a list that reaches a large key takes as much as pairs would. */
-static uint64_t key_bytes(double key, uint64_t keys)
+/* Whole numbers are grouped by their number of bits. Other keys, which are NaN here, can only be pairs. */
+static size_t key_group(double key)
 {
-    const uint64_t dense = PAIR_BYTES / HELD_SLOT_BYTES * keys;
-    return key >= 0 && key < (double)dense && key == (double)(uint64_t)key ? HELD_SLOT_BYTES : PAIR_BYTES;
+    if (!(key >= 0 && key < INT32_MAX) || key != (uint32_t)key)
+        return KEY_GROUPS;
+    return key == 0 ? 0 : (size_t)(32 - __builtin_clz((uint32_t)key));
+}
+
+/* Which numbers are in a table's list depends on its history, so this is the size of its cheapest possible layout. */
+static uint64_t slots_bytes(const uint64_t keys[KEY_GROUPS + 1])
+{
+    uint64_t least = UINT64_MAX;
+    uint64_t pairs = keys[KEY_GROUPS];
+    for (size_t group = KEY_GROUPS; group-- > 0; pairs += keys[group]) { /* The list ends in this group. */
+        const uint64_t bytes = HELD_SLOT_BYTES * ((UINT64_C(1) << group) / 2 + keys[group]) + PAIR_BYTES * pairs;
+        least = bytes < least ? bytes : least;
+    }
+    return least;
 }
 
 static void visit_table(struct walk *walk, const struct stack_table *table)
 {
-    uint64_t keys = 0;
-    for (uint32_t i = 0; i < table->list_size; i++)
-        keys += stack_tag(table->list[i]) != STACK_NIL;
-    for (uint32_t i = 0; i <= table->pairs_mask; i++)
-        keys += is_counted(&table->pairs[i]);
+    uint64_t keys[KEY_GROUPS + 1] = {0};
     for (uint32_t i = 0; i < table->list_size && walk->bytes <= walk->limit; i++) {
-        walk->bytes += stack_tag(table->list[i]) != STACK_NIL ? key_bytes(i, keys) : 0;
+        keys[key_group(i)] += stack_tag(table->list[i]) != STACK_NIL;
         reach(walk, table->list[i]);
     }
     for (uint32_t i = 0; i <= table->pairs_mask && walk->bytes <= walk->limit; i++) {
         const struct stack_pair *pair = &table->pairs[i];
-        double key; /* NaN unless the key is a number */
+        double key;
         if (!is_counted(pair))
             continue;
         memcpy(&key, &pair->key, sizeof key);
-        walk->bytes += key_bytes(key, keys);
+        keys[key_group(key)]++;
         reach(walk, pair->key);
         reach(walk, pair->value);
     }
+    walk->bytes += slots_bytes(keys);
     if (table->metatable != 0)
         reach(walk, stack_table_value(table->metatable));
 }
