@@ -6,7 +6,6 @@
 
 #include "base/base64.h"
 #include "base/check.h"
-#include "base/memory.h"
 #include "wire/scalar.h"
 #include "wire/pack.h"
 #include "wire/plain_text.h"
@@ -193,25 +192,36 @@ static bool is_argument(const struct json *json, int depth)
     return json->null == JSON_NULL_ARGUMENTS && depth == 1;
 }
 
-/* Puts the head of a list of `count` elements before the bytes from `start` on. */
-static void insert_head(struct buffer *out, size_t start, uint32_t count)
+/* Lists and objects are packed in place, behind one byte at `start` for their head. Only a longer head moves them. */
+static void set_head(struct buffer *out, size_t start, void (*pack)(struct buffer *, uint32_t), uint32_t count)
 {
     uint8_t bytes[8];
     struct buffer head = {.data = bytes, .capacity = sizeof bytes}; /* never grows: a head has at most 5 bytes */
-    pack_array(&head, count);
-    buffer_reserve(out, head.size);
-    memmove(out->data + start + head.size, out->data + start, out->size - start);
+    pack(&head, count);
+    if (head.size > 1) {
+        buffer_reserve(out, head.size);
+        memmove(out->data + start + head.size, out->data + start + 1, out->size - start - 1);
+        out->size += head.size - 1;
+    }
     memcpy(out->data + start, bytes, head.size);
-    out->size += head.size;
 }
 
-static bool parse_list(struct json *json, struct buffer *out, int depth)
+/* Notes the size of an element in an array of slices. To skip the element later would read it once for each level around it. */
+static void note_size(struct buffer *elements, size_t size)
+{
+    buffer_append(elements, &(struct slice){.size = size}, sizeof(struct slice));
+}
+
+/* `elements` may be NULL. */
+static bool parse_list(struct json *json, struct buffer *out, int depth, struct buffer *elements)
 {
     const size_t start = out->size;
+    buffer_append_byte(out, 0);
     uint32_t count = 0;
     bool good = true;
     bool ended = take(json, ']');
     while (good && !ended) {
+        const size_t before = out->size;
         skip_blank(json);
         if (take_word(json, "null")) {
             good = is_argument(json, depth) || json->null == JSON_NULL_ANYWHERE ||
@@ -220,13 +230,15 @@ static bool parse_list(struct json *json, struct buffer *out, int depth)
         } else {
             good = parse_value(json, out, depth);
         }
+        if (elements != NULL)
+            note_size(elements, out->size - before);
         count++;
         ended = good && take(json, ']');
         if (good && !ended && !take(json, ','))
             good = wrong(json, JSON_LIST_OPEN);
     }
     if (good)
-        insert_head(out, start, count);
+        set_head(out, start, pack_array, count);
     return good;
 }
 
@@ -235,88 +247,84 @@ static int by_bytes(const void *left, const void *right)
     return slice_compare(*(const struct slice *)left, *(const struct slice *)right);
 }
 
-/* True if a name occurs twice. `pairs` holds `count` names and values, packed in turn. */
-static bool has_twins(struct slice pairs, uint32_t count)
+/* Ends the map at `start`, unless a name occurs twice. `members` has the size of each name with its value, and is overwritten. */
+static bool finish_map(struct json *json, struct buffer *out, size_t start, struct buffer *members)
 {
-    struct slice few[16];
-    struct slice *names = count <= sizeof few / sizeof few[0] ? few : mem_alloc(count * sizeof *names);
-    struct pack_reader reader = pack_reader_make(pairs);
-    for (uint32_t i = 0; i < count; i++) {
+    struct slice *names = (struct slice *)(void *)members->data;
+    const size_t count = members->size / sizeof *names;
+    for (size_t i = 0, at = start + 1; i < count; i++) {
+        struct pack_reader reader = pack_reader_make(slice_make(out->data + at, names[i].size));
+        at += names[i].size;
         CHECK(pack_read_text(&reader, &names[i]) == STATUS_OK);
-        CHECK(pack_skip(&reader, PACK_SKIP_DEPTH, NULL) == STATUS_OK);
     }
-    qsort(names, count, sizeof *names, by_bytes);
-    bool twins = false;
-    for (uint32_t i = 1; i < count; i++)
-        twins = twins || slice_equal(names[i - 1], names[i]);
-    if (names != few)
-        mem_free(names);
-    return twins;
+    if (count > 1)
+        qsort(names, count, sizeof *names, by_bytes);
+    for (size_t i = 1; i < count; i++)
+        if (slice_equal(names[i - 1], names[i]))
+            return wrong_at(json, json->at - 1, JSON_TWICE);
+    set_head(out, start, pack_map, (uint32_t)count);
+    return true;
 }
 
-/* Converts {"$map": [[name, value], ...]}. `reader` stands before the list. */
-static bool finish_pairs(struct json *json, struct pack_reader reader, struct buffer *out)
+/* Converts {"$map": [[name, value], ...]} at `start`. `reader` stands before the list, and `pairs` has its elements. */
+static bool finish_pairs(struct json *json, struct pack_reader reader, struct buffer *out, size_t start,
+                         struct buffer *pairs)
 {
-    struct buffer pairs = {0};
+    struct slice *pair = (struct slice *)(void *)pairs->data;
     uint32_t count = 0;
-    bool good = pack_read_array(&reader, &count) == STATUS_OK;
-    for (uint32_t i = 0; i < count && good; i++) {
+    if (pack_read_array(&reader, &count) != STATUS_OK)
+        return wrong_at(json, json->at - 1, JSON_MAP);
+    out->size = start + 1;
+    for (; count > 0; count--, pair++) {
+        const uint8_t *member = reader.at + 1;
         uint32_t parts = 0;
         struct slice name;
-        struct slice value;
-        good = pack_read_array(&reader, &parts) == STATUS_OK && parts == 2 &&
-               pack_read_text(&reader, &name) == STATUS_OK &&
-               pack_skip(&reader, PACK_SKIP_DEPTH, &value) == STATUS_OK;
-        if (good) {
-            pack_text(&pairs, name);
-            buffer_append(&pairs, value.data, value.size);
-        }
+        if (pack_read_array(&reader, &parts) != STATUS_OK || parts != 2 ||
+            pack_read_text(&reader, &name) != STATUS_OK)
+            return wrong_at(json, json->at - 1, JSON_MAP);
+        pair->size--; /* without its head */
+        memmove(out->data + out->size, member, pair->size);
+        out->size += pair->size;
+        reader.at = member + pair->size;
     }
-    if (!good)
-        wrong_at(json, json->at - 1, JSON_MAP);
-    else if (has_twins(buffer_slice(&pairs), count))
-        good = wrong_at(json, json->at - 1, JSON_TWICE);
-    if (good) {
-        pack_map(out, count);
-        buffer_append(out, pairs.data, pairs.size);
-    }
-    buffer_close(&pairs);
-    return good;
+    return finish_map(json, out, start, pairs);
 }
 
-/* Ends an object; {"$base64": text} becomes bytes. */
-static bool finish_object(struct json *json, struct slice pairs, uint32_t count, struct buffer *out)
+/* Ends the object at `start`; {"$base64": text} becomes bytes. */
+static bool finish_object(struct json *json, struct buffer *out, size_t start, struct buffer *members,
+                          struct buffer *pairs)
 {
-    struct pack_reader reader = pack_reader_make(pairs);
+    struct pack_reader reader = pack_reader_make(slice_make(out->data + start + 1, out->size - start - 1));
     struct slice name;
     struct slice text;
-    if (count == 1 && pack_read_text(&reader, &name) == STATUS_OK && slice_equal(name, slice_text("$base64"))) {
+    const bool single = members->size == sizeof(struct slice) && pack_read_text(&reader, &name) == STATUS_OK;
+    if (single && slice_equal(name, slice_text("$base64"))) {
         struct buffer bytes = {0};
         size_t wrong = 0;
         bool good =
             pack_read_text(&reader, &text) == STATUS_OK && base64_decode(text, true, &bytes, &wrong) == BASE64_GOOD;
+        out->size = start;
         if (good)
             pack_text(out, buffer_slice(&bytes));
         buffer_close(&bytes);
         return good || wrong_at(json, json->at - 1, JSON_BASE64);
     }
-    if (count == 1 && slice_equal(name, slice_text("$map")))
-        return finish_pairs(json, reader, out);
-    if (has_twins(pairs, count))
-        return wrong_at(json, json->at - 1, JSON_TWICE);
-    pack_map(out, count);
-    buffer_append(out, pairs.data, pairs.size);
-    return true;
+    if (single && slice_equal(name, slice_text("$map")))
+        return finish_pairs(json, reader, out, start, pairs);
+    return finish_map(json, out, start, members);
 }
 
 static bool parse_object(struct json *json, struct buffer *out, int depth)
 {
-    struct buffer pairs = {0};
+    const size_t start = out->size;
+    buffer_append_byte(out, 0);
+    struct buffer members = {0};
+    struct buffer pairs = {0}; /* of the list in "$map" */
     struct buffer name = {0};
-    uint32_t count = 0;
     bool good = true;
     bool ended = take(json, '}');
     while (good && !ended) {
+        const size_t before = out->size;
         buffer_clear(&name);
         const bool quoted = take(json, '"');
         struct slice plain;
@@ -330,20 +338,24 @@ static bool parse_object(struct json *json, struct buffer *out, int depth)
         if (good && take_word(json, "null")) {
             good = json->null != JSON_NULL_REFUSED || wrong_at(json, json->at - 4, JSON_NULL_IN_OBJECT);
             if (good && json->null != JSON_NULL_ABSENT && !is_argument(json, depth)) {
-                pack_text(&pairs, plain);
-                pack_nil(&pairs);
-                count++;
+                pack_text(out, plain);
+                pack_nil(out);
             }
         } else if (good) {
-            pack_text(&pairs, plain);
-            good = parse_value(json, &pairs, depth);
-            count++;
+            pack_text(out, plain);
+            if (slice_equal(plain, slice_text("$map")) && depth <= TEXT_DEPTH_MAX && take(json, '['))
+                good = parse_list(json, out, depth + 1, &pairs);
+            else
+                good = parse_value(json, out, depth);
         }
+        if (out->size > before)
+            note_size(&members, out->size - before);
         ended = good && take(json, '}');
         if (good && !ended && !take(json, ','))
             good = wrong(json, JSON_OBJECT_OPEN);
     }
-    good = good && finish_object(json, buffer_slice(&pairs), count, out);
+    good = good && finish_object(json, out, start, &members, &pairs);
+    buffer_close(&members);
     buffer_close(&pairs);
     buffer_close(&name);
     return good;
@@ -412,7 +424,7 @@ static bool parse_value(struct json *json, struct buffer *out, int depth)
         return parse_object(json, out, depth + 1);
     case '[':
         json->at++;
-        return parse_list(json, out, depth + 1);
+        return parse_list(json, out, depth + 1, NULL);
     case '"':
         json->at++;
         if (take_plain(json, &plain)) {
