@@ -138,6 +138,11 @@ for caller, token in table['callers'].items():
                 good = outcome == 'DENIED'
             if not good:
                 print(caller, protocol.__name__, row, outcome)
+        if half == 'allowed':  # everybody may send this name, so only its size can be denied
+            for size in (65_000, 66_000) if caller == 'none' else (500_000,):
+                outcome = client.ask({'name': 'tidelock.guest', 'args': ['x' * size]})
+                if (outcome == 'DENIED') != (size == 66_000):
+                    print(caller, protocol.__name__, size, outcome)
         if protocol is WebSocket:
             loop.run_until_complete(client.socket.close())
 print(tried, 'cells')

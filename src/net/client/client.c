@@ -893,6 +893,37 @@ static bool is_stranger(const struct client *client)
            client->fair.account == NULL && (!client->has_token || client->has_credential);
 }
 
+const char *client_check_large(struct client *client, enum error_code *code)
+{
+    static const uint8_t no_token[CLIENT_TOKEN_BYTES];
+    const struct clients_owner *owner = &client->clients->owner;
+    if (connection_is_proven(client->connection) || !owner->needs_credential(owner->context))
+        return NULL;
+    const enum client_token known =
+        client->has_token ? check_token(client) : owner->knows_token(owner->context, no_token);
+    if (known == CLIENT_TOKEN_KNOWN)
+        return NULL;
+    fair_pause(client->clients->fair, &client->fair);
+    *code = known == CLIENT_TOKEN_UNSURE ? ERROR_NO_LEADER : ERROR_DENIED;
+    return known == CLIENT_TOKEN_UNSURE
+               ? "this node is too far behind to check credentials: try again, or try another node"
+               : "a request of more than 64 KiB needs a valid credential: send a token first (tidelock help "
+                 "security)";
+}
+
+void client_charge_malformed(struct client *client, struct slice bytes)
+{
+    struct clients *clients = client->clients;
+    struct request request = {.name = slice_text(""), .args = bytes};
+    struct fair_account *account = NULL;
+    name_caller(client, &request);
+    (void)fair_begin(clients->fair, &client->fair, connection_name(client->connection), &request, &account);
+    if (account != NULL)
+        fair_end(clients->fair, account, 0);
+    else if (is_stranger(client) && clients->owner.needs_credential(clients->owner.context))
+        fair_pause(clients->fair, &client->fair);
+}
+
 void clients_reply(struct clients *clients, uint64_t number, const struct client_answer *answer)
 {
     struct call *call = clients_find_call(clients, number);

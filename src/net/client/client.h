@@ -14,6 +14,7 @@
 #include "net/socket/connection.h"
 #include "net/client/login.h"
 #include "net/client/page.h"
+#include "wire/error.h"
 #include "wire/request.h"
 
 struct clients;
@@ -21,8 +22,9 @@ struct fair;
 struct client;
 
 enum {
-    CLIENT_TOKEN_BYTES = 32,    /* of a token's SHA-256 */
-    CLIENT_SHARED_BYTES = 2048, /* a notice's tail that is smaller is copied for each client */
+    CLIENT_TOKEN_BYTES = 32,             /* of a token's SHA-256 */
+    CLIENT_SHARED_BYTES = 2048,          /* a notice's tail that is smaller is copied for each client */
+    CLIENT_UNVERIFIED_BYTES = 64 * 1024, /* of a request without a credential, where one is needed */
     CLIENT_STREAM_LOST_MS =
         60 * 1000 /* a stream ends if the other side acknowledges or takes nothing for so long */
 };
@@ -256,6 +258,13 @@ void client_request(struct client *client, const struct client_call *call, struc
  * that says why it is refused: then the client has none, and its connection ends after the answers. An empty token: the client has
  * none. The connection also ends if the client follows something as another caller; an end user may renew a credential. */
 const char *client_authenticate(struct client *client, struct slice token);
+
+/* Call it before parsing a request of more than CLIENT_UNVERIFIED_BYTES. Returns NULL, or why it is refused. *code is then DENIED,
+ * or NO_LEADER if this node is too far behind to judge the client. */
+const char *client_check_large(struct client *client, enum error_code *code);
+
+/* Counts a request that could not be parsed against the limits of its sender, as client_request does for others. */
+void client_charge_malformed(struct client *client, struct slice bytes);
 
 /* An empty buffer for a request that is being taken. Its memory serves all requests, so few need any of their own. */
 struct buffer *client_scratch(struct client *client);

@@ -506,6 +506,20 @@ static bool accept_socket(struct client *client, const struct http_request *http
     return true;
 }
 
+static void read_args(struct client *client, const struct http_request *http, struct http_route *route,
+                      struct buffer *options)
+{
+    enum error_code code = ERROR_DENIED;
+    const char *why = http->body.size > CLIENT_UNVERIFIED_BYTES ? client_check_large(client, &code) : NULL;
+    if (why != NULL) {
+        http_route_refuse(route, code == ERROR_DENIED ? 403 : 503, code, NULL, why);
+        return;
+    }
+    http_route_args(http, route, client_scratch(client), options);
+    if (route->status != 0)
+        client_charge_malformed(client, http->body);
+}
+
 /* Returns true if the connection has become a WebSocket. */
 static bool serve(struct client *client, const struct http_request *http)
 {
@@ -523,7 +537,7 @@ static bool serve(struct client *client, const struct http_request *http)
     if (route.status == 0 && route.kind == KIND_SOCKET)
         return accept_socket(client, http, &call, &route);
     if (route.status == 0 && route.file.type == NULL)
-        http_route_args(http, &route, client_scratch(client), &options);
+        read_args(client, http, &route, &options);
     if (route.status == 0)
         http_route_check_conditions(http, &route);
     state->streams = is_stream(&call) && (route.status == 0 || http_is_temporary(route.status));

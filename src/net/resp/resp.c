@@ -173,7 +173,13 @@ static size_t take(struct client *client, struct slice bytes, size_t *need)
     const enum status status = is_inline ? resp_read_inline(bytes, &resp->walk, &encoded, &why)
                                          : resp_read(bytes, &resp->walk, need, &why);
     size_t size = 0;
-    if (status == STATUS_OK) {
+    enum error_code code = ERROR_DENIED;
+    const size_t seen = status == STATUS_INCOMPLETE ? bytes.size : resp->walk.passed;
+    const char *denial = seen > CLIENT_UNVERIFIED_BYTES ? client_check_large(client, &code) : NULL;
+    if (denial != NULL && code == ERROR_DENIED) { /* a node that is behind refuses it without losing the pipeline */
+        resp_say_error(client, "NOPERM", denial);
+        client_stop(client, "refused");
+    } else if (status == STATUS_OK) {
         const struct resp_words words =
             is_inline ? (struct resp_words){encoded.data, resp->walk.words} : resp_words_make(bytes, &resp->walk);
         if (words.left == 0 || run(client, words)) {

@@ -44,16 +44,31 @@ static void answer_call(struct client *client, const struct client_call *call, c
     rpc_answer(client, call, answer, send_packed);
 }
 
-static void answer_bad(struct client *client, const struct request *request, enum status status, const char *why,
-                       rpc_send *send)
+static void refuse(struct client *client, const struct request *request, enum error_code code, const char *why,
+                   rpc_send *send)
 {
     struct buffer error = {0};
-    enum error_code code = status == STATUS_TOO_LARGE     ? ERROR_TOO_LARGE
-                           : status == STATUS_UNSUPPORTED ? ERROR_BAD_ARGS
-                                                          : ERROR_BAD_REQUEST;
     error_pack(&error, code, why);
     send(client, request, &(struct client_answer){.definite = true, .value = buffer_slice(&error)});
     buffer_close(&error);
+}
+
+/* Refuses the large request that `bytes` begins, unless its client may send it. To find its end would be to parse it, so the
+ * connection ends. That loses a pipeline, so a node that cannot judge the client yet reads on. */
+static bool deny_large(struct client *client, struct slice bytes)
+{
+    enum error_code code = ERROR_DENIED;
+    const char *why = client_check_large(client, &code);
+    if (why == NULL || code != ERROR_DENIED)
+        return false;
+    struct pack_reader reader = pack_reader_make(bytes);
+    uint32_t count = 0;
+    uint64_t type = 0, id = 0;
+    if (pack_read_array(&reader, &count) == STATUS_OK && pack_read_u64(&reader, &type) == STATUS_OK && type == 0 &&
+        pack_read_u64(&reader, &id) == STATUS_OK)
+        refuse(client, &(struct request){.id = id, .has_options = count == 5}, code, why, send_packed);
+    client_stop(client, why);
+    return true;
 }
 
 size_t rpc_take(struct client *client, struct slice bytes, struct pack_walk *walk, rpc_send *send)
@@ -63,7 +78,9 @@ size_t rpc_take(struct client *client, struct slice bytes, struct pack_walk *wal
     const char *why = NULL;
     bool answerable = false;
     enum status status = request_decode(bytes, walk, &request, &size, &why, &answerable);
-    if (status == STATUS_INCOMPLETE)
+    const size_t seen = size > 0 ? size : bytes.size;
+    if ((seen > CLIENT_UNVERIFIED_BYTES && walk != NULL && deny_large(client, bytes)) ||
+        status == STATUS_INCOMPLETE)
         return 0;
     if (walk != NULL)
         pack_walk_begin(walk, true);
@@ -77,8 +94,12 @@ size_t rpc_take(struct client *client, struct slice bytes, struct pack_walk *wal
     const bool ends = size == 0 || (!answerable && !request.notification);
     LOG(ends ? LOG_INFO : LOG_DEBUG, "net", "client %s: bad request: %s%s",
         connection_name(client_connection(client)), why, ends ? "; its connection is closed" : "");
+    const enum error_code code = status == STATUS_TOO_LARGE     ? ERROR_TOO_LARGE
+                                 : status == STATUS_UNSUPPORTED ? ERROR_BAD_ARGS
+                                                                : ERROR_BAD_REQUEST;
+    client_charge_malformed(client, slice_make(bytes.data, seen));
     if (answerable)
-        answer_bad(client, &request, status, why, send);
+        refuse(client, &request, code, why, send);
     if (ends)
         client_stop(client, why);
     return ends ? 0 : size;

@@ -255,6 +255,13 @@ static bool refuse_text(struct client *client, struct slice text, enum error_cod
 
 static void take_message(struct client *client, struct slice text)
 {
+    enum error_code code = ERROR_DENIED;
+    const char *refusal = text.size > CLIENT_UNVERIFIED_BYTES ? client_check_large(client, &code) : NULL;
+    if (refusal != NULL) {
+        if (!refuse_text(client, text, code, refusal))
+            client_stop(client, refusal);
+        return;
+    }
     struct buffer *packed = client_scratch(client);
     const char *problem = json_to_pack(text, JSON_NULL_ANYWHERE, NUMBER_LONG, packed);
     if (problem == NULL) {
@@ -263,6 +270,7 @@ static void take_message(struct client *client, struct slice text)
     }
     char explanation[JSON_WHY_BYTES];
     char why[JSON_WHY_BYTES + 16];
+    client_charge_malformed(client, text);
     json_say(text, JSON_NULL_ANYWHERE, NUMBER_LONG, explanation);
     snprintf(why, sizeof why, "the message %s", explanation);
     if (!refuse_text(client, text, ERROR_BAD_ARGS, why))
