@@ -3,6 +3,7 @@
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local membership = require 'spec.support.membership'
+local snapshot = require 'spec.support.snapshot'
 local C = machine.C
 
 -- Each spends more than the budget. The first is charged by the length of a text that tonumber rejects at its first byte, so it takes no time.
@@ -50,5 +51,49 @@ describe('a module that works for long while it is loaded', function()
     local out, why = core.buffer(), core.buffer()
     assert.equal(0, tonumber(C.bundle_describe(core.slice(bundle), out, why)), core.buffer_text(why))
     assert.same({ one = false }, machine.unpack(core.buffer_text(out)).commands)
+  end)
+end)
+
+local function deploy(m, kind, text)
+  local mount = kind == 'machine' and 'm' or ''
+  return m:entry(8, machine.pack { kind = kind, mount = mount, expect = '' } .. pack(kind, mount, text))
+end
+
+describe('a module that was accepted', function()
+  it('loads from a snapshot, however close to the depth limit it came', function()
+    local deep = 'local function f(n) return n > 0 and f(n - 1) + 1 or 0 end for _ = 1, %d do end f(%d) '
+    for runtime = 2, C.RUNTIME_NEWEST do
+      local outcomes = {}
+      for depth = 194, 224, 2 do
+        local m = machine.new { runtime = runtime }
+        local ok = deploy(m, 'machine', deep:format(depth * 37 % 100, depth) .. SERVICE)
+        outcomes[ok] = true
+        if ok then
+          snapshot.with_disk(function(disk)
+            assert.equal('OK', (snapshot.take(m, disk, 'a')))
+            assert.equal(1, assert(snapshot.build(disk, 'a')):call 'm.one')
+          end)
+        end
+      end
+      assert.same({ [true] = true, [false] = true }, outcomes)
+    end
+  end)
+
+  it('can be described if it iterates over object keys while it loads', function()
+    local bundle, why = assert(machine.bundle('m', 'for _ in pairs { [{}] = 1, [function() end] = 2 } do end ' .. SERVICE)), core.buffer()
+    assert.equal(0, tonumber(C.bundle_describe(core.slice(bundle), core.buffer(), why)), core.buffer_text(why))
+  end)
+
+  it('gets the metatables of its timers in the order of their names', function()
+    local m = machine.new { m = [[
+      local timers = {}
+      for name in ('hgfedcba'):gmatch '.' do timers[name] = { every = '1d', run = function() end } end
+      return { name = 'm', version = 1, timers = timers, commands = { order = function()
+        local names, order = {}, ''
+        for name, timer in pairs(timers) do names[getmetatable(timer)] = name end
+        for _, name in pairs(names) do order = order .. name end
+        return order
+      end } }]] }
+    assert.equal('abcdefgh', m:call 'm.order')
   end)
 end)

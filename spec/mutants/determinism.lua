@@ -62,7 +62,7 @@ return {
     file = 'script/host/vm.c', find = 'vm->prng_seeded = false;', replace = '',
     seed = 1 },
   { name = 'module_load_sees_time_and_chance', fault = 'A module sees the time and random numbers of the entry that loads it.',
-    file = 'script/host/mount.c', find = 'vm->entry = (struct vm_entry){0};', replace = '',
+    file = 'script/host/load.c', find = 'vm->entry = (struct vm_entry){0};', replace = '',
     spec = 'unit/snapshot', case = 'goes on with the same answers and digests' },
   { name = 'index_depends_on_time_and_chance', fault = 'An index function can read the time and random numbers.',
     file = 'script/language/lua_state.c', find = 'if (vm->index_runs != NULL)', replace = 'if (false)',

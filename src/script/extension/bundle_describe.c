@@ -6,20 +6,13 @@
 #include <lua.h>
 
 #include "script/extension/bundle_build.h"
-#include "script/host/vm.h"
+#include "script/host/load.h"
 #include "script/language/runtime.h"
 #include "script/language/value.h"
 #include "script/language/lua_state.h"
 #include "script/module/declared_index.h"
 
 enum { LUA_BYTES = 256 * 1024 * 1024 };
-
-struct describing {
-    struct slice bundle;
-    struct buffer *out;
-    struct buffer *why;
-    enum status status;
-};
 
 /* Sets result[as] to the names in module[field]: with this detail of a table, which is text, a number, true or a table,
  * else whether it is a function [-0, +0]. */
@@ -101,18 +94,12 @@ static void describe_schedule(lua_State *L, int module, int result, const char *
     lua_settop(L, timers - 2);
 }
 
-static int describe(lua_State *L)
+static bool describe(lua_State *L, const struct load *load)
 {
     static const char *const tables[] = {"commands", "queries", "timers"};
     static const char *const plain[] = {"name", "version"};
     static const char *const functions[] = {"apply", "init",        "migrate",   "on_expire", "on_session_end",
                                             "query", "upgrade_row", "invariant", "workload"};
-    struct describing *describing = lua_touserdata(L, 1);
-    enum module_holds holds = HOLDS_NOTHING;
-    lua_settop(L, 0);
-    describing->status = bundle_load(L, describing->bundle, &holds, describing->why);
-    if (describing->status != STATUS_OK)
-        return 0;
     int module = lua_gettop(L);
     lua_newtable(L);
     int result = lua_gettop(L);
@@ -144,39 +131,29 @@ static int describe(lua_State *L)
         lua_setfield(L, result, functions[i]);
         lua_pop(L, 1);
     }
-    const char *wrong = value_pack(L, result, describing->out);
-    return wrong != NULL ? luaL_error(L, "%s", wrong) : 0;
+    const char *wrong = value_pack(L, result, load->context);
+    if (wrong != NULL)
+        buffer_append_text(load->why, wrong);
+    return wrong == NULL;
 }
 
-static enum status describe_by(uint64_t rules, struct slice bundle, struct buffer *out, struct buffer *why)
+static enum status describe_by(void *context, uint64_t rules, enum dialect dialect)
 {
-    struct describing describing = {.bundle = bundle, .out = out, .why = why, .status = STATUS_INVALID};
+    struct load *load = context;
     struct tree *tree = tree_new();
     struct vm *vm = vm_new(tree, LUA_BYTES);
     vm_set_rules(vm, rules);
-    vm->running = true;
-    vm->runtime = rules; /* what is in force by the first ones was charged for less */
-    budget_begin(vm->L, &vm->budget, BUDGET_INSTRUCTIONS, BUDGET_DEPTH);
-    if (lua_cpcall(vm->L, describe, &describing) != 0) {
-        size_t size = 0;
-        const char *text = lua_tolstring(vm->L, -1, &size);
-        buffer_append(why, text, text != NULL ? size : 0);
-        describing.status = STATUS_INVALID;
-    }
-    vm->running = false;
+    vm_set_dialect(vm, dialect);
+    const enum status status = load_module(vm, load);
+    if (status != STATUS_OK)
+        buffer_clear(load->context);
     vm_free(vm);
     tree_free(tree);
-    return describing.status;
+    return status;
 }
 
-/* If the newest rules refuse the bundle, describes it by the first ones: a module in force may need those (see
- * vm_mount). */
 enum status bundle_describe(struct slice bundle, struct buffer *out, struct buffer *why)
 {
-    const size_t said = why->size;
-    if (describe_by(RUNTIME_NEWEST, bundle, out, why) == STATUS_OK)
-        return STATUS_OK;
-    out->size = 0;
-    why->size = said;
-    return describe_by(RUNTIME_FIRST, bundle, out, why);
+    struct load load = {.bundle = bundle, .mode = LOAD_ACCEPTED, .take = describe, .context = out, .why = why};
+    return load_with_fallback(RUNTIME_NEWEST, DIALECT_NONE, describe_by, &load, why);
 }

@@ -13,6 +13,7 @@
 #include "base/memory_budget.h"
 #include "rows/deadlines.h"
 #include "rows/row_text.h"
+#include "script/host/load.h"
 #include "script/host/map.h"
 #include "script/language/errors.h"
 #include "script/language/heavy.h"
@@ -66,12 +67,10 @@ static struct format *format_of(lua_State *L)
 /* --- opening ---------------------------------------------------------------------------------------------------------- */
 
 struct opening {
-    struct format *format;
-    struct slice bundle;
-    struct buffer *why;
-    bool look; /* only what it means to be: */
-    enum bundle_kind kind;
-    bool refused;
+    struct load load;
+    size_t lua_bytes_max;
+    uint64_t declare_rules;
+    struct format *format; /* the result */
 };
 
 static void take_function(lua_State *L, int module, const char *name, lua_CFunction body,
@@ -83,20 +82,10 @@ static void take_function(lua_State *L, int module, const char *name, lua_CFunct
     function->body_ref = luaL_ref(L, LUA_REGISTRYINDEX);
 }
 
-static int open_protected(lua_State *L)
+static bool take_format(lua_State *L, const struct load *load)
 {
-    struct opening *opening = lua_touserdata(L, 1);
-    struct format *format = opening->format;
-    enum module_holds holds = HOLDS_NOTHING;
-    lua_settop(L, 0);
-    if (opening->look) {
-        opening->refused = bundle_look(L, opening->bundle, &opening->kind) != STATUS_OK;
-        return 0;
-    }
-    if (bundle_load(L, opening->bundle, &holds, opening->why) != STATUS_OK) {
-        opening->refused = true;
-        return 0;
-    }
+    struct format *format = format_of(L);
+    (void)load;
     heavy_keep(vm_of(L));
     int module = lua_gettop(L);
     lua_getfield(L, module, "name");
@@ -108,16 +97,14 @@ static int open_protected(lua_State *L)
     if (runtime_ordinary(L))
         pristine_take(L, 1, &format->pristine);
     format_read_setup(L);
-    return 0;
+    return true;
 }
 
-/* `comes`: its module is in force nowhere. */
-static struct format *make(size_t lua_bytes_max, uint64_t rules, enum dialect dialect, bool comes)
+static struct format *make(size_t lua_bytes_max, uint64_t rules, enum dialect dialect)
 {
     struct format *format = mem_zalloc(1, sizeof *format);
     format->tree = tree_new();
     format->vm = vm_new(format->tree, lua_bytes_max);
-    format->vm->loads_new = comes;
     vm_set_rules(format->vm, rules);
     vm_set_dialect(format->vm, dialect);
     format->vm->format = format;
@@ -126,28 +113,21 @@ static struct format *make(size_t lua_bytes_max, uint64_t rules, enum dialect di
     return format;
 }
 
-/* Loads the bundle under a budget, as a machine's is. */
-static enum status load(struct opening *opening)
+static enum status open_by(void *context, uint64_t rules, enum dialect dialect)
 {
-    struct vm *vm = opening->format->vm;
-    vm->running = true;
-    vm->runtime = RUNTIME_FIRST;
-    vm->calls_open = 0;
-    budget_begin(vm->L, &vm->budget, BUDGET_INSTRUCTIONS, BUDGET_DEPTH);
-    int status = lua_cpcall(vm->L, open_protected, opening);
-    vm->running = false;
-    if (status != 0 && lua_isstring(vm->L, -1) && opening->why != NULL) {
-        size_t size = 0;
-        const char *text = lua_tolstring(vm->L, -1, &size);
-        buffer_append(opening->why, text, size);
-    }
-    lua_settop(vm->L, 0);
-    if (status == 0 && !opening->refused)
+    struct opening *opening = context;
+    /* Runtime 2 loads formats by the first rules. */
+    struct format *format = make(opening->lua_bytes_max, rules >= 3 ? rules : RUNTIME_FIRST, dialect);
+    struct vm *vm = format->vm;
+    vm->declare_rules = opening->declare_rules;
+    if (load_module(vm, &opening->load) == STATUS_OK) {
+        opening->format = format;
         return STATUS_OK;
-    if (vm->why[0] != 0)
-        return STATUS_NO_SPACE; /* another build may load it */
-    return vm->budget.fault == BUDGET_MEMORY && memory_is_reduced_lua(vm->whole_bytes_max) ? STATUS_NO_SPACE
-                                                                                           : STATUS_INVALID;
+    }
+    const bool may_load_elsewhere =
+        vm->why[0] != 0 || (vm->budget.fault == BUDGET_MEMORY && memory_is_reduced_lua(vm->whole_bytes_max));
+    format_close(format);
+    return may_load_elsewhere ? STATUS_NO_SPACE : STATUS_INVALID;
 }
 
 enum status format_open(struct slice bundle, size_t lua_bytes_max, uint64_t rules, enum dialect dialect,
@@ -160,53 +140,36 @@ enum status format_open(struct slice bundle, size_t lua_bytes_max, uint64_t rule
         buffer_append(why, text, sizeof text - 1);
         return STATUS_INVALID;
     }
-    /* Runtime 2 loads formats by the first rules, and one that is deployed may still need them. */
-    const size_t said = why->size;
-    if (rules >= 4)
-        dialect = DIALECT_DEBIAN_13; /* the same on every node, and the one that accepts more */
-    for (uint64_t load_rules = rules >= 3 ? rules : RUNTIME_FIRST;;
-         load_rules = load_rules > 3 ? 3 : RUNTIME_FIRST) {
-        struct opening opening = {
-            .format = make(lua_bytes_max, load_rules, dialect, false), .bundle = bundle, .why = why};
-        opening.format->vm->declare_rules = rules;
-        const size_t first_reason = why->size;
-        const enum status status = load(&opening);
-        if (status == STATUS_OK) {
-            why->size = said;
-            *format = opening.format;
-            return status;
-        }
-        format_close(opening.format);
-        if (first_reason > said && status != STATUS_INVALID) { /* the reason to park replaces the earlier one */
-            memmove(why->data + said, why->data + first_reason, why->size - first_reason);
-            why->size -= first_reason - said;
-        } else if (first_reason > said) {
-            why->size = first_reason;
-        }
-        if (load_rules == RUNTIME_FIRST || status != STATUS_INVALID)
-            return status;
-    }
+    /* Before runtime 4, this load can still refuse a deploy. */
+    const enum load_mode mode = rules >= 4 ? LOAD_ACCEPTED : LOAD_UNCHARGED;
+    struct opening opening = {.load = {.bundle = bundle, .mode = mode, .take = take_format, .why = why},
+                              .lua_bytes_max = lua_bytes_max,
+                              .declare_rules = rules};
+    const enum status status = load_with_fallback(rules, dialect, open_by, &opening, why);
+    *format = opening.format;
+    return status;
 }
 
 enum status format_try(struct slice bundle, size_t lua_bytes_max, uint64_t rules, enum dialect dialect,
                        struct buffer *why)
 {
+    struct opening opening = {.load = {.bundle = bundle, .mode = LOAD_NEW, .take = take_format, .why = why},
+                              .lua_bytes_max = lua_bytes_max,
+                              .declare_rules = RUNTIME_NEWEST};
     /* 0.3.0 tried every format by the rules of runtime 3. */
-    struct opening opening = {
-        .format = make(lua_bytes_max, rules > 3 ? rules : 3, dialect, true), .bundle = bundle, .why = why};
-    const enum status status = load(&opening);
+    const enum status status = open_by(&opening, rules > 3 ? rules : 3, dialect);
     format_close(opening.format);
     return status;
 }
 
 enum bundle_kind format_look(struct slice bundle, struct buffer *missed)
 {
-    struct opening opening = {.format = make((size_t)256 * 1024 * 1024, RUNTIME_NEWEST, DIALECT_NONE, true),
-                              .bundle = bundle,
-                              .look = true};
-    require_record_missed(opening.format->vm->L, missed);
-    enum bundle_kind kind = load(&opening) == STATUS_OK ? opening.kind : BUNDLE_MACHINE;
-    format_close(opening.format);
+    struct format *format = make((size_t)256 * 1024 * 1024, RUNTIME_NEWEST, DIALECT_NONE);
+    enum bundle_kind kind = BUNDLE_MACHINE;
+    require_record_missed(format->vm->L, missed);
+    if (load_module(format->vm, &(struct load){.bundle = bundle, .mode = LOAD_NEW, .kind = &kind}) != STATUS_OK)
+        kind = BUNDLE_MACHINE;
+    format_close(format);
     return kind;
 }
 

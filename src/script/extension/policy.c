@@ -15,6 +15,7 @@
 #include "script/language/contents.h"
 #include "script/language/errors.h"
 #include "script/language/heavy.h"
+#include "script/host/load.h"
 #include "script/host/map.h"
 #include "script/module/validate.h"
 #include "script/language/value.h"
@@ -39,10 +40,10 @@ static const char *const function_names[POLICY_FUNCTIONS] = {"observe", "review"
 /* --- opening ---------------------------------------------------------------------------------------------------------- */
 
 struct opening {
-    struct policy *policy;
-    struct slice bundle;
-    struct buffer *why;
-    bool refused;
+    struct load load;
+    struct tree *tree;
+    struct slice head;
+    struct policy **policy;
 };
 
 static int by_name(const void *left, const void *right)
@@ -78,15 +79,10 @@ static void push_maps(lua_State *L, struct policy *policy, int module)
 
 static int ask_protected(lua_State *L);
 
-static int open_protected(lua_State *L)
+static bool take_policy(lua_State *L, const struct load *load)
 {
-    struct opening *opening = lua_touserdata(L, 1);
-    struct policy *policy = opening->policy;
-    lua_settop(L, 0);
-    if (bundle_load(L, opening->bundle, &policy->mount->holds, opening->why) != STATUS_OK) {
-        opening->refused = true;
-        return 0;
-    }
+    struct policy *policy = load->context;
+    policy->mount->holds = load->holds;
     int module = lua_gettop(L);
     lua_getfield(L, module, "name");
     snprintf(policy->name, sizeof policy->name, "%s", lua_tostring(L, -1));
@@ -105,29 +101,30 @@ static int open_protected(lua_State *L)
     vm_take_pristine(L, policy->mount);
     lua_pushcfunction(L, ask_protected);
     policy->body_ref = luaL_ref(L, LUA_REGISTRYINDEX);
-    return 0;
+    return true;
 }
 
-/* Runs the module's own code, under a budget as a service's. */
-static enum status load(struct opening *opening)
+static enum status open_by(void *context, uint64_t rules, enum dialect dialect)
 {
-    struct vm *vm = opening->policy->vm;
-    vm->running = true;
-    vm->runtime = RUNTIME_FIRST;
-    vm->calls_open = 0;
-    budget_begin(vm->L, &vm->budget, BUDGET_INSTRUCTIONS, BUDGET_DEPTH);
-    int status = lua_cpcall(vm->L, open_protected, opening);
-    vm->running = false;
+    struct opening *opening = context;
+    struct policy *policy = mem_zalloc(1, sizeof *policy);
+    struct vm *vm = policy->vm = vm_new(opening->tree, POLICY_ROOM_BYTES);
+    vm->policy = true;
+    vm_set_rules(vm, rules);
+    vm_set_dialect(vm, dialect);
+    vm->declare_rules = rules;
+    policy->mount = mem_zalloc(1, sizeof *policy->mount);
+    buffer_append(&policy->head, opening->head.data, opening->head.size);
+    opening->load.context = policy;
+    if (load_module(vm, &opening->load) != STATUS_OK) {
+        const enum status status = vm->why[0] != 0 ? STATUS_UNSUPPORTED : STATUS_INVALID;
+        policy_close(policy);
+        return status;
+    }
     vm->kept_text = vm->longest_text; /* it is this state's only module */
     heavy_keep(vm);
-    if (status == 0 && !opening->refused)
-        return STATUS_OK;
-    if (status != 0 && lua_isstring(vm->L, -1)) {
-        size_t size = 0;
-        const char *text = lua_tolstring(vm->L, -1, &size);
-        buffer_append(opening->why, text, size);
-    }
-    return vm->why[0] != 0 ? STATUS_UNSUPPORTED : STATUS_INVALID;
+    *opening->policy = policy;
+    return STATUS_OK;
 }
 
 enum status policy_open(struct slice bundle, struct tree *tree, struct slice head, uint64_t rules,
@@ -140,28 +137,14 @@ enum status policy_open(struct slice bundle, struct tree *tree, struct slice hea
         buffer_append(why, text, sizeof text - 1);
         return STATUS_INVALID;
     }
-    const size_t said = why->size;
-    struct policy *opened = mem_zalloc(1, sizeof *opened);
-    opened->vm = vm_new(tree, POLICY_ROOM_BYTES);
-    opened->vm->policy = true;
-    vm_set_rules(opened->vm, rules);
-    vm_set_dialect(opened->vm, dialect);
-    opened->vm->declare_rules = rules;
-    opened->mount = mem_zalloc(1, sizeof *opened->mount);
-    buffer_append(&opened->head, head.data, head.size);
-    struct opening opening = {.policy = opened, .bundle = bundle, .why = why};
-    opened->vm->loads_new = comes;
-    enum status status = load(&opening);
-    opened->vm->loads_new = false;
-    lua_settop(opened->vm->L, 0);
-    if (status == STATUS_OK)
-        *policy = opened;
-    else
-        policy_close(opened);
-    if (status != STATUS_INVALID || comes || rules < 4)
-        return status;
-    why->size = said; /* a deployed policy may need what only that dialect accepts */
-    return policy_open(bundle, tree, head, 3, DIALECT_DEBIAN_13, false, policy, why);
+    /* Before runtime 4, a policy that fails to load again leaves an alarm in the state. */
+    const enum load_mode mode = comes ? LOAD_NEW : rules >= 4 ? LOAD_ACCEPTED : LOAD_UNCHARGED;
+    struct opening opening = {.load = {.bundle = bundle, .mode = mode, .take = take_policy, .why = why},
+                              .tree = tree,
+                              .head = head,
+                              .policy = policy};
+    return mode == LOAD_ACCEPTED ? load_with_fallback(rules, dialect, open_by, &opening, why)
+                                 : open_by(&opening, rules, dialect);
 }
 
 void policy_close(struct policy *policy)

@@ -9,6 +9,7 @@
 #include "rows/host_rows.h"
 #include "script/module/bundle.h"
 #include "script/host/index.h"
+#include "script/host/load.h"
 #include "script/host/work.h"
 #include "script/module/error_codes.h"
 #include "script/module/pristine.h"
@@ -24,6 +25,7 @@ struct mounting {
     struct buffer *why;
     uint32_t (*map_number)(void *context, struct slice mount, struct slice map);
     void *context;
+    enum load_mode mode;
     bool refused; /* `why` says it */
 };
 
@@ -151,12 +153,11 @@ static void take_schedule(lua_State *L, struct vm_timer *timer)
     buffer_close(&why);
 }
 
-/* Takes the timer at the top, the name below it. `schedule` is the module's table for timers that are functions. */
+/* Takes the timer at the top. `schedule` is the module's table for timers that are functions. */
 static void take_timer(lua_State *L, struct vm_timer *timer, int schedule)
 {
     const int value = lua_gettop(L);
-    *timer = (struct vm_timer){.takes_due = lua_istable(L, value)};
-    snprintf(timer->name, sizeof timer->name, "%s", name_of_key(L));
+    timer->takes_due = lua_istable(L, value);
     if (timer->takes_due) {
         take_schedule(L, timer);
         lua_getfield(L, value, "run");
@@ -173,7 +174,7 @@ static void take_timer(lua_State *L, struct vm_timer *timer, int schedule)
     lua_settop(L, value);
 }
 
-/* Takes the module's timers. */
+/* Takes the module's timers by name, because the order in which their metatables are created is visible. */
 static void add_timers(lua_State *L, struct vm_mount *mount, int module)
 {
     lua_getfield(L, module, "schedule");
@@ -183,12 +184,19 @@ static void add_timers(lua_State *L, struct vm_mount *mount, int module)
         for (lua_pushnil(L); lua_next(L, schedule + 1) != 0; lua_pop(L, 1)) {
             if (mount->timers_count % 16 == 0)
                 mount->timers = mem_realloc(mount->timers, (mount->timers_count + 16) * sizeof *mount->timers);
-            take_timer(L, &mount->timers[mount->timers_count++], schedule);
+            struct vm_timer *timer = &mount->timers[mount->timers_count++];
+            *timer = (struct vm_timer){.ref = LUA_NOREF};
+            snprintf(timer->name, sizeof timer->name, "%s", name_of_key(L));
         }
     }
-    lua_settop(L, schedule - 1);
     if (mount->timers_count > 0)
         qsort(mount->timers, mount->timers_count, sizeof *mount->timers, by_name);
+    for (size_t i = 0; i < mount->timers_count; i++) {
+        lua_getfield(L, schedule + 1, mount->timers[i].name);
+        take_timer(L, &mount->timers[i], schedule);
+        lua_pop(L, 1);
+    }
+    lua_settop(L, schedule - 1);
 }
 
 static int take_function(lua_State *L, int module, const char *field)
@@ -287,15 +295,11 @@ void vm_take_pristine(lua_State *L, struct vm_mount *mount)
     mount->holds = pristine_is_empty(mount->pristine) ? HOLDS_NOTHING : HOLDS_RESTORED;
 }
 
-static int mount_protected(lua_State *L)
+static bool take_service(lua_State *L, const struct load *load)
 {
-    struct mounting *mounting = lua_touserdata(L, 1);
+    struct mounting *mounting = load->context;
     struct vm_mount *mount = mounting->mount;
-    lua_settop(L, 0);
-    if (bundle_load(L, mounting->bundle, &mount->holds, mounting->why) != STATUS_OK) {
-        mounting->refused = true;
-        return 0;
-    }
+    mount->holds = load->holds;
     mount->longest_text = vm_of(L)->longest_text;
     int module = lua_gettop(L);
     lua_getfield(L, module, "name");
@@ -320,17 +324,19 @@ static int mount_protected(lua_State *L)
     add_table(L, mounting, module, "queries", VM_QUERY);
     work_load(L, mount, module, mounting->map_number, mounting->context);
     vm_take_pristine(L, mount);
-    return 0;
+    return !mounting->refused;
 }
 
-/* By the rules that vm_set_rules has said. */
-static enum status mount_once(struct vm *vm, struct slice bundle,
-                              uint32_t (*map_number)(void *context, struct slice mount, struct slice map),
-                              void *context, struct buffer *why)
+static enum status mount_once(void *context, uint64_t rules, enum dialect dialect)
 {
+    struct mounting mounting = *(const struct mounting *)context;
+    struct vm *vm = mounting.vm;
+    const struct slice bundle = mounting.bundle;
+    vm->load_rules = rules;
+    vm->dialect = dialect;
     struct slice name;
     if (bundle_mount(bundle, &name) != STATUS_OK || name.size >= sizeof vm->mounts->name) {
-        buffer_append_text(why, "not a bundle");
+        buffer_append_text(mounting.why, "not a bundle");
         return STATUS_INVALID;
     }
     if (vm_mount_find(vm, name) != NULL)
@@ -350,56 +356,29 @@ static enum status mount_once(struct vm *vm, struct slice bundle,
     mount->next = vm->mounts;
     vm->mounts = mount;
     vm->mounts_by_layout += mount->by_layout;
-    struct mounting mounting = {
-        .vm = vm, .mount = mount, .bundle = bundle, .why = why, .map_number = map_number, .context = context};
-    /* The module's own code runs here: under a budget, like anything of a user's. */
-    vm->running = true;
-    vm->runtime = RUNTIME_FIRST;
-    vm->calls_open = 0;
-    vm->entry = (struct vm_entry){0}; /* one time and one sequence of random numbers, whenever it is loaded */
-    vm->prng_seeded = false;
-    vm->why[0] = 0;
-    /* A little less for a module that comes for the first time: a later load has its hook at other instructions, and
-     * must stay within the budget too. */
-    budget_begin(vm->L, &vm->budget, BUDGET_INSTRUCTIONS - (vm->loads_new ? 4 * BUDGET_STEP : 0), BUDGET_DEPTH);
-    int status = lua_cpcall(vm->L, mount_protected, &mounting);
-    vm->running = false;
-    if (status != 0 && lua_isstring(vm->L, -1)) {
-        size_t size = 0;
-        const char *text = lua_tolstring(vm->L, -1, &size);
-        buffer_append(why, text, size);
-    }
-    lua_settop(vm->L, 0);
-    if (status == 0 && !mounting.refused) {
+    mounting.mount = mount;
+    struct load load = {
+        .bundle = bundle, .mode = mounting.mode, .take = take_service, .context = &mounting, .why = mounting.why};
+    const enum status status = load_module(vm, &load);
+    if (status == STATUS_OK)
         vm_note_texts(vm);
-        return STATUS_OK;
-    }
-    vm_unmount(vm, name);
-    if (status != LUA_ERRMEM && status != LUA_ERRERR && vm->budget.fault != BUDGET_MEMORY)
-        return STATUS_INVALID;
-    if (vm->why[0] == 0)
+    else
+        vm_unmount(vm, name);
+    if (status == STATUS_NO_SPACE && vm->why[0] == 0)
         vm_starve(vm);
-    return STATUS_NO_SPACE;
+    return status;
 }
 
 enum status vm_mount(struct vm *vm, struct slice bundle,
                      uint32_t (*map_number)(void *context, struct slice mount, struct slice map), void *context,
                      struct buffer *why)
 {
-    const size_t said = why->size;
+    struct mounting mounting = {
+        .vm = vm, .bundle = bundle, .why = why, .map_number = map_number, .context = context};
+    mounting.mode = LOAD_ACCEPTED;
     const uint64_t rules = vm->load_rules;
     const enum dialect dialect = vm->dialect;
-    enum status status = mount_once(vm, bundle, map_number, context, why);
-    /* From runtime 4 on, nodes need not agree on a dialect, so each tries both in the same order. */
-    for (vm->dialect = DIALECT_DEBIAN_12; vm->dialect <= DIALECT_DEBIAN_13; vm->dialect++) {
-        vm->load_rules = rules;
-        while (status == STATUS_INVALID && vm->load_rules > RUNTIME_FIRST &&
-               (rules >= 4 || vm->dialect == dialect)) {
-            why->size = said;
-            vm->load_rules--;
-            status = mount_once(vm, bundle, map_number, context, why);
-        }
-    }
+    const enum status status = load_with_fallback(rules, dialect, mount_once, &mounting, why);
     vm->dialect = dialect;
     vm->load_rules = rules;
     return status;
@@ -410,9 +389,10 @@ enum status vm_mount_new(struct vm *vm, struct slice bundle, uint64_t runtime,
                          struct buffer *why)
 {
     vm->declare_rules = runtime;
-    vm->loads_new = runtime >= 2;
-    enum status status = mount_once(vm, bundle, map_number, context, why);
-    vm->loads_new = false;
+    struct mounting mounting = {
+        .vm = vm, .bundle = bundle, .why = why, .map_number = map_number, .context = context};
+    mounting.mode = runtime >= 2 ? LOAD_NEW : LOAD_UNCHARGED;
+    const enum status status = mount_once(&mounting, vm->load_rules, vm->dialect);
     vm->declare_rules = RUNTIME_NEWEST;
     return status;
 }
