@@ -96,6 +96,15 @@ describe('end users', function()
       print(metric 'tidelock_throttled_total{limit="rate"}')]], issuer:mint 'cat', issuer:mint 'dan'))
   end)
 
+  it('pay for malformed requests', function()
+    p:says('limits user_rate 10000', 0)
+    finally(function() p:says('limits user_rate 2000000', 0) end)
+    assert.equal('BAD_REQUEST\tBUSY\n', run([[
+      assert(operator.ask('s.think', 1) == 'ok') -- this node has the limit now
+      local c = connect(arg[4])
+      print(c.ask(('x'):rep(400000)), (c.ask('s.think', 1)))]], issuer:mint 'malformed'))
+  end)
+
   it('leave connections: one address for other guests, guests for users, and users for operators', function()
     assert.equal('64\tBUSY\tclosed\n25\t25\t0\n25\tBUSY\tclosed\nok\n', run [[
       local kept, guests = {}, { guest(), guest(), guest() }
