@@ -112,7 +112,7 @@ for _, dialect in ipairs { 'debian12', 'debian13' } do
         local bundle, why = machine.pack { 1, kind, '', 't', { { 't', source } } }, core.buffer()
         local opened, tree = ffi.new('struct ' .. kind .. ' *[1]'), C.tree_new()
         local status = kind == 'format' and C.format_open(core.slice(bundle), 2 ^ 24, 4, C.DIALECT_DEBIAN_12, opened, why)
-          or C.policy_open(core.slice(bundle), tree, core.slice 'head', 4, C.DIALECT_DEBIAN_12, false, opened, why)
+          or C.policy_open(core.slice(bundle), tree, core.slice 'head', 4, C.DIALECT_DEBIAN_12, false, 0, opened, why)
         C[kind .. '_close'](opened[0])
         C.tree_free(tree)
         assert.same({ 0, '' }, { tonumber(status), core.buffer_text(why) }, bundle)

@@ -97,3 +97,18 @@ describe('a module that was accepted', function()
     assert.equal('abcdefgh', m:call 'm.order')
   end)
 end)
+
+describe('a module that holds too much memory while it loads', function()
+  for kind, text in pairs { machine = SERVICE, format = FORMAT, policy = POLICY } do
+    it('is refused by call_bytes as a ' .. kind, function()
+      local m = membership.new { 1, 2, 3 }
+      assert(m:entry(C.ENTRY_RUNTIME, machine.pack(4) .. machine.pack(0) .. machine.pack(2 ^ 22)))
+      for _, work in ipairs { "local s = 'x' for _ = 1, 23 do s = s .. s end ", 'local t = {} for i = 1, 1e5 do t[i] = {} end ' } do
+        local ok, err = deploy(m, kind, work .. text)
+        assert.is_false(ok)
+        assert.matches('more memory than the limit call_bytes', err.message)
+      end
+      assert.is_true((deploy(m, kind, 'for i = 1, 1e5 do local garbage = { i } end ' .. text)))
+    end)
+  end
+end)

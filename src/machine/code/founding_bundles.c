@@ -68,11 +68,18 @@ void machine_put_bundle(struct machine *machine, struct slice mount, struct slic
     buffer_close(&key);
 }
 
+/* TIDELOCK_LUA_BYTES_MAX can raise call_bytes, and with it what format_try accepts, beyond this node's share. */
+static size_t format_heap_bytes(const struct machine *machine)
+{
+    const size_t share = memory_share(MEMORY_SIDE_LUA);
+    return machine->limits.call_bytes / 3 > share ? machine->limits.call_bytes / 3 : share;
+}
+
 enum status machine_note_format(struct machine *machine, struct slice bundle, uint64_t rules, struct buffer *why)
 {
     struct format *format = NULL;
     enum status status =
-        format_open(bundle, memory_share(MEMORY_SIDE_LUA), rules, vm_dialect(machine->vm), &format, why);
+        format_open(bundle, format_heap_bytes(machine), rules, vm_dialect(machine->vm), &format, why);
     if (status != STATUS_OK)
         return status;
     snprintf(machine->format.name, sizeof machine->format.name, "%s", format_name(format));
@@ -118,8 +125,8 @@ enum vm_outcome machine_take_format(struct machine *machine, struct slice bundle
     enum vm_outcome outcome = VM_OK;
     enum status status = machine->limits.runtime < 2
                              ? STATUS_OK
-                             : format_try(bundle, memory_share(MEMORY_SIDE_LUA), machine->limits.runtime,
-                                          vm_dialect(machine->vm), &why);
+                             : format_try(bundle, format_heap_bytes(machine), machine->limits.call_bytes,
+                                          machine->limits.runtime, vm_dialect(machine->vm), &why);
     if (status == STATUS_OK)
         status = machine_note_format(machine, bundle, machine->limits.runtime, &why);
     if (status == STATUS_NO_SPACE) { /* it may load on a larger node, or in another build */

@@ -93,7 +93,7 @@ static enum status open_room(struct machine *machine, struct slice bundle, bool 
     memory_head(&head);
     const uint64_t rules = machine->limits.runtime;
     enum status status = policy_open(bundle, machine->tree, buffer_slice(&head), rules, vm_dialect(machine->vm),
-                                     comes && rules >= 2, policy, why);
+                                     comes && rules >= 2, machine->limits.call_bytes, policy, why);
     buffer_close(&head);
     return status;
 }

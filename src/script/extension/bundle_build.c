@@ -60,7 +60,7 @@ static enum status try_mount(struct slice bundle, uint64_t runtime, struct buffe
 static enum status try_format(struct slice bundle, uint64_t runtime, struct buffer *why)
 {
     struct format *format = NULL;
-    enum status status = format_try(bundle, LUA_BYTES, runtime, DIALECT_NONE, why);
+    enum status status = format_try(bundle, LUA_BYTES, 0, runtime, DIALECT_NONE, why);
     if (status == STATUS_OK)
         status = format_open(bundle, LUA_BYTES, runtime, DIALECT_NONE, &format, why);
     format_close(format);
@@ -72,7 +72,8 @@ static enum status try_policy(struct slice bundle, uint64_t runtime, struct buff
 {
     struct tree *tree = tree_new();
     struct policy *policy = NULL;
-    enum status status = policy_open(bundle, tree, slice_text("apart"), runtime, DIALECT_NONE, true, &policy, why);
+    enum status status =
+        policy_open(bundle, tree, slice_text("apart"), runtime, DIALECT_NONE, true, 0, &policy, why);
     policy_close(policy);
     tree_free(tree);
     return status;

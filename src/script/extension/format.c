@@ -69,6 +69,7 @@ static struct format *format_of(lua_State *L)
 struct opening {
     struct load load;
     size_t lua_bytes_max;
+    uint64_t call_bytes;
     uint64_t declare_rules;
     struct format *format; /* the result */
 };
@@ -120,12 +121,14 @@ static enum status open_by(void *context, uint64_t rules, enum dialect dialect)
     struct format *format = make(opening->lua_bytes_max, rules >= 3 ? rules : RUNTIME_FIRST, dialect);
     struct vm *vm = format->vm;
     vm->declare_rules = opening->declare_rules;
+    vm_set_call_bytes(vm, opening->call_bytes);
     if (load_module(vm, &opening->load) == STATUS_OK) {
         opening->format = format;
         return STATUS_OK;
     }
     const bool may_load_elsewhere =
-        vm->why[0] != 0 || (vm->budget.fault == BUDGET_MEMORY && memory_is_reduced_lua(vm->whole_bytes_max));
+        vm->why[0] != 0 ||
+        (vm->budget.fault == BUDGET_MEMORY && (vm->call_bytes != 0 || memory_is_reduced_lua(vm->whole_bytes_max)));
     format_close(format);
     return may_load_elsewhere ? STATUS_NO_SPACE : STATUS_INVALID;
 }
@@ -150,12 +153,14 @@ enum status format_open(struct slice bundle, size_t lua_bytes_max, uint64_t rule
     return status;
 }
 
-enum status format_try(struct slice bundle, size_t lua_bytes_max, uint64_t rules, enum dialect dialect,
-                       struct buffer *why)
+enum status format_try(struct slice bundle, size_t lua_bytes_max, uint64_t call_bytes, uint64_t rules,
+                       enum dialect dialect, struct buffer *why)
 {
     struct opening opening = {.load = {.bundle = bundle, .mode = LOAD_NEW, .take = take_format, .why = why},
                               .lua_bytes_max = lua_bytes_max,
                               .declare_rules = RUNTIME_NEWEST};
+    /* Later loads must fit a heap of under half a call's share, with garbage, and pack values of a sixth of that heap. */
+    opening.call_bytes = call_bytes / 16;
     /* 0.3.0 tried every format by the rules of runtime 3. */
     const enum status status = open_by(&opening, rules > 3 ? rules : 3, dialect);
     format_close(opening.format);

@@ -40,9 +40,10 @@ enum status format_open(struct slice bundle, size_t lua_bytes_max, uint64_t rule
                         struct format **format, struct buffer *why) MUST_USE;
 
 /* Loads the bundle of a format that is in force nowhere, and lets go of it: what its module does meanwhile is charged as
- * a command's work is. Formats run by the first rules, which charge for less. OK; INVALID with lines in `why`. */
-enum status format_try(struct slice bundle, size_t lua_bytes_max, uint64_t rules, enum dialect dialect,
-                       struct buffer *why) MUST_USE;
+ * a command's work is. Formats run by the first rules, which charge for less. It may hold a sixteenth of the limit
+ * `call_bytes`, unless that is 0. OK; INVALID with lines in `why`. */
+enum status format_try(struct slice bundle, size_t lua_bytes_max, uint64_t call_bytes, uint64_t rules,
+                       enum dialect dialect, struct buffer *why) MUST_USE;
 
 /* NULL is nothing. */
 void format_close(struct format *format);

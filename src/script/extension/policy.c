@@ -43,6 +43,7 @@ struct opening {
     struct load load;
     struct tree *tree;
     struct slice head;
+    uint64_t call_bytes;
     struct policy **policy;
 };
 
@@ -104,6 +105,11 @@ static bool take_policy(lua_State *L, const struct load *load)
     return true;
 }
 
+static void limit_memory(struct policy *policy, uint64_t call_bytes)
+{
+    vm_set_call_bytes(policy->vm, call_bytes < POLICY_ROOM_BYTES ? call_bytes : POLICY_ROOM_BYTES);
+}
+
 static enum status open_by(void *context, uint64_t rules, enum dialect dialect)
 {
     struct opening *opening = context;
@@ -116,10 +122,13 @@ static enum status open_by(void *context, uint64_t rules, enum dialect dialect)
     policy->mount = mem_zalloc(1, sizeof *policy->mount);
     buffer_append(&policy->head, opening->head.data, opening->head.size);
     opening->load.context = policy;
-    if (load_module(vm, &opening->load) != STATUS_OK) {
-        const enum status status = vm->why[0] != 0 ? STATUS_UNSUPPORTED : STATUS_INVALID;
+    limit_memory(policy, opening->call_bytes);
+    const enum status status = load_module(vm, &opening->load);
+    if (status != STATUS_OK) {
+        /* Without call_bytes, the heap has the same bound on every node. */
+        const bool may_load_elsewhere = vm->why[0] != 0 || (status == STATUS_NO_SPACE && vm->call_bytes != 0);
         policy_close(policy);
-        return status;
+        return may_load_elsewhere ? STATUS_UNSUPPORTED : STATUS_INVALID;
     }
     vm->kept_text = vm->longest_text; /* it is this state's only module */
     heavy_keep(vm);
@@ -128,7 +137,8 @@ static enum status open_by(void *context, uint64_t rules, enum dialect dialect)
 }
 
 enum status policy_open(struct slice bundle, struct tree *tree, struct slice head, uint64_t rules,
-                        enum dialect dialect, bool comes, struct policy **policy, struct buffer *why)
+                        enum dialect dialect, bool comes, uint64_t call_bytes, struct policy **policy,
+                        struct buffer *why)
 {
     enum bundle_kind kind = BUNDLE_MACHINE;
     *policy = NULL;
@@ -142,6 +152,7 @@ enum status policy_open(struct slice bundle, struct tree *tree, struct slice hea
     struct opening opening = {.load = {.bundle = bundle, .mode = mode, .take = take_policy, .why = why},
                               .tree = tree,
                               .head = head,
+                              .call_bytes = call_bytes,
                               .policy = policy};
     return mode == LOAD_ACCEPTED ? load_with_fallback(rules, dialect, open_by, &opening, why)
                                  : open_by(&opening, rules, dialect);
@@ -189,7 +200,7 @@ bool policy_has_map(const struct policy *policy, struct slice name)
 
 void policy_begin(struct policy *policy, const struct vm_entry *entry, const struct vm_limits *limits)
 {
-    vm_set_call_bytes(policy->vm, limits->call_bytes < POLICY_ROOM_BYTES ? limits->call_bytes : POLICY_ROOM_BYTES);
+    limit_memory(policy, limits->call_bytes);
     vm_begin(policy->vm, entry, limits);
 }
 

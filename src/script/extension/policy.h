@@ -29,10 +29,11 @@ struct policy;
 
 /* Opens a room for a bundle of kind "policy". The keys of its maps' rows begin with `head`, a whole key, and the map's
  * name. `rules`: as vm_set_rules has them. `comes`: it is in force nowhere, so what its module does while it is loaded
- * is charged as a command's work is. OK; INVALID with lines in `why`, *policy NULL. UNSUPPORTED likewise, if this
- * build cannot compile it in that dialect: the node must park. */
+ * is charged as a command's work is, and obeys the limit `call_bytes`. OK; INVALID with lines in `why`, *policy NULL.
+ * UNSUPPORTED likewise, if another build or a larger node may load it: the node must park. */
 enum status policy_open(struct slice bundle, struct tree *tree, struct slice head, uint64_t rules,
-                        enum dialect dialect, bool comes, struct policy **policy, struct buffer *why) MUST_USE;
+                        enum dialect dialect, bool comes, uint64_t call_bytes, struct policy **policy,
+                        struct buffer *why) MUST_USE;
 
 /* NULL is nothing. */
 void policy_close(struct policy *policy);
