@@ -1,4 +1,4 @@
--- Every function that a service can reach gives the same results, errors, events and costs on two hosts with different heaps and histories.
+-- Every function and operator gives the same results, errors, events and costs on two hosts with different heaps and histories.
 -- The spec finds the functions by itself (spec/support/sandbox_calls.lua). SEEDS=1..100 runs more seeds.
 local calls = require 'spec.support.sandbox_calls'
 local core = require 'spec.support.core'
@@ -7,6 +7,9 @@ local seeds = require 'spec.support.seeds'
 local snapshot = require 'spec.support.snapshot'
 
 local BATCH, BUDGET = 32, 2000000
+-- Odd seeds have a call_bytes near what the service holds. The hosts then walk the stack every few hundred units, and must agree on
+-- which calls exceed it.
+local TIGHT_BYTES = 80000
 
 local function neighbour(version, bytes)
   return ([[local kept = ('x'):rep(%d)
@@ -17,13 +20,15 @@ local function neighbour(version, bytes)
 end
 
 -- Returns a host that has applied the whole log, and one that was restored from its snapshot.
-local function two_hosts(probe, runtime)
+local function two_hosts(probe, runtime, call_bytes)
   local veteran = machine.new { runtime = runtime }
   assert(calls.deploy(veteran, 'other', neighbour(1, 5000)))
   assert.is_nil((select(2, veteran:query('other.litter', 3000))))
   probe:install(veteran)
   assert(calls.deploy(veteran, 'other', neighbour(2, 1)))
   veteran:limit('budget', BUDGET)
+  if call_bytes then assert(veteran:entry(machine.C.ENTRY_RUNTIME, machine.pack(runtime) .. machine.pack(0) .. machine.pack(call_bytes))) end
+  assert(veteran:call('probe.run', probe.functions[1].path, { {} }), 'the service has outgrown TIGHT_BYTES')
   local restored = snapshot.with_disk(function(disk)
     assert.equal('OK', (snapshot.take(veteran, disk, 'a')))
     return (assert(snapshot.build(disk, 'a')))
@@ -69,7 +74,7 @@ local function compare(world, f, batch, accepted)
 end
 
 local is_long, all_values = {}, {}
-for _, list in ipairs { calls.plain, calls.values, calls.long } do
+for _, list in ipairs { calls.plain, calls.values, calls.long, calls.operands } do
   for _, value in ipairs(list) do all_values[#all_values + 1], is_long[value] = value, list == calls.long end
 end
 
@@ -106,6 +111,11 @@ local function explore(world, f)
       first[#first + 1] = call
     end
   end
+  for _, left in ipairs(f.name:find '^operator%.' and calls.operands or {}) do
+    for _, right in ipairs(calls.operands) do
+      if random() < 3 * world.share then first[#first + 1] = { left, right, pick(calls.operands) } end
+    end
+  end
   compare_all(world, f, first, accepted)
   for i, value in ipairs(#accepted > 0 and values or {}) do
     changed[i] = { unpack(pick(accepted)) }
@@ -120,12 +130,14 @@ end
 local function check(runtime, share, first_seed, last_seed)
   local probe, found = calls.probe(runtime), {}
   for _, f in ipairs(probe.functions) do found[f.name] = true end
-  for name in ('ipairs string.format utf8.codes json.decode hash.sha256 ctx.uuid ctx.db.rows.page ctx.db.indexed.by'):gmatch '%S+' do
+  for name in ('operator.concat ipairs string.format utf8.codes json.decode hash.sha256 ctx.uuid '
+    .. 'ctx.db.rows.page ctx.db.indexed.by'):gmatch '%S+' do
     assert(found[name], name .. ' was not discovered')
   end
   for seed = first_seed, last_seed do
+    local tight = runtime >= 4 and seed % 2 == 1
     local world = { seed = seed, share = share, probe = probe }
-    world.veteran, world.restored = two_hosts(probe, runtime)
+    world.veteran, world.restored = two_hosts(probe, runtime, tight and TIGHT_BYTES + seed * 7919 % TIGHT_BYTES)
     for _, f in ipairs(probe.functions) do explore(world, f) end
   end
 end

@@ -37,6 +37,15 @@ end
 M.long = { '("ab "):rep(2000)', '("7"):rep(2000)', '{ ("k"):rep(2000), [("k"):rep(2000)] = 1 }',
   'ctx.db.indexed:page { by = "path", limit = 1 }.next', '{ by = "path", page = ctx.db.indexed:page { by = "path", limit = 1 }.next }' }
 
+-- Operators get these in pairs. `overload` makes an object that has its argument as every metamethod.
+M.operands = { 'nil', '2', '"a"', '"12"', '{}', 'ctx.db.rows', 'function(...) return ... end',
+  'caught(error, "boom")', 'caught(ctx.fail, "NO", "no", {})', 'caught(get)', 'caught(error, overload(type))',
+  'overload(function() return "text" end)', 'overload(function(...) return ... end)', 'overload(function() end)',
+  'overload(function() return caught(error, "inner") end)', 'overload(function() error "raised" end)',
+  'overload(function(a, b) return caught(get) .. type(b) end)', 'overload(function() return descend(60) end)',
+  'overload(function() return #many({}, 300) end)', 'overload(rawequal)', 'overload(error)', 'overload(ctx.fail)',
+  'overload(overload(type))', 'overload(caught(get))', 'overload("text")' }
+
 -- The functions of these values are methods, so they get the value as their first argument.
 local RECEIVERS = { 'ctx.db.rows', 'ctx.db.indexed', 'caught(error, "boom")' }
 
@@ -59,7 +68,21 @@ local operator = {
   index = get, assign = function(t, k, v) t[k] = v end, call = function(f, ...) return f(...) end, length = function(a) return #a end,
   concat = function(a, b) return a .. b end, less = function(a, b) return a < b, a <= b end, equal = function(a, b) return a == b end,
   arithmetic = function(a, b) return -a, a + b, a * b, a / b, a % b end,
+  add = function(a, b) return a + b end, subtract = function(a, b) return a - b end, multiply = function(a, b) return a * b end,
+  divide = function(a, b) return a / b end, modulo = function(a, b) return a % b end, power = function(a, b) return $POWER end,
+  constants = function(a, b) return 1 - a, b % 2, a == 'a', b > 1 end, at_least = function(a, b) return a >= b end,
+  chain = function(a, b, c) return 'x' .. a .. b .. 1 .. c end, differ = function(a, b) return a ~= b and not a or b end,
+  method = function(a, b) return a:find(b) end, construct = function(a, ...) return { [a] = a, ... } end,
+  count = function(a, b, c) for i = a, b, c do return i end end, iterate = function(a, b, c) for k, v in a, b, c do return k, v end end,
 }
+local function overload(handler)
+  local meta = {}
+  for event in ('index newindex call tostring concat len eq lt le add sub mul div mod pow unm'):gmatch '%S+' do
+    meta['__' .. event] = handler
+  end
+  return setmetatable({}, meta)
+end
+local function descend(depth) return depth > 0 and descend(depth - 1) .. 'x' or '' end
 $LIBRARIES
 local makers = {}
 $MAKERS
@@ -231,7 +254,7 @@ function M.probe(runtime, extra)
     roots[#roots + 1] = name:match '[^.]*$'
     requires[i] = ('local %s = require %q'):format(roots[#roots], name)
   end
-  for _, list in ipairs { M.plain, M.values, M.long, extra or {}, roots } do
+  for _, list in ipairs { M.plain, M.values, M.long, M.operands, extra or {}, roots } do
     for _, expression in ipairs(list) do
       local number = #expressions + 1
       expressions[number], self.numbers[expression] = expression, number
@@ -239,7 +262,8 @@ function M.probe(runtime, extra)
     end
   end
   self.source = SERVICE:gsub('%$(%u+)',
-    { GLOBALS = runtime >= 3 and '_G' or 'false', LIBRARIES = table.concat(requires, '\n'), MAKERS = table.concat(makers, '\n') })
+    { POWER = runtime >= 3 and 'a ^ b' or 'a, b',
+      GLOBALS = runtime >= 3 and '_G' or 'false', LIBRARIES = table.concat(requires, '\n'), MAKERS = table.concat(makers, '\n') })
   local host = machine.new { runtime = runtime }
   self:install(host)
   for i, path in ipairs(select(2, host:cost('probe.discover', self:encode(roots), words))) do
