@@ -142,9 +142,9 @@ static enum vm_outcome apply_request(struct machine *machine, const struct entry
     if (skipped) {
         outcome =
             machine_refuse(result, ERROR_SKIPPED,
-                           machine->limits.runtime < 3 ? "an operator had this entry skipped"
-                                                       : "the command needed more memory than the nodes have, and "
-                                                         "was skipped without effect; do less at a time");
+                           machine->limits.runtime != 3 ? "an operator had this entry skipped"
+                                                        : "the command needed more memory than the nodes have, and "
+                                                          "was skipped without effect; do less at a time");
     } else {
         machine_begin(machine, entry, 0, &request.ticket);
         const struct vm_mark mark = vm_savepoint(machine->vm);

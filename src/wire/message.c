@@ -121,8 +121,8 @@ static void encode_hello(struct buffer *out, const struct message_hello *hello)
     pack_u64(out, hello->last_term);
     pack_u64(out, hello->lua_bytes);
     pack_u64(out, hello->state_bytes);
-    pack_u64(out, hello->starved_at);
-    pack_u64(out, hello->starved_part);
+    pack_u64(out, 0); /* two unused fields: version 0.3.0 reads them as an entry to skip, and its part */
+    pack_u64(out, 0);
     pack_boolean(out, hello->repairs);
 }
 
@@ -421,8 +421,8 @@ static void decode_hello(struct fields *fields, struct message_hello *hello)
     hello->last_term = fields->left > 0 ? field_number(fields) : 0;
     hello->lua_bytes = fields->left > 0 ? field_u64(fields, UINT64_MAX) : 0;
     hello->state_bytes = fields->left > 0 ? field_number(fields) : 0;
-    hello->starved_at = fields->left > 0 ? field_number(fields) : 0;
-    hello->starved_part = fields->left > 0 ? field_number(fields) : 0;
+    for (int unused = 0; unused < 2 && fields->left > 0; unused++)
+        (void)field_number(fields);
     hello->repairs = fields->left > 0 && field_boolean(fields);
     if (hello->from == 0 || hello->to == 0 || hello->protocol_min > hello->protocol_max)
         fields->bad = true;

@@ -94,10 +94,7 @@ struct message_hello {
     raft_term last_term;
     uint64_t lua_bytes;   /* as in the sender's identity (storage/identity.h); 0: an older version */
     uint64_t state_bytes; /* the sender's memory for the state; 0: no limit, or an older version */
-    /* The entry, and the part of it, that the sender lacks the memory for and has never applied (replica/log/skip.c); 0: none. */
-    raft_index starved_at;
-    uint64_t starved_part;
-    bool repairs; /* the sender is repairing its log and makes progress, so elections wait for it */
+    bool repairs;         /* the sender is repairing its log and makes progress, so elections wait for it */
 };
 
 /* State digests to compare, sent with AppendEntries and its answer (replica/state/digest_agreement.c). If all fields

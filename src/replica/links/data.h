@@ -63,19 +63,18 @@ struct peer_contact {
 
 /* What a peer's last HELLO said (wire/message.h). */
 struct peer_hello {
-    bool heard;                /* A HELLO has come. Until then all fields are 0. */
-    uint8_t formation;         /* The step of formation that the peer has reached. */
-    uint64_t set_hash;         /* The cluster id of the set that it has pinned. */
-    uint64_t fingerprint;      /* The fingerprint of its build of Lua. */
-    enum dialect dialect;      /* The dialect in which it applies old entries. */
-    uint64_t runtime;          /* The runtime number of its state. */
-    uint64_t runtime_newest;   /* The newest runtime number that it supports. */
-    uint64_t lua_bytes;        /* The most memory for Lua with which it may have applied an entry. */
-    uint64_t state_bytes;      /* The memory that it has for the state. */
-    struct entry_part starved; /* The entry at which it has parked for lack of memory. */
-    bool ending;               /* It is shutting down, and will not lead. */
-    bool repairs;              /* It is repairing its log, and elections wait for it. */
-    bool can_fetch;            /* It knows the message FETCH, which version 0.1.0 does not. */
+    bool heard;              /* A HELLO has come. Until then all fields are 0. */
+    uint8_t formation;       /* The step of formation that the peer has reached. */
+    uint64_t set_hash;       /* The cluster id of the set that it has pinned. */
+    uint64_t fingerprint;    /* The fingerprint of its build of Lua. */
+    enum dialect dialect;    /* The dialect in which it applies old entries. */
+    uint64_t runtime;        /* The runtime number of its state. */
+    uint64_t runtime_newest; /* The newest runtime number that it supports. */
+    uint64_t lua_bytes;      /* The most memory for Lua with which it may have applied an entry. */
+    uint64_t state_bytes;    /* The memory that it has for the state. */
+    bool ending;             /* It is shutting down, and will not lead. */
+    bool repairs;            /* It is repairing its log, and elections wait for it. */
+    bool can_fetch;          /* It knows the message FETCH, which version 0.1.0 does not. */
 };
 
 #endif

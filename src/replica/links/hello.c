@@ -343,8 +343,6 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
     peer->contact.refused = false;
     peer->contact.heard_at = replica->now.boot_ms;
     clock_heard(replica, hello->from, hello->wall_ms);
-    if (peer->hello.fingerprint == 0)
-        skip_heard_peer_log(replica, hello->last_index);
     peer->hello.fingerprint = fingerprint_of(hello);
     peer->hello.dialect = dialect_of_fingerprint(hello->build);
     peer->hello.runtime = hello->runtime;
@@ -353,7 +351,6 @@ bool link_take_hello(struct replica *replica, struct link *link, const struct me
     peer->hello.can_fetch = hello->mends;
     peer->hello.lua_bytes = hello->lua_bytes;
     peer->hello.state_bytes = hello->state_bytes;
-    peer->hello.starved = (struct entry_part){hello->starved_at, hello->starved_part};
     if (link->outgoing)
         peer->contact.complaint[0] = 0; /* both agree: the next complaint is new */
     if (hello->formation >= peer->hello.formation) {

@@ -132,12 +132,6 @@ struct proposal_batch {
     } last[ENTRY_KINDS]; /* The last entry of each kind that this node has proposed. */
 };
 
-/* An entry, or one of the timers that a DUE entry runs. */
-struct entry_part {
-    raft_index index; /* 0: none */
-    uint64_t part;    /* 0: the whole entry */
-};
-
 /* A SKIP entry that is not applied yet. */
 struct skip {
     raft_index at;    /* Its own index. */
@@ -159,11 +153,6 @@ struct skip_list {
     size_t count, capacity;
     bool job_out; /* A SKIP job is at the machine. */
     bool asked;   /* An operator's request waits until all linked members have said whether they are parked. */
-
-    /* The leader skips an entry without an operator if every member lacks the memory for it, and none has applied it. */
-    raft_index may_have_applied; /* The last entry that this node may have applied in any boot. */
-    struct entry_part starved;   /* The entry for which this node lacks memory, as its HELLO says. */
-    raft_term proposed_in;       /* The term in which this node proposed to skip `starved`, or 0. */
 };
 
 /* An AppendEntries to a peer that could not be sent at once (send_entries.c). */

@@ -177,10 +177,6 @@ bool skip_is_too_early(const struct replica *replica);
 /* Serves tidelock.skip at the leader: refuses the request, or proposes the entry. */
 void skip_serve(struct replica *replica, struct pending *request);
 
-/* Takes the end of a peer's log from its first HELLO. A node may apply an entry before its own disk has it, so after a
- * crash only the logs of the others tell of that entry. */
-void skip_heard_peer_log(struct replica *replica, raft_index last_index);
-
 /* --- maintain.c --- */
 
 /* Gives the next write to the thread of the log, sends entries that could not go before, saves the commit index, and

@@ -75,7 +75,6 @@ void log_restore_notes(struct replica *replica, struct storage *storage)
     raft_index base = storage_base(storage).index;
     raft_index next =
         storage_next_notable(storage, replica->applier.applied > base ? replica->applier.applied + 1 : base + 1);
-    replica->skips.may_have_applied = replica->log.last_index;
     replica->notes.last_token = storage_last_token(storage);
     replica->notes.last_token_at_start = replica->notes.last_token;
     replica->notes.last_seal = storage_last_seal(storage);

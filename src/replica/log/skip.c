@@ -9,17 +9,12 @@
  * A start applies old entries again. With less memory, a node may park at one that was acknowledged. No file says in time
  * how far a node has applied. So its identity keeps the most memory that it has had, until it has applied its whole log
  * with less, and its HELLO says that. A leader accepts a skip only if it has parked with as much as any member says.
- *
- * The leader skips an entry by itself where it is certain that no member has applied it: every member says in its HELLO that it
- * has parked there for lack of memory, and that no log had the entry at the member's start. A node whose operator has set
- * the memory of Lua never says so, and leaves the decision to that operator.
  */
 #include "replica/log/log.h"
 
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "base/memory_budget.h"
 #include "base/trace.h"
 #include "replica/disk_space/disk_space.h"
 #include "replica/replica_private.h"
@@ -65,65 +60,10 @@ static void pack_skip_entry(const struct replica *replica, struct buffer *payloa
         pack_u64(payload, part);
 }
 
-static bool is_same(struct entry_part one, struct entry_part other)
-{
-    return one.index == other.index && one.part == other.part;
-}
-
-static void announce_starvation(struct replica *replica)
-{
-    const struct machine_status *machine = &replica->machine;
-    struct entry_part starved = {0};
-    if (machine->applied > replica->skips.may_have_applied)
-        replica->skips.may_have_applied = machine->applied;
-    if (machine->parked_for == PARKED_FOR_MEMORY && machine->parked_at > replica->skips.may_have_applied &&
-        memory_budget().bytes > 0 && replica->snapshots.machine.lua_bytes_max == 0)
-        starved = (struct entry_part){machine->parked_at, machine->parked_part};
-    if (is_same(starved, replica->skips.starved))
-        return;
-    replica->skips.starved = starved;
-    replica->skips.proposed_in = 0;
-    link_hello_all(replica);
-}
-
-/* A node that was a member at that entry, and is none now, may have applied it. */
-static bool all_members_starve(struct replica *replica)
-{
-    const struct members *now = members_now(replica);
-    bool all = now != NULL && now->id < replica->skips.starved.index;
-    for (size_t i = 0; all && i < now->count; i++) {
-        const struct peer *peer = replica_peer(replica, now->list[i].id);
-        all = now->list[i].id == replica->identity.id ||
-              (peer != NULL && peer->contact.out != NULL && is_same(peer->hello.starved, replica->skips.starved));
-    }
-    return all;
-}
-
-static void skip_unattended(struct replica *replica)
-{
-    struct buffer payload = {0};
-    if (replica->skips.starved.index == 0 || !replica_leads(replica) ||
-        replica->skips.proposed_in == replica->core.effects.term || replica->shutdown.stopping ||
-        !all_members_starve(replica))
-        return;
-    for (size_t i = 0; i < replica->skips.count; i++)
-        if (is_same((struct entry_part){replica->skips.list[i].names, replica->skips.list[i].part},
-                    replica->skips.starved))
-            return;
-    replica->skips.proposed_in = replica->core.effects.term;
-    LOG(LOG_WARN, "replica", "no member has the memory for entry %llu: the cluster skips it",
-        (unsigned long long)replica->skips.starved.index);
-    pack_skip_entry(replica, &payload);
-    requests_propose_own(replica, ENTRY_SKIP, buffer_slice(&payload));
-    buffer_close(&payload);
-}
-
 void skip_turn(struct replica *replica)
 {
     size_t gone = 0;
     forget_more_memory(replica);
-    announce_starvation(replica);
-    skip_unattended(replica);
     if (replica->skips.asked)
         requests_retry_waiting(replica);
     while (gone < replica->skips.count && replica->skips.list[gone].at <= replica->applier.applied)
@@ -310,10 +250,4 @@ void skip_serve(struct replica *replica, struct pending *request)
     pack_skip_entry(replica, &payload);
     requests_propose_host(replica, request, buffer_slice(&payload));
     buffer_close(&payload);
-}
-
-void skip_heard_peer_log(struct replica *replica, raft_index last_index)
-{
-    if (replica->skips.may_have_applied > 0 && last_index > replica->skips.may_have_applied)
-        replica->skips.may_have_applied = last_index;
 }
