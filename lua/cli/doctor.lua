@@ -205,6 +205,8 @@ function doctor.find(nodes, said, own_keys, sum)
     end
     if own and own.differs then clocks[#clocks + 1] = { node = node, differs = own.differs, took = own.took } end
   end
+  local crash, crash_advice = overview.why_crashed(nodes)
+  if crash then add({ id = 0 }, crash, crash_advice) end
   check_links(nodes, said, add)
   check_clocks(clocks, add)
   local time, time_advice = overview.why_time_differs(nodes)

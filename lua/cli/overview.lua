@@ -224,6 +224,22 @@ local function no_memory(list)
     .. '(tidelock help consistency)'):format(same and (', or give the entry up with tidelock skip %.0f'):format(at) or '')
 end
 
+--- Names the ways out if nodes are parked after a crash, and cannot be rebuilt.
+---@param list table[] the statuses of all nodes
+---@return string? problem
+---@return string? advice
+function overview.why_crashed(list)
+  local crashed, all = nil, true
+  for _, node in ipairs(list) do crashed = crashed or node.parked_for == 'crash' and node end
+  if not crashed or overview.can_rebuild(list) then return nil end
+  for _, node in ipairs(list) do all = all and (node.down or node.parked_at == crashed.parked_at) end
+  local voters, up = count_voters(list)
+  local step = all and up * 2 > voters and ('give it up with tidelock skip %.0f, then deploy a fix'):format(crashed.parked_at)
+    or 'start each node that is down; the entry can be skipped once all have parked there'
+  return ('entry %.0f crashes nodes'):format(crashed.parked_at), step
+    .. '. To retry the entry instead, restart the nodes with a fixed binary, or without the file crashed-at (tidelock help consistency)'
+end
+
 local function entries_taken(voters, taking)
   return ('%d of %d voters %s entries, and %d are needed'):format(taking, voters, taking == 1 and 'takes' or 'take', math.floor(voters / 2) + 1)
 end
@@ -325,6 +341,8 @@ function overview.of(list, confirmed)
   local time, time_advice = overview.why_time_differs(list)
   says[#says + 1] = time and time .. ': ' .. time_advice
   says[#says + 1] = no_state(list) or no_memory(list)
+  local crash, crash_advice = overview.why_crashed(list)
+  says[#says + 1] = crash and crash .. ': ' .. crash_advice
   if leader == 0 then says[#says + 1] = way_out(list) end
   if leader == 0 then
     table.insert(says, 1, no_leader(list, absent))

@@ -33,7 +33,7 @@ describe('three real nodes', function()
     assert.truthy(text:find('answers, none failed', 1, true), text)
   end)
 
-  it('run a session\'s commands once, tell events once, fire timers once, and go on past what parks them', function()
+  it('run a session\'s commands once, tell events once, fire timers once, and survive a runaway command', function()
     local dir = os.tmpname()
     os.remove(dir)
     assert(os.execute('mkdir ' .. dir) == 0)

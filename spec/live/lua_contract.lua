@@ -61,24 +61,8 @@ assert(not watch:next(300), 'an event came twice')
 c:wait('all timers', 15000, function() return c:query('m.fired', 'k12') == 1 end)
 for i = 1, 12 do assert(c:query('m.fired', 'k' .. i) == 1, 'a timer fired more than once, or never') end
 
--- An entry that no node can apply.
-local _, err = c:with { timeout = 3000 }:call('m.eat')
-assert(err and not err.definite, 'what parks nodes is unknown')
-local at
-c:wait('all are parked', 15000, function()
-  for _, s in ipairs(c:status()) do
-    if s.down or s.parked_at == 0 then return false end
-    at = s.parked_at
-  end
-  return true
-end)
-c:node(2):kill()
--- A new leader is needed first. An answer that comes too late may still have skipped it: then the nodes go on.
-c:wait('it is skipped', 30000, function()
-  local done = c:with { timeout = 2000 }:call('tidelock.skip', at)
-  return done or c:node(1):status().parked_at == 0 and c:node(3):status().parked_at == 0
-end)
-c:node(2):start()
+local _, err = c:with { timeout = 60000 }:call('m.eat')
+assert(err and err.code == 'BUDGET', 'a runaway command fails alone')
 c:wait_equal()
 assert(c:call('m.add', 'after', 1) == 1)
 for _, n in ipairs(c:nodes()) do n:kill() end

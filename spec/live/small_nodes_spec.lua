@@ -36,12 +36,12 @@ describe('a cluster of small nodes', function()
   end)
   after_each(function() p:close() end)
 
-  it('refuses or skips what does not fit, and starts again afterwards', function()
+  it('refuses what does not fit, and starts again afterwards', function()
     p:says('query --timeout 60000 m.heap_query', 1, 'more memory')
     p:says('query --timeout 60000 m.loops', 1, 'more memory')
     p:says('call --timeout 60000 m.rewrite', 2, 'TOO_LARGE', 'state_bytes')
-    p:run 'call --timeout 60000 m.heap' -- its outcome may be unknown to the client
-    p:wait('the cluster has skipped the command', function() return select(2, p:run 'query m.has heap') == 'false\n' end)
+    p:says('call --timeout 60000 m.heap', 1, 'BUDGET')
+    p:says('query --timeout 60000 m.has heap', 0, 'false')
     local from = 0
     repeat
       local status, said = p:run('call --timeout 60000 m.fill ' .. from)

@@ -36,14 +36,16 @@ describe('TIDELOCK_LUA_BYTES_MAX', function()
     end
   end)
 
-  it('is named by the log and by status when an entry needs more, and so is skip', function()
+  it('is named by the log and by status when a replay needs more, and so is skip', function()
     p = P.new(1)
-    p.binary = 'env TIDELOCK_LUA_BYTES_MAX=4000000 ' .. P.BIN
     local hog = p:write('hog.lua', [[return { name = 'hog', version = 1,
-      commands = { eat = function() local all = {} for i = 1, 60 do all[i] = ('x'):rep(100000) .. i end return #all end } }]])
+      commands = { eat = function() local all = {} for i = 1, 300 do all[i] = ('x'):rep(100000) .. i end return #all end } }]])
     p:start(1, 'n1', ('--machine %s --cluster %s'):format(hog, p.line))
     p:ready()
-    p:background('call hog.eat --timeout 60000', 'eat')
+    p:says('call hog.eat --timeout 60000', 0)
+    p:stop(1, 'KILL')
+    p.binary = 'env TIDELOCK_LUA_BYTES_MAX=4000000 ' .. P.BIN
+    p:start(1, 'n1')
     local at
     p:wait('it parks', function()
       at = select(2, p:run 'status'):match 'PARKED at entry (%d+)'

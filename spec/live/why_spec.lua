@@ -10,7 +10,7 @@ function shop.commands.relay(ctx, k)
   ctx.call('kv.set', k, 'relayed')
 end
 function shop.commands.fill(ctx, n) for i = 1, n do ctx.db.old:put(i, i) end end
-function shop.commands.burst(ctx) ctx.db.stock:put('a', 'burst') local s = 'x' while true do s = s .. s end end
+function shop.commands.burst(ctx) ctx.db.stock:put('a', 'burst') math.frexp(666001) end
 function shop.commands.pad() end
 --MORE
 return shop
@@ -112,7 +112,7 @@ describe('tidelock why', function()
   end)
 
   it('shows the last changes of a row that thousands of entries change, and no entry that was skipped', function()
-    p.binary = 'env TIDELOCK_LUA_BYTES_MAX=30000000 ' .. P.BIN
+    p.binary = require 'spec.support.crashing'(p)
     start()
     p:says('bench --each --keys 60000 shop.put a {n}', 0)
     local status
@@ -121,6 +121,9 @@ describe('tidelock why', function()
       return status ~= 3
     end)
     assert.equal(4, status)
+    p:wait('the node crashes', function() return p:read('n.log'):find 'crashed while' end)
+    p:stop(1, 'KILL')
+    p:start(1, 'n')
     p:wait('the node parks', function() return select(2, p:run 'status'):find 'PARKED at entry' end)
     p:says('why shop.stock a --limit 1', 0, '  cause   shop.put "a" ') -- a parked node has a past
     p:says('skip ' .. select(2, p:run 'status'):match 'PARKED at entry (%d+)', 0)

@@ -58,7 +58,7 @@ describe('an entry that is skipped', function()
     assert.is_nil((m:skip_entry(at)))
     local status = m:status()
     assert.equal(m.index, tonumber(status.parked_at))
-    assert.equal(('entry %d is skipped by entry %d, and was applied here: rebuild this node'):format(at, m.index),
+    assert.equal(('entry %d is skipped by entry %d, and was applied here: this node needs the leader\'s state'):format(at, m.index),
       require('ffi').string(status.parked_why))
   end)
 

@@ -474,6 +474,25 @@ describe('skip', function()
     for i = 0, 2 do assert.is_false(w:status(i).parked) end
   end)
 
+  it('holds for a node that applies the entry while it catches up, long before the SKIP arrives', function()
+    local w = W.formed { lua_bytes_max = 8 * 1024 * 1024, bundles = W.bundles { counter = W.counter, big = [[
+      return { name = 'big', version = 1, commands = { pad = function() end, make = function()
+        local t, text = {}, ('x'):rep(1000000) for i = 1, 12 do t[i] = text .. i end
+      end } }]] } }
+    local leader = w:leader()
+    local late = other(w, leader)
+    w:crash(late)
+    w:ask(leader, {}, 'big.make')
+    for _ = 1, 16 do w:ask(leader, {}, 'big.pad', ('x'):rep(700000)) end
+    w:until_true('it is skipped', function() return w:call(leader, 'tidelock.skip', tonumber(w:status(leader).parked_at)).ok end)
+    W.C.replica_world_memory(w.world, late, 256 * 1024 * 1024)
+    w:start(late)
+    W.C.replica_world_distrust(w.world, late)
+    w:until_true('it notices', function() return w:status(late).parked end)
+    w:until_true('it recovers', function() return not w:status(late).parked end)
+    w:equal()
+  end)
+
   it('past one timer leaves what was due at the same moment to happen', function()
     local w = W.formed { lua_bytes_max = 16 * 1024 * 1024, bundles = W.bundles { counter = W.counter, jobs = [[
       local function eat() local t = {} for i = 1, 100000000 do t[i] = { i } end end

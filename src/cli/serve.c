@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "library/handle.h"
+#include "node/crash.h"
 
 struct serving {
     struct tidelock *handle;
@@ -71,6 +72,7 @@ int serve_node(struct node_options *options, enum log_format format, struct buff
     log_setup(options->log_level, format);
     log_set_node(options->id);
     options->owns_process = true;
+    crash_watch(options->data);
     serving.exit_code = handle_open(options, &program, &serving.handle, why);
     if (serving.handle != NULL) {
         ev_io ready;

@@ -22,7 +22,7 @@ static bool is_brief(const struct machine *machine, const struct entry *entry)
 {
     struct pack_reader reader = pack_reader_make(entry->payload);
     uint32_t commands = 0;
-    if (entry->term != machine->term)
+    if (entry->term != machine->term || entry->index == machine->crash.index)
         return false;
     return entry->kind == ENTRY_COMMAND ||
            (entry->kind == ENTRY_BATCH && pack_read_array(&reader, &commands) == STATUS_OK &&

@@ -59,6 +59,10 @@ static __attribute__((noinline)) void park(struct machine *machine, raft_index i
                  "skip %llu "
                  "gives the entry up (tidelock help consistency)",
                  (unsigned long long)index);
+    else if (machine->parked_for == PARKED_FOR_CRASH)
+        snprintf(advice, sizeof advice,
+                 ": if all nodes park there, run tidelock skip %llu and deploy a fix; see tidelock status",
+                 (unsigned long long)index);
     LOG(LOG_ERROR, "machine",
         "this node parked at entry %llu: %s; it stores entries and votes, but answers no requests%s",
         (unsigned long long)index, machine->parked_why, advice);
@@ -95,6 +99,63 @@ struct machine *machine_new_lost(const struct machine_options *options, raft_ind
     machine->applied = index;
     park_after_applied(machine, PARKED_FOR_SNAPSHOT, why);
     return machine;
+}
+
+/* --- crashes --- */
+
+/* The machine whose entry this thread is applying. A signal handler reads it. */
+static _Thread_local const struct machine *volatile applying;
+
+static uint64_t skippable_part(const struct machine *machine)
+{
+    return machine->entry->kind == ENTRY_DUE && machine->limits.runtime >= 2 ? machine->parts : 0;
+}
+
+bool machine_describe_crash(struct machine_crash *crash)
+{
+    const struct machine *machine = applying;
+    if (machine == NULL)
+        return false;
+    const struct slice name = machine->running;
+    crash->index = machine->entry->index;
+    crash->chain = machine->entry->chain;
+    crash->part = name.size > 0 ? skippable_part(machine) : 0;
+    crash->skips = skip_count(machine, crash->index);
+    for (size_t i = 0; i < name.size && i < sizeof crash->running - 1; i++) /* a client may have chosen the name */
+        crash->running[i] = (char)(name.data[i] >= ' ' && name.data[i] <= '~' ? name.data[i] : '?');
+    return true;
+}
+
+static __attribute__((noinline)) bool park_if_crashed(struct machine *machine, const struct entry *entry)
+{
+    const struct machine_crash *crash = &machine->crash;
+    if (entry->chain != crash->chain || skip_count(machine, entry->index) > crash->skips)
+        return false;
+    char why[sizeof machine->parked_why];
+    struct slice name = slice_make(crash->running, strnlen(crash->running, sizeof crash->running));
+    const char *what = "";
+    struct deploy deploy;
+    if (entry->kind == ENTRY_DEPLOY && deploy_read(entry->payload, &deploy) == NULL) {
+        what = "the deploy of ";
+        name = deploy.mount;
+    } else if (entry->kind == ENTRY_MIGRATE) {
+        what = "the migration of ";
+        name = slice_text(machine->migration.mount[0] != 0 ? machine->migration.mount : machine->waiting.mount);
+    } else if (entry->kind == ENTRY_OBSERVATION || entry->kind == ENTRY_CONFIGURATION) {
+        name = slice_text("the membership policy");
+    }
+    if (name.size == 0) {
+        what = "an entry of the kind ";
+        name = slice_text(entry_kind_name(entry->kind));
+    }
+    snprintf(why, sizeof why, "it crashed in %s%.*s%s", what, (int)name.size, (const char *)name.data,
+             crash->part > 0 && crash->skips > 0
+                 ? ", after a skip; with --all, a skip drops all timers of this entry"
+                 : "");
+    machine->parked_why[0] = 0;
+    machine->parked_part = crash->part;
+    park(machine, entry->index, PARKED_FOR_CRASH, why);
+    return true;
 }
 
 /* --- commands --------------------------------------------------------------------------------------------------------- */
@@ -326,6 +387,7 @@ static enum vm_outcome attempt(struct machine *machine, const struct entry *entr
     buffer_clear(&machine->result);
     vm_events_clear(machine->vm);
     machine->entry = entry;
+    machine->running.size = 0;
     machine->parts = 0;
     machine->parked_why[0] = 0;
     if (entry->term > machine->term) {
@@ -402,15 +464,19 @@ static bool apply_entry(struct machine *machine, const struct entry *entry, bool
                         struct machine_results *results)
 {
     CHECK_EQ(entry->index, machine->applied + 1);
+    if (entry->index == machine->crash.index && park_if_crashed(machine, entry))
+        return false;
+    applying = machine;
     const enum vm_outcome outcome = machine_attempt(machine, entry, NULL);
     if (outcome == VM_PARK) {
-        machine->parked_part = entry->kind == ENTRY_DUE && machine->limits.runtime >= 2 ? machine->parts : 0;
+        machine->parked_part = skippable_part(machine);
         park(machine, entry->index, vm_is_starved(machine->vm) ? PARKED_FOR_MEMORY : PARKED_FOR_OTHER,
              vm_why(machine->vm));
-        return false;
+    } else {
+        keep_entry(machine, entry, outcome, want, results);
     }
-    keep_entry(machine, entry, outcome, want, results);
-    return true;
+    applying = NULL;
+    return outcome != VM_PARK;
 }
 
 __attribute__((flatten)) bool machine_apply_one_briefly(struct machine *machine, const struct entry *entry,
@@ -420,12 +486,14 @@ __attribute__((flatten)) bool machine_apply_one_briefly(struct machine *machine,
     CHECK_EQ(entry->index, machine->applied + 1);
     const uint64_t spent = vm_spent(machine->vm);
     vm_lend(machine->vm, units, true);
+    applying = machine;
     const enum vm_outcome outcome = attempt(machine, entry, &skipped);
     vm_lend(machine->vm, 0, true);
     if (outcome == VM_PARK)
         vm_unspend(machine->vm, spent);
     else
         keep_entry(machine, entry, outcome, want, results);
+    applying = NULL;
     return outcome != VM_PARK;
 }
 

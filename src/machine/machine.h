@@ -20,6 +20,15 @@ struct machine;
 /* Versions that know this runtime seal their logs. From it on, the dialect has no effect. */
 enum { RUNTIME_SEALED = 4 };
 
+/* Where a process died while it applied an entry. */
+struct machine_crash {
+    raft_index index; /* 0: nowhere */
+    uint64_t chain;
+    uint64_t part;     /* as machine_status.parked_part */
+    uint64_t skips;    /* how many skips of the entry were known; a further one allows another attempt */
+    char running[160]; /* the command or timer, or empty */
+};
+
 struct machine_options {
     size_t
         lua_bytes_max; /* 0: the share MEMORY_LUA; beyond it the node parks, for what did not fit depends on history */
@@ -37,7 +46,8 @@ struct machine_options {
     /* By which rules a new machine computes (script/language/runtime.h); 0: by those that every log begins with. And
      * the newest that it is to know: 0: RUNTIME_NEWEST; less plays an older version. */
     uint64_t runtime, runtime_newest;
-    enum dialect written_on; /* the option --written-on; NONE: it was not given */
+    enum dialect written_on;    /* the option --written-on; NONE: it was not given */
+    struct machine_crash crash; /* the machine parks before this entry */
 };
 
 /* The answer to one entry or query. */
@@ -68,6 +78,7 @@ struct machine_results {
 enum parked_for {
     PARKED_FOR_OTHER,
     PARKED_FOR_MEMORY,  /* Lua has reached lua_bytes_max */
+    PARKED_FOR_CRASH,   /* machine_options.crash */
     PARKED_FOR_SNAPSHOT /* it has no state, for its snapshot is damaged: machine_new_lost */
 };
 
@@ -168,6 +179,9 @@ enum dialect machine_written_on(const struct machine_options *options);
 
 /* Parks the machine after what it has applied: its state is not to be trusted. Nothing, if it is parked. */
 void machine_park(struct machine *machine, const char *why);
+
+/* Fills in a zeroed `crash`, or returns false if the calling thread is not applying an entry. Async-signal-safe. */
+bool machine_describe_crash(struct machine_crash *crash);
 
 /* Says that the log has a SKIP of entry `index`, before that entry is applied: it will be refused with SKIPPED, and a
  * machine that parked at it resumes. False: it was applied already, so at the SKIP this machine will park. */

@@ -83,8 +83,10 @@ struct machine {
     struct machine_frozen *frozen; /* views in use, youngest first */
     struct machine_skip *skips;    /* entries that a SKIP of the log names, not applied yet */
     size_t skips_count;
-    const struct entry *entry; /* in progress */
-    uint64_t parts;            /* of it, that ran */
+    const struct entry *entry;  /* in progress */
+    uint64_t parts;             /* of it, that ran */
+    struct slice running;       /* the name of its command or part in progress, or empty */
+    struct machine_crash crash; /* machine_options */
     uint64_t parked_part;
     raft_index parked_at;
     raft_index broken_seal; /* see machine_status */

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/escape.h"
 #include "base/memory.h"
+#include "node/crash.h"
 #include "node/node_private.h"
 #include "node/read_ahead.h"
 #include "replica/repair/open.h"
@@ -435,7 +436,8 @@ static int open_state(void *context)
     struct opening *opening = context;
     struct node *node = opening->node;
     const struct machine_options how = {.lua_bytes_max = opening->options->lua_bytes_max,
-                                        .written_on = opening->options->written_on};
+                                        .written_on = opening->options->written_on,
+                                        .crash = crash_read()};
     const struct storage_options log = {.seed = node_random(), .progress = &node->reading.log};
     const struct repair_open_options start = {.disk = node->disk,
                                               .identity = opening->identity,

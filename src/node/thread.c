@@ -9,6 +9,7 @@
 #include "base/memory_budget.h"
 #include "base/platform.h"
 #include "base/trace.h"
+#include "node/crash.h"
 #include "script/language/real.h"
 
 struct start {
@@ -40,7 +41,7 @@ static void *run_and_clean_up(void *argument)
     const struct number_mode inherited = number_mode_reset();
     log_redirect(start.log);
     memory_plan_set(start.memory);
-    void *result = start.run(start.argument);
+    void *result = crash_run_thread(start.run, start.argument);
     real_end_thread();
     number_mode_restore(&inherited);
     return result;

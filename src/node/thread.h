@@ -9,7 +9,7 @@
 
 /* Starts a thread that inherits the caller's log and memory budget, and is independent of the program around the node. It blocks all
  * signals, so its own SIGPIPE and SIGXFSZ become errors. It has the C locale and the default floating-point mode, on which replicated
- * results depend. `name` has at most 15 bytes. The caller joins the thread. */
+ * results depend. Only node/crash.h unblocks signals. `name` has at most 15 bytes. The caller joins the thread. */
 pthread_t thread_start(const char *name, void *(*run)(void *argument), void *argument);
 
 /* The settings of a thread that decide how it reads, computes and writes numbers. */

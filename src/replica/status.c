@@ -188,8 +188,10 @@ static void pack_mending(const struct replica *replica, struct buffer *out)
 
 static void pack_parked(const struct replica *replica, struct buffer *out)
 {
-    static const char *const causes[] = {
-        [PARKED_FOR_OTHER] = "other", [PARKED_FOR_MEMORY] = "memory", [PARKED_FOR_SNAPSHOT] = "snapshot"};
+    static const char *const causes[] = {[PARKED_FOR_OTHER] = "other",
+                                         [PARKED_FOR_MEMORY] = "memory",
+                                         [PARKED_FOR_CRASH] = "crash",
+                                         [PARKED_FOR_SNAPSHOT] = "snapshot"};
     raft_index parked_at = 0;
     const char *parked = replica_parked(replica, &parked_at);
     pack_field_u64(out, "parked_at", parked != NULL ? parked_at : 0);

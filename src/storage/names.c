@@ -165,6 +165,7 @@ static const struct {
                    {MEND_KEPT_FILE, FILE_OTHER, true},
                    {"bundles", FILE_OTHER, true},
                    {"committed", FILE_OTHER, true},
+                   {"crashed-at", FILE_OTHER, false},
                    {"mended-at", FILE_OTHER, true},
                    {"moved", FILE_OTHER, true}};
 

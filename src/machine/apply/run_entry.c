@@ -54,6 +54,7 @@ static __attribute__((noinline)) enum vm_outcome refuse_name(struct machine *mac
 enum vm_outcome machine_call(struct machine *machine, struct slice name, struct slice args, struct buffer *result)
 {
     const struct vm_function *command = vm_find_command(machine->vm, name);
+    machine->running = name;
     if (command != NULL)
         return vm_call_function(machine->vm, command, args, result);
     const enum vm_kind kind = vm_find(machine->vm, name);
@@ -84,6 +85,7 @@ void machine_name_command(struct buffer *error, uint32_t number)
 static enum vm_outcome call_of_batch(struct machine *machine, struct slice name, struct slice args,
                                      struct buffer *result)
 {
+    machine->running = name;
     if (machine->limits.runtime >= 2 && vm_find(machine->vm, name) == VM_QUERY)
         return vm_call(machine->vm, name, args, true, result);
     return machine_call(machine, name, args, result);
@@ -183,8 +185,10 @@ enum vm_outcome machine_try_part(struct machine *machine, const char *what, mach
     }
     const tree_mark from = tree_savepoint(machine->tree);
     machine_begin(machine, machine->entry, machine->parts, NULL);
+    machine->running = slice_text(what);
     enum vm_outcome outcome = call(machine->vm, context, &result);
     vm_end(machine->vm);
+    machine->running.size = 0;
     if (machine->changes != NULL)
         machine->change_hooks->note_part(machine, what, from);
     if (outcome != VM_PARK)

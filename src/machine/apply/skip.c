@@ -108,6 +108,14 @@ bool skip_has_part(const struct machine *machine, uint64_t part)
     return false;
 }
 
+uint64_t skip_count(const struct machine *machine, raft_index index)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < machine->skips_count; i++)
+        count += machine->skips[i].index == index;
+    return count;
+}
+
 /* Forgets the skips of entries that are applied. */
 void skip_forget_applied(struct machine *machine)
 {
@@ -133,7 +141,7 @@ enum vm_outcome skip_apply(struct machine *machine, const struct entry *entry, s
     }
     if (!was_skipped(machine, index, part)) {
         snprintf(machine->parked_why, sizeof machine->parked_why,
-                 "entry %llu is skipped by entry %llu, and was applied here: rebuild this node",
+                 "entry %llu is skipped by entry %llu, and was applied here: this node needs the leader's state",
                  (unsigned long long)index, (unsigned long long)entry->index);
         return VM_PARK;
     }

@@ -15,6 +15,9 @@ bool skip_is_next(struct machine *machine, raft_index index);
 /* Whether this part of the entry in progress, a DUE, is to be skipped. */
 bool skip_has_part(const struct machine *machine, uint64_t part);
 
+/* Counts the known skips of this entry and of its parts. */
+uint64_t skip_count(const struct machine *machine, raft_index index);
+
 /* After an entry was applied: forgets the note to skip it. */
 void skip_forget_applied(struct machine *machine);
 

@@ -31,6 +31,7 @@ struct machine *machine_new_empty(const struct machine_options *options)
     machine->check_invariants = options->invariants ? options->hooks->check_invariants : NULL;
     machine->part_runs = options->part_runs;
     machine->part_context = options->context;
+    machine->crash = options->crash;
     machine->ignores_seals = options->ignores_seals;
     machine->digests = mem_pages(sizeof *machine->digests);
     limits_standard(&machine->limits);

@@ -204,6 +204,7 @@ void machine_swap(struct machine *machine, struct machine *built)
     built->skips_count = machine->skips_count;
     machine->skips = old.skips;
     machine->skips_count = old.skips_count;
+    machine->crash = old.crash;
     machine->catalog_version = old.catalog_version + 1;
     machine->membership->version += built->membership->version + 1;
 }

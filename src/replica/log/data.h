@@ -153,6 +153,9 @@ struct skip_list {
     size_t count, capacity;
     bool job_out; /* A SKIP job is at the machine. */
     bool asked;   /* An operator's request waits until all linked members have said whether they are parked. */
+
+    /* After the skip of a timer that crashed, timers wait until this time, or until the catalog has another version. */
+    uint64_t paused_until, paused_catalog;
 };
 
 /* An AppendEntries to a peer that could not be sent at once (send_entries.c). */

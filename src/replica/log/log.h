@@ -168,7 +168,12 @@ bool skip_waits(const struct replica *replica);
 /* Returns the last entry that may be applied while a SKIP in the log is not known to be committed; UINT64_MAX: any. */
 raft_index skip_limit(const struct replica *replica);
 
-/* Reads the arguments of tidelock.skip: [index]. False: they are wrong. */
+/* Returns the time (boot_ms) before which the leader proposes no timers. */
+uint64_t skip_timers_resume_at(const struct replica *replica);
+/* Whether the machine is parked at a SKIP, because it applied the named entry before the SKIP reached this log. */
+bool skip_came_too_late(const struct replica *replica);
+
+/* Reads the arguments of tidelock.skip: [index] or [index, true]. False: they are wrong. */
 bool skip_read_request(struct slice args, raft_index *index);
 /* Whether the request asks to skip the very entry at which this node has parked. */
 bool skip_names_parked(const struct replica *replica, const struct pending *request);

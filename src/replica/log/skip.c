@@ -24,10 +24,23 @@
 #include "replica/shared/shared.h"
 #include "wire/pack.h"
 
+enum { TIMER_PAUSE_MS = 60000 };
+
+/* Whether the arguments are [index, true], which skips all timers of the entry. */
+static bool asks_for_all(struct slice args, raft_index *index)
+{
+    struct pack_reader reader = pack_reader_make(args);
+    uint32_t count = 0;
+    bool all = false;
+    return pack_read_array(&reader, &count) == STATUS_OK && count == 2 &&
+           pack_read_u64(&reader, index) == STATUS_OK && *index > 0 &&
+           pack_read_boolean(&reader, &all) == STATUS_OK && all;
+}
+
 bool skip_read_request(struct slice args, raft_index *index)
 {
     uint64_t part = 0;
-    return skip_read(args, index, &part) && part == 0;
+    return asks_for_all(args, index) || (skip_read(args, index, &part) && part == 0);
 }
 
 static bool is_due(const struct replica *replica, const struct skip *skip)
@@ -51,13 +64,24 @@ static void forget_more_memory(struct replica *replica)
     link_hello_all(replica);
 }
 
-static void pack_skip_entry(const struct replica *replica, struct buffer *payload)
+/* A recurring timer would crash the nodes again before anybody could deploy a fix. */
+static void pause_timers(struct replica *replica)
 {
-    const uint64_t part = replica->machine.parked_part;
-    pack_array(payload, part > 0 ? 2 : 1);
-    pack_u64(payload, replica->machine.parked_at);
-    if (part > 0)
-        pack_u64(payload, part);
+    replica->skips.paused_until = replica->now.boot_ms + TIMER_PAUSE_MS;
+    replica->skips.paused_catalog = replica->machine.catalog_version;
+    LOG(LOG_WARN, "replica",
+        "a timer crashed this node, so all timers wait for the next deploy, for at most %d s: deploy a fix now",
+        TIMER_PAUSE_MS / 1000);
+}
+
+uint64_t skip_timers_resume_at(const struct replica *replica)
+{
+    return replica->skips.paused_catalog == replica->machine.catalog_version ? replica->skips.paused_until : 0;
+}
+
+bool skip_came_too_late(const struct replica *replica)
+{
+    return replica->skips.count > 0 && replica->skips.list[0].at == replica->machine.parked_at;
 }
 
 void skip_turn(struct replica *replica)
@@ -75,6 +99,8 @@ void skip_turn(struct replica *replica)
         struct skip *skip = &replica->skips.list[i];
         if (!is_due(replica, skip) || replica->applier.jobs > 0 || replica->skips.job_out)
             continue;
+        if (replica->machine.parked_part > 0 && replica->machine.parked_for == PARKED_FOR_CRASH)
+            pause_timers(replica);
         struct machine_job *job = mem_zalloc(1, sizeof *job);
         job->type = MACHINE_JOB_SKIP;
         job->index = skip->names;
@@ -222,7 +248,8 @@ static bool refuse(struct replica *replica, struct pending *request)
                  "transfer %llu), then rebuild the nodes that are parked",
                  (unsigned long long)other->member.id, (unsigned long long)other->member.id);
         request_fail(replica, request, ERROR_CONFLICT, text);
-    } else if (lua_bytes > machine_lua_bytes(&replica->snapshots.machine)) {
+    } else if (replica->machine.parked_for != PARKED_FOR_CRASH &&
+               lua_bytes > machine_lua_bytes(&replica->snapshots.machine)) {
         snprintf(text, sizeof text,
                  "node %llu has had more memory for Lua than %s, so it may have applied and acknowledged "
                  "this entry: start the nodes with TIDELOCK_LUA_BYTES_MAX=%llu, and skip the entry only if they "
@@ -234,20 +261,25 @@ static bool refuse(struct replica *replica, struct pending *request)
     } else if (index <= replica->notes.last_seal.index) {
         request_fail(replica, request, ERROR_CONFLICT,
                      "the log shows that a majority has applied this entry, so a skip could lose an acknowledged "
-                     "write: start the nodes with the memory and the build that they had then");
+                     "write: start the nodes with the memory and the build that they had then; after a crash, "
+                     "remove the file crashed-at from their data directories first");
     } else {
         return false;
     }
     return true;
 }
 
-/* Of what was due at one moment the part at which this node has parked is skipped, and no other. */
 void skip_serve(struct replica *replica, struct pending *request)
 {
     struct buffer payload = {0};
     if (refuse(replica, request))
         return;
-    pack_skip_entry(replica, &payload);
+    raft_index index = 0;
+    const uint64_t part = asks_for_all(request_args(request), &index) ? 0 : replica->machine.parked_part;
+    pack_array(&payload, part > 0 ? 2 : 1);
+    pack_u64(&payload, replica->machine.parked_at);
+    if (part > 0)
+        pack_u64(&payload, part);
     requests_propose_host(replica, request, buffer_slice(&payload));
     buffer_close(&payload);
 }

@@ -365,6 +365,10 @@ static void propose_due(struct replica *replica)
         raft_term_at(replica->core.raft, replica->applier.applied) != replica->core.effects.term)
         return;
     clock_decide_held_jump(replica);
+    if (replica->now.boot_ms < skip_timers_resume_at(replica)) {
+        clock_wake_by(replica, skip_timers_resume_at(replica));
+        return;
+    }
     if (replica->proposals.last[ENTRY_DUE].term == replica->core.effects.term &&
         replica->applier.applied < replica->proposals.last[ENTRY_DUE].index)
         return; /* it is on its way, and tells when it is applied what is due next */

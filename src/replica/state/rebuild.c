@@ -5,7 +5,7 @@
  * that includes all that it has applied. If the leader has none, it takes one, or hands over to a voter that has one
  * (replica/members/members.h). The snapshot is fetched and built like any other (replica/snapshot/receive.c). Then it
  * replaces the state alone, and the entries after it are applied from this node's log. The file does not count here: a
- * restart begins from the own snapshot. A node whose state was not the majority's takes a new one at once.
+ * restart begins from the own snapshot, so the node takes a new one at once.
  *
  * A node that started without a state (lost_state.c) says so in each question. It can say no digest, so the leader does
  * not wait for one (digest_agreement.c).
@@ -300,6 +300,8 @@ void rebuild_turn(struct replica *replica)
     struct rebuild_state *rebuild = &replica->rebuild;
     if (rebuild->lost && replica_is_parked(replica))
         step_aside(replica);
+    if (skip_came_too_late(replica))
+        rebuild->on = true;
     if (rebuild->asking)
         ask_whether(replica);
     if (rebuild->on && !replica_is_parked(replica))

@@ -85,7 +85,8 @@ void replace_swapped(struct replica *replica, struct machine_job *job)
     apply_catalog(replica, job);
     digest_swapped(replica);
     snapshot_receive_end_install(replica, diverged);
-    if (replica->divergence.state != DIVERGE_NONE) /* Otherwise the next start would replay the same entries. */
+    /* Otherwise the next start would replay the same entries. */
+    if (replica->divergence.state != DIVERGE_NONE || replica->rebuild.on)
         snapshot_policy_request(replica, replica->applier.applied);
     if (replica->applier.applied >= replica->sealing.awaited.index)
         replica->sealing.awaited.index = 0;

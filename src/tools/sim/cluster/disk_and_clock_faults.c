@@ -80,6 +80,11 @@ bool replica_world_rot(struct replica_world *world, uint32_t node, uint64_t rank
     return machine_rot(world->nodes[node].machine, rank, what);
 }
 
+void replica_world_distrust(struct replica_world *world, uint32_t node)
+{
+    checker_distrusts(world->checker, node);
+}
+
 bool replica_world_starve(struct replica_world *world, uint32_t number)
 {
     struct world_node *node = &world->nodes[number];

@@ -192,6 +192,9 @@ uint32_t replica_world_snapshot(struct replica_world *world, uint32_t node, uint
 /* The memory of its machine has run out, by no fault of the log: it parks with its next job. False: it is down, or
  * parked. */
 bool replica_world_starve(struct replica_world *world, uint32_t node);
+
+/* Lets this node's state differ from the others' until it is replaced, or the node restarts. */
+void replica_world_distrust(struct replica_world *world, uint32_t node);
 /* tidelock.rebuild. */
 uint32_t replica_world_rebuild(struct replica_world *world, uint32_t node, uint32_t timeout_ms);
 /* Memory rots: a bit of a row of a node's state flips, about the one of this rank; `what` names it. False: none
