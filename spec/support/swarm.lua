@@ -27,7 +27,7 @@ function M.run(seed, options, traced)
   end
   local books = ffi.gc(C.builtin_new(seed), C.builtin_free)
   governed = governed or with_policy(bundles)
-  local o = ffi.new('struct swarm_options', { seed = seed, clients = 8, commands_per_second = 100, fault_ms = 15000,
+  local o = ffi.new('struct swarm_options', { seed = seed, clients = 8, commands_per_second = 100, fault_ms = 15000, lasting = true,
     faults = -1ULL, bundles = core.slice(options and options.churn == 2 and governed or bundles), workload = C.builtin_workload(books) })
   for k, v in pairs(options or {}) do o[k] = v end
   local swarm = ffi.gc(C.swarm_new(o), C.swarm_free)

@@ -22,6 +22,12 @@ enum {
     RAFT_PRIORITY_MAX = 100
 };
 
+/* How long elections wait for a voter that makes no progress (src/storage/README.md). */
+enum {
+    RAFT_STALL_MS = 30000,      /* its start or its disk hangs */
+    RAFT_UNREACHABLE_MS = 10000 /* it asks for votes, but cannot be answered */
+};
+
 /* No index, term, round, stamp or count is above it, wherever it comes from: counting does not get there, so a message
  * with more is damaged or shows a bug. All of them fit a double, and none wraps when something is added. */
 #define RAFT_NUMBER_MAX ((uint64_t)1 << 53)

@@ -257,6 +257,11 @@ void replica_world_slow(struct replica_world *world, uint32_t node, uint32_t wri
     world->nodes[node].apply_ms_max = apply_ms_max;
 }
 
+void replica_world_throttle(struct replica_world *world, uint32_t node, uint32_t ms)
+{
+    world->nodes[node].throttle_ms = ms;
+}
+
 void replica_world_slow_snapshots(struct replica_world *world, uint32_t node, uint32_t snapshot_ms_max)
 {
     world->nodes[node].snapshot_ms_max = snapshot_ms_max;

@@ -22,6 +22,7 @@ void world_env_log(void *context, struct log_job *job)
     uint64_t begin = node->log_busy > world->now ? node->log_busy : world->now;
     if (node->hang_until > begin)
         begin = node->hang_until;
+    begin += job->type != LOG_JOB_MEASURE ? node->throttle_ms : 0;
     const uint32_t write_ms_max =
         job->type != LOG_JOB_MEASURE ? node->write_ms_max : 0; /* that reads and writes nothing */
     node->log_busy = begin + prng_below(&world->prng, write_ms_max + 1u);

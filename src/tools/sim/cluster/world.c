@@ -398,6 +398,14 @@ bool replica_world_start(struct replica_world *world, uint32_t number)
     return true;
 }
 
+void replica_world_hang_start(struct replica_world *world, uint32_t number)
+{
+    replica_world_crash(world, number);
+    world->nodes[number].life++;
+    world->nodes[number].starting = true;
+    world->nodes[number].start_hung_at = world->now;
+}
+
 static void end_requests(struct world_node *node)
 {
     struct replica_world *world = node->world;
@@ -414,6 +422,7 @@ void replica_world_crash(struct replica_world *world, uint32_t number)
 {
     struct world_node *node = &world->nodes[number];
     node->starting = false;
+    node->start_hung_at = 0;
     if (node->replica == NULL)
         return;
     world_trace_end(node);

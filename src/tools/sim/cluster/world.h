@@ -129,6 +129,8 @@ bool replica_world_start(struct replica_world *world, uint32_t node);
 /* From now on, half of the starts take up to `ms_max`; 0: none takes time. A starting node answers members with
  * link_starting_bytes. It reads its files at the end of that time, and its status is `up` only then. */
 void replica_world_slow_starts(struct replica_world *world, uint32_t ms_max);
+/* Restarts the node, and that start never ends. */
+void replica_world_hang_start(struct replica_world *world, uint32_t node);
 void replica_world_crash(struct replica_world *world, uint32_t node);
 /* Where others find it. */
 enum { REPLICA_WORLD_ADDRESS_BYTES = 16 };
@@ -253,6 +255,8 @@ void replica_world_hang(struct replica_world *world, uint32_t node, uint64_t ms)
 /* Has the machine of a node do nothing for `ms`, but for the work that it has begun. */
 void replica_world_hang_machine(struct replica_world *world, uint32_t node, uint64_t ms);
 void replica_world_slow(struct replica_world *world, uint32_t node, uint32_t write_ms_max, uint32_t apply_ms_max);
+/* Each job of the node's log thread takes `ms` longer. */
+void replica_world_throttle(struct replica_world *world, uint32_t node, uint32_t ms);
 void replica_world_slow_snapshots(struct replica_world *world, uint32_t node, uint32_t snapshot_ms_max);
 void replica_world_pause(struct replica_world *world, uint32_t node, uint64_t ms);
 /* Ends a pause at once: the events that waited for its end come now, in their order. */

@@ -122,6 +122,8 @@ struct world_node {
     bool close_asked; /* some link is to be closed after the turn */
     bool starting;    /* it listens and reads its files, and has no replica yet */
     bool dying;
+    uint64_t start_hung_at; /* 0: its start makes progress */
+    uint32_t throttle_ms;
     bool ended; /* by itself, and no fault of its disk: not told yet */
     bool stopping;
     bool again;            /* it stops to start again */

@@ -75,7 +75,7 @@ static void fall_ill(struct limp *limp, uint64_t ms)
         replica_world_pause(world, limp->node, ms);
         break;
     case SLOW_DISK:
-        /* one that takes an election time-out for a write is taken for stuck, and leads no more */
+        /* one that takes an election time-out for a write gives way to the others */
         replica_world_slow(world, limp->node, slow_write_ms(limp), field->apply_ms_max);
         break;
     case STUCK_DISK:
@@ -124,15 +124,14 @@ static void get_well(struct limp *limp)
     faults_feed(field, limp->node);
 }
 
-uint32_t swarm_ask_rest(struct swarm *swarm, uint32_t node)
+uint32_t swarm_ask_rest(struct swarm *swarm, uint32_t node, uint32_t timeout_ms)
 {
     struct buffer args = {0};
     pack_array(&args, 2);
     pack_u64(&args, 0);
     pack_name(&args, "k0");
-    const struct request request = {.name = slice_text("books.rest"),
-                                    .args = buffer_slice(&args),
-                                    .timeout_ms = swarm->election_ms + SLACK_MS / 3};
+    const struct request request = {
+        .name = slice_text("books.rest"), .args = buffer_slice(&args), .timeout_ms = timeout_ms};
     const uint32_t number = replica_world_ask(swarm->world, node, &request);
     buffer_close(&args);
     return number;
@@ -154,7 +153,7 @@ static void probe(struct limp *limp)
     limp->asked = false;
     if (leader == REPLICA_WORLD_NOBODY || !swarm_is_up(limp->swarm, leader))
         return;
-    limp->request = swarm_ask_rest(limp->swarm, leader);
+    limp->request = swarm_ask_rest(limp->swarm, leader, limp->swarm->election_ms + SLACK_MS / 3);
     limp->asked = true;
     limp->leader = leader;
 }

@@ -13,7 +13,7 @@
 #include "tools/sim/disk/sim_disk.h"
 #include "tools/sim/swarm/swarm_private.h"
 
-enum { ROUNDS = 4, WRITES = 12, WRITE_MS = 20, ELECTIONS = 12, SLACK_MS = 2000 };
+enum { ROUNDS = 4, WRITES = 12, WRITE_MS = 20, ASK_SLACK_MS = 500, ELECTIONS = 12, SLACK_MS = 2000 };
 
 struct put_back {
     struct swarm *swarm;
@@ -68,7 +68,7 @@ static void write_some(struct put_back *all)
     for (uint64_t left = prng_below(&swarm->own_prng, WRITES); left > 0; left--) {
         const uint32_t leader = replica_world_leader(swarm->world);
         if (leader != REPLICA_WORLD_NOBODY && swarm_is_up(swarm, leader))
-            (void)swarm_ask_rest(swarm, leader);
+            (void)swarm_ask_rest(swarm, leader, swarm->election_ms + ASK_SLACK_MS);
         run(all, WRITE_MS);
     }
 }

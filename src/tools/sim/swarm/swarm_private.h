@@ -145,7 +145,7 @@ bool swarm_is_whole(const struct swarm *swarm);
 /* Starts the nodes that are down, but for that one. */
 void swarm_start_all(struct swarm *swarm, uint32_t but);
 /* Asks the node for a command that changes nothing; -> its number. */
-uint32_t swarm_ask_rest(struct swarm *swarm, uint32_t node);
+uint32_t swarm_ask_rest(struct swarm *swarm, uint32_t node, uint32_t timeout_ms);
 
 /* faults.c: whether snapshot files are damaged in this seed; if so, has nodes take some, and read them again. */
 bool swarm_spoils(const struct swarm *swarm);
@@ -174,6 +174,9 @@ void swarm_outage_begin(struct swarm *swarm);
 /* Crashes nodes, destroys the ends of their logs, and starts them. `recovered`: the cluster has settled since the last
  * outage. Returns true if the loss has left evidence, and a voter with an intact log was left down. */
 bool swarm_outage_strike(struct swarm *swarm, bool recovered);
+
+/* lasting_faults.c: injects a fault that never heals. Returns false, with a report in `what`, if writes stop. */
+bool swarm_survives_lasting_fault(struct swarm *swarm, char *what, size_t what_size);
 
 /* older_disks.c: the phase of that name. Returns whether a majority continues. */
 bool swarm_put_back(struct swarm *swarm);

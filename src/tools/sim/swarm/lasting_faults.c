@@ -1,0 +1,102 @@
+/* tools/sim/swarm/lasting_faults.c - the last phase of a seed: a fault that never heals. A majority stays connected and
+ * its disks answer, so it must commit each of several writes within a bound. spec/sim/README.md states the bound. */
+#include <stdio.h>
+
+#include "tools/sim/swarm/swarm_private.h"
+
+enum {
+    WRITES = 4,
+    BOUND_ELECTIONS = 30,
+    BOUND_SLOW_WRITES = 60,
+    BOUND_MS = 4000,
+    SLOW_ELECTIONS_MAX = 8, /* for one write of a slow disk */
+    STEP_MS = 20,
+    FOREVER_MS = 1000000000
+};
+
+/* Those after SLOW_MAJORITY take one node out. */
+enum lasting { SLOW_DISKS, SLOW_MAJORITY, HUNG_DISK, HUNG_START, CLOSED_PORT, NO_DIALLING, FROZEN, KINDS };
+static const char *const names[KINDS] = {
+    "slow disks",    "slow disks on a majority", "a hung disk",  "a hung start",
+    "a closed port", "no outgoing links",        "a frozen node"};
+
+/* If the victim leads, it ends with the longest log, so the others have a reason to wait for it. */
+static void crash_all(struct swarm *swarm, uint32_t victim)
+{
+    for (uint32_t i = 0; i < swarm->field.nodes; i++)
+        if (i != victim)
+            replica_world_crash(swarm->world, i);
+    (void)swarm_ask_rest(swarm, victim, swarm->election_ms);
+    swarm_run_to(swarm, swarm_now(swarm) + swarm->election_ms);
+    replica_world_crash(swarm->world, victim);
+}
+
+/* Returns the time that the fault adds to the bound. */
+static uint64_t inject(struct swarm *swarm, enum lasting kind, uint32_t victim)
+{
+    struct replica_world *world = swarm->world;
+    const uint32_t nodes = swarm->field.nodes;
+    if (kind <= SLOW_MAJORITY) {
+        const uint64_t ms = prng_between(&swarm->own_prng, 1, 2 * SLOW_ELECTIONS_MAX) * swarm->election_ms / 2;
+        for (uint32_t i = 0; i < (kind == SLOW_DISKS ? nodes : nodes / 2 + 1); i++)
+            replica_world_throttle(world, (victim + i) % nodes, (uint32_t)ms);
+        return BOUND_SLOW_WRITES * ms;
+    }
+    if (kind == HUNG_DISK)
+        replica_world_hang(world, victim, FOREVER_MS);
+    if (kind == HUNG_START)
+        replica_world_hang_start(world, victim);
+    if (kind == FROZEN)
+        replica_world_pause(world, victim, FOREVER_MS);
+    replica_world_reject(world, kind == CLOSED_PORT);
+    for (uint32_t i = 0; i < nodes; i++) {
+        replica_world_cut(world, i, victim, kind == CLOSED_PORT);
+        replica_world_cut(world, victim, i, kind == NO_DIALLING);
+    }
+    return kind == CLOSED_PORT ? RAFT_UNREACHABLE_MS : kind == HUNG_DISK || kind == HUNG_START ? RAFT_STALL_MS : 0;
+}
+
+/* Asks whichever node leads, until a write succeeds. */
+static bool commits_within(struct swarm *swarm, uint64_t bound_ms)
+{
+    const uint64_t until = swarm_now(swarm) + bound_ms;
+    uint32_t asked = REPLICA_WORLD_NOBODY;
+    uint32_t request = 0;
+    while (swarm->report->broken == NULL && swarm_now(swarm) < until) {
+        const uint32_t leader = replica_world_leader(swarm->world);
+        if (asked != REPLICA_WORLD_NOBODY && replica_world_reply(swarm->world, request).ok)
+            return true;
+        if (leader != REPLICA_WORLD_NOBODY && swarm_is_up(swarm, leader) &&
+            (leader != asked || replica_world_settled(swarm->world, request))) {
+            request = swarm_ask_rest(swarm, leader, (uint32_t)bound_ms);
+            asked = leader;
+        }
+        swarm_run_to(swarm, swarm_now(swarm) + STEP_MS);
+    }
+    return false;
+}
+
+bool swarm_survives_lasting_fault(struct swarm *swarm, char *what, size_t what_size)
+{
+    struct prng *prng = &swarm->own_prng;
+    const uint32_t nodes = swarm->field.nodes;
+    const enum lasting kind = nodes < 3 ? SLOW_DISKS : (enum lasting)prng_below(prng, KINDS);
+    const bool crashes = prng_below(prng, 2) == 0;
+    uint32_t victim = replica_world_leader(swarm->world);
+    if (victim == REPLICA_WORLD_NOBODY || prng_below(prng, 4) == 0)
+        victim = (uint32_t)prng_below(prng, nodes);
+    if (crashes) {
+        crash_all(swarm, victim);
+        swarm_start_all(swarm, REPLICA_WORLD_NOBODY);
+    }
+    const uint64_t bound_ms =
+        BOUND_MS + (uint64_t)BOUND_ELECTIONS * swarm->election_ms + inject(swarm, kind, victim);
+    snprintf(what, what_size, "a healthy majority commits nothing for %llu ms, with %s (node %u)%s",
+             (unsigned long long)bound_ms, names[kind], victim + 1, crashes ? " after a crash of all nodes" : "");
+    for (int i = 0; i < WRITES; i++) {
+        if (!commits_within(swarm, bound_ms))
+            return false;
+        swarm_run_to(swarm, swarm_now(swarm) + prng_below(prng, swarm->election_ms));
+    }
+    return true;
+}
