@@ -14,6 +14,7 @@
 #include "replica/disk_space/disk_space.h"
 #include "replica/reads/reads.h"
 #include "replica/replica_private.h"
+#include "replica/shared/questions.h"
 #include "replica/shared/request_table.h"
 #include "replica/shared/shared.h"
 #include "replica/shared/spans.h"
@@ -240,12 +241,28 @@ void forward_doubt(const struct replica *replica, struct pending *request)
         request->doubtful_until = replica->now.boot_ms + replica->core.options.election_timeout_ms;
 }
 
+/* True if another leader than `peer` has committed. That decides all entries of `peer`, which answers as soon as it has
+ * applied them. This node's own progress shows how long that takes. */
+static bool is_superseded(const struct replica *replica, node_id peer)
+{
+    const struct raft_effects *effects = &replica->core.effects;
+    if (effects->leader == 0 || effects->leader == peer)
+        return false;
+    const raft_index reached = replica_is_parked(replica) ? effects->commit_index : replica->applier.applied;
+    return raft_term_at(replica->core.raft, reached) == effects->term;
+}
+
 bool forward_gives_up(struct replica *replica, struct pending *request)
 {
-    if (request->state != REQUEST_FORWARDED || request->doubtful_until == 0 ||
-        replica->now.boot_ms < request->doubtful_until)
+    if (request->state != REQUEST_FORWARDED)
         return false;
-    lose(replica, request, link_broke);
+    const bool superseded = is_superseded(replica, request->peer);
+    if (superseded)
+        forward_doubt(replica, request);
+    if (request->doubtful_until == 0 || replica->now.boot_ms < request->doubtful_until)
+        return false;
+    lose(replica, request,
+         superseded ? "the leader was replaced before it answered; the outcome is unknown" : link_broke);
     return true;
 }
 
