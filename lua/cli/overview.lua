@@ -244,6 +244,15 @@ local function entries_taken(voters, taking)
   return ('%d of %d voters %s entries, and %d are needed'):format(taking, voters, taking == 1 and 'takes' or 'take', math.floor(voters / 2) + 1)
 end
 
+-- Returns the voter that others wait for, and that waits for no other itself.
+local function awaited_voter(list)
+  local awaited = {}
+  for _, node in ipairs(list) do awaited[node.awaited_voter or 0] = true end
+  for _, node in ipairs(list) do
+    if awaited[node.id] and (node.awaited_voter or 0) == 0 then return node end
+  end
+end
+
 local function no_leader(list, absent)
   local voters, up, taking = count_voters(list)
   for _, node in ipairs(list) do
@@ -264,6 +273,11 @@ local function no_leader(list, absent)
   if up >= needed and up < voters and up - #lost < needed then
     return ('NOBODY LEADS: writes stop. %s lost entries, so the election needs the voters that are down: start %s (tidelock help disks)')
       :format(join(lost, 'and'), join(absent, 'and'))
+  end
+  local awaited = awaited_voter(list)
+  if up >= needed and awaited then
+    return ('NOBODY LEADS: the election waits for %s, whose log may be the newest. Check its disk, and that the voters can reach its port. '
+      .. 'Stopping it ends the wait, but acknowledged writes that only it holds can then be lost (tidelock help disks)'):format(name(awaited))
   end
   if up >= needed then
     return ('NOBODY LEADS: writes wait until a node is elected. %d of %d voters are up, which is enough: if it lasts, see their logs')

@@ -149,6 +149,11 @@ describe('the first line of status', function()
     assert.is_false(overview.will_pass({ node(1), down(2), down(3) }, false))
   end)
 
+  it('names the voter that the election waits for', function()
+    local function awaits(id, voter) return node(id, { role = 'candidate', leader = 0, awaited_voter = voter }) end
+    assert.matches('the election waits for node 3 (h:3)', says { awaits(1, 2), awaits(2, 3), down(3) }[1], 1, true)
+  end)
+
   it('waits for those that are starting', function()
     local how_far = { starting = 'has read 1 of 9 files of its log' }
     assert.same({ 'NOBODY LEADS: writes wait until enough nodes have started, of node 2 (h:2)',

@@ -169,6 +169,19 @@ describe('an unconfirmed voter', function()
     assert.same({ true, UNCONFIRMED }, asked(s, 2, 1))
   end)
 
+  it('names a better candidate, and waits only ten seconds for one that it cannot answer', function()
+    for _, linked in ipairs { true, false } do
+      local s = server.new { unconfirmed = {} }
+      if linked then s:step(C.RAFT_EVENT_PEER_UP, function(e) e.peer.peer = 3 end) end
+      for second = 0, 20 do
+        local waits = linked or second < 10
+        asked(s, 3, 2)
+        assert.same({ not waits, waits and 3 or 0 }, { asked(s, 2, 1)[1], tonumber(C.raft_voter_ahead(s.raft)) }, second)
+        s.now = s.now + 1000
+      end
+    end
+  end)
+
   it('is confirmed when it has stored a commit index of the leader\'s own term', function()
     local s = server.new { unconfirmed = { term = 2 } }
     local function append(prev, prev_term, commit, terms)

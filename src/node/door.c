@@ -302,7 +302,7 @@ static bool adopt(void *context, struct connection *connection, enum sniff_proto
     if (node->ending)
         return false;
     if (protocol == SNIFF_PEER && node->replica == NULL) {
-        link_starting_bytes(connection_output(connection));
+        link_starting_bytes(connection_output(connection), node->reading.stalled_ms);
         connection_queued(connection);
         return false; /* members retry */
     }

@@ -66,6 +66,7 @@ struct node_reading {
     uint64_t cluster_id; /* 0: no cluster yet */
     struct storage_progress log;
     struct snapshot_progress snapshot;
+    uint64_t stalled_ms; /* the time since the last progress */
 };
 
 struct node {

@@ -3,10 +3,11 @@
  * another node at once.
  *
  * Every request but tidelock.ping gets the definite error NO_LEADER. Its data is {"cluster", "id", "starting": progress}; cluster and id
- * help to detect a copy of the directory. Members are told that the node is starting, so that their elections wait for it; they
- * dial again by themselves.
+ * help to detect a copy of the directory. Members are told that the node is starting, so that their elections wait for it while it
+ * makes progress; they dial again by themselves.
  */
 #include <stdio.h>
+#include <time.h>
 
 #include "base/check.h"
 #include "base/memory.h"
@@ -26,6 +27,8 @@ struct starting {
     ev_prepare turn;
     ev_timer tell;
     unsigned seconds;
+    pthread_t thread;
+    uint64_t progress;
 };
 
 static void say_how_far(const struct node_reading *reading, char *text, size_t size)
@@ -87,6 +90,19 @@ static void on_turn(struct ev_loop *loop, ev_prepare *watcher, int events)
     net_flush(node->net);
 }
 
+/* Returns a number that changes while the start makes progress. Some steps have no counter, so the thread's CPU time
+ * counts too, in tenths of a second. */
+static uint64_t measure_progress(const struct starting *starting)
+{
+    const struct node_reading *reading = &starting->node->reading;
+    struct timespec cpu = {0};
+    clockid_t clock;
+    if (pthread_getcpuclockid(starting->thread, &clock) == 0)
+        (void)clock_gettime(clock, &cpu);
+    return atomic_load(&reading->log.files_done) + atomic_load(&reading->snapshot.rows_done) +
+           atomic_load(&reading->snapshot.applied) + (uint64_t)cpu.tv_sec * 10 + (uint64_t)cpu.tv_nsec / 100000000;
+}
+
 static void on_tell(struct ev_loop *loop, ev_timer *watcher, int events)
 {
     struct starting *starting = watcher->data;
@@ -95,6 +111,13 @@ static void on_tell(struct ev_loop *loop, ev_timer *watcher, int events)
     (void)loop;
     (void)events;
     say_how_far(&node->reading, how_far, sizeof how_far);
+    const uint64_t progress = measure_progress(starting);
+    node->reading.stalled_ms = progress == starting->progress ? node->reading.stalled_ms + 1000 : 0;
+    starting->progress = progress;
+    if (node->reading.stalled_ms == RAFT_STALL_MS)
+        LOG(LOG_WARN, "node",
+            "the start has made no progress for %d s, so elections no longer wait for this node; check its disk",
+            RAFT_STALL_MS / 1000);
     service_manager_status(&node->service_manager, how_far);
     if (starting->seconds++ % LOG_SECONDS == 0)
         LOG(LOG_INFO, "node", "this node is starting: it %s", how_far);
@@ -122,9 +145,10 @@ int starting_run(struct node *node, int (*read)(void *context), void *context)
     ev_timer_init(&starting.tell, on_tell, 1., 1.);
     starting.tell.data = &starting;
     ev_timer_start(node->loop, &starting.tell);
-    const pthread_t thread = thread_start("tidelock-start", thread_main, &starting);
+    node->reading.stalled_ms = 0;
+    starting.thread = thread_start("tidelock-start", thread_main, &starting);
     ev_run(node->loop, 0);
-    CHECK_EQ(pthread_join(thread, NULL), 0);
+    CHECK_EQ(pthread_join(starting.thread, NULL), 0);
     ev_timer_stop(node->loop, &starting.tell);
     ev_prepare_stop(node->loop, &starting.turn);
     ev_async_stop(node->loop, &starting.over);

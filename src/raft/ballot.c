@@ -9,7 +9,7 @@
 enum {
     ANSWER_PARTS = 2,         /* a silent voter is waited for during one of so many parts of an election timeout */
     RIVAL_TIMEOUTS = 3,       /* the request of a candidate is remembered for so many election timeouts */
-    START_WAIT_MS = 300000,   /* the longest wait for one voter, whose start may hang, or fail again and again */
+    START_WAIT_MS = 300000,   /* the longest wait for one voter, whose start may loop, or fail again and again */
     START_WAIT_GAP_MS = 60000 /* after a pause of this length, the next wait for that voter is a new one */
 };
 
@@ -69,7 +69,7 @@ enum raft_cover ballot_cover(const struct raft *raft, struct log_tip candidate)
 
 /* --- voters that are starting ------------------------------------------------------------------------------------- */
 
-static void wait_for_answers(struct raft *raft)
+void ballot_wait_for_answers(struct raft *raft)
 {
     raft->ballot.answers_until = raft->now + raft->options.election_timeout_ms / ANSWER_PARTS;
 }
@@ -88,7 +88,7 @@ bool ballot_peer_starts(struct raft *raft, node_id id, uint32_t for_ms)
         const bool was_awaited = is_awaited(raft, peer);
         peer->starting_until = 0;
         if (was_awaited)
-            wait_for_answers(raft);
+            ballot_wait_for_answers(raft);
         return was_awaited;
     }
     if (peer->starting_until == 0 || raft->now > peer->starting_until + START_WAIT_GAP_MS)
@@ -107,15 +107,39 @@ node_id raft_awaited_voter(const struct raft *raft)
     return 0;
 }
 
+node_id raft_voter_ahead(const struct raft *raft)
+{
+    if (raft->now < raft->rival_until && is_behind(own_tip(raft), raft->rival))
+        return raft->rival_id;
+    for (size_t i = 0; i < raft->ballot.count; i++)
+        if (raft->ballot.answers[i].cover == RAFT_COVERS_NOT)
+            return raft->ballot.answers[i].voter;
+    return 0;
+}
+
+/* Answers travel on this server's own link. If that does not come up, the candidate asks in vain, and counts as down. */
+static bool may_get_answers(struct raft *raft, node_id candidate)
+{
+    struct acquaintance *peer = standing_find(raft, candidate);
+    if (peer == NULL || peer->reached)
+        return true;
+    if (peer->unreached_limit == 0)
+        peer->unreached_limit = raft->now + RAFT_UNREACHABLE_MS;
+    return raft->now < peer->unreached_limit;
+}
+
 /* The candidate may be unable to reach a voter that this server hears, so this server waits for that voter, too. */
-const char *ballot_why_wait(struct raft *raft, struct log_tip candidate)
+const char *ballot_why_wait(struct raft *raft, node_id id, struct log_tip candidate)
 {
     if (!raft->unconfirmed)
         return NULL;
     if (raft->now < raft->rival_until && is_behind(candidate, raft->rival))
         return "log is behind that of another candidate";
-    raft->rival = candidate;
-    raft->rival_until = raft->now + RIVAL_TIMEOUTS * (uint64_t)raft->options.election_timeout_ms;
+    if (may_get_answers(raft, id)) {
+        raft->rival = candidate;
+        raft->rival_id = id;
+        raft->rival_until = raft->now + RIVAL_TIMEOUTS * (uint64_t)raft->options.election_timeout_ms;
+    }
     return raft_awaited_voter(raft) != 0 ? "a voter is starting" : NULL;
 }
 
@@ -144,7 +168,7 @@ void ballot_begin(struct raft *raft)
 {
     raft->ballot.count = 0;
     ballot_add(raft, (struct answer){raft->options.id, true, ballot_cover(raft, own_tip(raft))});
-    wait_for_answers(raft);
+    ballot_wait_for_answers(raft);
 }
 
 bool ballot_was_granted(const struct raft *raft, node_id voter)

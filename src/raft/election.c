@@ -1,16 +1,33 @@
 /* raft/election.c - leader election (§5.2), its restriction (§5.4.1), pre-vote and stickiness (thesis §9.6, §4.2.3). */
 #include "raft/state.h"
 
-enum { PATIENCE_MAX = 2, PRIORITIES_WAITED = 3 };
+enum { PATIENCE_MAX = 2, SLOW_TERMS_MAX = 6, PRIORITIES_WAITED = 3 };
 enum { SOON_PARTS = 4 }; /* pre_vote_soon waits for at most one of so many parts of an election time-out */
 
 /* How many times the wait is doubled: once for each term that went by without a leader, as far as this server saw. The
  * paper asks for time-outs far above the time of a round of votes (§5.6). If disks are busy, each vote waits for two
- * syncs at each of two servers. Candidates that wait too little then end each other's elections for ever. */
+ * syncs at each of two servers. Candidates that wait too little then end each other's elections for ever. Only slow
+ * votes raise the limit, so that other faults leave no long waits behind. */
 static uint32_t patience(const struct raft *raft)
 {
     raft_term lost = raft->current_term > raft->led_term + 1 ? raft->current_term - raft->led_term - 1 : 0;
-    return lost < PATIENCE_MAX ? (uint32_t)lost : PATIENCE_MAX;
+    const uint32_t limit = PATIENCE_MAX + (raft->slow_term > raft->led_term ? raft->slow_terms : 0);
+    return lost < limit ? (uint32_t)lost : limit;
+}
+
+static void note_slow_vote(struct raft *raft)
+{
+    if (raft->slow_term <= raft->led_term)
+        raft->slow_terms = 0;
+    if (raft->slow_term != raft->current_term && raft->slow_terms < SLOW_TERMS_MAX)
+        raft->slow_terms++;
+    raft->slow_term = raft->current_term;
+}
+
+/* For how long the disk has been storing a term or vote; 0: all are durable. */
+static raft_time vote_pending_ms(const struct raft *raft)
+{
+    return raft->persisted_write < raft->vote_write ? raft->now - raft->vote_since : 0;
 }
 
 /* Election time-outs that are left to voters of higher priorities; bounded, so that there is a leader in the end. */
@@ -185,6 +202,16 @@ void election_count_votes(struct raft *raft)
         become_candidate(raft, false);
 }
 
+/* A request or a vote leaves only now, so the time that a slow disk took must not count against the election. */
+void election_vote_stored(struct raft *raft)
+{
+    if (raft->now - raft->vote_since < raft->options.election_timeout_ms / 2)
+        return;
+    note_slow_vote(raft);
+    ballot_wait_for_answers(raft);
+    election_reset_deadline(raft);
+}
+
 void election_timeout(struct raft *raft)
 {
     CHECK(raft->role != RAFT_LEADER);
@@ -192,6 +219,11 @@ void election_timeout(struct raft *raft)
         return;
     if (raft->options.no_pre_vote) {
         become_candidate(raft, false);
+        return;
+    }
+    if (vote_pending_ms(raft) > 0) { /* the vote of another term would only queue behind this one */
+        raft->leader = 0;
+        election_reset_deadline(raft);
         return;
     }
     /* thesis §9.6: first ask whether a campaign could succeed, without touching the term. */
@@ -273,7 +305,7 @@ static const char *why_no_vote(struct raft *raft, const struct raft_message *mes
         return "log is behind";
     if (cover == RAFT_COVERS_LOST && request->ignores_cover)
         return "log is behind the one that was lost here";
-    const char *why_wait = ballot_why_wait(raft, tip_of(request));
+    const char *why_wait = ballot_why_wait(raft, message->from, tip_of(request));
     if (why_wait != NULL)
         return why_wait;
     if (request->pre_vote && failover_prefers_another(raft, message))
@@ -283,6 +315,9 @@ static const char *why_no_vote(struct raft *raft, const struct raft_message *mes
 
 void election_recv_request_vote(struct raft *raft, const struct raft_message *message)
 {
+    /* With a hung disk this server can neither vote nor lead. Its silence lets the others count it as down. */
+    if (vote_pending_ms(raft) >= RAFT_STALL_MS)
+        return;
     bool pre_vote = message->request_vote.pre_vote;
     const enum raft_cover cover = ballot_cover(raft, tip_of(&message->request_vote));
     const char *why_not = why_no_vote(raft, message, cover);
@@ -334,6 +369,8 @@ void election_recv_vote_response(struct raft *raft, const struct raft_message *m
 {
     const struct raft_vote_response *response = &message->vote_response;
     const bool pre_vote = response->pre_vote;
+    if (!pre_vote && response->granted && (raft->role != RAFT_CANDIDATE || message->term < raft->current_term))
+        note_slow_vote(raft);
     if (raft->role != (pre_vote ? RAFT_PRE_CANDIDATE : RAFT_CANDIDATE) ||
         !membership_votes(&raft->configuration, message->from))
         return;

@@ -120,6 +120,8 @@ uint64_t raft_write_number(struct raft *raft)
 
 void raft_write_vote(struct raft *raft)
 {
+    if (raft->persisted_write >= raft->vote_write)
+        raft->vote_since = raft->now;
     raft->vote_write = raft_write_number(raft);
     raft->effects->write.vote = true;
     raft->effects->write.term = raft->current_term;
@@ -209,6 +211,10 @@ static void persisted(struct raft *raft, uint64_t number)
 {
     CHECK(number > raft->persisted_write);
     CHECK(number <= raft->last_write);
+    if (raft->persisted_write < raft->vote_write) {
+        election_vote_stored(raft);
+        raft->vote_since = raft->now;
+    }
     raft->persisted_write = number;
     while (raft->writes_count > 0 && raft->writes[raft->writes_first].number <= number) {
         const struct write_out *write = &raft->writes[raft->writes_first];

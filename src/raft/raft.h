@@ -70,7 +70,7 @@ struct raft_options {
     node_id id;
     uint64_t seed;                /* fixes every random choice */
     uint32_t election_timeout_ms; /* drawn anew from [this, 2 * this) for each wait (§5.2); after each term
-                                   * without a leader twice that, up to four times */
+                                   * without a leader twice that, up to four times, or more if votes are slow */
     uint32_t heartbeat_ms;        /* less than election_timeout_ms */
     uint32_t window_messages;     /* AppendEntries with entries in flight to one follower, 1..256 */
     uint32_t window_bytes;        /* bytes of entries in flight to one follower; one message may exceed it alone */
@@ -361,6 +361,8 @@ bool raft_is_unconfirmed(const struct raft *raft);
 bool raft_owes(const struct raft *raft);
 /* Returns a starting or repairing voter that elections wait for, or 0. */
 node_id raft_awaited_voter(const struct raft *raft);
+/* Returns a voter that this server leaves the election to, because its log is more up to date; or 0. */
+node_id raft_voter_ahead(const struct raft *raft);
 
 /* Begins: a follower that waits for its election timeout (§5.2), if it is a voter. A cluster of one campaigns at
  * once. */

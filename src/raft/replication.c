@@ -143,6 +143,13 @@ static void check_quorum(struct raft *raft)
     election_become_follower(raft, raft->current_term, 0);
 }
 
+/* Entries are answered only once they are stored. A heartbeat is answered at once, so check-quorum can tell a slow disk
+ * from a lost follower. */
+static bool is_overdue(const struct raft *raft, const struct progress *peer)
+{
+    return raft->now + raft->options.heartbeat_ms - peer->contact > raft->options.election_timeout_ms / 2;
+}
+
 static void heartbeat_all(struct raft *raft)
 {
     peers_drop_silent(raft);
@@ -150,9 +157,11 @@ static void heartbeat_all(struct raft *raft)
     for (size_t i = 0; i < raft->peers_count; i++) {
         struct progress *peer = &raft->peers[i];
         peer->probe_out = false; /* its answer may be lost: ask again */
-        if (send_entries(raft, peer))
+        const bool overdue = is_overdue(raft, peer);
+        if (!overdue && send_entries(raft, peer))
             continue;
-        if (raft->now - peer->sent >= raft->options.heartbeat_ms / 2 || peer->commit_sent < raft->commit_index)
+        if (overdue || raft->now - peer->sent >= raft->options.heartbeat_ms / 2 ||
+            peer->commit_sent < raft->commit_index)
             replication_heartbeat(raft, peer);
     }
     raft->heartbeat_deadline = raft->now + raft->options.heartbeat_ms;

@@ -55,8 +55,11 @@ enum raft_standing raft_get_standing(const struct raft *raft, node_id id)
 void standing_link(struct raft *raft, node_id id, bool up)
 {
     struct acquaintance *of = standing_find(raft, id);
-    if (of != NULL)
-        of->unlinked = !up;
+    if (of == NULL)
+        return;
+    of->unlinked = !up;
+    of->reached = up;
+    of->unreached_limit = 0;
 }
 
 bool standing_is_linked(const struct raft *raft, node_id id)

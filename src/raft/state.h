@@ -37,11 +37,13 @@ struct read_round {
 struct acquaintance {
     node_id id;
     enum raft_standing standing;
-    bool unlinked;            /* the link to it is gone */
-    uint32_t failures;        /* it was to take over, and did not lead for long, so often in a row; */
-    raft_time again_at;       /* it is handed leadership rather than others no earlier */
-    raft_time starting_until; /* it counts as starting until then (ballot.c); 0: it has started */
-    raft_time starting_limit; /* elections do not wait for that start beyond this time */
+    bool unlinked;             /* the link to it is gone */
+    uint32_t failures;         /* it was to take over, and did not lead for long, so often in a row; */
+    raft_time again_at;        /* it is handed leadership rather than others no earlier */
+    raft_time starting_until;  /* it counts as starting until then (ballot.c); 0: it has started */
+    raft_time starting_limit;  /* elections do not wait for that start beyond this time */
+    bool reached;              /* a link to it is up; unlike `unlinked`, this tells of a link that never was */
+    raft_time unreached_limit; /* without a link, its requests for votes count until then; 0: it has sent none */
 };
 
 /* When a round began, and the few after it. */
@@ -104,6 +106,7 @@ struct raft {
     uint64_t last_write; /* number given out last */
     uint64_t persisted_write;
     uint64_t vote_write;      /* the last that carried term and vote */
+    raft_time vote_since;     /* since when a term or vote waits, and the disk has finished no write */
     raft_index durable_index; /* own log, durable and not cut since */
     struct write_out writes[WRITES_MAX];
     size_t writes_first;
@@ -114,6 +117,8 @@ struct raft {
     raft_time votes_from;     /* grants none before; options.start_wait_ms */
     raft_time leader_contact; /* heard from a leader last; 0: never */
     raft_term led_term;       /* the last that is known to have had a leader; at a start: the one it begins in */
+    uint32_t slow_terms;      /* terms since then in which a vote was slow */
+    raft_term slow_term;      /* the last of them */
     bool delay_campaign;
     bool log_full;              /* RAFT_EVENT_LOG_FULL */
     bool just_started;          /* since its start it has heard no leader, given no vote, and not campaigned */
@@ -130,6 +135,7 @@ struct raft {
     raft_index confirm_at; /* the log is confirmed once it is durable up to this entry; 0: not known yet */
     raft_term own_term;    /* the last term that this server has led since its start; 0: none */
     struct log_tip rival;  /* the most up-to-date log of a recent candidate */
+    node_id rival_id;
     raft_time rival_until;
 
     /* the snapshot that a leader offered last (§7) */
@@ -254,7 +260,9 @@ enum raft_cover ballot_cover(const struct raft *raft, struct log_tip candidate);
 /* Takes RAFT_EVENT_PEER_STARTS. Returns true if that ends a wait for the peer. */
 bool ballot_peer_starts(struct raft *raft, node_id id, uint32_t for_ms);
 /* Notes a candidate's request. Returns why an unconfirmed server must refuse it for now, or NULL. */
-const char *ballot_why_wait(struct raft *raft, struct log_tip candidate);
+const char *ballot_why_wait(struct raft *raft, node_id id, struct log_tip candidate);
+/* Gives silent voters their time to answer, from now on. */
+void ballot_wait_for_answers(struct raft *raft);
 /* Begins a vote or pre-vote, with this server's own answer. */
 void ballot_begin(struct raft *raft);
 void ballot_add(struct raft *raft, struct answer answer);
@@ -283,6 +291,8 @@ void election_link(struct raft *raft, node_id id, bool up);
 /* There is evidence that the leader `gone` has ended; 0: that the cluster has had no leader yet. */
 void election_on_evidence(struct raft *raft, node_id gone);
 void election_timeout(struct raft *raft);
+/* The latest term and vote have become durable, or a write that they waited for. */
+void election_vote_stored(struct raft *raft);
 void election_campaign(struct raft *raft);
 void election_count_votes(struct raft *raft);
 void election_recv_timeout_now(struct raft *raft, const struct raft_message *message);

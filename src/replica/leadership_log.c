@@ -59,15 +59,32 @@ static bool majority_answers(const struct replica *replica, char *gone, size_t g
     return members_majority(replica, heard);
 }
 
+node_id leadership_awaited(const struct replica *replica)
+{
+    const struct raft *raft = replica->core.raft;
+    const uint64_t patience_ms = PATIENCE * (uint64_t)replica->core.options.election_timeout_ms;
+    if (raft == NULL || replica->leadership.leader != 0 ||
+        replica->now.boot_ms - replica->leadership.none_since < patience_ms)
+        return 0;
+    return raft_awaited_voter(raft) != 0 ? raft_awaited_voter(raft) : raft_voter_ahead(raft);
+}
+
 static void log_awaited_voter(struct replica *replica)
 {
-    const node_id voter = replica->core.raft != NULL ? raft_awaited_voter(replica->core.raft) : 0;
+    const node_id voter = leadership_awaited(replica);
     if (voter == 0 || voter == replica->leadership.awaited)
         return;
-    LOG(LOG_WARN, "raft",
-        "the election waits up to 5 minutes for node %llu, which is starting or repairing its log; a majority can "
-        "go on without it if you stop it, but acknowledged writes that only it holds can then be lost",
-        (unsigned long long)voter);
+    if (voter == raft_awaited_voter(replica->core.raft))
+        LOG(LOG_WARN, "raft",
+            "the election waits up to 5 minutes for node %llu, which is starting or repairing its log; a majority "
+            "can "
+            "go on without it if you stop it, but acknowledged writes that only it holds can then be lost",
+            (unsigned long long)voter);
+    else
+        LOG(LOG_WARN, "raft",
+            "the election waits for node %llu, which has a newer log but has not won; check its disk, and that the "
+            "voters can reach its port (tidelock help disks)",
+            (unsigned long long)voter);
     replica->leadership.awaited = voter;
     replica->leadership.told = true;
 }

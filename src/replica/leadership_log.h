@@ -8,5 +8,7 @@
 void leadership_changed(struct replica *replica);
 /* Once a turn: says that there is no leader, once that has lasted. */
 void leadership_turn(struct replica *replica);
+/* Returns the voter that a long election waits for, or 0. */
+node_id leadership_awaited(const struct replica *replica);
 
 #endif

@@ -393,7 +393,7 @@ void link_not_opened(struct replica *replica, node_id peer, struct replica_time 
 void link_refused(struct replica *replica, node_id id, struct replica_time now);
 /* Appends the answer of a node that has no replica yet to a member's HELLO. The node closes the connection after it. That
  * member's elections then wait for this node. */
-void link_starting_bytes(struct buffer *out);
+void link_starting_bytes(struct buffer *out, uint64_t ms_without_progress);
 void *link_context(const struct link *link);
 /* The node at the other end, once both have said HELLO and agree; else 0. */
 node_id link_member(const struct link *link);

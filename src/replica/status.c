@@ -3,6 +3,7 @@
 
 #include "base/memory_budget.h"
 #include "replica/disk_space/disk_space.h"
+#include "replica/leadership_log.h"
 #include "replica/repair/repair.h"
 #include "replica/repair/watch.h"
 #include "replica/replica_private.h"
@@ -254,10 +255,11 @@ void replica_pack_status(const struct replica *replica, struct buffer *out)
     char text[REPAIR_TEXT_BYTES];
     if (replica->core.raft != NULL)
         raft_get_status(replica->core.raft, &raft);
-    pack_map(out, 45);
+    pack_map(out, 46);
     pack_name(out, "agreed");
     pack_agreement(replica, out);
     pack_field_u64(out, "applied", replica->applier.applied);
+    pack_field_u64(out, "awaited_voter", leadership_awaited(replica));
     pack_field_u64(out, "base", raft.base_index); /* the log begins after it */
     pack_field_u64(out, "bytes", replica->machine.bytes);
     /* the entry that it has to reach, if that takes long, and the one that it has reached; 0: neither */

@@ -71,11 +71,6 @@ void log_maintain(struct replica *replica)
     if (replica->log.write_out != NULL && !replica->log.hang_reported && replica->core.raft != NULL &&
         replica->now.boot_ms - replica->log.write_since > bound) {
         replica->log.hang_reported = true;
-        LOG(LOG_WARN, "log", "the disk has not answered a write for %llu ms%s", (unsigned long long)bound,
-            replica_leads(replica) ? ": this leader steps down" : "");
-        if (!replica_leads(replica))
-            return; /* a candidate waits: its election has a time-out of its own */
-        struct raft_event event = {.type = RAFT_EVENT_STEP_DOWN, .step_down = {.why = "the disk hangs"}};
-        replica_step(replica, &event);
+        LOG(LOG_WARN, "log", "the disk has not answered a write for %llu ms", (unsigned long long)bound);
     }
 }

@@ -97,6 +97,12 @@ struct handover {
         stranded_since;  /* boot_ms since when a peer waits for entries that only another voter has; 0: none does */
     uint32_t steps_down; /* how often this run has stepped down for such a peer; each time doubles the wait */
     bool tried_at_stop;  /* the node is stopping, and has tried a transfer */
+    /* A leader times one entry at a time, on its own disk and on those of the others. */
+    struct timed_entry {
+        raft_index index;
+        uint64_t appended_at; /* boot_ms */
+        uint64_t other_ms;    /* a possible successor had stored it after this time; 0: none has yet */
+    } newest, timed;
 };
 
 /* A peer's place in the active configuration (members/members.c). */

@@ -1,7 +1,8 @@
-/* replica/members/give_way.c - a leader gives up leadership because of its disk: that is nearly full, or has no
- * snapshot for a peer that needs one. */
+/* replica/members/give_way.c - a leader gives up leadership because of its disk: that is slow, nearly full, or has
+ * no snapshot for a peer that needs one. */
 #include "replica/members/members.h"
 
+#include "base/trace.h"
 #include "replica/disk_space/disk_space.h"
 #include "replica/log/log.h"
 #include "replica/replica_private.h"
@@ -12,7 +13,8 @@ enum {
     STRANDED_ELECTIONS = 5, /* time-outs for which a peer waits for a new snapshot before the leader hands over */
     STEPS_DOWN_DOUBLED = 8,
     REST_ELECTIONS =
-        12, /* time-outs: a parked voter campaigns within five, and one more for each higher priority */
+        12,        /* time-outs: a parked voter campaigns within five, and one more for each higher priority */
+    SLOWER_BY = 4, /* on equal disks, an entry that queues behind two other writes takes three times as long */
     HAND_OVER_MS = 60 * 1000
 };
 
@@ -163,8 +165,58 @@ static void hand_over(struct replica *replica)
     replica_step(replica, &event);
 }
 
+/* True if the others can elect a leader by themselves, and one that may succeed has stored entry `index`. With
+ * `or_waits`, it is enough that this one has nothing left to store: it waits for entries from the leader's disk. */
+static bool successor_has_stored(struct replica *replica, raft_index index, bool or_waits)
+{
+    struct raft_status status;
+    bool answers[REPLICA_PEERS_MAX] = {false};
+    bool stored = false;
+    raft_get_status(replica->core.raft, &status);
+    for (size_t i = 0; i < status.peers_count; i++) {
+        const struct raft_peer_status *progress = &status.peers[i];
+        const struct peer *peer = replica_peer(replica, progress->id);
+        if (peer == NULL)
+            continue;
+        answers[peer - replica->peers.list] = progress->active;
+        stored |= may_succeed(replica, peer) && !disk_space_peer_is_full(peer) &&
+                  (progress->match_index >= index || (or_waits && progress->inflight_messages == 0));
+    }
+    return stored && members_majority(replica, answers);
+}
+
+/* An election costs several writes, so it pays only if another disk is much faster. */
+static void yield_to_faster_disk(struct replica *replica)
+{
+    struct handover *handover = &replica->handover;
+    struct timed_entry *timed = &handover->timed;
+    const uint64_t timeout = replica->core.options.election_timeout_ms;
+    if (handover->newest.index != replica->log.last_index)
+        handover->newest =
+            (struct timed_entry){.index = replica->log.last_index, .appended_at = replica->now.boot_ms};
+    if (!replica_leads(replica) || timed->index <= replica->log.persisted_index) {
+        *timed = handover->newest;
+        return;
+    }
+    const uint64_t own_ms = replica->now.boot_ms - timed->appended_at;
+    const bool hangs =
+        replica->log.write_out != NULL && replica->now.boot_ms - replica->log.write_since > RAFT_STALL_MS;
+    if (own_ms <= timeout / SLOWER_BY / 2 || !successor_has_stored(replica, timed->index, hangs))
+        return;
+    if (timed->other_ms == 0)
+        timed->other_ms = own_ms;
+    if (own_ms <= timeout || (own_ms <= SLOWER_BY * timed->other_ms && !hangs))
+        return;
+    LOG(LOG_WARN, "log",
+        "an entry has waited %llu ms for the disk, and another voter is faster: this leader steps down",
+        (unsigned long long)own_ms);
+    struct raft_event event = {.type = RAFT_EVENT_STEP_DOWN, .step_down = {.why = "the disk hangs"}};
+    replica_step(replica, &event);
+}
+
 void give_way_turn(struct replica *replica)
 {
+    yield_to_faster_disk(replica);
     hand_over(replica);
     let_another_try(replica);
 }

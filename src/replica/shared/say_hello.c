@@ -99,10 +99,13 @@ void link_say_hello(struct replica *replica, struct link *link)
     link->mark_sent = true;
 }
 
-void link_starting_bytes(struct buffer *out)
+void link_starting_bytes(struct buffer *out, uint64_t ms_without_progress)
 {
+    const bool hangs = ms_without_progress >= RAFT_STALL_MS;
+    const char *text = hangs ? "its start makes no progress, so elections no longer wait for it; check its disk"
+                             : "it is starting";
     const struct message message = {.type = MESSAGE_GOODBYE,
-                                    .goodbye = {.text = slice_text("it is starting"), .starting = true}};
+                                    .goodbye = {.text = slice_text(text), .starting = !hangs}};
     message_encode(out, &message, 0);
 }
 

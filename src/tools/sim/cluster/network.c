@@ -340,7 +340,7 @@ static void accept_end(struct world_end *end)
     struct world_node *node = node_of(end);
     if (node->starting) {
         struct buffer answer = {0};
-        link_starting_bytes(&answer);
+        link_starting_bytes(&answer, node->start_hung_at != 0 ? node->world->now - node->start_hung_at : 0);
         const struct slice bytes = buffer_slice(&answer);
         put(&end->wire->ends[0], &bytes, 1);
         buffer_close(&answer);
