@@ -27,7 +27,7 @@ function M.run(seed, options, traced)
   end
   local books = ffi.gc(C.builtin_new(seed), C.builtin_free)
   governed = governed or with_policy(bundles)
-  local o = ffi.new('struct swarm_options', { seed = seed, clients = 8, commands_per_second = 100, fault_ms = 15000, lasting = true,
+  local o = ffi.new('struct swarm_options', { seed = seed, clients = 8, commands_per_second = 100, fault_ms = 15000,
     faults = -1ULL, bundles = core.slice(options and options.churn == 2 and governed or bundles), workload = C.builtin_workload(books) })
   for k, v in pairs(options or {}) do o[k] = v end
   local swarm = ffi.gc(C.swarm_new(o), C.swarm_free)
@@ -36,6 +36,7 @@ function M.run(seed, options, traced)
     C.replica_world_trace(C.swarm_world(swarm), ffi.new('struct trace_sink', { C.transcript_gather, transcript }))
   end
   C.swarm_run(swarm, r)
+  C.swarm_run_lasting_fault(swarm)
   local out = { phase = ffi.string(r.phase), hash = tostring(r.hash), broken = r.broken ~= nil and ffi.string(r.broken) or nil }
   local numbers = { 'ms', 'events', 'ok', 'refused', 'unknown', 'strikes', 'committed', 'taken', 'installed', 'asked', 'granted', 'joined',
     'removed', 'lost', 'worn', 'erased', 'rotted', 'refusals', 'rescues', 'streams_ended', 'events_watched' }

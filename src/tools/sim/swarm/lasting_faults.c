@@ -76,7 +76,7 @@ static bool commits_within(struct swarm *swarm, uint64_t bound_ms)
     return false;
 }
 
-bool swarm_survives_lasting_fault(struct swarm *swarm, char *what, size_t what_size)
+static bool survives_fault(struct swarm *swarm, char *what, size_t what_size)
 {
     struct prng *prng = &swarm->own_prng;
     const uint32_t nodes = swarm->field.nodes;
@@ -99,4 +99,18 @@ bool swarm_survives_lasting_fault(struct swarm *swarm, char *what, size_t what_s
         swarm_run_to(swarm, swarm_now(swarm) + prng_below(prng, swarm->election_ms));
     }
     return true;
+}
+
+void swarm_run_lasting_fault(struct swarm *swarm)
+{
+    char what[200];
+    char text[SWARM_BROKEN_BYTES];
+    /* The phase needs all nodes as voters, and a history that no older disk has cut. */
+    if (swarm->report->broken != NULL || swarm->puts_back || swarm->options.churn != 0 || !swarm_is_whole(swarm))
+        return;
+    swarm->report->phase = "lasting fault";
+    if (survives_fault(swarm, what, sizeof what) || swarm->report->broken != NULL)
+        return;
+    swarm_say_nodes(swarm, what, text);
+    swarm_broke(swarm, text);
 }

@@ -121,7 +121,7 @@ static void say_node(const struct swarm *swarm, uint32_t node, char text[NODE_BY
 }
 
 /* Writes `what`, then of each node how far it is, and what is on a small disk. */
-static void swarm_say_nodes(const struct swarm *swarm, const char *what, char text[SWARM_BROKEN_BYTES])
+void swarm_say_nodes(const struct swarm *swarm, const char *what, char text[SWARM_BROKEN_BYTES])
 {
     char node[NODE_BYTES];
     size_t size = (size_t)snprintf(text, SWARM_BROKEN_BYTES, "%s:", what);
@@ -694,17 +694,6 @@ static void enter_phase(struct swarm *swarm, const char *phase)
     }
 }
 
-/* It needs all nodes as voters, and a history that no older disk has cut. */
-static void lasting_phase(struct swarm *swarm)
-{
-    char what[200];
-    if (swarm->report->broken != NULL || swarm->puts_back || swarm->options.churn != 0 || !swarm_is_whole(swarm))
-        return;
-    enter_phase(swarm, "lasting fault");
-    if (!swarm_survives_lasting_fault(swarm, what, sizeof what) && swarm->report->broken == NULL)
-        say_unsettled(swarm, what);
-}
-
 static void run_phases(struct swarm *swarm, struct swarm_report *report)
 {
     swarm->gentle = swarm->wear_rarity == 0;
@@ -776,8 +765,6 @@ void swarm_run(struct swarm *swarm, struct swarm_report *report)
     *report = (struct swarm_report){0};
     swarm->report = report;
     run_phases(swarm, report);
-    if (swarm->options.lasting)
-        lasting_phase(swarm);
     report->nodes = swarm->field.nodes;
     report->form_ms = (uint32_t)(swarm->script_began - swarm->began);
     report->ms = swarm_now(swarm) - swarm->began;

@@ -84,7 +84,6 @@ struct swarm_options {
     uint32_t churn;  /* 0; or members come and go, of 7 nodes: 1: as operators want, 2: a policy decides, too */
     uint32_t wear;   /* not 0: logs and snapshots of all nodes are damaged, again and again */
     bool streams;    /* clients have live queries and watches; else only in every tenth seed */
-    bool lasting;    /* the seed ends with a fault that never heals; only for the simulator's own service */
     uint64_t faults; /* one bit a fault: those that may be on */
     struct slice bundles; /* the service: a MessagePack list; borrowed */
     bool invariants;      /* hold every machine against the modules' invariants */
@@ -130,6 +129,10 @@ struct strike *swarm_script(struct swarm *swarm, size_t **count);
 
 /* Runs all phases, once. */
 void swarm_run(struct swarm *swarm, struct swarm_report *report);
+
+/* After swarm_run of the simulator's own service: injects a fault that never heals, and requires that writes go on. It sets
+ * `phase` and `broken` in that run's report. */
+void swarm_run_lasting_fault(struct swarm *swarm);
 
 /* How often a fault has struck, by its place. */
 uint32_t swarm_struck(const struct swarm *swarm, size_t fault);

@@ -133,6 +133,7 @@ struct swarm {
 
 /* swarm.c */
 void swarm_broke(struct swarm *swarm, const char *what);
+void swarm_say_nodes(const struct swarm *swarm, const char *what, char text[SWARM_BROKEN_BYTES]);
 /* Until then, in virtual ms. */
 void swarm_run_to(struct swarm *swarm, uint64_t at);
 /* Clients that are due. */
@@ -174,9 +175,6 @@ void swarm_outage_begin(struct swarm *swarm);
 /* Crashes nodes, destroys the ends of their logs, and starts them. `recovered`: the cluster has settled since the last
  * outage. Returns true if the loss has left evidence, and a voter with an intact log was left down. */
 bool swarm_outage_strike(struct swarm *swarm, bool recovered);
-
-/* lasting_faults.c: injects a fault that never heals. Returns false, with a report in `what`, if writes stop. */
-bool swarm_survives_lasting_fault(struct swarm *swarm, char *what, size_t what_size);
 
 /* older_disks.c: the phase of that name. Returns whether a majority continues. */
 bool swarm_put_back(struct swarm *swarm);
