@@ -36,6 +36,7 @@ function M.run(seed, options, traced)
     C.replica_world_trace(C.swarm_world(swarm), ffi.new('struct trace_sink', { C.transcript_gather, transcript }))
   end
   C.swarm_run(swarm, r)
+  C.swarm_run_lasting_fault(swarm)
   local out = { phase = ffi.string(r.phase), hash = tostring(r.hash), broken = r.broken ~= nil and ffi.string(r.broken) or nil }
   local numbers = { 'ms', 'events', 'ok', 'refused', 'unknown', 'strikes', 'committed', 'taken', 'installed', 'asked', 'granted', 'joined',
     'removed', 'lost', 'worn', 'erased', 'rotted', 'refusals', 'rescues', 'streams_ended', 'events_watched' }

@@ -31,6 +31,7 @@ struct machine *machine_new_empty(const struct machine_options *options)
     machine->check_invariants = options->invariants ? options->hooks->check_invariants : NULL;
     machine->part_runs = options->part_runs;
     machine->part_context = options->context;
+    machine->crash = options->crash;
     machine->ignores_seals = options->ignores_seals;
     machine->digests = mem_pages(sizeof *machine->digests);
     limits_standard(&machine->limits);
@@ -47,6 +48,7 @@ void machine_begin_rules(struct machine *machine, const struct machine_options *
 {
     const enum dialect named = machine_written_on(options);
     vm_set_rules(machine->vm, machine->limits.runtime);
+    vm_set_call_bytes(machine->vm, machine->limits.call_bytes);
     vm_set_dialect(machine->vm, named != DIALECT_NONE ? named : recorded);
     machine->dialect = machine->limits.runtime < RUNTIME_SEALED ? vm_dialect(machine->vm) : recorded;
 }

@@ -9,17 +9,12 @@
  * A start applies old entries again. With less memory, a node may park at one that was acknowledged. No file says in time
  * how far a node has applied. So its identity keeps the most memory that it has had, until it has applied its whole log
  * with less, and its HELLO says that. A leader accepts a skip only if it has parked with as much as any member says.
- *
- * The leader skips an entry by itself where it is certain that no member has applied it: every member says in its HELLO that it
- * has parked there for lack of memory, and that no log had the entry at the member's start. A node whose operator has set
- * the memory of Lua never says so, and leaves the decision to that operator.
  */
 #include "replica/log/log.h"
 
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "base/memory_budget.h"
 #include "base/trace.h"
 #include "replica/disk_space/disk_space.h"
 #include "replica/replica_private.h"
@@ -29,10 +24,23 @@
 #include "replica/shared/shared.h"
 #include "wire/pack.h"
 
+enum { TIMER_PAUSE_MS = 60000 };
+
+/* Whether the arguments are [index, true], which skips all timers of the entry. */
+static bool asks_for_all(struct slice args, raft_index *index)
+{
+    struct pack_reader reader = pack_reader_make(args);
+    uint32_t count = 0;
+    bool all = false;
+    return pack_read_array(&reader, &count) == STATUS_OK && count == 2 &&
+           pack_read_u64(&reader, index) == STATUS_OK && *index > 0 &&
+           pack_read_boolean(&reader, &all) == STATUS_OK && all;
+}
+
 bool skip_read_request(struct slice args, raft_index *index)
 {
     uint64_t part = 0;
-    return skip_read(args, index, &part) && part == 0;
+    return asks_for_all(args, index) || (skip_read(args, index, &part) && part == 0);
 }
 
 static bool is_due(const struct replica *replica, const struct skip *skip)
@@ -56,74 +64,30 @@ static void forget_more_memory(struct replica *replica)
     link_hello_all(replica);
 }
 
-static void pack_skip_entry(const struct replica *replica, struct buffer *payload)
+/* A recurring timer would crash the nodes again before anybody could deploy a fix. */
+static void pause_timers(struct replica *replica)
 {
-    const uint64_t part = replica->machine.parked_part;
-    pack_array(payload, part > 0 ? 2 : 1);
-    pack_u64(payload, replica->machine.parked_at);
-    if (part > 0)
-        pack_u64(payload, part);
+    replica->skips.paused_until = replica->now.boot_ms + TIMER_PAUSE_MS;
+    replica->skips.paused_catalog = replica->machine.catalog_version;
+    LOG(LOG_WARN, "replica",
+        "a timer crashed this node, so all timers wait for the next deploy, for at most %d s: deploy a fix now",
+        TIMER_PAUSE_MS / 1000);
 }
 
-static bool is_same(struct entry_part one, struct entry_part other)
+uint64_t skip_timers_resume_at(const struct replica *replica)
 {
-    return one.index == other.index && one.part == other.part;
+    return replica->skips.paused_catalog == replica->machine.catalog_version ? replica->skips.paused_until : 0;
 }
 
-static void announce_starvation(struct replica *replica)
+bool skip_came_too_late(const struct replica *replica)
 {
-    const struct machine_status *machine = &replica->machine;
-    struct entry_part starved = {0};
-    if (machine->applied > replica->skips.may_have_applied)
-        replica->skips.may_have_applied = machine->applied;
-    if (machine->parked_for == PARKED_FOR_MEMORY && machine->parked_at > replica->skips.may_have_applied &&
-        memory_budget().bytes > 0 && replica->snapshots.machine.lua_bytes_max == 0)
-        starved = (struct entry_part){machine->parked_at, machine->parked_part};
-    if (is_same(starved, replica->skips.starved))
-        return;
-    replica->skips.starved = starved;
-    replica->skips.proposed_in = 0;
-    link_hello_all(replica);
-}
-
-/* A node that was a member at that entry, and is none now, may have applied it. */
-static bool all_members_starve(struct replica *replica)
-{
-    const struct members *now = members_now(replica);
-    bool all = now != NULL && now->id < replica->skips.starved.index;
-    for (size_t i = 0; all && i < now->count; i++) {
-        const struct peer *peer = replica_peer(replica, now->list[i].id);
-        all = now->list[i].id == replica->identity.id ||
-              (peer != NULL && peer->contact.out != NULL && is_same(peer->hello.starved, replica->skips.starved));
-    }
-    return all;
-}
-
-static void skip_unattended(struct replica *replica)
-{
-    struct buffer payload = {0};
-    if (replica->skips.starved.index == 0 || !replica_leads(replica) ||
-        replica->skips.proposed_in == replica->core.effects.term || replica->shutdown.stopping ||
-        !all_members_starve(replica))
-        return;
-    for (size_t i = 0; i < replica->skips.count; i++)
-        if (is_same((struct entry_part){replica->skips.list[i].names, replica->skips.list[i].part},
-                    replica->skips.starved))
-            return;
-    replica->skips.proposed_in = replica->core.effects.term;
-    LOG(LOG_WARN, "replica", "no member has the memory for entry %llu: the cluster skips it",
-        (unsigned long long)replica->skips.starved.index);
-    pack_skip_entry(replica, &payload);
-    requests_propose_own(replica, ENTRY_SKIP, buffer_slice(&payload));
-    buffer_close(&payload);
+    return replica->skips.count > 0 && replica->skips.list[0].at == replica->machine.parked_at;
 }
 
 void skip_turn(struct replica *replica)
 {
     size_t gone = 0;
     forget_more_memory(replica);
-    announce_starvation(replica);
-    skip_unattended(replica);
     if (replica->skips.asked)
         requests_retry_waiting(replica);
     while (gone < replica->skips.count && replica->skips.list[gone].at <= replica->applier.applied)
@@ -135,6 +99,8 @@ void skip_turn(struct replica *replica)
         struct skip *skip = &replica->skips.list[i];
         if (!is_due(replica, skip) || replica->applier.jobs > 0 || replica->skips.job_out)
             continue;
+        if (replica->machine.parked_part > 0 && replica->machine.parked_for == PARKED_FOR_CRASH)
+            pause_timers(replica);
         struct machine_job *job = mem_zalloc(1, sizeof *job);
         job->type = MACHINE_JOB_SKIP;
         job->index = skip->names;
@@ -282,7 +248,8 @@ static bool refuse(struct replica *replica, struct pending *request)
                  "transfer %llu), then rebuild the nodes that are parked",
                  (unsigned long long)other->member.id, (unsigned long long)other->member.id);
         request_fail(replica, request, ERROR_CONFLICT, text);
-    } else if (lua_bytes > machine_lua_bytes(&replica->snapshots.machine)) {
+    } else if (replica->machine.parked_for != PARKED_FOR_CRASH &&
+               lua_bytes > machine_lua_bytes(&replica->snapshots.machine)) {
         snprintf(text, sizeof text,
                  "node %llu has had more memory for Lua than %s, so it may have applied and acknowledged "
                  "this entry: start the nodes with TIDELOCK_LUA_BYTES_MAX=%llu, and skip the entry only if they "
@@ -294,26 +261,25 @@ static bool refuse(struct replica *replica, struct pending *request)
     } else if (index <= replica->notes.last_seal.index) {
         request_fail(replica, request, ERROR_CONFLICT,
                      "the log shows that a majority has applied this entry, so a skip could lose an acknowledged "
-                     "write: start the nodes with the memory and the build that they had then");
+                     "write: start the nodes with the memory and the build that they had then; after a crash, "
+                     "remove the file crashed-at from their data directories first");
     } else {
         return false;
     }
     return true;
 }
 
-/* Of what was due at one moment the part at which this node has parked is skipped, and no other. */
 void skip_serve(struct replica *replica, struct pending *request)
 {
     struct buffer payload = {0};
     if (refuse(replica, request))
         return;
-    pack_skip_entry(replica, &payload);
+    raft_index index = 0;
+    const uint64_t part = asks_for_all(request_args(request), &index) ? 0 : replica->machine.parked_part;
+    pack_array(&payload, part > 0 ? 2 : 1);
+    pack_u64(&payload, replica->machine.parked_at);
+    if (part > 0)
+        pack_u64(&payload, part);
     requests_propose_host(replica, request, buffer_slice(&payload));
     buffer_close(&payload);
-}
-
-void skip_heard_peer_log(struct replica *replica, raft_index last_index)
-{
-    if (replica->skips.may_have_applied > 0 && last_index > replica->skips.may_have_applied)
-        replica->skips.may_have_applied = last_index;
 }

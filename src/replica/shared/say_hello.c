@@ -94,17 +94,18 @@ void link_say_hello(struct replica *replica, struct link *link)
                                .last_term = last_term_of(replica),
                                .lua_bytes = identity->lua_bytes,
                                .state_bytes = memory_state_limit(),
-                               .starved_at = replica->skips.starved.index,
-                               .starved_part = replica->skips.starved.part,
                                .repairs = replica->repair.log != NULL && replica->repair.report_at != 0};
     (void)link_send_frame(replica, link, &message, NULL, 0, link->outgoing && !link->mark_sent);
     link->mark_sent = true;
 }
 
-void link_starting_bytes(struct buffer *out)
+void link_starting_bytes(struct buffer *out, uint64_t ms_without_progress)
 {
+    const bool hangs = ms_without_progress >= RAFT_STALL_MS;
+    const char *text = hangs ? "its start makes no progress, so elections no longer wait for it; check its disk"
+                             : "it is starting";
     const struct message message = {.type = MESSAGE_GOODBYE,
-                                    .goodbye = {.text = slice_text("it is starting"), .starting = true}};
+                                    .goodbye = {.text = slice_text(text), .starting = !hangs}};
     message_encode(out, &message, 0);
 }
 

@@ -80,6 +80,11 @@ bool replica_world_rot(struct replica_world *world, uint32_t node, uint64_t rank
     return machine_rot(world->nodes[node].machine, rank, what);
 }
 
+void replica_world_distrust(struct replica_world *world, uint32_t node)
+{
+    checker_distrusts(world->checker, node);
+}
+
 bool replica_world_starve(struct replica_world *world, uint32_t number)
 {
     struct world_node *node = &world->nodes[number];
@@ -250,6 +255,11 @@ void replica_world_slow(struct replica_world *world, uint32_t node, uint32_t wri
 {
     world->nodes[node].write_ms_max = write_ms_max;
     world->nodes[node].apply_ms_max = apply_ms_max;
+}
+
+void replica_world_throttle(struct replica_world *world, uint32_t node, uint32_t ms)
+{
+    world->nodes[node].throttle_ms = ms;
 }
 
 void replica_world_slow_snapshots(struct replica_world *world, uint32_t node, uint32_t snapshot_ms_max)

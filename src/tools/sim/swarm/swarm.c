@@ -121,7 +121,7 @@ static void say_node(const struct swarm *swarm, uint32_t node, char text[NODE_BY
 }
 
 /* Writes `what`, then of each node how far it is, and what is on a small disk. */
-static void swarm_say_nodes(const struct swarm *swarm, const char *what, char text[SWARM_BROKEN_BYTES])
+void swarm_say_nodes(const struct swarm *swarm, const char *what, char text[SWARM_BROKEN_BYTES])
 {
     char node[NODE_BYTES];
     size_t size = (size_t)snprintf(text, SWARM_BROKEN_BYTES, "%s:", what);

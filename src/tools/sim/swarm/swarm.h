@@ -130,6 +130,10 @@ struct strike *swarm_script(struct swarm *swarm, size_t **count);
 /* Runs all phases, once. */
 void swarm_run(struct swarm *swarm, struct swarm_report *report);
 
+/* After swarm_run of the simulator's own service: injects a fault that never heals, and requires that writes go on. It sets
+ * `phase` and `broken` in that run's report. */
+void swarm_run_lasting_fault(struct swarm *swarm);
+
 /* How often a fault has struck, by its place. */
 uint32_t swarm_struck(const struct swarm *swarm, size_t fault);
 

@@ -133,6 +133,7 @@ struct swarm {
 
 /* swarm.c */
 void swarm_broke(struct swarm *swarm, const char *what);
+void swarm_say_nodes(const struct swarm *swarm, const char *what, char text[SWARM_BROKEN_BYTES]);
 /* Until then, in virtual ms. */
 void swarm_run_to(struct swarm *swarm, uint64_t at);
 /* Clients that are due. */
@@ -145,7 +146,7 @@ bool swarm_is_whole(const struct swarm *swarm);
 /* Starts the nodes that are down, but for that one. */
 void swarm_start_all(struct swarm *swarm, uint32_t but);
 /* Asks the node for a command that changes nothing; -> its number. */
-uint32_t swarm_ask_rest(struct swarm *swarm, uint32_t node);
+uint32_t swarm_ask_rest(struct swarm *swarm, uint32_t node, uint32_t timeout_ms);
 
 /* faults.c: whether snapshot files are damaged in this seed; if so, has nodes take some, and read them again. */
 bool swarm_spoils(const struct swarm *swarm);
