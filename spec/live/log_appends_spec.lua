@@ -154,7 +154,7 @@ describe('a second write on a slow disk', function()
   -- Now and then another job of the log comes between the two, which then go one after the other.
   local function overtake()
     local sent, first, second = 0, nil, nil
-    start_odd(1, 'slow', 60000) -- a leader steps down if its disk hangs for that long
+    start_odd(1, 'slow', 60000) -- a leader may step down if its disk hangs for that long
     p:wait('a write begins beside another', function()
       say 'slow'
       local before = loop_writes(1)
