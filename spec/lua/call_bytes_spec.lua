@@ -73,7 +73,8 @@ describe('the limit call_bytes', function()
     local m = small(("commands = { arm = function(ctx) ctx.after(0, 'hog') end }, timers = { hog = function() %s end }"):format(HOG))
     assert.is_true((call(m, 't.arm')))
     m:due()
-    assert.matches('call_bytes', ffi.string(require 'spec.support.core'.load 'machine/machine.h'.machine_timer_failure(m.m)))
+    local failure = require 'spec.support.core'.load 'machine/machine.h'.machine_timer_failure(m.m)
+    assert.matches('call_bytes', failure ~= nil and ffi.string(failure) or '')
   end)
 
   it('fails a flow', function()
@@ -91,6 +92,17 @@ describe('the limit call_bytes', function()
     assert.is_true((call(m, 't.one')))
   end)
 
+  it('refuses the service with which all modules together exceed it, but not a new version of one', function()
+    local m = small 'commands = {}'
+    local function large(version)
+      return ("local t = {} for i = 1, 12 do t[i] = ('%d'):rep(100000) .. i end "):format(version)
+        .. service('commands = { n = function() return #t end }', version)
+    end
+    assert.is_true(deploy(m, large(2)) and deploy(m, large(3)))
+    exceeded(m:entry(8, machine.pack { kind = 'machine', mount = 'u', expect = '' }
+      .. machine.pack { 1, 'machine', 'u', 't', { { 't', large(4) } } }))
+  end)
+
   it('fails a policy', function()
     local m = limited(membership.new { 1, 2, 3 }, 2 * MIB)
     assert(m:deploy(("return { name = 'p', review = function() %s end }"):format(HOG), nil, true))
@@ -102,7 +114,8 @@ describe('the limit call_bytes', function()
   it('measures a call alike, whatever earlier calls have left in registers and caches', function()
     local forms = { 'id(E, E)', '{ E, k = E }', 'object:method(E)', 'id(1) and E', '(object .. E)', 'object[E]', 'select(2, pcall(id, E))',
       '(function(...) local a = E return { a, ... } end)(E)', 'callable(E, #{ E })', '(object < object and E)', 'each(E)',
-      "ctx.call('t.inner') and E", "json.decode(json.encode { id(E) and 'x' })", 'ctx.db.rows:put(1, not E) or leaf()' }
+      "ctx.call('t.inner') and E", "json.decode(json.encode { id(E) and 'x' })", 'ctx.db.rows:put(1, not E) or leaf()',
+      '(function(n) if n then return id(E) end local _ = function() return n end return 0 end)(1)', 'skips(E)' }
     local function expression(depth)
       return depth == 0 and 'leaf()' or (forms[math.random(#forms)]:gsub('E', function() return '(' .. expression(depth - 1) .. ')' end))
     end
@@ -111,9 +124,11 @@ describe('the limit call_bytes', function()
       local function leaf() local t = {} for i = 1, 100 do t[i] = { i < #t } end return t end
       local function id(...) return { leaf(), ... } end
       local function each(t) for k in pairs(id(t)) do t = { t, k, leaf() } end return t end
+      local function skip() goto done local a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t, u, v, w, x, y, z = 1 ::done:: end
+      local function skips(t) for _ = 1, 300 do skip() end return t end
       local object = setmetatable({ method = id }, { __concat = id, __index = id, __lt = id })
       local callable = setmetatable({}, { __call = id })
-      local function soil(n, s) local a, b, c, d, e = s, s, s, s, s if n > 0 then soil(n - 1, s) end end
+      local function soil(n, s) local a, b, c, d, e = s, s, s, s, s if n > 0 and d <= e then soil(n - 1, s) end end
       return { name = 't', version = 1, state = { rows = 'map' }, commands = { inner = function() return #leaf() end,
         soil = function() soil(20, ('x'):rep(1000)) end, run = function(ctx) local _ = %s end } }]]
     for seed = 1, seeds.some(100) do

@@ -102,7 +102,7 @@ return {
 
   { name = 'memory_counts_cached_marks',
     fault = 'The memory of a call includes caches that a restarted node lacks.',
-    file = 'script/language/held.c', find = [[bytes[0] != '\1']], replace = [[bytes[0] != '\2']],
+    file = 'script/language/held.c', find = 'table->metatable != walk->comparison', replace = 'table != NULL && walk != NULL',
     spec = 'lua/call_bytes', case = 'measures a call alike' },
 
   { name = 'new_runtime_does_not_reload_modules',

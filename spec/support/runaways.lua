@@ -12,6 +12,11 @@ local runaways = {
   strides = 'local t = {} for i = 1, 1e9, 3 do t[i] = i end',
   evens = 'local t = {} for i = 2, 1e9, 2 do t[i] = i end',
   ids = 'local t = {} for i = 1e6, 1e9 do t[i] = i end',
+  absent_fields = 'local t, r = {}, {} '
+    .. 'for i = 1, 1e9 do t[i] = { a = r.a, b = r.b, c = r.c, d = r.d, e = r.e, f = r.f, g = r.g, h = r.h, i = r.i } end',
+  one_of_many_fields = 'local t, x = {} '
+    .. 'for i = 1, 1e9 do t[i] = { id = i, b = x, c = x, d = x, e = x, f = x, g = x, h = x, i = x } assert(t[1].id == 1) end',
+  absent_items = 'local t, x = {} for i = 1, 1e9 do t[i] = { ' .. ('x, '):rep(40) .. '} end',
   nil_fields = 'local t = {} for i = 1, 1e9 do t[i] = { left = nil, right = nil, parent = nil } end',
   listed = "local row = {} for i = 1, 300 do row[i] = {} end for i = 1, 2000 do ctx.db.rows:put(i, row) end "
     .. 'local t while true do t = { t, ctx.db.rows:list { limit = 1000 } } end',
@@ -38,6 +43,9 @@ local runaways = {
   passed_on = "local t = { ('x'):rep(10000) } for _ = 1, 20 do t = { t, t } end ctx.call('runaway.put', t)",
   rows = "local row, t = {}, {} for i = 1, 5000 do row[i] = {} end ctx.db.rows:put(1, row) for i = 1, 1e9 do t[i] = ctx.db.rows:get(1) end",
   loops = 'ctx.db.rows:put(1, 1) local t = {} for i = 1, 1e9 do t[i] = { ctx.db.rows:range() } t[i][1](t[i][2]) end',
+  long_bounds = "local t, k = {}, ('k'):rep(1000) for i = 1, 1e9 do t[i] = { ctx.db.rows:range(k, k .. 'z') } end",
+  cursors = "local s = ('x'):rep(100000) for i = 1, 1e9 do next({ a = s .. i, b = 1 }, 'a') end",
+  binary_keys = "local t, s = {}, ('x'):rep(100000) for i = 1, 1e9 do t[string.char(1) .. i] = s .. i end",
   iterators = 'local keys, t = {}, {} for i = 1, 10000 do keys[i * 2] = true end for i = 1, 1e9 do t[i] = { pairs(keys) } end',
 }
 

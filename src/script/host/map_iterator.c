@@ -95,7 +95,8 @@ static bool map_filter_keeps(lua_State *L, struct map_loop *loop, int where)
 
 /* --- iterators ------------------------------------------------------------------------------------------------ */
 
-_Static_assert(sizeof(struct map_loop) >= HELD_LOOP_BYTES && sizeof(struct map) < HELD_LOOP_BYTES, "their prices");
+_Static_assert(sizeof(struct map_loop) == HELD_LOOP_BYTES && sizeof(struct map) < HELD_LOOP_BYTES,
+               "these sizes are prices of runtime 4");
 
 static const char loop_type[] = "tidelock.loop";
 static const char bounds_type[] = "tidelock.bounds";

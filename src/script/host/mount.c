@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "rows/host_rows.h"
+#include "script/language/held.h"
 #include "script/module/bundle.h"
 #include "script/host/index.h"
 #include "script/host/load.h"
@@ -295,6 +296,23 @@ void vm_take_pristine(lua_State *L, struct vm_mount *mount)
     mount->holds = pristine_is_empty(mount->pristine) ? HOLDS_NOTHING : HOLDS_RESTORED;
 }
 
+/* All services share one heap, which must keep its headroom for calls. */
+static void check_total_memory(lua_State *L, const struct vm *vm)
+{
+    int count = 0;
+    lua_newtable(L);
+    for (const struct vm_mount *mount = vm->mounts; mount != NULL; mount = mount->next) {
+        if (mount->pristine == NULL)
+            continue;
+        pristine_push_reached(L, mount->pristine);
+        lua_rawseti(L, -2, ++count);
+    }
+    if (held_exceeds(L, vm->call_bytes))
+        luaL_error(L, "the modules of all services together hold more memory than the limit call_bytes; keep large "
+                      "tables in maps, or give the nodes more memory");
+    lua_pop(L, 1);
+}
+
 static bool take_service(lua_State *L, const struct load *load)
 {
     struct mounting *mounting = load->context;
@@ -324,6 +342,8 @@ static bool take_service(lua_State *L, const struct load *load)
     add_table(L, mounting, module, "queries", VM_QUERY);
     work_load(L, mount, module, mounting->map_number, mounting->context);
     vm_take_pristine(L, mount);
+    if (vm_of(L)->loads_new && vm_of(L)->call_bytes != 0)
+        check_total_memory(L, vm_of(L));
     return !mounting->refused;
 }
 

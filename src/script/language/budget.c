@@ -81,6 +81,7 @@ static void set_spent(lua_State *L, struct budget *budget)
 static void set_too_large(lua_State *L, struct budget *budget)
 {
     set_fault(L, budget, BUDGET_SPENT);
+    budget->left = 0; /* Such a call takes long, and snapshots and the rates of end users go by the units spent. */
     snprintf(
         budget->text, sizeof budget->text,
         "the call needs more memory than the limit call_bytes, which is %.0f; hold less data at a time, or give "
@@ -161,10 +162,14 @@ static void on_count(lua_State *L, lua_Debug *debug)
             set_fault(L, budget, BUDGET_TOO_DEEP);
         else if (vm->runtime >= 2 && is_too_wide(L))
             set_too_wide(L, budget);
-        else if (vm->running && budget->left < budget->measure_at)
+        else if (vm->running && budget->left < budget->measure_at && !sample_may_be_end(L, &vm->sampler))
             measure(L, budget, 0);
         if (budget->fault == BUDGET_OK) {
             collector_postpone(vm);
+            if (vm->lua_bytes > budget->compact_at && vm->running) {
+                held_compact(L);
+                budget->compact_at = vm->lua_bytes + vm->call_bytes;
+            }
             if (vm->gave_large)
                 slots_loosen(L);
             return;
@@ -179,6 +184,7 @@ void budget_begin(lua_State *L, struct budget *budget, int64_t instructions, uin
     const bool is_limited = vm->call_bytes != 0 && vm_charges_more(vm);
     budget_fill(budget, instructions);
     budget_plan(budget, 0, is_limited ? instructions - (int64_t)(vm->call_bytes / UNIT_BYTES) : INT64_MIN);
+    budget->compact_at = is_limited ? vm->lua_bytes_max / 2 + vm->call_bytes / 2 : SIZE_MAX;
     budget->depth_max = depth_max;
     budget->fault = BUDGET_OK;
     budget->where[0] = budget->text[0] = 0;

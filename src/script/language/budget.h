@@ -47,6 +47,7 @@ struct budget {
     int64_t kept;       /* units of `left` that this run may not use (vm_lend); usually 0 */
     int64_t measure_at; /* the memory is measured once `left` is below this; INT64_MIN: never */
     int64_t check_at;   /* the larger of these two, so that a charge needs one comparison */
+    size_t compact_at;  /* the size of the heap at which the hook calls held_compact */
     uint32_t depth_max;
     enum budget_fault fault; /* sticky until budget_begin */
     bool lines;              /* test_hooks.note_line hears of each line */

@@ -5,14 +5,17 @@
 #include "script/language/dump.h"
 #include "script/language/identity.h"
 #include "script/language/lua_state.h"
+#include "script/language/slots.h"
 
 enum { STRING_BYTES = 25, PAIR_BYTES = 24, FUNCTION_BYTES = 40, UPVALUE_BYTES = 48, USERDATA_BYTES = 48 };
-enum { TAG_FUNCTION = 8, REGISTERS = 258, SEEN_BITS_FIRST = 10, KEY_GROUPS = 32 };
+enum { TAG_FUNCTION = 8, REGISTERS = 258, SEEN_BITS_FIRST = 10, KEY_GROUPS = 32, WASTE_TIMES = 3 };
 
 struct walk {
     lua_State *L;
     uint64_t bytes, limit;
-    uintptr_t *seen; /* The addresses of counted objects, by open addressing. */
+    bool compacts;        /* held_compact */
+    uintptr_t comparison; /* The metatable of the tables that heavy.c caches. */
+    uintptr_t *seen;      /* The addresses of counted objects, by open addressing. */
     unsigned seen_bits;
     size_t seen_count;
     uint64_t *pending; /* Tables and functions whose contents are not counted yet. */
@@ -58,10 +61,9 @@ static void reach(struct walk *walk, uint64_t value)
     if (tag == STACK_TEXT) {
         (void)count(walk, object, STRING_BYTES + (uint64_t)((const struct stack_text *)object)->size);
     } else if (tag == STACK_USERDATA) {
-        stack_push_value(walk->L,
-                         value); /* Two prices, so that the sizes of the host's structs are free to change. */
-        (void)count(walk, object,
-                    USERDATA_BYTES + (lua_objlen(walk->L, -1) >= HELD_LOOP_BYTES ? HELD_LOOP_BYTES : 0));
+        stack_push_value(walk->L, value); /* Small ones have one price, so that their structs are free to change. */
+        const size_t size = lua_objlen(walk->L, -1);
+        (void)count(walk, object, USERDATA_BYTES + (size >= HELD_LOOP_BYTES ? size : 0));
         lua_pop(walk->L, 1);
     } else if ((tag == STACK_TABLE || tag == TAG_FUNCTION) && identity_of(object) >= IDENTITY_LOAD &&
                count(walk, object, tag == STACK_TABLE ? HELD_TABLE_BYTES : FUNCTION_BYTES)) {
@@ -77,12 +79,12 @@ static void reach_top(struct walk *walk)
     lua_pop(walk->L, 1);
 }
 
-/* An environment caches the marks of rewritten instructions (rewrite.h) across calls, so such keys do not count. */
-static bool is_counted(const struct stack_pair *pair)
+/* An environment keeps the tables of comparisons (heavy.h) across calls, so they do not count. */
+static bool is_counted(const struct walk *walk, uint64_t value)
 {
-    return stack_tag(pair->value) != STACK_NIL &&
-           (stack_tag(pair->key) != STACK_TEXT ||
-            ((const struct stack_text *)stack_object(pair->key))->bytes[0] != '\1');
+    const struct stack_table *table = stack_object(value);
+    return stack_tag(value) != STACK_NIL &&
+           (stack_tag(value) != STACK_TABLE || table->metatable != walk->comparison);
 }
 
 /* Whole numbers are grouped by their number of bits. Other keys, which are NaN here, can only be pairs. */
@@ -115,14 +117,22 @@ static void visit_table(struct walk *walk, const struct stack_table *table)
     for (uint32_t i = 0; i <= table->pairs_mask && walk->bytes <= walk->limit; i++) {
         const struct stack_pair *pair = &table->pairs[i];
         double key;
-        if (!is_counted(pair))
+        if (!is_counted(walk, pair->value))
             continue;
         memcpy(&key, &pair->key, sizeof key);
         keys[key_group(key)]++;
         reach(walk, pair->key);
         reach(walk, pair->value);
     }
-    walk->bytes += slots_bytes(keys);
+    const uint64_t bytes = slots_bytes(keys);
+    walk->bytes += bytes;
+    if (walk->compacts && identity_of(table) >= IDENTITY_CALL &&
+        (uint64_t)HELD_SLOT_BYTES * table->list_size + (uint64_t)PAIR_BYTES * table->pairs_mask >
+            WASTE_TIMES * bytes + HELD_TABLE_BYTES) {
+        stack_push_value(walk->L, stack_table_value((uintptr_t)table));
+        slots_shrink(walk->L, lua_gettop(walk->L));
+        lua_pop(walk->L, 1);
+    }
     if (table->metatable != 0)
         reach(walk, stack_table_value(table->metatable));
 }
@@ -168,10 +178,15 @@ static void find_written(lua_State *L, const lua_Debug *frame, bool written[REGI
     memset(written, true, lowest);
     while (code[0] != OP_CALLMT && code[0] != OP_CALLT && (code[0] < OP_RETM || code[0] > OP_RET1)) {
         code += 4;
+        const bool closes = code[0] == OP_UCLO;
+        if (closes) /* The expression has ended, except for a tail call, which LuaJIT may have moved to the function's end. */
+            code += 4 * dump_jump(code, 0);
         if (code[0] >= OP_CALLM && code[0] <= OP_CALLT && code[1] < lowest) {
             lowest = code[1];
             written[lowest + 1] = false;
         }
+        if (closes)
+            return;
     }
 }
 
@@ -192,13 +207,19 @@ static void visit_frame(struct walk *walk, lua_Debug *frame)
         reach_top(walk);
 }
 
-bool held_exceeds(lua_State *L, uint64_t limit)
+/* Returns the bytes that the call holds, or some number above `limit`. */
+static uint64_t visit_all(lua_State *L, uint64_t limit, bool compacts)
 {
-    if (vm_of(L)->lua_bytes <= limit)
-        return false;
-    (void)lua_checkstack(L, 4); /* If this raises, nothing leaks yet. */
-    struct walk walk = {.L = L, .limit = limit, .seen_bits = SEEN_BITS_FIRST};
+    (void)lua_checkstack(L, 6); /* If this raises, nothing leaks yet. */
+    struct walk walk = {.L = L, .limit = limit, .compacts = compacts, .seen_bits = SEEN_BITS_FIRST};
     walk.seen = mem_zalloc((size_t)1 << walk.seen_bits, sizeof *walk.seen);
+    lua_rawgeti(L, LUA_REGISTRYINDEX, vm_of(L)->heavy_ref);
+    walk.comparison = (uintptr_t)lua_topointer(L, -1);
+    lua_pop(L, 1);
+    lua_rawgeti(L, LUA_REGISTRYINDEX, vm_of(L)->cursors_ref); /* It keeps the tables that `next` has begun. */
+    if (vm_of(L)->has_cursors)
+        reach(&walk, stack_value(L, -1));
+    lua_pop(L, 1);
     lua_Debug frame;
     for (int level = 0; lua_getstack(L, level, &frame) != 0; level++)
         visit_frame(&walk, &frame);
@@ -211,7 +232,23 @@ bool held_exceeds(lua_State *L, uint64_t limit)
     }
     mem_free(walk.seen);
     mem_free(walk.pending);
-    return walk.bytes > limit;
+    return walk.bytes;
+}
+
+bool held_exceeds(lua_State *L, uint64_t limit)
+{
+    return vm_of(L)->lua_bytes > limit && visit_all(L, limit, false) > limit;
+}
+
+void held_compact(lua_State *L)
+{
+    struct vm *vm = vm_of(L);
+    const size_t bound = vm->lua_bytes_max;
+    vm->lua_bytes_max = SIZE_MAX; /* An error would leak the walk. */
+    if (slots_may_fit(L))
+        (void)visit_all(L, UINT64_MAX, true);
+    lua_gc(L, LUA_GCCOLLECT, 0);
+    vm->lua_bytes_max = bound;
 }
 
 bool held_is_visible(lua_State *L)

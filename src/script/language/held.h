@@ -21,6 +21,10 @@ enum { HELD_TABLE_BYTES = 64, HELD_SLOT_BYTES = 8, HELD_LOOP_BYTES = 256 };
 /* Whether the running functions and their modules hold more than `limit` bytes. Runs no Lua code and no collection. */
 bool held_exceeds(struct lua_State *L, uint64_t limit);
 
+/* For the hook: frees the slots that the call's tables do not use, such as those of nil fields, which have no price. No
+ * result depends on whether or when this happens. */
+void held_compact(struct lua_State *L);
+
 /* False if the innermost Lua function has no named local here, as in the instructions that heavy.h has moved. A walk may
  * then miss most of what that function holds. */
 bool held_is_visible(struct lua_State *L);

@@ -20,6 +20,8 @@ struct key {
     struct slice text;
 };
 
+_Static_assert(sizeof(struct key) == 32, "this size is a price of runtime 4 (held.h)");
+
 static int compare(const void *left, const void *right)
 {
     const struct key *a = left;

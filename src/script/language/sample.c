@@ -85,6 +85,12 @@ bool sample_is_first(lua_State *L, const struct sampler *sampler, const void *fu
     return sampler->place != 0 && find_next(L, sampler->place) == word_at((uintptr_t)function + FUNCTION_CODE) + 4;
 }
 
+bool sample_may_be_end(lua_State *L, const struct sampler *sampler)
+{
+    const uint8_t op = sampler->place != 0 ? *(const uint8_t *)find_next(L, sampler->place) : OP_RET0;
+    return op == OP_RET0 || op == OP_UCLO;
+}
+
 /* --- texts that are read as numbers ------------------------------------------------------------------------------------- */
 
 void sample_add_reader(lua_State *L, struct sampler *sampler)

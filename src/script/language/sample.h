@@ -26,7 +26,7 @@ struct sample {
 typedef int sample_fallback(struct lua_State *L);
 
 struct sampler {
-    uint32_t place; /* sample_find; 0: nothing is charged, and behaviour_hash says so */
+    uint32_t place; /* sample_find; 0: nothing is charged, and such a LuaJIT is refused */
     uint32_t readers_count;
     const void *readers[SAMPLE_READERS]; /* LuaJIT's own functions that read a text as a number */
     sample_fallback *ipairs_fallback;    /* LuaJIT's own */
@@ -39,6 +39,10 @@ uint32_t sample_find(struct lua_State *L);
 /* For a hook: whether the instruction that is about to run is the first of its function, given as lua_topointer has it.
  * False if the sampler has no place. */
 bool sample_is_first(struct lua_State *L, const struct sampler *sampler, const void *function);
+
+/* For a hook: whether the instruction that is about to run may be the implicit return of a function. Locals that a goto has
+ * skipped are in scope there, but were never written. */
+bool sample_may_be_end(struct lua_State *L, const struct sampler *sampler);
 
 /* The function at the top reads its first argument as a number, and is LuaJIT's own. */
 void sample_add_reader(struct lua_State *L, struct sampler *sampler);

@@ -10,6 +10,7 @@
 #include "script/language/lua_state.h"
 
 enum { FEW = 64, SAMPLES = 64, LOOKS = 32 };
+enum { INSIDE_MAX = 16 }; /* the longest list that LuaJIT puts inside its table */
 
 /* A slot is free if it has this: LuaJIT's nil. */
 #define FREE_SLOT UINT64_MAX
@@ -45,7 +46,7 @@ static bool fits(struct vm *vm, const struct stack_table *table, bool *found)
 static void rebuild(lua_State *L, int at, bool spare)
 {
     struct stack_table *table = (struct stack_table *)(uintptr_t)table_at(L, at);
-    const bool with_list = table->list_size > FEW;
+    const bool with_list = table->list_size > (vm_of(L)->call_bytes != 0 ? INSIDE_MAX : FEW);
     int count = 0;
     for (uint32_t i = 0; i <= table->pairs_mask; i++)
         count += table->pairs[i].value != FREE_SLOT;
@@ -95,7 +96,7 @@ static bool is_layout_seen(lua_State *L)
     return seen;
 }
 
-static bool may_fit(lua_State *L)
+bool slots_may_fit(lua_State *L)
 {
     return vm_of(L)->slots_known && runtime_version(L) >= 2 && !is_layout_seen(L);
 }
@@ -107,7 +108,7 @@ void slots_fit(lua_State *L, int at)
     bool found = false;
     if (table->list_size <= FEW && table->pairs_mask < FEW)
         return;
-    const bool may = may_fit(L);
+    const bool may = slots_may_fit(L);
     luaL_checkstack(L, 4, "slots");
     if (may && !fits(vm, table, &found))
         rebuild(L, at, false);
@@ -131,7 +132,7 @@ void slots_loosen(lua_State *L)
     vm->gave_large = false; /* a table that is rehashed again sets it again */
     for (int at = lua_gettop(L); at > 0; at--) {
         const uint64_t value = stack_value(L, at);
-        if (stack_tag(value) == STACK_TABLE && is_full(vm, stack_object(value)) && may_fit(L))
+        if (stack_tag(value) == STACK_TABLE && is_full(vm, stack_object(value)) && slots_may_fit(L))
             rebuild(L, at, true);
     }
 }
@@ -142,7 +143,7 @@ bool slots_any(lua_State *L, int at)
     const struct stack_table *table = table_at(L, at);
     bool found = false;
     if (table->list_size > FEW || table->pairs_mask >= FEW) {
-        if (may_fit(L))
+        if (slots_may_fit(L))
             (void)fits(vm, table, &found);
         if (found)
             return true;

@@ -19,6 +19,9 @@ enum { SLOTS_LARGE_BYTES = 64 * 24 }; /* of a table with 64 pairs */
 /* Gives the table at `at` the room that it needs, if it has far more [-0, +0]. */
 void slots_fit(struct lua_State *L, int at);
 
+/* Whether no loaded code can tell if a table is rebuilt. */
+bool slots_may_fit(struct lua_State *L);
+
 /* Gives the table at `at` the room that it needs, whatever it has [-0, +0]. */
 void slots_shrink(struct lua_State *L, int at);
 

@@ -301,6 +301,11 @@ void pristine_free(lua_State *L, struct pristine *pristine)
     mem_free(pristine);
 }
 
+void pristine_push_reached(lua_State *L, const struct pristine *pristine)
+{
+    lua_rawgeti(L, LUA_REGISTRYINDEX, pristine->reached_ref);
+}
+
 bool pristine_is_empty(const struct pristine *pristine)
 {
     return pristine->tables_count == 0 && pristine->upvalues_count == 0;

@@ -33,6 +33,9 @@ void pristine_free(struct lua_State *L, struct pristine *pristine);
 bool pristine_is_empty(const struct pristine *pristine);
 bool pristine_has_tables(const struct pristine *pristine);
 
+/* Pushes a table whose keys are all that calls can reach of the module [-0, +1]. */
+void pristine_push_reached(struct lua_State *L, const struct pristine *pristine);
+
 /* Restores the module. Call it when no Lua code runs. Raises nothing, because it ignores the bound of Lua's memory. */
 void pristine_restore(struct lua_State *L, struct pristine *pristine);
 
