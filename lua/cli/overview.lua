@@ -236,7 +236,11 @@ function overview.why_crashed(list)
   local voters, up = count_voters(list)
   local step = all and up * 2 > voters and ('give it up with tidelock skip %.0f, then deploy a fix'):format(crashed.parked_at)
     or 'start each node that is down; the entry can be skipped once all have parked there'
+  if all and up * 2 > voters and up < voters then
+    step = 'start each node that is down, because it may have applied and acknowledged the entry; if you cannot, ' .. step
+  end
   return ('entry %.0f crashes nodes'):format(crashed.parked_at), step
+    .. '. If a timer crashed, all timers wait up to a minute for that deploy'
     .. '. To retry the entry instead, restart the nodes with a fixed binary, or without the file crashed-at (tidelock help consistency)'
 end
 
