@@ -252,7 +252,7 @@ for key in ctx.db.orders:pairs({ id }) do return key[2] end
       m.commands.spin = { args = 'k', run = function(ctx, k) while k do ctx.db.rows:get(k) end end }
       m.commands.c = function() end]])
     assert.equal(1, status, said)
-    assert.truthy(said:find '^seed 1, [^\n]*: m.spin %["[^\n]*"%][^:]*: BUDGET: m.lua:2: ', said)
+    assert.truthy(('\n' .. said):find '\nseed 1, [^\n]*: m.spin %["[^\n]*"%][^:]*: BUDGET: m.lua:2: ', said)
     assert.is_true(tonumber(said:match '(%d+) +%d+ +%d+ +%d+  m.spin') < 20, said)
   end)
 

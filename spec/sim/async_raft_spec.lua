@@ -16,6 +16,16 @@ end
 
 local function each(t, f) for i = 0, t.nodes - 1 do f(t:status(i), i) end end
 
+-- Returns the number of entries up to `index` that are not seals.
+local function entries(t, index)
+  local rest, entry, count = W.C.replica_world_log(t.world), require 'ffi'.new 'struct entry', tonumber(index)
+  while W.C.entry_decode(rest, entry) == 0 and entry.index <= index do
+    if entry.kind == W.C.ENTRY_NOOP and entry.payload.size > 0 then count = count - 1 end
+    rest.data, rest.size = rest.data + entry.size, rest.size - entry.size
+  end
+  return count
+end
+
 -- A cluster that has formed, with faults for the next `ms`. The seed also picks an operation of a disk that a node does not survive:
 -- over a thousand seeds every node dies at each of its next 333 or more.
 local function under(seed, nodes, names, ms)
@@ -56,8 +66,8 @@ function tests.initialization(seed)
     same(leader + 1, tonumber(s.leader), t, 'leader')
     same(term, s.term, t, 'term')
     if not t.quiet then return end
-    same(FORMED_LAST, tonumber(s.last), t, 'last entry')
-    same(FORMED_LAST, tonumber(s.applied), t, 'applied')
+    same(FORMED_LAST, entries(t, s.last), t, 'last entry')
+    same(FORMED_LAST, entries(t, s.applied), t, 'applied')
   end)
 end
 
@@ -73,7 +83,7 @@ function tests.singlenode(seed)
   if not t.quiet then return end
   same(FORMED_TERM, tonumber(s.term), t, 'term')
   same(1000, t.told.ok - 1, t, 'answers') -- and one read
-  same(FORMED_LAST + 1000, tonumber(s.last), t, 'last entry')
+  same(FORMED_LAST + 1000, entries(t, s.last), t, 'last entry')
 end
 
 -- Six clients of a thousand writes each (a hundred and fifty in nine seeds of ten); where nothing strikes, all of them are done in one
@@ -94,7 +104,7 @@ function tests.client_writes(seed)
   if not t.quiet then return end
   each(t, function(s)
     same(began.term, s.term, t, 'term')
-    same(began.last + 6 * count, s.last, t, 'last entry')
+    same(entries(t, began.last) + 6 * count, entries(t, s.last), t, 'last entry')
     same(s.last, s.applied, t, 'applied')
   end)
 end

@@ -87,7 +87,7 @@ describe('a read by lease', function()
       local old = w:leader()
       local other, third = (old + 1) % 3, (old + 2) % 3
       assert.equal(1, w:call(old, 'counter.add', 'a').value)
-      w:equal()
+      w:settle()
       w:cut(old, other)
       w:cut(other, old)
       w:run(3 * ELECTION) -- it campaigns from now on

@@ -179,7 +179,7 @@ describe('nodes with damaged logs', function()
     crash_all(w)
     C.replica_world_history_lost(w.world)
     local name, at = files.find(disk(w, one), text(21))
-    files.put(disk(w, one), name, at - at % BLOCK, ('\0'):rep(2 * BLOCK))
+    files.put(disk(w, one), name, at - at % BLOCK, ('\0'):rep(4 * BLOCK)) -- two notes, and their seals
     files.remove(disk(w, one), 'committed')
     files.spoil(disk(w, node), text(21))
     w:start_all()

@@ -31,6 +31,7 @@ function T.new(seed, nodes)
   local options = { seed = seed, nodes = nodes, delay_ms_max = random(4) == 1 and random(30) or random(5),
     write_ms_max = random(4) == 1 and random(20) or random(0, 3), apply_ms_max = random(0, 2), election_ms = random(150, 600) }
   options.heartbeat_ms = math.floor(options.election_ms / random(4, 8))
+  options.keep_log = true
   local self = setmetatable(W.new(options), T)
   self.seed, self.random, self.options, self.quiet = seed, random, options, random(4) == 1
   self.field = ffi.new('struct fault_field', { world = self.world, nodes = nodes, delay_ms_max = options.delay_ms_max,
