@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "node/relief.c"
+#include "node/crash.c"
 #include "node/thread.c"
 
 enum { LEAVES = 1500, WAIT_US = 50, STAYS_AWAY = 10 };

@@ -41,6 +41,7 @@ static void await_sleep(int count)
 
 #define sem_wait counted_wait
 #define ring_pop pop_slowly
+#include "node/crash.c"
 #include "node/thread.c"
 #include "node/worker.c"
 
