@@ -268,6 +268,7 @@ return {
       end
     end
     local scenario = SCENARIO:gsub('%u+', { BEFORE = acts[1], MEANWHILE = acts[2], AFTER = acts[3] })
+    if not acts[2]:find 'client' then scenario = scenario:gsub('for client =', 'for _ =') end
     local directory = options.dir or '.'
     if options.dir then
       local ok, why = sys.mkdir(directory)
