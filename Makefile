@@ -104,6 +104,12 @@ $(BUILD)/cli/%.o: CFLAGS += -O0
 endif
 # Few specs run the replica under ASan.
 build/asan/replica/%.o: CFLAGS += -O0
+# A node reads bytes from the internet, so the release is hardened. The other modes compile some files without optimization, which
+# _FORTIFY_SOURCE needs. A distribution that sets its own level in CPPFLAGS keeps it.
+ifeq ($(MODE),release)
+HARDENING ?= -fstack-protector-strong $(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+endif
+LDFLAGS_ALL = -Wl,-z,relro,-z,now $(LDFLAGS)
 ifndef OPT_$(MODE)
   $(error MODE=$(MODE) is not known: release debug checked asan tsan cov)
 endif
@@ -115,7 +121,8 @@ WARN += $(if $(COMPILER),-Wno-enum-float-conversion)
 # Replicas on all processors must compute the same, so char is signed and no multiplication is fused with an addition.
 CFLAGS_ALL = -std=c11 -D_DEFAULT_SOURCE -Werror=implicit-function-declaration -DTIDELOCK_VERSION='"$(VERSION)"' -fPIC -pthread \
              -fsigned-char -ffp-contract=off -ffunction-sections -fdata-sections $(OPT_$(MODE)) $(WARN) -Isrc $(LUAJIT_CFLAGS) \
-             $(LUAJIT_LAYOUT) $(MSGPACK_CFLAGS) $(EV_CFLAGS) $(XXHASH_CFLAGS) $(ZSTD_CFLAGS) $(CRYPTO_CFLAGS) $(LLHTTP_CFLAGS) $(CFLAGS)
+             $(LUAJIT_LAYOUT) $(MSGPACK_CFLAGS) $(EV_CFLAGS) $(XXHASH_CFLAGS) $(ZSTD_CFLAGS) $(CRYPTO_CFLAGS) $(LLHTTP_CFLAGS) \
+             $(HARDENING) $(CPPFLAGS) $(CFLAGS)
 # OpenSSL binds thousands of its own symbols at each start, and the loader searches the libraries in this order.
 LIBS = $(LUAJIT_LIBS) $(CRYPTO_LIBS) $(EV_LIBS) $(AIO_LIBS) $(ZSTD_LIBS) $(LLHTTP_LIBS) $(WSLAY_LIBS) $(MPFR_LIBS) -lm -ldl
 # On arm64, src/script/language/arithmetic.c replaces a function of LuaJIT.
@@ -149,7 +156,7 @@ core: $(BUILD)/libcore.so ## build libcore.so, which specs load
 # dropped.
 $(BUILD)/tidelock: $(OBJ) $(BUILD)/native.exports
 	@echo "LINK $@"
-	$(Q)$(CC) $(SANITIZE) -pthread -Wl,--gc-sections -Wl,--dynamic-list=$(BUILD)/native.exports $(LDFLAGS) -o $@ $(OBJ) $(LIBS)
+	$(Q)$(CC) $(SANITIZE) -pthread -Wl,--gc-sections -Wl,--dynamic-list=$(BUILD)/native.exports $(LDFLAGS_ALL) -o $@ $(OBJ) $(LIBS)
 
 $(BUILD)/native.exports: $(filter lua/tools/native%,$(EMBED)) $(BUILD)/embed.list Makefile
 	@{ echo '{ lua_*; luaL_*; luaJIT_*; luaopen_*;'; grep -oh '\<C\.[a-z][a-z0-9_]*' $(filter lua/%,$^) | sort -u | sed 's/^C\.//; s/$$/;/'; echo '};'; } > $@
@@ -174,7 +181,7 @@ $(COMMIT_MODULE): FORCE
 $(BUILD)/libcore.so: $(CORE_OBJ) $(SPEC_OBJ)
 	@echo "LINK $@"
 	@rm -rf $(BUILD)/declared
-	$(Q)$(CC) $(SANITIZE) -pthread -shared -Wl,-Bsymbolic $(LDFLAGS) -o $@ $^ $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
+	$(Q)$(CC) $(SANITIZE) -pthread -shared -Wl,-Bsymbolic $(LDFLAGS_ALL) -o $@ $^ $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
 
 $(BUILD)/%.o: src/%.c Makefile | deps
 	@mkdir -p $(@D)
@@ -202,7 +209,7 @@ embed = { files=$$(echo $(1)); echo '.section .rodata'; i=0; for f in $$files; d
 	   echo '.section .note.GNU-stack,"",%progbits'; }
 
 build/bytecode: src/cli/bytecode.c Makefile | deps
-	$(Q)$(CC) $(WARN) $(LUAJIT_CFLAGS) $(LDFLAGS) -o $@ $< $(LUAJIT_LIBS) -lm -ldl
+	$(Q)$(CC) $(WARN) $(LUAJIT_CFLAGS) $(LDFLAGS_ALL) -o $@ $< $(LUAJIT_LIBS) -lm -ldl
 
 $(BYTECODE): build/%.luac: %.lua build/bytecode
 	@mkdir -p $(@D) && build/bytecode $< > $@
@@ -304,7 +311,7 @@ $(LAB_WEB)/lessons.json: $(LESSONS) $(LAB_BUILD)/lessons.list src/tools/lab/less
 	@echo "RECORD $@"
 	@rm -rf $(@D)/lessons && mkdir -p $(@D)/lessons
 	@$(call embed,$(EMBED) $(DECLARATIONS)) > $(BUILD)/recorder.S
-	$(Q)$(CC) $(SANITIZE) -pthread -Wl,--dynamic-list=$(BUILD)/native.exports $(LDFLAGS) -o $(BUILD)/recorder $(BUILD)/recorder.S \
+	$(Q)$(CC) $(SANITIZE) -pthread -Wl,--dynamic-list=$(BUILD)/native.exports $(LDFLAGS_ALL) -o $(BUILD)/recorder $(BUILD)/recorder.S \
 	  $(filter %.o,$|) $(LIBS)
 	@ASAN_OPTIONS=detect_leaks=0 $(BUILD)/recorder run src/tools/lab/lessons.lua $(@D) $(LESSONS) \
 	  || { echo "the lab has no lessons: recording them failed"; echo '[]' > $@; }
@@ -373,8 +380,8 @@ bugs: test-deps ## break the source by one mutant at a time: the tests must catc
 run-mutants: export RUN_BUSTED   = $(BUSTED)
 run-mutants: export OBJECTS      = $(BUILD)
 run-mutants: export COMPILE      = $(CC) $(CFLAGS_ALL)
-run-mutants: export LINK_BINARY  = $(CC) -pthread -Wl,--dynamic-list=$(BUILD)/native.exports $(LDFLAGS) $(OBJ) $(LIBS)
-run-mutants: export LINK_LIBRARY = $(CC) -pthread -shared -Wl,-Bsymbolic,--no-undefined $(LDFLAGS) $(CORE_OBJ) $(SPEC_OBJ) $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
+run-mutants: export LINK_BINARY  = $(CC) -pthread -Wl,--dynamic-list=$(BUILD)/native.exports $(LDFLAGS_ALL) $(OBJ) $(LIBS)
+run-mutants: export LINK_LIBRARY = $(CC) -pthread -shared -Wl,-Bsymbolic,--no-undefined $(LDFLAGS_ALL) $(CORE_OBJ) $(SPEC_OBJ) $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
 run-mutants: $(OBJ) $(SPEC_OBJ) $(BUILD)/native.exports
 	@LUA_PATH='./?.lua;;' luajit spec/mutants/run.lua $(ONLY)
 

@@ -23,7 +23,7 @@ $(BUILD)/library/embed.o: $(LIBRARY_EMBED) $(BUILD)/embed.list
 $(BUILD)/libtidelock.so: $(LIBRARY_OBJ) src/library/exports.map
 	@echo "LINK $@"
 	$(Q)$(CC) $(SANITIZE) -pthread -shared -Wl,-soname,$(SONAME),--version-script=src/library/exports.map,--gc-sections,-z,nodelete \
-	  $(if $(SANITIZE),,-z defs) $(LDFLAGS) -o $@ $(LIBRARY_OBJ) $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
+	  $(if $(SANITIZE),,-z defs) $(LDFLAGS_ALL) -o $@ $(LIBRARY_OBJ) $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
 	@ln -sf libtidelock.so $(BUILD)/$(SONAME)
 
 # One object, in which all other symbols can be local, so that none collides with the program's.
@@ -54,7 +54,7 @@ OPENS ?= 1000
 
 $(BUILD)/cycles: spec/guest/cycles.c $(LIBRARY_OBJ)
 	@echo "LINK $@"
-	$(Q)$(CC) -g -Wall -Wextra $(WERROR) $(SANITIZE) -Isrc -pthread -Wl,--wrap=mmap,--wrap=munmap $(LDFLAGS) -o $@ $^ $(LIBS)
+	$(Q)$(CC) -g -Wall -Wextra $(WERROR) $(SANITIZE) -Isrc -pthread -Wl,--wrap=mmap,--wrap=munmap $(LDFLAGS_ALL) -o $@ $^ $(LIBS)
 
 run-cycles: $(BUILD)/cycles
 	@dir=$$(mktemp -d) && build/release/tidelock key new $$dir/key > /dev/null 2>&1 && $< $$dir $(OPENS); code=$$?; rm -rf $$dir; exit $$code

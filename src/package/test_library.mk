@@ -18,7 +18,7 @@ $(BUILD)/$(TEST_LIBRARY): $(filter-out $(BUILD)/embed.o,$(OBJ)) $(TEST_LIBRARY_E
 	@{ echo '{ global: tidelock_test_open; tidelock_version;'; grep -oh '\<C\.[a-z][a-z0-9_]*' $(TEST_LIBRARY_NATIVE) | sort -u \
 	  | sed 's/^C\.//; s/$$/;/'; echo 'local: *; };'; } > $(BUILD)/test_library.map
 	$(Q)$(CC) $(SANITIZE) -pthread -shared -Wl,-soname,$(TEST_LIBRARY),--version-script=$(BUILD)/test_library.map,--gc-sections \
-	  -Wl,-Bsymbolic,-z,nodelete $(LDFLAGS) -o $@ $(filter %.o,$^) $(BUILD)/test_library.S \
+	  -Wl,-Bsymbolic,-z,nodelete $(LDFLAGS_ALL) -o $@ $(filter %.o,$^) $(BUILD)/test_library.S \
 	  $(subst $(LUAJIT_LIBS),-L$(LUAJIT_LIBDIR) -lluajit-5.1,$(LIBS))
 
 install: install-test-library
