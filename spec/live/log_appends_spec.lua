@@ -161,10 +161,11 @@ describe('a second write on a slow disk', function()
       p:wait('the loop has met the disk', function() return p:says('call kv.set colour teal', 0) and loop_writes(1) > before end)
       sent = meet(1, 'overtaken', sent)
       first, second = 'overtaken' .. sent, 'second' .. sent
-      local last = metric(1, 'last_index')
+      -- An earlier seal may have overlapped a command. No seal is written while the first command is held.
+      local last, overlapped = metric(1, 'last_index'), metric(1, 'log_overlapped_writes_total')
       p:background(('call kv.set %s teal --timeout 60000'):format(second), second)
       p:wait('it is proposed', function() return metric(1, 'last_index') > last end)
-      return metric(1, 'log_overlapped_writes_total') > 0
+      return metric(1, 'log_overlapped_writes_total') > overlapped
     end)
     p:wait('it is on the disk', function() return P.sh(('grep -q %s %s'):format(second, p:path 'n1/log-00000001')) == 0 end)
     p:says('query kv.get --read stale ' .. second, 5, 'NOT_FOUND')
