@@ -20,7 +20,7 @@ x-node: &node
       exec tidelock start --id $${HOSTNAME#node-} --data /var/lib/tidelock --listen 0.0.0.0:7301 --key /run/secrets/cluster.key
       --cluster 1=node-1:7301,2=node-2:7301,3=node-3:7301 --machine /usr/share/tidelock/examples/kv.lua --join $$TIDELOCK_TO
   environment: # also for commands that are run in the container
-    TIDELOCK_KEY: /run/secrets/cluster.key
+    TIDELOCK_CLUSTER_KEY: /run/secrets/cluster.key
     TIDELOCK_TO: node-1:7301,node-2:7301,node-3:7301
   secrets: [cluster.key]
   healthcheck: # /livez would only say that the node runs

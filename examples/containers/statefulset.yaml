@@ -78,7 +78,7 @@ spec:
               echo --http-host $name.${POD_NAMESPACE:-default}$domain; done; done)
           env: # also for commands that are run in the container
             - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
-            - { name: TIDELOCK_KEY, value: /run/secrets/tidelock/cluster.key }
+            - { name: TIDELOCK_CLUSTER_KEY, value: /run/secrets/tidelock/cluster.key }
             - { name: TIDELOCK_TO, value: 'tidelock-0.tidelock-nodes:7301,tidelock-1.tidelock-nodes:7301,tidelock-2.tidelock-nodes:7301' }
           ports: [{ name: tidelock, containerPort: 7301 }]
           livenessProbe: # the process answers, also while it reads its log

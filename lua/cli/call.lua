@@ -38,7 +38,8 @@ A word is JSON if it begins with { [ or ", is true, false or null, or is a plain
 the content of standard input, and --file NAME for the content of that file: text as it is, its last line end included.
 
 After MOUNT.NAME, a word like --NAME is an option if the command declares it (tidelock code MOUNT lists its arguments), or if the list
-above has it. If both have it, tidelock refuses the line: write tidelock's option before MOUNT.NAME, and give the command's by its place.
+above has it. If both have it and the value suits both, tidelock refuses the line: write tidelock's option before MOUNT.NAME, and give the
+command's by position.
 After a word --, all words are arguments, as in: tidelock call kv.set flags -- --verbose]==],
 }
 

@@ -21,7 +21,7 @@ command = command:gsub('%$%$', '$')
 local key = command:match '%-%-key (%S+)'
 local hosts = command:match '%-%-cluster (%S+)':gsub('%d=', ''):gsub(':7301', '')
 local all = text:match "TIDELOCK_TO[^\n]-([%w.-]+:7301,[^'%s]+)"
-assert(text:find('TIDELOCK_KEY[^\n]- ' .. key:gsub('%p', '%%%0')) and all:gsub(':7301', '') == hosts)
+assert(text:find('TIDELOCK_CLUSTER_KEY[^\n]- ' .. key:gsub('%p', '%%%0')) and all:gsub(':7301', '') == hosts)
 
 -- Makes the contents of the image and the volumes.
 sh([[mkdir -p $(dirname %s) && mount -t tmpfs none /usr/share && mkdir -p /usr/share/tidelock/examples &&
@@ -36,7 +36,7 @@ local count = #names
 
 local function start(id)
   sh('mkdir -p %s', path('data' .. id))
-  pids[id] = machines.spawn(id, 'log' .. id, 'unshare', '-m', 'env', 'HOSTNAME=' .. names[id]:match '^[^.]+', 'TIDELOCK_KEY=' .. key,
+  pids[id] = machines.spawn(id, 'log' .. id, 'unshare', '-m', 'env', 'HOSTNAME=' .. names[id]:match '^[^.]+', 'TIDELOCK_CLUSTER_KEY=' .. key,
     'POD_NAMESPACE=shop', 'TIDELOCK_TO=' .. all,
     'PATH=' .. sys.exe():match '^(.*)/' .. ':' .. os.getenv 'PATH', 'sh', '-c', ('mount -t tmpfs none /var/lib && '
     .. 'mkdir /var/lib/tidelock && mount --bind %s /var/lib/tidelock && %s'):format(path('data' .. id), command))
@@ -62,7 +62,7 @@ end
 assert(asked == 2, 'the probes were not found')
 
 -- An operator in a container, and a client that knows the service's name alone.
-local function operate(words) return inside(1, ('env TIDELOCK_KEY=%s TIDELOCK_TO=%s %s %s'):format(key, all, sys.exe(), words)) end
+local function operate(words) return inside(1, ('env TIDELOCK_CLUSTER_KEY=%s TIDELOCK_TO=%s %s %s'):format(key, all, sys.exe(), words)) end
 local token = operate 'token add anna --role admin':match '%S+'
 local service = command:match '%-%-http%-host (%S+)'
 for _, host in ipairs(service and { service, 'tidelock.shop', 'tidelock.shop.svc', 'tidelock.shop.svc.cluster.local', 'tidelock-nodes',

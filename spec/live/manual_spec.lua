@@ -58,7 +58,7 @@ describe('the manual', function()
     end
   end)
 
-  it('has figures in README.md that are those of the benchmarks', function()
+  it('has figures in README.md that are those of the benchmarks, rounded', function()
     local claims, measured = read 'README.md':match '\nOn two cores(.-)%[Benchmarks%]', read 'spec/bench/README.md'
     local function row(outstanding)
       local pattern = '\n| ' .. outstanding .. ' | ([%d,]+) .-%*%*([%d.]+)%*%*.-%*%*[%d.]+%*%*.-%*%*([%d.]+)%*%*'
@@ -67,9 +67,16 @@ describe('the manual', function()
     local rate, etcd, redis = row '64'
     local most, most_etcd, most_redis = row '4,096'
     local gap, seconds, ms = measured:match '| leader killed | tidelock | [%d.]+ | (%d+).-| etcd | [%d.]+ | (%d)(%d%d%d)'
-    local figures = {}
-    for figure in claims:gmatch '%f[%w-]%d[%d,.]*%d' do figures[#figures + 1] = figure end
-    assert.same({ rate, '64', etcd, redis, '4,096', most, most_etcd, most_redis, select(3, row '1'), gap, seconds .. ',' .. ms }, figures)
+    local exact = { rate, '64', etcd, '4,096', most, most_etcd, most_redis, select(3, row '1'), gap, seconds .. ms }
+    local function number(text) return tonumber((text:gsub(',', ''))) end
+    local figures, rounded = {}, {}
+    for figure in claims:gsub('`.-`', ''):gmatch '%d[%d,.]*' do
+      local digits = #figure:gsub('%D', ''):match '^0*(.-)0*$'
+      figures[#figures + 1] = number(figure)
+      rounded[#figures] = tonumber(('%%.%dg'):format(digits):format(number(exact[#figures])))
+    end
+    assert.same({ #exact, rounded }, { #figures, figures })
+    assert.near(1, number(redis), 0.1) -- "level with"
   end)
 
   it('prints every page', function()
