@@ -42,6 +42,28 @@ describe('packing', function()
     end
   end)
 
+  it('gives a map that counts its fields the bytes of one with a known size', function()
+    for _, count in ipairs { 0, 1, 15, 16, 17, 65535, 65536, 65537 } do
+      local known, counted = ffi.new('struct buffer'), ffi.new('struct buffer')
+      C.pack_map(known, 2)
+      C.pack_text(known, core.slice 'inner')
+      C.pack_map(known, count)
+      local outer = C.pack_fields(counted)
+      local inner = C.pack_fields(C.pack_put(outer, 'inner'))
+      for i = 1, count do
+        C.pack_text(known, core.slice 'k')
+        C.pack_u64(known, i)
+        C.pack_put_u64(inner, 'k', i)
+      end
+      C.pack_text(known, core.slice 'last')
+      C.pack_boolean(known, true)
+      C.pack_put_boolean(outer, 'last', true)
+      assert.is_true(ffi.string(known.data, known.size) == ffi.string(counted.data, counted.size), count)
+      C.buffer_close(known)
+      C.buffer_close(counted)
+    end
+  end)
+
   it('never takes a value that is cut short', function()
     local bytes = machine.pack { 1, 'text', { a = { true, 1.5 } }, ('x'):rep(300) }
     for size = 0, #bytes - 1 do assert.equal(INCOMPLETE, check(bytes:sub(1, size))) end

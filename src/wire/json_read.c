@@ -192,27 +192,13 @@ static bool is_argument(const struct json *json, int depth)
     return json->null == JSON_NULL_ARGUMENTS && depth == 1;
 }
 
-/* Lists and objects are packed in place, behind one byte at `start` for their head. Only a longer head moves them. */
-static void set_head(struct buffer *out, size_t start, void (*pack)(struct buffer *, uint32_t), uint32_t count)
-{
-    uint8_t bytes[8];
-    struct buffer head = {.data = bytes, .capacity = sizeof bytes}; /* never grows: a head has at most 5 bytes */
-    pack(&head, count);
-    if (head.size > 1) {
-        buffer_reserve(out, head.size);
-        memmove(out->data + start + head.size, out->data + start + 1, out->size - start - 1);
-        out->size += head.size - 1;
-    }
-    memcpy(out->data + start, bytes, head.size);
-}
-
 /* Notes the size of an element in an array of slices. To skip the element later would read it once for each level around it. */
 static void note_size(struct buffer *elements, size_t size)
 {
     buffer_append(elements, &(struct slice){.size = size}, sizeof(struct slice));
 }
 
-/* `elements` may be NULL. */
+/* Lists and objects are packed in place, behind one byte for their header. `elements` may be NULL. */
 static bool parse_list(struct json *json, struct buffer *out, int depth, struct buffer *elements)
 {
     const size_t start = out->size;
@@ -238,7 +224,7 @@ static bool parse_list(struct json *json, struct buffer *out, int depth, struct 
             good = wrong(json, JSON_LIST_OPEN);
     }
     if (good)
-        set_head(out, start, pack_array, count);
+        pack_set_head(out, start, 1, pack_array, count);
     return good;
 }
 
@@ -262,7 +248,7 @@ static bool finish_map(struct json *json, struct buffer *out, size_t start, stru
     for (size_t i = 1; i < count; i++)
         if (slice_equal(names[i - 1], names[i]))
             return wrong_at(json, json->at - 1, JSON_TWICE);
-    set_head(out, start, pack_map, (uint32_t)count);
+    pack_set_head(out, start, 1, pack_map, (uint32_t)count);
     return true;
 }
 

@@ -179,6 +179,72 @@ void pack_map(struct buffer *out, uint32_t count)
     raw_pack_map(out, count);
 }
 
+void pack_set_head(struct buffer *out, size_t start, size_t size, void (*pack)(struct buffer *, uint32_t),
+                   uint32_t count)
+{
+    uint8_t bytes[8];
+    struct buffer head = {.data = bytes, .capacity = sizeof bytes}; /* never grows: a header has at most 5 bytes */
+    pack(&head, count);
+    if (head.size > size) {
+        buffer_reserve(out, head.size - size);
+        memmove(out->data + start + head.size, out->data + start + size, out->size - start - size);
+        out->size += head.size - size;
+    }
+    memcpy(out->data + start, bytes, head.size);
+}
+
+struct pack_fields pack_fields(struct buffer *out)
+{
+    buffer_append_byte(out, 0x80);
+    return (struct pack_fields){.out = out, .start = out->size - 1};
+}
+
+struct buffer *pack_put_key(struct pack_fields map, struct slice name)
+{
+    CHECK(map.start < map.out->size);
+    uint8_t *head = map.out->data + map.start;
+    if (*head >= 0x80 && *head < 0x8F) {
+        ++*head;
+    } else {
+        struct pack_reader reader = {.at = head, .end = map.out->data + map.out->size};
+        uint32_t count = 0;
+        CHECK(pack_read_map(&reader, &count) == STATUS_OK);
+        pack_set_head(map.out, map.start, (size_t)(reader.at - head), pack_map, count + 1);
+    }
+    pack_text(map.out, name);
+    return map.out;
+}
+
+struct buffer *pack_put(struct pack_fields map, const char *name)
+{
+    return pack_put_key(map, slice_text(name));
+}
+
+void pack_put_boolean(struct pack_fields map, const char *name, bool value)
+{
+    pack_boolean(pack_put(map, name), value);
+}
+
+void pack_put_u64(struct pack_fields map, const char *name, uint64_t value)
+{
+    pack_u64(pack_put(map, name), value);
+}
+
+void pack_put_text(struct pack_fields map, const char *name, struct slice text)
+{
+    pack_text(pack_put(map, name), text);
+}
+
+void pack_put_string(struct pack_fields map, const char *name, const char *text)
+{
+    pack_put_text(map, name, slice_text(text));
+}
+
+void pack_put_packed(struct pack_fields map, const char *name, struct slice value)
+{
+    buffer_append(pack_put(map, name), value.data, value.size);
+}
+
 /* --- reading ------------------------------------------------------------------------------------------------------ */
 
 extern inline struct pack_reader pack_reader_make(struct slice bytes);

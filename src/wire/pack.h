@@ -142,7 +142,40 @@ void pack_text(struct buffer *out, struct slice text); /* str, or bin if it is n
 void pack_bin(struct buffer *out, struct slice bytes); /* always bin; not for values, which must be canonical */
 void pack_text_head(struct buffer *out, size_t size, bool is_utf8); /* what comes before the bytes of such a text */
 void pack_array(struct buffer *out, uint32_t count);
-void pack_map(struct buffer *out, uint32_t count);
+void pack_map(struct buffer *out, uint32_t count); /* for a collection of known size; otherwise use pack_fields */
+
+/* A map that counts its own fields. Each pack_put updates the header, so the map needs no call to end it.
+ *
+ *     struct pack_fields node = pack_fields(out);
+ *     pack_put_u64(node, "id", id);
+ *     struct pack_fields disk = pack_fields(pack_put(node, "disk"));
+ *     pack_number(pack_put(disk, "used"), share);
+ *
+ * The header always has its smallest form, so the 16th and the 65,536th field move the earlier ones. A field's value must
+ * therefore be complete before the next field of the same map begins. */
+struct pack_fields {
+    struct buffer *out;
+    size_t start; /* the offset of the header in `out` */
+};
+
+/* Appends an empty map. */
+struct pack_fields pack_fields(struct buffer *out);
+
+/* Add a field's name, and return the buffer, to which the caller must append exactly one value. */
+struct buffer *pack_put(struct pack_fields map, const char *name);
+struct buffer *pack_put_key(struct pack_fields map, struct slice name);
+
+/* Each function adds a field with its value. */
+void pack_put_boolean(struct pack_fields map, const char *name, bool value);
+void pack_put_u64(struct pack_fields map, const char *name, uint64_t value);
+void pack_put_text(struct pack_fields map, const char *name, struct slice text);
+void pack_put_string(struct pack_fields map, const char *name, const char *text);
+void pack_put_packed(struct pack_fields map, const char *name, struct slice value); /* one packed value */
+
+/* Replaces the header of `size` bytes at `start` with what `pack` (pack_array or pack_map) writes for `count`, which must not
+ * be shorter. */
+void pack_set_head(struct buffer *out, size_t start, size_t size, void (*pack)(struct buffer *, uint32_t),
+                   uint32_t count);
 
 /* Appends the name of a field, or another fixed word. */
 void pack_name(struct buffer *out, const char *name);
