@@ -13,7 +13,7 @@ tidelock at INDEX|TIME|first|last
 ]] .. console.OPTIONS .. [[
 
   --data DIR           read a node's directory, and ask no node
-  --to H:P,...   --timeout MS (5000)
+  --to H:P,...   --timeout TIME (5s)
 
 It builds the state in this process, and changes nothing in the cluster. It takes the lines of tidelock repl, commands with --dry-run only;
 and where, entry, forward, back, go; break, delete, continue, step, next, finish; locals, upvalues, print, stack, frame, list.]],

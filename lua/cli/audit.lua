@@ -10,7 +10,7 @@ tidelock audit
 Prints the latest changes, oldest first: cluster time, log index, who, action and detail. It needs the role admin.
 
   --to H:P,...    nodes to ask (or TIDELOCK_TO)
-  --timeout MS    give up after this long (5000)
+  --timeout TIME  give up after this long (5s)
   --json          {"ok":[{action, detail, index, time_ms, who}, ...],"index":n} or {"error":{...}}]],
   options = { to = 'value', timeout = 'value', json = 'flag' },
 }
@@ -21,7 +21,7 @@ Prints the latest changes, oldest first: cluster time, log index, who, action an
 ---@return integer status
 function audit.run(options, rest, cli)
   if rest[1] then cli.stop(2, 'audit takes no arguments') end
-  local c = call.client(options, cli, cli.number(options, 'timeout', 1, 600000) or 5000)
+  local c = call.client(options, cli, options.timeout or 5000)
   local value, err, index = c:raw('tidelock.audit', wire.pack {}, {}, true)
   c:close()
   if err and err.code == 'UNKNOWN_COMMAND' then err.message = 'this node has no audit trail: upgrade all members to 0.3.0 or later' end

@@ -21,7 +21,7 @@ With - for FILE, the backup is checked in TMPDIR first, and then written to stan
   --to H:P,...     nodes to ask (or TIDELOCK_TO): the first that answers; if it ends meanwhile, the next one
   --format F       write the file in this format, a Lua module, instead of the cluster's. A format that loses a part of the state
                    makes an export: other programs can read it (tidelock snapshot inspect FILE --raw), restore refuses it
-  --timeout MS     give up if the snapshot takes longer (600000), or if no piece arrives for so long (10000)
+  --timeout TIME   give up if the snapshot takes longer (10m), or if no piece arrives for so long (10s)
   --json           {"ok":{"bytes":n, "file":name, "index":n, "node":id, "term":n}, "index":n} or {"error":{...}}]],
   options = { to = 'value', timeout = 'value', format = 'value', at = 'value', json = 'flag' },
 }
@@ -140,7 +140,7 @@ function backup.run(options, rest, cli)
   local path = rest[1]
   if not path or rest[2] then cli.stop(2, 'backup into which file? like: tidelock backup FILE') end
   local target = choose_target(path, cli)
-  local timeout = cli.number(options, 'timeout', 1, 600000)
+  local timeout = options.timeout
   local format = start.other('format', options.format, cli)
   for attempt = 1, ATTEMPTS do
     local facts, got, address = (options.at and copy_past or copy)(options, target, timeout, cli)

@@ -30,13 +30,13 @@ and are written as for tidelock call.
   --rate N          send N requests a second, also in the fill, whatever is answered. A latency then begins when its request was due
   --reads PERCENT   how many of the requests are the second one (50; kv.get: 0)
   --read LEVEL      of all queries: linearizable (default), lease or stale
-  --size BYTES      of {value}, at most 1048544 (64)
+  --size SIZE       of {value}, at most 1048544 (64)
   --keys N          {n} is drawn from 1 to N (100000)
   --zipf S          number k comes in proportion to 1 / k^S, so a few come often; S is at most 10. Without it, all come alike
   --fill            first send the first request once for each number, in order; then measure the second one
   --each            send one request for each number, in order, and end
-  --seconds N       how long it measures (10)
-  --warmup N        seconds before that, which do not count (1)
+  --seconds TIME    how long it measures (10s; a bare number is seconds)
+  --warmup TIME     how long it runs before that (1s; a bare number is seconds)
   --spread          deal the clients over all nodes. Without it, they go to the leader
   --to H:P,...      the nodes (or TIDELOCK_TO; default 127.0.0.1:7301..7303)
   --local           start nodes for it, with the service kv, in a temporary directory (TMPDIR)
@@ -65,8 +65,8 @@ local function read_shape(options, cli)
   end
   local shape = { connections = cli.number(options, 'clients', 1, 4096) or 16, rate = cli.number(options, 'rate', 1, 1e6) or 0,
     numbers = cli.number(options, 'keys', 1, 1e12) or 100000, zipf = zipf or 0, each = options.each,
-    seconds = cli.number(options, 'seconds', 1, 86400) or 10, warm_seconds = cli.number(options, 'warmup', 0, 3600) or 1 }
-  local size = cli.number(options, 'size', 0, VALUE_BYTES_MAX) or 64
+    seconds = cli.seconds(options, 'seconds', 0.001, 86400) or 10, warm_seconds = cli.seconds(options, 'warmup', 0, 3600) or 1 }
+  local size = cli.quantity('size', options, 'size', 0, VALUE_BYTES_MAX) or 64
   local most = math.min(OUT_MAX, OUT_BYTES_MAX / math.max(size, 1)) / shape.connections
   shape.depth = cli.number(options, 'pipeline', 1, 8192) or math.max(1, math.floor(math.min(shape.rate > 0 and 1024 or 16, most)))
   if shape.connections * shape.depth > OUT_MAX or shape.connections * shape.depth * size > OUT_BYTES_MAX then
@@ -263,9 +263,9 @@ local function peers(options, words, cli)
     if name ~= 'peers' and name ~= 'seconds' then cli.stop(2, '--', name, ' does not go with --peers; --seconds does') end
   end
   if words[1] then cli.stop(2, '--peers measures kv.set, and takes no request') end
-  local seconds = cli.number(options, 'seconds', 1, 3600)
+  local seconds = cli.seconds(options, 'seconds', 1, 3600)
   local status, why = require 'tidelock.command'.run({ 'make', '--no-print-directory', '-C', root, 'MODE=' .. mode:gsub('%-clang$', ''),
-    'INSTALL=no', 'bench-peers' }, { seconds and ('SECS=%d'):format(seconds) }, '')
+    'INSTALL=no', 'bench-peers' }, { seconds and ('SECS=%d'):format(math.ceil(seconds)) }, '')
   return why and cli.stop(1, why) or status
 end
 

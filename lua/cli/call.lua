@@ -22,7 +22,7 @@ tidelock call [MOUNT]                              what the running services off
   tidelock call tidelock.session_open 30000          a session for 30 seconds; then ..._keep ID, ..._end ID
 
   --to H:P,...       nodes to ask (or TIDELOCK_TO; default 127.0.0.1:7301..7303)
-  --timeout MS       give up after this long (5000)
+  --timeout TIME     give up after this long (5s)
   --read LEVEL       of a query: linearizable (default), lease (trusts clocks, see limits: lease_drift_ms) or stale
   --batch FILE       a file of commands; - is standard input
   --session ID       run the command once, however often it is sent; ID comes from tidelock.session_open
@@ -138,7 +138,7 @@ function call.print_error(options, err, cli, batch, is_builtin)
     -- BUSY blames earlier commands, which may wait for a majority: then the reason has to come last.
     local why = err.code == 'BUSY' and options.told
     if not options.told and (err.code == 'NO_LEADER' or err.code == 'TIMEOUT' or err.code == 'BUSY') then
-      why = why_not(call.addresses(options), tonumber(options.timeout) or DEFAULT_MS)
+      why = why_not(call.addresses(options), cli.likely_timeout(options) or DEFAULT_MS)
     end
     if why then cli.say('tidelock: ', why) end
   end
@@ -200,7 +200,7 @@ end
 
 -- Sends a request to the host itself, with --to --timeout --json of `options`, and prints the answer. -> exit status
 function call.host(name, args, options, cli)
-  local c = call.client(options, cli, cli.number(options, 'timeout', 1, 600000) or DEFAULT_MS)
+  local c = call.client(options, cli, cli.timeout(options) or DEFAULT_MS)
   local value, err, at = c:raw(name, wire.pack(args), {})
   c:close()
   return call.finish(options, value, value and at or err, cli)
@@ -226,7 +226,7 @@ end
 -- Asks what the mount offers. likely: words.likely -> the result of interface.of
 local function ask(line, mount, likely, cli)
   local found, err
-  local timeout = tonumber(likely.timeout) or DEFAULT_MS
+  local timeout = cli.likely_timeout(likely) or DEFAULT_MS
   local all = doors(line, likely.to)
   for i, to in ipairs(all) do
     local c = call.client(likely, cli, i < #all and math.min(timeout, LOOK_MS) or timeout, to)
@@ -291,7 +291,7 @@ local function list_offers(name, options, cli, is_query)
   for option in pairs(options) do
     if not list_options[option] then cli.stop(2, missing) end -- it is about a command
   end
-  local c, wrong = client.new(call.addresses(options), { timeout = cli.number(options, 'timeout', 1, 600000) or TELL_MS })
+  local c, wrong = client.new(call.addresses(options), { timeout = cli.timeout(options) or TELL_MS })
   if not c then cli.stop(2, '--to: ', wrong) end
   local found, err = offers.of(c, mount, options.read)
   if found == nil and not options.read and (err.code == 'NO_LEADER' or err.code == 'TIMEOUT') then
@@ -342,7 +342,7 @@ function call.go(list, cli, is_query)
   elseif not name:find('.', 1, true) then
     cli.stop(2, name, ': write it with its mount, the name of its service, like kv.', name, '; tidelock call lists all')
   else packed = pack_args(given, declared, cli) end
-  local timeout = cli.number(options, 'timeout', 1, 600000) or DEFAULT_MS
+  local timeout = cli.timeout(options) or DEFAULT_MS
   local c = call.client(options, cli, math.max(1, timeout - (sys.now() - began) * 1000))
   if options.live then return require 'cli.query'.follow(c, name, packed, options, cli) end
   c.traceparent = options.traceparent or os.getenv('TRACEPARENT')

@@ -79,12 +79,12 @@ tidelock code MOUNT                arguments of its commands and queries (...: a
 tidelock code export [MOUNT] [DIR] the sources as they were deployed: DIR/MOUNT/FILE.lua (DIR: .)
 
   --read LEVEL   linearizable (default), lease, or stale: the asked node answers from its own state, and needs no leader
-  --to H:P,...   --timeout MS (5000)   --json]],
+  --to H:P,...   --timeout TIME (5s)   --json]],
   options = { read = 'value', to = 'value', timeout = 'value', json = 'flag' },
   run = function(options, words, cli)
     if words[1] ~= 'export' and #words > 1 or #words > 3 then cli.stop(2, 'code, code MOUNT, or code export [MOUNT] [DIR]') end
     call.check_read(options, cli)
-    local c = call.client(options, cli, cli.number(options, 'timeout', 1, 600000) or 5000)
+    local c = call.client(options, cli, options.timeout or 5000)
     if words[1] and words[1] ~= 'export' then return show(options, c, words[1], cli) end
     local all, err = deploy.list(c, options.read)
     if not all then return call.refused_list(options, err, cli) end

@@ -54,7 +54,7 @@ function console.parse(name, list, own)
   end
   cli.encrypt(options)
   call.check_read(options, cli)
-  options.timeout = cli.number(options, 'timeout', 1, 600000) or TIMEOUT_MS
+  options.timeout = cli.timeout(options) or TIMEOUT_MS
   return options, words
 end
 

@@ -34,7 +34,7 @@ time, one of you gets a CONFLICT. A policy keeps the memory that it still declar
   --policy FILE      deploy a membership policy in place of a service; manual: operators decide
   --yes              do not ask for confirmation (without a terminal, deploy never asks)
   --to H:P,...       nodes to ask (or TIDELOCK_TO; default 127.0.0.1:7301..7303)
-  --timeout MS       give up after this long. Without it: after 60000 without an answer, or without progress of a migration
+  --timeout TIME     give up after this long. Without it: after 60s without an answer, or without progress of a migration
   --json             print {"ok":value,"index":n} or {"error":{...}}]],
   options = { ['dry-run'] = 'flag', budget = 'value', yes = 'flag', to = 'value', timeout = 'value', json = 'flag', format = 'value',
     policy = 'value', shadow = 'value', eager = 'flag', ['keep-rows'] = 'flag' },
@@ -51,7 +51,7 @@ function command.agreed(options, cli, question)
 end
 
 function command.client(options, cli)
-  return call.client(options, cli, cli.number(options, 'timeout', 1, 600000) or 60000)
+  return call.client(options, cli, options.timeout or 60000)
 end
 
 -- Prints the outcome. changed: { client, mount } of a service that was deployed or removed, which may have removed rows.
@@ -192,7 +192,7 @@ local function run_shadow(options, word, cli)
     if options[name] then cli.stop(2, '--shadow tries a service, and deploys nothing: leave out --', name) end
   end
   local shadow = require 'cli.shadow'
-  local seconds, built, why = shadow.seconds(options.shadow, cli), deploy.build(word)
+  local seconds, built, why = cli.quantity('ms', options, 'shadow', 1, 7 * 86400000) / 1000, deploy.build(word)
   if not built then cli.stop(1, cli.lines(why)) end
   return shadow.run(options, seconds, built, cli)
 end

@@ -18,7 +18,7 @@ Writes the rows of one consistent state, which tidelock import reads back.
   --format csv|jsonl   by default csv if FILE ends with .csv, else jsonl
   --at MOMENT          a past state: an index, 10:32, "5m ago" or 2026-12-25T10:00:00Z. The map need not exist now
   --to H:P,...         nodes to ask (or TIDELOCK_TO)
-  --timeout MS         as in tidelock backup]],
+  --timeout TIME       as in tidelock backup]],
   options = { output = 'value', format = 'value', at = 'value', to = 'value', timeout = 'value' },
   short = { ['-o'] = '--output' },
 }
@@ -87,11 +87,10 @@ function export.run(options, rest, cli)
   local path = options.output ~= '-' and options.output or nil
   local format = options.format or (path or ''):lower():find '%.csv$' and 'csv' or 'jsonl'
   if format ~= 'csv' and format ~= 'jsonl' then cli.stop(2, '--format is csv or jsonl') end
-  local timeout = cli.number(options, 'timeout', 1, 600000)
   local rows, directory = temporary(cli)
   local from = options.at and { machine = (require 'cli.past_state'(options.at, options, cli)) }
   if not from then
-    local facts, got = backup.copy(options, directory .. 'snapshot', timeout, cli)
+    local facts, got = backup.copy(options, directory .. 'snapshot', options.timeout, cli)
     if not facts then
       got.definite = true -- nothing was exported
       return call.refused(options, got, cli, true)

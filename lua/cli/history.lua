@@ -25,7 +25,7 @@ tidelock history check FILE...
 Prints one verdict a file: linearizable; NOT linearizable, and the shortest prefix of its events that shows it; or unknown. FILE
 is in lin1 (tidelock help histories), - is standard input.
 
-  --timeout SECONDS  give up on a file after this long, and say unknown (60)
+  --timeout TIME     give up on a file after this long, and say unknown (60s; a bare number is seconds)
   --json             one object a file: {"file":...,"verdict":...}
 
 exit codes: 0 all are linearizable, 1 one is not, 2 one is unknown, 3 one is invalid or cannot be read (of several, the first of 3, 1, 2)]],
@@ -33,10 +33,7 @@ exit codes: 0 all are linearizable, 1 one is not, 2 one is unknown, 3 one is inv
   run = function(options, words, cli)
     if words[1] ~= 'check' then cli.stop(2, 'history check FILE...') end
     if not words[2] then cli.stop(2, 'check which file? like: tidelock history check history.txt') end
-    local seconds = tonumber(options.timeout or SECONDS)
-    if not seconds or not (seconds > 0 and seconds <= SECONDS_MAX) then
-      cli.stop(2, '--timeout ', options.timeout, ': wants seconds, more than 0 and at most ', SECONDS_MAX)
-    end
+    local seconds = cli.seconds(options, 'timeout', 0.001, SECONDS_MAX) or SECONDS
     local seen = {}
     for i = 2, #words do
       local file = words[i]

@@ -14,7 +14,7 @@ Stores each record as a row, as put does; the map's schema converts the cells. I
   --through COMMAND    call this command of the service once for each record; the columns are its arguments
   --dry-run            convert and try all records, and change nothing
   --restart            begin at the first record, whatever an earlier import has done
-]] .. cells.USAGE .. '\n  --to H:P,...   --timeout MS (60000, for each batch)   --json',
+]] .. cells.USAGE .. '\n  --to H:P,...   --timeout TIME (60s, for each batch)   --json',
   options = { through = 'value', ['dry-run'] = 'flag', restart = 'flag', to = 'value', timeout = 'value', json = 'flag' },
 }
 for name, kind in pairs(cells.OPTIONS) do import.options[name] = kind end

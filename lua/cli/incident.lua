@@ -22,7 +22,7 @@ did not answer. It needs no leader, and the role admin. The files hold all rows:
   --from WHEN      begin no earlier: '5m ago', a time like 10:32 or 2026-12-25T10:32:00Z, or the index of an entry
   --until WHEN     end there (now)
   --to H:P,...     any node (or TIDELOCK_TO)
-  --timeout MS     how long a node may take for an answer (2000)
+  --timeout TIME   how long a node may take for an answer (2s)
   --json           print one object: script, files, began, ms, limit, first, last, commands, failed, silent, notes, timeline, sums
 
 exit codes: 0 written, 1 the past cannot be read or the files not written, 2 usage, 3 no node answers, 6 FILE is there, 7 not allowed]],
@@ -142,7 +142,7 @@ function incident.run(options, rest, cli)
   if rest[2] or not path:find '[^/]%.lua$' then cli.stop(2, 'incident writes one file that ends in .lua, like: tidelock incident night.lua') end
   local directory = path:gsub('%.lua$', '.files')
   local moments = { from = moment_of(options, 'from', cli), to = moment_of(options, 'until', cli) }
-  local timeout = cli.number(options, 'timeout', 1, 600000) or 2000
+  local timeout = options.timeout or 2000
   for _, name in ipairs { path, directory } do
     local there = io.open(name, 'rb')
     if there then

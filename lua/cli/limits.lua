@@ -1,5 +1,5 @@
 -- cli/limits.lua: shows or changes the replicated limits.
-local wire = require 'tidelock.wire'
+local node, wire = require 'tidelock.node', require 'tidelock.wire'
 local call = require 'cli.call'
 
 local limits = {
@@ -9,12 +9,12 @@ tidelock limits [NAME [VALUE]]
 
   tidelock limits                     all of them
   tidelock limits quota               this one
-  tidelock limits quota 1000000000    services may keep a gigabyte; prints the old value
+  tidelock limits quota 1GiB          services may keep this much; prints the old value
 
 A change is an entry of the log, and applies to all nodes. If a value is out of range, the error names the range.
 
   --to H:P,...    nodes to ask (or TIDELOCK_TO)
-  --timeout MS    give up after this long (5000)
+  --timeout TIME  give up after this long (5s)
   --json          {"ok":value,"index":n} or {"error":{...}}; of a change, value is the old one]=],
   options = { to = 'value', timeout = 'value', json = 'flag' },
 }
@@ -36,11 +36,12 @@ end
 
 function limits.run(options, rest, cli)
   if #rest > 2 then cli.stop(2, 'limits takes a name and a value, a name, or nothing') end
-  local number = rest[2] and tonumber(rest[2])
-  if rest[2] and (not number or number % 1 ~= 0 or number < 0 or number >= 2^53) then
-    cli.stop(2, 'a limit is a whole number, not ', rest[2])
-  end
-  local c = call.client(options, cli, cli.number(options, 'timeout', 1, 600000) or 5000)
+  local kind = rest[2] and (rest[1]:find '_ms$' and 'ms' or (rest[1] == 'quota' or rest[1]:find '_bytes$') and 'size' or 'count')
+  local number, why
+  if kind then number, why = node.quantity(kind, rest[2], 0, 2^53 - 1) end
+  -- The cluster knows the range, and names it in its own refusal.
+  if why then cli.stop(2, 'limits ', rest[1], ' ', rest[2], ': ', (why:gsub(' from 0 to %S+', ''))) end
+  local c = call.client(options, cli, options.timeout or 5000)
   local asks = not number
   local value, err, index = c:raw('tidelock.limits', wire.pack(asks and {} or { rest[1], number }), {}, asks)
   c:close()

@@ -2,7 +2,7 @@
 --
 -- A subcommand is a file beside this one that returns { summary, usage, options = { name = 'value'|'flag'|'many' }, run },
 -- with its `part` of the manual ('Start' has the everyday commands) and the `pages` that explain it, the most useful first.
-local manual = require 'cli.manual'
+local manual, node = require 'cli.manual', require 'tidelock.node'
 
 -- Names from other programs, and the commands that do the same here.
 local elsewhere = { get = 'query', put = 'call', set = 'call', member = 'members', endpoint = 'status',
@@ -52,32 +52,17 @@ function cli.stop(code, ...)
   error({ exit = code, text = message(...) }, 0)
 end
 
-local function distance(a, b)
-  local row = {}
-  for j = 0, #b do row[j] = j end
-  for i = 1, #a do
-    local before = row[0]
-    row[0] = i
-    for j = 1, #b do
-      local keep = row[j]
-      row[j] = math.min(row[j] + 1, row[j - 1] + 1, before + (a:byte(i) == b:byte(j) and 0 or 1))
-      before = keep
-    end
-  end
-  return row[#b]
-end
-
 -- Returns the name most similar to the word, if one is similar enough. Every name of one or two letters is similar to every other, so a word of
 -- two letters only lacks one that follows its first.
 function cli.nearest(word, list)
   local best, least = nil, #word < 3 and 1 or #word < 4 and 2 or 3
   for _, name in ipairs(list) do
-    local d = distance(word, name)
+    local d = node.distance(word, name)
     if d < least then best, least = name, d end
   end
   if #word ~= 2 or best then return best end
   for _, name in ipairs(list) do
-    if #name == 3 and name:sub(1, 1) == word:sub(1, 1) and distance(word, name) == 1 then return name end
+    if #name == 3 and name:sub(1, 1) == word:sub(1, 1) and node.distance(word, name) == 1 then return name end
   end
 end
 
@@ -87,7 +72,7 @@ local function nearest_option(word, known)
   for name in pairs(known) do names[#names + 1] = name end
   table.sort(names)
   local near = cli.nearest(word, names)
-  if #stem < 3 or near and distance(word, near) == 1 then return near end
+  if #stem < 3 or near and node.distance(word, near) == 1 then return near end
   for _, name in ipairs(names) do
     if name:sub(1, #stem) == stem then return name end
   end
@@ -139,16 +124,34 @@ function cli.parse(command, words)
   return options, rest
 end
 
--- Reads an option as a whole number within bounds.
-function cli.number(options, name, low, high)
-  local text = options[name]
-  if text == nil then return nil end
-  local n = tonumber(text)
-  if not n or n ~= math.floor(n) or n < low or n > high then
-    cli.stop(2, '--', name, ' ', tostring(text), ': wants a whole number from ', low, ' to ', ('%.0f'):format(high))
-  end
-  return n
+--- Reads an option with the parser of src/base/quantity.h, or ends the command.
+---@param kind 'count'|'size'|'ms'|'seconds'|'days' the last three are durations, and name the unit of a bare number
+---@param options table
+---@param name string
+---@param low number
+---@param high number
+---@return number? value a count, bytes or milliseconds, like the bounds; nil if the option is not given
+function cli.quantity(kind, options, name, low, high)
+  if options[name] == nil then return nil end
+  local value, why = node.quantity(kind, options[name], low, high)
+  return value or cli.stop(2, '--', name, ' ', tostring(options[name]), ': ', why)
 end
+
+function cli.number(options, name, low, high) return cli.quantity('count', options, name, low, high) end
+
+-- Reads a duration in which a bare number means seconds. The bounds and the result are in seconds, too.
+function cli.seconds(options, name, low, high)
+  local ms = cli.quantity('seconds', options, name, low * 1000, high * 1000)
+  return ms and ms / 1000
+end
+
+local TIMEOUT_MS_MAX = 600000
+
+-- Reads --timeout of a request, in ms. A command that has --to and is not `raw` finds the result in options.timeout.
+function cli.timeout(options) return cli.quantity('ms', options, 'timeout', 1, TIMEOUT_MS_MAX) end
+
+-- Like cli.timeout, but ignores an invalid value, which may be an argument of a service's command.
+function cli.likely_timeout(options) return (node.quantity('ms', options.timeout or '', 1, TIMEOUT_MS_MAX)) end
 
 --- Returns the system that --written-on or TIDELOCK_WRITTEN_ON names, if any.
 ---@param options table
@@ -161,13 +164,15 @@ function cli.written_on(options)
   end
 end
 
+local TOKEN_BYTES_MAX = 8 * 1024 -- LOGIN_BYTES_MAX of src/net/client/login.h
+
 -- Has clients use the token of --token-file, if that is given.
 function cli.use_token(options)
   local client = require 'tidelock.client'
   if options['token-file'] then
     local file, why = io.open(options['token-file'], 'rb')
     if not file then cli.stop(78, '--token-file ', why) end
-    local text, problem = file:read(4096)
+    local text, problem = file:read(2 * TOKEN_BYTES_MAX)
     if problem then cli.stop(78, '--token-file ', options['token-file'], ': ', problem) end
     if (text or ''):find('-----BEGIN', 1, true) then
       local has_key = text:find('PRIVATE KEY-----', 1, true)
@@ -175,6 +180,7 @@ function cli.use_token(options)
         or 'certificates, and no token: these go with --tls-ca')
     end
     client.token = (text or ''):match('%S+') or cli.stop(78, '--token-file ', options['token-file'], ': it is empty')
+    if #client.token > TOKEN_BYTES_MAX then cli.stop(78, '--token-file ', options['token-file'], ': a token has at most 8 KiB') end
     file:close()
   end
 end
@@ -209,7 +215,7 @@ end
 
 -- Ends the command if services would compute differently on this LuaJIT.
 function cli.check_luajit()
-  local objection = require 'tidelock.node'.luajit_objection()
+  local objection = node.luajit_objection()
   if objection then cli.stop(78, objection) end
 end
 
@@ -233,6 +239,7 @@ local function run(words)
     io.stdout:write(require('cli.help').of(command.name))
     return 0
   end
+  if command.options.to then options.timeout = cli.timeout(options) end
   return command.run(options, rest, cli) or 0
 end
 

@@ -28,7 +28,7 @@ change. --force skips the policy, and lets a node vote that has not caught up; t
   --force         skip the policy, and the check that a node has caught up
   --read LEVEL    of a list or the history: linearizable (default), lease, or stale, which needs no leader
   --to H:P,...    nodes to ask (or TIDELOCK_TO)
-  --timeout MS    give up after this long (30000; a list or the history: 5000)
+  --timeout TIME  give up after this long (30s; a list or the history: 5s)
   --json          {"ok":value,"index":n} or {"error":{...}}; of a list: the members as the log has them]],
   options = { to = 'value', timeout = 'value', json = 'flag', force = 'flag', why = 'value', expect = 'value', read = 'value',
     ['no-wait'] = 'flag' },
@@ -150,7 +150,7 @@ function members.run(options, words, cli)
   if words[1] == 'history' and words[2] then cli.stop(2, 'members history takes no arguments') end
   if options.read and not lists then cli.stop(2, '--read is for a list or the history: a change goes through the leader') end
   call.check_read(options, cli)
-  local timeout = cli.number(options, 'timeout', 1, 600000) or lists and 5000 or 30000
+  local timeout = options.timeout or lists and 5000 or 30000
   local c = call.client(options, cli, timeout)
   if not lists then return change(options, words, c, c.now() + timeout, cli) end
   local code = print_read(words[1] and 'tidelock.members_history' or 'tidelock.members', options, c, cli)

@@ -30,7 +30,7 @@ return function(text, options, cli)
   if not moment then return cli.stop(2, '--at: ', wrong) end
   if moment.ms and moment.ms > now then cli.stop(5, '--at: ', text, ' is in the future') end
   local function ask(address)
-    local client = call.client(options, cli, cli.number(options, 'timeout', 1, 600000) or TIMEOUT_MS, address)
+    local client = call.client(options, cli, cli.timeout(options) or TIMEOUT_MS, address)
     local m, index, err = build(client, moment, call.noter(options, cli))
     client:close()
     return m, index, err

@@ -10,7 +10,7 @@ Node ID parks if it is not parked. It replaces its state with a snapshot of the 
 own log from there. Its log, its vote and its snapshots stay. Prints {"index":n}, the last entry of that snapshot.
 
   --to H:P,...     any node (or TIDELOCK_TO)
-  --timeout MS     wait no longer than this (600000); the rebuild continues without you
+  --timeout TIME   wait no longer than this (10m); the rebuild continues without you
   --json           {"ok":value,"index":n} or {"error":{...}}]],
   options = { to = 'value', timeout = 'value', json = 'flag' },
 }
@@ -38,7 +38,7 @@ end
 function rebuild.run(options, rest, cli)
   local id = tonumber(rest[1])
   if not id or rest[2] then cli.stop(2, 'rebuild which node? like: tidelock rebuild 2') end
-  local timeout = cli.number(options, 'timeout', 1, 600000) or 600000
+  local timeout = options.timeout or 600000
   local list = status.require(call.addresses(options), 1000, cli)
   local address
   for _, node in ipairs(list) do

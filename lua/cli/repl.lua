@@ -14,7 +14,7 @@ tidelock repl
 ]] .. console.OPTIONS .. [[
 
   --read LEVEL         of queries and rows: linearizable (default), lease or stale
-  --to H:P,...   --timeout MS (5000, for each line)
+  --to H:P,...   --timeout TIME (5s, for each line)
 
 A line is MOUNT.NAME ARG..., as for tidelock call, or begins with a word: row, rows, more, services, help, quit. With -e or a pipe the exit
 code is that of the first line that failed; it is 4 if the outcome of any command is unknown.]],

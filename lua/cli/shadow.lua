@@ -11,20 +11,8 @@ local ASK_MS, POLL_S = 2000, 0.1 -- for one request; between two when the log ha
 local FULL_BYTES = 256 * 1024 -- after so many records, more are probably there
 local TELL_S, TELL_TERMINAL_S = 10, 1
 local LAST_S = 3 -- for the entries that were committed when it is told to end
-local SILENT_S, SECONDS_MAX = 60, 7 * 24 * 3600 -- without an answer of any node; of a shadow
+local SILENT_S = 60 -- without an answer of any node
 local NAMES_TOLD = 12
-
-local units = { ms = 0.001, s = 1, m = 60, h = 3600, d = 86400 }
-
---- Reads the time of --shadow. -> seconds
-function shadow.seconds(text, cli)
-  local number, unit = text:match '^(%d+%.?%d*)(%l+)$'
-  local seconds = units[unit] and number * units[unit]
-  if not seconds or seconds <= 0 or seconds > SECONDS_MAX then
-    cli.stop(2, '--shadow ', text, ': wants a time like 30s, 10m or 2h, up to 7d')
-  end
-  return seconds
-end
 
 local function unpacked(bytes) return (select(2, wire.unpack(bytes))) end
 
@@ -220,7 +208,7 @@ end
 ---@param built table of internal/deploy.lua
 ---@return integer exit
 function shadow.run(options, seconds, built, cli)
-  local patience = (cli.number(options, 'timeout', 1, 600000) or SILENT_S * 1000) / 1000
+  local patience = (options.timeout or SILENT_S * 1000) / 1000
   local client = call.client(options, cli, patience * 1000)
   local before, err = deploy.before(client, built)
   if not before then return call.refused(options, err, cli, true) end

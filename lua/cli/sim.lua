@@ -338,7 +338,7 @@ script fails or the simulator finds a broken promise. A scenario prints its tran
   --once LIST              for --exhaustive: commands, separated by commas, that must not take effect twice when they are sent again
   --max-faults N           for --exhaustive: faults in one order, 0 to 4 (default: 1)
   --max-waits N            for --exhaustive: how often time passes in one order, 0 to 20 (default: 2)
-  --max-seconds N          for --exhaustive: cut the search short after this time (default: 60)
+  --max-seconds TIME       for --exhaustive: cut the search short after this time (default: 60s; a bare number is seconds)
   --max-states N           for --exhaustive: or at so many states in memory, of up to 100 bytes each (default: 10000000)
   --faults LIST            the faults that may strike, separated by commas, or none (default: all; each seed draws some of them):
 ]] .. faults_help() .. [[

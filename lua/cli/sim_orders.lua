@@ -27,7 +27,7 @@ local function bounds_of(options)
   local faults = cli.number(options, 'max-faults', 0, 4) or 1
   return { calls = cli.number(options, 'exhaustive', 1, 20), kinds = kinds, faults = next(kinds) and faults or 0,
     waits = cli.number(options, 'max-waits', 0, 20) or 2, states = cli.number(options, 'max-states', 1, 1e9) or 1e7,
-    seconds = cli.number(options, 'max-seconds', 1, 1e7) or 60 }
+    seconds = cli.seconds(options, 'max-seconds', 0.001, 1e7) or 60 }
 end
 
 local function plan_of(options)

@@ -19,7 +19,7 @@ A skip is refused if the log shows that a majority has applied the entry (tidelo
 
   --all           drop all timers and callbacks of the entry, of every service; for when one after another crashes
   --to H:P,...    nodes to ask (or TIDELOCK_TO)
-  --timeout MS    give up after this long (30000: parked nodes take longer to elect a leader)
+  --timeout TIME  give up after this long (30s: parked nodes take longer to elect a leader)
   --json          {"ok":value,"index":n} or {"error":{...}}]],
   options = { all = 'flag', to = 'value', timeout = 'value', json = 'flag' },
 }
@@ -29,7 +29,7 @@ function skip.run(options, rest, cli)
   if #rest ~= 1 or not index or index % 1 ~= 0 or index < 1 or index >= 2^53 then
     cli.stop(2, 'skip takes the index of the entry at which nodes are parked: see tidelock status')
   end
-  options.timeout = options.timeout or '30000'
+  options.timeout = options.timeout or 30000
   return call.host('tidelock.skip', { index, options.all or nil }, options, cli)
 end
 

@@ -11,7 +11,7 @@ Waits until the node has written the snapshot and read it back, and a majority h
 {"bytes":n,"index":n,"node":id,"term":n}: node is the one that took it. If the node knows no leader for 5 s, the command ends, and says why.
 
   --to H:P         the node (or the first of TIDELOCK_TO that answers)
-  --timeout MS     wait no longer than this (600000); the node continues without you
+  --timeout TIME   wait no longer than this (10m); the node continues without you
   --json           {"ok":value,"index":n} or {"error":{...}}
 
 tidelock snapshot inspect FILE
@@ -152,7 +152,7 @@ end
 function snapshot.run(options, rest, cli)
   if rest[1] == 'inspect' and not rest[3] then return inspect(options, rest[2], cli) end
   if rest[1] then cli.stop(2, 'snapshot takes no words but inspect FILE') end
-  local timeout = cli.number(options, 'timeout', 1, 600000) or 600000
+  local timeout = options.timeout or 600000
   local value, index = snapshot.take_somewhere(call.addresses(options), timeout, cli)
   return call.finish(options, value, index, cli)
 end

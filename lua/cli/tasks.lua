@@ -22,7 +22,7 @@ With a MOUNT, the command needs the role deploy for it.
                   An ID of digits names a task, unless you add --flows. Any other ID names a flow
   --release       let workers take tasks again after a restore
   --to H:P,...    nodes to ask (or TIDELOCK_TO)
-  --timeout MS    give up after this long (5000)
+  --timeout TIME  give up after this long (5s)
   --json          {"ok":value,"index":n} or {"error":{...}}; of a list, value has counts, rows and more]=],
   options = { flows = 'flag', state = 'value', limit = 'value', retry = 'value', cancel = 'value', release = 'flag', to = 'value',
     timeout = 'value', json = 'flag' },
@@ -138,7 +138,7 @@ function tasks.run(options, words, cli)
   if not mount and (action or options.flows or options.state or options.limit) then
     cli.stop(2, 'name the mount, like: tidelock tasks shop --', action == 'release' and action or action and action .. ' 17' or 'state failed')
   end
-  local c = call.client(options, cli, cli.number(options, 'timeout', 1, 600000) or 5000)
+  local c = call.client(options, cli, options.timeout or 5000)
   local status = action and change(c, mount, action, options, cli) or mount and show_mount(c, mount, options, cli) or show_all(c, options, cli)
   c:close()
   return status

@@ -15,9 +15,9 @@ tidelock token revoke NAME              it is refused from here on
   tidelock token add anonymous --role kv=read     what clients without a token may do; it replaces what they could do before
 
   --role [MOUNT=]ROLE   read, write, deploy or work, in one service or in all; admin: everything; backup: take backups. Repeatable
-  --days N              how long the token is valid (no end)
+  --days TIME           how long the token is valid (no end; a bare number is days)
   --to H:P,...          nodes to ask (or TIDELOCK_TO)
-  --timeout MS          give up after this long (5000)
+  --timeout TIME        give up after this long (5s)
   --json                {"ok":value,"index":n} or {"error":{...}}
 
 The first token needs the cluster's key: --cluster-key FILE.]],
@@ -59,7 +59,7 @@ local function roles_of(words, cli)
 end
 
 local function ask(options, arguments, cli)
-  local c = call.client(options, cli, cli.number(options, 'timeout', 1, 600000) or 5000)
+  local c = call.client(options, cli, options.timeout or 5000)
   local value, err, index = c:raw('tidelock.tokens', wire.pack(arguments), {}, #arguments == 0)
   c:close()
   if not value then return nil, call.refused(options, err, cli, #arguments == 0) end
@@ -114,7 +114,7 @@ end
 
 -- Refuses a change that would shut out all administrators. The cluster itself takes such a change. -> exit status; nil: it may be made
 local function refuse_lockout(name, roles, options, cli)
-  local c = call.client(options, cli, cli.number(options, 'timeout', 1, 600000) or 5000)
+  local c = call.client(options, cli, options.timeout or 5000)
   local leaves, err = leaves_admin(c, name, roles)
   c:close()
   if leaves then return nil end
@@ -126,12 +126,12 @@ local actions = {}
 
 function actions.add(name, options, cli)
   check_name(name, 'add', cli)
-  local days = cli.number(options, 'days', 1, 36500)
+  local lifetime = cli.quantity('days', options, 'days', 1000, 36500 * 86400000)
   local anonymous = name == 'anonymous'
   local secret = anonymous and '' or sys.secret()
-  local ends = days and math.floor(sys.wall() * 1000) + days * 24 * 3600 * 1000 or 0
+  local ends = lifetime and math.floor(sys.wall() * 1000) + lifetime or 0
   local roles = roles_of(options.role, cli)
-  local refused = anonymous and refuse_lockout(name, days and {} or roles, options, cli) -- a row that expires keeps nobody in
+  local refused = anonymous and refuse_lockout(name, lifetime and {} or roles, options, cli) -- a row that expires keeps nobody in
   if refused then return refused end
   local value, index = ask(options, { name, anonymous and '' or hash.sha256(secret), roles, ends }, cli)
   if not value then return index end

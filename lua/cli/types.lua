@@ -17,7 +17,7 @@ local function from_files(words, cli)
 end
 
 local function from_cluster(options, cli)
-  local client = call.client(options, cli, cli.number(options, 'timeout', 1, 600000) or 5000)
+  local client = call.client(options, cli, options.timeout or 5000)
   local packed, err = client:raw('tidelock.commands', wire.pack {}, { query = true }, true)
   return packed and select(2, wire.unpack(packed)), err
 end
@@ -37,7 +37,7 @@ The second form prints the arguments, results and error codes of these services 
 
   --ts       a TypeScript file with the interface Services, for connect<Services>(...)
   --python   a module for Python 3.11 with the classes Services and AsyncServices, which wrap a client
-  --to H:P,...   --timeout MS (5000)
+  --to H:P,...   --timeout TIME (5s)
 
 Generate the types again when a declaration changes.]=],
   options = { ts = 'flag', python = 'flag', to = 'value', timeout = 'value' },

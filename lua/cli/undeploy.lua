@@ -20,7 +20,7 @@ Deletes the maps, the timers, the tasks, the flows and the code of the mount. It
   --abort            end a running migration of the mount instead, and undo its deploy
   --keep-rows        fail with exit 6 if a map of the mount has rows
   --yes              do not ask for confirmation (without a terminal, undeploy never asks)
-  --to H:P,...   --timeout MS (60000)   --json]],
+  --to H:P,...   --timeout TIME (60s)   --json]],
   options = { abort = 'flag', ['keep-rows'] = 'flag', yes = 'flag', to = 'value', timeout = 'value', json = 'flag' },
   run = function(options, words, cli)
     local mount = words[1]

@@ -17,7 +17,7 @@ tidelock users distrust ISSUER                                    refuse its cre
   --claims NAME,...   the claims that services see in ctx.claims; they are written to the log (none)
   --role-claim NAME   the claim that becomes ctx.claims.role, such as groups or realm_access.roles
   --to H:P,...        nodes to ask (or TIDELOCK_TO)
-  --timeout MS        give up after this long (5000)
+  --timeout TIME      give up after this long (5s)
   --json              {"ok":value,"index":n} or {"error":{...}}]],
   options = { issuer = 'value', audience = 'value', keys = 'value', claims = 'value', ['role-claim'] = 'value', to = 'value',
     timeout = 'value', json = 'flag' },
@@ -135,7 +135,7 @@ function users.run(options, rest, cli)
   local action = rest[1]
   if #rest ~= ({ trust = 1, list = 1, distrust = 2 })[action or ''] then cli.stop(2, 'users wants trust, list, or distrust ISSUER') end
   local arguments = action == 'trust' and trust(options, cli) or { rest[2] }
-  local c = call.client(options, cli, cli.number(options, 'timeout', 1, 600000) or 5000)
+  local c = call.client(options, cli, options.timeout or 5000)
   local value, err, index = c:raw('tidelock.users', wire.pack(arguments), {}, action == 'list')
   c:close()
   if not value then return call.refused(options, err, cli, action == 'list') end

@@ -22,7 +22,7 @@ log and snapshots from one node, and applies them here. It ends by saying how fa
   --text             take the words of the key as text. Without it they are read as for tidelock call, and 4711 finds "4711", too
   --to H:P,...       nodes to ask (or TIDELOCK_TO)
   --data DIR         read this directory instead; its last entries may never have been committed
-  --timeout MS       give up if a node does not answer for so long (5000)
+  --timeout TIME     give up if a node does not answer for so long (5s)
   --json             one JSON object a line for each entry, with whole values; the last line is {"searched":{...}}
 
 exit codes: 0 the row is there, or was changed; 5 neither, or there is no such map; 1 the past could not be read]],
@@ -99,7 +99,7 @@ function why.run(options, words, cli)
   local limit, moment, wrong = cli.number(options, 'limit', 1, LIMIT_MAX) or LIMIT, nil, nil
   if options.before then moment, wrong = past.parse_moment(options.before, sys.wall() * 1000) end
   if wrong then cli.stop(2, '--before ', wrong) end
-  local timeout = cli.number(options, 'timeout', 1, 600000) or 5000
+  local timeout = options.timeout or 5000
   local client = not options.data and call.client(options, cli, timeout) or nil
   local source, closed, err = past.open { client = client, data = options.data, tell = call.noter(options, cli) }
   if not source then fail(options, cli, closed, err) end

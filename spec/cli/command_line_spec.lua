@@ -77,7 +77,7 @@ describe('call and query', function()
     says('call --to :1 kv.get a', 2, 'an address is HOST:PORT, not :1')
     says('call --to 1.2.3.4:99999 kv.get a', 2, 'an address is HOST:PORT', 'ports end at 65535')
     says("status --to '::1'", 2, '--to: an address is HOST:PORT, not ::1; in brackets: [::1]:7301')
-    says('call kv.get a --timeout abc', 2, 'wants a whole number')
+    says('call kv.get a --timeout abc', 2, 'expects a duration from 1ms to 10m (units: ms, s, m, h, d;')
     says('call kv.get a --timeout', 2, '--timeout wants a value')
     says('call kv.get a --read never', 2, 'there are linearizable, lease and stale')
     says('call nothing', 2, 'write it with its mount')
@@ -221,6 +221,18 @@ describe('a module of version 0.1.0 that newer rules refuse', function()
       local shape = assert(node.describe(wire.pack { 1, 'machine', 'p', 'module', { { 'module', source } } }))
       print(select(2, wire.unpack(shape)).commands.count)]]), 0, 'of\n')
   end)
+end)
+
+describe('--token-file', function()
+  it('is read whole, or refused', function()
+    local script = "require 'cli.cli'.use_token { ['token-file'] = arg[1] } print(#require 'tidelock.client'.token)"
+    gives(('run %s %s'):format(write('t.lua', script), write('token', ('x'):rep(8192) .. '\n')), '8192')
+    says('status --token-file ' .. write('token', ('x'):rep(8193)), 78, 'a token has at most 8 KiB')
+  end)
+end)
+
+describe('tidelock.node in a script', function()
+  it('says how to embed a node', function() says([[run -e "require 'tidelock.node'.open {}"]], 1, 'run this file with luajit') end)
 end)
 
 describe('an address', function()
@@ -385,6 +397,29 @@ describe('the command line', function()
   end)
 end)
 
+describe('a duration or a size', function()
+  it('takes a unit in every command', function()
+    for _, words in ipairs { 'status', 'members', 'call kv.set u 1', 'limits', 'repl -e "kv.get u"' } do says(words .. ' --timeout 1.5m', 0, '') end
+    says('limits quota 1.5GiB', 0, 'and is 1610612736 from')
+    says('limits quota 0', 0, 'quota was 1610612736')
+    says('limits quota 1h', 2, 'limits quota 1h: expects a size (units: KiB')
+    says('limits lease_drift_ms 1h', 2, '10000')
+    says('limits batch 1K', 2, 'expects a whole number')
+  end)
+
+  it('has one syntax', function()
+    local cases = { ['ms 5000'] = 5000, ['ms 1e3'] = 1000, ['ms 250ms'] = 250, ['ms 1.1s'] = 1100, ['ms 2m'] = 120000, ['ms 1h'] = 3600000,
+      ['ms 1d'] = 86400000, ['seconds 2'] = 2000, ['seconds 0.0001'] = 1, ['seconds 5ms'] = 5, ['days 1'] = 86400000, ['size 7'] = 7,
+      ['size 1G'] = 2 ^ 30, ['size 1gib'] = 2 ^ 30, ['size 1GB'] = 1e9, ['size 0.1K'] = 103, ['count 0x10'] = 16, ['count 1.5'] = -1,
+      ['ms 1.5'] = -1, ['ms -1s'] = -1, ['ms s'] = -1, ['ms 1M'] = -1, ['ms nan'] = -1, ['ms infs'] = -1, ['ms 1s5'] = -1, ['size 9000T'] = -1 }
+    local words, wanted = '', {}
+    for case, value in pairs(cases) do words, wanted[#wanted + 1] = words .. ' ' .. case, ('%s %.0f'):format(case, value) end
+    gives('run ' .. write('q.lua', [[for i = 1, #arg, 2 do
+      print(('%s %s %.0f'):format(arg[i], arg[i + 1], require 'tidelock.node'.quantity(arg[i], arg[i + 1]) or -1)) end]]) .. words,
+      table.concat(wanted, '\n'))
+  end)
+end)
+
 describe('check', function()
   it('takes services and snapshot formats, and says what is wrong with either', function()
     says('check examples/kv.lua examples/formats/jsonl.lua examples/formats/csv_orders.lua', 0, '')
@@ -443,9 +478,9 @@ describe('a first start that is refused', function()
     refused('--listen 127.0.0.1:1 --cluster 1=127.0.0.1:1 --format examples/formats/jsonl.lua', 78, 'the first start needs --cluster')
     refused(line .. ' --format examples/kv.lua', 78, 'this is a service, not a snapshot format')
     refused(line .. ' --snapshot-bytes many', 2, '--snapshot-bytes many: wants a whole number, or off')
-    refused(line .. ' --snapshot-every 5', 2, '--snapshot-every 5: wants a whole number from 100')
-    refused(line .. ' --snapshot-keep -1', 2, '--snapshot-keep -1: wants a whole number')
-    refused(line .. ' --config ' .. write('c.lua', "return { snapshot_chunk = 1 }"), 2, '--snapshot-chunk 1: wants')
+    refused(line .. ' --snapshot-every 5', 2, '--snapshot-every 5: expects a whole number from 100')
+    refused(line .. ' --snapshot-keep -1', 2, '--snapshot-keep -1: expects a whole number')
+    refused(line .. ' --config ' .. write('c.lua', "return { snapshot_chunk = 1 }"), 2, '--snapshot-chunk 1: expects')
     refused(line .. ' --config ' .. write('c.lua', "return { insecure = 'no' }"), 78, 'insecure must be true or false')
     refused(line .. ' --config ' .. write('c.lua', 'return { nonsense = 1 }'), 78, 'unknown key nonsense')
     refused('--listen 127.0.0.1:1 --config ' .. write('c.lua', "return { cluster = { '1=a:1' } }"), 78, 'cluster must be text')

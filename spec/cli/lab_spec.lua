@@ -96,7 +96,7 @@ describe('the lab', function()
   it('says what is wrong with a file or a port', function()
     for words, wanted in pairs { [p:write('bad.txt', 'nodes 9\n')] = { 78, 'bad.txt:1: nodes wants a whole number from 1 to 7' },
       [p:path 'none.txt'] = { 78, 'none.txt' }, ['examples/kv.lua'] = { 2, 'a scenario ends in .txt' },
-      ['--port 0'] = { 2, 'wants a whole number' }, ['--port ' .. p.ports[1]] = { 75, 'choose another with --port' } } do
+      ['--port 0'] = { 2, 'expects a whole number' }, ['--port ' .. p.ports[1]] = { 75, 'choose another with --port' } } do
       local code, said = P.sh(('timeout 60 %s lab %s 2>&1'):format(P.BIN, words))
       assert.equal(wanted[1], code, said)
       assert.truthy(said:find(wanted[2], 1, true), said)

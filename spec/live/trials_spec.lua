@@ -159,7 +159,7 @@ describe('deploy --shadow', function()
     p:says('undeploy lamp --yes', 0)
     ends(6, 'somebody removed lamp', 'nothing differs')
     p:says('deploy examples/bank.lua --shadow 1s --eager', 5, 'there is no mount bank')
-    p:says('deploy examples/kv.lua --shadow 10', 2, 'wants a time like')
+    p:says('deploy examples/kv.lua --shadow 8d', 2, 'expects a duration from 1ms to 7d')
     p:says('deploy examples/kv.lua --shadow 1s --dry-run', 2, 'leave out --dry-run')
     p:says(('deploy kv=%s --shadow 1s --eager'):format(p:write('bad.lua',
       "return { name = 'kv', version = 9, commands = { a = function() end }, migrate = function() error 'no' end }")), 1, 'cannot take over')

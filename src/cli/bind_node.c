@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/embed.h"
 #include "base/memory.h"
+#include "base/quantity.h"
 #include "cli/bind.h"
 #include "library/settings.h"
 #include "cli/serve.h"
@@ -20,6 +21,7 @@
 #include "script/language/runtime.h"
 #include "script/host/ctx.h"
 #include "script/host/vm.h"
+#include "script/module/nearest.h"
 #include "storage/snapshot/snapshot_file.h"
 #include "storage/storage.h"
 #include "wire/message.h"
@@ -416,6 +418,38 @@ static int node_luajit_objection(lua_State *L)
     return 1;
 }
 
+/* quantity(kind, text[, low, high]) -> a count, bytes or milliseconds; or nil, "expects ..." */
+static int node_quantity(lua_State *L)
+{
+    static const char *const kinds[] = {"count", "size", "ms", "seconds", "days", NULL}; /* enum quantity */
+    struct buffer why = {0};
+    uint64_t value;
+    if (quantity_parse((enum quantity)luaL_checkoption(L, 1, NULL, kinds), luaL_checkstring(L, 2),
+                       (uint64_t)luaL_optnumber(L, 3, 0), (uint64_t)luaL_optnumber(L, 4, 0x1p53), &value, &why)) {
+        lua_pushnumber(L, (double)value);
+        return 1;
+    }
+    lua_pushnil(L);
+    lua_pushlstring(L, (const char *)why.data, why.size);
+    buffer_close(&why);
+    return 2;
+}
+
+/* distance(a, b) -> by how many letters two names differ */
+static int node_distance(lua_State *L)
+{
+    lua_pushinteger(L, (lua_Integer)name_distance(slice_text(luaL_checkstring(L, 1)), luaL_checkstring(L, 2)));
+    return 1;
+}
+
+/* The rock has a public module of the same name, which a script may expect here. */
+static int node_open(lua_State *L)
+{
+    return luaL_error(
+        L, "tidelock run cannot embed a node: run this file with luajit, after installing libtidelock and the rock "
+           "(tidelock help embedding), or start nodes with tidelock.cluster (tidelock help scripts)");
+}
+
 int bind_node(lua_State *L)
 {
     static const luaL_Reg functions[] = {{"bundle", node_bundle},
@@ -425,6 +459,9 @@ int bind_node(lua_State *L)
                                          {"plain", node_plain},
                                          {"keys_objection", node_keys_objection},
                                          {"luajit_objection", node_luajit_objection},
+                                         {"quantity", node_quantity},
+                                         {"distance", node_distance},
+                                         {"open", node_open},
                                          {"run", run_node},
                                          {"join_begin", node_begin_join},
                                          {"join_end", node_end_join},

@@ -28,9 +28,8 @@ local function read(console, line)
   local declared
   if line.name and not line.name:find '^tidelock%.' and words.asks(line) then
     local likely = words.likely(line) -- or they are the command's own arguments
-    local timeout = (likely.timeout or ''):find '^[1-9]%d?%d?%d?%d?$' and tonumber(likely.timeout) or nil
     console.json = console.json or likely.json
-    console:refresh((likely.read == 'stale' or likely.read == 'lease') and likely.read or nil, timeout)
+    console:refresh((likely.read == 'stale' or likely.read == 'lease') and likely.read or nil, cli.likely_timeout(likely))
     declared = interface.arguments((console.catalog:offer(line.name)))
   end
   local given, wrong = words.place(line, declared, call.near_argument(cli))
@@ -73,7 +72,7 @@ function request.run(console, list, is_query)
   console.json = console.json or line.options.json
   local name, packed, options = read(console, line)
   console.json = console.json or options.json
-  local timeout = cli.number(options, 'timeout', 1, 600000) or console.timeout
+  local timeout = cli.timeout(options) or console.timeout
   local flags = call.session_flags(options, timeout, cli)
   -- A name that the catalog has as a query is sent as one, so that another node is asked if the answer is lost.
   is_query = is_query or not options['dry-run'] and not flags.session and console:is_query(name)

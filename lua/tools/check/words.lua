@@ -1,27 +1,9 @@
 -- tools/check/words.lua: valid names, and suggestions for mistyped ones.
-local wire = require 'tidelock.wire'
+local distance, wire = require 'tidelock.node'.distance, require 'tidelock.wire'
 
 local words = {}
 
 local MESSAGE_NAMES = 12 -- list no more names than this
-
--- Counts how many letters must be changed, added, removed or swapped with their neighbour to turn one word into the other.
-local function distance(a, b)
-  local rows = { [0] = {} }
-  for j = 0, #b do rows[0][j] = j end
-  for i = 1, #a do
-    rows[i] = { [0] = i }
-    for j = 1, #b do
-      local same = a:byte(i) == b:byte(j)
-      local least = math.min(rows[i - 1][j] + 1, rows[i][j - 1] + 1, rows[i - 1][j - 1] + (same and 0 or 1))
-      if i > 1 and j > 1 and a:byte(i) == b:byte(j - 1) and a:byte(i - 1) == b:byte(j) then
-        least = math.min(least, rows[i - 2][j - 2] + 1)
-      end
-      rows[i][j] = least
-    end
-  end
-  return rows[#a][#b]
-end
 
 -- Returns the names of a set as text, sorted.
 function words.sorted(set)

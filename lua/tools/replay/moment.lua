@@ -1,5 +1,6 @@
 -- tools/replay/moment.lua: reads a moment of the past as people write it: an index, or a time.
-local UNITS = { ms = 1, s = 1000, m = 60000, h = 3600000, d = 86400000 }
+local quantity = require 'tidelock.node'.quantity
+
 local FORMS = 'write an index like 4711, or a time like 10:32, "5m ago" or 2026-12-25T10:00:00Z'
 
 -- Days since 1970-01-01; nil: there is no such date.
@@ -43,8 +44,8 @@ local function last_time(clock, zone, now_ms)
 end
 
 local function read_time(text, now_ms)
-  local amount, unit = text:match('^(%d+%.?%d*) ?(%a+) ago$')
-  if amount then return UNITS[unit] and math.max(0, math.floor(now_ms - amount * UNITS[unit])) end
+  local ago = quantity('ms', text:match('^(%d.*%a) ago$') or '')
+  if ago then return math.max(0, math.floor(now_ms - ago)) end
   local year, month, day, rest = text:match('^(%d%d%d%d)%-(%d%d)%-(%d%d)(.*)$')
   local clock, zone = read_clock(not year and text or rest == '' and '0:00' or rest:match('^[T ](.*)$') or '')
   if not clock then return nil end

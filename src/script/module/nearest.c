@@ -1,8 +1,7 @@
 /* script/module/nearest.c - see script/module/nearest.h. */
 #include "script/module/nearest.h"
 
-/* How many letters differ (put in, left out, changed, two swapped): the distance of Damerau and Levenshtein. */
-static size_t distance(struct slice a, const char *b)
+size_t name_distance(struct slice a, const char *b)
 {
     size_t size = strlen(b);
     size_t rows[3][NEAREST_BYTES + 1];
@@ -34,7 +33,7 @@ const char *nearest_name(struct slice name, const char *const *known)
     const char *nearest = NULL;
     size_t least = name.size < 4 ? 2 : 3;
     for (; *known != NULL; known++) {
-        const size_t far = distance(name, *known);
+        const size_t far = name_distance(name, *known);
         if (far < least) {
             least = far;
             nearest = *known;
